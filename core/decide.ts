@@ -26,8 +26,8 @@ import {
   refuseUnmetered,
   refuseUntil,
 } from './refuse.ts';
-import type { ShareHolder } from './share/share-holder.ts';
-import { SidecarShares } from './share/sidecar-shares.ts';
+import type { ShareHolder } from './share/sidecar/share-holder.ts';
+import { SidecarShares } from './share/sidecar/sidecar-shares.ts';
 import { type KeyStanding, type Standing, Standings, type Warning } from './standing.ts';
 import type { CostVector } from './unit.ts';
 

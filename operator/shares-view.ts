@@ -4,7 +4,7 @@ import { type LimitsSource, type MostUsed, toAllLimits } from '../core/limit-vie
 import { type LimitRule, policyOf } from '../core/policy/plan.ts';
 import type { Holder } from '../core/quota/shard-owner.ts';
 import { policyLabel } from '../core/refusal.ts';
-import type { LentPart } from '../core/share/share-desk.ts';
+import type { LentPart } from '../core/share/owner/share-desk.ts';
 import { toKeyByPart } from '../core/standing.ts';
 
 /** What one sidecar has under one limit. */

@@ -2,7 +2,7 @@
 // each once, although messages are lost and owners change, and that a grant is used soon or not at all.
 
 import { type CallCost, NOTHING } from '../cost.ts';
-import type { ShareHolder } from '../share/share-holder.ts';
+import type { ShareHolder } from '../share/sidecar/share-holder.ts';
 import { type CostVector, createCostVector, UNIT_INDEX, VECTOR_LENGTH } from '../unit.ts';
 import { GRANT_MS, LEASE_MS } from './clocks.ts';
 import {

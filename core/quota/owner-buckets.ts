@@ -5,7 +5,7 @@ import type { BucketTable, Slot } from '../engine/bucket-table.ts';
 import type { ChainCache } from '../engine/chain-cache.ts';
 import type { KeyTable } from '../engine/key-table.ts';
 import type { LimitRule } from '../policy/plan.ts';
-import type { FreeUnits } from '../share/share-book.ts';
+import type { FreeUnits } from '../share/owner/share-book.ts';
 import type { Standings } from '../standing.ts';
 import type { BucketPart } from './messages.ts';
 

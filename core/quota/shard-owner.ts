@@ -10,7 +10,7 @@ import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import type { Refusal } from '../refusal.ts';
 import { refuseOwnerless, refuseUnsaved } from '../refuse.ts';
 import { UNSENT } from '../settlement.ts';
-import { type LentPart, ShareDesk } from '../share/share-desk.ts';
+import { type LentPart, ShareDesk } from '../share/owner/share-desk.ts';
 import type { KeyStanding } from '../standing.ts';
 import { type AskCount, heldMsOf, type OpenAsk } from './ask-book.ts';
 import { GrantBook } from './grant-book.ts';

@@ -6,7 +6,7 @@ import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
 import { GRANT_MEMORY_MS } from '../../core/quota/clocks.ts';
 import type { Reply, Report } from '../../core/quota/messages.ts';
 import { type Holder, ShardOwner } from '../../core/quota/shard-owner.ts';
-import type { LentPart } from '../../core/share/share-desk.ts';
+import type { LentPart } from '../../core/share/owner/share-desk.ts';
 import type { KeyStanding } from '../../core/standing.ts';
 import { type Clock, readClock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';

@@ -8,7 +8,7 @@ import type { Report } from '../../core/quota/messages.ts';
 import { shardOf } from '../../core/quota/shard.ts';
 import type { Holder } from '../../core/quota/shard-owner.ts';
 import { planShard } from '../../core/quota/shard-rules.ts';
-import type { LentPart } from '../../core/share/share-desk.ts';
+import type { LentPart } from '../../core/share/owner/share-desk.ts';
 import type { KeyStanding } from '../../core/standing.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { PolicySet } from '../registry/registry-reader.ts';

@@ -13,7 +13,7 @@ import { type LimitRule, type PolicySet, policyOf } from '../../core/policy/plan
 import { policyLabel } from '../../core/refusal.ts';
 import { refuseUnsaved } from '../../core/refuse.ts';
 import { UNSENT } from '../../core/settlement.ts';
-import type { ShareHolder } from '../../core/share/share-holder.ts';
+import type { ShareHolder } from '../../core/share/sidecar/share-holder.ts';
 import type { Standing, Warning } from '../../core/standing.ts';
 import type { CostVector } from '../../core/unit.ts';
 import type { Clock } from '../../runtime/clock.ts';

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { policyOf } from '../../core/policy/plan.ts';
 import { shardOf } from '../../core/quota/shard.ts';
 import { policyLabel } from '../../core/refusal.ts';
-import type { ShareHolder } from '../../core/share/share-holder.ts';
+import type { ShareHolder } from '../../core/share/sidecar/share-holder.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ReadinessCheck } from '../../runtime/health-server.ts';
 import type { Log } from '../../runtime/log.ts';

@@ -4,7 +4,7 @@
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isMap } from '../../core/policy/finding.ts';
-import type { KeptPart } from '../../core/share/share-holder.ts';
+import type { KeptPart } from '../../core/share/sidecar/share-holder.ts';
 import type { Log } from '../../runtime/log.ts';
 import { isMissing } from './replace-file.ts';
 

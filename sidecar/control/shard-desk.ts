@@ -2,7 +2,7 @@
 
 import { Borrower, type Wanted } from '../../core/quota/borrower.ts';
 import type { Answer, Reply } from '../../core/quota/messages.ts';
-import type { ShareHolder } from '../../core/share/share-holder.ts';
+import type { ShareHolder } from '../../core/share/sidecar/share-holder.ts';
 import type { CostVector } from '../../core/unit.ts';
 import { toReportMessage } from '../../wire/report-message.ts';
 import type { ReplicaStream } from './replica-stream.ts';

@@ -4,7 +4,7 @@ import type { DecideRequest } from '../../core/decide-request.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Reply } from '../../core/quota/messages.ts';
 import { SHARDS, shardOf } from '../../core/quota/shard.ts';
-import { type ShareHolder, TICK_MS } from '../../core/share/share-holder.ts';
+import { type ShareHolder, TICK_MS } from '../../core/share/sidecar/share-holder.ts';
 import { type Clock, type ClockReading, readClock, wasSuspended } from '../../runtime/clock.ts';
 import type { SharedAnswer, SharedLimits } from '../call/shared-limits.ts';
 import type { AskOutcome } from './ask-outcome.ts';

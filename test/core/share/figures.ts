@@ -1,7 +1,7 @@
 // How well sidecars share one limit, by a meter of its own: whole deciders and owners in virtual time.
 
-import { SharedWorld } from '../quota/shared-world.ts';
 import { createRule } from '../sample-rules.ts';
+import { SharedWorld } from './shared-world.ts';
 
 /** Units a second, and units that the bucket holds. */
 export type Numbers = { readonly perS: number; readonly burst: number };

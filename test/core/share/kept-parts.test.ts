@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { createRequestCost } from '../../../core/cost.ts';
 import type { DecideRequest } from '../../../core/decide-request.ts';
 import { shardOf } from '../../../core/quota/shard.ts';
-import type { KeptPart, ShareHolder } from '../../../core/share/share-holder.ts';
+import type { KeptPart, ShareHolder } from '../../../core/share/sidecar/share-holder.ts';
 import { createDecider } from '../obedient-callers.ts';
 import { createCall, createRule } from '../sample-rules.ts';
 

@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from 'vitest';
 import type { ShareReport } from '../../../core/share/messages.ts';
-import { type FreeUnits, ShareBook } from '../../../core/share/share-book.ts';
+import { type FreeUnits, ShareBook } from '../../../core/share/owner/share-book.ts';
 import { createDecider } from '../obedient-callers.ts';
 import { createCall, createRule } from '../sample-rules.ts';
 

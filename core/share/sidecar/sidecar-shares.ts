@@ -1,11 +1,11 @@
 // The shares that this sidecar has of limits: whether a call may be decided here, or must be asked for.
 
-import type { BucketTable, Slot } from '../engine/bucket-table.ts';
-import type { LimitRule } from '../policy/plan.ts';
-import { shardOf } from '../quota/shard.ts';
-import type { Standings } from '../standing.ts';
+import type { BucketTable, Slot } from '../../engine/bucket-table.ts';
+import type { LimitRule } from '../../policy/plan.ts';
+import { shardOf } from '../../quota/shard.ts';
+import type { Standings } from '../../standing.ts';
+import { isSpreadable, partOfShape } from '../spreadable.ts';
 import { type AskedBucket, type SharedLimit, ShareHolder } from './share-holder.ts';
-import { isSpreadable, partOfShape } from './spreadable.ts';
 
 /** A share that is known here. */
 type Known = { rule: LimitRule; readonly holder: ShareHolder };

@@ -1,14 +1,14 @@
 // All shares that the owner of a shard gives out: a book for each bucket, and the owner's own buckets without what is shared out.
 
-import type { Call } from '../call.ts';
-import type { Slot } from '../engine/bucket-table.ts';
-import type { LimitRule } from '../policy/plan.ts';
-import type { Ask, LeaseReport } from '../quota/messages.ts';
-import type { OwnerBuckets } from '../quota/owner-buckets.ts';
-import { toWholeCall } from '../quota/shared-call.ts';
-import type { ShareAnswer, ShareReport } from './messages.ts';
+import type { Call } from '../../call.ts';
+import type { Slot } from '../../engine/bucket-table.ts';
+import type { LimitRule } from '../../policy/plan.ts';
+import type { Ask, LeaseReport } from '../../quota/messages.ts';
+import type { OwnerBuckets } from '../../quota/owner-buckets.ts';
+import { toWholeCall } from '../../quota/shared-call.ts';
+import type { ShareAnswer, ShareReport } from '../messages.ts';
+import { isSpreadable, partOfShape } from '../spreadable.ts';
 import { type Beginning, type Holding, ShareBook, type SharedLimit } from './share-book.ts';
-import { isSpreadable, partOfShape } from './spreadable.ts';
 
 /** `sweep` should be called this often. */
 const SWEEP_MS = 150;

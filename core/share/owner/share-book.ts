@@ -1,12 +1,12 @@
 // One token bucket that sidecars share, at its owner: what each of them holds. So a limit spreads out while it is loose, and gathers here as
 // it gets tight.
 
-import { LENT_MEMORY_MS } from '../quota/clocks.ts';
-import type { BucketPart } from '../quota/messages.ts';
+import { LENT_MEMORY_MS } from '../../quota/clocks.ts';
+import type { BucketPart } from '../../quota/messages.ts';
+import { type ShareAnswer, type ShareReport, UNREPORTED_PART } from '../messages.ts';
+import { NO_PART, plus } from '../part.ts';
 import { Headroom } from './headroom.ts';
 import { Holder } from './holder.ts';
-import { type ShareAnswer, type ShareReport, UNREPORTED_PART } from './messages.ts';
-import { NO_PART, plus } from './part.ts';
 
 /** The owner sets the part of a sidecar aside at this part of the time after which that one lives on it. */
 const EARLIER = 0.8;

@@ -1,6 +1,6 @@
 // What the owner of a limit knows of one sidecar that holds a share of it.
 
-import type { ShareReport } from './messages.ts';
+import type { ShareReport } from '../messages.ts';
 
 /** An answer that the sidecar may have, and until when it does not live on the part in it. */
 type SentAnswer = { readonly number: number; readonly part: number; readonly untilMs: number };

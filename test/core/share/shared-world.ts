@@ -11,13 +11,13 @@ import { Borrower } from '../../../core/quota/borrower.ts';
 import { shardOf } from '../../../core/quota/shard.ts';
 import { ShardOwner } from '../../../core/quota/shard-owner.ts';
 import { toSharedCall } from '../../../core/quota/shared-call.ts';
-import { TICK_MS } from '../../../core/share/share-holder.ts';
+import { TICK_MS } from '../../../core/share/sidecar/share-holder.ts';
 import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
 import { readReply, toReplyMessage } from '../../../wire/reply-message.ts';
 import { readReport, toReportMessage } from '../../../wire/report-message.ts';
 import { createDecider } from '../obedient-callers.ts';
+import { type Faults, LossyNetwork } from '../quota/lossy-network.ts';
 import { createCall } from '../sample-rules.ts';
-import { type Faults, LossyNetwork } from './lossy-network.ts';
 
 export type SharedOptions = {
   readonly seed: number;

@@ -1,13 +1,13 @@
 // The shares of one sidecar from the owner of one shard: what its own buckets hold, and what the owner must know.
 
-import type { Call } from '../call.ts';
-import type { Slot } from '../engine/bucket-table.ts';
-import { keyOf } from '../engine/key.ts';
-import type { LimitRule } from '../policy/plan.ts';
-import type { FailureMode } from '../policy/policy.ts';
-import { type BucketPart, REPORT_BOUNDS, textLengthOf } from '../quota/messages.ts';
-import { toSharedCall } from '../quota/shared-call.ts';
-import { type BucketOfCall, type ShareAnswer, type ShareReport, UNREPORTED_PART } from './messages.ts';
+import type { Call } from '../../call.ts';
+import type { Slot } from '../../engine/bucket-table.ts';
+import { keyOf } from '../../engine/key.ts';
+import type { LimitRule } from '../../policy/plan.ts';
+import type { FailureMode } from '../../policy/policy.ts';
+import { type BucketPart, REPORT_BOUNDS, textLengthOf } from '../../quota/messages.ts';
+import { toSharedCall } from '../../quota/shared-call.ts';
+import { type BucketOfCall, type ShareAnswer, type ShareReport, UNREPORTED_PART } from '../messages.ts';
 
 /** `tick` should be called this often. */
 export const TICK_MS = 50;
