@@ -72,15 +72,11 @@ function createSharing(): Decider {
   const shares = decider.sharesOf(shardOf({ namespace: POLICY.namespace, policy: POLICY.name }));
   shares?.follow(true, 0);
   decider.decide(REQUEST, 0);
-  for (const { bucket, session } of shares?.takeReports(0) ?? []) {
-    shares?.take(
-      {
-        ...{ bucket, session, number: 1, leasedTotal: WIDE, part: 1, share: WIDE, elsewhere: 0 },
-        ...{ isCalm: true, goodMs: WIDE, periodEndMs: 0, deniedUnits: 0, denyMs: 0 },
-      },
-      0,
-    );
-  }
+  const answers = (shares?.takeReports(0).shares ?? []).map(({ bucket, session, seq }) => ({
+    ...{ bucket, session, number: 1, asOf: seq, leasedTotal: WIDE, part: 0.5, share: WIDE, elsewhere: 0 },
+    ...{ isCalm: true, goodMs: WIDE, periodEndMs: 0, deniedUnits: 0, denyMs: 0 },
+  }));
+  shares?.take({ equalParts: [], shares: answers, closed: [] }, 0);
   return decider;
 }
 

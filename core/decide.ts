@@ -26,7 +26,7 @@ import {
   refuseUnmetered,
   refuseUntil,
 } from './refuse.ts';
-import type { ShareHolder } from './share/sidecar/share-holder.ts';
+import { type ShareHolder, unitsOf } from './share/sidecar/share-holder.ts';
 import { SidecarShares } from './share/sidecar/sidecar-shares.ts';
 import { type KeyStanding, type Standing, Standings, type Warning } from './standing.ts';
 import type { CostVector } from './unit.ts';
@@ -71,7 +71,6 @@ export class Decider {
    * process, as long as whoever asks saves what is `dueUse`. Without it nothing does.
    */
   constructor(bounds: DeciderBounds, past: Past = {}) {
-    this.#shares = bounds.spreads ? new SidecarShares(this.#buckets, this.#standings) : undefined;
     const sharing = past.isShared === true ? this.#engine : undefined;
     this.#durable = past.saved && new DurableUse(this.#buckets, sharing);
     const use: SlotUse = {
@@ -89,14 +88,14 @@ export class Decider {
         this.#room.forget(slot);
         this.#standings.forget(slot);
         this.#durable?.forget(slot);
-        this.#shares?.forget(slot);
       },
     };
     this.#keys = new KeyTable(this.#buckets, bounds, use, past);
     this.#chains = new ChainCache(this.#keys, bounds.maxChains);
+    const tables = { buckets: this.#buckets, keys: this.#keys, standings: this.#standings };
+    this.#shares = bounds.spreads ? new SidecarShares(tables) : undefined;
     this.ownerBuckets = new OwnerBuckets({
-      ...{ buckets: this.#buckets, keys: this.#keys },
-      ...{ chains: this.#chains, standings: this.#standings },
+      ...tables,
       isAwaited: (slot) => this.#room.isPinned(slot),
       touch: (slot) => this.#durable?.touch([slot]),
       isUnsaved: (slot) => this.#durable?.isUnsaved([slot]) === true,
@@ -128,7 +127,7 @@ export class Decider {
   apply(policySet: PolicySet, nowMs: number): void {
     this.#keys.apply(policySet.rules, nowMs);
     this.#chains.apply(policySet);
-    this.#shares?.apply(policySet.rules);
+    this.#shares?.apply(policySet.rules, nowMs);
     this.#policySet = policySet;
     this.#room.tryAll(nowMs);
   }
@@ -230,9 +229,10 @@ export class Decider {
     const chain = this.#engine.chainOf(reservation);
     const startedAtMs = this.#engine.startedAtMs(reservation);
     if (chain === undefined || startedAtMs === undefined) return false;
-    const settle = (): unknown => this.#engine.settle(reservation, actual, nowMs);
-    if (this.#shares === undefined) settle();
-    else this.#shares.settle(chain.slots, startedAtMs, nowMs, settle);
+    const shares = chain.shared.length === 0 ? undefined : this.#shares;
+    shares?.beforeSettling(chain.slots, nowMs);
+    this.#engine.settle(reservation, actual, nowMs);
+    shares?.afterSettling(chain.slots, startedAtMs, nowMs);
     this.#room.ended(chain, nowMs - startedAtMs, nowMs);
     this.#durable?.touch(chain.slots);
     return true;
@@ -377,7 +377,7 @@ export class Decider {
 
   /** Positions of the buckets that are at owners. Those without one are taken over, and parts that were lent are used. */
   #keptElsewhere(
-    { rules, slots, shared, chargeAt }: Chain,
+    { rules, slots, shared }: Chain,
     { call, cost, terms }: Pick<DecideRequest, 'call' | 'cost' | 'terms'>,
     isNew: boolean,
     nowMs: number,
@@ -390,12 +390,12 @@ export class Decider {
         this.#buckets.takeOver(slot);
         return false;
       }
-      const units = cost[chargeAt[at] as number] as number;
+      const share = known?.rules.has(rule.id) ? undefined : this.#shares?.find(rule, slot, call, nowMs);
+      if (share === undefined) return true;
+      const units = unitsOf(rule, cost);
       // One that was asked about before has been counted.
-      const isFirst = isNew && terms === undefined;
-      if (known?.rules.has(rule.id)) return true;
-      const asked = { rule, slot, call, units };
-      return this.#shares?.isHere(asked, isFirst, nowMs) !== true;
+      if (isNew && terms === undefined) share.count(units, nowMs);
+      return !share.isHere(units, nowMs);
     });
   }
 

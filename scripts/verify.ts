@@ -23,6 +23,7 @@ const WORLDS: readonly { readonly model: string; readonly about: string; readonl
   { model: 'share', about: 'calls that need more than the part', bounds: { ASKS: 1, EPOCHS: 1 } },
   { model: 'share', about: 'three answers', bounds: { ANSWERS: 3, EPOCHS: 1 } },
   { model: 'share', about: 'three answers, two owners, of one part', bounds: { ANSWERS: 3, LIMIT: 1 } },
+  { model: 'aside', about: 'a key that nobody has seen', bounds: {} },
 ];
 
 /** One search. */

@@ -10,7 +10,7 @@ import {
   ShardReplySchema,
 } from '../proto/gen/flyball/v1/control_service_pb.ts';
 import { readAmount, readWhole } from './field.ts';
-import { readShare, toShareMessage } from './share-message.ts';
+import { readEqualPart, readShare, toEqualPartMessage, toShareMessage } from './share-message.ts';
 
 /** The message for a reply. */
 export function toReplyMessage(reply: Reply): ShardReply {
@@ -22,6 +22,8 @@ export function toReplyMessage(reply: Reply): ShardReply {
     answers: reply.answers.map(toAnswerMessage),
     ended: reply.ended.map(BigInt),
     shares: reply.shares.map(toShareMessage),
+    equalParts: reply.equalParts.map(toEqualPartMessage),
+    closed: reply.closed.map(BigInt),
     spreads: reply.spreads,
   });
 }
@@ -56,6 +58,8 @@ export function readReply(message: ShardReply): Reply {
     answers: message.answers.map(readAnswer),
     ended: message.ended.map((id) => readWhole('ended', id)),
     shares: message.shares.map(readShare),
+    equalParts: message.equalParts.map(readEqualPart),
+    closed: message.closed.map((number) => readWhole('closed', number)),
     spreads: message.spreads,
   };
 }

@@ -40,7 +40,12 @@ import { Problem } from '../runtime/problem.ts';
 import { readCall, readRules } from './call-message.ts';
 import { readAmount, readList, readWhole } from './field.ts';
 import { readPart, toPartMessage } from './part-message.ts';
-import { readShareReport, toShareReportMessage } from './share-message.ts';
+import {
+  readEqualPartReport,
+  readShareReport,
+  toEqualPartReportMessage,
+  toShareReportMessage,
+} from './share-message.ts';
 
 /** Bytes of the largest message from a sidecar: no report within its bounds is larger. */
 export const MAX_REQUEST_BYTES = 2 ** 19;
@@ -65,6 +70,7 @@ export function toReportMessage(report: Report): ShardReport {
     topUps: report.topUps.map(({ id, usedSoFar, held = [] }) => ({ id: BigInt(id), usedSoFar, held })),
     leases: report.leases.map(toLeaseMessage),
     shares: report.shares.map(toShareReportMessage),
+    equalParts: report.equalParts.map(toEqualPartReportMessage),
     leaving: report.leaving,
     toldRunning: report.toldRunning,
     revision: BigInt(report.revision),
@@ -171,6 +177,9 @@ export function readReport(message: ShardReport): Report {
     topUps: readList('top_ups', message.topUps, REPORT_BOUNDS.topUps).map(readTopUp),
     leases: readList('leases', message.leases, REPORT_BOUNDS.shares).map(readLease),
     shares: readList('shares', message.shares, REPORT_BOUNDS.shares).map(readShareReport),
+    equalParts: readList('equal_parts', message.equalParts, REPORT_BOUNDS.equalParts).map(
+      readEqualPartReport,
+    ),
     leaving: message.leaving,
     toldRunning: message.toldRunning,
     revision: readWhole('revision', message.revision),

@@ -1,8 +1,12 @@
 // Shares of limits on the wire.
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
-import type { ShareAnswer, ShareReport } from '../core/share/messages.ts';
+import type { EqualPartAnswer, EqualPartReport, ShareAnswer, ShareReport } from '../core/share/messages.ts';
 import type {
+  EqualPart,
+  EqualPartReport as EqualPartReportMessage,
+  EqualPartReportSchema,
+  EqualPartSchema,
   ShareReport as ReportMessage,
   Share,
   ShareReportSchema,
@@ -26,7 +30,10 @@ export function toShareReportMessage(report: ShareReport): MessageInitShape<type
     refunded: BigInt(report.refunded),
     refundAgeMs: BigInt(report.refundAgeMs),
     part: report.part,
-    aloneMs: BigInt(report.aloneMs),
+    seq: BigInt(report.seq),
+    refilled: BigInt(report.refilled),
+    refilledKnown: BigInt(report.refilledKnown),
+    spentUnknown: BigInt(report.spentUnknown),
     typical: report.typical,
     idle: report.isIdle,
     largest: report.largest,
@@ -52,7 +59,10 @@ export function readShareReport(message: ReportMessage): ShareReport {
     refunded: readWhole('shares.refunded', message.refunded),
     refundAgeMs: readWhole('shares.refund_age_ms', message.refundAgeMs),
     part: readPartOfAll('shares.part', message.part),
-    aloneMs: readWhole('shares.alone_ms', message.aloneMs),
+    seq: readWhole('shares.seq', message.seq),
+    refilled: readWhole('shares.refilled', message.refilled),
+    refilledKnown: readWhole('shares.refilled_known', message.refilledKnown),
+    spentUnknown: readWhole('shares.spent_unknown', message.spentUnknown),
     typical: readAmount('shares.typical', message.typical),
     isIdle: message.idle,
     largest: readAmount('shares.largest', message.largest),
@@ -67,6 +77,7 @@ export function toShareMessage(share: ShareAnswer): MessageInitShape<typeof Shar
     bucket: BigInt(share.bucket),
     session: BigInt(share.session),
     number: BigInt(share.number),
+    asOf: BigInt(share.asOf),
     leasedTotal: BigInt(share.leasedTotal),
     part: share.part,
     share: BigInt(share.share),
@@ -85,6 +96,7 @@ export function readShare(message: Share): ShareAnswer {
     bucket: readWhole('shares.bucket', message.bucket),
     session: readWhole('shares.session', message.session),
     number: readWhole('shares.number', message.number),
+    asOf: readWhole('shares.as_of', message.asOf),
     leasedTotal: readWhole('shares.leased_total', message.leasedTotal),
     part: readPartOfAll('shares.part', message.part),
     share: readWhole('shares.share', message.share),
@@ -94,6 +106,60 @@ export function readShare(message: Share): ShareAnswer {
     deniedUnits: readWhole('shares.denied_units', message.deniedUnits),
     denyMs: readWhole('shares.deny_ms', message.denyMs),
     periodEndMs: readWhole('shares.period_end_ms', message.periodEndMs),
+  };
+}
+
+/** The message for what a sidecar says of its equal part. */
+export function toEqualPartReportMessage(
+  report: EqualPartReport,
+): MessageInitShape<typeof EqualPartReportSchema> {
+  return {
+    rule: report.rule,
+    session: BigInt(report.session),
+    acked: BigInt(report.acked),
+    part: report.part,
+    idle: report.isIdle,
+    silentMs: BigInt(report.silentMs),
+    spentBefore: BigInt(report.spentBefore),
+  };
+}
+
+/** Throws a Problem (INVALID) that names the first wrong field. */
+export function readEqualPartReport(message: EqualPartReportMessage): EqualPartReport {
+  return {
+    rule: readRules('equal_parts.rule', [message.rule])[0] ?? '',
+    session: readWhole('equal_parts.session', message.session),
+    acked: readWhole('equal_parts.acked', message.acked),
+    part: readPartOfAll('equal_parts.part', message.part),
+    isIdle: message.idle,
+    silentMs: readWhole('equal_parts.silent_ms', message.silentMs),
+    spentBefore: readWhole('equal_parts.spent_before', message.spentBefore),
+  };
+}
+
+/** The message for what an owner says of an equal part. */
+export function toEqualPartMessage(answer: EqualPartAnswer): MessageInitShape<typeof EqualPartSchema> {
+  return {
+    rule: answer.rule,
+    session: BigInt(answer.session),
+    number: BigInt(answer.number),
+    part: answer.part,
+    goodMs: BigInt(answer.goodMs),
+    calm: answer.isCalm,
+    silentMs: BigInt(answer.silentMs),
+  };
+}
+
+/** Throws a Problem (INVALID) that names the first wrong field. */
+export function readEqualPart(message: EqualPart): EqualPartAnswer {
+  return {
+    rule: message.rule,
+    session: readWhole('equal_parts.session', message.session),
+    number: readWhole('equal_parts.number', message.number),
+    part: readPartOfAll('equal_parts.part', message.part),
+    goodMs: readWhole('equal_parts.good_ms', message.goodMs),
+    isCalm: message.calm,
+    silentMs: readWhole('equal_parts.silent_ms', message.silentMs),
   };
 }
 

@@ -37,6 +37,17 @@ type ExpectedUnits = { readonly milliPerS: number; readonly periodEndMs: number 
 /** A part of a token bucket: thousandths of a unit that it earns per second, and the most units that it holds. */
 type BucketPart = { readonly milliPerS: number; readonly burst: number };
 
+/** A token bucket of which others have something. */
+type LentBucket = {
+  /** Units a window by which it still refills, and by which the whole limit does. */
+  readonly limit: number;
+  readonly wholeLimit: number;
+  /** Units by which it may not fill. */
+  readonly held: number;
+  /** Units that were taken from it, and do not count as used. */
+  readonly aside: number;
+};
+
 // Where the numbers of a bucket stand in its row.
 /** Units left; below 0 is debt. Valid as of UPDATED_AT. */
 const LEVEL = 0;
@@ -62,8 +73,7 @@ export class BucketTable {
   #open = new Int32Array(INITIAL_SLOTS);
   /** Units by which a token bucket may not fill. */
   #withheld = new Float64Array(INITIAL_SLOTS);
-  /** Buckets of which others hold a part: its burst, and the whole limit. */
-  readonly #lent = new Map<Slot, { readonly burst: number; readonly limit: number }>();
+  readonly #lent = new Map<Slot, LentBucket>();
   /** Buckets that have the numbers of a part of somebody else's. */
   readonly #borrowed = new Set<Slot>();
   /** What comes to them from their owners. */
@@ -129,18 +139,13 @@ export class BucketTable {
     this.#withheld[slot] = (this.#withheld[slot] as number) + amount;
   }
 
-  /**
-   * Others may use this part of a token bucket of these numbers: it earns and holds so much less until this is called again.
-   * What it holds beyond is lost.
-   */
-  lend(slot: Slot, { limit, windowMs }: BucketShape, part: BucketPart, nowMs: number): void {
-    this.refill(slot, nowMs);
+  /** Others have something of this token bucket, until this is called again. What it holds beyond is lost. It must have been refilled. */
+  lend(slot: Slot, lent: LentBucket): void {
     const state = this.#state;
     const row = slot << ROW_SHIFT;
-    state[row + LIMIT] = Math.max(0, limit - Math.ceil((part.milliPerS * windowMs) / 1e6));
-    const before = this.#lent.get(slot)?.burst ?? 0;
-    this.#withheld[slot] = (this.#withheld[slot] as number) + part.burst - before;
-    this.#lent.set(slot, { burst: part.burst, limit });
+    state[row + LIMIT] = lent.limit;
+    this.#withheld[slot] = (this.#withheld[slot] as number) + lent.held - (this.#lent.get(slot)?.held ?? 0);
+    this.#lent.set(slot, lent);
     state[row + LEVEL] = this.levelOf(slot) + Math.min(0, this.missingOf(slot));
   }
 
@@ -220,7 +225,7 @@ export class BucketTable {
   /** What is used of a bucket now. It must have been refilled. */
   useOf(slot: Slot, nowMs: number): SavedUse {
     const capacity = this.capacityOf(slot);
-    const used = capacity - this.levelOf(slot);
+    const used = capacity - this.levelOf(slot) - (this.#lent.get(slot)?.aside ?? 0);
     const wallMs = this.#budgets.wallMs(nowMs);
     if (this.isBudget(slot)) {
       const { endMs, lowered } = this.#budgets.of(slot);
@@ -565,7 +570,7 @@ export class BucketTable {
   /** The limit by which waits are told. Of a bucket that is lent a tenth comes back as soon as somebody wants it. */
   #earnedLimit(slot: Slot): number {
     const lent = this.#lent.get(slot);
-    const tenth = lent === undefined ? 0 : Math.ceil(lent.limit / 10);
+    const tenth = lent === undefined ? 0 : Math.ceil(lent.wholeLimit / 10);
     return Math.max(
       this.#at(slot, LIMIT),
       tenth,

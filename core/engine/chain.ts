@@ -37,19 +37,18 @@ export type Chain = {
 
 /** The buckets of these rules, as a whole chain. No tool rule forbids it. */
 export function createChain(rules: readonly LimitRule[], slots: ArrayLike<number>): Chain {
-  const isStrict = (rule: LimitRule) => rule.reserve === 'Strict';
   return {
     whole: undefined,
     rules,
     slots: Int32Array.from(slots),
     unitAt: Uint8Array.from(rules, ({ unitIndex }) => unitIndex),
-    chargeAt: Uint8Array.from(rules, (rule) => (isStrict(rule) ? STRICT : LEARNED) + rule.unitIndex),
-    knownAt: Uint8Array.from(rules, (rule) => knownBlockOf(rule) + rule.unitIndex),
+    chargeAt: Uint8Array.from(rules, chargeAtOf),
+    knownAt: Uint8Array.from(rules, knownAtOf),
     freedByEnds: Array.from(slots).filter((_, at) => isFreedByEnds(rules[at] as LimitRule)),
     timed: positionsOf(rules, ({ unit }) => unit === 'ComputeSeconds'),
     sessions: positionsOf(rules, ({ unit }) => unit === 'Sessions'),
     shared: positionsOf(rules, ({ shared }) => shared),
-    capped: positionsOf(rules, (rule) => !rule.shadow && isStrict(rule) && countsOutput(rule)),
+    capped: positionsOf(rules, (rule) => !rule.shadow && rule.reserve === 'Strict' && countsOutput(rule)),
     zeros: positionsOf(rules, (rule) => !rule.shadow && allowsNothing(rule)),
     shadowZeros: positionsOf(rules, (rule) => rule.shadow && allowsNothing(rule)),
     forbiddenBy: undefined,
@@ -63,6 +62,16 @@ export function chainWithout(whole: Chain, positions: readonly number[]): Chain 
   const { forbiddenBy, shadowForbiddenBy } = whole;
   const part = createChain(whole.rules.filter(isKept), whole.slots.filter(isKept));
   return { ...part, whole, forbiddenBy, shadowForbiddenBy };
+}
+
+/** Where a CallCost says what a rule charges. */
+export function chargeAtOf({ reserve, unitIndex }: LimitRule): number {
+  return (reserve === 'Strict' ? STRICT : LEARNED) + unitIndex;
+}
+
+/** Where it says what the call certainly costs under that rule. */
+export function knownAtOf(rule: LimitRule): number {
+  return knownBlockOf(rule) + rule.unitIndex;
 }
 
 function positionsOf(rules: readonly LimitRule[], has: (rule: LimitRule) => boolean): number[] {

@@ -34,6 +34,14 @@ const OPEN_MS = 1_000;
 
 /** So long after a decision the owner knows of it: until then the grant takes room in its bucket. */
 const DECIDED_MS = 100;
+/** The same where that is little room. */
+const LITTLE_DECIDED_MS = 300;
+
+/**
+ * A report of shares is always answered. What comes up meanwhile waits for that, at most so long, and then goes together: under a hot limit
+ * each call would send a report of its own.
+ */
+const TOGETHER_MS = 100;
 
 type OpenAsk = {
   /** How the call knows it. */
@@ -53,7 +61,14 @@ type OpenAsk = {
 /** What a call used in all; undefined = as reserved. */
 type Over = { readonly used: CostVector | undefined };
 
-type OpenEnd = { readonly open: OpenAsk; readonly over: Over; readonly end: End; sentMs: number };
+/** `isUrgent`: it frees or costs something. Others go with the next report. */
+type OpenEnd = {
+  readonly open: OpenAsk;
+  readonly isUrgent: boolean;
+  readonly over: Over;
+  readonly end: End;
+  sentMs: number;
+};
 
 /** Not sent yet, or to be sent again at once. */
 const DUE = Number.NEGATIVE_INFINITY;
@@ -67,6 +82,8 @@ export class Borrower {
   #seq = 0;
   #nextId = 1;
   #nextNumber = 1;
+  /** No owner has heard of asks with higher numbers. */
+  #lastSent = 0;
   readonly #open = new Map<number, OpenAsk>();
   /** The same by the number that the owner knows, ascending. */
   readonly #byNumber = new Map<number, OpenAsk>();
@@ -77,9 +94,11 @@ export class Borrower {
   /** When reports were sent, as long as what answers them could be good. */
   readonly #sentMs = new Map<number, number>();
   #lastReportMs = DUE;
-  /** Answered since the last report, and since when some were granted. */
+  /** No report leaves before, unless a reply comes. */
+  #quietUntilMs = DUE;
+  /** Answered since the last report, and when the owner must hear of them. */
   readonly #decided: number[] = [];
-  #decidedSinceMs = Number.POSITIVE_INFINITY;
+  #decidedDueMs = Number.POSITIVE_INFINITY;
   #isLeaving = false;
 
   /** `shares`: what the owner of the shard gives to this sidecar. */
@@ -112,8 +131,11 @@ export class Borrower {
       return;
     }
     this.#drop(open);
+    // Without an owner these would pile up.
+    if (open.ask.id > this.#lastSent) return;
+    const isUrgent = !open.isGranted || this.#shares?.canWait(open.wanted, used) !== true;
     const end = { id: open.ask.id, used: beyond(used, open.charged) };
-    this.#ends.set(end.id, { open, over: { used }, end, sentMs: DUE });
+    this.#ends.set(end.id, { open, over: { used }, end, sentMs: DUE, isUrgent });
   }
 
   /** What the call has used so far, and what it is to hold. */
@@ -134,15 +156,14 @@ export class Borrower {
   take(reply: Reply, nowMs: number): readonly Answer[] {
     const isOlder = reply.epoch === this.#epoch ? reply.session < this.#session : reply.epoch < this.#epoch;
     if (isOlder) return [];
+    if (reply.inReplyTo === 0 || reply.inReplyTo >= this.#seq) this.#quietUntilMs = DUE;
     this.#shares?.follow(reply.spreads, nowMs);
     if (reply.epoch !== this.#epoch || reply.session !== this.#session) {
       this.#adopt(reply);
       return [];
     }
     for (const id of reply.ended) this.#ends.delete(id);
-    const sentMs = this.#sentMs.get(reply.inReplyTo) ?? DUE;
-    this.#shares?.heard(sentMs, nowMs);
-    for (const answer of reply.shares) this.#shares?.take(answer, nowMs);
+    this.#shares?.take(reply, nowMs);
     return reply.answers.flatMap((answer) => this.#answered(answer, nowMs) ?? []);
   }
 
@@ -156,7 +177,11 @@ export class Borrower {
     const topUps = [...this.#topUps.values()].slice(0, SENT_TOP_UPS);
     for (const { id } of topUps) this.#topUps.delete(id);
     const decided = this.#decided.splice(0, REPORT_BOUNDS.decided);
-    this.#decidedSinceMs = this.#decided.length === 0 ? Number.POSITIVE_INFINITY : DUE;
+    this.#decidedDueMs = this.#decided.length === 0 ? Number.POSITIVE_INFINITY : DUE;
+    const { equalParts = [], shares = [] } = this.#shares?.takeReports(nowMs) ?? {};
+    if (shares.length > 0) this.#quietUntilMs = nowMs + TOGETHER_MS;
+    const asks = takeDue(this.#dueAsks(nowMs), REPORT_BOUNDS.asks, nowMs).map(({ ask }) => ask);
+    this.#lastSent = Math.max(this.#lastSent, asks.at(-1)?.id ?? 0);
     return {
       shard: this.#shard,
       epoch: this.#epoch,
@@ -165,11 +190,12 @@ export class Borrower {
       revision,
       decided,
       endedBelow: Math.min(firstOf(this.#byNumber)?.ask.id ?? this.#nextNumber, ...this.#ends.keys()),
-      asks: takeDue(this.#dueAsks(nowMs), REPORT_BOUNDS.asks, nowMs).map(({ ask }) => ask),
+      asks,
       ends: takeDue(this.#ends.values(), REPORT_BOUNDS.ends, nowMs).map(({ end }) => end),
       topUps,
       leases: [],
-      shares: this.#shares?.takeReports(nowMs) ?? [],
+      equalParts,
+      shares,
       // Calls that ran before are the first to be asked for.
       toldRunning: firstOf(this.#waiting)?.ask.isRunning !== true,
       leaving: this.#isLeaving,
@@ -189,22 +215,24 @@ export class Borrower {
 
   /** When there is something to say at the latest; Infinity for never. */
   get nextReportMs(): number {
-    if (this.#shares?.isReportDue) return DUE;
+    if (this.#shares?.isReportDue) return this.#quietUntilMs;
     const isOpen = this.#open.size > 0;
     let nextMs = Math.min(
-      this.#decidedSinceMs + DECIDED_MS,
+      this.#decidedDueMs,
       isOpen ? this.#lastReportMs + OPEN_MS : Number.POSITIVE_INFINITY,
       this.#waiting.size > 0 ? this.#lastReportMs + WAITING_MS : Number.POSITIVE_INFINITY,
     );
     for (const { sentMs } of this.#waiting.values()) nextMs = Math.min(nextMs, sentMs + REPEAT_MS);
-    for (const { sentMs } of this.#ends.values()) nextMs = Math.min(nextMs, sentMs + REPEAT_MS);
-    return nextMs;
+    for (const { sentMs, isUrgent } of this.#ends.values())
+      nextMs = Math.min(nextMs, (isUrgent ? sentMs : this.#lastReportMs) + REPEAT_MS);
+    return Math.max(nextMs, this.#quietUntilMs);
   }
 
   /** The way to the owner broke, or another one took over: all that was not answered is said again at once, and be it nothing. */
   repeat(): void {
     this.#shares?.doubt();
-    this.#decidedSinceMs = DUE;
+    this.#quietUntilMs = DUE;
+    this.#decidedDueMs = DUE;
     for (const open of this.#waiting.values()) open.sentMs = DUE;
     for (const end of this.#ends.values()) end.sentMs = DUE;
   }
@@ -216,9 +244,9 @@ export class Borrower {
 
   /** The sidecar stops, and every call has ended: the next report says so. */
   leave(): void {
-    this.#shares?.leave();
     this.#isLeaving = true;
-    this.#decidedSinceMs = DUE;
+    this.#quietUntilMs = DUE;
+    this.#decidedDueMs = DUE;
   }
 
   #add(known: Pick<OpenAsk, 'id' | 'wanted' | 'charged' | 'over'>, isRunning: boolean): void {
@@ -254,7 +282,8 @@ export class Borrower {
       this.#add({ id, wanted, charged: undefined, over: undefined }, false);
       return undefined;
     }
-    this.#decidedSinceMs = Math.min(this.#decidedSinceMs, nowMs);
+    const waitMs = this.#shares?.canWait(wanted, undefined) ? LITTLE_DECIDED_MS : DECIDED_MS;
+    this.#decidedDueMs = Math.min(this.#decidedDueMs, nowMs + waitMs);
     this.#decided.push(ask.id);
     this.#waiting.delete(ask.id);
     open.isGranted = true;
@@ -269,7 +298,7 @@ export class Borrower {
   #adopt({ epoch, session }: Reply): void {
     this.#epoch = epoch;
     this.#session = session;
-    this.#decidedSinceMs = DUE;
+    this.#decidedDueMs = DUE;
     this.#shares?.adopt();
     const opens = [...this.#open.values()];
     const ends = [...this.#ends.values()];

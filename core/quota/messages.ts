@@ -7,7 +7,7 @@ import type { Call } from '../call.ts';
 import type { CallCost, Metering } from '../cost.ts';
 import type { OutputCap } from '../output-cap.ts';
 import type { DenyClass, Reason } from '../refusal.ts';
-import type { ShareAnswer, ShareReport } from '../share/messages.ts';
+import type { ShareAnswers, ShareReports } from '../share/messages.ts';
 import type { CostVector } from '../unit.ts';
 
 /** Who calls and what, as far as keys of buckets are made of it. Never prompts or arguments. */
@@ -65,7 +65,7 @@ export type TopUp = {
  * the next one, at once. Shares, and the characters of the calls that tell which buckets they are of, always fit one report.
  */
 export const REPORT_BOUNDS = {
-  ...{ decided: 5_000, asks: 100, ends: 1_000, topUps: 1_000, shares: 100 },
+  ...{ decided: 5_000, asks: 100, ends: 1_000, topUps: 1_000, shares: 100, equalParts: 64 },
   text: 65_536,
   shareText: 32_768,
 } as const;
@@ -83,7 +83,7 @@ export function textLengthOf({ rules, call }: Pick<Ask, 'rules' | 'call'>): numb
 }
 
 /** From a sidecar to the owner of a shard. */
-export type Report = {
+export type Report = ShareReports & {
   readonly shard: number;
   /** As adopted from the owner; both 0 before the first answer. */
   readonly epoch: number;
@@ -104,7 +104,6 @@ export type Report = {
   readonly topUps: readonly TopUp[];
   /** Of sidecars of earlier versions alone. */
   readonly leases: readonly LeaseReport[];
-  readonly shares: readonly ShareReport[];
   /**
    * This owner has answered for every call that runs here since before it was adopted: it knows of all slots that are in use. One
    * report may not hold them all.
@@ -149,7 +148,7 @@ export type Answer = {
 );
 
 /** From the owner of a shard to a sidecar. */
-export type Reply = {
+export type Reply = ShareAnswers & {
   readonly shard: number;
   readonly epoch: number;
   readonly session: number;
@@ -163,7 +162,6 @@ export type Reply = {
   readonly answers: readonly Answer[];
   /** Ends that were taken in. */
   readonly ended: readonly number[];
-  readonly shares: readonly ShareAnswer[];
 };
 
 /** A part of a token bucket. Whole numbers, so that parts add up exactly. */

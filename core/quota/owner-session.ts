@@ -1,6 +1,7 @@
 // One sidecar at the owner of a shard: what it asks for, and what it is yet to hear.
 
 import type { Chain } from '../engine/chain.ts';
+import { NO_SHARE_ANSWERS, type ShareAnswers } from '../share/messages.ts';
 import { AskBook } from './ask-book.ts';
 import type { Answer, Reply } from './messages.ts';
 
@@ -72,7 +73,7 @@ export class OwnerSession {
    */
   takeReply(
     from: Pick<Reply, 'shard' | 'epoch' | 'spreads'>,
-    findShares: (sidecar: string) => Reply['shares'] | undefined,
+    findShares: (sidecar: string) => ShareAnswers | undefined,
   ): Reply | undefined {
     if (this.#unsavedEnds.size === 0) this.#listeners.delete(this);
     const [mustAdopt, mustLease, answers, ended] = [
@@ -82,7 +83,7 @@ export class OwnerSession {
       this.#ended,
     ];
     if (!mustAdopt && !mustLease && answers.length + ended.length === 0) return undefined;
-    const shares = mustLease && !mustAdopt ? findShares(this.sidecar) : [];
+    const shares = mustLease && !mustAdopt ? findShares(this.sidecar) : NO_SHARE_ANSWERS;
     if (shares === undefined) this.#listeners.add(this);
     if (shares === undefined && answers.length + ended.length === 0) return undefined;
     this.#mustAdopt = false;
@@ -90,6 +91,6 @@ export class OwnerSession {
     this.#answers = [];
     this.#ended = [];
     const inReplyTo = mustAdopt ? 0 : this.seq;
-    return { ...from, session: this.number, inReplyTo, answers, ended, shares: shares ?? [] };
+    return { ...from, session: this.number, inReplyTo, answers, ended, ...(shares ?? NO_SHARE_ANSWERS) };
   }
 }

@@ -10,7 +10,7 @@ import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import type { Refusal } from '../refusal.ts';
 import { refuseOwnerless, refuseUnsaved } from '../refuse.ts';
 import { UNSENT } from '../settlement.ts';
-import { type LentPart, ShareDesk } from '../share/owner/share-desk.ts';
+import { type AskingCall, type LentPart, ShareDesk } from '../share/owner/share-desk.ts';
 import type { KeyStanding } from '../standing.ts';
 import { type AskCount, heldMsOf, type OpenAsk } from './ask-book.ts';
 import { GrantBook } from './grant-book.ts';
@@ -73,11 +73,8 @@ export class ShardOwner {
     this.#spreads = start.spreads === true;
     this.#shares = new ShareDesk(
       this.#decider.ownerBuckets,
+      this.#takeover,
       (sidecar) => this.#sessions.get(sidecar)?.lease(),
-      {
-        hasStrangers: this.#takeover.hasStrangers,
-        emptyAtMs: this.#takeover.past.emptyAtMs ?? Number.NEGATIVE_INFINITY,
-      },
       nowMs,
     );
     this.#wokenAtMs = nowMs;
@@ -107,7 +104,7 @@ export class ShardOwner {
   /** What sidecars have been lent. */
   lentParts(nowMs: number): readonly LentPart[] {
     const silentMs = (sidecar: string): number => nowMs - (this.#sessions.get(sidecar)?.heardMs ?? nowMs);
-    return this.#shares.holdings(silentMs);
+    return this.#shares.holdings(silentMs, nowMs);
   }
 
   /** Revision of the policies in force; -1 before the first. */
@@ -136,14 +133,20 @@ export class ShardOwner {
     session.seq = report.seq;
     session.revision = report.revision;
     session.heardMs = nowMs;
+    // Reports may be read before a timer that is late.
+    if (nowMs >= this.#shares.nextSweepMs) this.#sweepShares(nowMs);
     this.#shares.keep(sidecar, report.leases, nowMs);
-    if (this.#spreads) this.#shares.report(sidecar, report.shares, nowMs);
-    if (report.shares.length > 0) session.lease();
-    if (report.toldRunning) this.#heard(sidecar, nowMs);
+    // What a sidecar has of limits that are not known here yet would not be counted.
+    const isCounted =
+      this.#revision >= report.revision || report.equalParts.length + report.shares.length === 0;
+    if (this.#spreads && this.#revision >= 0) this.#shares.report(sidecar, report, nowMs);
+    if (report.toldRunning && isCounted) this.#heard(sidecar, nowMs);
     this.#takeIn(sidecar, session, report, nowMs);
-    this.#shares.lease(sidecar, nowMs);
     if (report.leaving) this.gone(sidecar, nowMs);
-    this.#goOn(nowMs);
+    // What came back is for calls that wait first.
+    this.#decideWaiting(nowMs);
+    this.#shares.lease(sidecar, nowMs);
+    this.#answer(nowMs);
   }
 
   /** The sidecar has never asked for anything here. Returns whether that changes anything: thousands say so at once. */
@@ -204,7 +207,7 @@ export class ShardOwner {
     const from = { shard: this.#shard, epoch: this.#epoch, spreads: this.#spreads };
     // Some have to wait on.
     for (const session of [...this.#listeners]) {
-      const reply = session.takeReply(from, (sidecar) => this.#shares.answersFor(sidecar, nowMs));
+      const reply = session.takeReply(from, (sidecar) => this.#shares.takeAnswers(sidecar, nowMs));
       if (reply !== undefined) replies.set(session.sidecar, reply);
     }
     return replies;
@@ -335,17 +338,16 @@ export class ShardOwner {
 
   /** Undefined while others may give back what it lacks. */
   #decideAsked(open: OpenAsk, request: DecideRequest, nowMs: number): Decision | undefined {
-    const asking = { sidecar: open.sidecar, rules: open.ask.rules, call: request.call, cost: request.cost };
+    const asking = toAskingCall(open);
     const { kept, comesByMs } = this.#shares.asked(asking, nowMs);
     if (comesByMs > nowMs) {
-      this.#comesByMs = comesByMs;
+      this.#comesByMs = this.#comesByMs > nowMs ? Math.min(this.#comesByMs, comesByMs) : comesByMs;
       open.state = { kind: 'early' };
       this.#early.add(open);
       return undefined;
     }
     const decision = this.#decider.ownerBuckets.keeping(kept, () => this.#decider.decide(request, nowMs));
-    if (decision.kind === 'admit') this.#shares.granted(asking, nowMs);
-    else if (decision.kind === 'refuse' && decision.refusal.waitMs > 0) this.#shares.denied(asking, nowMs);
+    if (decision.kind === 'refuse' && decision.refusal.waitMs > 0) this.#shares.denied(asking, nowMs);
     return decision;
   }
 
@@ -355,6 +357,7 @@ export class ShardOwner {
       this.#refuse(open, final.refusal, nowMs);
       return;
     }
+    this.#shares.granted(toAskingCall(open), nowMs);
     this.#grants.add(open, final, nowMs);
   }
 
@@ -404,11 +407,16 @@ export class ShardOwner {
   }
 
   #sweepShares(nowMs: number): void {
-    this.#shares.sweep((rule) => this.#takeover.strangePart(rule, this.#sessions.size, nowMs), nowMs);
+    this.#shares.sweep(this.#sessions.size, nowMs);
   }
 
   /** Everything that may have become possible. */
   #goOn(nowMs: number): void {
+    this.#decideWaiting(nowMs);
+    this.#answer(nowMs);
+  }
+
+  #decideWaiting(nowMs: number): void {
     this.#grants.letGoOld(nowMs);
     // Some may have to wait on.
     for (const open of [...this.#early]) {
@@ -423,7 +431,6 @@ export class ShardOwner {
       if (this.#isOutdated(open)) this.#undo(open, decision, nowMs);
       else this.#decided(open, decision, nowMs);
     }
-    this.#answer(nowMs);
   }
 
   /** Once nobody is missing who may hold something of an earlier owner, nothing is kept for them. Returns whether that is now. */
@@ -466,6 +473,10 @@ function toRequest({
     callerHash: () => callerHash,
     terms: { kind: 'asked', rules },
   };
+}
+
+function toAskingCall({ sidecar, ask: { rules, call, cost } }: OpenAsk): AskingCall {
+  return { sidecar, rules, call: toWholeCall(call), cost };
 }
 
 function toFinal(decision: Exclude<Decision, { kind: 'hold' }>): FinalDecision {

@@ -37,7 +37,7 @@ export class Takeover {
   readonly grantsFromMs: number;
   /** From then on it is known what is used of every bucket. */
   readonly knowsAllFromMs: number;
-  readonly #startedAtMs: number;
+  readonly startedAtMs: number;
   /** Sidecars that may have something of an earlier owner, and were not heard. */
   readonly #strangers: Set<string>;
 
@@ -50,8 +50,18 @@ export class Takeover {
     this.knowsAllFromMs = knowsAll ? nowMs : this.grantsFromMs + SLOW_MS;
     this.past = { saved, handedOver, emptyAtMs: knowsAll ? undefined : this.grantsFromMs };
     this.#unclaimed = handedOver ?? [];
-    this.#startedAtMs = nowMs;
+    this.startedAtMs = nowMs;
     this.#strangers = new Set(isFirst ? [] : expected);
+  }
+
+  /** When every bucket that is not saved was empty. -Infinity: it is known what was left. */
+  get emptyAtMs(): number {
+    return this.past.emptyAtMs ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /** By then every sidecar that can reach the owner has been heard; -Infinity once all are. */
+  get heardByMs(): number {
+    return this.hasStrangers ? this.startedAtMs + LEARNING_MS : Number.NEGATIVE_INFINITY;
   }
 
   get hasStrangers(): boolean {
@@ -70,7 +80,7 @@ export class Takeover {
 
   /** What was handed over and nobody has claimed, for the next owner: nothing once those buckets are full. */
   unclaimed(nowMs: number): readonly UseRecord[] {
-    return nowMs < this.#startedAtMs + SLOW_MS ? this.#unclaimed : [];
+    return nowMs < this.startedAtMs + SLOW_MS ? this.#unclaimed : [];
   }
 
   /**
@@ -78,7 +88,7 @@ export class Takeover {
    * `heard`: sidecars that were.
    */
   strangePart({ failureMode }: Pick<LimitRule, 'failureMode'>, heard: number, nowMs: number): number {
-    const untilMs = this.#startedAtMs + (failureMode === 'Closed' ? OUTLIVED_MS : LEARNING_MS);
+    const untilMs = this.startedAtMs + (failureMode === 'Closed' ? OUTLIVED_MS : LEARNING_MS);
     const { size } = this.#strangers;
     return nowMs < untilMs && size > 0 ? 1 : size / Math.max(1, size + heard);
   }
@@ -86,6 +96,6 @@ export class Takeover {
   /** While there are strangers: may one have calls that hold slots of this limit? */
   isInDoubt({ shape, failureMode }: LimitRule, nowMs: number): boolean {
     if (shape.windowMs !== 0) return false;
-    return nowMs < this.#startedAtMs + (failureMode === 'Closed' ? OUTLIVED_MS : LEARNING_MS);
+    return nowMs < this.startedAtMs + (failureMode === 'Closed' ? OUTLIVED_MS : LEARNING_MS);
   }
 }

@@ -1,6 +1,6 @@
 // What a sidecar and the owner of a shard say to each other of shares: docs/adr/0021-local-shares.md, verify/share.pml.
 //
-// Amounts are totals since the sidecar began, so lost, doubled and late messages do no harm. Units are whole. Times are milliseconds.
+// Amounts are totals since a share began, so lost, doubled and late messages do no harm. Units are whole. Times are milliseconds.
 
 import type { HeldLease } from '../quota/messages.ts';
 
@@ -10,57 +10,90 @@ import type { HeldLease } from '../quota/messages.ts';
  */
 export const UNREPORTED_PART = 1 / 64;
 
+/** After this time a silent sidecar is forgotten. One that has had no answer since its start reports it as `silentMs`. */
+export const LONGEST_SILENCE_MS = 86_400_000;
+
 /** Which bucket is meant: that of this call under this rule. */
 export type BucketOfCall = Pick<HeldLease, 'rule' | 'call'>;
 
-/** From a sidecar, about its share of one bucket. */
-export type ShareReport = {
-  /** The sidecar's number for the bucket. It never means another one. */
-  readonly bucket: number;
-  /** Said until an answer of this session was taken. */
-  readonly of: BucketOfCall | undefined;
-  /** The sidecar begins a new one with each owner, and after it has lived on its part. */
+/** From a sidecar, about a part of a rate on which it lives when it is cut off. */
+export type PartReport = {
+  /** The sidecar begins a new one with each owner, and when an answer has expired. */
   readonly session: number;
   /** The last answer of this session that it took; 0: none. */
   readonly acked: number;
+  /** From 0 to 1. */
+  readonly part: number;
+  /** No call for a minute. */
+  readonly isIdle: boolean;
+};
+
+/** From the owner, about such a part. */
+export type PartAnswer = {
+  readonly session: number;
+  /** Ascending. */
+  readonly number: number;
+  readonly part: number;
+  /** The answer is good for so long from its receipt. Then the sidecar lives on its part. */
+  readonly goodMs: number;
+  /** Less than half of the limit is in use. */
+  readonly isCalm: boolean;
+};
+
+/** About the part that a sidecar has of every bucket of a rate, also of those that it has never used. */
+export type EqualPartReport = PartReport & {
+  readonly rule: string;
+  /** As in the last answer, and the time since. */
+  readonly silentMs: number;
+  /** The most that an earlier process of this sidecar has spent of any bucket while it was cut off. */
+  readonly spentBefore: number;
+};
+
+export type EqualPartAnswer = PartAnswer & {
+  readonly rule: string;
+  /** No sidecar has lived on its part for longer. */
+  readonly silentMs: number;
+};
+
+/** From a sidecar, about its share of one bucket. Its `part` goes by use, and comes on top of the equal one. */
+export type ShareReport = PartReport & {
+  /** The sidecar's number for the share. Ascending: a share that begins again has another one. */
+  readonly bucket: number;
+  /** Said until an answer of this session was taken. */
+  readonly of: BucketOfCall | undefined;
+  /** Ascending over the reports of this share. */
+  readonly seq: number;
   readonly leasedTotal: number;
   readonly returned: number;
   /** What it may spend now; below 0 it owes. */
   readonly level: number;
+  /** What it took without a lease while it was cut off, counted when that ends; and how much of that an owner knows. */
+  readonly refilled: number;
+  readonly refilledKnown: number;
+  /** What it has spent of its leases that no owner knows. */
+  readonly spentUnknown: number;
   /** What calls that are over had set aside and did not use. */
   readonly refunded: number;
   /** How long ago the first call was admitted whose refund the owner may not know. */
   readonly refundAgeMs: number;
-  /** The part of the limit, from 0 to 1, on which it lives when it is cut off. */
-  readonly part: number;
-  /** For so long it has lived on it by now; 0: it does not. */
-  readonly aloneMs: number;
   /** What a call usually costs, and the most that one has cost. */
   readonly typical: number;
   readonly largest: number;
   /** As in the last answer. */
   readonly periodEndMs: number;
-  /** No call for a minute. */
-  readonly isIdle: boolean;
-  /** The sidecar has given all of it back, and lives on no part. */
+  /** The sidecar has given all of it back. */
   readonly isOver: boolean;
 };
 
 /** From the owner, about the share of one bucket. */
-export type ShareAnswer = {
+export type ShareAnswer = PartAnswer & {
   /** As in ShareReport. */
   readonly bucket: number;
-  readonly session: number;
-  /** Ascending. */
-  readonly number: number;
+  /** The last report of this share that the owner has counted. */
+  readonly asOf: number;
   readonly leasedTotal: number;
-  readonly part: number;
   /** What the sidecar should hold; more goes back. */
   readonly share: number;
-  /** Less than half of the limit is in use. */
-  readonly isCalm: boolean;
-  /** The answer is good for so long from its receipt. Then the sidecar lives on its part. */
-  readonly goodMs: number;
   /** When the period of a budget ends in which the owner has counted this, by its wall clock; 0 for other limits. */
   readonly periodEndMs: number;
   /** Units of the bucket that the owner and other sidecars have, as far as the owner has heard. */
@@ -69,3 +102,25 @@ export type ShareAnswer = {
   readonly deniedUnits: number;
   readonly denyMs: number;
 };
+
+/** All that one report says of shares. */
+export type ShareReports = {
+  readonly equalParts: readonly EqualPartReport[];
+  readonly shares: readonly ShareReport[];
+};
+
+/** All that one reply says of shares. */
+export type ShareAnswers = {
+  readonly equalParts: readonly EqualPartAnswer[];
+  readonly shares: readonly ShareAnswer[];
+  /** Shares of which the owner knows that they are over. */
+  readonly closed: readonly number[];
+};
+
+/** A reply that says nothing of them. */
+export const NO_SHARE_ANSWERS: ShareAnswers = { equalParts: [], shares: [], closed: [] };
+
+/** What a sidecar has spent of its leases. */
+export function spentOf({ leasedTotal, returned, level }: ShareReport): number {
+  return leasedTotal - returned - level;
+}

@@ -46,15 +46,18 @@ export function readHello(hello: Hello, podUid: string): SidecarIdentity {
  * Throws a Problem (FORBIDDEN) when a report is about calls of another sidecar, or limits of another namespace, so that nobody uses up
  * the buckets of others.
  */
-export function checkCalls({ namespace, name }: SidecarIdentity, { asks, leases }: Report): void {
-  const held = leases.flatMap(({ before }) => before ?? []);
+export function checkCalls(
+  { namespace, name }: SidecarIdentity,
+  { asks, leases, shares, equalParts }: Report,
+): void {
+  const held = [...leases.flatMap(({ before }) => before ?? []), ...shares.flatMap(({ of }) => of ?? [])];
   const foreign = [...asks, ...held].find(({ call }) => call.tenant !== namespace || call.pod !== name)?.call;
   if (foreign !== undefined)
     throw new Problem(
       'FORBIDDEN',
       `a call is of ${foreign.tenant}/${foreign.pod}, and the sidecar is ${namespace}/${name}`,
     );
-  const rules = [...asks.flatMap((ask) => ask.rules), ...held.map(({ rule }) => rule)];
+  const rules = [...asks.flatMap((ask) => ask.rules), ...[...held, ...equalParts].map(({ rule }) => rule)];
   const owner = rules.map(namespaceOfRule).find((each) => each !== undefined && each !== namespace);
   if (owner !== undefined)
     throw new Problem(

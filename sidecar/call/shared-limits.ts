@@ -25,8 +25,10 @@ export type SharedAnswer = {
       readonly remaining: ReadonlyMap<string, number>;
       /** The output tokens that they have left the call as its cap; infinite where they left it as it was. */
       readonly outputCap: number;
-      /** The rules that have no owner at the moment, and that this process is to enforce alone. */
+      /** The rules that have no owner at the moment: this process decides about them. */
       readonly alone: readonly LimitRule[];
+      /** Those of them of which it enforces the whole limit. Of the others it has its share. */
+      readonly whole: readonly LimitRule[];
     }
   | { readonly kind: 'refused'; readonly refusal: Refusal }
 );

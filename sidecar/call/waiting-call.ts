@@ -67,7 +67,7 @@ export class WaitingCall {
     this.#request = {
       ...this.#request,
       maxHoldMs: Math.max(0, maxHoldMs - tookMs),
-      terms: toTerms(terms, rules, answer.alone),
+      terms: toTerms(terms, rules, answer),
     };
     this.lower(answer.outputCap);
   }
@@ -120,11 +120,14 @@ export class WaitingCall {
 function toTerms(
   earlier: SharedTerms | undefined,
   asked: readonly LimitRule[],
-  alone: readonly LimitRule[],
+  { alone, whole }: Extract<SharedAnswer, { kind: 'granted' }>,
 ): SharedTerms {
   const known = earlier?.kind === 'granted' ? earlier : undefined;
   const rules = new Set(known?.rules);
   const own = new Set(known?.alone);
-  for (const rule of asked) (alone.includes(rule) ? own : rules).add(rule.id);
+  for (const { id } of asked) rules.add(id);
+  // What was granted before a hold has been given back.
+  for (const { id } of alone) rules.delete(id);
+  for (const { id } of whole) own.add(id);
   return { kind: 'granted', rules, alone: own };
 }

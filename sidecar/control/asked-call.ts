@@ -9,7 +9,7 @@ import { toWholeRefusal } from '../../core/quota/shared-refusal.ts';
 import type { Refusal } from '../../core/refusal.ts';
 import { refuseOwnerless } from '../../core/refuse.ts';
 import { UNSENT } from '../../core/settlement.ts';
-import { isSpreadable } from '../../core/share/spreadable.ts';
+import { isSpreadable } from '../../core/share/shared-limit.ts';
 import type { CostVector } from '../../core/unit.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Grant, SharedAnswer } from '../call/shared-limits.ts';
@@ -32,6 +32,7 @@ export type AskedCallOptions = {
 type Part = AskedPart & {
   /** Of the ask; 0 where nobody is asked. */
   id: number;
+  /** alone: no owner answers, and this process decides: by its shares, or by the whole limit where it may. */
   state: 'asked' | 'granted' | 'alone';
   grantedMs: number;
 };
@@ -87,11 +88,25 @@ export class AskedCall implements Grant {
   look(nowMs: number): void {
     for (const part of this.#parts) {
       if (this.#isOver) return;
-      const untilMs = part.desk.patientUntilMs(this.#sinceMs, this.#holdMs);
-      if (part.state !== 'asked' || nowMs < untilMs) continue;
-      part.desk.gaveUp();
-      this.#goOnWithout(part, part.rules.every(mayBeAlone));
+      if (part.state === 'asked') this.#lookAt(part, nowMs);
     }
+  }
+
+  #lookAt(part: Part, nowMs: number): void {
+    const { desk, rules } = part;
+    const isLate = nowMs >= desk.patientUntilMs(this.#sinceMs, this.#holdMs);
+    if (isLate) desk.gaveUp();
+    else if (!desk.isLost(nowMs)) return;
+    const { request } = this.#options;
+    const hereAtMs = Math.max(
+      ...rules.map((rule) => (mayBeAlone(rule) ? nowMs : desk.hereAtMs(rule, request, nowMs))),
+    );
+    if (hereAtMs <= nowMs) this.#goOnWithout(part, true);
+    else if (
+      isLate &&
+      hereAtMs > this.#sinceMs + Math.min(request.maxHoldMs, request.patienceMs ?? request.maxHoldMs)
+    )
+      this.#goOnWithout(part, false);
   }
 
   #ask({ desk, rules }: AskedPart): Part {
@@ -170,7 +185,13 @@ export class AskedCall implements Grant {
     const { ended, answered } = this.#options;
     this.#undecided = undefined;
     ended(alone.length > 0 ? 'alone' : 'granted', this.#clock.nowMs() - this.#sinceMs);
-    const granted = { grant: this, remaining: this.#remaining, alone, outputCap: this.#outputCap };
+    const granted = {
+      grant: this,
+      remaining: this.#remaining,
+      alone,
+      whole: alone.filter(mayBeAlone),
+      outputCap: this.#outputCap,
+    };
     answered({ kind: 'granted', heldMs: this.#heldMs, ...granted });
   }
 

@@ -75,7 +75,6 @@ export class ControlPlane {
       revision: () => this.#revision,
       sharesOf: (shard) => this.#sharesOf(shard),
       streamOf: (shard) => this.#link?.streamOf(shard),
-      keep: this.#keptParts && ((parts) => this.#keptParts?.write(parts)),
       ended: (outcome, tookMs) => this.#asked(outcome, tookMs),
     });
     observe(options.metrics, { replicas: () => this.#replicas, ownerless: () => this.#ownerless });
@@ -146,7 +145,10 @@ export class ControlPlane {
 
   #sharesOf(shard: number): ShareHolder | undefined {
     if (this.#follower === undefined) throw new Error('nothing is shared before there are policies');
-    return this.#follower.sharesOf(shard);
+    const shares = this.#follower.sharesOf(shard);
+    const parts = this.#keptParts;
+    if (parts !== undefined) shares?.keepWith((kept) => parts.write(shard, kept));
+    return shares;
   }
 
   /** Puts what was kept into force, and returns the registry that it is of; '' where nothing was, or nothing that can be used. */
@@ -158,7 +160,7 @@ export class ControlPlane {
     }
     this.#keptRevision = kept.revision;
     for (const [shard, parts] of this.#keptParts?.read() ?? [])
-      this.#sharesOf(shard)?.resume(parts, this.#options.clock.nowMs());
+      this.#sharesOf(shard)?.resume(parts, this.#options.workload, this.#options.clock.nowMs());
     return kept.lineage;
   }
 
@@ -188,12 +190,18 @@ export class ControlPlane {
       listener: {
         policies: (received, of) => this.#take(policies, received, of),
         reply: (reply) => this.#asks.take(reply),
-        changed: () => this.#asks.connect(),
+        changed: () => this.#connected(),
         asked: () => this.#asks.shards,
       },
       clock,
       log,
     });
+  }
+
+  #connected(): void {
+    if (this.#replicas.connected > 0)
+      for (const shard of this.#asks.shards) this.#sharesOf(shard)?.succeed(this.#options.clock.nowMs());
+    this.#asks.connect();
   }
 
   #hello(): Hello {

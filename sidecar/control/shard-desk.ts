@@ -1,5 +1,7 @@
 // What this sidecar asks of one shard, whoever owns it: the borrower, a stream to the owner, and who waits for which answer.
 
+import type { DecideRequest } from '../../core/decide-request.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
 import { Borrower, type Wanted } from '../../core/quota/borrower.ts';
 import type { Answer, Reply } from '../../core/quota/messages.ts';
 import type { ShareHolder } from '../../core/share/sidecar/share-holder.ts';
@@ -10,6 +12,9 @@ import type { ReplicaStream } from './replica-stream.ts';
 /** The longest wait for an owner that is not there, or does not answer in time. */
 const PARK_MS = 2_000;
 
+/** The way to an owner. */
+type OwnerStream = Pick<ReplicaStream, 'isFull' | 'send'>;
+
 /** Times are whole monotonic milliseconds. */
 export class ShardDesk {
   readonly #borrower: Borrower;
@@ -17,11 +22,12 @@ export class ShardDesk {
   readonly shares: ShareHolder | undefined;
   readonly #said: () => void;
   readonly #waiting = new Map<number, (answer: Answer) => void>();
-  #stream: ReplicaStream | undefined;
+  #stream: OwnerStream | undefined;
   /** Undefined while there is a stream to an owner. */
   #missingSinceMs: number | undefined;
   /** There is one, and it left a call without an answer. */
   #isSilent = false;
+  #heardMs = Number.NEGATIVE_INFINITY;
 
   /** `shares`: what the owner gives. `said` is told whenever there is something to `send`. */
   constructor(shard: number, shares: ShareHolder | undefined, said: () => void, nowMs: number) {
@@ -46,6 +52,12 @@ export class ShardDesk {
     const fromMs =
       this.#missingSinceMs === undefined ? sinceMs + holdMs : Math.max(sinceMs, this.#missingSinceMs);
     return fromMs + PARK_MS;
+  }
+
+  /** See `ShareHolder.hereAtMs`. An owner that says anything is not missing, though it may leave a call waiting. */
+  hereAtMs(rule: LimitRule, request: DecideRequest, nowMs: number): number {
+    if (this.shares === undefined || nowMs < this.#heardMs + PARK_MS / 2) return Number.POSITIVE_INFINITY;
+    return this.shares.hereAtMs(rule, request, nowMs);
   }
 
   /** When `send` must be called at the latest. */
@@ -81,6 +93,7 @@ export class ShardDesk {
   /** Takes in what an owner says. */
   take(reply: Reply, nowMs: number): void {
     this.#isSilent = false;
+    this.#heardMs = nowMs;
     for (const answer of this.#borrower.take(reply, nowMs)) {
       const answered = this.#waiting.get(answer.id);
       this.#waiting.delete(answer.id);
@@ -89,7 +102,7 @@ export class ShardDesk {
   }
 
   /** The stream to the owner; undefined while there is none. What was not acknowledged is said again on another one. */
-  connect(stream: ReplicaStream | undefined, nowMs: number): void {
+  connect(stream: OwnerStream | undefined, nowMs: number): void {
     if (stream === this.#stream) return;
     this.#stream = stream;
     this.#isSilent = false;
@@ -109,7 +122,7 @@ export class ShardDesk {
   /** Time passes for what is lent. To be called every TICK_MS. */
   tick(nowMs: number): void {
     this.shares?.tick(nowMs);
-    if (this.shares?.isReportDue) this.#said();
+    if (this.isConnected && this.shares?.isReportDue) this.#said();
   }
 
   /** The machine slept, and the monotonic clock with it. */
@@ -118,7 +131,8 @@ export class ShardDesk {
   }
 
   /** The sidecar stops, and every call has ended. */
-  leave(): void {
+  leave(nowMs: number): void {
+    this.shares?.leave(nowMs);
     this.#borrower.leave();
   }
 }

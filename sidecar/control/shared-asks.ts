@@ -9,7 +9,6 @@ import { type Clock, type ClockReading, readClock, wasSuspended } from '../../ru
 import type { SharedAnswer, SharedLimits } from '../call/shared-limits.ts';
 import type { AskOutcome } from './ask-outcome.ts';
 import { AskedCall, type AskedPart } from './asked-call.ts';
-import type { PartsByShard } from './kept-parts.ts';
 import type { ReplicaStream } from './replica-stream.ts';
 import { ShardDesk } from './shard-desk.ts';
 
@@ -21,8 +20,6 @@ export type SharedAsksOptions = {
   readonly sharesOf: (shard: number) => ShareHolder | undefined;
   /** The stream to the owner of a shard; undefined while there is none. */
   readonly streamOf: (shard: number) => ReplicaStream | undefined;
-  /** Keeps what the next start begins with; undefined where nothing outlives the process. */
-  readonly keep: ((parts: PartsByShard) => void) | undefined;
   /** Told how each call's asking ended. */
   readonly ended: (outcome: AskOutcome, tookMs: number) => void;
 };
@@ -38,7 +35,6 @@ export class SharedAsks implements SharedLimits {
   readonly #options: SharedAsksOptions;
   readonly #desks = new Map<number, ShardDesk>();
   readonly #waiting = new Set<AskedCall>();
-  #isLeaving = false;
   #sending: NodeJS.Immediate | undefined;
   #reporter: NodeJS.Timeout | undefined;
   #looker: NodeJS.Timeout | undefined;
@@ -103,16 +99,16 @@ export class SharedAsks implements SharedLimits {
 
   /** Tells every owner that this sidecar is gone, also those that it never asked. Every call must have ended. */
   leave(): void {
-    this.#isLeaving = true;
     const told = new Set([undefined, ...this.shards.map(this.#options.streamOf)]);
     for (let shard = 0; shard < SHARDS; shard++) {
       const stream = this.#options.streamOf(shard);
       if (!told.has(stream)) this.#deskOf(shard);
       told.add(stream);
     }
-    // Owners that hear of it give its parts to others.
-    this.#keep([...this.#desks].filter(([, { isConnected }]) => !isConnected));
-    for (const desk of this.#desks.values()) if (desk.isConnected) desk.leave();
+    const desks = [...this.#desks.values()];
+    // Once any replica hears of it, all owners give its parts to others. Otherwise the next start goes on with them.
+    if (desks.some(({ isConnected }) => isConnected))
+      for (const desk of desks) desk.leave(this.#options.clock.nowMs());
     this.#send();
     clearImmediate(this.#sending);
     clearTimeout(this.#reporter);
@@ -158,7 +154,6 @@ export class SharedAsks implements SharedLimits {
   #send(): void {
     this.#sending = undefined;
     const nowMs = this.#options.clock.nowMs();
-    if (!this.#isLeaving) this.#keepParts();
     let nextMs = Number.POSITIVE_INFINITY;
     for (const desk of this.#desks.values()) {
       desk.send(this.#options.revision(), nowMs);
@@ -167,15 +162,6 @@ export class SharedAsks implements SharedLimits {
     clearTimeout(this.#reporter);
     if (nextMs < Number.POSITIVE_INFINITY)
       this.#reporter = setTimeout(() => this.#send(), Math.max(1, nextMs - nowMs));
-  }
-
-  #keepParts(): void {
-    const desks = [...this.#desks];
-    if (desks.some(([, { shares }]) => shares?.mustKeep)) this.#keep(desks);
-  }
-
-  #keep(desks: readonly (readonly [shard: number, desk: ShardDesk])[]): void {
-    this.#options.keep?.(new Map(desks.map(([shard, { shares }]) => [shard, shares?.takeParts() ?? []])));
   }
 
   #lookLater(): void {

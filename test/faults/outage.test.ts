@@ -1,4 +1,4 @@
-// The control plane and its etcd are gone for a minute: whose agents notice?
+// The control plane and its etcd are gone for a minute: whose agents notice? OUTAGE_S=600 makes it ten minutes.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -8,7 +8,7 @@ import type { Answer } from './caller.ts';
 import { Cluster, kill, monotonicMs, restart, type Sidecar } from './cluster.ts';
 import { findOwner, startLoad } from './trial.ts';
 
-const OUTAGE_MS = 60_000;
+const OUTAGE_MS = 1_000 * Number(process.env.OUTAGE_S ?? 60);
 
 /** What teams give their agents: a few calls a second together, and far more than they use. */
 const USUAL: Allowed = { burst: 600, perSecond: 10 };
@@ -22,6 +22,10 @@ metadata: {name: shared}
 spec:
   limits:
   - {name: usual, match: {tools: [usual]}, unit: Requests, rates: [{limit: 600, window: 1m}], onLimit: {action: Deny}}
+  - {name: users, match: {tools: [users]}, per: [user], unit: Requests, rates: [{limit: 600, window: 1m}], onLimit: {action: Deny}}
+  - {name: unused, match: {tools: [unused]}, unit: Requests, rates: [{limit: 6000, window: 1m}], onLimit: {action: Deny}}
+  - {name: hourly, match: {tools: [hourly]}, unit: Requests, rates: [{limit: 10000, window: 1h}], onLimit: {action: Deny}}
+  - {name: budget, match: {tools: [budget]}, unit: Requests, budget: {limit: 100000, period: Total}, onLimit: {action: Deny}}
   - {name: full, match: {tools: [full]}, unit: Requests, rates: [{limit: ${FULL.perSecond}, window: 1s, burst: ${FULL.burst}}], onLimit: {action: Deny}}
 `;
 
@@ -32,57 +36,68 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.close());
 
-it('for a minute without owners and etcd every call under a lightly used limit passes, also at a sidecar that is started again, no sidecar turns unready, and a full limit goes on', async () => {
-  const { sidecars, replicas, etcd } = cluster;
-  await findOwner(cluster);
-  const callAll = () => Promise.all(sidecars.map(({ caller }) => caller.call('usual')));
-  const stopLoad = startLoad(sidecars, 'full');
-  // By then each has a share.
-  await until(callAll, (answers) => answers.every(({ status }) => status === 200));
-  for (let i = 0; i < 5; i++) {
-    await callAll();
-    await pause(500);
-  }
-  await Promise.all(replicas.map(kill));
-  await Promise.all(etcd.map((member) => member.kill()));
-  const goneMs = monotonicMs();
-  const answers: Answer[] = [];
-  const goOn = async (untilMs: number): Promise<void> => {
-    while (monotonicMs() < untilMs) {
-      answers.push(...(await callAll()));
-      await pause(1_000);
+it(
+  'for a minute without owners and etcd every call under lightly used limits passes, also of new users and at a sidecar that is started again, no sidecar turns unready, and a full limit goes on',
+  async () => {
+    const { sidecars, replicas, etcd } = cluster;
+    await findOwner(cluster);
+    const tools = ['usual', 'hourly', 'budget'];
+    let round = 0;
+    const callAll = () => {
+      const user = { 'flyball-user': `user-${round++}` };
+      return Promise.all(
+        sidecars.flatMap(({ caller }) =>
+          tools.map(async (tool) => ({ tool, round, ...(await caller.call(tool, user)) })),
+        ),
+      );
+    };
+    const stopLoad = startLoad(sidecars, 'full');
+    // By then each has a share.
+    await until(callAll, (answers) => answers.every(({ status }) => status === 200));
+    for (let i = 0; i < 5; i++) {
+      await callAll();
+      await pause(500);
     }
-  };
-  await goOn(goneMs + OUTAGE_MS / 2);
-  // Its container is started again: it has its policies, and its part.
-  const [crashed] = sidecars as [Sidecar];
-  await kill(crashed);
-  restart(crashed);
-  await until(
-    () => crashed.caller.call('usual'),
-    ({ status }) => status === 200,
-  );
-  // It begins with nothing saved.
-  await pause(1_000);
-  await goOn(goneMs + OUTAGE_MS);
-  const backMs = monotonicMs();
-  const ready = await Promise.all(sidecars.map(({ caller }) => caller.get('http://127.0.0.1:15582/readyz')));
-  expect(ready.map(({ status }) => status)).toEqual(sidecars.map(() => 200));
-  expect(answers.filter(({ status }) => status !== 200)).toEqual([]);
-  expect(answers.length).toBeGreaterThan(100);
-  const during = cluster.arrivedAt('full').filter(({ sentMs }) => sentMs >= goneMs && sentMs < backMs);
-  expect(during.length).toBeGreaterThan(0.5 * ((backMs - goneMs) / 1_000) * FULL.perSecond);
+    await Promise.all(replicas.map(kill));
+    await Promise.all(etcd.map((member) => member.kill()));
+    const goneMs = monotonicMs();
+    tools.push('users', 'unused');
+    const answers: Answer[] = [];
+    const goOn = async (untilMs: number): Promise<void> => {
+      while (monotonicMs() < untilMs) {
+        answers.push(...(await callAll()));
+        await pause(1_000);
+      }
+    };
+    await goOn(goneMs + OUTAGE_MS / 2);
+    // Its container is started again: it has its policies, its parts and its shares.
+    const [crashed] = sidecars as [Sidecar];
+    await kill(crashed);
+    restart(crashed);
+    await crashed.running.said('listening');
+    await goOn(goneMs + OUTAGE_MS);
+    const backMs = monotonicMs();
+    const ready = await Promise.all(
+      sidecars.map(({ caller }) => caller.get('http://127.0.0.1:15582/readyz')),
+    );
+    expect(ready.map(({ status }) => status)).toEqual(sidecars.map(() => 200));
+    expect(answers.filter(({ status }) => status !== 200)).toEqual([]);
+    expect(answers.length).toBeGreaterThan(100);
+    const during = cluster.arrivedAt('full').filter(({ sentMs }) => sentMs >= goneMs && sentMs < backMs);
+    expect(during.length).toBeGreaterThan(0.5 * ((backMs - goneMs) / 1_000) * FULL.perSecond);
 
-  await Promise.all(etcd.map((member) => member.restart()));
-  for (const replica of replicas) restart(replica);
-  await Promise.all(replicas.map(({ running }) => running.said('listening')));
-  const before = cluster.arrivedAt('full').length;
-  await until(
-    () => cluster.arrivedAt('full').length,
-    (calls) => calls > before + FULL.burst,
-  );
-  stopLoad();
-  // Each sidecar may owe for one call when it is cut off.
-  expect(excessOf(cluster.arrivedAt('full'), FULL)).toBeLessThanOrEqual(sidecars.length);
-  expect(excessOf(cluster.arrivedAt('usual'), USUAL)).toBe(0);
-});
+    await Promise.all(etcd.map((member) => member.restart()));
+    for (const replica of replicas) restart(replica);
+    await Promise.all(replicas.map(({ running }) => running.said('listening')));
+    const before = cluster.arrivedAt('full').length;
+    await until(
+      () => cluster.arrivedAt('full').length,
+      (calls) => calls > before + FULL.burst,
+    );
+    stopLoad();
+    // Each sidecar may owe for one call when it is cut off.
+    expect(excessOf(cluster.arrivedAt('full'), FULL)).toBeLessThanOrEqual(sidecars.length);
+    expect(excessOf(cluster.arrivedAt('usual'), USUAL)).toBe(0);
+  },
+  OUTAGE_MS + 240_000,
+);

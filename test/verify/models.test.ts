@@ -39,6 +39,12 @@ describe('the models of the protocol', () => {
     expect(states).toBeGreaterThan(100_000);
   });
 
+  it('hold for a key that no owner has seen, but not where all that is set aside is saved as unused', async () => {
+    const search = (FAULT: string) => searchModel(`${FOLDER}aside.pml`, { FAULT });
+    expect((await search('0')).counterexample).toBeUndefined();
+    expect((await search('SAVED_WHOLE')).counterexample?.at(-1)).toBe('broken: assert((meter>0))');
+  });
+
   it('show how a fault breaks a promise', async () => {
     const { counterexample } = await searchModel(`${FOLDER}share.pml`, { FAULT: 'FREED_WHEN_SENT' });
     expect(counterexample?.at(-1)).toBe('broken: assert((meter>0))');

@@ -85,8 +85,20 @@ export const reports: fc.Arbitrary<Report> = fc.record({
         largest: amount,
       },
       periodEndMs: whole,
-      aloneMs: whole,
+      ...{ seq: whole, refilled: whole, refilledKnown: whole, spentUnknown: whole },
       ...{ isIdle: fc.boolean(), isOver: fc.boolean() },
+    }),
+    { maxLength: 4 },
+  ),
+  equalParts: fc.array(
+    fc.record({
+      rule: id,
+      session: whole,
+      acked: whole,
+      part: fraction,
+      isIdle: fc.boolean(),
+      silentMs: whole,
+      spentBefore: whole,
     }),
     { maxLength: 4 },
   ),
@@ -114,12 +126,26 @@ const answer: fc.Arbitrary<Answer> = fc.oneof(
 export const replies: fc.Arbitrary<Reply> = fc.record({
   ...{ shard: fc.nat(63), epoch: whole, session: uint32, inReplyTo: whole },
   spreads: fc.boolean(),
+  closed: fc.array(whole, { maxLength: 4 }),
+  equalParts: fc.array(
+    fc.record({
+      rule: id,
+      session: whole,
+      number: whole,
+      part: fraction,
+      goodMs: whole,
+      isCalm: fc.boolean(),
+      silentMs: whole,
+    }),
+    { maxLength: 4 },
+  ),
   answers: fc.array(answer, { maxLength: 4 }),
   ended: fc.array(from1, { maxLength: 4 }),
   shares: fc.array(
     fc.record({
       ...{ bucket: whole, session: whole, number: whole, leasedTotal: whole, part: fraction, share: whole },
       ...{ isCalm: fc.boolean(), goodMs: whole, elsewhere: whole, deniedUnits: whole, denyMs: whole },
+      asOf: whole,
       periodEndMs: whole,
     }),
     { maxLength: 4 },

@@ -68,10 +68,20 @@ describe('a report', () => {
       ends: Array(REPORT_BOUNDS.ends).fill({ id: 1e15, used: vector }),
       topUps: Array(SENT_TOP_UPS).fill({ id: 1e15, usedSoFar: vector, held: vector }),
       leases: [],
+      equalParts: Array(REPORT_BOUNDS.equalParts).fill({
+        rule: of.rule,
+        session: 1e15,
+        acked: 1e15,
+        part: 0.1,
+        isIdle: true,
+        silentMs: 1e15,
+        spentBefore: 1e15,
+      }),
       shares: Array.from({ length: REPORT_BOUNDS.shares }, (_, at) => ({
         of: at * textLengthOf(longest) < REPORT_BOUNDS.shareText ? of : undefined,
         ...{ bucket: 1e15, session: 1e15, acked: 1e15, leasedTotal: 1e15, returned: 1e15, level: -1e15 },
-        ...{ refunded: 1e15, refundAgeMs: 1e15, part: 0.1, aloneMs: 1e15, typical: 1e15, largest: 1e15 },
+        ...{ refunded: 1e15, refundAgeMs: 1e15, part: 0.1, typical: 1e15, largest: 1e15 },
+        ...{ seq: 1e15, refilled: 1e15, refilledKnown: 1e15, spentUnknown: 1e15 },
         ...{ periodEndMs: 1e15, isIdle: true, isOver: true },
       })),
     };
@@ -88,7 +98,7 @@ describe('a report', () => {
   it.each([
     ['asks', 3, 7],
     ['ends', 3, 8],
-    ['fields that nobody knows', 3, 15],
+    ['equal parts', 3, 15],
     ['messages in one', 9, 0],
   ])('is not read when it has a hundred thousand %s', (_what, outer, inner) => {
     const parts = Buffer.alloc(200_000, Buffer.from([(inner << 3) | 2, 0]));

@@ -1,17 +1,30 @@
-// All shares that the owner of a shard gives out: a book for each bucket, and the owner's own buckets without what is shared out.
+// All shares that the owner of a shard gives out: a book for each limit and each bucket, and what each sidecar is yet to hear of them.
 
 import type { Call } from '../../call.ts';
 import type { Slot } from '../../engine/bucket-table.ts';
+import { chargeAtOf } from '../../engine/chain.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { Ask, LeaseReport } from '../../quota/messages.ts';
 import type { OwnerBuckets } from '../../quota/owner-buckets.ts';
 import { toWholeCall } from '../../quota/shared-call.ts';
-import type { ShareAnswer, ShareReport } from '../messages.ts';
-import { isSpreadable, partOfShape } from '../spreadable.ts';
-import { type Beginning, type Holding, ShareBook, type SharedLimit } from './share-book.ts';
+import type { Takeover } from '../../quota/takeover.ts';
+import type {
+  EqualPartAnswer,
+  EqualPartReport,
+  ShareAnswers,
+  ShareReport,
+  ShareReports,
+} from '../messages.ts';
+import { IDLE_GOOD_MS, isSpreadable } from '../shared-limit.ts';
+import { FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
+import { LimitBook } from './limit-book.ts';
+import { SLOW_RECALL_MS } from './recall.ts';
+import { type Holding, ShareBook } from './share-book.ts';
 
 /** `sweep` should be called this often. */
 const SWEEP_MS = 150;
+/** Books that nobody needs are looked for so often. */
+const CLOSE_MS = 2_000;
 
 /** What one sidecar has of one bucket. */
 export type LentPart = Holding & {
@@ -22,13 +35,8 @@ export type LentPart = Holding & {
   readonly silentMs: number;
 };
 
-type Bucket = { readonly place: MutableBucket; readonly book: ShareBook };
-
-/** Its rule is the newest. */
-type MutableBucket = { rule: LimitRule; readonly slot: Slot };
-
 /** A call that asks for limits. */
-type AskingCall = Pick<Ask, 'rules' | 'cost'> & { readonly sidecar: string; readonly call: Call };
+export type AskingCall = Pick<Ask, 'rules' | 'cost'> & { readonly sidecar: string; readonly call: Call };
 
 /** What an ask finds in the buckets that are shared out. */
 export type AskedShares = {
@@ -38,181 +46,291 @@ export type AskedShares = {
   readonly comesByMs: number;
 };
 
+/** What one sidecar has, and is yet to hear of. */
+type Account = {
+  /** By its number for the share. */
+  readonly books: Map<number, ShareBook>;
+  readonly oldLeases: Set<ShareBook>;
+  readonly dueBooks: Set<ShareBook>;
+  readonly dueLimits: Set<LimitBook>;
+  /** Of its last report: shares that are over, and parts of limits that there are not. */
+  closed: readonly number[];
+  unknown: readonly EqualPartReport[];
+};
+
 /** Times are whole monotonic milliseconds. */
 export class ShareDesk {
   readonly #buckets: OwnerBuckets;
+  readonly #takeover: Takeover;
   /** A sidecar is to hear of its shares. */
   readonly #tell: (sidecar: string) => void;
-  readonly #bySlot = new Map<Slot, Bucket>();
-  /** By sidecar, and by its number for them. */
-  readonly #shares = new Map<string, Map<number, Bucket>>();
-  #spreadable: ReadonlySet<string> = new Set();
-  readonly #emptyAtMs: number;
-  /** Of each limit sidecars that were not heard yet have no more. */
-  #strangePart: (rule: LimitRule) => number;
+  /** By rule; undefined before the first policies. */
+  #limits: ReadonlyMap<string, LimitBook> | undefined;
+  /** Those of rules that are gone, for as long as a sidecar has something of them: a rule may come back. */
+  readonly #retired = new Map<string, LimitBook>();
+  readonly #books = new Map<Slot, ShareBook>();
+  /** The one bucket of each limit that has no keys. */
+  readonly #onlyBooks = new WeakMap<LimitBook, ShareBook>();
+  readonly #accounts = new Map<string, Account>();
   #sweptMs: number;
+  #closedMs: number;
+  /** A sidecar came back then. What is set aside for it is free a moment later. */
+  #cameBackMs = Number.NEGATIVE_INFINITY;
 
-  /** `hasStrangers`: an earlier owner may have given parts to sidecars that this one has not heard. `emptyAtMs`: see Beginning. */
-  constructor(
-    buckets: OwnerBuckets,
-    tell: (sidecar: string) => void,
-    { hasStrangers, emptyAtMs }: Pick<Beginning, 'emptyAtMs'> & { readonly hasStrangers: boolean },
-    nowMs: number,
-  ) {
+  constructor(buckets: OwnerBuckets, takeover: Takeover, tell: (sidecar: string) => void, nowMs: number) {
     this.#buckets = buckets;
+    this.#takeover = takeover;
     this.#tell = tell;
-    this.#emptyAtMs = emptyAtMs;
-    this.#strangePart = () => (hasStrangers ? 1 : 0);
     this.#sweptMs = nowMs;
+    this.#closedMs = nowMs;
   }
 
   /** What each sidecar holds. `silentMs`: since its last report. */
-  holdings(silentMs: (sidecar: string) => number): LentPart[] {
-    const rules = new Set(Array.from(this.#bySlot.values(), ({ place }) => place.rule));
+  holdings(silentMs: (sidecar: string) => number, nowMs: number): LentPart[] {
+    const rules = new Set(Array.from(this.#books.values(), ({ of }) => of.rule));
     const keys = new Map([...rules].flatMap((rule) => [...this.#buckets.keysOf(rule)]));
-    return [...this.#shares.keys()].flatMap((sidecar) =>
-      this.#bucketsWith(sidecar).flatMap(({ place: { rule, slot }, book }) => {
-        const holding = book.holdingOf(sidecar);
-        const key = keys.get(slot) ?? [];
-        return holding === undefined ? [] : [{ ...holding, sidecar, rule, key, silentMs: silentMs(sidecar) }];
+    return [...this.#accounts].flatMap(([sidecar, { books }]) =>
+      [...new Set(books.values())].flatMap((book) => {
+        const holding = book.holdingOf(sidecar, nowMs);
+        const key = keys.get(book.free.slot) ?? [];
+        return holding === undefined
+          ? []
+          : { ...holding, sidecar, rule: book.of.rule, key, silentMs: silentMs(sidecar) };
       }),
     );
   }
 
   /** When `sweep` has something to do. */
   get nextSweepMs(): number {
-    return this.#bySlot.size === 0 ? Number.POSITIVE_INFINITY : this.#sweptMs + SWEEP_MS;
+    return this.#sweptMs + (this.#books.size === 0 ? CLOSE_MS : SWEEP_MS);
   }
 
-  /** The rules have changed. Sidecars hear at once what they are to hold now: of a limit that is gone, nothing. */
+  /** The rules have changed. Sidecars hear at once what they are to hold of those with other numbers: of one that is gone, nothing. */
   apply(rules: readonly LimitRule[], nowMs: number): void {
-    this.#spreadable = new Set(rules.filter(isSpreadable).map(({ id }) => id));
-    for (const bucket of this.#bySlot.values()) {
-      const { place, book } = bucket;
-      const rule = rules.find(({ id }) => id === place.rule.id);
-      place.rule = rule ?? place.rule;
-      const limit = toLimit(place.rule);
-      book.reshape(rule === undefined ? { ...limit, part: { milliPerS: 0, burst: 0 } } : limit, nowMs);
-    }
-    for (const sidecar of this.#shares.keys()) this.#tell(sidecar);
+    const before = new Map(Array.from(this.#limits?.values() ?? [], (of) => [of, of.limit]));
+    this.#replaceLimits(rules.filter(isSpreadable));
+    const isChanged = ({ of }: ShareBook): boolean =>
+      before.get(of)?.burst !== of.limit.burst || before.get(of)?.perMs !== of.limit.perMs;
+    for (const book of this.#books.values()) if (isChanged(book)) book.reshape(nowMs);
+    for (const [sidecar, { books }] of this.#accounts)
+      for (const book of books.values()) if (isChanged(book)) this.#notify(sidecar).dueBooks.add(book);
   }
 
   /** A call is about to be decided. Sidecars that hold what it lacks are told to give it back. */
   asked(asking: AskingCall, nowMs: number): AskedShares {
     const kept = new Map<Slot, number>();
     let comesByMs = nowMs;
-    for (const { place, book, units } of this.#bucketsOf(asking, nowMs)) {
+    for (const { book, units } of this.#booksOf(asking, nowMs)) {
       const asked = book.asked(asking.sidecar, units, nowMs);
-      if (asked.kept > 0) kept.set(place.slot, asked.kept);
-      comesByMs = Math.max(comesByMs, asked.comesByMs);
-      for (const other of asked.recalled) this.#tell(other);
+      if (asked.kept > 0) kept.set(book.free.slot, asked.kept);
+      comesByMs = Math.max(comesByMs, asked.comesByMs, this.#releasedByMs(book, units + asked.kept));
+      for (const other of asked.recalled) this.#notify(other).dueBooks.add(book);
     }
     return { kept, comesByMs };
   }
 
   /** It was granted what it asked for. */
   granted(asking: AskingCall, nowMs: number): void {
-    for (const { book, units } of this.#bucketsOf(asking, nowMs)) book.granted(asking.sidecar, units);
+    for (const { book, units } of this.#booksOf(asking, nowMs)) book.granted(asking.sidecar, units, nowMs);
   }
 
   /** It does not fit, and is denied. */
   denied(asking: AskingCall, nowMs: number): void {
-    for (const { book, units } of this.#bucketsOf(asking, nowMs)) book.denied(asking.sidecar, units, nowMs);
-    this.#tell(asking.sidecar);
+    for (const { book, units } of this.#booksOf(asking, nowMs)) {
+      book.denied(asking.sidecar, units, nowMs);
+      this.#notify(asking.sidecar).dueBooks.add(book);
+    }
   }
 
   /** A sidecar says what it holds. */
-  report(sidecar: string, reports: readonly ShareReport[], nowMs: number): void {
-    const shares = this.#shares.get(sidecar) ?? new Map<number, Bucket>();
-    this.#shares.set(sidecar, shares);
-    for (const report of reports) {
-      const { of, bucket: number } = report;
-      const bucket = shares.get(number) ?? (of && this.#find(of.rule, toWholeCall(of.call), nowMs)?.bucket);
-      if (bucket === undefined) continue;
-      shares.set(number, bucket);
-      const spent = bucket.book.report(sidecar, report, nowMs);
-      this.#buckets.countUse(bucket.place.slot, spent, nowMs);
-      if (!report.isOver) continue;
-      shares.delete(number);
-      bucket.book.gone(sidecar, nowMs);
+  report(sidecar: string, { equalParts, shares }: ShareReports, nowMs: number): void {
+    if (equalParts.length + shares.length === 0) return;
+    const account = this.#notify(sidecar);
+    account.unknown = equalParts.filter(({ rule }) => this.#limits?.has(rule) !== true);
+    account.closed = shares.filter(({ isOver }) => isOver).map(({ bucket }) => bucket);
+    for (const report of equalParts) {
+      const of = this.#limits?.get(report.rule);
+      if (of === undefined) continue;
+      if (report.acked === 0 && report.part > 0) this.#cameBackMs = nowMs;
+      this.#chargeAll(of, of.report(sidecar, report, nowMs), nowMs);
+      account.dueLimits.add(of);
+      this.#notifyChanged(of);
     }
+    for (const report of shares) this.#reportShare(sidecar, account, report, nowMs);
   }
 
   /** Leases to this sidecar what it should hold. After it was decided about the calls in its report. */
   lease(sidecar: string, nowMs: number): void {
-    for (const { book } of this.#bucketsWith(sidecar)) book.lease(sidecar, nowMs);
+    for (const book of this.#accounts.get(sidecar)?.dueBooks ?? []) book.lease(sidecar, nowMs);
   }
 
-  /** A sidecar of an earlier version goes on with what an earlier owner lent to it, until that is over. */
+  /** A sidecar of an earlier version goes on with what an earlier owner leased to it, until that is over. */
   keep(sidecar: string, leases: readonly LeaseReport[], nowMs: number): void {
     for (const { before } of leases) {
-      const bucket = before && this.#find(before.rule, toWholeCall(before.call), nowMs)?.bucket;
-      if (before !== undefined) bucket?.book.keep(sidecar, before.part, nowMs);
+      const book = before && this.#find(before.rule, toWholeCall(before.call), nowMs);
+      if (before === undefined || book === undefined) continue;
+      book.keep(sidecar, before.part, nowMs);
+      this.#accountOf(sidecar).oldLeases.add(book);
     }
   }
 
-  /** What this sidecar is to hold, as far as that is new; undefined while some of it is to be saved. */
-  answersFor(sidecar: string, nowMs: number): ShareAnswer[] | undefined {
-    const buckets = this.#bucketsWith(sidecar).filter(({ book }) => book.mustAnswer(sidecar));
-    if (buckets.some(({ book }) => book.isUnsaved)) return undefined;
-    return buckets.flatMap(({ book }) => book.answer(sidecar, nowMs) ?? []);
+  /** What this sidecar is yet to hear, once; undefined while some of it is to be saved. */
+  takeAnswers(sidecar: string, nowMs: number): ShareAnswers | undefined {
+    const account = this.#accountOf(sidecar);
+    const { dueBooks, dueLimits, closed, unknown } = account;
+    const books = [...dueBooks];
+    if (books.some(({ free }) => free.isUnsaved)) return undefined;
+    const equalParts = [...dueLimits].flatMap(
+      (of) => of.answer(sidecar, this.#onlyBooks.get(of)?.isCalm(nowMs) ?? true, nowMs) ?? [],
+    );
+    const shares = books.flatMap((book) => book.answer(sidecar, nowMs) ?? []);
+    dueBooks.clear();
+    dueLimits.clear();
+    account.closed = [];
+    account.unknown = [];
+    return { equalParts: [...equalParts, ...unknown.map(toNoPart)], shares, closed };
   }
 
-  /** Every sidecar to which an earlier owner may have given a part was heard. */
+  /** Every sidecar to which an earlier owner may have given a part was heard, or is dead. */
   allHeard(nowMs: number): void {
-    this.#strangePart = () => 0;
-    for (const { book } of this.#bySlot.values()) book.allHeard(nowMs);
+    for (const of of this.#limits?.values() ?? []) this.#chargeAll(of, of.allHeard(nowMs), nowMs);
+    this.#sweptMs = Number.NEGATIVE_INFINITY;
   }
 
   /** The sidecar is dead, or holds nothing any more. */
   gone(sidecar: string, nowMs: number): void {
-    for (const { book } of this.#shares.get(sidecar)?.values() ?? []) book.gone(sidecar, nowMs);
-    this.#shares.delete(sidecar);
-  }
-
-  /** Finds out who is cut off, and forgets what nobody holds. `strangePart`: of each limit sidecars that were not heard yet have no more. */
-  sweep(strangePart: (rule: LimitRule) => number, nowMs: number): void {
-    this.#sweptMs = nowMs;
-    this.#strangePart = strangePart;
-    for (const [slot, { place, book }] of this.#bySlot) {
-      book.sweep(strangePart(place.rule), nowMs);
-      if (!book.isIdle) continue;
-      this.#bySlot.delete(slot);
-      this.#buckets.keep(slot);
+    const account = this.#accounts.get(sidecar);
+    if (account === undefined) return;
+    this.#accounts.delete(sidecar);
+    for (const book of account.books.values()) book.gone(sidecar, nowMs);
+    for (const book of account.oldLeases)
+      if (this.#books.get(book.free.slot) === book) book.keep(sidecar, NOTHING_ELSEWHERE.leases, nowMs);
+    for (const of of [...(this.#limits?.values() ?? []), ...this.#retired.values()]) {
+      this.#chargeAll(of, of.gone(sidecar, nowMs), nowMs);
+      this.#notifyChanged(of);
     }
   }
 
-  /** A sidecar that forgot a bucket and uses it again has two numbers for it, of which the newer one counts. */
-  #bucketsWith(sidecar: string): readonly Bucket[] {
-    return [...new Set(this.#shares.get(sidecar)?.values())];
+  /** Finds out who is silent, and forgets what nobody holds. `heard`: sidecars that have reported. */
+  sweep(heard: number, nowMs: number): void {
+    this.#sweptMs = nowMs;
+    for (const of of this.#limits?.values() ?? []) {
+      of.parts.sweep(nowMs);
+      if (this.#takeover.hasStrangers) of.assume(this.#takeover.strangePart(of.rule, heard, nowMs));
+      this.#notifyChanged(of);
+    }
+    for (const book of this.#books.values()) book.sweep(nowMs);
+    if (nowMs >= this.#closedMs + CLOSE_MS) this.#close(nowMs);
+  }
+
+  #replaceLimits(rules: readonly LimitRule[]): void {
+    // Nobody has a part of a rule that came after the first ones.
+    const hasUnheard = this.#limits === undefined && this.#takeover.hasStrangers;
+    for (const [id, of] of this.#limits ?? []) this.#retired.set(id, of);
+    const limits = new Map<string, LimitBook>();
+    for (const rule of rules) {
+      const of = this.#retired.get(rule.id) ?? new LimitBook(rule, this.#takeover, hasUnheard);
+      this.#retired.delete(rule.id);
+      of.reshape(rule);
+      limits.set(rule.id, of);
+    }
+    this.#limits = limits;
+    for (const of of this.#retired.values()) of.reshape(undefined);
+  }
+
+  #close(nowMs: number): void {
+    this.#closedMs = nowMs;
+    for (const [slot, book] of this.#books) {
+      if (!book.close(nowMs)) continue;
+      this.#books.delete(slot);
+      this.#onlyBooks.delete(book.of);
+      this.#buckets.unpin(slot);
+    }
+    if (this.#retired.size === 0) return;
+    const used = new Set(Array.from(this.#books.values(), ({ of }) => of));
+    for (const [id, of] of this.#retired) if (!used.has(of)) this.#retired.delete(id);
+  }
+
+  #reportShare(sidecar: string, { books, dueBooks }: Account, report: ShareReport, nowMs: number): void {
+    const { of, bucket: number } = report;
+    const known = books.get(number);
+    const isOpen = known !== undefined && this.#books.get(known.free.slot) === known;
+    const book = isOpen ? known : of && this.#find(of.rule, toWholeCall(of.call), nowMs);
+    if (book === undefined) return;
+    this.#buckets.countUse(book.free.slot, book.report(sidecar, report, nowMs), nowMs);
+    dueBooks.add(book);
+    if (report.isOver) books.delete(number);
+    else books.set(number, book);
+  }
+
+  /** Until when a call that would be denied for long waits for units that are set aside for sidecars that are about to be heard. */
+  #releasedByMs({ of, free }: ShareBook, units: number): number {
+    if (!of.limit.isSlow || free.level >= units || free.level + free.aside < units)
+      return Number.NEGATIVE_INFINITY;
+    return Math.max(this.#cameBackMs + SLOW_RECALL_MS, this.#takeover.heardByMs);
+  }
+
+  /** So many units may have been spent of any bucket of the limit, and nobody will say of which. */
+  #chargeAll(of: LimitBook, spent: number, nowMs: number): void {
+    const units = Math.floor(spent);
+    if (units === 0) return;
+    for (const slot of this.#buckets.keysOf(of.rule).keys())
+      this.#bookAt(of, slot, nowMs).charge(units, nowMs);
+    of.lose(units, nowMs);
+  }
+
+  #accountOf(sidecar: string): Account {
+    const account: Account = this.#accounts.get(sidecar) ?? {
+      books: new Map(),
+      oldLeases: new Set(),
+      dueBooks: new Set(),
+      dueLimits: new Set(),
+      closed: [],
+      unknown: [],
+    };
+    this.#accounts.set(sidecar, account);
+    return account;
+  }
+
+  #notify(sidecar: string): Account {
+    this.#tell(sidecar);
+    return this.#accountOf(sidecar);
+  }
+
+  #notifyChanged(of: LimitBook): void {
+    for (const sidecar of of.takeChanged()) this.#notify(sidecar).dueLimits.add(of);
   }
 
   /** Those that are shared out, with the units that the call costs there. */
-  #bucketsOf({ rules, call, cost }: AskingCall, nowMs: number): (Bucket & { readonly units: number })[] {
+  #booksOf(
+    { rules, call, cost }: AskingCall,
+    nowMs: number,
+  ): { readonly book: ShareBook; readonly units: number }[] {
     return rules.flatMap((ruleId) => {
-      const found = this.#find(ruleId, call, nowMs);
-      return found === undefined ? [] : { ...found.bucket, units: cost[found.chargeAt] ?? 0 };
+      const book = this.#find(ruleId, call, nowMs);
+      return book === undefined
+        ? []
+        : { book, units: Math.min(cost[chargeAtOf(book.of.rule)] ?? 0, book.of.limit.burst) };
     });
   }
 
-  #find(
-    ruleId: string,
-    call: Call,
-    nowMs: number,
-  ): { readonly bucket: Bucket; readonly chargeAt: number } | undefined {
-    const found = this.#spreadable.has(ruleId) ? this.#buckets.find(ruleId, call, nowMs) : undefined;
-    if (found === undefined) return undefined;
-    const { rule, slot, chargeAt } = found;
-    const known = this.#bySlot.get(slot);
-    if (known !== undefined) return { bucket: known, chargeAt };
-    const place = { rule, slot };
-    const beginning = { strangePart: this.#strangePart(rule), emptyAtMs: this.#emptyAtMs };
-    const book = new ShareBook(toLimit(rule), this.#buckets.freeUnitsOf(place), beginning, nowMs);
-    this.#bySlot.set(slot, { place, book });
-    return { bucket: { place, book }, chargeAt };
+  #find(ruleId: string, call: Call, nowMs: number): ShareBook | undefined {
+    const of = this.#limits?.get(ruleId);
+    return of && this.#bookAt(of, this.#buckets.tables.keys.slotOf(of.rule, call, nowMs), nowMs);
+  }
+
+  #bookAt(of: LimitBook, slot: Slot, nowMs: number): ShareBook {
+    const known = this.#books.get(slot);
+    if (known !== undefined) return known;
+    const book = new ShareBook(of, new FreeUnits(this.#buckets.tables, slot, of), nowMs);
+    this.#buckets.pin(slot);
+    this.#books.set(slot, book);
+    if (of.rule.per.length === 0) this.#onlyBooks.set(of, book);
+    return book;
   }
 }
 
-function toLimit({ shape, maxWaitMs }: LimitRule): SharedLimit {
-  return { part: partOfShape(shape), queues: maxWaitMs > 0 };
+/** A sidecar that does not follow the policies must not live on a limit that is gone. */
+function toNoPart({ rule, session, acked }: EqualPartReport): EqualPartAnswer {
+  return { rule, session, number: acked + 1, part: 0, goodMs: IDLE_GOOD_MS, isCalm: false, silentMs: 0 };
 }

@@ -1,135 +1,77 @@
 // The shares that this sidecar has of limits: whether a call may be decided here, or must be asked for.
 
-import type { BucketTable, Slot } from '../../engine/bucket-table.ts';
+import type { DecideRequest } from '../../decide-request.ts';
+import type { Slot } from '../../engine/bucket-table.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import { shardOf } from '../../quota/shard.ts';
-import type { Standings } from '../../standing.ts';
-import { isSpreadable, partOfShape } from '../spreadable.ts';
-import { type AskedBucket, type SharedLimit, ShareHolder } from './share-holder.ts';
+import { isSpreadable } from '../shared-limit.ts';
+import type { Share } from './share.ts';
+import { type HolderTables, ShareHolder } from './share-holder.ts';
 
-/** A share that is known here. */
-type Known = { rule: LimitRule; readonly holder: ShareHolder };
-
-/** Who gives shares under a rule; without a limit nobody does. */
-type Lent = { readonly holder: ShareHolder; readonly limit: SharedLimit | undefined };
-
-/** Of all shards. */
+/** Of all shards. Time is whole monotonic milliseconds. */
 export class SidecarShares {
-  readonly #buckets: BucketTable;
-  readonly #standings: Standings;
+  readonly #tables: HolderTables;
   readonly #holders = new Map<number, ShareHolder>();
-  readonly #known = new Map<Slot, Known>();
-  /** By rule in force: calls look it up. */
-  readonly #lent = new Map<LimitRule, Lent>();
+  /** By active rule that spreads out. */
+  readonly #byRule = new Map<LimitRule, ShareHolder>();
   /** Of the buckets of a call that ends. */
   readonly #levels: number[] = [];
 
-  constructor(buckets: BucketTable, standings: Standings) {
-    this.#buckets = buckets;
-    this.#standings = standings;
+  constructor(tables: Omit<HolderTables, 'shares'>) {
+    this.#tables = { ...tables, shares: [] };
   }
 
   /** What the owner of this shard leases. */
   of(shard: number): ShareHolder {
-    const known = this.#holders.get(shard);
-    if (known !== undefined) return known;
-    const buckets = this.#buckets;
-    const created = new ShareHolder({
-      levelOf: (slot, nowMs) => {
-        if (!buckets.isBorrowed(slot)) return 0;
-        buckets.refill(slot, nowMs);
-        return buckets.levelOf(slot);
-      },
-      add: (slot, units) => {
-        if (units !== 0) buckets.chargeMore(slot, -units);
-      },
-      reshape: (slot, part, nowMs) => {
-        buckets.borrow(slot, part, nowMs);
-        this.#standings.tellElsewhere(slot, 0);
-      },
-      tellElsewhere: (slot, units) => this.#standings.tellElsewhere(slot, units),
-      expect: (slot, expected) => buckets.expect(slot, expected),
-      end: (slot) => this.#end(slot),
-    });
-    this.#holders.set(shard, created);
-    return created;
+    const holder = this.#holders.get(shard) ?? new ShareHolder(this.#tables);
+    this.#holders.set(shard, holder);
+    return holder;
   }
 
-  /** Other rules are in force. */
-  apply(rules: readonly LimitRule[]): void {
-    this.#lent.clear();
-    const byId = new Map(rules.map((rule) => [rule.id, rule]));
-    for (const [slot, known] of this.#known) {
-      const rule = byId.get(known.rule.id);
-      known.rule = rule ?? known.rule;
-      known.holder.reshape(slot, rule && isSpreadable(rule) ? limitOf(rule) : undefined);
-    }
+  /** Other rules are active. */
+  apply(rules: readonly LimitRule[], nowMs: number): void {
+    const spread = rules.filter((rule) => rule.shared && isSpreadable(rule));
+    this.#byRule.clear();
+    for (const rule of spread) this.#byRule.set(rule, this.of(shardOf(rule)));
+    for (const holder of this.#holders.values())
+      holder.apply(
+        spread.filter((rule) => this.#byRule.get(rule) === holder),
+        nowMs,
+      );
   }
 
-  /** Is this bucket decided here? `isNew`: the call has just come. */
-  isHere(asked: AskedBucket, isNew: boolean, nowMs: number): boolean {
-    const { rule, slot } = asked;
-    const lent = this.#lentUnder(rule);
-    if (!lent.holder.isOn || lent.limit === undefined) return false;
-    if (!this.#known.has(slot)) this.#known.set(slot, { rule, holder: lent.holder });
-    return lent.holder.isHere(asked, lent.limit, isNew, nowMs);
+  /** The share of the bucket that a call has under a rule, begun if need be; undefined where there can be none. */
+  find(rule: LimitRule, slot: Slot, call: DecideRequest['call'], nowMs: number): Share | undefined {
+    return this.#tables.shares[slot] ?? this.#byRule.get(rule)?.open({ rule, slot, call }, false, nowMs);
   }
 
-  /** A call has ended that was admitted at `sinceMs`: `end` gives back to its buckets what it did not use. */
-  settle(slots: Int32Array, sinceMs: number, nowMs: number, end: () => void): void {
-    if (this.#known.size === 0) {
-      end();
-      return;
-    }
-    for (const [at, slot] of slots.entries()) {
-      this.#buckets.refill(slot, nowMs);
-      this.#levels[at] = this.#buckets.levelOf(slot);
-    }
-    end();
-    for (const [at, slot] of slots.entries()) {
-      const unused = this.#buckets.levelOf(slot) - (this.#levels[at] as number);
-      if (unused > 0 && this.#buckets.isBorrowed(slot))
-        this.#known.get(slot)?.holder.refund(slot, unused, sinceMs);
+  /** A call with these buckets is about to be settled. */
+  beforeSettling(slots: Int32Array, nowMs: number): void {
+    for (let at = 0; at < slots.length; at++)
+      this.#levels[at] = this.#tables.shares[slots[at] as Slot]?.levelAt(nowMs) ?? 0;
+  }
+
+  /** It is settled, and was allowed at `sinceMs`: what it gave back to its shares goes on to their owners. */
+  afterSettling(slots: Int32Array, sinceMs: number, nowMs: number): void {
+    for (let at = 0; at < slots.length; at++) {
+      const share = this.#tables.shares[slots[at] as Slot];
+      const unused = (share?.levelAt(nowMs) ?? 0) - (this.#levels[at] as number);
+      if (unused > 0) share?.refund(unused, sinceMs);
     }
   }
 
   /** Looks at these buckets as if this process had all that is left of them. */
   lookAtAll<T>(slots: Iterable<Slot>, look: () => T): T {
-    const shares = [...slots].filter((slot) => this.#buckets.isBorrowed(slot));
-    for (const slot of shares) this.#buckets.chargeMore(slot, -this.#standings.elsewhereOf(slot));
+    const { buckets, standings } = this.#tables;
+    const shares = [...slots].filter((slot) => buckets.isBorrowed(slot));
+    for (const slot of shares) buckets.chargeMore(slot, -standings.elsewhereOf(slot));
     const seen = look();
-    for (const slot of shares) this.#buckets.chargeMore(slot, this.#standings.elsewhereOf(slot));
+    for (const slot of shares) buckets.chargeMore(slot, standings.elsewhereOf(slot));
     return seen;
   }
 
   /** Does this process have a share of the bucket, or want one? */
   isWatched(slot: Slot): boolean {
-    return this.#known.get(slot)?.holder.isWatched(slot) === true;
+    return this.#tables.shares[slot] !== undefined;
   }
-
-  /** The slot belongs to another bucket from now on. */
-  forget(slot: Slot): void {
-    this.#known.delete(slot);
-  }
-
-  #lentUnder(rule: LimitRule): Lent {
-    const known = this.#lent.get(rule);
-    if (known !== undefined) return known;
-    const lent = {
-      holder: this.of(shardOf(rule)),
-      limit: isSpreadable(rule) ? limitOf(rule) : undefined,
-    };
-    this.#lent.set(rule, lent);
-    return lent;
-  }
-
-  #end(slot: Slot): void {
-    const rule = this.#known.get(slot)?.rule;
-    if (rule !== undefined) this.#buckets.endBorrowing(slot, rule.shape);
-    this.#standings.tellElsewhere(slot, undefined);
-  }
-}
-
-function limitOf({ shape, failureMode }: LimitRule): SharedLimit {
-  return { part: partOfShape(shape), isBudget: shape.calendar !== undefined, failureMode };
 }

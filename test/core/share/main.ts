@@ -1,44 +1,133 @@
-// `make sim`: how well ten sidecars share limits of several sizes, over several seeds (docs/distributed.md).
+// `make sim`: how well sidecars share rates and budgets (docs/distributed.md). Exit code 1 where a limit was exceeded by more than is
+// promised. `node test/core/share/main.ts TABLE` prints one table; SEEDS=10 runs more of each.
 
-import { type Figures, LIMITS, measure, type Trouble } from './figures.ts';
+import { tableLines } from '../../../cli/table.ts';
+import {
+  DAY_MS,
+  dollars,
+  evenly,
+  measureBudget,
+  measureBudgetOutage,
+  measureConnected,
+  measureOutage,
+  RATES,
+} from './figures.ts';
 
-const SEEDS = [1, 2, 3];
-const SIDECARS = 10;
+const SEEDS = Array.from({ length: Number(process.env.SEEDS ?? 3) }, (_, at) => at + 1);
 
-const even = (all: number): number[] => Array.from({ length: SIDECARS }, () => all / SIDECARS);
-
-const SCENARIOS: readonly (readonly [string, readonly number[], Trouble])[] = [
-  ['3 times as much is wanted', even(3), 'none'],
-  ['one wants nine tenths of that', [2.7, ...Array.from({ length: SIDECARS - 1 }, () => 0.3 / 9)], 'none'],
-  ['a tenth is wanted', even(0.1), 'none'],
-  ['a tenth is wanted, no owner', even(0.1), 'no owner after the start'],
-  ['3 times as much, no owner', even(3), 'no owner after the start'],
-  [
-    '3 times as much, bad network, an owner dies every 17 s',
-    even(3),
-    'bad network, an owner dies every 17 s',
-  ],
-];
-
-const HEADS = ['over', 'used %', 'passed %', 'alone %', 'unfair %', 'reports/s'];
-
-function rowOf(runs: readonly Figures[]): string {
-  const mean = (field: keyof Figures): number => runs.reduce((sum, run) => sum + run[field], 0) / runs.length;
+/** The mean of each figure over all seeds, and the most that was over. */
+function meanOf<Figures extends Record<string, number> & { over: number }>(
+  measure: (seed: number) => Figures,
+  mostOver = 0,
+): Figures {
+  const runs = SEEDS.map(measure);
   const over = Math.max(...runs.map((run) => run.over));
-  const percents = (['used', 'passed', 'alone', 'unfair'] as const).map((field) =>
-    (100 * mean(field)).toFixed(0),
-  );
-  const cells = [over.toFixed(0), ...percents, mean('reportsPerS').toFixed(1)];
-  return cells.map((cell) => cell.padStart(10)).join('');
+  if (over > mostOver) process.exitCode = 1;
+  const mean = (field: string): number => runs.reduce((sum, run) => sum + (run[field] ?? 0), 0) / runs.length;
+  return {
+    ...Object.fromEntries(Object.keys(runs[0] ?? {}).map((field) => [field, mean(field)])),
+    over,
+  } as Figures;
 }
 
-console.log(`${SIDECARS} sidecars, seeds ${SEEDS.join(', ')}`);
-for (const [name, limit] of LIMITS) {
-  console.log(`\n${name.padEnd(56)}${HEADS.map((head) => head.padStart(10)).join('')}`);
-  for (const [scenario, demand, trouble] of SCENARIOS) {
-    const runs = SEEDS.map((seed) => measure(limit, demand, trouble, seed));
-    console.log(`${scenario.padEnd(56)}${rowOf(runs)}`);
-    const allowed = trouble === 'no owner after the start' ? SIDECARS : 0;
-    if (runs.some(({ over }) => over > allowed + 1e-6)) process.exitCode = 1;
-  }
+function printTable(head: readonly string[], rows: readonly (readonly string[])[]): void {
+  console.log(`${tableLines({ head, words: 1 }, rows).join('\n')}\n`);
 }
+
+const percent = (part: number): string => (100 * part).toFixed(part < 0.0995 ? 1 : 0);
+
+const rates = Object.entries(RATES).flatMap(([name, limit]) =>
+  [10, 100].map((sidecars) => ({ name: `${name}, ${sidecars}`, limit, sidecars })),
+);
+
+function printConnected(): void {
+  const crowd = { name: '1,000 calls/s, 1,000', limit: RATES['1,000 calls/s'], sidecars: 1_000 };
+  const rows = [...rates, crowd].map(({ name, limit, sidecars }) => {
+    const full = meanOf((seed) => measureConnected(limit, evenly(sidecars, 3), seed));
+    const skewed = meanOf((seed) => measureConnected(limit, [2.7, ...evenly(sidecars - 1, 0.3)], seed));
+    const light = meanOf((seed) => measureConnected(limit, evenly(sidecars, 0.3), seed));
+    const parts = [full.used, full.alone, light.alone, full.unfair, skewed.unfair].map(percent);
+    const waits = `${full.meanWaitMs.toFixed(0)}, ${full.p99WaitMs.toFixed(0)}`;
+    return [
+      name,
+      `${Math.max(full.over, skewed.over, light.over)}`,
+      ...parts,
+      full.reportsPerS.toFixed(1),
+      waits,
+    ];
+  });
+  printTable(
+    [
+      'limit, sidecars',
+      'over',
+      'used %',
+      'alone %',
+      'at 0.3 %',
+      'unfair %',
+      'greedy %',
+      'reports/s',
+      'wait, p99 ms',
+    ],
+    rows,
+  );
+}
+
+function printOutage(): void {
+  const rows = rates.map(({ name, limit, sidecars }) => {
+    const { capacity } = limit.rule.shape;
+    const oneCallEach = sidecars * (name.includes('tokens') ? Math.min(capacity, 100_000) : 1);
+    const light = meanOf((seed) => measureOutage(limit, evenly(sidecars, 0.1), seed), oneCallEach);
+    const full = meanOf((seed) => measureOutage(limit, evenly(sidecars, 3), seed), oneCallEach);
+    return [
+      name,
+      (Math.max(light.over, full.over) / capacity).toFixed(2),
+      ...[light.passed, full.first, full.rest, full.after].map(percent),
+    ];
+  });
+  printTable(
+    ['no owner', 'over, buckets', 'light: passed %', 'full: first 10 s %', 'then %', 'afterwards %'],
+    rows,
+  );
+}
+
+function printBudgets(): void {
+  const rows = [5, 500].flatMap((perDay) =>
+    [2, 10, 100].map((sidecars) => {
+      const limit = dollars(perDay);
+      const { over, left, leftAtDenial, alone } = meanOf((seed) => measureBudget(limit, sidecars, seed));
+      const lost = [3_000, DAY_MS].map((ms) =>
+        sidecars > 10 ? '-' : percent(meanOf((seed) => measureBudget(limit, sidecars, seed, ms)).lost),
+      );
+      const { calls, passed } = meanOf((seed) => measureBudgetOutage(limit, evenly(sidecars, 0.3), seed));
+      return [
+        `$${perDay} a day, ${sidecars}`,
+        `${over}`,
+        left.toFixed(1),
+        leftAtDenial.toFixed(1),
+        percent(alone),
+        ...lost,
+        percent(passed / calls),
+      ];
+    }),
+  );
+  printTable(
+    [
+      'budget, sidecars',
+      'over',
+      'calls left',
+      'at first denial',
+      'alone %',
+      'death %',
+      'unknown %',
+      'no owner %',
+    ],
+    rows,
+  );
+}
+
+for (const [name, print] of Object.entries({
+  connected: printConnected,
+  outage: printOutage,
+  budgets: printBudgets,
+}))
+  if ((process.argv[2] ?? name) === name) print();

@@ -1,211 +1,262 @@
-// Whole sidecars, each with a decider of its own, and the owner of one shard, in virtual time over a bad network. The meter sees
-// every call at the moment at which its sidecar admits it.
+// Sidecars, the owner of one limit and a network between them, in virtual time. Every call is written down as its sidecar decides it.
 
-import { createRequestCost } from '../../../core/cost.ts';
-import type { Decider } from '../../../core/decide.ts';
-import type { DecideRequest } from '../../../core/decide-request.ts';
-import type { Decision } from '../../../core/decision.ts';
-import type { BucketName, UseRecord } from '../../../core/engine/durable-use.ts';
+import { UNKNOWN } from '../../../core/call.ts';
+import type { BucketName, DueUse, UseRecord } from '../../../core/engine/durable-use.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import { Borrower } from '../../../core/quota/borrower.ts';
-import { shardOf } from '../../../core/quota/shard.ts';
 import { ShardOwner } from '../../../core/quota/shard-owner.ts';
-import { toSharedCall } from '../../../core/quota/shared-call.ts';
-import { TICK_MS } from '../../../core/share/sidecar/share-holder.ts';
+import type { KeptShares } from '../../../core/share/sidecar/share-holder.ts';
 import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
 import { readReply, toReplyMessage } from '../../../wire/reply-message.ts';
-import { readReport, toReportMessage } from '../../../wire/report-message.ts';
-import { createDecider } from '../obedient-callers.ts';
-import { type Faults, LossyNetwork } from '../quota/lossy-network.ts';
-import { createCall } from '../sample-rules.ts';
+import type { Faults } from '../quota/lossy-network.ts';
+import { amounts, costOf, createCall } from '../sample-rules.ts';
+import { Agenda } from './agenda.ts';
+import { SimulatedSidecar } from './simulated-sidecar.ts';
 
-export type SharedOptions = {
+export type WorldOptions = {
   readonly seed: number;
-  /** As the owner has it. */
   readonly rule: LimitRule;
-  /** Calls a second at each sidecar. */
-  readonly callsPerS: readonly number[];
-  readonly faults: Faults;
-  readonly crashEveryMs: number;
-  /** As in DeciderBounds. */
-  readonly spreads?: boolean;
+  readonly sidecars: number;
+  /** Left out: messages arrive in order, as on a stream. They take 1 to 50 ms, late ones up to 3 s. */
+  readonly faults?: Faults | undefined;
 };
 
-const STEP_MS = 2;
-const TAKEOVER_MS = 5_000;
-
-type SimulatedSidecar = {
-  readonly decider: Decider;
-  readonly borrower: Borrower;
-  readonly offsetMs: number;
-  readonly rate: number;
-  readonly waiting: Map<number, DecideRequest>;
+/** One call: `units` are reserved, and it ends after `lastsMs` with `used`. One unit, and over at once, unless it says otherwise. */
+export type Wish = {
+  readonly user?: string;
+  readonly units?: number;
+  readonly used?: number;
+  readonly lastsMs?: number;
 };
 
-/** One run. */
+/** What became of one. `reason`: '' where it was allowed. */
+export type DecidedCall = {
+  readonly sidecar: number;
+  readonly user: string;
+  readonly used: number;
+  readonly cameMs: number;
+  readonly atMs: number;
+  readonly reason: string;
+  readonly hasAsked: boolean;
+};
+
+/** It begins with an owner, and with sidecars that connect to it. */
 export class SharedWorld {
-  /** When each sidecar admitted a call. */
-  readonly admitted: { readonly atMs: number; readonly sidecar: number }[] = [];
-  calls = 0;
-  asked = 0;
+  readonly agenda = new Agenda();
+  readonly choices: Choices;
+  /** In the order of their decisions. */
+  readonly calls: DecidedCall[] = [];
+  readonly sidecars: SimulatedSidecar[] = [];
+  /** Sidecars whose messages are lost: those that they send, and those to them. */
+  readonly mute = new Set<number>();
+  readonly deaf = new Set<number>();
   reports = 0;
-  readonly #options: SharedOptions;
-  readonly #choices: Choices;
-  readonly #network: LossyNetwork;
-  readonly #sidecars: readonly SimulatedSidecar[];
-  #rule: LimitRule;
+  readonly #faults: Faults | undefined;
   /** What owners have saved, by bucket. */
   readonly #saved = new Map<string, UseRecord>();
+  /** Processes that are not known to be dead, and where they run. */
+  readonly #register = new Map<string, number>();
+  /** When the last message arrives, by way. */
+  readonly #arrivesMs = new Map<number, number>();
+  readonly #serveAt = this.agenda.createTimer(() => this.#serve());
+  #rule: LimitRule;
+  #revision = 1;
   #owner: ShardOwner | undefined;
+  #handedOver: readonly UseRecord[] | undefined;
   #epoch = 0;
-  #nowMs = 0;
-  #takeoverMs = 0;
-  #crashMs: number;
+  #processes = 0;
 
-  constructor(options: SharedOptions) {
-    this.#options = options;
-    this.#rule = options.rule;
-    this.#choices = createChoices(options.seed);
-    this.#network = new LossyNetwork(this.#choices, options.faults);
-    this.#crashMs = options.crashEveryMs;
-    this.#sidecars = options.callsPerS.map(() => {
-      const decider = createDecider([{ ...options.rule, shared: true }], [], options.spreads);
-      return {
-        decider,
-        borrower: new Borrower(0, decider.sharesOf(shardOf(options.rule))),
-        offsetMs: this.#choices.between(1_000, 1e6),
-        rate: 1 + this.#choices.between(-800, 800) / 1e6,
-        waiting: new Map(),
-      };
+  constructor({ seed, rule, sidecars, faults }: WorldOptions) {
+    this.choices = createChoices(seed);
+    this.#rule = rule;
+    this.#faults = faults;
+    this.startOwner();
+    for (let at = 0; at < sidecars; at++) this.start(at, undefined);
+  }
+
+  get nowMs(): number {
+    return this.agenda.nowMs;
+  }
+
+  /** Returns the calls that were decided meanwhile. */
+  run(ms: number): DecidedCall[] {
+    const before = this.calls.length;
+    this.agenda.run(ms);
+    return this.calls.slice(before);
+  }
+
+  call(at: number, { user = UNKNOWN, units = 1, used = units, lastsMs = 0 }: Wish = {}): void {
+    const sidecar = this.#sidecar(at);
+    if (sidecar.isDead) return;
+    const { unit } = this.#rule;
+    const cameMs = this.nowMs;
+    const hash = this.choices.between(0, 1e9);
+    const call = createCall({ agent: `a${at}`, user });
+    const request = {
+      call,
+      cost: costOf({ [unit]: units }),
+      metering: 'complete',
+      maxHoldMs: 60_000,
+      callerHash: () => hash,
+    } as const;
+    sidecar.call(request, ({ reason, hasAsked, end }) => {
+      this.calls.push({ sidecar: at, user, used, cameMs, atMs: this.nowMs, reason, hasAsked });
+      if (end !== undefined) this.agenda.at(this.nowMs + lastsMs, () => end(amounts({ [unit]: used })));
     });
   }
 
-  run(ms: number): void {
-    for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; this.#nowMs += STEP_MS) {
-      if (this.#nowMs >= this.#crashMs) this.#crash();
-      if (this.#owner === undefined && this.#nowMs >= this.#takeoverMs) this.#takeOver();
-      this.#network.run(this.#nowMs);
-      for (const [at, sidecar] of this.#sidecars.entries()) this.#act(sidecar, at);
-      this.#serve();
-    }
-  }
-
-  /** The limit is gone, and no sidecar takes the policies that say so. */
-  removeLimit(): void {
-    this.#owner?.apply({ revision: 2, rules: [], tools: [] }, this.#nowMs);
-  }
-
-  /** Nobody owns the limit any more. */
-  removeOwner(): void {
-    this.#owner = undefined;
-    this.#takeoverMs = Number.POSITIVE_INFINITY;
-  }
-
-  /** Puts other numbers into force, everywhere at once. */
-  edit(rule: LimitRule): void {
-    this.#rule = rule;
-    this.#owner?.apply({ revision: 2, rules: [rule], tools: [] }, this.#nowMs);
-    for (const sidecar of this.#sidecars) {
-      const rules = [{ ...rule, shared: true }];
-      sidecar.decider.apply({ revision: 2, rules, tools: [] }, this.#localMs(sidecar));
-    }
-  }
-
-  #crash(): void {
-    this.#owner = undefined;
-    this.#takeoverMs = this.#nowMs + TAKEOVER_MS;
-    this.#crashMs += this.#options.crashEveryMs;
-  }
-
-  #takeOver(): void {
-    this.#epoch += 1;
-    const expected = new Set(this.#epoch === 1 ? [] : this.#sidecars.map((_, at) => `${at}`));
-    const { spreads = false } = this.#options;
-    const start = {
-      shard: 0,
-      epoch: this.#epoch,
-      isFirst: false,
-      saved: [...this.#saved.values()],
-      expected,
-      spreads,
+  /** From now on calls come at random times, so many a second, but for those that `wish` leaves out. */
+  keepCalling(at: number, perS: number, wish: () => Wish | undefined = () => ({})): void {
+    const next = (afterMs: number): void => {
+      const atMs = afterMs - (1_000 * Math.log(this.choices.between(1, 1e9) / 1e9)) / perS;
+      this.agenda.at(atMs, () => {
+        const wished = wish();
+        if (wished !== undefined) this.call(at, wished);
+        next(atMs);
+      });
     };
-    this.#owner = new ShardOwner(start, { nowMs: this.#nowMs, wallMs: this.#nowMs });
-    this.#owner.apply({ revision: 1, rules: [this.#rule], tools: [] }, this.#nowMs);
-    for (const { borrower } of this.#sidecars) borrower.repeat();
+    if (perS > 0) next(this.nowMs);
   }
 
-  #act(sidecar: SimulatedSidecar, at: number): void {
-    const perStep = ((this.#options.callsPerS[at] as number) * STEP_MS) / 1_000;
-    const nowMs = this.#localMs(sidecar);
-    if (this.#choices.between(1, 1e6) <= perStep * 1e6) this.#call(sidecar, at, nowMs);
-    if (this.#nowMs % TICK_MS === 0) {
-      sidecar.decider.sharesOf(shardOf(this.#options.rule))?.tick(nowMs);
+  /** No message reaches the sidecar, and none of it arrives, until `heal`. */
+  cutOff(at: number): void {
+    this.mute.add(at);
+    this.deaf.add(at);
+  }
+
+  heal(at: number): void {
+    this.mute.delete(at);
+    this.deaf.delete(at);
+  }
+
+  kill(at: number): void {
+    this.#sidecar(at).isDead = true;
+  }
+
+  /** Its death becomes known. */
+  bury(at: number): void {
+    this.#bury(this.#sidecar(at).instance);
+  }
+
+  /** It is killed, and begins with what it has kept. */
+  restart(at: number): void {
+    this.kill(at);
+    this.start(at, this.#sidecar(at).kept);
+  }
+
+  /** A new process runs there. An owner that hears it knows that all before it are dead. */
+  start(at: number, kept: KeptShares | undefined): void {
+    const instance = `${this.#processes++}`;
+    const clockRate = 1 + this.choices.between(-800, 800) / 1e6;
+    const sidecar = new SimulatedSidecar({
+      ...{ agenda: this.agenda, instance, rule: this.#rule, clockRate, kept },
+      send: (report) => {
+        const owner = this.#owner;
+        this.reports += 1;
+        this.#send(at, 'up', () => {
+          if (this.#register.has(instance)) owner?.take(instance, report, this.nowMs);
+          this.#serveAt(this.nowMs);
+        });
+      },
+    });
+    this.sidecars[at] = sidecar;
+    this.#connect(at, sidecar, this.#owner);
+  }
+
+  killOwner(): void {
+    this.#owner = undefined;
+    for (const sidecar of this.sidecars) sidecar.disconnect();
+  }
+
+  /** It shuts down gracefully: the next one knows what was used. */
+  stopOwner(): void {
+    this.#save(this.#owner?.exactUse(this.nowMs));
+    this.#handedOver = this.#owner?.handover(this.nowMs);
+    this.killOwner();
+  }
+
+  startOwner(): void {
+    this.#epoch += 1;
+    const past = {
+      saved: [...this.#saved.values()],
+      handedOver: this.#handedOver,
+      expected: new Set(this.#register.keys()),
+    };
+    const start = { shard: 0, epoch: this.#epoch, isFirst: this.#epoch === 1, spreads: true, ...past };
+    const owner = new ShardOwner(start, { nowMs: this.nowMs, wallMs: this.nowMs });
+    this.#owner = owner;
+    this.#handedOver = undefined;
+    owner.apply({ revision: this.#revision, rules: [this.#rule], tools: [] }, this.nowMs);
+    for (const [at, sidecar] of this.sidecars.entries()) this.#connect(at, sidecar, owner);
+    this.#serveAt(this.nowMs);
+  }
+
+  /** The limit gets other numbers, or is removed: at its owner, and at these sidecars. */
+  edit(rule: LimitRule | undefined, followers: readonly number[]): void {
+    const rules = rule === undefined ? [] : [rule];
+    this.#rule = rule ?? this.#rule;
+    this.#revision += 1;
+    this.#owner?.apply({ revision: this.#revision, rules, tools: [] }, this.nowMs);
+    for (const at of followers) this.#sidecar(at).apply(rules, this.#revision);
+    this.#serveAt(this.nowMs);
+  }
+
+  #sidecar(at: number): SimulatedSidecar {
+    return this.sidecars[at] as SimulatedSidecar;
+  }
+
+  #connect(at: number, sidecar: SimulatedSidecar, owner: ShardOwner | undefined): void {
+    if (owner === undefined || owner !== this.#owner || sidecar.isDead) return;
+    if (this.mute.has(at) || this.deaf.has(at)) {
+      this.agenda.at(this.nowMs + 500, () => this.#connect(at, sidecar, owner));
+      return;
     }
-    const said = sidecar.borrower.takeReport(1, nowMs);
-    if (said === undefined) return;
-    const report = readReport(toReportMessage(said));
-    this.reports += 1;
-    this.#network.send(this.#nowMs, () => this.#owner?.take(`${at}`, report, this.#nowMs));
+    for (const [instance, place] of this.#register)
+      if (place === at && instance !== sidecar.instance) this.#bury(instance);
+    this.#register.set(sidecar.instance, at);
+    sidecar.connect();
   }
 
-  #call(sidecar: SimulatedSidecar, at: number, nowMs: number): void {
-    this.calls += 1;
-    const hash = this.#choices.between(0, 1e9);
-    const call = createCall({ agent: `a${at}` });
-    const cost = createRequestCost();
-    const request: DecideRequest = { call, cost, metering: 'complete', maxHoldMs: 0, callerHash: () => hash };
-    this.#take(sidecar, at, request, sidecar.decider.decide(request, nowMs));
-  }
-
-  #take(sidecar: SimulatedSidecar, at: number, request: DecideRequest, decision: Decision): void {
-    if (decision.kind === 'admit') {
-      this.admitted.push({ atMs: this.#nowMs, sidecar: at });
-      sidecar.decider.settle(decision.reservation, undefined, this.#localMs(sidecar));
-    }
-    if (decision.kind !== 'ask') return;
-    this.asked += 1;
-    const { call, cost, metering, maxHoldMs, callerHash } = request;
-    const terms = { call: toSharedCall(call), cost, metering, maxHoldMs, callerHash: callerHash() };
-    const id = sidecar.borrower.ask({ ...terms, rules: [this.#options.rule.id] });
-    sidecar.waiting.set(id, request);
+  #bury(instance: string): void {
+    this.#register.delete(instance);
+    this.#owner?.gone(instance, this.nowMs);
+    this.#serveAt(this.nowMs);
   }
 
   #serve(): void {
     const owner = this.#owner;
     if (owner === undefined) return;
-    if (this.#nowMs >= owner.nextWakeMs) owner.wake(this.#nowMs, this.#nowMs);
-    this.#save(owner);
-    for (const [name, said] of owner.takeReplies(this.#nowMs)) {
-      const reply = readReply(toReplyMessage(said));
-      const at = Number(name);
-      const sidecar = this.#sidecars[at] as SimulatedSidecar;
-      this.#network.send(this.#nowMs, () => {
-        for (const answer of sidecar.borrower.take(reply, this.#localMs(sidecar)))
-          this.#answered(sidecar, at, answer.id, answer.kind === 'granted');
-      });
+    if (this.nowMs >= owner.nextWakeMs) owner.wake(this.nowMs, this.nowMs);
+    const due = owner.takeDueUse();
+    this.#save(due);
+    if (due !== undefined) owner.useSaved(due, this.nowMs);
+    for (const [instance, reply] of owner.takeReplies(this.nowMs)) {
+      const at = this.#register.get(instance) ?? -1;
+      const sidecar = this.sidecars[at];
+      if (sidecar?.instance === instance)
+        this.#send(at, 'down', () => sidecar.take(readReply(toReplyMessage(reply))));
+    }
+    this.#serveAt(due === undefined ? Math.max(this.nowMs + 1, owner.nextWakeMs) : this.nowMs + 1);
+  }
+
+  #save(due: DueUse | undefined): void {
+    const nameOf = ({ kind, key }: BucketName): string => JSON.stringify([kind, key]);
+    for (const name of due?.forgotten ?? []) this.#saved.delete(nameOf(name));
+    for (const record of due?.records ?? []) this.#saved.set(nameOf(record), record);
+  }
+
+  #send(at: number, direction: 'up' | 'down', deliver: () => void): void {
+    const { lost = 0, doubled = 0, late = 0 } = this.#faults ?? {};
+    const [cut, way] = direction === 'up' ? [this.mute, at] : [this.deaf, -1 - at];
+    if (cut.has(at) || this.#happens(lost)) return;
+    for (let copies = this.#happens(doubled) ? 2 : 1; copies > 0; copies--) {
+      const delayMs = this.choices.between(1, this.#happens(late) ? 3_000 : 50);
+      const atMs = Math.max(this.nowMs + delayMs, this.#arrivesMs.get(way) ?? 0);
+      if (this.#faults === undefined) this.#arrivesMs.set(way, atMs);
+      this.agenda.at(atMs, deliver);
     }
   }
 
-  #save(owner: ShardOwner): void {
-    const due = owner.takeDueUse();
-    if (due === undefined) return;
-    const nameOf = ({ ruleId, kind, key }: BucketName): string => JSON.stringify([ruleId, kind, key]);
-    for (const name of due.forgotten) this.#saved.delete(nameOf(name));
-    for (const record of due.records) this.#saved.set(nameOf(record), record);
-    owner.useSaved(due, this.#nowMs);
-  }
-
-  #answered(sidecar: SimulatedSidecar, at: number, id: number, isGranted: boolean): void {
-    const request = sidecar.waiting.get(id);
-    sidecar.waiting.delete(id);
-    if (request === undefined) throw new Error('an ask was answered twice');
-    if (!isGranted) return;
-    const terms = { kind: 'granted', rules: new Set([this.#options.rule.id]) } as const;
-    this.#take(sidecar, at, request, sidecar.decider.decide({ ...request, terms }, this.#localMs(sidecar)));
-    sidecar.borrower.end(id, undefined);
-  }
-
-  #localMs({ offsetMs, rate }: SimulatedSidecar): number {
-    return Math.floor(offsetMs + this.#nowMs * rate);
+  #happens(thousandths: number): boolean {
+    return thousandths > 0 && this.choices.between(1, 1_000) <= thousandths;
   }
 }

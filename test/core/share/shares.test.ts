@@ -1,46 +1,110 @@
 import { describe, expect, it } from 'vitest';
-import { LIMITS, measure } from './figures.ts';
+import { createRule } from '../sample-rules.ts';
+import {
+  createBudget,
+  createRate,
+  dollars,
+  evenly,
+  HOUR_MS,
+  MINUTE_MS,
+  measureBudget,
+  measureConnected,
+  RATES,
+} from './figures.ts';
+import { allowedOf, excessOf, unitsOf } from './meter.ts';
+import { SharedWorld } from './shared-world.ts';
 
-const SKEWED = [4.5, 0.17, 0.17, 0.17];
-const EVEN = [1, 1, 1, 1];
-const LIGHT = [0.05, 0.05, 0.05, 0.05];
+describe.each([
+  ['40 calls/s', { alone: 0.4, lightAlone: 0.98, unfair: 0.05, reportsPerS: 6.5 }],
+  ['100 calls/min', { alone: 0.8, lightAlone: 0.98, unfair: 0.01, reportsPerS: 0.55 }],
+  ['1M tokens/min', { alone: 0.8, lightAlone: 0.95, unfair: 0.01, reportsPerS: 0.85 }],
+] as const)('ten sidecars under %s', (name, target) => {
+  it('use all of it fairly, with few messages, when they want three times as much', () => {
+    const { over, used, alone, unfair, reportsPerS } = measureConnected(RATES[name], evenly(10, 3), 1);
+    expect(over).toBe(0);
+    expect(used).toBeGreaterThan(0.98);
+    expect(alone).toBeGreaterThan(target.alone);
+    expect(unfair).toBeLessThan(target.unfair);
+    expect(reportsPerS).toBeLessThan(target.reportsPerS);
+  });
 
-it('shares are never too much where a bucket takes no whole number of milliseconds to fill', () => {
-  const { over, passed } = measure(
-    { perS: 3, burst: 10 },
-    SKEWED,
-    'bad network, an owner dies every 17 s',
-    1,
-  );
-  expect(over).toBeLessThan(1e-6);
-  expect(passed).toBeGreaterThan(0.1);
+  it('decide nearly all by themselves while little is used', () => {
+    const { passed, alone } = measureConnected(RATES[name], evenly(10, 0.3), 1);
+    expect(passed).toBe(1);
+    expect(alone).toBeGreaterThan(target.lightAlone);
+  });
 });
 
-describe.each(LIMITS)('shares of %s', (_, limit) => {
-  it('use nearly all of it, and give the greediest no more than others leave', () => {
-    const { over, used, unfair } = measure(limit, SKEWED, 'none', 1);
-    expect(over).toBeLessThan(1e-6);
-    expect(used).toBeGreaterThan(0.93);
-    expect(unfair).toBeLessThan(0.1);
+it('of 40 calls a second, who wants 180 gets what three others leave who want 7', () => {
+  const { used, unfair } = measureConnected(RATES['40 calls/s'], [4.5, 0.175, 0.175, 0.175], 1);
+  expect(used).toBeGreaterThan(0.98);
+  expect(unfair).toBeLessThan(0.02);
+});
+
+it('a bucket that takes no whole number of milliseconds to fill is shared like any other', () => {
+  const rule = createRule({ shape: { capacity: 10, limit: 3, windowMs: 1_000 } });
+  const { over, used } = measureConnected({ rule, cost: () => 1 }, evenly(3, 3), 1);
+  expect(over).toBe(0);
+  expect(used).toBeGreaterThan(0.9);
+});
+
+it('nobody is denied under a budget before its last calls', () => {
+  const { over, left, leftAtDenial } = measureBudget(dollars(50), 3, 1);
+  expect(over).toBe(0);
+  expect(left).toBeLessThan(0.3);
+  expect(leftAtDenial).toBeLessThan(3);
+});
+
+describe('settling', () => {
+  it('gives back no more than the bucket would still hold', () => {
+    const rule = createRate(100, 10_000);
+    const world = new SharedWorld({ seed: 1, rule, sidecars: 1 });
+    world.run(1_000);
+    world.call(0);
+    world.run(5_000);
+    world.call(0, { units: 85, used: 1, lastsMs: 20_000 });
+    expect(world.calls.at(-1)).toMatchObject({ cameMs: 6_000, reason: '', hasAsked: false });
+    world.run(20_001);
+    world.keepCalling(0, 500);
+    expect(allowedOf(world.run(3_000)).length).toBeGreaterThan(100);
+    expect(excessOf(rule, world.calls)).toBe(0);
   });
 
-  it('let sidecars decide nearly all by themselves while little is used', () => {
-    const { passed, alone } = measure(limit, LIGHT, 'none', 1);
-    expect(passed).toBe(1);
-    expect(alone).toBeGreaterThan(0.95);
+  it.each(['its owner', 'no owner'])('never forgives what a call cost beyond its share, with %s', (owner) => {
+    const world = new SharedWorld({ seed: 1, rule: createBudget(6_400), sidecars: 2 });
+    world.run(1_000);
+    world.call(0, { units: 10 });
+    world.run(5_000);
+    if (owner === 'no owner') world.killOwner();
+    world.call(0, { units: 10, used: 5_000, lastsMs: 15_000 });
+    world.run(30_000);
+    if (owner === 'no owner') world.startOwner();
+    world.run(5_000);
+    world.keepCalling(1, 20, () => ({ units: 10 }));
+    world.run(30_000);
+    expect(unitsOf(allowedOf(world.calls))).toBeLessThanOrEqual(6_400);
+    expect(unitsOf(allowedOf(world.calls))).toBeGreaterThanOrEqual(6_300);
   });
+});
 
-  it('are never too much on a bad network when owners die', () => {
-    for (const demand of [EVEN, SKEWED, LIGHT])
-      expect(measure(limit, demand, 'bad network, an owner dies every 17 s', 1).over).toBeLessThan(1e-6);
-  });
-
-  it('let a lightly used limit pass, and use most of a full one, while there is no owner', () => {
-    const light = measure(limit, LIGHT, 'no owner after the start', 1);
-    expect(light.passed).toBeGreaterThan(0.97);
-    const full = measure(limit, EVEN, 'no owner after the start', 1);
-    expect(full.used).toBeGreaterThan(0.6);
-    // Each may owe for one call.
-    expect(Math.max(light.over, full.over)).toBeLessThanOrEqual(EVEN.length + 1e-6);
+describe.each([
+  ['a rate', (limit: number) => createRate(limit, HOUR_MS)],
+  ['a budget', createBudget],
+])('a sidecar that holds much of %s and does not follow the policies', (_, create) => {
+  it.each([
+    ['lowered', create(10), 10],
+    ['removed', undefined, 0],
+  ])('has given it back 1.5 s after the limit is %s', (_how, rule, most) => {
+    const world = new SharedWorld({ seed: 1, rule: create(10_000), sidecars: 1 });
+    world.run(1_000);
+    world.call(0);
+    world.run(5_000);
+    world.edit(rule, []);
+    world.run(1_500);
+    world.keepCalling(0, 5);
+    const calls = world.run(MINUTE_MS);
+    expect(calls.length).toBeGreaterThan(200);
+    expect(allowedOf(calls).length).toBeLessThanOrEqual(most);
+    expect(allowedOf(calls).length).toBeGreaterThanOrEqual(most - 1);
   });
 });

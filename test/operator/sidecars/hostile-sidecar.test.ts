@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createRequestCost } from '../../../core/cost.ts';
 import type { Report } from '../../../core/quota/messages.ts';
 import { shardOf } from '../../../core/quota/shard.ts';
-import { NO_PART } from '../../../core/share/part.ts';
+import { toSharedCall } from '../../../core/quota/shared-call.ts';
 import { AskEndSchema, ShardReportSchema } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { readReply } from '../../../wire/reply-message.ts';
 import { toReportMessage } from '../../../wire/report-message.ts';
@@ -45,9 +45,19 @@ async function join(instance: string): Promise<ControlClient> {
 
 const NOTHING: Report = {
   ...{ shard: SHARD, epoch: 0, session: 0, seq: 1, revision: 1, decided: [], endedBelow: 1 },
-  ...{ asks: [], ends: [], topUps: [], leases: [], shares: [], toldRunning: true, leaving: false },
+  ...{
+    asks: [],
+    ends: [],
+    topUps: [],
+    leases: [],
+    shares: [],
+    equalParts: [],
+    toldRunning: true,
+    leaving: false,
+  },
 };
 
+const NO_PART = { milliPerS: 0, burst: 0 };
 const NO_LEASE = {
   ...{ bucket: 1, leaseSeq: 0, returned: 0, demandMilliPerS: 0, sureMilliPerS: 0, callSize: 1, level: 0 },
 } as const;
@@ -125,6 +135,18 @@ describe('a sidecar that breaks the protocol is told what was wrong, and loses i
 });
 
 describe('a sidecar may not speak for another one', () => {
+  const foreign = 'RateLimitPolicy/other/shared/calls/Requests//60000';
+  const call = { ...toSharedCall(createCall({ tenant: 'default', pod: 'thief' })), rules: [RULE] };
+  it.each([
+    ['a share of another pod', { shares: [{ call: { ...call, pod: 'other' } }] }],
+    ['a share of another namespace', { shares: [{ call: { ...call, rules: [foreign] } }] }],
+    ['an equal part of another namespace', { equalParts: [{ rule: foreign }] }],
+  ])('in a report of %s', async (_what, said) => {
+    const client = await join('thief');
+    client.say({ case: 'report', value: create(ShardReportSchema, { seq: 1n, ...said }) });
+    expect((await client.ended).code).toBe(status.PERMISSION_DENIED);
+  });
+
   it.each([
     ['of another tenant', { tenant: 'other', pod: 'thief' }],
     ['of another pod', { tenant: 'default', pod: 'other' }],

@@ -56,6 +56,7 @@ function ask(...rules: readonly LimitRule[]) {
         remaining: new Map(),
         outputCap: Number.POSITIVE_INFINITY,
         alone,
+        whole: alone,
       }),
   };
 }

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file flyball/v1/control_service.proto.
  */
 export const file_flyball_v1_control_service: GenFile = /*@__PURE__*/
-  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSLUAQoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IAEIJCgdtZXNzYWdlIr0BCg9Db25uZWN0UmVzcG9uc2USJgoHd2VsY29tZRgBIAEoCzITLmZseWJhbGwudjEuV2VsY29tZUgAEigKCHBvbGljaWVzGAIgASgLMhQuZmx5YmFsbC52MS5Qb2xpY2llc0gAEiQKBm93bmVycxgDIAEoCzISLmZseWJhbGwudjEuT3duZXJzSAASJwoFcmVwbHkYBCABKAsyFi5mbHliYWxsLnYxLlNoYXJkUmVwbHlIAEIJCgdtZXNzYWdlIowBCgVIZWxsbxIQCghpbnN0YW5jZRgBIAEoCRIMCgRuYW1lGAIgASgJEhEKCW5hbWVzcGFjZRgDIAEoCRINCgVhZ2VudBgEIAEoCRIPCgd2ZXJzaW9uGAUgASgJEg8KB2xpbmVhZ2UYBiABKAkSEAoIcmV2aXNpb24YByABKAMSDQoFcGxhY2UYCCABKAkiKwoHV2VsY29tZRIPCgdyZXBsaWNhGAEgASgJEg8KB2xpbmVhZ2UYAiABKAkiPwoIUG9saWNpZXMSEAoIcmV2aXNpb24YASABKAMSDgoGZGlnZXN0GAIgASgJEhEKCWRvY3VtZW50cxgDIAMoCSI0Cg9Qb2xpY2llc0FwcGxpZWQSEAoIcmV2aXNpb24YASABKAMSDwoHcHJvYmxlbRgCIAEoCSJoCgZPd25lcnMSEAoIcmV2aXNpb24YASABKAMSJQoIcmVwbGljYXMYAiADKAsyEy5mbHliYWxsLnYxLlJlcGxpY2ESJQoGc2hhcmRzGAMgAygLMhUuZmx5YmFsbC52MS5Pd25lcnNoaXAiLgoLT3duZXJzVGFrZW4SEAoIcmV2aXNpb24YASABKAMSDQoFYXNrZWQYAiADKA0iKAoHUmVwbGljYRIMCgRuYW1lGAEgASgJEg8KB2FkZHJlc3MYAiABKAkiOgoJT3duZXJzaGlwEg0KBXNoYXJkGAEgASgNEg8KB3JlcGxpY2EYAiABKAkSDQoFZXBvY2gYAyABKAMi4gIKC1NoYXJkUmVwb3J0Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SCwoDc2VxGAQgASgDEg8KB2RlY2lkZWQYBSADKAMSEwoLZW5kZWRfYmVsb3cYBiABKAMSHQoEYXNrcxgHIAMoCzIPLmZseWJhbGwudjEuQXNrEiAKBGVuZHMYCCADKAsyEi5mbHliYWxsLnYxLkFza0VuZBIlCgd0b3BfdXBzGAkgAygLMhQuZmx5YmFsbC52MS5Bc2tUb3BVcBInCgZsZWFzZXMYCiADKAsyFy5mbHliYWxsLnYxLkxlYXNlUmVwb3J0Eg8KB2xlYXZpbmcYCyABKAgSEAoIcmV2aXNpb24YDCABKAMSFAoMdG9sZF9ydW5uaW5nGA0gASgIEicKBnNoYXJlcxgOIAMoCzIXLmZseWJhbGwudjEuU2hhcmVSZXBvcnQisQIKC1NoYXJlUmVwb3J0Eg4KBmJ1Y2tldBgBIAEoAxIdCgRjYWxsGAIgASgLMg8uZmx5YmFsbC52MS5Bc2sSDwoHc2Vzc2lvbhgDIAEoAxINCgVhY2tlZBgEIAEoAxIUCgxsZWFzZWRfdG90YWwYBSABKAMSEAoIcmV0dXJuZWQYBiABKAMSDQoFbGV2ZWwYByABKAMSEAoIcmVmdW5kZWQYCCABKAMSFQoNcmVmdW5kX2FnZV9tcxgJIAEoAxIMCgRwYXJ0GAogASgBEg8KB3R5cGljYWwYCyABKAESDAoEaWRsZRgMIAEoCBIMCgRvdmVyGA0gASgIEg8KB2xhcmdlc3QYDiABKAESFQoNcGVyaW9kX2VuZF9tcxgPIAEoAxIQCghhbG9uZV9tcxgQIAEoAyKHAwoDQXNrEgoKAmlkGAEgASgDEg0KBXJ1bGVzGAIgAygJEg4KBnRlbmFudBgDIAEoCRINCgVhZ2VudBgEIAEoCRIUCgxhZ2VudF9saXN0ZWQYBSABKAgSDAoEdXNlchgGIAEoCRIVCg11c2VyX3ZlcmlmaWVkGAcgASgIEg8KB3Nlc3Npb24YCCABKAkSDAoEdG9vbBgJIAEoCRINCgVtb2RlbBgKIAEoCRIQCgh1cHN0cmVhbRgLIAEoCRILCgNwb2QYDCABKAkSDwoHY29zdF9hdBgNIAMoDRIUCgxjb3N0X2Ftb3VudHMYDiADKAESEAoIbWV0ZXJpbmcYDyABKAkSEwoLbWF4X2hvbGRfbXMYECABKA0SEwoLY2FsbGVyX2hhc2gYESABKAcSDwoHcnVubmluZxgSIAEoCBIPCgdwYXRpZW50GBMgASgIEiUKBm91dHB1dBgUIAEoCzIVLmZseWJhbGwudjEuT3V0cHV0Q2FwEhIKCmhlbGRfZmlyc3QYFSABKAgihAEKCU91dHB1dENhcBIOCgZ0b2tlbnMYASABKAESDQoFbGVhc3QYAiABKAESFAoMbGVhc3RfYmVzaWRlGAMgASgBEgwKBGtlcHQYBCABKAgSFAoMaW5wdXRfbWljcm9zGAUgASgBEh4KFm91dHB1dF9taWNyb3NfcGVyX210b2sYBiABKAEiIgoGQXNrRW5kEgoKAmlkGAEgASgDEgwKBHVzZWQYAiADKAEiOQoIQXNrVG9wVXASCgoCaWQYASABKAMSEwoLdXNlZF9zb19mYXIYAiADKAESDAoEaGVsZBgDIAMoASIwCgpCdWNrZXRQYXJ0EhMKC21pbGxpX3Blcl9zGAEgASgDEg0KBWJ1cnN0GAIgASgDIncKCUhlbGRMZWFzZRIdCgRjYWxsGAEgASgLMg8uZmx5YmFsbC52MS5Bc2sSJAoEcGFydBgCIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydBIlCgVmbG9vchgDIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydCLBAQoLTGVhc2VSZXBvcnQSDgoGYnVja2V0GAEgASgDEiUKBmJlZm9yZRgCIAEoCzIVLmZseWJhbGwudjEuSGVsZExlYXNlEhEKCWxlYXNlX3NlcRgDIAEoAxIQCghyZXR1cm5lZBgEIAEoAxIaChJkZW1hbmRfbWlsbGlfcGVyX3MYBSABKAMSGAoQc3VyZV9taWxsaV9wZXJfcxgGIAEoAxIRCgljYWxsX3NpemUYByABKAMSDQoFbGV2ZWwYCCABKAMi3gEKClNoYXJkUmVwbHkSDQoFc2hhcmQYASABKA0SDQoFZXBvY2gYAiABKAMSDwoHc2Vzc2lvbhgDIAEoDRITCgtpbl9yZXBseV90bxgEIAEoAxImCgdhbnN3ZXJzGAUgAygLMhUuZmx5YmFsbC52MS5Bc2tBbnN3ZXISDQoFZW5kZWQYBiADKAMSIQoGbGVhc2VzGAcgAygLMhEuZmx5YmFsbC52MS5MZWFzZRIhCgZzaGFyZXMYCCADKAsyES5mbHliYWxsLnYxLlNoYXJlEg8KB3NwcmVhZHMYCSABKAgi2wEKBVNoYXJlEg4KBmJ1Y2tldBgBIAEoAxIPCgdzZXNzaW9uGAIgASgDEg4KBm51bWJlchgDIAEoAxIUCgxsZWFzZWRfdG90YWwYBCABKAMSDAoEcGFydBgFIAEoARINCgVzaGFyZRgGIAEoAxIMCgRjYWxtGAcgASgIEg8KB2dvb2RfbXMYCCABKAMSEQoJZWxzZXdoZXJlGAkgASgDEhQKDGRlbmllZF91bml0cxgKIAEoAxIPCgdkZW55X21zGAsgASgDEhUKDXBlcmlvZF9lbmRfbXMYDCABKAMivgEKCUFza0Fuc3dlchIKCgJpZBgBIAEoAxIVCg1yZWZ1c2VkX2NsYXNzGAIgASgJEg4KBnJlYXNvbhgDIAEoCRIPCgd3YWl0X21zGAQgASgDEiUKBmxpbWl0cxgFIAMoCzIVLmZseWJhbGwudjEuTGltaXRMZWZ0Eg8KB2hlbGRfbXMYBiABKAMSDQoFYXNfb2YYByABKAMSFwoKb3V0cHV0X2NhcBgIIAEoAUgAiAEBQg0KC19vdXRwdXRfY2FwIj8KCUxpbWl0TGVmdBIMCgRydWxlGAEgASgJEhEKCXJlbWFpbmluZxgCIAEoARIRCglyZXF1ZXN0ZWQYAyABKAEiowEKBUxlYXNlEg4KBmJ1Y2tldBgBIAEoAxIRCglsZWFzZV9zZXEYAiABKAMSJAoEcGFydBgDIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydBIlCgVmbG9vchgEIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydBIXCg9hc2tfbWlsbGlfcGVyX3MYBSABKAMSEQoJZWxzZXdoZXJlGAYgASgDMlgKDkNvbnRyb2xTZXJ2aWNlEkYKB0Nvbm5lY3QSGi5mbHliYWxsLnYxLkNvbm5lY3RSZXF1ZXN0GhsuZmx5YmFsbC52MS5Db25uZWN0UmVzcG9uc2UoATABYgZwcm90bzM");
+  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSLUAQoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IAEIJCgdtZXNzYWdlIr0BCg9Db25uZWN0UmVzcG9uc2USJgoHd2VsY29tZRgBIAEoCzITLmZseWJhbGwudjEuV2VsY29tZUgAEigKCHBvbGljaWVzGAIgASgLMhQuZmx5YmFsbC52MS5Qb2xpY2llc0gAEiQKBm93bmVycxgDIAEoCzISLmZseWJhbGwudjEuT3duZXJzSAASJwoFcmVwbHkYBCABKAsyFi5mbHliYWxsLnYxLlNoYXJkUmVwbHlIAEIJCgdtZXNzYWdlIowBCgVIZWxsbxIQCghpbnN0YW5jZRgBIAEoCRIMCgRuYW1lGAIgASgJEhEKCW5hbWVzcGFjZRgDIAEoCRINCgVhZ2VudBgEIAEoCRIPCgd2ZXJzaW9uGAUgASgJEg8KB2xpbmVhZ2UYBiABKAkSEAoIcmV2aXNpb24YByABKAMSDQoFcGxhY2UYCCABKAkiKwoHV2VsY29tZRIPCgdyZXBsaWNhGAEgASgJEg8KB2xpbmVhZ2UYAiABKAkiPwoIUG9saWNpZXMSEAoIcmV2aXNpb24YASABKAMSDgoGZGlnZXN0GAIgASgJEhEKCWRvY3VtZW50cxgDIAMoCSI0Cg9Qb2xpY2llc0FwcGxpZWQSEAoIcmV2aXNpb24YASABKAMSDwoHcHJvYmxlbRgCIAEoCSJoCgZPd25lcnMSEAoIcmV2aXNpb24YASABKAMSJQoIcmVwbGljYXMYAiADKAsyEy5mbHliYWxsLnYxLlJlcGxpY2ESJQoGc2hhcmRzGAMgAygLMhUuZmx5YmFsbC52MS5Pd25lcnNoaXAiLgoLT3duZXJzVGFrZW4SEAoIcmV2aXNpb24YASABKAMSDQoFYXNrZWQYAiADKA0iKAoHUmVwbGljYRIMCgRuYW1lGAEgASgJEg8KB2FkZHJlc3MYAiABKAkiOgoJT3duZXJzaGlwEg0KBXNoYXJkGAEgASgNEg8KB3JlcGxpY2EYAiABKAkSDQoFZXBvY2gYAyABKAMilAMKC1NoYXJkUmVwb3J0Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SCwoDc2VxGAQgASgDEg8KB2RlY2lkZWQYBSADKAMSEwoLZW5kZWRfYmVsb3cYBiABKAMSHQoEYXNrcxgHIAMoCzIPLmZseWJhbGwudjEuQXNrEiAKBGVuZHMYCCADKAsyEi5mbHliYWxsLnYxLkFza0VuZBIlCgd0b3BfdXBzGAkgAygLMhQuZmx5YmFsbC52MS5Bc2tUb3BVcBInCgZsZWFzZXMYCiADKAsyFy5mbHliYWxsLnYxLkxlYXNlUmVwb3J0Eg8KB2xlYXZpbmcYCyABKAgSEAoIcmV2aXNpb24YDCABKAMSFAoMdG9sZF9ydW5uaW5nGA0gASgIEicKBnNoYXJlcxgOIAMoCzIXLmZseWJhbGwudjEuU2hhcmVSZXBvcnQSMAoLZXF1YWxfcGFydHMYDyADKAsyGy5mbHliYWxsLnYxLkVxdWFsUGFydFJlcG9ydCKEAQoPRXF1YWxQYXJ0UmVwb3J0EgwKBHJ1bGUYASABKAkSDwoHc2Vzc2lvbhgCIAEoAxINCgVhY2tlZBgDIAEoAxIMCgRwYXJ0GAQgASgBEgwKBGlkbGUYBSABKAgSEQoJc2lsZW50X21zGAYgASgDEhQKDHNwZW50X2JlZm9yZRgHIAEoAyL9AgoLU2hhcmVSZXBvcnQSDgoGYnVja2V0GAEgASgDEh0KBGNhbGwYAiABKAsyDy5mbHliYWxsLnYxLkFzaxIPCgdzZXNzaW9uGAMgASgDEg0KBWFja2VkGAQgASgDEhQKDGxlYXNlZF90b3RhbBgFIAEoAxIQCghyZXR1cm5lZBgGIAEoAxINCgVsZXZlbBgHIAEoAxIQCghyZWZ1bmRlZBgIIAEoAxIVCg1yZWZ1bmRfYWdlX21zGAkgASgDEgwKBHBhcnQYCiABKAESDwoHdHlwaWNhbBgLIAEoARIMCgRpZGxlGAwgASgIEgwKBG92ZXIYDSABKAgSDwoHbGFyZ2VzdBgOIAEoARIVCg1wZXJpb2RfZW5kX21zGA8gASgDEgsKA3NlcRgRIAEoAxIQCghyZWZpbGxlZBgSIAEoAxIWCg5yZWZpbGxlZF9rbm93bhgTIAEoAxIVCg1zcGVudF91bmtub3duGBQgASgDSgQIEBARUghhbG9uZV9tcyKHAwoDQXNrEgoKAmlkGAEgASgDEg0KBXJ1bGVzGAIgAygJEg4KBnRlbmFudBgDIAEoCRINCgVhZ2VudBgEIAEoCRIUCgxhZ2VudF9saXN0ZWQYBSABKAgSDAoEdXNlchgGIAEoCRIVCg11c2VyX3ZlcmlmaWVkGAcgASgIEg8KB3Nlc3Npb24YCCABKAkSDAoEdG9vbBgJIAEoCRINCgVtb2RlbBgKIAEoCRIQCgh1cHN0cmVhbRgLIAEoCRILCgNwb2QYDCABKAkSDwoHY29zdF9hdBgNIAMoDRIUCgxjb3N0X2Ftb3VudHMYDiADKAESEAoIbWV0ZXJpbmcYDyABKAkSEwoLbWF4X2hvbGRfbXMYECABKA0SEwoLY2FsbGVyX2hhc2gYESABKAcSDwoHcnVubmluZxgSIAEoCBIPCgdwYXRpZW50GBMgASgIEiUKBm91dHB1dBgUIAEoCzIVLmZseWJhbGwudjEuT3V0cHV0Q2FwEhIKCmhlbGRfZmlyc3QYFSABKAgihAEKCU91dHB1dENhcBIOCgZ0b2tlbnMYASABKAESDQoFbGVhc3QYAiABKAESFAoMbGVhc3RfYmVzaWRlGAMgASgBEgwKBGtlcHQYBCABKAgSFAoMaW5wdXRfbWljcm9zGAUgASgBEh4KFm91dHB1dF9taWNyb3NfcGVyX210b2sYBiABKAEiIgoGQXNrRW5kEgoKAmlkGAEgASgDEgwKBHVzZWQYAiADKAEiOQoIQXNrVG9wVXASCgoCaWQYASABKAMSEwoLdXNlZF9zb19mYXIYAiADKAESDAoEaGVsZBgDIAMoASIwCgpCdWNrZXRQYXJ0EhMKC21pbGxpX3Blcl9zGAEgASgDEg0KBWJ1cnN0GAIgASgDIncKCUhlbGRMZWFzZRIdCgRjYWxsGAEgASgLMg8uZmx5YmFsbC52MS5Bc2sSJAoEcGFydBgCIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydBIlCgVmbG9vchgDIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydCLBAQoLTGVhc2VSZXBvcnQSDgoGYnVja2V0GAEgASgDEiUKBmJlZm9yZRgCIAEoCzIVLmZseWJhbGwudjEuSGVsZExlYXNlEhEKCWxlYXNlX3NlcRgDIAEoAxIQCghyZXR1cm5lZBgEIAEoAxIaChJkZW1hbmRfbWlsbGlfcGVyX3MYBSABKAMSGAoQc3VyZV9taWxsaV9wZXJfcxgGIAEoAxIRCgljYWxsX3NpemUYByABKAMSDQoFbGV2ZWwYCCABKAMimgIKClNoYXJkUmVwbHkSDQoFc2hhcmQYASABKA0SDQoFZXBvY2gYAiABKAMSDwoHc2Vzc2lvbhgDIAEoDRITCgtpbl9yZXBseV90bxgEIAEoAxImCgdhbnN3ZXJzGAUgAygLMhUuZmx5YmFsbC52MS5Bc2tBbnN3ZXISDQoFZW5kZWQYBiADKAMSIQoGbGVhc2VzGAcgAygLMhEuZmx5YmFsbC52MS5MZWFzZRIhCgZzaGFyZXMYCCADKAsyES5mbHliYWxsLnYxLlNoYXJlEg8KB3NwcmVhZHMYCSABKAgSKgoLZXF1YWxfcGFydHMYCiADKAsyFS5mbHliYWxsLnYxLkVxdWFsUGFydBIOCgZjbG9zZWQYCyADKAMiegoJRXF1YWxQYXJ0EgwKBHJ1bGUYASABKAkSDwoHc2Vzc2lvbhgCIAEoAxIOCgZudW1iZXIYAyABKAMSDAoEcGFydBgEIAEoARIPCgdnb29kX21zGAUgASgDEgwKBGNhbG0YBiABKAgSEQoJc2lsZW50X21zGAcgASgDIuoBCgVTaGFyZRIOCgZidWNrZXQYASABKAMSDwoHc2Vzc2lvbhgCIAEoAxIOCgZudW1iZXIYAyABKAMSFAoMbGVhc2VkX3RvdGFsGAQgASgDEgwKBHBhcnQYBSABKAESDQoFc2hhcmUYBiABKAMSDAoEY2FsbRgHIAEoCBIPCgdnb29kX21zGAggASgDEhEKCWVsc2V3aGVyZRgJIAEoAxIUCgxkZW5pZWRfdW5pdHMYCiABKAMSDwoHZGVueV9tcxgLIAEoAxIVCg1wZXJpb2RfZW5kX21zGAwgASgDEg0KBWFzX29mGA0gASgDIr4BCglBc2tBbnN3ZXISCgoCaWQYASABKAMSFQoNcmVmdXNlZF9jbGFzcxgCIAEoCRIOCgZyZWFzb24YAyABKAkSDwoHd2FpdF9tcxgEIAEoAxIlCgZsaW1pdHMYBSADKAsyFS5mbHliYWxsLnYxLkxpbWl0TGVmdBIPCgdoZWxkX21zGAYgASgDEg0KBWFzX29mGAcgASgDEhcKCm91dHB1dF9jYXAYCCABKAFIAIgBAUINCgtfb3V0cHV0X2NhcCI/CglMaW1pdExlZnQSDAoEcnVsZRgBIAEoCRIRCglyZW1haW5pbmcYAiABKAESEQoJcmVxdWVzdGVkGAMgASgBIqMBCgVMZWFzZRIOCgZidWNrZXQYASABKAMSEQoJbGVhc2Vfc2VxGAIgASgDEiQKBHBhcnQYAyABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSJQoFZmxvb3IYBCABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSFwoPYXNrX21pbGxpX3Blcl9zGAUgASgDEhEKCWVsc2V3aGVyZRgGIAEoAzJYCg5Db250cm9sU2VydmljZRJGCgdDb25uZWN0EhouZmx5YmFsbC52MS5Db25uZWN0UmVxdWVzdBobLmZseWJhbGwudjEuQ29ubmVjdFJlc3BvbnNlKAEwAWIGcHJvdG8z");
 
 /**
  * From a sidecar.
@@ -515,6 +515,13 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
    * @generated from field: repeated flyball.v1.ShareReport shares = 14;
    */
   shares: ShareReport[];
+
+  /**
+   * The same of the equal parts of all rates of the shard that apply to the sidecar.
+   *
+   * @generated from field: repeated flyball.v1.EqualPartReport equal_parts = 15;
+   */
+  equalParts: EqualPartReport[];
 };
 
 /**
@@ -523,6 +530,69 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
  */
 export const ShardReportSchema: GenMessage<ShardReport> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 10);
+
+/**
+ * The part that a sidecar has of every bucket of a rate, also of those that it has never used. It lives on it when it is cut off.
+ *
+ * @generated from message flyball.v1.EqualPartReport
+ */
+export type EqualPartReport = Message<"flyball.v1.EqualPartReport"> & {
+  /**
+   * Id of the rule.
+   *
+   * @generated from field: string rule = 1;
+   */
+  rule: string;
+
+  /**
+   * The sidecar begins a new one with each owner, and when an answer has expired.
+   *
+   * @generated from field: int64 session = 2;
+   */
+  session: bigint;
+
+  /**
+   * The last answer of this session that it took; 0 for none, and until the owner knows all that was spent without it.
+   *
+   * @generated from field: int64 acked = 3;
+   */
+  acked: bigint;
+
+  /**
+   * From 0 to 1.
+   *
+   * @generated from field: double part = 4;
+   */
+  part: number;
+
+  /**
+   * No call for a minute.
+   *
+   * @generated from field: bool idle = 5;
+   */
+  idle: boolean;
+
+  /**
+   * As in the last answer, and the milliseconds since.
+   *
+   * @generated from field: int64 silent_ms = 6;
+   */
+  silentMs: bigint;
+
+  /**
+   * The most units that an earlier process of this sidecar has spent of any bucket while it was cut off.
+   *
+   * @generated from field: int64 spent_before = 7;
+   */
+  spentBefore: bigint;
+};
+
+/**
+ * Describes the message flyball.v1.EqualPartReport.
+ * Use `create(EqualPartReportSchema)` to create a new message.
+ */
+export const EqualPartReportSchema: GenMessage<EqualPartReport> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 11);
 
 /**
  * What a sidecar holds of a token bucket that spreads out over sidecars. Units are whole, and amounts are totals since it began.
@@ -594,7 +664,7 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
   refundAgeMs: bigint;
 
   /**
-   * The part of the limit, from 0 to 1, on which it lives when it is cut off.
+   * As in the last answer.
    *
    * @generated from field: double part = 10;
    */
@@ -636,11 +706,32 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
   periodEndMs: bigint;
 
   /**
-   * For so many milliseconds it has lived on its part by now; 0: it does not.
+   * Ascending over the reports of this share.
    *
-   * @generated from field: int64 alone_ms = 16;
+   * @generated from field: int64 seq = 17;
    */
-  aloneMs: bigint;
+  seq: bigint;
+
+  /**
+   * What it took without a lease while it was cut off, counted when that ends.
+   *
+   * @generated from field: int64 refilled = 18;
+   */
+  refilled: bigint;
+
+  /**
+   * How much of that an owner knows.
+   *
+   * @generated from field: int64 refilled_known = 19;
+   */
+  refilledKnown: bigint;
+
+  /**
+   * What it has spent of its leases that no owner knows.
+   *
+   * @generated from field: int64 spent_unknown = 20;
+   */
+  spentUnknown: bigint;
 };
 
 /**
@@ -648,7 +739,7 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
  * Use `create(ShareReportSchema)` to create a new message.
  */
 export const ShareReportSchema: GenMessage<ShareReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 11);
+  messageDesc(file_flyball_v1_control_service, 12);
 
 /**
  * One call asks for limits of one shard, all or none.
@@ -813,7 +904,7 @@ export type Ask = Message<"flyball.v1.Ask"> & {
  * Use `create(AskSchema)` to create a new message.
  */
 export const AskSchema: GenMessage<Ask> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 12);
+  messageDesc(file_flyball_v1_control_service, 13);
 
 /**
  * How long the answer to a call may get. Lengths are output tokens, over all of its answers.
@@ -869,7 +960,7 @@ export type OutputCap = Message<"flyball.v1.OutputCap"> & {
  * Use `create(OutputCapSchema)` to create a new message.
  */
 export const OutputCapSchema: GenMessage<OutputCap> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 13);
+  messageDesc(file_flyball_v1_control_service, 14);
 
 /**
  * A call is over. Repeated until acknowledged.
@@ -897,7 +988,7 @@ export type AskEnd = Message<"flyball.v1.AskEnd"> & {
  * Use `create(AskEndSchema)` to create a new message.
  */
 export const AskEndSchema: GenMessage<AskEnd> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 14);
+  messageDesc(file_flyball_v1_control_service, 15);
 
 /**
  * A call goes on.
@@ -932,7 +1023,7 @@ export type AskTopUp = Message<"flyball.v1.AskTopUp"> & {
  * Use `create(AskTopUpSchema)` to create a new message.
  */
 export const AskTopUpSchema: GenMessage<AskTopUp> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 15);
+  messageDesc(file_flyball_v1_control_service, 16);
 
 /**
  * A part of a token bucket.
@@ -960,7 +1051,7 @@ export type BucketPart = Message<"flyball.v1.BucketPart"> & {
  * Use `create(BucketPartSchema)` to create a new message.
  */
 export const BucketPartSchema: GenMessage<BucketPart> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 16);
+  messageDesc(file_flyball_v1_control_service, 17);
 
 /**
  * What the sidecar holds of a bucket, as an earlier owner lent it.
@@ -995,7 +1086,7 @@ export type HeldLease = Message<"flyball.v1.HeldLease"> & {
  * Use `create(HeldLeaseSchema)` to create a new message.
  */
 export const HeldLeaseSchema: GenMessage<HeldLease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 17);
+  messageDesc(file_flyball_v1_control_service, 18);
 
 /**
  * How a bucket stands at a sidecar that has a lease of it, or so many calls for it that a lease may be worth it.
@@ -1065,7 +1156,7 @@ export type LeaseReport = Message<"flyball.v1.LeaseReport"> & {
  * Use `create(LeaseReportSchema)` to create a new message.
  */
 export const LeaseReportSchema: GenMessage<LeaseReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 18);
+  messageDesc(file_flyball_v1_control_service, 19);
 
 /**
  * From the owner of a shard.
@@ -1136,6 +1227,20 @@ export type ShardReply = Message<"flyball.v1.ShardReply"> & {
    * @generated from field: bool spreads = 9;
    */
   spreads: boolean;
+
+  /**
+   * Equal parts that were reported, or have changed.
+   *
+   * @generated from field: repeated flyball.v1.EqualPart equal_parts = 10;
+   */
+  equalParts: EqualPart[];
+
+  /**
+   * Shares of which the owner knows that they are over.
+   *
+   * @generated from field: repeated int64 closed = 11;
+   */
+  closed: bigint[];
 };
 
 /**
@@ -1143,7 +1248,70 @@ export type ShardReply = Message<"flyball.v1.ShardReply"> & {
  * Use `create(ShardReplySchema)` to create a new message.
  */
 export const ShardReplySchema: GenMessage<ShardReply> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 19);
+  messageDesc(file_flyball_v1_control_service, 20);
+
+/**
+ * The part that a sidecar has of every bucket of a rate. Those of all sidecars add up to a half at most.
+ *
+ * @generated from message flyball.v1.EqualPart
+ */
+export type EqualPart = Message<"flyball.v1.EqualPart"> & {
+  /**
+   * Id of the rule.
+   *
+   * @generated from field: string rule = 1;
+   */
+  rule: string;
+
+  /**
+   * As in EqualPartReport: an answer to an earlier session is void.
+   *
+   * @generated from field: int64 session = 2;
+   */
+  session: bigint;
+
+  /**
+   * Ascending.
+   *
+   * @generated from field: int64 number = 3;
+   */
+  number: bigint;
+
+  /**
+   * From 0 to 1.
+   *
+   * @generated from field: double part = 4;
+   */
+  part: number;
+
+  /**
+   * It is good for so many milliseconds from its receipt. Then the sidecar lives on its part.
+   *
+   * @generated from field: int64 good_ms = 5;
+   */
+  goodMs: bigint;
+
+  /**
+   * Less than half of the limit is in use, or it has a bucket for each key.
+   *
+   * @generated from field: bool calm = 6;
+   */
+  calm: boolean;
+
+  /**
+   * No sidecar has lived on its part for more milliseconds.
+   *
+   * @generated from field: int64 silent_ms = 7;
+   */
+  silentMs: bigint;
+};
+
+/**
+ * Describes the message flyball.v1.EqualPart.
+ * Use `create(EqualPartSchema)` to create a new message.
+ */
+export const EqualPartSchema: GenMessage<EqualPart> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 21);
 
 /**
  * What a sidecar is to hold of a token bucket.
@@ -1180,7 +1348,7 @@ export type Share = Message<"flyball.v1.Share"> & {
   leasedTotal: bigint;
 
   /**
-   * The part of the limit, from 0 to 1, on which it lives when it is cut off.
+   * The part of the limit, from 0 to 1, on which it lives when it is cut off, beside its equal part.
    *
    * @generated from field: double part = 5;
    */
@@ -1234,6 +1402,13 @@ export type Share = Message<"flyball.v1.Share"> & {
    * @generated from field: int64 period_end_ms = 12;
    */
   periodEndMs: bigint;
+
+  /**
+   * The `seq` of the last report of this share that the owner has counted.
+   *
+   * @generated from field: int64 as_of = 13;
+   */
+  asOf: bigint;
 };
 
 /**
@@ -1241,7 +1416,7 @@ export type Share = Message<"flyball.v1.Share"> & {
  * Use `create(ShareSchema)` to create a new message.
  */
 export const ShareSchema: GenMessage<Share> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 20);
+  messageDesc(file_flyball_v1_control_service, 22);
 
 /**
  * The answer to an ask.
@@ -1312,7 +1487,7 @@ export type AskAnswer = Message<"flyball.v1.AskAnswer"> & {
  * Use `create(AskAnswerSchema)` to create a new message.
  */
 export const AskAnswerSchema: GenMessage<AskAnswer> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 21);
+  messageDesc(file_flyball_v1_control_service, 23);
 
 /**
  * How one limit stands at its owner.
@@ -1347,7 +1522,7 @@ export type LimitLeft = Message<"flyball.v1.LimitLeft"> & {
  * Use `create(LimitLeftSchema)` to create a new message.
  */
 export const LimitLeftSchema: GenMessage<LimitLeft> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 22);
+  messageDesc(file_flyball_v1_control_service, 24);
 
 /**
  * A part of a bucket, lent until a time after the sending of the report that is answered.
@@ -1403,7 +1578,7 @@ export type Lease = Message<"flyball.v1.Lease"> & {
  * Use `create(LeaseSchema)` to create a new message.
  */
 export const LeaseSchema: GenMessage<Lease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 23);
+  messageDesc(file_flyball_v1_control_service, 25);
 
 /**
  * One control replica.

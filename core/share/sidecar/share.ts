@@ -1,0 +1,438 @@
+// What a sidecar holds of one bucket. The units are in the sidecar's own bucket, so the engine charges them in one step with all other
+// limits of a call. Cut off, that bucket refills by the sidecar's part of the limit.
+
+import type { BucketTable, Slot } from '../../engine/bucket-table.ts';
+import { toWholeCall } from '../../quota/shared-call.ts';
+import type { Standings } from '../../standing.ts';
+import {
+  type BucketOfCall,
+  type ShareAnswer,
+  type ShareReport,
+  spentOf,
+  UNREPORTED_PART,
+} from '../messages.ts';
+import type { EqualPart } from './equal-part.ts';
+import { HeldPart, IDLE_MS } from './held-part.ts';
+import { aheadOf, bucketOf, isTooLittle, isTooMuch, type KeptShare, type ShareState } from './kept-share.ts';
+
+/** What was spent is reported at the latest after this time. */
+const REPORT_MS = 1_000;
+/** A share that is nearly spent is filled up so often. */
+const TOP_UP_MS = 200;
+/** A sidecar may hold so many times its share: that is no more than its part of the burst. */
+const SLACK = 1.1;
+/** A part begins empty. For so long calls under a lightly used limit wait for it, as they would for their owner. */
+const FILLING_MS = 15_000;
+/** Reports that an answer may still refer to. */
+const MAX_SENT = 16;
+
+const NEVER = Number.POSITIVE_INFINITY;
+
+/** What the shares of one sidecar from one owner have in common. */
+export type ShareContext = {
+  readonly buckets: BucketTable;
+  readonly standings: Standings;
+  /** A report must be sent now. */
+  hurry(): void;
+  /** What persists across restarts must be written before anything else happens. */
+  keepNow(nowMs: number): void;
+};
+
+/** Which bucket, and the sidecar's number for its share of it. */
+export type ShareName = { readonly number: number; readonly slot: Slot; readonly of: BucketOfCall };
+
+/** A time without the owner: since when, by how much the bucket refills and up to what, and what calls have reserved. */
+type CutOff = { readonly sinceMs: number; readonly part: number; burst: number; spent: number };
+
+/** Time is whole monotonic milliseconds. */
+export class Share {
+  readonly name: ShareName;
+  readonly equal: EqualPart;
+  /** The part that goes by use. */
+  readonly held = new HeldPart();
+  calledAtMs: number;
+  readonly #context: ShareContext;
+  /** The bucket holds this share. Before, it is only a picture of that of the owner. */
+  #hasBucket = false;
+  #answer: ShareAnswer | undefined;
+  #cutOff: CutOff | undefined;
+  #leasedTotal = 0;
+  #returned = 0;
+  #refilled = 0;
+  #refunded = 0;
+  /** When the first call was allowed whose refund is in no report yet. */
+  #refundSinceMs = NEVER;
+  #periodEndMs = 0;
+  #typical = 0;
+  #largest = 0;
+  #hasOwed = false;
+  /** A call did not fit: what there is goes back with its question, so that the owner can grant it. */
+  #isShort = false;
+  /** Until then calls of so many units are denied here. */
+  #denied = { units: 0, untilMs: 0 };
+  /** The last report, those that the owner may not have, and the last one that it has. */
+  #last: ShareReport | undefined;
+  #sent: { readonly report: ShareReport; readonly refundSinceMs: number }[] = [];
+  #known: ShareReport | undefined;
+  #kept: ShareState | undefined;
+  /** Units of the call that is about to be charged. */
+  #charging = 0;
+
+  constructor(context: ShareContext, equal: EqualPart, name: ShareName, nowMs: number) {
+    this.#context = context;
+    this.equal = equal;
+    this.name = name;
+    this.calledAtMs = nowMs;
+  }
+
+  /** Has it taken something by itself that no owner knows? */
+  get isUnsettled(): boolean {
+    return this.#refilled > (this.#known?.refilled ?? 0);
+  }
+
+  /** A new call of so many units has come. */
+  count(units: number, nowMs: number): void {
+    const wasIdle = nowMs - this.calledAtMs >= IDLE_MS;
+    this.calledAtMs = nowMs;
+    if (this.equal.called(nowMs) || wasIdle) this.#hurry();
+    // Larger ones are denied for good.
+    if (units > this.equal.limit.burst) return;
+    this.#typical = this.#typical === 0 ? units : 0.9 * this.#typical + 0.1 * units;
+    if (units <= this.#largest) return;
+    this.#largest = units;
+    if (this.#cutOff !== undefined) this.#shape(this.#cutOff, nowMs);
+  }
+
+  /** Is a call of so many units decided here? Otherwise its owner is to be asked. */
+  isHere(units: number, nowMs: number): boolean {
+    if (nowMs >= this.held.goodUntilMs) this.#live(nowMs);
+    if (this.#cutOff !== undefined) this.#owe(units, nowMs);
+    const level = this.levelAt(nowMs);
+    if (level < units) return this.#isShortHere(units, nowMs);
+    if (!this.#maySpend(units, level)) {
+      this.#hurry();
+      return false;
+    }
+    if (this.#kept !== undefined || this.#cutOff !== undefined) this.#writeAhead(units, level, nowMs);
+    return true;
+  }
+
+  /** No owner answers a call of so many units: from when on it is decided here; Infinity where it should not wait for that. */
+  hereAtMs(units: number, nowMs: number): number {
+    this.#live(nowMs);
+    this.#owe(units, nowMs);
+    const level = this.levelAt(nowMs);
+    if (level >= units) return this.#maySpend(units, level) ? nowMs : this.held.goodUntilMs;
+    const fillsAtMs = this.#fillsAtMs(units, nowMs);
+    return fillsAtMs === NEVER && this.#cutOff !== undefined && !this.equal.limit.isBudget
+      ? nowMs
+      : fillsAtMs;
+  }
+
+  /** What it may spend; below 0 it owes. */
+  levelAt(nowMs: number): number {
+    if (!this.#hasBucket) return 0;
+    this.#context.buckets.refill(this.name.slot, nowMs);
+    return this.#context.buckets.levelOf(this.name.slot);
+  }
+
+  /**
+   * A call that was allowed at `sinceMs` has given so many units back to the bucket. Those of a rate go to the owner, who knows how much of
+   * them the limit would still have.
+   */
+  refund(units: number, sinceMs: number): void {
+    if (this.#cutOff !== undefined) return;
+    this.#add(-units);
+    this.#refunded += units;
+    this.#refundSinceMs = Math.min(this.#refundSinceMs, sinceMs);
+  }
+
+  /** See `HeldPart.isDue`. */
+  isDue(isLeaving: boolean, nowMs: number): boolean {
+    this.#live(nowMs);
+    if (this.held.isDue(isLeaving, nowMs)) return true;
+    const sinceMs = nowMs - this.held.reportedMs;
+    if (sinceMs < TOP_UP_MS) return false;
+    const level = this.levelAt(nowMs);
+    const last = this.#last;
+    const isNews =
+      last === undefined ||
+      this.#leasedTotal - level !== last.leasedTotal - last.level ||
+      this.#refunded !== last.refunded;
+    return (
+      isNews &&
+      (sinceMs >= REPORT_MS || (2 * level < (this.#answer?.share ?? 0) && nowMs >= this.#denied.untilMs))
+    );
+  }
+
+  /** What the owner is told now. `mayReturn`: it is the one that answered last. */
+  report(mayReturn: boolean, nowMs: number): ShareReport {
+    if (this.#isShort && mayReturn && this.held.acked > 0) this.#giveBack(0, nowMs);
+    this.#isShort = false;
+    const report = this.#toReport(nowMs);
+    this.held.reported(nowMs);
+    this.#last = report;
+    const dropped = this.#sent.length < MAX_SENT ? undefined : this.#sent.pop();
+    this.#sent.push({
+      report,
+      refundSinceMs: Math.min(this.#refundSinceMs, dropped?.refundSinceMs ?? NEVER),
+    });
+    this.#refundSinceMs = NEVER;
+    return report;
+  }
+
+  take(answer: ShareAnswer, nowMs: number): void {
+    this.#live(nowMs);
+    if (!this.held.take(answer, nowMs)) return;
+    this.reconnect(nowMs);
+    if (!this.#hasBucket) this.#borrow(0, this.equal.limit.burst, nowMs);
+    this.#add(answer.leasedTotal - this.#leasedTotal);
+    this.#answer = answer;
+    this.#leasedTotal = answer.leasedTotal;
+    this.#periodEndMs = answer.periodEndMs;
+    this.#hasOwed = false;
+    this.#known = this.#sent.findLast(({ report }) => report.seq <= answer.asOf)?.report ?? this.#known;
+    this.#sent = this.#sent.filter(({ report }) => report.seq > answer.asOf);
+    if (answer.deniedUnits > 0) this.#denied = { units: answer.deniedUnits, untilMs: nowMs + answer.denyMs };
+    const returned = this.levelAt(nowMs) > SLACK * answer.share ? this.#giveBack(answer.share, nowMs) : 0;
+    // A call waits for it, or it would be lost with the owner for long.
+    if (returned > 0 && (answer.share === 0 || this.equal.limit.isSlow)) this.#hurry();
+    this.#context.standings.tellElsewhere(this.name.slot, answer.elsewhere + returned);
+    this.#expect();
+  }
+
+  /** An owner has answered: the bucket refills by itself no longer. */
+  reconnect(nowMs: number): void {
+    if (this.#cutOff === undefined) return;
+    const { sinceMs, part, burst } = this.#cutOff;
+    this.#cutOff = undefined;
+    this.#hurry();
+    if (this.equal.limit.isBudget) return;
+    this.#refilled += Math.floor(Math.min(burst, part * this.equal.limit.perMs * (nowMs - sinceMs)));
+    this.#borrow(0, this.equal.limit.burst, nowMs);
+  }
+
+  /** The limit has other numbers. */
+  reshape(nowMs: number): void {
+    if (this.#cutOff !== undefined) this.#shape(this.#cutOff, nowMs);
+    else if (this.#hasBucket) this.#borrow(0, this.equal.limit.burst, nowMs);
+    this.#denied.untilMs = 0;
+  }
+
+  /** Another owner, or another session: it knows nothing of this share. */
+  adopt(): void {
+    this.#denied.untilMs = 0;
+    this.held.beginSession();
+  }
+
+  /** Gives all of it up. Returns the last report. */
+  close(nowMs: number): ShareReport {
+    this.reconnect(nowMs);
+    // An owner that never knew the share takes nothing back, and charges what was refilled.
+    const unused = Math.max(0, Math.min(this.levelAt(nowMs), this.#refilled - (this.#last?.refilled ?? 0)));
+    this.#add(-unused);
+    this.#refilled -= unused;
+    this.#giveBack(0, nowMs);
+    const report = { ...this.#toReport(nowMs), of: this.name.of, isOver: true };
+    this.#context.buckets.endBorrowing(this.name.slot, this.equal.rule.shape);
+    this.#context.standings.tellElsewhere(this.name.slot, undefined);
+    return report;
+  }
+
+  /** Takes over what an earlier process has kept. */
+  resume(kept: ShareState, nowMs: number): void {
+    this.held.resume(kept, nowMs);
+    this.#kept = kept;
+    this.#periodEndMs = kept.periodEndMs;
+    this.#leasedTotal = Math.min(kept.level, this.equal.limit.burst);
+    this.#borrow(0, this.equal.limit.burst, nowMs);
+    this.#add(this.#leasedTotal);
+    this.#expect();
+  }
+
+  /** The owner may hear that the earlier process is dead. Unless that one was silent by then, its share of a budget goes to others. */
+  succeed(nowMs: number): void {
+    this.#live(nowMs);
+    if (this.#answer !== undefined || this.#cutOff !== undefined || !this.equal.limit.isBudget) return;
+    this.#add(-this.#leasedTotal);
+    this.#leasedTotal = 0;
+  }
+
+  /** Would a restart take more than this sidecar has? */
+  mustKeep(nowMs: number): boolean {
+    return this.#kept !== undefined && isTooMuch(this.#kept, this.#stateAt(nowMs));
+  }
+
+  /** Would it take much less? */
+  mayKeep(nowMs: number): boolean {
+    return isTooLittle(this.#kept, aheadOf(this.#stateAt(nowMs), this.equal.limit));
+  }
+
+  /** What is kept from now on; undefined for nothing. */
+  keep(nowMs: number): KeptShare | undefined {
+    const ahead = aheadOf(this.#stateAt(nowMs), this.equal.limit);
+    this.#kept = ahead.part + ahead.level > 0 ? ahead : undefined;
+    return this.#kept && { ...ahead, bucket: bucketOf(this.equal.rule, toWholeCall(this.name.of.call)) };
+  }
+
+  get #part(): number {
+    return this.held.part + this.equal.held.part;
+  }
+
+  get #cutOffAtMs(): number {
+    return Math.max(this.held.goodUntilMs, this.equal.held.goodUntilMs);
+  }
+
+  get #isCalm(): boolean {
+    return (this.held.goodUntilMs === Number.NEGATIVE_INFINITY ? this.equal.held : this.held).isCalm;
+  }
+
+  #stateAt(nowMs: number): ShareState {
+    const { part, goodMs } = this.held;
+    return {
+      part,
+      goodMs,
+      isCalm: this.#isCalm,
+      level: this.levelAt(nowMs) - this.#charging,
+      periodEndMs: this.#periodEndMs,
+    };
+  }
+
+  #writeAhead(units: number, level: number, nowMs: number): void {
+    if (this.#cutOff !== undefined) {
+      this.#cutOff.spent += units;
+      this.equal.spentAlone(Math.min(this.#cutOff.spent, this.#cutOff.burst));
+    }
+    if (level - units >= (this.#kept?.level ?? 0) && !this.equal.mustKeep) return;
+    this.#charging = units;
+    this.#context.keepNow(nowMs);
+    this.#charging = 0;
+  }
+
+  #isShortHere(units: number, nowMs: number): boolean {
+    // Of a budget there may be more elsewhere: nobody is told that it is used up.
+    if (this.#cutOff !== undefined)
+      return !this.equal.limit.isBudget && this.#fillsAtMs(units, nowMs) === NEVER;
+    if (nowMs < this.#denied.untilMs && units >= this.#denied.units) return true;
+    this.#isShort = true;
+    this.#hurry();
+    return false;
+  }
+
+  /** Of a budget only so much is spent before the owner knows of it. */
+  #maySpend(units: number, level: number): boolean {
+    if (!this.equal.limit.isBudget || this.#cutOff !== undefined || units === 0) return true;
+    const known = this.#known;
+    return (
+      known !== undefined &&
+      this.#spentUnknown(level) + units <= Math.max(known.largest, level * UNREPORTED_PART)
+    );
+  }
+
+  #spentUnknown(level: number): number {
+    return Math.max(0, this.#leasedTotal - this.#returned - level - (this.#known ? spentOf(this.#known) : 0));
+  }
+
+  /** When the part of a lightly used limit has so many units, if that is soon after it begins. */
+  #fillsAtMs(units: number, nowMs: number): number {
+    const perMs = this.#part * this.equal.limit.perMs;
+    const atMs = Math.max(nowMs, this.#cutOffAtMs) + (units - this.levelAt(nowMs)) / perMs;
+    const isWorthIt = this.#isCalm && units <= this.#largest && this.equal.limit.failureMode !== 'Open';
+    return isWorthIt && atMs <= this.#cutOffAtMs + FILLING_MS ? atMs : NEVER;
+  }
+
+  /** Without an owner it may owe for one call, once, where little of the limit was in use. */
+  #owe(units: number, nowMs: number): void {
+    const { limit, isAnswered } = this.equal;
+    const mayOwe = limit.failureMode === 'Share' && isAnswered && this.#isCalm && !this.#hasOwed;
+    const level = this.levelAt(nowMs);
+    if (!mayOwe || level >= units || level < 0 || units > this.#largest) return;
+    if (!this.#hasBucket) this.#borrow(0, limit.burst, nowMs);
+    this.#hasOwed = true;
+    this.#refilled += units - level;
+    this.#add(units - level);
+  }
+
+  /** Once the owner has set all of its part aside, it lives on it. */
+  #live(nowMs: number): void {
+    this.held.expire(nowMs);
+    const sinceMs = this.#cutOffAtMs;
+    if (this.#cutOff !== undefined || nowMs < sinceMs || sinceMs === Number.NEGATIVE_INFINITY) return;
+    const { isBudget, failureMode } = this.equal.limit;
+    const part = this.#part;
+    // Under Open a bucket that holds no share is the whole limit already.
+    if (failureMode === 'Open' ? !this.#hasBucket : part === 0 && !isBudget) return;
+    this.#cutOff = { sinceMs, part, burst: 0, spent: 0 };
+    this.#shape(this.#cutOff, sinceMs);
+  }
+
+  /** Cut off, it saves its part of the burst, or one call. */
+  #shape(cutOff: CutOff, fromMs: number): void {
+    const { burst, isBudget, failureMode } = this.equal.limit;
+    if (isBudget) return;
+    cutOff.burst = Math.min(burst, Math.max(Math.floor(cutOff.part * burst), this.#largest));
+    if (failureMode === 'Open') this.#borrow(1, burst, fromMs);
+    else this.#borrow(cutOff.part, cutOff.burst, fromMs);
+    this.#expect();
+  }
+
+  #borrow(part: number, burst: number, fromMs: number): void {
+    const { buckets, standings } = this.#context;
+    this.#hasBucket = true;
+    buckets.borrow(this.name.slot, { milliPerS: 1e6 * part * this.equal.limit.perMs, burst }, fromMs);
+    standings.tellElsewhere(this.name.slot, 0);
+  }
+
+  /** Calls that do not fit are told to wait by its part. One that has none yet will. */
+  #expect(): void {
+    const milliPerS = 1e6 * (this.#part || 1) * this.equal.limit.perMs;
+    this.#context.buckets.expect(this.name.slot, { milliPerS, periodEndMs: this.#periodEndMs });
+  }
+
+  #add(units: number): void {
+    this.#context.buckets.chargeMore(this.name.slot, -units);
+  }
+
+  /** All but so many units. Returns how many that were. */
+  #giveBack(keeps: number, nowMs: number): number {
+    const units = Math.max(0, this.levelAt(nowMs) - keeps);
+    this.#add(-units);
+    this.#returned += units;
+    return units;
+  }
+
+  #hurry(): void {
+    this.held.hurry();
+    this.#context.hurry();
+  }
+
+  #toReport(nowMs: number): ShareReport {
+    const { session, acked, part } = this.held;
+    const level = this.levelAt(nowMs);
+    const refundSinceMs = this.#sent.reduce(
+      (first, sent) => Math.min(first, sent.refundSinceMs),
+      this.#refundSinceMs,
+    );
+    return {
+      bucket: this.name.number,
+      of: acked === 0 ? this.name.of : undefined,
+      seq: (this.#last?.seq ?? 0) + 1,
+      session,
+      acked,
+      part,
+      level,
+      leasedTotal: this.#leasedTotal,
+      returned: this.#returned,
+      refilled: this.#refilled,
+      refilledKnown: this.#known?.refilled ?? 0,
+      spentUnknown: this.#spentUnknown(level),
+      refunded: this.#refunded,
+      refundAgeMs: Math.max(0, nowMs - refundSinceMs),
+      typical: this.#typical,
+      largest: this.#largest,
+      periodEndMs: this.#periodEndMs,
+      isIdle: nowMs - this.calledAtMs >= IDLE_MS,
+      isOver: false,
+    };
+  }
+}

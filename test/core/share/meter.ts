@@ -1,0 +1,67 @@
+// What came of calls, by a meter that believes neither sidecars nor owners.
+
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import type { DecidedCall } from './shared-world.ts';
+
+type Calls = readonly DecidedCall[];
+
+export function allowedOf(calls: Calls): Calls {
+  return calls.filter(({ reason }) => reason === '');
+}
+
+export function unitsOf(calls: Calls): number {
+  return calls.reduce((sum, { used }) => sum + used, 0);
+}
+
+/** One bucket for each user, which is charged the calls that `takes` says so of. `left`: what it would hold then. */
+function replay(
+  { shape }: LimitRule,
+  calls: Calls,
+  takes: (call: DecidedCall, left: number) => boolean,
+): void {
+  const buckets = new Map<string, { readonly level: number; readonly atMs: number }>();
+  for (const call of calls) {
+    const { level, atMs } = buckets.get(call.user) ?? { level: shape.capacity, atMs: 0 };
+    const left =
+      Math.min(shape.capacity, level + (shape.limit * (call.atMs - atMs)) / shape.windowMs) - call.used;
+    if (takes(call, left)) buckets.set(call.user, { level: left, atMs: call.atMs });
+  }
+}
+
+/** Units beyond the limit at the worst moment, in the worst bucket. */
+export function excessOf(rule: LimitRule, calls: Calls): number {
+  let excess = 0;
+  replay(rule, allowedOf(calls), (_, left) => {
+    if (left < -1e-6) excess = Math.max(excess, -left);
+    return true;
+  });
+  return excess;
+}
+
+/** Units that one bucket would have allowed from then on, had it heard of every call at once. */
+export function idealOf(rule: LimitRule, calls: Calls, fromMs: number): number {
+  let units = 0;
+  const arrivals = calls.map((call) => ({ ...call, atMs: call.cameMs })).sort((a, b) => a.atMs - b.atMs);
+  replay(rule, arrivals, ({ atMs, used }, left) => {
+    if (left >= 0 && atMs >= fromMs) units += used;
+    return left >= 0;
+  });
+  return units;
+}
+
+/** Half of all differences from max-min shares, as a part of what was allowed. */
+export function unfairnessOf(calls: Calls): number {
+  const sidecars = [...new Set(calls.map(({ sidecar }) => sidecar))]
+    .map((at) => calls.filter(({ sidecar }) => sidecar === at))
+    .map((own) => ({ wanted: unitsOf(own), had: unitsOf(allowedOf(own)) }))
+    .sort((a, b) => a.wanted - b.wanted);
+  const all = unitsOf(allowedOf(calls));
+  let left = all;
+  let off = 0;
+  for (const [served, { wanted, had }] of sidecars.entries()) {
+    const fair = Math.min(wanted, left / (sidecars.length - served));
+    left -= fair;
+    off += Math.abs(had - fair) / 2;
+  }
+  return off / all;
+}

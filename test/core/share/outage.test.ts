@@ -1,0 +1,263 @@
+import { describe, expect, it } from 'vitest';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import {
+  createBudget,
+  createRate,
+  DAY_MS,
+  evenly,
+  HOUR_MS,
+  MINUTE_MS,
+  measureOutage,
+  RATES,
+} from './figures.ts';
+import { allowedOf, excessOf } from './meter.ts';
+import { SharedWorld, type Wish } from './shared-world.ts';
+
+/** Sidecars that are connected, and have had no call. */
+function connect(rule: LimitRule, sidecars = 2): SharedWorld {
+  const world = new SharedWorld({ seed: 1, rule, sidecars });
+  world.run(1_000);
+  return world;
+}
+
+/** How many of so many calls at once a sidecar allows. */
+function burst(world: SharedWorld, at: number, calls: number, wish: Wish = {}): number {
+  for (let i = 0; i < calls; i++) world.agenda.at(world.nowMs, () => world.call(at, wish));
+  return allowedOf(world.run(3_000)).length;
+}
+
+/** The same of one call. Afterwards the sidecar holds a share. */
+function useOnce(world: SharedWorld, at: number): void {
+  expect(burst(world, at, 1)).toBe(1);
+  world.run(10_000);
+}
+
+describe('without an owner', () => {
+  it.each([
+    'Share',
+    'Closed',
+  ] as const)('every call of users that no sidecar has seen passes under a lightly used limit (%s)', (failureMode) => {
+    const rule = createRate(600, MINUTE_MS, { per: ['user'], failureMode });
+    const world = connect(rule);
+    world.killOwner();
+    for (const at of [0, 1])
+      world.keepCalling(at, 1, () => ({ user: `u${Math.floor(world.nowMs / 4_000)}` }));
+    const calls = world.run(10 * MINUTE_MS);
+    expect(new Set(calls.map(({ user }) => user)).size).toBeGreaterThan(140);
+    expect(calls.filter(({ reason }) => reason !== '')).toEqual([]);
+    expect(calls.filter(({ cameMs, atMs }) => cameMs > 20_000 && atMs > cameMs)).toEqual([]);
+  });
+
+  it('a sidecar has its share of a limit an hour at once, also after an hour without a call', () => {
+    const world = connect(createRate(1_000, HOUR_MS));
+    for (const at of [0, 1]) useOnce(world, at);
+    world.run(HOUR_MS);
+    world.killOwner();
+    expect(burst(world, 0, 400)).toBe(400);
+  });
+
+  it.each([
+    ['Share', 1],
+    ['Closed', 0],
+  ] as const)('under %s a sidecar may owe for %i call', (failureMode, calls) => {
+    const world = connect(createRate(10, DAY_MS, { failureMode }));
+    world.killOwner();
+    expect(burst(world, 0, 5)).toBe(calls);
+    world.run(MINUTE_MS);
+    expect(burst(world, 0, 5)).toBe(0);
+  });
+
+  it('a sidecar may owe for none where more than half of the limit was in use', () => {
+    const world = connect(createRate(10, DAY_MS));
+    expect(burst(world, 1, 6)).toBe(6);
+    world.run(5_000);
+    world.killOwner();
+    expect(burst(world, 0, 5)).toBe(0);
+  });
+
+  it('a call waits for the part to refill, at most for its maxWait', () => {
+    const world = connect(createRate(4, 1_000, { maxWaitMs: 2_500, failureMode: 'Closed' }));
+    world.killOwner();
+    world.run(MINUTE_MS);
+    expect(burst(world, 0, 10)).toBe(3);
+    expect(world.calls).toHaveLength(10);
+  });
+
+  it.each(['40 calls/s', '100 calls/min'] as const)('%s are used as before, and afterwards', (name) => {
+    const { over, rest, after } = measureOutage(RATES[name], evenly(4, 3), 1);
+    expect(over).toBe(0);
+    expect(rest).toBeGreaterThan(0.97);
+    expect(after).toBeGreaterThan(0.9);
+  });
+
+  it('every call under a lightly used budget passes', () => {
+    const world = connect(createBudget(1_000));
+    for (const at of [0, 1]) useOnce(world, at);
+    world.killOwner();
+    world.keepCalling(0, 1);
+    const calls = world.run(MINUTE_MS);
+    expect(calls.length).toBeGreaterThan(40);
+    expect(allowedOf(calls)).toEqual(calls);
+  });
+});
+
+describe('the owner', () => {
+  it('sets the equal part of a silent sidecar aside, also of a key that it has never seen', () => {
+    const world = connect(createRate(400, HOUR_MS, { per: ['user'], failureMode: 'Closed' }));
+    world.cutOff(0);
+    world.run(2 * HOUR_MS);
+    expect([0, 1].map((at) => burst(world, at, 400, { user: 'new' }))).toEqual([100, 300]);
+  });
+
+  it('charges what a sidecar has spent of more keys than a report holds, and nothing of other keys', () => {
+    const world = connect(createRate(40, HOUR_MS, { per: ['user'], failureMode: 'Closed' }));
+    world.killOwner();
+    world.run(2 * HOUR_MS);
+    for (let i = 0; i < 350; i++) world.call(0, { user: `u${i}`, units: 10 });
+    world.startOwner();
+    world.run(5_000);
+    expect(['u0', 'u349', 'other'].map((user) => burst(world, 1, 40, { user }))).toEqual([30, 30, 40]);
+  });
+
+  it('goes on refilling a limit of one call a window while a sidecar is silent', () => {
+    const world = connect(createRate(1, 1_000), 5);
+    world.cutOff(0);
+    world.keepCalling(1, 20);
+    expect(allowedOf(world.run(100_000)).length).toBeGreaterThan(70);
+  });
+
+  it('sets aside no more of a slow limit than a silent sidecar can have refilled', () => {
+    const world = connect(createRate(300, 30 * DAY_MS));
+    world.cutOff(0);
+    world.run(MINUTE_MS);
+    expect(burst(world, 1, 400)).toBe(300);
+  });
+
+  it('gives the part of a sidecar to others as soon as its death is known', () => {
+    const world = connect(createRate(40, 1_000));
+    world.keepCalling(0, 100);
+    world.run(10_000);
+    world.kill(0);
+    world.keepCalling(1, 100);
+    world.run(5_000);
+    expect(allowedOf(world.run(10_000)).length).toBeLessThan(200);
+    world.bury(0);
+    expect(allowedOf(world.run(10_000)).length).toBeGreaterThan(380);
+  });
+});
+
+describe('a new owner', () => {
+  it('leaves a sidecar that it has not heard all of its part, for however long', () => {
+    const rule = createRate(40, 1_000);
+    const world = connect(rule, 5);
+    world.keepCalling(0, 60);
+    world.run(10_000);
+    world.cutOff(0);
+    world.killOwner();
+    world.startOwner();
+    world.keepCalling(1, 60);
+    const others = allowedOf(world.run(100_000)).filter(({ sidecar }) => sidecar === 1);
+    expect(excessOf(rule, world.calls)).toBe(0);
+    expect(others.length).toBeGreaterThan(1_400);
+  });
+
+  it('sets nothing aside for a missing sidecar that had no part of the limit', () => {
+    const world = connect(createRate(40, 1_000));
+    world.start(2, undefined);
+    world.kill(2);
+    world.killOwner();
+    world.startOwner();
+    world.keepCalling(1, 100);
+    world.run(3_000);
+    expect(allowedOf(world.run(5_000)).length).toBeGreaterThan(190);
+  });
+
+  it('does not save as used what it has only set aside', () => {
+    const world = connect(createRate(100, DAY_MS));
+    for (const at of [0, 1]) useOnce(world, at);
+    world.cutOff(0);
+    for (let owners = 0; owners < 2; owners++) {
+      world.stopOwner();
+      world.startOwner();
+      world.run(3_000);
+    }
+    world.heal(0);
+    world.run(5_000);
+    expect(burst(world, 1, 100)).toBe(98);
+  });
+
+  it('charges a new period what was spent in it without an owner', () => {
+    const world = new SharedWorld({ seed: 1, rule: createBudget(400), sidecars: 0 });
+    world.run(DAY_MS - MINUTE_MS);
+    world.start(0, undefined);
+    world.run(1_000);
+    useOnce(world, 0);
+    world.killOwner();
+    world.run(2 * MINUTE_MS);
+    expect(burst(world, 0, 60)).toBe(60);
+    world.startOwner();
+    world.run(5_000);
+    expect(burst(world, 0, 400)).toBe(340);
+  });
+});
+
+describe('a sidecar that is killed and starts again without an owner', () => {
+  it.each([
+    ['a budget', createBudget(1_601), 400],
+    ['a slow rate', createRate(1_600, DAY_MS, { failureMode: 'Closed' }), 400],
+  ])('goes on with what it had left of %s, but for a sixteenth each time', (_, rule, share) => {
+    const world = connect(rule, 1);
+    useOnce(world, 0);
+    world.killOwner();
+    let allowed = 0;
+    for (const calls of [100, 100, 400, 400]) {
+      world.restart(0);
+      world.run(11_000);
+      allowed += burst(world, 0, calls);
+    }
+    expect(allowed).toBeLessThanOrEqual(share);
+    expect(allowed).toBeGreaterThan((13 / 16) * share);
+  });
+
+  it('is not granted the call again that it may owe', () => {
+    const world = connect(createRate(10, DAY_MS));
+    world.killOwner();
+    expect(burst(world, 0, 5)).toBe(1);
+    world.restart(0);
+    world.run(MINUTE_MS);
+    expect(burst(world, 0, 5)).toBe(0);
+  });
+
+  it('tells the next owner what it had spent', () => {
+    const rule = createRate(100, HOUR_MS, { per: ['user'], failureMode: 'Closed' });
+    const world = connect(rule, 1);
+    world.killOwner();
+    world.run(2 * HOUR_MS);
+    expect(burst(world, 0, 100, { user: 'ann' })).toBe(50);
+    world.restart(0);
+    world.startOwner();
+    world.run(5_000);
+    expect(burst(world, 0, 100, { user: 'ann' })).toBeGreaterThan(35);
+    expect(excessOf(rule, world.calls)).toBe(0);
+  });
+});
+
+it('a sidecar that starts again beside its owner does not spend what that one has taken back of a budget', () => {
+  const world = connect(createBudget(400));
+  useOnce(world, 0);
+  world.restart(0);
+  world.run(1_000);
+  const allowed = burst(world, 1, 400) + burst(world, 0, 400);
+  expect(allowed).toBeLessThanOrEqual(399);
+  expect(allowed).toBeGreaterThan(395);
+});
+
+it.each([
+  ['a rate', createRate(6_000, MINUTE_MS)],
+  ['a budget', createBudget(100_000)],
+])('hardly any call under %s waits for a write', (_, rule) => {
+  const world = connect(rule);
+  for (const at of [0, 1]) world.keepCalling(at, 10);
+  world.run(5 * MINUTE_MS);
+  expect(world.sidecars[0]?.writes).toBeLessThan(30);
+});
