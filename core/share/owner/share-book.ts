@@ -18,6 +18,9 @@ import { NO_SILENT_PARTS, SilentParts } from './silent-parts.ts';
 /** A call gives something back for at least so long after it was allowed. */
 const REFUND_MS = 60_000;
 
+/** A sidecar spends a budget unreported only 2 s after it counts as silent, less what clocks differ. */
+const BUDGET_MARGIN_MS = 1_900;
+
 const NOT_DENIED = { deniedUnits: 0, denyMs: 0 };
 
 /** What a call finds that asks for units of the owner's bucket. */
@@ -234,8 +237,10 @@ export class ShareBook {
     if (silent !== undefined)
       this.free.take(Math.round(silent.part * refilledIn(this.#limit, nowMs - silent.sinceMs)));
     const unsaid = Math.ceil(Math.max(holder.report.largest, holder.leased * UNREPORTED_PART));
+    const mayBeCutOff =
+      silent !== undefined && (holder.report.acked === 0 || nowMs >= silent.sinceMs + BUDGET_MARGIN_MS);
     // A bucket that refills does so by itself.
-    const returned = this.#limit.isBudget && silent === undefined ? Math.max(0, holder.leased - unsaid) : 0;
+    const returned = this.#limit.isBudget && !mayBeCutOff ? Math.max(0, holder.leased - unsaid) : 0;
     this.#remove(holder, nowMs);
     this.#update(returned, nowMs);
   }

@@ -158,6 +158,8 @@ export function measureBudgetOutage(limit: Limit, demand: readonly number[], see
   const world = createBusyWorld(limit, demand, seed);
   world.run(DAY_MS / 2);
   world.killOwner();
+  // Under a small budget an hour may have no call.
+  world.agenda.at(world.nowMs + HOUR_MS / 2, () => world.call(0, { units: limit.cost(world.choices) }));
   const calls = world.run(HOUR_MS);
   return { over: excessOf(limit.rule, world.calls), calls: calls.length, passed: allowedOf(calls).length };
 }
