@@ -1,7 +1,7 @@
 // `flyball forget NAMESPACE/NAME --control URL`: a sidecar is dead, so what it held of shared limits is free at once.
 
 import { isMap } from '../core/policy/finding.ts';
-import type { ForgetReply, KnownSidecar } from '../operator/sidecars/forget-sidecar.ts';
+import type { ForgetReply, SidecarRun } from '../operator/sidecars/forget-sidecar.ts';
 import { Problem } from '../runtime/problem.ts';
 import { string, url } from '../runtime/setting-parsers.ts';
 import { askToDo } from './ask.ts';
@@ -114,7 +114,7 @@ function show({ outcome, sidecars }: ForgetReply, { sidecar, instance }: Asked, 
   }
 }
 
-function listOf(sidecars: readonly KnownSidecar[]): string {
+function listOf(sidecars: readonly SidecarRun[]): string {
   const rows = sidecars.map(({ instance, agent, connectedTo, silentMs, place }) => [
     ...[instance, agent],
     connectedTo.length > 0 ? 'now' : silentMs === undefined ? 'unknown' : `${toDuration(silentMs)} ago`,

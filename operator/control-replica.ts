@@ -12,7 +12,8 @@ import { type ClaimUser, Membership } from './shards/membership.ts';
 import { OwnedShards } from './shards/owned-shards.ts';
 import { type SharesView, toSharesView } from './shares-view.ts';
 import { type ForgetReply, type ForgetRequest, forgetSidecar } from './sidecars/forget-sidecar.ts';
-import { FORGOTTEN_PREFIX, readSidecars, sweepRegisters, toForgotten } from './sidecars/register-layout.ts';
+import { FORGOTTEN_PREFIX, sweepRegisters, toForgotten } from './sidecars/register-layout.ts';
+import { RegisterReconciler } from './sidecars/register-reconciler.ts';
 import { SidecarHub } from './sidecars/sidecar-hub.ts';
 import { SidecarRegister } from './sidecars/sidecar-register.ts';
 import type { Store, StoreHealth } from './store/store.ts';
@@ -41,6 +42,7 @@ export class ControlReplica implements ClaimUser {
   readonly #options: ControlReplicaOptions;
   readonly #shards: OwnedShards;
   readonly #register: SidecarRegister;
+  readonly #reconciler: RegisterReconciler;
   readonly #publisher: Publisher;
   #membership: Membership | undefined;
   #cluster: Cluster | undefined;
@@ -62,17 +64,25 @@ export class ControlReplica implements ClaimUser {
       ...{ store, clock, log, replica },
       registered: (sidecar) => this.hub.admit(sidecar),
     });
+    this.#reconciler = new RegisterReconciler({
+      ...{ store, clock, register: this.#register },
+      isMember: (name) => this.#isMember(name),
+      bury: (sidecar) => this.hub.bury(sidecar),
+    });
     this.#shards = new OwnedShards({
       ...{ store, clock, log, metrics },
       safeUntilMs: () => this.#membership?.safeUntilMs ?? 0,
-      findSidecars: async () => new Set((await readSidecars(store)).map(({ instance }) => instance)),
+      findSidecars: () => this.#reconciler.expected(),
       send: (sidecar, reply) => this.hub.send(sidecar, reply),
     });
     this.hub = new SidecarHub({
       ...{ replica, log, metrics, register: this.#register },
       take: (sidecar, report) => this.#shards.take(sidecar, report),
       ownersTaken: (...taken) => this.#shards.ownersTaken(...taken),
-      gone: (sidecar) => this.#shards.gone(sidecar),
+      gone: (sidecar) => {
+        this.#reconciler.ended(sidecar);
+        this.#shards.gone(sidecar);
+      },
     });
   }
 
@@ -94,8 +104,9 @@ export class ControlReplica implements ClaimUser {
     this.#stopFollowing?.();
     await this.#publisher.close();
     await this.#membership?.leave();
-    const members = [...(this.#cluster?.members.keys() ?? [])];
-    await this.#register.close(members.some((member) => member !== this.#options.name));
+    await this.#register.close();
+    // Nobody else may know of the sidecars that have ended last.
+    await this.#reconciler.reconcile();
   }
 
   /** Takes a reading of the directory. `isEdited`: it was changed while this replica ran. */
@@ -189,8 +200,13 @@ export class ControlReplica implements ClaimUser {
     return this.#cluster?.members.has(replica) ?? true;
   }
 
+  /** They have not ended for certain: one that connects to any replica again counts at all of them. */
   #buryForgotten(): void {
-    for (const instance of this.#register.setForgotten(this.#forgotten)) this.hub.bury(instance);
+    for (const instance of this.#register.setForgotten(this.#forgotten)) {
+      if (!this.#register.has(instance)) continue;
+      this.#register.remove(instance);
+      this.#shards.gone(instance);
+    }
   }
 
   #logChanges(before: Cluster['members'], now: Cluster['members']): void {
@@ -217,9 +233,10 @@ export class ControlReplica implements ClaimUser {
     for (const sidecar of this.#register.sweep()) this.#shards.gone(sidecar);
     // What a replica had registered that was down meanwhile shows later.
     this.#buryForgotten();
-    // One replica is enough for this.
-    if (!this.#publisher.isActive) return;
     try {
+      await this.#reconciler.reconcile();
+      // One replica is enough for this, and it must have saved what it has adopted.
+      if (!this.#publisher.isActive || !this.#register.hasSavedMissing) return;
       const isMember = (name: string): boolean => this.#isMember(name);
       this.#gone = await sweepRegisters(store, isMember, this.#gone, clock.nowMs());
     } catch (error) {

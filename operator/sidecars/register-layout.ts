@@ -1,7 +1,7 @@
 // What replicas know of sidecars, in the store below /flyball/v1/agents/, so that one reading shows all of it:
 //
-//   REPLICA/07             some dozens of the sidecars that are connected to this replica, or were; written by it alone
-//   forgotten/INSTANCE/    somebody has said that this sidecar is dead. Until it connects again it counts as not registered.
+//   REPLICA/07             some dozens of the sidecars that are connected to this replica, or missing; written by it alone
+//   forgotten/INSTANCE/    a person or a replica has said that this sidecar is dead. Until it connects again it counts as not registered.
 //
 // The second kind looks like the entry of a replica that is gone, and so it is deleted like one.
 
@@ -16,12 +16,12 @@ const ROOT = `${KEY_PREFIX}v1/agents/`;
 export const FORGOTTEN_PREFIX = `${ROOT}forgotten/`;
 
 /**
- * A sidecar that went without a word may come back, and have calls running; and it may go on with what it was lent. So may those of a
- * replica that crashed, unless others have registered them.
+ * The register of a replica that is gone stays so long. Members adopt its sidecars much earlier; those of the version before shares do not,
+ * and by then their leases are over.
  */
 export const REMEMBERED_MS = LENT_MEMORY_MS;
 
-/** One that no other of its name has replaced counts as dead after this time. */
+/** A sidecar counts as dead so long after it was last seen. */
 export const MISSED_MS = 24 * 60 * 60_000;
 
 /** One sidecar. `revision` is that of the policies in force there now. */
@@ -53,15 +53,11 @@ export function toForgotten({ entries }: Reading): readonly string[] {
   );
 }
 
-/** All sidecars that any replica knows of. Rejects with the Problems of the store. */
-export async function readSidecars(store: Pick<Store, 'read'>): Promise<readonly RegisteredSidecar[]> {
-  return toSidecars(await store.read(ROOT));
-}
+/** Sidecars by the replica that has written them; a replica has several rows. */
+export type Registers = readonly (readonly [replica: string, sidecars: readonly StoredSidecar[]])[];
 
-/** The same, by replica. */
-export async function readRegisters(
-  store: Pick<Store, 'read'>,
-): Promise<readonly (readonly [replica: string, sidecars: readonly StoredSidecar[]])[]> {
+/** All sidecars that any replica knows of, but those that are forgotten. Rejects with the Problems of the store. */
+export async function readRegisters(store: Pick<Store, 'read'>): Promise<Registers> {
   const reading = await store.read(ROOT);
   const forgotten = new Set(toForgotten(reading));
   return reading.entries.map((entry) => [

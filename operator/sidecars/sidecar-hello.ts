@@ -26,6 +26,11 @@ export type SidecarIdentity = {
   readonly podUid: string;
 };
 
+/** NAMESPACE/NAME. */
+export function nameOf({ namespace, name }: Pick<SidecarIdentity, 'namespace' | 'name'>): string {
+  return `${namespace}/${name}`;
+}
+
 /** Reads it. Throws a Problem (INVALID) that names the wrong field. */
 export function readHello(hello: Hello, podUid: string): SidecarIdentity {
   const { version, lineage, place } = hello;

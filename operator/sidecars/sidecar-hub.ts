@@ -11,6 +11,7 @@ import type { PolicySet } from '../registry/registry-reader.ts';
 import type { Cluster } from '../shards/cluster-layout.ts';
 import { toOwnersMessage } from './owners-message.ts';
 import { PolicyPush } from './policy-push.ts';
+import { REMEMBERED_MS } from './register-layout.ts';
 import type { ProvenIdentity } from './sidecar-access.ts';
 import type { SidecarIdentity } from './sidecar-hello.ts';
 import type { SidecarRegister } from './sidecar-register.ts';
@@ -128,8 +129,7 @@ export class SidecarHub implements StreamListener {
     if (register.isTaken(sidecar))
       throw new Problem('FORBIDDEN', 'hello.instance is that of a sidecar with another name');
     for (const dead of register.outlivedBy(sidecar)) this.bury(dead);
-    if (register.namesakesOf(sidecar).length >= MAX_NAMESAKES)
-      throw new Problem('EXHAUSTED', `${MAX_NAMESAKES} others had this name of late: give each its own`);
+    this.#makeRoomFor(sidecar);
     const streams = this.#guests.get(instance)?.streams ?? new Set();
     this.#guests.set(instance, { sidecar, streams: streams.add(stream), way: stream, isLeaving: false });
     // Who does not read holds up what is sent to others.
@@ -182,6 +182,19 @@ export class SidecarHub implements StreamListener {
     for (const stream of guest?.streams ?? []) stream.end();
     this.#options.register.remove(instance);
     this.#options.gone(instance);
+  }
+
+  /** A sidecar that keeps crashing must not be kept out for a day by its earlier runs. Throws a Problem (EXHAUSTED) where all are recent. */
+  #makeRoomFor(sidecar: SidecarIdentity): void {
+    const { register } = this.#options;
+    const namesakes = register
+      .namesakesOf(sidecar)
+      .toSorted((a, b) => register.missingMs(a) - register.missingMs(b));
+    for (const oldest of namesakes.slice(MAX_NAMESAKES - 1)) {
+      if (register.missingMs(oldest) <= REMEMBERED_MS)
+        throw new Problem('EXHAUSTED', `${MAX_NAMESAKES} others had this name of late: give each its own`);
+      this.bury(oldest);
+    }
   }
 
   /** Each name once. */

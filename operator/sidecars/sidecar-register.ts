@@ -1,4 +1,4 @@
-// Which sidecars are connected to a replica, written to the store: some dozens in one entry, so that thousands cost a few writes.
+// Which sidecars are connected to a replica or missing, written to the store: some dozens in one entry, so that thousands cost a few writes.
 //
 // No owner grants anything to a sidecar that is not registered. So a new owner knows whom it must hear before it can know what is
 // in use.
@@ -12,17 +12,15 @@ import type { Change, Store } from '../store/store.ts';
 import {
   forgottenKey,
   MISSED_MS,
-  REMEMBERED_MS,
   type RegisteredSidecar,
   readPart,
   registerPrefix,
   type StoredSidecar,
 } from './register-layout.ts';
-import type { SidecarIdentity } from './sidecar-hello.ts';
+import { nameOf, type SidecarIdentity } from './sidecar-hello.ts';
 
 /** Entries of one replica. */
 const PARTS = 64;
-const EVERY_PART = Array.from({ length: PARTS }, (_, part) => part);
 
 /** Between two writes. What changes meanwhile is written together. */
 const GAP_MS = 100;
@@ -97,6 +95,30 @@ export class SidecarRegister {
     if (!isSaved || !isAsSaved) this.#change(part);
   }
 
+  /** Another replica has seen this sidecar, so long ago. It is missing here from now on, unless it is known or forgotten. */
+  adopt(sidecar: RegisteredSidecar, missingMs: number): void {
+    if (this.has(sidecar.instance) || this.#forgotten.has(sidecar.instance)) return;
+    const part = this.#added++ % PARTS;
+    this.#set({ sidecar, part, leftMs: this.#options.clock.nowMs() - missingMs, isSaved: false });
+    this.#change(part);
+  }
+
+  /** Is it connected, or missing? */
+  has(instance: string): boolean {
+    return this.#guests.has(instance);
+  }
+
+  /** Does the store have all that are missing here? */
+  get hasSavedMissing(): boolean {
+    return [...this.#guests.values()].every(({ leftMs, isSaved }) => isSaved || leftMs === undefined);
+  }
+
+  /** Since it was last seen; 0 for one that is not missing. */
+  missingMs(instance: string): number {
+    const leftMs = this.#guests.get(instance)?.leftMs;
+    return leftMs === undefined ? 0 : this.#options.clock.nowMs() - leftMs;
+  }
+
   /** Those that went without a word, with for how long. */
   get missing(): readonly MissingSidecar[] {
     const nowMs = this.#options.clock.nowMs();
@@ -123,6 +145,11 @@ export class SidecarRegister {
     return this.namesakesOf(sidecar).filter(
       (instance) => place !== '' && this.#guests.get(instance)?.sidecar.place === place,
     );
+  }
+
+  /** Is another one connected that has its name where only one can have it? */
+  isOutlived(sidecar: SidecarIdentity): boolean {
+    return this.outlivedBy(sidecar).some((other) => this.#guests.get(other)?.leftMs === undefined);
   }
 
   /** Other instances of the same name. */
@@ -169,31 +196,17 @@ export class SidecarRegister {
     this.#change(guest.part);
   }
 
-  /**
-   * Forgets who went long ago: after minutes where a sidecar of the same name is connected, else after a day. Returns them: they count as
-   * dead. Call it every few seconds.
-   */
+  /** Forgets who was last seen a day ago. Returns them: they count as dead. Call it every few seconds. */
   sweep(): readonly string[] {
-    const nowMs = this.#options.clock.nowMs();
-    const dead = [...this.#guests.values()].filter(({ sidecar, leftMs = nowMs }) => {
-      const isReplaced = this.namesakesOf(sidecar).some(
-        (other) => this.#guests.get(other)?.leftMs === undefined,
-      );
-      return nowMs - leftMs > (isReplaced ? REMEMBERED_MS : MISSED_MS);
-    });
-    for (const { sidecar } of dead) this.remove(sidecar.instance);
-    return dead.map(({ sidecar }) => sidecar.instance);
+    const dead = [...this.#guests.keys()].filter((instance) => this.missingMs(instance) > MISSED_MS);
+    for (const instance of dead) this.remove(instance);
+    return dead;
   }
 
-  /**
-   * The replica stops in order. `hasOthers`: its sidecars are registered by them. Else they stay registered, because the next owner
-   * must hear them first.
-   */
-  async close(hasOthers: boolean): Promise<void> {
+  /** Writes nothing any more. Its sidecars stay registered: no other replica may know them yet. */
+  async close(): Promise<void> {
     this.#isClosed = true;
     await this.#writing;
-    if (this.#isResumed && hasOthers)
-      await this.#writer.write(EVERY_PART.map((part) => this.#toChange(part, [])));
   }
 
   #set(guest: Guest): void {
@@ -261,11 +274,12 @@ export class SidecarRegister {
   /** Sidecars of an earlier run of this replica may come back, too. */
   async #resume(): Promise<void> {
     const entries = this.#writer.resume(await this.#options.store.read(this.#prefix));
-    const leftMs = this.#options.clock.nowMs();
+    const { nowMs, wallMs } = readClock(this.#options.clock);
     for (const entry of entries) {
       const part = Number(entry.key.slice(this.#prefix.length));
       for (const { lastSeenAtMs, ...sidecar } of readPart(entry)) {
         const isHere = this.#guests.has(sidecar.instance);
+        const leftMs = nowMs - Math.max(0, wallMs - (lastSeenAtMs ?? wallMs));
         if (!isHere) this.#set({ sidecar, part, leftMs, isSaved: true });
         // One that is here again has a new entry, and must not stay in the old one; any other one is not connected any more.
         if (isHere || lastSeenAtMs === undefined) this.#changed.add(part);
@@ -273,10 +287,6 @@ export class SidecarRegister {
     }
     this.#isResumed = true;
   }
-}
-
-function nameOf({ namespace, name }: SidecarIdentity): string {
-  return `${namespace}/${name}`;
 }
 
 function toNoLongerForgotten({ sidecar }: Guest): Change {

@@ -5,7 +5,7 @@ import { vi } from 'vitest';
 import type { Arrived } from '../../examples/provider/excess.ts';
 import { createProvider, type Provider, type ReceivedRequest } from '../../examples/provider/provider.ts';
 import { CLUSTER_PREFIX, readCluster } from '../../operator/shards/cluster-layout.ts';
-import { readSidecars } from '../../operator/sidecars/register-layout.ts';
+import { readRegisters } from '../../operator/sidecars/register-layout.ts';
 import { createEtcdStore } from '../../operator/store/etcd-store.ts';
 import type { Store } from '../../operator/store/store.ts';
 import { createClock } from '../../runtime/clock.ts';
@@ -91,7 +91,8 @@ export class Cluster {
   /** Which policies each sidecar has in force, as each replica has heard from it. */
   async revisions(): Promise<readonly number[]> {
     if (this.#store === undefined) return [];
-    return (await readSidecars(this.#store)).map(({ revision }) => revision);
+    const registers = await readRegisters(this.#store);
+    return registers.flatMap(([, sidecars]) => sidecars.map(({ revision }) => revision));
   }
 
   /** What the provider has in its books of a tool. */

@@ -2,10 +2,12 @@
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { shardOf } from '../../../core/quota/shard.ts';
+import { registerPrefix } from '../../../operator/sidecars/register-layout.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
 import { AskingSidecar } from './asking-sidecar.ts';
+import { sidecarOf } from './sample-sidecar.ts';
 
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 const ONE_SLOT = policyOf(['{name: slots, unit: Concurrency, max: 1}']);
@@ -52,4 +54,18 @@ it('one that has outlived the other frees at once what that held, whether its de
     expect(await sidecar.ask([RULE])).toMatchObject({ kind: 'granted' });
     if (isSeen) sidecar.disconnect();
   }
+});
+
+it('one that has crashed 32 times within a day is not kept out: only its oldest run is forgotten', async () => {
+  await replica.close();
+  const runs = Array.from({ length: 32 }, (_, run) => ({
+    ...sidecarOf(`run ${run}`, 'pod-1'),
+    lastSeenAtMs: Date.now() - 3_600_000 - run * 60_000,
+  }));
+  world.keys.write([], [{ kind: 'put', key: `${registerPrefix('gone')}00`, value: JSON.stringify(runs) }]);
+  replica = await world.start(ONE_SLOT);
+  await until(replica.view, ({ missing }) => missing.length === 32);
+  start('next', '');
+  await until(replica.view, (view) => view.sidecars.length === 1);
+  expect(replica.state.missing).toMatchObject(runs.slice(0, -1).map(({ instance }) => ({ instance })));
 });

@@ -5,7 +5,6 @@ import {
   forgottenKey,
   MISSED_MS,
   readRegisters,
-  readSidecars,
   type StoredSidecar,
   sweepRegisters,
 } from '../../../operator/sidecars/register-layout.ts';
@@ -17,17 +16,13 @@ import { createClock } from '../../../runtime/clock.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
+import { sidecarOf } from './sample-sidecar.ts';
 
 let keys: MemoryKeys;
 let store: Store;
 beforeEach(() => {
   keys = new MemoryKeys();
   store = createMemoryStore(createClock(), keys);
-});
-
-const sidecarOf = (instance: string, name = instance, place = '') => ({
-  ...{ instance, name, namespace: 'default', agent: 'coder', version: '1', lineage: '', revision: 0, place },
-  podUid: '',
 });
 
 function open(replica: string, through = store) {
@@ -37,14 +32,15 @@ function open(replica: string, through = store) {
     ...{ store: through, clock, log: SILENT, replica },
     registered: (instance) => registered.push(instance),
   });
-  onTestFinished(() => register.close(true));
+  onTestFinished(() => register.close());
   return { register, registered, clock };
 }
 
 const lastSeenAtMs = (sidecar: StoredSidecar) => sidecar.lastSeenAtMs;
 
-const known = async (): Promise<string[]> =>
-  (await readSidecars(store)).map(({ instance }) => instance).sort();
+const stored = async () => (await readRegisters(store)).flatMap(([, sidecars]) => sidecars);
+
+const known = async (): Promise<string[]> => (await stored()).map(({ instance }) => instance).sort();
 
 describe('a sidecar', () => {
   it('is registered once the store has it', async () => {
@@ -75,7 +71,7 @@ describe('a sidecar', () => {
     );
     register.left('one');
     register.add({ ...sidecarOf('one'), revision: 2 });
-    const revisions = async () => (await readSidecars(store)).map(({ revision }) => revision);
+    const revisions = async () => (await stored()).map(({ revision }) => revision);
     expect(await until(revisions, ([revision]) => revision !== 0)).toEqual([2]);
   });
 
@@ -181,18 +177,16 @@ it('nobody can choose instances that make one entry too large to be written', as
   );
 });
 
-it('a replica that stops in order leaves nothing, and one that crashed is forgotten after ten minutes', async () => {
-  const [stopped, crashed] = [open('stopped'), open('crashed')];
-  for (const { register } of [stopped, crashed])
-    register.add(sidecarOf(`of ${register === stopped.register}`));
-  await until(known, (found) => found.length === 2);
-  await stopped.register.close(true);
-  expect(await known()).toEqual(['of false']);
+it('the register of a replica that is gone is deleted after ten minutes', async () => {
+  const { register } = open('gone');
+  register.add(sidecarOf('one'));
+  await until(known, (found) => found.length === 1);
+  await register.close();
   const sweep = (gone: ReadonlyMap<string, number>, nowMs: number) =>
-    sweepRegisters(store, (replica) => replica !== 'crashed', gone, nowMs);
+    sweepRegisters(store, (replica) => replica !== 'gone', gone, nowMs);
   const gone = await sweep(new Map(), 5);
   await sweep(gone, LENT_MEMORY_MS + 5);
-  expect(await known()).toEqual(['of false']);
+  expect(await known()).toEqual(['one']);
   await sweep(gone, LENT_MEMORY_MS + 6);
   expect(await known()).toEqual([]);
 });

@@ -1,0 +1,52 @@
+// A sidecar is cut off, and every replica that has seen it is replaced by one of another name.
+
+import { expect, it, onTestFinished } from 'vitest';
+import { shardOf } from '../../../core/quota/shard.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
+import { ControlWorld, type WorldReplica } from '../control-world.ts';
+import { AskingSidecar } from './asking-sidecar.ts';
+
+const SHARD = shardOf({ namespace: 'default', policy: 'test' });
+const POLICY = policyOf(['{name: slots, unit: Concurrency, max: 1}'], '  failureMode: Closed\n');
+const SLOT = ['RateLimitPolicy/default/test/slots/Concurrency//0'];
+
+function connect({ address }: WorldReplica, instance: string, name: string): AskingSidecar {
+  const sidecar = new AskingSidecar(instance, SHARD, { name, place: 'here' });
+  onTestFinished(() => sidecar.close());
+  sidecar.connect(address);
+  return sidecar;
+}
+
+/** Resolves to a replica that serves the limit, and has never seen the sidecar `far`, which has the slot. */
+async function replaceReplica(): Promise<WorldReplica> {
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  const first = await world.start(POLICY);
+  const far = connect(first, 'first run', 'far');
+  await far.ask(SLOT);
+  far.disconnect();
+  const second = await world.start(POLICY);
+  await until(first.view, ({ replicas, missing }) => replicas.length === 2 && missing.length === 1);
+  await first.close();
+  await until(second.view, ({ shards }) =>
+    shards.some(({ shard, state }) => shard === SHARD && state === 'serving'),
+  );
+  return second;
+}
+
+it('a replica that has never seen a cut-off sidecar names it, and frees what it held when it is forgotten', async () => {
+  const replica = await replaceReplica();
+  expect((await replica.view()).missing).toMatchObject([{ name: 'far' }]);
+  const url = `http://127.0.0.1:${replica.healthPort}/v1/forget?sidecar=default/far`;
+  expect(await (await fetch(url, { method: 'POST' })).json()).toMatchObject({ outcome: 'forgotten' });
+  await until(replica.view, ({ missing }) => missing.length === 0);
+  expect(await connect(replica, 'other', 'near').ask(SLOT)).toMatchObject({ kind: 'granted' });
+});
+
+it('it stops waiting for one that was started again on its machine', async () => {
+  const replica = await replaceReplica();
+  expect((await replica.view()).missing).toHaveLength(1);
+  expect(await connect(replica, 'second run', 'far').ask(SLOT)).toMatchObject({ kind: 'granted' });
+  expect((await replica.view()).missing).toEqual([]);
+});
