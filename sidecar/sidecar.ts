@@ -16,6 +16,7 @@ import { createDecisionIds } from './call/decision-id.ts';
 import { Governor } from './call/governor.ts';
 import { observeGovernor } from './call/governor-metrics.ts';
 import type { ControlPlane } from './control/control-plane.ts';
+import { lockState } from './control/state-lock.ts';
 import type { GrpcContext } from './grpc-api/grpc-context.ts';
 import { HttpProxy } from './http-proxy/http-proxy.ts';
 import { agentLabels } from './identity/agent-labels.ts';
@@ -254,8 +255,9 @@ async function openControl(
   { clock, lifecycle }: Foundation,
   metrics: Metrics,
 ): Promise<ControlPlane | undefined> {
-  const { control } = settings;
+  const { control, state } = settings;
   if (control === undefined) return undefined;
+  if (state !== undefined) lifecycle.onStop('state lock', lockState(state), 0);
   // The library of gRPC takes memory, so only who wants it loads it.
   const { ControlPlane } = await import('./control/control-plane.ts');
   const plane = new ControlPlane({ control, settings, workload, version, clock, log, metrics });

@@ -13,7 +13,7 @@ const APPLICATION_ID = 0x46_6c_79_62;
 const VERSION = 1;
 
 /** Another process may be about to end and let go of the file. */
-const LOCK_WAIT_MS = 1_000;
+export const LOCK_WAIT_MS = 1_000;
 
 /** Only the owner may read what is made here: keys hold names of users. */
 const OWNER_ONLY = 0o077;
