@@ -3,6 +3,7 @@
 import type { KeyView } from '../core/limit-view.ts';
 import { SHARDS } from '../core/quota/shard.ts';
 import type { ControlPlaneView, ReplicaRow } from './control-plane-view.ts';
+import { forgetCommand } from './missing-sidecars.ts';
 import { type TableShape, tableLines } from './table.ts';
 import { keyOf, limitCells } from './top-page.ts';
 
@@ -22,7 +23,7 @@ const MAX_ROWS = 15;
 /** A sidecar that has something reports each second. One that is silent for so long is cut off. */
 const CUT_OFF_MS = 3_000;
 
-/** The page. `control`: where `flyball forget` can be told who is dead; undefined where somebody else tells. */
+/** The page. `control`: where `flyball forget` can be told who is dead; undefined in Kubernetes. */
 export function controlPlanePage(view: ControlPlaneView, control?: URL): string[] {
   const { revision, replicas, limits, omittedKeys } = view;
   const holders = holderRows(view);
@@ -67,16 +68,13 @@ function troublesOf({ replicas, ownerless, missing }: ControlPlaneView, control:
       : [`${ownerless} of ${SHARDS} shards have no owner: sidecars live on their parts of these limits`]),
     ...missing.slice(0, MAX_ROWS).map(({ sidecar, replicas: missers, missingMs, isHolding }) => {
       const line = `${sidecar} is cut off from ${missers.join(', ')} for ${toSeconds(missingMs)}`;
-      return control !== undefined && isHolding
-        ? `${line}, and holds a part of limits. If it is dead: flyball forget ${toShellWord(sidecar)} --control ${control.origin}`
-        : line;
+      const fix =
+        control === undefined
+          ? 'kubectl flyball doctor says how to free that'
+          : forgetCommand(sidecar, control.origin);
+      return isHolding ? `${line}, and holds a part of limits. If it is dead: ${fix}` : line;
     }),
   ];
-}
-
-/** To be copied into a shell: sidecars choose their names. */
-function toShellWord(text: string): string {
-  return /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }
 
 function replicaCells({ name, address, answers, shards, sidecars }: ReplicaRow): string[] {

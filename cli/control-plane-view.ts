@@ -6,6 +6,7 @@ import { SHARDS } from '../core/quota/shard.ts';
 import type { ControlView } from '../operator/control-view.ts';
 import type { LeaseView, SharesView, ShareView } from '../operator/shares-view.ts';
 import { ask } from './ask.ts';
+import { LONG_MS, longMissing } from './missing-sidecars.ts';
 
 type Answer = { readonly control: ControlView; readonly shares: SharesView };
 
@@ -28,9 +29,6 @@ export type MissingRow = {
   /** It has kept others from a part of a limit for a minute or more: `flyball forget` frees that, if it is dead. */
   readonly isHolding: boolean;
 };
-
-/** Whoever is silent for so long may be dead. */
-const LONG_MS = 60_000;
 
 export type ControlPlaneView = {
   /** Of the policies in force; 0 before the first. */
@@ -65,16 +63,15 @@ export async function askControlPlane(given: readonly URL[]): Promise<ControlPla
 export function toControlPlaneView(answers: readonly Answer[]): ControlPlaneView {
   const replicas = membersOf(answers).map((member) => toReplica(member, answers));
   const views = answers.map(({ shares }) => shares);
+  const controls = answers.map(({ control }) => control);
   const sum = (count: (view: SharesView) => number): number =>
     views.reduce((total, view) => total + count(view), 0);
   return {
     revision: Math.max(...answers.map(({ control }) => control.policies?.revision ?? 0)),
     replicas,
     ownerless: Math.max(0, SHARDS - replicas.reduce((total, { shards }) => total + shards, 0)),
-    missing: missingAt(
-      answers.map(({ control }) => control),
-      new Set(views.flatMap(silentHolders)),
-    ),
+    // An owner sets a part aside also for a sidecar that it has never seen.
+    missing: missingAt(controls, new Set([...views.flatMap(silentHolders), ...longMissing(controls).keys()])),
     limits: answers
       .flatMap(({ control, shares }) => shares.limits.map((limit) => ({ ...limit, owner: control.replica })))
       .sort((a, b) => b.usedPercent - a.usedPercent),
@@ -127,7 +124,7 @@ function toReplica(member: ControlView['replicas'][number], answers: readonly An
   };
 }
 
-/** One row for each sidecar. */
+/** One row for each sidecar, the longest missing first. */
 function missingAt(controls: readonly ControlView[], holders: ReadonlySet<string>): MissingRow[] {
   const rows = new Map<string, MissingRow>();
   for (const { replica, missing } of controls) {
@@ -140,7 +137,7 @@ function missingAt(controls: readonly ControlView[], holders: ReadonlySet<string
       rows.set(sidecar, { sidecar, missingMs: longestMs, replicas, isHolding });
     }
   }
-  return [...rows.values()];
+  return [...rows.values()].sort((a, b) => b.missingMs - a.missingMs);
 }
 
 /** Sidecars that have something and have not reported for long. A live one may have the same name. */

@@ -144,6 +144,8 @@ const TOGETHER: Readonly<Record<string, string>> = {
 /** What becomes of an installation whose etcd stops and whose Service leads nowhere. */
 const STOPPED = ['etcd-unwell', 'operator-not-ready', 'webhook-unreachable'];
 
+const FROZEN = 'sidecar-missing';
+
 const GONE = ['not-installed', 'crd-missing'];
 
 describe('the doctor', { timeout: 120_000 }, () => {
@@ -156,6 +158,7 @@ describe('the doctor', { timeout: 120_000 }, () => {
   describe('names', () => {
     let examined: Examined;
     beforeAll(async () => {
+      await freezeSidecar();
       await makeMistakes();
       examined = await untilNamed(TOGETHER);
     }, 180_000);
@@ -165,6 +168,13 @@ describe('the doctor', { timeout: 120_000 }, () => {
       expect(named).toContainEqual(expect.stringContaining(where));
       expect(examined.code).toBe(1);
     });
+  });
+
+  it(`names ${FROZEN} a minute after a sidecar froze`, { timeout: 240_000 }, async () => {
+    const where = 'sidecar agents/frozen';
+    await expect
+      .poll(async () => (await examine()).found, { timeout: 200_000, interval: 2_000 })
+      .toContainEqual(expect.objectContaining({ check: FROZEN, where }));
   });
 
   it(`names ${STOPPED.join(', ')} when etcd stops and the Service is changed`, async () => {
@@ -183,7 +193,7 @@ describe('the doctor', { timeout: 120_000 }, () => {
   });
 
   it('is tried with every mistake that it knows', () => {
-    const tried = [...Object.keys(TOGETHER), ...STOPPED, ...GONE];
+    const tried = [...Object.keys(TOGETHER), FROZEN, ...STOPPED, ...GONE];
     expect(tried.toSorted()).toEqual(CHECKS.map(({ name }) => name).toSorted());
   });
 });
@@ -197,6 +207,17 @@ spec:
   failureMod: Closed
   limits: [{name: calls, unit: ToolCalls, rates: [{limit: 10, window: 1s}]}]
 `;
+
+/** The agent of this pod sees its sidecar, and stops it. */
+async function freezeSidecar(): Promise<void> {
+  await flyball.apply('frozen.yaml');
+  const counts = async () => (JSON.parse(await plugin('top', '--json')) as ControlPlaneView).replicas;
+  await expect.poll(counts, { timeout: 90_000 }).toMatchObject([{ sidecars: 4 }, { sidecars: 4 }]);
+  await flyball.kubectl('wait', '--for=condition=Ready', 'pod/frozen', '-n', 'agents', '--timeout=90s');
+  const stop = `for (const pid of fs.readdirSync('/proc').filter(Number))
+    if (fs.readFileSync('/proc/' + pid + '/cmdline', 'utf8').split('\\0').includes('serve')) process.kill(pid, 'SIGSTOP')`;
+  await flyball.kubectl('exec', '-n', 'agents', 'frozen', '-c', 'agent', '--', 'node', '-e', stop);
+}
 
 async function makeMistakes(): Promise<void> {
   // While nobody answers the API server about policies it stores one that is not valid.

@@ -1,5 +1,7 @@
 // Do the sidecars run, and are they of the version of the control plane?
 
+import { toDuration } from '../duration.ts';
+import { forgetCommand, longMissing } from '../missing-sidecars.ts';
 import type { Check, Finding, Snapshot } from './check.ts';
 import {
   byWorkload,
@@ -8,6 +10,7 @@ import {
   governedPods,
   helmUpgrade,
   livePods,
+  OPERATOR_PORTS,
   operatorsOf,
   orNetworkPolicy,
   variableOf,
@@ -89,6 +92,25 @@ const notConnected: Check = {
   },
 };
 
+/** Any free port of the user's machine will do. */
+const FORWARDED_PORT = 25_592;
+
+const missing: Check = {
+  name: 'sidecar-missing',
+  title:
+    'No operator has seen a sidecar for a minute or more, and it is not known to be dead: its part of shared limits stays set aside, for a day at most.',
+  severity: 'risk',
+  find: ({ replicas }) => {
+    const [namespace, operator] = replicas.find(({ control }) => control !== undefined)?.pod.split('/') ?? [];
+    const forward = `kubectl port-forward ${operator} -n ${namespace} ${FORWARDED_PORT}:${OPERATOR_PORTS.health}`;
+    return [...longMissing(replicas.flatMap(({ control }) => control ?? []))].map(([sidecar, missingMs]) => ({
+      where: `sidecar ${sidecar}`,
+      problem: `it was last seen ${toDuration(missingMs)} ago, and its part of shared limits stays set aside`,
+      fix: `only if it is dead, as when its node is off: ${forward}, and meanwhile ${forgetCommand(sidecar, `http://127.0.0.1:${FORWARDED_PORT}`)}`,
+    }));
+  },
+};
+
 const outdated: Check = {
   name: 'sidecar-outdated',
   title: 'Sidecars are of another version than new ones would be.',
@@ -105,7 +127,7 @@ const outdated: Check = {
 };
 
 export const SIDECAR_CHECKS: readonly Check[] = [
-  ...[notPulled, outOfMemory, notReady, notConnected, outdated],
+  ...[notPulled, outOfMemory, notReady, notConnected, missing, outdated],
 ];
 
 /** Where it stands why a sidecar has no control plane. */

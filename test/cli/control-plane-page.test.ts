@@ -104,6 +104,17 @@ describe('the page of the control plane', () => {
     expect(linesOf("$(x)'", 60_000)[0]).toContain("flyball forget 'default/$(x)'\\''' --control");
   });
 
+  it('says it first, and also where the owner is new and has never seen the sidecar', () => {
+    const missing = [1_000, 60_000].map((missingMs) => ({ ...IDENTITY, name: `s${missingMs}`, missingMs }));
+    const view = toControlPlaneView([answer('a', { missing }), answer('b', { missing })]);
+    expect(controlPlanePage(view, new URL('http://127.0.0.1:15592/'))[1]).toContain(
+      'flyball forget default/s60000',
+    );
+    expect(controlPlanePage(view)[1]).toBe(
+      'default/s60000 is cut off from a, b for 60 s, and holds a part of limits. If it is dead: kubectl flyball doctor says how to free that',
+    );
+  });
+
   it('shows the first 15 of a long table, and how many there are more', () => {
     const limits = Array.from({ length: 20 }, () => LIMIT);
     expect(controlPlanePage(toControlPlaneView([answer('a', {}, { limits, omittedKeys: 2 })]))).toContain(

@@ -40,6 +40,11 @@ function cpuQuota(spec: ResourceQuota['spec'] = {}): Pick<Snapshot, 'resourceQuo
   return { resourceQuotas: [{ metadata, spec: { hard: { 'limits.cpu': '8' }, ...spec } }] };
 }
 
+/** A replica that has not seen the sidecar agents/lost for so long. */
+function missing(missingMs: number): Snapshot['replicas'][number] {
+  return replicaOf({ store: 'well', missing: [{ namespace: 'agents', name: 'lost', missingMs }] });
+}
+
 const OLD_DEFINITIONS = JSON.parse(
   JSON.stringify(HEALTHY.definitions, (name, value: unknown) =>
     name === 'properties' ? { ...mapOf(value), failureMode: undefined } : value,
@@ -185,6 +190,11 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<Snapshot>, sa
     'sidecar-not-connected',
     { pods: [OPERATOR, ETCD, AGENT, { ...AGENT, metadata: { ...AGENT.metadata, name: 'review-5d8f-y' } }] },
     /deployment\/review in agents: the sidecars of 1 pod are connected to no operator.*kubectl logs review-5d8f-y/,
+  ],
+  [
+    'sidecar-missing',
+    { replicas: [missing(3_600_000), missing(600_000)] },
+    /sidecar agents\/lost: it was last seen 10 min ago.*port-forward flyball-operator -n flyball 25592:15592.*flyball forget agents\/lost --control http:\/\/127.0.0.1:25592$/,
   ],
   [
     'sidecar-outdated',
@@ -368,6 +378,11 @@ describe('the doctor', () => {
         /^namespace-not-labelled namespace agents: .*kubectl label namespace agents flyball\.dev\/inject=enabled && kubectl rollout restart deployment\/review -n agents$/,
       ),
     ]);
+  });
+
+  it('names no sidecar as missing that some replica has seen within a minute', () => {
+    expect(lines({ ...HEALTHY, replicas: [missing(600_000), missing(59_999)] })).toEqual([]);
+    expect(lines({ ...HEALTHY, replicas: [missing(600_000), ...HEALTHY.replicas] })).toEqual([]);
   });
 
   it('has a row for every check', () => {

@@ -151,16 +151,18 @@ export function replicaOf({
   store,
   endsMs = NOW_MS + 5 * DAY_MS,
   distrust,
+  missing = [],
 }: {
   readonly store: ControlView['store'];
   readonly endsMs?: number;
   readonly distrust?: string;
+  readonly missing?: readonly Pick<ControlView['missing'][number], 'namespace' | 'name' | 'missingMs'>[];
 }): Snapshot['replicas'][number] {
   // Of its view only this is read.
   return {
     pod: 'flyball/flyball-operator',
     control: {
-      ...{ store, replica: 'flyball-operator', replicas: [{ name: 'flyball-operator' }] },
+      ...{ store, missing, replica: 'flyball-operator', replicas: [{ name: 'flyball-operator' }] },
       sidecars: [{ namespace: 'agents', name: 'review-5d8f-x' }],
     } as unknown as ControlView,
     certificate: { endsMs, distrust },
