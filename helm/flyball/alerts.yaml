@@ -10,12 +10,20 @@ groups:
       summary: etcd does not answer the control plane of Flyball
       description: Sidecars live on their parts of rates and budgets; calls under strict windows, sessions and concurrency are refused until it answers. Look at the pods of etcd and their volumes.
   - alert: FlyballShardsWithoutOwner
-    expr: 64 - sum(flyball_control_shards{state="serving"}) > 0
+    # Where no replica runs there is no series to sum.
+    expr: 64 - (sum(flyball_control_shards{state="serving"}) or vector(0)) > 0
     for: 2m
     labels: {severity: critical}
     annotations:
       summary: '{{ $value }} of 64 parts of the shared limits are served by no replica'
       description: Sidecars live on their parts of rates and budgets; calls under strict windows, sessions and concurrency are refused. Look at the pods of the control plane.
+  - alert: FlyballSidecarsWithoutOwner
+    expr: count(count by (instance) (flyball_ownerless_limits)) > 0
+    for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $value }} sidecars reach no owner of a shared limit'
+      description: They stay ready and live on their parts of rates and budgets; failureMode decides about other calls. kubectl flyball doctor says why.
   - alert: FlyballWithoutPublisher
     expr: sum(flyball_control_publisher) < 1
     for: 2m
