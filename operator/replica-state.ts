@@ -68,7 +68,7 @@ function describeStore({ store, nowMs }: ReplicaState): string {
     case 'full':
       return 'it is full: policies and budgets cannot be written until somebody makes room';
     case 'silent':
-      return `it has not answered for ${Math.round((nowMs - store.sinceMs) / 1_000)} s: shared limits pause until it does`;
+      return `it has not answered for ${Math.round((nowMs - store.sinceMs) / 1_000)} s: sidecars live on their parts of shared limits until it does`;
   }
 }
 

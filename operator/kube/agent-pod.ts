@@ -15,6 +15,8 @@ export type AgentPod = {
   readonly isInjected: boolean;
   /** Can its agent make calls now? One that has not started, is ending or has ended makes none. */
   readonly isRunning: boolean;
+  /** All its containers have stopped for good. */
+  readonly hasEnded: boolean;
   /** Which of its calls go past the sidecar, and why; undefined for none. */
   readonly ungoverned: string | undefined;
 };
@@ -29,8 +31,9 @@ export function readAgentPod({ metadata, spec, status }: Resource): AgentPod {
   const sidecar = listOf(initContainerStatuses)
     .map(mapOf)
     .find((each) => each.name === SIDECAR);
+  const hasEnded = phase === 'Succeeded' || phase === 'Failed';
   const hasStarted = isInjected
-    ? mapOf(sidecar?.state).running !== undefined && phase !== 'Succeeded' && phase !== 'Failed'
+    ? mapOf(sidecar?.state).running !== undefined && !hasEnded
     : phase === 'Running';
   const ungoverned = mapOf(annotations)[UNGOVERNED];
   return {
@@ -40,6 +43,7 @@ export function readAgentPod({ metadata, spec, status }: Resource): AgentPod {
     labels: mapOf(labels) as Labels, // The API server takes only strings.
     isInjected,
     isRunning: hasStarted && deletionTimestamp === undefined,
+    hasEnded,
     ungoverned: typeof ungoverned === 'string' ? ungoverned : undefined,
   };
 }

@@ -6,6 +6,7 @@ import type { Reading, Store } from '../store/store.ts';
 import { byNamespace } from './agent-pod.ts';
 import type { ClusterPolicies } from './cluster-policies.ts';
 import type { ClusterWatch } from './cluster-watch.ts';
+import { OwnerlessShards, type Ownerships } from './ownerless-shards.ts';
 import type { ClusterView, RunningPod } from './policy-status.ts';
 import { RevisionLog } from './revision-log.ts';
 
@@ -13,13 +14,14 @@ export type ClusterViewerOptions = {
   readonly policies: Pick<ClusterPolicies, 'isSynced' | 'resources' | 'version'>;
   readonly watch: Pick<ClusterWatch, 'isSynced' | 'namespaceLabels' | 'pods' | 'version'>;
   readonly store: Pick<Store, 'follow'>;
-  state(): Pick<ReplicaState, 'isPublisher' | 'registry'>;
+  state(): Pick<ReplicaState, 'isPublisher' | 'registry'> & Ownerships;
 };
 
 /** Looks from its making until it is closed. */
 export class ClusterViewer {
   readonly #options: ClusterViewerOptions;
   readonly #revisions = new RevisionLog();
+  readonly #ownerless = new OwnerlessShards();
   readonly #stop: () => void;
   #register: Reading | undefined;
   #last: { readonly version: string; readonly view: ClusterView } | undefined;
@@ -34,12 +36,20 @@ export class ClusterViewer {
   /** The same object while nothing has changed. Undefined for a replica that does not publish, or does not know enough yet. */
   get view(): ClusterView | undefined {
     const { policies, watch, state } = this.#options;
-    const { isPublisher, registry } = state();
+    const { isPublisher, registry, ...ownerships } = state();
+    const ownerless = this.#ownerless.find(ownerships);
     const isKnown = policies.isSynced && watch.isSynced;
     if (!isPublisher || !isKnown || registry === undefined || this.#register === undefined) return undefined;
     this.#revisions.take(registry);
-    const version = [policies.version, watch.version, this.#register.revision, this.#revisions.newest].join();
-    if (this.#last?.version !== version) this.#last = { version, view: this.#look(this.#register) };
+    const version = [
+      policies.version,
+      watch.version,
+      this.#register.revision,
+      this.#revisions.newest,
+      ...ownerless,
+    ].join();
+    if (this.#last?.version !== version)
+      this.#last = { version, view: this.#look(this.#register, ownerless) };
     return this.#last.view;
   }
 
@@ -47,7 +57,7 @@ export class ClusterViewer {
     this.#stop();
   }
 
-  #look(register: Reading): ClusterView {
+  #look(register: Reading, ownerless: ReadonlySet<number>): ClusterView {
     const { policies, watch } = this.#options;
     const enforced = new Map<string, number>();
     // Several replicas know a sidecar, and one that is dead may have heard of it long ago. None goes back to older policies.
@@ -58,6 +68,7 @@ export class ClusterViewer {
       .map(([name, pod]): RunningPod => ({ ...pod, enforced: enforced.get(name) ?? 0 }));
     return {
       ...{ policies: policies.resources, pods: byNamespace(pods), namespaceLabels: watch.namespaceLabels },
+      ownerless,
       revisionOf: (text) => this.#revisions.of(text),
     };
   }

@@ -77,5 +77,6 @@ function toPod({ username, extra }: Readonly<Record<string, unknown>>): ProvenId
   const [name] = listOf(mapOf(extra)['authentication.kubernetes.io/pod-name']);
   const [podUid] = listOf(mapOf(extra)['authentication.kubernetes.io/pod-uid']);
   if (namespace === undefined || typeof name !== 'string' || typeof podUid !== 'string') return undefined;
-  return { namespace, name, podUid };
+  const [node] = listOf(mapOf(extra)['authentication.kubernetes.io/node-name']);
+  return { namespace, name, podUid, ...(typeof node === 'string' && { node }) };
 }

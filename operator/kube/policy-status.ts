@@ -1,9 +1,11 @@
 // What `kubectl get` and `describe` say of a policy: is it valid, published, and enforced in every pod that it is for?
 
 import { listOf, mapOf } from '../../core/policy/finding.ts';
+import { isShareable } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { describeProblem } from '../../core/policy/problem.ts';
 import { holdsFor, type Labels } from '../../core/policy/selector.ts';
+import { shardOf } from '../../core/quota/shard.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { AgentPod } from './agent-pod.ts';
 import type { Resource } from './api-client.ts';
@@ -24,6 +26,8 @@ export type SelectablePods<Pod extends AgentPod> = {
 /** What is known of the cluster. */
 export type ClusterView = SelectablePods<RunningPod> & {
   readonly policies: readonly PolicyResource[];
+  /** Shards that nobody has served for a while. */
+  readonly ownerless: ReadonlySet<number>;
   /** Since which revision the text of a policy is in force; undefined while it is not. */
   revisionOf(text: string): number | undefined;
 };
@@ -65,7 +69,7 @@ export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wall
   const verdicts = {
     Accepted: toAccepted(resource),
     Published: toPublished(resource, revision),
-    Enforced: toEnforced(resource, revision, { pods, late }),
+    Enforced: toEnforced(resource, revision, { pods, late }, view),
   };
   const conditions = Object.entries({ ...verdicts, Ready: toReady(verdicts) }).map(([type, verdict]) => ({
     ...{
@@ -127,6 +131,7 @@ function toEnforced(
   resource: PolicyResource,
   revision: number | undefined,
   { pods, late }: Selected,
+  view: ClusterView,
 ): Verdict {
   const { parsed } = resource;
   if (parsed.kind === 'invalid') return { ...toAccepted(resource), reason: 'NotAccepted' };
@@ -143,6 +148,7 @@ function toEnforced(
     const message = `${leaking.length} of ${pods.length} pods: ${namesOf(leaking)}: ${leaking[0].ungoverned}`;
     return { status: 'False', reason: 'UpstreamUnknown', message };
   }
+  if (lacksOwner(parsed.policy, view)) return OWNER_MISSING;
   const enforcing = `${pods.length - late.length}/${pods.length} sidecars at revision ${revision}`;
   if (late.length > 0)
     return {
@@ -153,6 +159,17 @@ function toEnforced(
   return parsed.policy.mode === 'Shadow'
     ? { status: 'False', reason: 'Shadow', message: `${enforcing}; mode Shadow records and refuses nothing` }
     : { status: 'True', reason: 'Enforced', message: enforcing };
+}
+
+const OWNER_MISSING: Verdict = {
+  status: 'False',
+  reason: 'OwnerMissing',
+  message:
+    'no replica serves its shared limits: sidecars live on their parts of rates and budgets, and failureMode decides about other calls. kubectl flyball doctor says why',
+};
+
+function lacksOwner({ namespace, name, limits }: Policy, { ownerless }: ClusterView): boolean {
+  return limits.some(isShareable) && ownerless.has(shardOf({ namespace, policy: name }));
 }
 
 /** Nothing is left to do for whoever wrote it. */

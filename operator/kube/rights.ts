@@ -22,6 +22,9 @@ export type Rights = { readonly cluster: readonly Right[]; readonly own: readonl
 
 type Installed = Pick<OperatorSettings, 'namespace' | 'service' | 'ownEtcd'>;
 
+/** Earlier charts do not grant it, and an operator runs without it: see dead-pods.ts. */
+const READ_NODES: Right = { group: '', resources: ['nodes'], verbs: ['get'] };
+
 /** Of an operator with these settings. Some clusters let only those who may delete something say whom it belongs to. */
 export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Rights {
   const policies = Object.values(POLICY_PLURALS);
@@ -31,6 +34,7 @@ export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Ri
       { group: 'flyball.dev', resources: policies, verbs: read },
       { group: 'flyball.dev', resources: policies.map((each) => `${each}/status`), verbs: ['patch'] },
       { group: '', resources: ['pods', 'namespaces'], verbs: read },
+      READ_NODES,
       { group: '', resources: ['configmaps'], verbs: ['create'] },
       { group: '', resources: ['configmaps'], names: [CA_CONFIG_MAP], verbs: ['patch', 'delete'] },
       { group: '', resources: ['events'], verbs: ['create'] },
@@ -55,7 +59,7 @@ export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Ri
 export async function checkRights(client: Pick<ApiClient, 'send'>, installed: Installed): Promise<void> {
   const { cluster, own } = rightsOf(installed);
   const wanted = [
-    ...cluster.flatMap((right) => toQuestions(right)),
+    ...cluster.filter((right) => right !== READ_NODES).flatMap((right) => toQuestions(right)),
     ...own.flatMap((right) => toQuestions(right, installed.namespace)),
   ];
   const missing: string[] = [];

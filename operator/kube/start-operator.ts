@@ -126,7 +126,7 @@ function observePolicies(metrics: OperatorMetrics, policies: ClusterPolicies): v
   });
 }
 
-/** What a pod had is free once it is deleted, however it ended. */
+/** What a pod had is free once it is known to have stopped, however it ended. */
 function buryDeadPods(
   replica: RunningReplica,
   watch: ClusterWatch,

@@ -9,6 +9,8 @@ export type ProvenIdentity = {
   readonly name: string;
   /** Unlike that of every other pod, also of one that had its name before. */
   readonly podUid: string;
+  /** Where the pod runs; left out where its token does not say. */
+  readonly node?: string;
 };
 
 export interface SidecarAccess {

@@ -24,6 +24,8 @@ export type SidecarIdentity = {
   readonly place: string;
   /** Of its pod, as Kubernetes says; '' where it does not run there. */
   readonly podUid: string;
+  /** Of its pod, too; left out where that is not known. */
+  readonly node?: string;
 };
 
 /** NAMESPACE/NAME. */
@@ -32,7 +34,10 @@ export function nameOf({ namespace, name }: Pick<SidecarIdentity, 'namespace' | 
 }
 
 /** Reads it. Throws a Problem (INVALID) that names the wrong field. */
-export function readHello(hello: Hello, podUid: string): SidecarIdentity {
+export function readHello(
+  hello: Hello,
+  { podUid, node }: Pick<SidecarIdentity, 'podUid' | 'node'>,
+): SidecarIdentity {
   const { version, lineage, place } = hello;
   return {
     instance: readId('hello.instance', hello.instance),
@@ -44,6 +49,7 @@ export function readHello(hello: Hello, podUid: string): SidecarIdentity {
     revision: readWhole('hello.revision', hello.revision),
     place: CLEAN_ID.test(place) ? place : '',
     podUid,
+    ...(node !== undefined && { node }),
   };
 }
 

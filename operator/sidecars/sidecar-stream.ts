@@ -155,7 +155,7 @@ export class SidecarStream implements Worker {
   }
 
   #greet(hello: Hello): void {
-    const sidecar = readHello(hello, this.#proven === 'anybody' ? '' : this.#proven.podUid);
+    const sidecar = readHello(hello, this.#proven === 'anybody' ? { podUid: '' } : this.#proven);
     checkProof(sidecar, this.#proven);
     checkCertificate(this.#call.getAuthContext().sslPeerCertificate, sidecar);
     this.#sidecar = sidecar;

@@ -9,6 +9,7 @@ import { CHANGED_BY } from '../../operator/kube/changed-by.ts';
 import { conditionOf } from '../../operator/kube/policy-status.ts';
 import { startOperator } from '../../operator/kube/start-operator.ts';
 import { AUDIT_PREFIX, readEntry } from '../../operator/registry/registry-layout.ts';
+import { readRegisters } from '../../operator/sidecars/register-layout.ts';
 import { createEtcdStore } from '../../operator/store/etcd-store.ts';
 import type { Store } from '../../operator/store/store.ts';
 import { createClock } from '../../runtime/clock.ts';
@@ -135,8 +136,12 @@ describe.skipIf(!hasKubernetes())('an operator', () => {
   });
 
   /** Makes a pod and says that its containers run, as a kubelet would. */
-  async function run(name: string): Promise<Record<string, unknown>> {
-    const pod = await ask({ method: 'POST', path: PODS, body: { metadata: { name }, spec: AGENT } });
+  async function run(name: string, nodeName?: string): Promise<Record<string, unknown>> {
+    const pod = await ask({
+      method: 'POST',
+      path: PODS,
+      body: { metadata: { name }, spec: { ...AGENT, nodeName } },
+    });
     const [sidecar] = listOf(mapOf(pod.spec).initContainers).map(mapOf);
     const container = { name: sidecar?.name, image: '', imageID: '', ready: true, restartCount: 0 };
     const running = { phase: 'Running', initContainerStatuses: [{ ...container, state: { running: {} } }] };
@@ -190,6 +195,34 @@ describe.skipIf(!hasKubernetes())('an operator', () => {
     await sidecar.ended;
     await enforced('NoPods');
     expect((await (await connect(unused, 'a')).ended).code).toBe(status.UNAUTHENTICATED);
+  });
+
+  it('takes a pod that was deleted by force for dead only once its node is Ready or gone', async () => {
+    const startOn = async (name: string, ready: string): Promise<ControlClient> => {
+      const node = { metadata: { name }, status: { conditions: [{ type: 'Ready', status: ready }] } };
+      await ask({ method: 'POST', path: '/api/v1/nodes', body: node });
+      const sidecar = await connect(await tokenOf(await run(name, name), AUDIENCE), name);
+      await until(registered, (names) => names.includes(name));
+      return sidecar;
+    };
+    const registered = async (): Promise<readonly string[]> =>
+      (await readRegisters(store)).flatMap(([, sidecars]) => sidecars.map(({ name }) => name));
+    (await startOn('lost', 'Unknown')).close();
+    (await startOn('well', 'True')).close();
+    for (const name of ['lost', 'well'])
+      await ask({ method: 'DELETE', path: `${PODS}/${name}?gracePeriodSeconds=0` });
+    expect(await until(registered, (names) => !names.includes('well'))).toEqual(['lost']);
+    await ask({ method: 'DELETE', path: '/api/v1/nodes/lost' });
+    await until(registered, (names) => names.length === 0);
+  });
+
+  it('says that the limits of a policy have no owner while etcd is away', async () => {
+    await run('b');
+    await enforced('WaitingForSidecars');
+    await etcd.kill();
+    expect(await enforced('OwnerMissing')).toMatchObject({ status: 'False' });
+    await etcd.restart();
+    await enforced('WaitingForSidecars');
   });
 
   it('puts sidecars into 300 pods, 30 at once', async () => {

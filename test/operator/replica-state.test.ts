@@ -26,6 +26,8 @@ it.each([
   expect(checks.find(({ name }) => name === 'etcd')).toEqual({
     name: 'etcd',
     ok: !isAway,
-    detail: isAway ? 'it has not answered for 12 s: shared limits pause until it does' : 'it answers',
+    detail: isAway
+      ? 'it has not answered for 12 s: sidecars live on their parts of shared limits until it does'
+      : 'it answers',
   });
 });

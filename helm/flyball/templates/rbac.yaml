@@ -26,6 +26,10 @@ rules:
 - apiGroups: ['']
   resources: [pods, namespaces]
   verbs: [get, list, watch]
+# A pod that was deleted by force may run on while its node is not Ready.
+- apiGroups: ['']
+  resources: [nodes]
+  verbs: [get]
 # What sidecars trust the control plane by. Names of what is created cannot be restricted.
 - apiGroups: ['']
   resources: [configmaps]

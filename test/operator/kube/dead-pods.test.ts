@@ -50,3 +50,30 @@ it('thousands that are gone at once are asked for in turn', async () => {
   expect((await findDead(client, sidecars, new Map())).length).toBe(2_000);
   expect(most).toBe(50);
 });
+
+it.each([
+  ['Ready', 'dead', 'True'],
+  ['gone', 'dead', undefined],
+  ['unreachable', 'not dead', 'Unknown'],
+  ['not ready', 'not dead', 'False'],
+])('the sidecar of a deleted pod whose node is %s is %s', async (_node, verdict, status) => {
+  const api = new FakeApi();
+  if (status !== undefined)
+    api.put('/api/v1/nodes/n', { status: { conditions: [{ type: 'Ready', status }] } });
+  const sidecars = ['a', 'b'].map((name) => ({ ...sidecar(name), node: 'n' }));
+  expect(await findDead(api, sidecars, new Map())).toHaveLength(verdict === 'dead' ? 2 : 0);
+  expect(api.requests).toHaveLength(verdict === 'dead' ? 3 : 1);
+});
+
+it('with the roles of an earlier chart, which may not read nodes, a deleted pod is dead', async () => {
+  const send = async ({ path }: { readonly path: string }): Promise<never> => {
+    throw new Problem(path.includes('/nodes/') ? 'FORBIDDEN' : 'NOT_FOUND', 'no');
+  };
+  expect(await findDead({ send }, [{ ...sidecar('a'), node: 'n' }], new Map())).toEqual(['run-of-a']);
+});
+
+it.each(['Failed', 'Succeeded'])('the sidecar of a pod that stays in the phase %s is dead', async (phase) => {
+  const api = new FakeApi();
+  const pods = new Map([['agents/job', readAgentPod(api.put(podAt('job'), { status: { phase } }))]]);
+  expect(await findDead(api, [sidecar('job')], pods)).toEqual(['run-of-job']);
+});

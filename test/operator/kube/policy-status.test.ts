@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { shardOf } from '../../../core/quota/shard.ts';
 import type { Resource } from '../../../operator/kube/api-client.ts';
 import { readPolicyResource } from '../../../operator/kube/policy-resource.ts';
 import {
@@ -12,7 +13,7 @@ import { allow, INVALID, readPolicy } from './sample-policies.ts';
 /** Its sidecar enforces revision 7. */
 const pod = (name: string, changes: Partial<RunningPod> = {}): RunningPod => ({
   ...{ namespace: 'agents', name, uid: name, labels: { app: 'coder' }, isInjected: true, isRunning: true },
-  ...{ ungoverned: undefined, enforced: 7, ...changes },
+  ...{ ungoverned: undefined, hasEnded: false, enforced: 7, ...changes },
 });
 
 /** A cluster in which every policy is in force since revision 7. */
@@ -21,11 +22,16 @@ const viewOf = (...pods: readonly RunningPod[]): ClusterView => ({
   pods: new Map([['agents', pods]]),
   namespaceLabels: new Map([['agents', { team: 'a' }]]),
   revisionOf: () => 7,
+  ownerless: new Set(),
 });
 
 const AGENT = { selector: { matchLabels: { app: 'coder' } } };
 const TWO = [pod('a'), pod('b')];
 const unpublished: ClusterView = { ...viewOf(...TWO), revisionOf: () => undefined };
+const ownerless: ClusterView = {
+  ...viewOf(...TWO),
+  ownerless: new Set([shardOf({ namespace: 'agents', policy: 'calls' })]),
+};
 
 type Told = {
   /** Status and reason of Accepted, Published, Enforced and Ready. */
@@ -42,6 +48,24 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     {
       conditions: ['True Valid', 'True Published', 'True Enforced', 'True Enforced'],
       message: /^2\/2 sidecars at revision 7$/,
+    },
+  ],
+  [
+    'its shared limits have no owner',
+    allow(1),
+    ownerless,
+    {
+      conditions: ['True Valid', 'True Published', 'False OwnerMissing', 'False OwnerMissing'],
+      message: /live on their parts.*kubectl flyball doctor/,
+    },
+  ],
+  [
+    'its limits need no owner, and there is none',
+    allow(1, { limits: [{ name: 'calls', per: ['pod'], unit: 'Concurrency', max: 1 }] }),
+    ownerless,
+    {
+      conditions: ['True Valid', 'True Published', 'True Enforced', 'True Enforced'],
+      message: /^2\/2 sidecars/,
     },
   ],
   [

@@ -14,6 +14,7 @@ import { createFakeClock, type FakeClock } from '../../runtime/fake-clock.ts';
 import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
 import { FakeApi } from './fake-api.ts';
+import { ownedBut } from './sample-ownerships.ts';
 import { allow, policyAt } from './sample-policies.ts';
 
 let api: FakeApi;
@@ -33,7 +34,12 @@ beforeEach(() => {
   policies = new ClusterPolicies(api, { authors: async () => new Map() }, SILENT, () => []);
   watch = new ClusterWatch(api, SILENT);
   isPublisher = true;
-  viewer = new ClusterViewer({ policies, watch, store, state: () => ({ isPublisher, registry: inForce() }) });
+  viewer = new ClusterViewer({
+    policies,
+    watch,
+    store,
+    state: () => ({ ...ownedBut(), isPublisher, registry: inForce() }),
+  });
   said = [];
 });
 afterEach(async () => {
