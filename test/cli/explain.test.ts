@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createFolder, type Folder } from '../folder.ts';
+import { middayZone } from '../midday-zone.ts';
 import { type Governed, policyOf, startGoverned } from '../sidecar/governed.ts';
 import { askChat, chatBody } from '../sidecar/http-proxy/chat.ts';
 import { flyball } from './flyball.ts';
@@ -43,7 +44,7 @@ describe('flyball explain', () => {
   it('names the period of a budget, not the seconds of none', async () => {
     const spent = await startGoverned({
       policies: policyOf([
-        '{name: month, unit: Requests, budget: {limit: 1, period: Month}}',
+        `{name: month, unit: Requests, budget: {limit: 1, period: Month, timeZone: ${middayZone()}}}`,
         '{name: ever, unit: Requests, budget: {limit: 1, period: Total}}',
       ]),
     });

@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { middayZone } from '../midday-zone.ts';
 import { type Governed, policyOf, startGoverned } from '../sidecar/governed.ts';
 import { untilHeld } from '../sidecar/http-proxy/books.ts';
 import { askChat, chatBody } from '../sidecar/http-proxy/chat.ts';
@@ -15,7 +16,7 @@ beforeAll(async () => {
     policies: policyOf([
       '{name: calls, per: [agent, user], unit: Requests, rates: [{limit: 4, window: 744h}], onLimit: {action: Deny}}',
       '{name: spend, unit: USD, budget: {limit: "2.50", period: Total}}',
-      '{name: daily, unit: USD, budget: {limit: "100.00", period: Day}}',
+      `{name: daily, unit: USD, budget: {limit: "100.00", period: Day, timeZone: ${middayZone()}}}`,
       '{name: slots, per: [session], unit: Concurrency, max: 1, onLimit: {action: Hold, maxWait: 30s}}',
     ]),
   });

@@ -3,6 +3,7 @@
 import Anthropic from '@anthropic-ai/sdk';
 import OpenAI from 'openai';
 import { afterEach, describe, expect, it } from 'vitest';
+import { middayZone } from '../midday-zone.ts';
 import { type Governed, policyOf, startGoverned } from './governed.ts';
 
 let governed: Governed;
@@ -42,7 +43,9 @@ describe('four agents with large caps', () => {
 describe('eight streams without a cap under a budget', () => {
   it('are all allowed, one after the other if need be, while next to nothing is spent', async () => {
     governed = await startGoverned({
-      policies: policyOf(['{name: spend, per: [agent], unit: USD, budget: {limit: "5.00", period: Day}}']),
+      policies: policyOf([
+        `{name: spend, per: [agent], unit: USD, budget: {limit: "5.00", period: Day, timeZone: ${middayZone()}}}`,
+      ]),
       // Longer than calls are held where nobody says how long they can wait.
       provider: { behaviour: { thinkMs: 2_500 } },
     });

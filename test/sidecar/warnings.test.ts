@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import { middayZone } from '../midday-zone.ts';
 import { type Governed, policyOf, startGoverned } from './governed.ts';
 import { askChat, chatBody } from './http-proxy/chat.ts';
 
@@ -52,7 +53,7 @@ describe('a limit with warnAt', () => {
   it('counts what was used, not what open calls hold', async () => {
     governed = await startGoverned({
       policies: policyOf([
-        '{name: day, unit: OutputTokens, reserve: Strict, budget: {limit: 1000, period: Day}}',
+        `{name: day, unit: OutputTokens, reserve: Strict, budget: {limit: 1000, period: Day, timeZone: ${middayZone()}}}`,
       ]),
     });
     const answer = await askChat(governed, chatBody({ max_completion_tokens: 900 }));

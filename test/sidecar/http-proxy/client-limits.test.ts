@@ -2,6 +2,7 @@ import { createServer, type IncomingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { restoreKey } from '../../../sidecar/http-proxy/client-limits.ts';
+import { middayZone } from '../../midday-zone.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 
 let seen: IncomingHttpHeaders = {};
@@ -19,7 +20,9 @@ beforeAll(async () => {
   await new Promise<void>((resolve) => upstream.listen(0, '127.0.0.1', resolve));
   const { port } = upstream.address() as AddressInfo;
   governed = await startGoverned({
-    policies: policyOf(['{name: day, unit: Requests, budget: {limit: 4, period: Day}}']),
+    policies: policyOf([
+      `{name: day, unit: Requests, budget: {limit: 4, period: Day, timeZone: ${middayZone()}}}`,
+    ]),
     settings: { upstreams: new Map([['anthropic', new URL(`http://127.0.0.1:${port}`)]]) },
   });
 });

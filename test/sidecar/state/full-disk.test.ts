@@ -3,12 +3,13 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createFolder, type Folder } from '../../folder.ts';
+import { middayZone } from '../../midday-zone.ts';
 import { policyOf } from '../governed.ts';
 import { type SidecarProcess, startSidecarProcess } from '../sidecar-process.ts';
 
 const BYTES = 256 * 1_024;
 const POLICIES = policyOf([
-  '{name: month, match: {tools: [paid]}, unit: Requests, budget: {limit: 640, period: Month}}',
+  `{name: month, match: {tools: [paid]}, unit: Requests, budget: {limit: 640, period: Month, timeZone: ${middayZone()}}}`,
   '{name: hour, match: {tools: [free]}, unit: Requests, rates: [{limit: 640, window: 1h}]}',
 ]);
 
