@@ -52,7 +52,7 @@ const peers: readonly Peer[] = [
       if ((await sidecar.call({}, 0)) !== 'admit')
         throw new Error('the limit is wide, and yet a call was refused');
     }),
-    cpuMicros: async () => (await control.counts()).cpuMicros,
+    cpuMicros: async () => control.cpuMicros(),
   },
 ];
 for (const peer of peers) await ask(peer, CALLS_EACH, WARM_UP_MS);

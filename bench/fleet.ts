@@ -52,6 +52,8 @@ export function planPolicies(load: PolicyLoad, revision: number): PolicySet {
 
 /** One sidecar. */
 export class FleetSidecar {
+  /** Calls so far. `alone`: decided without waiting for an owner, denials included. */
+  readonly counts = { made: 0, allowed: 0, alone: 0 };
   readonly #name: string;
   readonly #plane: ControlPlane;
   readonly #governor: Governor;
@@ -78,8 +80,10 @@ export class FleetSidecar {
 
   /** Makes a call that lasts so long. Resolves when it is decided. */
   async call(change: Partial<Call>, lastsMs: number): Promise<FinalDecision['kind']> {
+    this.counts.made += 1;
     const decision = await this.#decide({ ...CALL, agent: this.#name, pod: this.#name, ...change });
     if (decision.kind === 'admit') {
+      this.counts.allowed += 1;
       const end = (): boolean => this.#governor.settle(decision.reservation, undefined);
       if (lastsMs === 0) end();
       else setTimeout(end, lastsMs);
@@ -102,7 +106,10 @@ export class FleetSidecar {
     } as const;
     let later: (decision: FinalDecision) => void = () => undefined;
     const decision = this.#governor.decide(request, (decided) => later(decided));
-    if ('kind' in decision) return decision;
+    if ('kind' in decision) {
+      this.counts.alone += 1;
+      return decision;
+    }
     return new Promise((resolve) => {
       later = resolve;
     });

@@ -1,10 +1,11 @@
 // What does a sidecar cost its control replica, and what does etcd see of it?
 //
-// Many sidecars, each with a stream of its own, first without calls, then with the habits below.
+// Many sidecars, each with a stream of its own, first without calls, then with the habits below. They share one core, so they may
+// make fewer calls than a habit says: compare only rows with like `calls/s`.
 // Run: npm run build, then npx --no-install node bench/sidecars.ts [COUNT...]
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { type Habit, keepCalling, startFleet } from './fleet.ts';
+import { type FleetSidecar, type Habit, keepCalling, startFleet } from './fleet.ts';
 import { type Control, startControl } from './peers/control.ts';
 import { SUBJECT_CORE } from './pinned-process.ts';
 import { printTable } from './report.ts';
@@ -60,21 +61,36 @@ spec:
 `;
 }
 
-async function measure(control: Control, count: number) {
-  const before = await control.counts();
-  const loadBefore = process.cpuUsage();
-  const startedMs = performance.now();
-  await pause(MEASURE_MS);
-  const seconds = (performance.now() - startedMs) / 1_000;
-  const load = process.cpuUsage(loadBefore);
-  const after = await control.counts();
-  const cpuMicros = (after.cpuMicros - before.cpuMicros) / seconds;
+/** What is known without asking the replica. */
+function readAtOnce(control: Control, sidecars: readonly FleetSidecar[]) {
+  const sum = (what: keyof FleetSidecar['counts']): number =>
+    sidecars.reduce((total, { counts }) => total + counts[what], 0);
+  const { user, system } = process.cpuUsage();
   return {
-    cpuPercent: cpuMicros / 10_000,
-    microsEach: cpuMicros / count,
-    reportsEach: (after.reports - before.reports) / seconds / count,
-    etcdWrites: (after.etcdWrites - before.etcdWrites) / seconds,
-    loadPercent: (load.user + load.system) / seconds / 10_000,
+    ...{ atMs: performance.now(), cpuMicros: control.cpuMicros(), loadMicros: user + system },
+    ...{ made: sum('made'), allowed: sum('allowed'), alone: sum('alone') },
+  };
+}
+
+/** A busy replica answers seconds late, so what it counts has a span of time of its own. */
+async function measure(control: Control, sidecars: readonly FleetSidecar[]) {
+  const countedBefore = await control.counts();
+  const before = readAtOnce(control, sidecars);
+  await pause(MEASURE_MS);
+  const after = readAtOnce(control, sidecars);
+  const counted = await control.counts();
+  const countedSeconds = (performance.now() - before.atMs) / 1_000;
+  const perSecond = (what: keyof typeof after): number =>
+    ((after[what] - before[what]) * 1_000) / (after.atMs - before.atMs);
+  return {
+    calls: perSecond('made'),
+    allowed: perSecond('allowed'),
+    alone: perSecond('alone'),
+    cpuPercent: perSecond('cpuMicros') / 10_000,
+    microsEach: perSecond('cpuMicros') / sidecars.length,
+    reportsEach: (counted.reports - countedBefore.reports) / countedSeconds / sidecars.length,
+    etcdWrites: (counted.etcdWrites - countedBefore.etcdWrites) / countedSeconds,
+    loadPercent: perSecond('loadMicros') / 10_000,
   };
 }
 
@@ -86,10 +102,11 @@ async function measureCount(count: number): Promise<void> {
   for (const { name, ...habit } of PHASES) {
     const stop = keepCalling(sidecars, habit);
     await pause(SETTLE_MS);
-    const found = await measure(control, count);
+    const found = await measure(control, sidecars);
     stop();
     rows.push([
       name,
+      ...[found.calls, found.allowed, found.alone].map((calls) => calls.toFixed(0)),
       found.cpuPercent.toFixed(1),
       found.microsEach.toFixed(0),
       ((control.residentBytes() - emptyBytes) / KIB / count).toFixed(0),
@@ -99,7 +116,10 @@ async function measureCount(count: number): Promise<void> {
     ]);
   }
   printTable(
-    [`${count} sidecars`, 'CPU %', 'us/s each', 'KiB each', 'reports/s each', 'etcd writes/s', 'load CPU %'],
+    [
+      ...[`${count} sidecars`, 'calls/s', 'allowed/s', 'alone/s'],
+      ...['CPU %', 'us/s each', 'KiB each', 'reports/s each', 'etcd writes/s', 'load CPU %'],
+    ],
     rows,
   );
   await Promise.all(sidecars.map((sidecar) => sidecar.close()));

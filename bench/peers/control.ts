@@ -10,7 +10,6 @@ import { cpuMicros, residentBytes } from '../pinned-process.ts';
 
 /** What was counted since the start. */
 type Counts = {
-  readonly cpuMicros: number;
   /** Of sidecars. */
   readonly reports: number;
   /** Entries of etcd's log, whoever wrote them. */
@@ -21,6 +20,8 @@ export type Control = {
   /** HOST:PORT for sidecars. */
   readonly address: string;
   residentBytes(): number;
+  /** Since the start. Read from the system, so a busy replica does not delay it. */
+  cpuMicros(): number;
   counts(): Promise<Counts>;
   /** Sidecars that have said that they enforce the newest policies. */
   upToDate(): Promise<number>;
@@ -52,8 +53,8 @@ export async function startControl(core: number, policies: string): Promise<Cont
   return {
     address,
     residentBytes: () => residentBytes(replica.pid),
+    cpuMicros: () => cpuMicros(replica.pid),
     counts: async () => ({
-      cpuMicros: cpuMicros(replica.pid),
       reports: await readMetric(metrics, 'flyball_control_reports_total'),
       etcdWrites: await readMetric(`${etcd.url}/metrics`, 'etcd_server_proposals_committed_total'),
     }),
