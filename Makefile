@@ -97,6 +97,20 @@ clients: build .cache/clients/.installed ## run real agents (Claude Code, Codex,
 	unshare --map-root-user --net sh -c 'ip link set lo up && exec $(NODE) test/clients/main.ts "$$@"' sh $(if $(CLIENT),'$(CLIENT)')
 	$(NODE) scripts/generate-signal-docs.ts
 
+# The commit of the last release. It is built from the history, with the packages of its own lock file.
+RELEASED ?= af812ab
+
+.cache/released/%/.built:
+	@git cat-file -e '$*^{commit}' || { echo "the commit $* is not in this clone: git fetch --unshallow"; exit 1; }
+	rm -rf $(@D) && mkdir -p $(@D)
+	git archive $* | tar -x -C $(@D)
+	$(MAKE) -C $(@D) build
+	@touch $@
+
+.PHONY: upgrade-test
+upgrade-test: build etcd .cache/released/$(RELEASED)/.built ## upgrade from the released version under load: is any limit exceeded?
+	@$(NODE) test/upgrade/main.ts .cache/released/$(RELEASED)/bin/flyball
+
 # Decisions live in core/, and its tests start no processes. Other files are named by FILES; the tests are those of the same folder, or TESTS.
 FILES ?= $(shell git diff --name-only --diff-filter=d $$(git merge-base main HEAD) -- core)
 TESTS ?= $(sort $(foreach file,$(FILES),test/$(dir $(file))*.test.ts))

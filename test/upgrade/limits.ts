@@ -1,0 +1,54 @@
+// The limits that hold during an upgrade, each for a tool of its name, and what the provider's meter says of them.
+
+import { shardOf } from '../../core/quota/shard.ts';
+import { type Allowed, excessOf } from '../../examples/provider/excess.ts';
+import type { Arrival, Meter } from '../../examples/provider/meter.ts';
+
+/** A budget is a bucket that never refills. */
+export type ToolLimit = Allowed & { readonly tool: string };
+
+/** The released version reserves each call of the first at the owner, and leases the second. */
+export const RATES: readonly ToolLimit[] = [
+  { tool: 'usual', perSecond: 10, burst: 50 },
+  { tool: 'hot', perSecond: 50, burst: 50 },
+];
+
+/** It lasts for all steps of the upgrade. */
+export const BUDGET: ToolLimit = { tool: 'budget', perSecond: 0, burst: 2_000 };
+
+/** Of all of them. */
+export const SHARD = shardOf({ namespace: 'default', policy: 'shared' });
+
+/** `Closed`, so that not one call may be over. */
+export const POLICY = `apiVersion: flyball.dev/v1alpha1
+kind: RateLimitPolicy
+metadata: {name: shared}
+spec:
+  failureMode: Closed
+  limits:
+${[...RATES, BUDGET].map(toYaml).join('')}`;
+
+function toYaml({ tool, perSecond, burst }: ToolLimit): string {
+  const bound =
+    perSecond === 0
+      ? `budget: {limit: ${burst}, period: Total}`
+      : `rates: [{limit: ${perSecond}, window: 1s, burst: ${burst}}]`;
+  return `  - {name: ${tool}, match: {tools: [${tool}]}, unit: Requests, ${bound}, onLimit: {action: Deny}}\n`;
+}
+
+/** Calls that arrived, and how many were over the limit in the worst span of time. */
+export type Verdict = { readonly calls: number; readonly over: number };
+
+/** A meter keeps only its newest calls, so the judge collects them each time that it is asked. It throws where it has missed some. */
+export function createJudge(meter: Meter): (limit: ToolLimit) => Verdict {
+  const byNumber = new Map<number, Arrival>();
+  return (limit) => {
+    const { arrivals, total } = meter.report();
+    for (const arrival of arrivals) byNumber.set(arrival.number, arrival);
+    if (byNumber.size < total.calls) throw new Error('the meter has dropped calls before they were judged');
+    const arrived = [...byNumber.values()]
+      .filter(({ path }) => path === `/tools/${limit.tool}`)
+      .map(({ atMs, travelMs = 0 }) => ({ sentMs: atMs - travelMs, arrivedMs: atMs }));
+    return { calls: arrived.length, over: excessOf(arrived, limit) };
+  };
+}

@@ -1,0 +1,144 @@
+// `make upgrade-test`: the released version is replaced by this one, process by process, while agents want more than their rates allow.
+// Exit code 1 where a limit was exceeded, or calls did not go on after a step. Its argument is the `bin/flyball` of the released version.
+
+import assert from 'node:assert/strict';
+import { fileURLToPath } from 'node:url';
+import { preferredOwner } from '../../core/quota/shard.ts';
+import { createProvider } from '../../examples/provider/provider.ts';
+import { SETTLED_MS } from '../../operator/shards/claim-plan.ts';
+import { until } from '../sidecar/until.ts';
+import { BUDGET, createJudge, POLICY, RATES, SHARD } from './limits.ts';
+import { MixedCluster } from './mixed-cluster.ts';
+import { SteadyCaller } from './steady-caller.ts';
+
+const RELEASED = process.argv[2] ?? assert.fail('missing argument PROGRAM: run make upgrade-test');
+const CURRENT = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
+
+const SIDECARS = ['ann', 'ben', 'cem'];
+
+/** By their claim to the limits: the old replica that comes back would own them if it were of this version. */
+const [RETURNING = '', OWNER = '', OTHER = ''] = ['control-1', 'control-2', 'control-3'].sort((a, b) =>
+  preferredOwner(SHARD, [a, b]) === a ? -1 : 1,
+);
+
+/** Agents together want so many times what a rate allows. */
+const OVERLOAD = 2;
+
+/** Of the budget: what an owner saves ahead of its use. */
+const AHEAD = BUDGET.burst / 64;
+
+/** Of the budget: the most that is out in shares. Sidecars drop these when an owner takes over that knows none. */
+const IN_SHARES = BUDGET.burst / 4;
+
+for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
+
+const { meter, url } = await createProvider();
+const judge = createJudge(meter);
+const cluster = await MixedCluster.start(POLICY, `${url}/tools`);
+const rateCallers = RATES.map(({ tool, perSecond }) => startCallers(tool, OVERLOAD * perSecond));
+const callers = [...rateCallers.flat(), ...startCallers(BUDGET.tool, 6)];
+
+await step('the released version runs', async () => {
+  for (const name of [OWNER, OTHER]) await cluster.startReplica(name, RELEASED);
+  for (const name of SIDECARS) await cluster.startSidecar(name, RELEASED);
+  await untilServes(OWNER);
+  await untilLeased('hot');
+});
+await step('one replica is upgraded', () => cluster.startReplica(OTHER, CURRENT));
+await step('the owner is upgraded', async () => {
+  await untilConnected(OTHER);
+  await cluster.startReplica(OWNER, CURRENT);
+  await untilServes(OWNER);
+});
+for (const name of SIDECARS)
+  await step(`the sidecar ${name} is upgraded`, () => cluster.startSidecar(name, CURRENT));
+const { limits } = (await cluster.viewsOf(OWNER)).shares;
+checkBudgetLoss(limits.find(({ limit }) => limit === BUDGET.tool)?.remaining ?? 0, AHEAD);
+await step('an old replica comes back while shares are out, and gets no shard', async () => {
+  await untilLeased(BUDGET.tool);
+  await cluster.startReplica(RETURNING, RELEASED);
+  await untilConnected(RETURNING);
+  const settledMs = meter.nowMs() + 2 * SETTLED_MS;
+  await until(meter.nowMs, (nowMs) => nowMs > settledMs);
+  const { control } = await cluster.viewsOf(OWNER);
+  assert.deepEqual(new Set(control.shards.map(({ owner }) => owner)), new Set([OWNER, OTHER]));
+});
+await step('the new replicas are killed, and the old one takes over', async () => {
+  await Promise.all([OWNER, OTHER].map((name) => cluster.endReplica(name, 'kill')));
+  await untilServes(RETURNING);
+});
+await step('a new replica replaces it', async () => {
+  await cluster.startReplica(OTHER, CURRENT);
+  await untilConnected(OTHER);
+  await cluster.endReplica(RETURNING, 'stop');
+  await untilServes(OTHER);
+});
+
+console.log('the rest of the budget is spent');
+const spenders = startCallers(BUDGET.tool, 300);
+await until(
+  () => spenders.map((caller) => caller.count(429)),
+  (counts) => counts.every((count) => count > 300),
+);
+for (const limit of [...RATES, BUDGET]) {
+  const { calls, over } = judge(limit);
+  console.log(`${limit.tool}: ${calls} calls arrived, ${over} over the limit`);
+}
+checkLimits();
+checkBudgetLoss(0, IN_SHARES + AHEAD);
+process.exit(0);
+
+/** One at each sidecar; `perSecond`: of all together. */
+function startCallers(tool: string, perSecond: number): readonly SteadyCaller[] {
+  return SIDECARS.map(
+    (name) => new SteadyCaller(() => cluster.urlOf(name, tool), perSecond / SIDECARS.length),
+  );
+}
+
+/** Makes the change, and resolves once every sidecar allows calls under every limit again, and every rate is full. */
+async function step(what: string, change: () => Promise<void>): Promise<void> {
+  console.log(what);
+  await change();
+  for (const caller of callers) caller.reset();
+  await until(
+    () => ({
+      allowed: callers.map((caller) => caller.count(200)),
+      areFull: rateCallers.map((each) => each.some((caller) => caller.count(429) > 0)),
+    }),
+    ({ allowed, areFull }) => allowed.every((count) => count >= 10) && areFull.every(Boolean),
+  ).finally(checkLimits);
+}
+
+function checkLimits(): void {
+  for (const limit of [...RATES, BUDGET]) {
+    const { over } = judge(limit);
+    assert.ok(over === 0, `the limit ${limit.tool} was exceeded by ${over} calls`);
+  }
+}
+
+function checkBudgetLoss(remaining: number, most: number): void {
+  const lost = Math.max(0, BUDGET.burst - remaining - judge(BUDGET).calls);
+  console.log(`${lost} of a budget of ${BUDGET.burst} calls are lost`);
+  assert.ok(lost <= most, `no more than ${most} may be lost`);
+}
+
+function untilServes(replica: string): Promise<unknown> {
+  return until(
+    async () => (await cluster.viewsOf(replica)).control.shards.find(({ shard }) => shard === SHARD),
+    (shard) => shard?.state === 'serving',
+  );
+}
+
+function untilConnected(replica: string): Promise<unknown> {
+  return until(
+    async () => (await cluster.viewsOf(replica)).control.sidecars,
+    (connected) => connected.length === SIDECARS.length,
+  );
+}
+
+function untilLeased(tool: string): Promise<unknown> {
+  return until(
+    async () => (await cluster.viewsOf(OWNER)).shares.leases,
+    (leases) => leases.some(({ limit, burst }) => limit === tool && burst > 0),
+  );
+}

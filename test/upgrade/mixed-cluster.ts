@@ -1,0 +1,88 @@
+// Replicas and sidecars of any version as processes on this machine, with one etcd.
+
+import { startEtcd } from '../../examples/cluster/etcd.ts';
+import { type Member, startMember } from '../../examples/cluster/member.ts';
+import type { ControlView } from '../../operator/control-view.ts';
+import type { SharesView } from '../../operator/shares-view.ts';
+import { createFolder, type Folder } from '../folder.ts';
+
+/** What a replica says of itself. */
+export type ReplicaViews = { readonly control: ControlView; readonly shares: SharesView };
+
+/** Its processes and files end with this process. A `program` is the `bin/flyball` of a version. */
+export class MixedCluster {
+  readonly #folder: Folder;
+  readonly #etcdUrl: string;
+  readonly #toolsUrl: string;
+  readonly #replicas = new Map<string, Member>();
+  readonly #sidecars = new Map<string, Member>();
+
+  private constructor(folder: Folder, etcdUrl: string, toolsUrl: string) {
+    this.#folder = folder;
+    this.#etcdUrl = etcdUrl;
+    this.#toolsUrl = toolsUrl;
+  }
+
+  /** Starts its etcd. `toolsUrl`: where sidecars send calls. */
+  static async start(policies: string, toolsUrl: string): Promise<MixedCluster> {
+    const folder = createFolder({ 'policies.yaml': policies });
+    process.once('exit', () => folder.remove());
+    return new MixedCluster(folder, (await startEtcd(folder.pathOf('etcd'))).url, toolsUrl);
+  }
+
+  /** Resolves once it listens. One of its name shuts down gracefully first. */
+  async startReplica(name: string, program: string): Promise<void> {
+    await this.endReplica(name, 'stop');
+    const words = [
+      ...[
+        'control',
+        '--name',
+        name,
+        '--policies',
+        this.#folder.pathOf('policies.yaml'),
+        '--etcd',
+        this.#etcdUrl,
+      ],
+      ...['--listen', '127.0.0.1:0', '--health', '127.0.0.1:0'],
+    ];
+    this.#replicas.set(
+      name,
+      await startMember(program, words, /sidecars on (\S+), metrics on (\S+)\/metrics/),
+    );
+  }
+
+  /** Resolves once no replica of this name runs. */
+  async endReplica(name: string, how: 'stop' | 'kill'): Promise<void> {
+    await this.#replicas.get(name)?.[how]();
+    this.#replicas.delete(name);
+  }
+
+  /** Resolves once it listens. One of its name shuts down gracefully first. */
+  async startSidecar(name: string, program: string): Promise<void> {
+    const before = this.#sidecars.get(name);
+    this.#sidecars.delete(name);
+    await before?.stop();
+    const control = [...this.#replicas.values()].map(({ said }) => `http://${said[1]}`).join();
+    const words = [
+      ...['serve', '--pod', name, '--control', control, '--upstream', `web=${this.#toolsUrl}`],
+      ...['--port', '0', '--health-port', '0'],
+    ];
+    this.#sidecars.set(name, await startMember(program, words, /listening on (\S+),/));
+  }
+
+  /** Where the agent of a sidecar calls a tool; undefined while the sidecar is replaced. */
+  urlOf(sidecar: string, tool: string): string | undefined {
+    const origin = this.#sidecars.get(sidecar)?.said[1];
+    return origin && `${origin}/upstream/web/${tool}`;
+  }
+
+  /** Rejects where the replica does not run. */
+  async viewsOf(replica: string): Promise<ReplicaViews> {
+    const read = async (path: string): Promise<unknown> => {
+      // The port closes connections that idle, and the next one may be asked for just then.
+      const headers = { connection: 'close' };
+      return (await fetch(`${this.#replicas.get(replica)?.said[2]}${path}`, { headers })).json();
+    };
+    return { control: await read('/v1/control'), shares: await read('/v1/shares') } as ReplicaViews;
+  }
+}
