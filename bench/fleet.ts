@@ -11,6 +11,7 @@ import { createClock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';
 import { readSettings } from '../runtime/settings.ts';
 import { createTelemetry } from '../runtime/telemetry.ts';
+import { DECIDER_BOUNDS } from '../sidecar/bounds.ts';
 import { Governor } from '../sidecar/call/governor.ts';
 import { ControlPlane } from '../sidecar/control/control-plane.ts';
 import { createMetrics } from '../sidecar/metrics.ts';
@@ -24,7 +25,8 @@ const AT_ONCE = 50;
 const PACE_MS = 10;
 const MAX_LATE_MS = 30;
 
-const BOUNDS = { maxBuckets: 64, maxKeysPerAgent: 64, maxChains: 64 };
+/** As in a real sidecar, shares included, but with room for thousands in one process. */
+const BOUNDS = { ...DECIDER_BOUNDS, maxBuckets: 64, maxKeysPerAgent: 64, maxChains: 64 };
 const LABELS = { labels: {}, namespaceLabels: { [NAMESPACE_NAME_LABEL]: 'default' } };
 
 const CALL: Call = {
