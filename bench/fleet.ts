@@ -11,6 +11,7 @@ import { createClock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';
 import { readSettings } from '../runtime/settings.ts';
 import { createTelemetry } from '../runtime/telemetry.ts';
+import { DECIDER_BOUNDS } from '../sidecar/bounds.ts';
 import { Governor } from '../sidecar/call/governor.ts';
 import { ControlPlane } from '../sidecar/control/control-plane.ts';
 import { createMetrics } from '../sidecar/metrics.ts';
@@ -24,7 +25,8 @@ const AT_ONCE = 50;
 const PACE_MS = 10;
 const MAX_LATE_MS = 30;
 
-const BOUNDS = { maxBuckets: 64, maxKeysPerAgent: 64, maxChains: 64 };
+/** As in a real sidecar, shares included, but with room for thousands in one process. */
+const BOUNDS = { ...DECIDER_BOUNDS, maxBuckets: 64, maxKeysPerAgent: 64, maxChains: 64 };
 const LABELS = { labels: {}, namespaceLabels: { [NAMESPACE_NAME_LABEL]: 'default' } };
 
 const CALL: Call = {
@@ -52,6 +54,8 @@ export function planPolicies(load: PolicyLoad, revision: number): PolicySet {
 
 /** One sidecar. */
 export class FleetSidecar {
+  /** Calls so far. `alone`: decided without waiting for an owner, denials included. */
+  readonly counts = { made: 0, allowed: 0, alone: 0 };
   readonly #name: string;
   readonly #plane: ControlPlane;
   readonly #governor: Governor;
@@ -78,8 +82,10 @@ export class FleetSidecar {
 
   /** Makes a call that lasts so long. Resolves when it is decided. */
   async call(change: Partial<Call>, lastsMs: number): Promise<FinalDecision['kind']> {
+    this.counts.made += 1;
     const decision = await this.#decide({ ...CALL, agent: this.#name, pod: this.#name, ...change });
     if (decision.kind === 'admit') {
+      this.counts.allowed += 1;
       const end = (): boolean => this.#governor.settle(decision.reservation, undefined);
       if (lastsMs === 0) end();
       else setTimeout(end, lastsMs);
@@ -102,7 +108,10 @@ export class FleetSidecar {
     } as const;
     let later: (decision: FinalDecision) => void = () => undefined;
     const decision = this.#governor.decide(request, (decided) => later(decided));
-    if ('kind' in decision) return decision;
+    if ('kind' in decision) {
+      this.counts.alone += 1;
+      return decision;
+    }
     return new Promise((resolve) => {
       later = resolve;
     });
