@@ -388,6 +388,7 @@ export class Decider {
       const slot = slots[at] as number;
       if (known?.alone?.has(rule.id)) {
         this.#buckets.takeOver(slot);
+        this.#shares?.takeOver(slot, nowMs);
         return false;
       }
       const share = known?.rules.has(rule.id) ? undefined : this.#shares?.find(rule, slot, call, nowMs);

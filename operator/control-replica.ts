@@ -79,9 +79,9 @@ export class ControlReplica implements ClaimUser {
       ...{ replica, log, metrics, register: this.#register },
       take: (sidecar, report) => this.#shards.take(sidecar, report),
       ownersTaken: (...taken) => this.#shards.ownersTaken(...taken),
-      gone: (sidecar) => {
+      gone: (sidecar, death) => {
         this.#reconciler.ended(sidecar);
-        this.#shards.gone(sidecar);
+        this.#shards.gone(sidecar, death);
       },
     });
   }
@@ -205,7 +205,7 @@ export class ControlReplica implements ClaimUser {
     for (const instance of this.#register.setForgotten(this.#forgotten)) {
       if (!this.#register.has(instance)) continue;
       this.#register.remove(instance);
-      this.#shards.gone(instance);
+      this.#shards.gone(instance, 'for good');
     }
   }
 

@@ -136,7 +136,7 @@ async function start(
     get state() {
       return replica.state;
     },
-    bury: (instance) => replica.hub.bury(instance),
+    bury: (instance) => replica.hub.bury(instance, 'for good'),
   };
 }
 

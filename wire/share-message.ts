@@ -38,6 +38,7 @@ export function toShareReportMessage(report: ShareReport): MessageInitShape<type
     idle: report.isIdle,
     largest: report.largest,
     periodEndMs: BigInt(report.periodEndMs),
+    persists: report.persists,
     over: report.isOver,
   };
 }
@@ -67,6 +68,7 @@ export function readShareReport(message: ReportMessage): ShareReport {
     isIdle: message.idle,
     largest: readAmount('shares.largest', message.largest),
     periodEndMs: readWhole('shares.period_end_ms', message.periodEndMs),
+    persists: message.persists,
     isOver: message.over,
   };
 }

@@ -162,6 +162,8 @@ export class BucketTable {
   borrow(slot: Slot, part: BucketPart, nowMs: number): void {
     const row = slot << ROW_SHIFT;
     const state = this.#state;
+    // A bucket that does not refill keeps room for all that open calls give back.
+    const isStill = this.#borrowed.has(slot) && state[row + LIMIT] === 0 && part.milliPerS === 0;
     if (this.#borrowed.has(slot)) this.refill(slot, nowMs);
     else {
       this.#budgets.remove(slot);
@@ -170,10 +172,10 @@ export class BucketTable {
       state[row + UPDATED_AT] = nowMs;
     }
     this.#borrowed.add(slot);
-    state[row + CAPACITY] = part.burst;
+    state[row + CAPACITY] = isStill ? Math.max(part.burst, this.capacityOf(slot)) : part.burst;
     state[row + LIMIT] = Math.floor(1_000 * part.milliPerS);
     state[row + WINDOW] = MICRO_WINDOW_MS;
-    this.#forgetReserved(slot);
+    if (!isStill) this.#forgetReserved(slot);
     this.#forgiven.forget(slot);
     state[row + LEVEL] = Math.min(this.levelOf(slot), part.burst);
     // Its owner counts whole units that are earned under a part.
@@ -316,10 +318,11 @@ export class BucketTable {
     );
   }
 
-  /** What the bucket enforces. */
+  /** What the bucket enforces, whoever has parts of it. */
   shapeOf(slot: Slot): BucketShape {
     const capacity = this.capacityOf(slot);
-    const shape = { capacity, limit: this.#at(slot, LIMIT), windowMs: this.#at(slot, WINDOW) };
+    const limit = this.#lent.get(slot)?.wholeLimit ?? this.#at(slot, LIMIT);
+    const shape = { capacity, limit, windowMs: this.#at(slot, WINDOW) };
     if (this.isBudget(slot)) return { ...shape, calendar: this.#budgets.of(slot).calendar };
     const side = this.#sides[slot]?.kind;
     return side === undefined ? shape : { ...shape, side };
@@ -536,6 +539,8 @@ export class BucketTable {
     }
     this.#state[row + CAPACITY] = shape.capacity;
     this.#state[row + LIMIT] = shape.limit;
+    const lent = this.#lent.get(slot);
+    if (lent !== undefined) this.#lent.set(slot, { ...lent, wholeLimit: shape.limit });
     const isOther = this.#sides[slot]?.kind !== shape.side;
     const takenBack = this.#forgiven.takeBack(
       slot,

@@ -10,6 +10,7 @@ import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import type { Refusal } from '../refusal.ts';
 import { refuseOwnerless, refuseUnsaved } from '../refuse.ts';
 import { UNSENT } from '../settlement.ts';
+import type { Death } from '../share/owner/share-book.ts';
 import { type AskingCall, type LentPart, ShareDesk } from '../share/owner/share-desk.ts';
 import type { KeyStanding } from '../standing.ts';
 import { type AskCount, heldMsOf, type OpenAsk } from './ask-book.ts';
@@ -157,8 +158,8 @@ export class ShardOwner {
   }
 
   /** The sidecar is known to be dead, or has left: what it has open is charged as reserved, its slots are free. */
-  gone(sidecar: string, nowMs: number): void {
-    this.#shares.gone(sidecar, nowMs);
+  gone(sidecar: string, nowMs: number, death: Death = 'process'): void {
+    this.#shares.gone(sidecar, death, nowMs);
     this.#heard(sidecar, nowMs);
     const session = this.#sessions.get(sidecar);
     if (session === undefined) return;

@@ -81,6 +81,8 @@ export type ShareReport = PartReport & {
   readonly largest: number;
   /** As in the last answer. */
   readonly periodEndMs: number;
+  /** After a restart the sidecar goes on with what it holds. */
+  readonly persists: boolean;
   /** The sidecar has given all of it back. */
   readonly isOver: boolean;
 };

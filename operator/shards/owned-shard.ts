@@ -6,6 +6,7 @@ import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
 import { GRANT_MEMORY_MS } from '../../core/quota/clocks.ts';
 import type { Reply, Report } from '../../core/quota/messages.ts';
 import { type Holder, ShardOwner } from '../../core/quota/shard-owner.ts';
+import type { Death } from '../../core/share/owner/share-book.ts';
 import type { LentPart } from '../../core/share/owner/share-desk.ts';
 import type { KeyStanding } from '../../core/standing.ts';
 import { type Clock, readClock } from '../../runtime/clock.ts';
@@ -115,12 +116,12 @@ export class OwnedShard {
   }
 
   /** The sidecar is known to be dead. */
-  gone(sidecar: string): void {
+  gone(sidecar: string, death?: Death): void {
     if (this.#state === 'loading') {
       this.#idle.add(sidecar);
       this.#early = this.#early.filter(([from]) => from !== sidecar);
     }
-    this.#owner?.gone(sidecar, this.#options.clock.nowMs());
+    this.#owner?.gone(sidecar, this.#options.clock.nowMs(), death);
     this.#flushSoon();
   }
 

@@ -8,6 +8,7 @@ import type { Report } from '../../core/quota/messages.ts';
 import { shardOf } from '../../core/quota/shard.ts';
 import type { Holder } from '../../core/quota/shard-owner.ts';
 import { planShard } from '../../core/quota/shard-rules.ts';
+import type { Death } from '../../core/share/owner/share-book.ts';
 import type { LentPart } from '../../core/share/owner/share-desk.ts';
 import type { KeyStanding } from '../../core/standing.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -106,7 +107,7 @@ export class OwnedShards implements LimitsSource {
   }
 
   /** The sidecar is known to be dead. */
-  gone(sidecar: string): void {
-    for (const owned of this.#shards.values()) owned.gone(sidecar);
+  gone(sidecar: string, death?: Death): void {
+    for (const owned of this.#shards.values()) owned.gone(sidecar, death);
   }
 }

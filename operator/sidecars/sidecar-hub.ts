@@ -1,6 +1,7 @@
 // All sidecars that are connected to this replica: who they are, what they are told, and to which shard their reports go.
 
 import type { Reply, Report } from '../../core/quota/messages.ts';
+import type { Death } from '../../core/share/owner/share-book.ts';
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { Log } from '../../runtime/log.ts';
 import { toPrintable } from '../../runtime/printable.ts';
@@ -35,7 +36,7 @@ export type HubOptions = {
   /** The sidecar knows who owns what as of this revision, and never asked anything of other shards than these. */
   ownersTaken(sidecar: string, revision: number, asked: ReadonlySet<number>): void;
   /** The sidecar is known to be dead. */
-  gone(sidecar: string): void;
+  gone(sidecar: string, death: Death): void;
 };
 
 /** Between two messages about owners. */
@@ -176,12 +177,12 @@ export class SidecarHub implements StreamListener {
   }
 
   /** The sidecar is dead, or has left. Whoever still speaks for it is not heard any more. */
-  bury(instance: string): void {
+  bury(instance: string, death: Death = 'process'): void {
     const guest = this.#guests.get(instance);
     this.#guests.delete(instance);
     for (const stream of guest?.streams ?? []) stream.end();
     this.#options.register.remove(instance);
-    this.#options.gone(instance);
+    this.#options.gone(instance, death);
   }
 
   /** A sidecar that keeps crashing must not be kept out for a day by its earlier runs. Throws a Problem (EXHAUSTED) where all are recent. */

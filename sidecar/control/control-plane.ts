@@ -190,18 +190,12 @@ export class ControlPlane {
       listener: {
         policies: (received, of) => this.#take(policies, received, of),
         reply: (reply) => this.#asks.take(reply),
-        changed: () => this.#connected(),
+        changed: () => this.#asks.connect(),
         asked: () => this.#asks.shards,
       },
       clock,
       log,
     });
-  }
-
-  #connected(): void {
-    if (this.#replicas.connected > 0)
-      for (const shard of this.#asks.shards) this.#sharesOf(shard)?.succeed(this.#options.clock.nowMs());
-    this.#asks.connect();
   }
 
   #hello(): Hello {

@@ -107,11 +107,11 @@ function readShards(file: unknown): Map<number, KeptShares> {
 
 /** It had the part of each bucket alone, to be used after 2 s. */
 function fromFormat1([name, part]: readonly [string, unknown]): unknown {
-  return { bucket: JSON.parse(name), part, goodMs: 2_000, isCalm: false, level: 0, periodEndMs: 0 };
+  return { bucket: JSON.parse(name), part, goodMs: 2_000, isCalm: false, level: 0, spent: 0, periodEndMs: 0 };
 }
 
 function isEqualPart(kept: unknown): kept is KeptEqualPart {
-  return isMap(kept) && hasPart(kept) && typeof kept.rule === 'string' && isWhole(kept.spent);
+  return isMap(kept) && hasPart(kept) && typeof kept.rule === 'string';
 }
 
 function isShare(kept: unknown): kept is KeptShare {
@@ -119,8 +119,15 @@ function isShare(kept: unknown): kept is KeptShare {
   return Array.isArray(kept.bucket) && kept.bucket.every((value) => typeof value === 'string');
 }
 
-function hasPart({ part, goodMs, isCalm }: Readonly<Record<string, unknown>>): boolean {
-  return typeof part === 'number' && part >= 0 && part <= 1 && isWhole(goodMs) && typeof isCalm === 'boolean';
+function hasPart({ part, goodMs, isCalm, spent }: Readonly<Record<string, unknown>>): boolean {
+  return (
+    typeof part === 'number' &&
+    part >= 0 &&
+    part <= 1 &&
+    isWhole(goodMs) &&
+    isWhole(spent) &&
+    typeof isCalm === 'boolean'
+  );
 }
 
 function isWhole(value: unknown): boolean {

@@ -86,7 +86,7 @@ export const reports: fc.Arbitrary<Report> = fc.record({
       },
       periodEndMs: whole,
       ...{ seq: whole, refilled: whole, refilledKnown: whole, spentUnknown: whole },
-      ...{ isIdle: fc.boolean(), isOver: fc.boolean() },
+      ...{ isIdle: fc.boolean(), persists: fc.boolean(), isOver: fc.boolean() },
     }),
     { maxLength: 4 },
   ),

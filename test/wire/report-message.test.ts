@@ -82,7 +82,7 @@ describe('a report', () => {
         ...{ bucket: 1e15, session: 1e15, acked: 1e15, leasedTotal: 1e15, returned: 1e15, level: -1e15 },
         ...{ refunded: 1e15, refundAgeMs: 1e15, part: 0.1, typical: 1e15, largest: 1e15 },
         ...{ seq: 1e15, refilled: 1e15, refilledKnown: 1e15, spentUnknown: 1e15 },
-        ...{ periodEndMs: 1e15, isIdle: true, isOver: true },
+        ...{ periodEndMs: 1e15, isIdle: true, isOver: true, persists: true },
       })),
     };
     const value = toReportMessage(full);

@@ -7,6 +7,7 @@ import type { BucketPart } from '../../quota/messages.ts';
 import type { DeciderTables } from '../../quota/owner-buckets.ts';
 import type { SharedLimit } from '../shared-limit.ts';
 import type { LimitBook } from './limit-book.ts';
+import { ROUNDING } from './part-book.ts';
 import type { SilentParts } from './silent-parts.ts';
 
 /** What is out of the bucket. */
@@ -41,7 +42,7 @@ export class FreeUnits {
   /** Of that, what is set aside because sidecars that were not heard may hold as much. */
   #surplus = 0;
   #unheardUnits = 0;
-  /** A bucket refills by whole units a window. What is rounded off is added up here: of "1 a minute" that is all. */
+  /** A bucket counts whole units, and refills by whole units a window. What is rounded off is added up here: of "1 a minute" that is all. */
   #roundedPerMs = 0;
   #rounded = 0;
 
@@ -111,14 +112,16 @@ export class FreeUnits {
     const own = { limit: Math.floor(exact), wholeLimit: rule.shape.limit };
     const held = leased + leases.burst;
     this.refill(nowMs);
-    const back = returned + this.#takeAside(unheard.units, nowMs);
+    const mayHave = refilledBy(silent, limit, nowMs);
+    const refilled = Math.floor(mayHave);
+    const back = this.#takeAside(unheard.units, nowMs) - (mayHave - refilled);
+    const whole = Math.max(0, Math.floor(back + ROUNDING));
     buckets.lend(this.slot, { ...own, held, aside: 0 });
-    buckets.giveBack(this.slot, back);
-    if (this.room <= 0) this.#rounded = 0;
+    buckets.giveBack(this.slot, returned + whole);
+    this.#rounded = this.room > 0 ? back - whole : Math.min(0, back - whole);
     this.#silent = silent;
     this.#limit = limit;
     this.#roundedPerMs = (exact - own.limit) / rule.shape.windowMs;
-    const refilled = this.#refilled(nowMs);
     const unheardUnits = Math.max(0, unheard.units - unheard.refilled);
     const surplus = Math.max(0, Math.min(unheardUnits - this.room, this.level - refilled));
     this.#surplus = Math.max(0, Math.min(this.#surplus, this.room)) + surplus;
@@ -141,12 +144,11 @@ export class FreeUnits {
     this.#surplus -= released;
     this.#unheardUnits = unheardUnits;
     const rounded = this.#rounded + this.#roundedPerMs * (nowMs - this.#atMs);
-    this.#rounded = rounded % 1;
     this.#atMs = nowMs;
-    return this.#refilled(nowMs) + released + Math.floor(rounded);
+    return refilledBy(this.#silent, this.#limit, nowMs) + released + rounded;
   }
+}
 
-  #refilled(nowMs: number): number {
-    return Math.floor(this.#silent.reduce((sum, parts) => sum + parts.refilled(this.#limit, nowMs), 0));
-  }
+function refilledBy(silent: readonly SilentParts[], limit: SharedLimit, nowMs: number): number {
+  return silent.reduce((sum, parts) => sum + parts.refilled(limit, nowMs), 0);
 }

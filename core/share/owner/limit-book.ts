@@ -5,11 +5,9 @@
 
 import type { LimitRule } from '../../policy/plan.ts';
 import { type EqualPartAnswer, type EqualPartReport, LONGEST_SILENCE_MS } from '../messages.ts';
-import { IDLE_GOOD_MS, refilledIn, type SharedLimit, toSharedLimit } from '../shared-limit.ts';
-import { HALF, PartBook } from './part-book.ts';
+import { IDLE_GOOD_MS, isSpreadable, refilledIn, type SharedLimit, toSharedLimit } from '../shared-limit.ts';
+import { HALF, PartBook, ROUNDING } from './part-book.ts';
 
-/** Sums of parts are not exact. */
-const ROUNDING = 1e-9;
 /** So many sidecars hear of a new part at once. More of them hear of it with their next answer. */
 const FEW_SIDECARS = 32;
 
@@ -86,10 +84,11 @@ export class LimitBook {
     return this.#members.has(id) && this.parts.partOf(id) <= ROUNDING;
   }
 
-  /** The rule has other numbers; undefined: it is gone, and nothing of it may be spent. */
+  /** The rule has other numbers; undefined: it is gone. Of one that spreads out no more nothing may be held. */
   reshape(rule: LimitRule | undefined): void {
     this.#rule = rule ?? this.#rule;
-    this.#limit = rule === undefined ? { ...this.#limit, burst: 0, perMs: 0 } : toSharedLimit(rule);
+    this.#limit =
+      rule !== undefined && isSpreadable(rule) ? toSharedLimit(rule) : { ...this.#limit, burst: 0, perMs: 0 };
   }
 
   /** Takes a report. Returns units that may have been spent of every bucket. */

@@ -7,6 +7,9 @@ import { NO_SILENT_PARTS, type SilentPart, SilentParts } from './silent-parts.ts
 /** One half of a rate is alike for all sidecars, the other goes by their use. */
 export const HALF = 0.5;
 
+/** Sums of parts are not exact. */
+export const ROUNDING = 1e-9;
+
 /** The owner sets a part aside after so much of the time after which its sidecar lives on it. */
 const EARLIER = 0.8;
 /** Answers that are told apart, for a sidecar that acknowledges none. */
@@ -34,11 +37,6 @@ export class PartBook {
   #sum = 0;
   /** No answer expires before. */
   #nextSweepMs = Number.POSITIVE_INFINITY;
-
-  /** All parts together. */
-  get sum(): number {
-    return this.#sum;
-  }
 
   /** As of the last `sweep`. The same object for as long as nothing changes. */
   get silent(): SilentParts {

@@ -36,6 +36,9 @@ export type AskedUnits = {
 /** What one sidecar may use of the bucket alone, and what its calls want. */
 export type Holding = { readonly part: BucketPart; readonly demandMilliPerS: number };
 
+/** process: another one may start in its place, with what it has kept. for good: its pod or machine is gone. */
+export type Death = 'process' | 'for good';
+
 type Holder = {
   readonly id: string;
   readonly use: RecentUse;
@@ -107,9 +110,11 @@ export class ShareBook {
   report(id: string, report: ShareReport, nowMs: number): number {
     const number = this.#holders.get(id)?.report.bucket ?? report.bucket;
     // The end of a share was overtaken by the next one.
-    if (report.bucket < number) this.charge(report.refilled - report.refilledKnown - report.level, nowMs);
-    if (report.bucket < number) return 0;
-    if (report.bucket > number) this.gone(id, nowMs);
+    if (report.bucket < number) {
+      this.charge(report.refilled - report.refilledKnown - report.level, nowMs);
+      return 0;
+    }
+    if (report.bucket > number) this.gone(id, 'for good', nowMs);
     this.#refill(nowMs);
     const holder = this.#holders.get(id) ?? this.#join(id, report, nowMs);
     if (report.session < holder.report.session) return 0;
@@ -229,7 +234,7 @@ export class ShareBook {
   }
 
   /** The sidecar is dead for certain. */
-  gone(id: string, nowMs: number): void {
+  gone(id: string, death: Death, nowMs: number): void {
     const holder = this.#holders.get(id);
     if (holder === undefined) return;
     this.#refill(nowMs);
@@ -239,8 +244,10 @@ export class ShareBook {
     const unsaid = Math.ceil(Math.max(holder.report.largest, holder.leased * UNREPORTED_PART));
     const mayBeCutOff =
       silent !== undefined && (holder.report.acked === 0 || nowMs >= silent.sinceMs + BUDGET_MARGIN_MS);
+    const mayGoOn = holder.report.persists && death !== 'for good';
     // A bucket that refills does so by itself.
-    const returned = this.#limit.isBudget && !mayBeCutOff ? Math.max(0, holder.leased - unsaid) : 0;
+    const returned =
+      this.#limit.isBudget && !mayBeCutOff && !mayGoOn ? Math.max(0, holder.leased - unsaid) : 0;
     this.#remove(holder, nowMs);
     this.#update(returned, nowMs);
   }

@@ -11,6 +11,7 @@ import type { Takeover } from '../../quota/takeover.ts';
 import type {
   EqualPartAnswer,
   EqualPartReport,
+  ShareAnswer,
   ShareAnswers,
   ShareReport,
   ShareReports,
@@ -19,7 +20,7 @@ import { IDLE_GOOD_MS, isSpreadable } from '../shared-limit.ts';
 import { FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import { LimitBook } from './limit-book.ts';
 import { SLOW_RECALL_MS } from './recall.ts';
-import { type Holding, ShareBook } from './share-book.ts';
+import { type Death, type Holding, ShareBook } from './share-book.ts';
 
 /** `sweep` should be called this often. */
 const SWEEP_MS = 150;
@@ -56,6 +57,8 @@ type Account = {
   /** Of its last report: shares that are over, and parts of limits that there are not. */
   closed: readonly number[];
   unknown: readonly EqualPartReport[];
+  /** Answers for keys that have no bucket of their own here. */
+  overflowed: ShareAnswer[];
 };
 
 /** Times are whole monotonic milliseconds. */
@@ -71,6 +74,8 @@ export class ShareDesk {
   readonly #books = new Map<Slot, ShareBook>();
   /** The one bucket of each limit that has no keys. */
   readonly #onlyBooks = new WeakMap<LimitBook, ShareBook>();
+  /** When a share of an overflow bucket was reported last. */
+  readonly #overflowedMs = new WeakMap<ShareBook, number>();
   readonly #accounts = new Map<string, Account>();
   #sweptMs: number;
   #closedMs: number;
@@ -108,7 +113,7 @@ export class ShareDesk {
   /** The rules have changed. Sidecars hear at once what they are to hold of those with other numbers: of one that is gone, nothing. */
   apply(rules: readonly LimitRule[], nowMs: number): void {
     const before = new Map(Array.from(this.#limits?.values() ?? [], (of) => [of, of.limit]));
-    this.#replaceLimits(rules.filter(isSpreadable));
+    this.#replaceLimits(rules);
     const isChanged = ({ of }: ShareBook): boolean =>
       before.get(of)?.burst !== of.limit.burst || before.get(of)?.perMs !== of.limit.perMs;
     for (const book of this.#books.values()) if (isChanged(book)) book.reshape(nowMs);
@@ -148,6 +153,7 @@ export class ShareDesk {
     const account = this.#notify(sidecar);
     account.unknown = equalParts.filter(({ rule }) => this.#limits?.has(rule) !== true);
     account.closed = shares.filter(({ isOver }) => isOver).map(({ bucket }) => bucket);
+    account.overflowed = [];
     for (const report of equalParts) {
       const of = this.#limits?.get(report.rule);
       if (of === undefined) continue;
@@ -184,6 +190,7 @@ export class ShareDesk {
       (of) => of.answer(sidecar, this.#onlyBooks.get(of)?.isCalm(nowMs) ?? true, nowMs) ?? [],
     );
     const shares = books.flatMap((book) => book.answer(sidecar, nowMs) ?? []);
+    shares.push(...account.overflowed.splice(0));
     dueBooks.clear();
     dueLimits.clear();
     account.closed = [];
@@ -198,11 +205,11 @@ export class ShareDesk {
   }
 
   /** The sidecar is dead, or holds nothing any more. */
-  gone(sidecar: string, nowMs: number): void {
+  gone(sidecar: string, death: Death, nowMs: number): void {
     const account = this.#accounts.get(sidecar);
     if (account === undefined) return;
     this.#accounts.delete(sidecar);
-    for (const book of account.books.values()) book.gone(sidecar, nowMs);
+    for (const book of account.books.values()) book.gone(sidecar, death, nowMs);
     for (const book of account.oldLeases)
       if (this.#books.get(book.free.slot) === book) book.keep(sidecar, NOTHING_ELSEWHERE.leases, nowMs);
     for (const of of [...(this.#limits?.values() ?? []), ...this.#retired.values()]) {
@@ -228,20 +235,20 @@ export class ShareDesk {
     const hasUnheard = this.#limits === undefined && this.#takeover.hasStrangers;
     for (const [id, of] of this.#limits ?? []) this.#retired.set(id, of);
     const limits = new Map<string, LimitBook>();
-    for (const rule of rules) {
+    for (const rule of rules.filter(isSpreadable)) {
       const of = this.#retired.get(rule.id) ?? new LimitBook(rule, this.#takeover, hasUnheard);
       this.#retired.delete(rule.id);
       of.reshape(rule);
       limits.set(rule.id, of);
     }
     this.#limits = limits;
-    for (const of of this.#retired.values()) of.reshape(undefined);
+    for (const of of this.#retired.values()) of.reshape(rules.find(({ id }) => id === of.rule.id));
   }
 
   #close(nowMs: number): void {
     this.#closedMs = nowMs;
     for (const [slot, book] of this.#books) {
-      if (!book.close(nowMs)) continue;
+      if (this.#isOverflowing(book) || !book.close(nowMs)) continue;
       this.#books.delete(slot);
       this.#onlyBooks.delete(book.of);
       this.#buckets.unpin(slot);
@@ -251,16 +258,33 @@ export class ShareDesk {
     for (const [id, of] of this.#retired) if (!used.has(of)) this.#retired.delete(id);
   }
 
-  #reportShare(sidecar: string, { books, dueBooks }: Account, report: ShareReport, nowMs: number): void {
+  /** Do sidecars report shares of an overflow bucket? Its book knows none of them. */
+  #isOverflowing(book: ShareBook): boolean {
+    return this.#sweptMs < (this.#overflowedMs.get(book) ?? Number.NEGATIVE_INFINITY) + IDLE_GOOD_MS;
+  }
+
+  #reportShare(
+    sidecar: string,
+    { books, dueBooks, overflowed }: Account,
+    report: ShareReport,
+    nowMs: number,
+  ): void {
     const { of, bucket: number } = report;
     const known = books.get(number);
     const isOpen = known !== undefined && this.#books.get(known.free.slot) === known;
     const book = isOpen ? known : of && this.#find(of.rule, toWholeCall(of.call), nowMs);
     if (book === undefined) return;
-    this.#buckets.countUse(book.free.slot, book.report(sidecar, report, nowMs), nowMs);
-    dueBooks.add(book);
     if (report.isOver) books.delete(number);
     else books.set(number, book);
+    // Many shares of one sidecar may meet in it.
+    if (this.#buckets.tables.keys.isOverflow(book.free.slot)) {
+      book.charge(report.refilled - report.refilledKnown + Math.max(0, -report.level), nowMs);
+      this.#overflowedMs.set(book, nowMs);
+      overflowed.push(toNoShare(report, book.free));
+      return;
+    }
+    this.#buckets.countUse(book.free.slot, book.report(sidecar, report, nowMs), nowMs);
+    dueBooks.add(book);
   }
 
   /** Until when a call that would be denied for long waits for units that are set aside for sidecars that are about to be heard. */
@@ -287,6 +311,7 @@ export class ShareDesk {
       dueLimits: new Set(),
       closed: [],
       unknown: [],
+      overflowed: [],
     };
     this.#accounts.set(sidecar, account);
     return account;
@@ -328,6 +353,18 @@ export class ShareDesk {
     if (of.rule.per.length === 0) this.#onlyBooks.set(of, book);
     return book;
   }
+}
+
+/** Each call asks. What the sidecar owed is paid. */
+function toNoShare(
+  { bucket, session, acked, seq, leasedTotal, level }: ShareReport,
+  free: FreeUnits,
+): ShareAnswer {
+  return {
+    ...{ bucket, session, number: acked + 1, asOf: seq, leasedTotal: leasedTotal + Math.max(0, -level) },
+    ...{ part: 0, share: 0, goodMs: IDLE_GOOD_MS, isCalm: false, deniedUnits: 0, denyMs: 0 },
+    ...{ periodEndMs: free.periodEndMs, elsewhere: Math.max(0, free.level) },
+  };
 }
 
 /** A sidecar that does not follow the policies must not live on a limit that is gone. */

@@ -4,6 +4,7 @@ import type { LimitRule } from '../../policy/plan.ts';
 import { type EqualPartAnswer, type EqualPartReport, LONGEST_SILENCE_MS } from '../messages.ts';
 import { type SharedLimit, toSharedLimit } from '../shared-limit.ts';
 import { HeldPart, IDLE_MS, type KeptPart } from './held-part.ts';
+import { spentAhead } from './kept-share.ts';
 
 /** Others wait for what is freed where a part shrinks to so much of what it was. */
 const SHRUNK = 0.97;
@@ -11,13 +12,13 @@ const SHRUNK = 0.97;
 /** What persists of it across restarts. */
 export type KeptEqualPart = KeptPart & {
   readonly rule: string;
-  /** No less than what was spent of any bucket while the sidecar was cut off. */
+  /** No less than what was spent of any bucket whose share is not kept, while the sidecar was cut off. */
   readonly spent: number;
 };
 
 /** That of a budget stays 0, and is not reported. Time is whole monotonic milliseconds. */
 export class EqualPart {
-  readonly held = new HeldPart();
+  readonly held: HeldPart;
   rule: LimitRule;
   limit: SharedLimit;
   /** Of the last call under the limit, or since when it is active. */
@@ -32,7 +33,8 @@ export class EqualPart {
   #spent = 0;
   #kept: KeptEqualPart | undefined;
 
-  constructor(rule: LimitRule, nowMs: number) {
+  constructor(rule: LimitRule, nextSession: () => number, nowMs: number) {
+    this.held = new HeldPart(nextSession);
     this.rule = rule;
     this.limit = toSharedLimit(rule);
     this.calledAtMs = nowMs;
@@ -57,9 +59,9 @@ export class EqualPart {
     return wasIdle;
   }
 
-  /** So much of one bucket is spent since the sidecar was cut off. */
+  /** So much is spent, since the sidecar was cut off, of a bucket whose share is not kept. */
   spentAlone(units: number): void {
-    if (units > this.#spent && this.limit.isSlow) this.#spent = Math.ceil(1.25 * units);
+    if (units > this.#spent && this.limit.isSlow) this.#spent = spentAhead(units);
   }
 
   report(nowMs: number): EqualPartReport {

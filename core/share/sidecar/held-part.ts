@@ -21,7 +21,7 @@ export type KeptPart = {
 
 /** Time is whole monotonic milliseconds. */
 export class HeldPart {
-  session = 1;
+  session: number;
   /** The last answer of this session that was taken; 0: none. */
   acked = 0;
   part = 0;
@@ -31,8 +31,15 @@ export class HeldPart {
   /** From then on the owner has set it aside. */
   goodUntilMs = Number.NEGATIVE_INFINITY;
   reportedMs = Number.NEGATIVE_INFINITY;
+  readonly #nextSession: () => number;
   #isAnswered = false;
   #isUrgent = true;
+
+  /** `nextSession` ascends over all parts: the owner may still know an earlier one of a limit that was removed and added again. */
+  constructor(nextSession: () => number) {
+    this.#nextSession = nextSession;
+    this.session = nextSession();
+  }
 
   /** Takes over what an earlier process has kept. */
   resume({ part, goodMs, isCalm }: KeptPart, nowMs: number): void {
@@ -44,7 +51,7 @@ export class HeldPart {
 
   /** Answers to earlier reports are void from now on. */
   beginSession(): void {
-    this.session += 1;
+    this.session = this.#nextSession();
     this.acked = 0;
     this.hurry();
   }

@@ -19,6 +19,8 @@ const LEAST_FILL_MS = 10_000;
 /** What a sidecar has of one bucket. */
 export type ShareState = KeptPart & {
   readonly level: number;
+  /** Of a slow limit: what was spent or refilled while the sidecar was cut off, and no owner knows. */
+  readonly spent: number;
   /** Of a budget: the period that the units are of. */
   readonly periodEndMs: number;
 };
@@ -35,18 +37,26 @@ export type Self = Pick<SharedCall, 'tenant' | 'agent' | 'pod'>;
 export function aheadOf(state: ShareState, { isSlow, fillMs }: SharedLimit): ShareState {
   const ofFast = state.isCalm && fillMs >= LEAST_FILL_MS ? KEPT_FAST : 0;
   const level = Math.floor(Math.max(0, state.level) * (isSlow ? KEPT_SLOW : ofFast));
-  return { ...state, part: KEPT_PART * state.part, level };
+  return { ...state, part: KEPT_PART * state.part, level, spent: spentAhead(state.spent) };
+}
+
+/** What to keep of units that are spent. */
+export function spentAhead(units: number): number {
+  return Math.floor(units / KEPT_SLOW);
 }
 
 /** Would a restart with `kept` take more than there is? */
-export function isTooMuch(kept: ShareState, state: ShareState): boolean {
+export function isTooMuch(kept: ShareState | undefined, state: ShareState): boolean {
+  if (state.spent > (kept?.spent ?? 0)) return true;
+  if (kept === undefined) return false;
   return kept.part > state.part || kept.level > Math.max(0, state.level) || kept.goodMs < state.goodMs;
 }
 
 /** Would it take much less than with `ahead`? */
 export function isTooLittle(kept: ShareState | undefined, ahead: ShareState): boolean {
   if (kept === undefined) return ahead.part + ahead.level > 0;
-  const isOther = kept.goodMs > ahead.goodMs || kept.periodEndMs !== ahead.periodEndMs;
+  const isOther =
+    kept.spent > 2 * ahead.spent || kept.goodMs > ahead.goodMs || kept.periodEndMs !== ahead.periodEndMs;
   return isOther || 2 * kept.part < ahead.part || kept.level < KEPT_PART * ahead.level;
 }
 

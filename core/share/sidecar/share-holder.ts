@@ -23,6 +23,7 @@ const FORGET_MS = 86_400_000;
 const CROWDED_FORGET_MS = 120_000;
 /** The end of a share is said again after this time. */
 const REPEAT_MS = 1_000;
+const SWEEP_MS = 10_000;
 /** What a restart could do without is written so often at most. */
 const KEEP_MS = 500;
 
@@ -57,6 +58,8 @@ export class ShareHolder {
   /** The last reports of shares, until the owner has them. */
   readonly #closing = new Map<number, { readonly report: ShareReport; sentMs: number }>();
   #lastNumber = 0;
+  #lastSession = 0;
+  #sweptMs = 0;
   /** Of all that tells which buckets `#shares` are of. */
   #textLength = 0;
   #isReportDue = false;
@@ -73,6 +76,8 @@ export class ShareHolder {
     this.#context = {
       buckets: tables.buckets,
       standings: tables.standings,
+      nextSession: () => ++this.#lastSession,
+      persists: () => this.#keep !== undefined,
       hurry: () => {
         this.#isReportDue = true;
       },
@@ -94,7 +99,9 @@ export class ShareHolder {
   apply(rules: readonly LimitRule[], nowMs: number): void {
     const before = new Map(Array.from(this.#limits.values(), (equal) => [equal, equal.limit]));
     for (const rule of rules) this.#limits.get(rule.id)?.reshape(rule);
-    this.#setLimits(rules.map((rule) => this.#limits.get(rule.id) ?? new EqualPart(rule, nowMs)));
+    this.#setLimits(
+      rules.map((rule) => this.#limits.get(rule.id) ?? new EqualPart(rule, this.#context.nextSession, nowMs)),
+    );
     for (const share of this.#all) {
       const { rule, limit } = share.equal;
       const { burst, perMs } = before.get(share.equal) ?? limit;
@@ -116,7 +123,7 @@ export class ShareHolder {
       return undefined;
     }
     this.#lastNumber += 1;
-    const name = { number: this.#lastNumber, slot, of };
+    const name = { number: this.#lastNumber, slot, of, isExtra: !hasRoom };
     const share = new Share(this.#context, equal, name, nowMs);
     this.#tables.shares[name.slot] = share;
     if (hasRoom) {
@@ -155,6 +162,7 @@ export class ShareHolder {
   tick(nowMs: number): void {
     if (!this.#isOn) return;
     this.#lookForNews(nowMs);
+    if (nowMs >= this.#sweptMs + SWEEP_MS) this.#sweep(nowMs);
     if (this.#keep === undefined || nowMs < this.#keptMs + KEEP_MS) return;
     this.#keptMs = nowMs;
     const mayKeep =
@@ -215,7 +223,9 @@ export class ShareHolder {
   /** Gives everything up: all that it holds goes back with the next report. */
   leave(nowMs: number): void {
     for (const share of this.#all) this.#close(share, nowMs);
-    this.#setLimits(Array.from(this.#limits.values(), ({ rule }) => new EqualPart(rule, nowMs)));
+    this.#setLimits(
+      Array.from(this.#limits.values(), ({ rule }) => new EqualPart(rule, this.#context.nextSession, nowMs)),
+    );
     this.#isOn = false;
     this.#write(nowMs);
   }
@@ -237,12 +247,6 @@ export class ShareHolder {
       if (this.#tables.shares[slot] === undefined)
         this.open({ rule, slot, call }, false, nowMs)?.resume(kept, nowMs);
     }
-  }
-
-  /** A control replica has heard of this process, and so that the earlier one is dead. */
-  succeed(nowMs: number): void {
-    for (const share of this.#shares.values()) share.succeed(nowMs);
-    if (this.#mustKeep(nowMs)) this.#write(nowMs);
   }
 
   get #all(): readonly Share[] {
@@ -286,7 +290,19 @@ export class ShareHolder {
     for (const share of this.#all) {
       if (share.equal !== equal) continue;
       share.reconnect(nowMs);
-      if (this.#extra.has(share) && !this.#isOpen(share.name.slot)) this.#close(share, nowMs);
+      if (!share.name.isExtra) continue;
+      if (this.#isOpen(share.name.slot)) share.drain(nowMs);
+      else this.#close(share, nowMs);
+    }
+  }
+
+  /** In a long outage ever more keys come. */
+  #sweep(nowMs: number): void {
+    this.#sweptMs = nowMs;
+    for (const share of this.#extra) {
+      if (this.#isOpen(share.name.slot) || !share.isAsNew(nowMs)) continue;
+      this.#close(share, nowMs);
+      this.#closing.delete(share.name.number);
     }
   }
 

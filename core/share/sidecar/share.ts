@@ -32,6 +32,9 @@ const NEVER = Number.POSITIVE_INFINITY;
 export type ShareContext = {
   readonly buckets: BucketTable;
   readonly standings: Standings;
+  readonly nextSession: () => number;
+  /** Is anything kept for the next start? */
+  persists(): boolean;
   /** A report must be sent now. */
   hurry(): void;
   /** What persists across restarts must be written before anything else happens. */
@@ -39,17 +42,30 @@ export type ShareContext = {
 };
 
 /** Which bucket, and the sidecar's number for its share of it. */
-export type ShareName = { readonly number: number; readonly slot: Slot; readonly of: BucketOfCall };
+export type ShareName = {
+  readonly number: number;
+  readonly slot: Slot;
+  readonly of: BucketOfCall;
+  /** There was no room for it in reports, nor in what is kept. */
+  readonly isExtra: boolean;
+};
 
 /** A time without the owner: since when, by how much the bucket refills and up to what, and what calls have reserved. */
-type CutOff = { readonly sinceMs: number; readonly part: number; burst: number; spent: number };
+type CutOff = {
+  readonly sinceMs: number;
+  readonly part: number;
+  burst: number;
+  spent: number;
+  /** What the bucket held when it began. */
+  readonly level: number;
+};
 
 /** Time is whole monotonic milliseconds. */
 export class Share {
   readonly name: ShareName;
   readonly equal: EqualPart;
   /** The part that goes by use. */
-  readonly held = new HeldPart();
+  readonly held: HeldPart;
   calledAtMs: number;
   readonly #context: ShareContext;
   /** The bucket holds this share. Before, it is only a picture of that of the owner. */
@@ -80,6 +96,7 @@ export class Share {
 
   constructor(context: ShareContext, equal: EqualPart, name: ShareName, nowMs: number) {
     this.#context = context;
+    this.held = new HeldPart(context.nextSession);
     this.equal = equal;
     this.name = name;
     this.calledAtMs = nowMs;
@@ -204,16 +221,20 @@ export class Share {
   /** An owner has answered: the bucket refills by itself no longer. */
   reconnect(nowMs: number): void {
     if (this.#cutOff === undefined) return;
-    const { sinceMs, part, burst } = this.#cutOff;
+    const { sinceMs, part, burst, level } = this.#cutOff;
     this.#cutOff = undefined;
     this.#hurry();
     if (this.equal.limit.isBudget) return;
-    this.#refilled += Math.floor(Math.min(burst, part * this.equal.limit.perMs * (nowMs - sinceMs)));
+    const refilled = Math.floor(Math.min(burst, part * this.equal.limit.perMs * (nowMs - sinceMs)));
+    this.#refilled += refilled;
+    if (this.equal.limit.failureMode === 'Open')
+      this.#add(Math.min(0, level + refilled - this.levelAt(nowMs)));
     this.#borrow(0, this.equal.limit.burst, nowMs);
   }
 
   /** The limit has other numbers. */
   reshape(nowMs: number): void {
+    if (this.#cutOff === undefined) this.#giveBack(this.equal.limit.burst, nowMs);
     if (this.#cutOff !== undefined) this.#shape(this.#cutOff, nowMs);
     else if (this.#hasBucket) this.#borrow(0, this.equal.limit.burst, nowMs);
     this.#denied.untilMs = 0;
@@ -225,14 +246,26 @@ export class Share {
     this.held.beginSession();
   }
 
-  /** Gives all of it up. Returns the last report. */
-  close(nowMs: number): ShareReport {
+  /** Gives up all that it holds: calls ask their owner from now on. */
+  drain(nowMs: number): void {
     this.reconnect(nowMs);
     // An owner that never knew the share takes nothing back, and charges what was refilled.
     const unused = Math.max(0, Math.min(this.levelAt(nowMs), this.#refilled - (this.#last?.refilled ?? 0)));
     this.#add(-unused);
     this.#refilled -= unused;
     this.#giveBack(0, nowMs);
+  }
+
+  /** Would a new one be the same? So it is once it has refilled for as long as the whole bucket takes, and is full. */
+  isAsNew(nowMs: number): boolean {
+    return (
+      nowMs - this.calledAtMs >= this.equal.limit.fillMs && this.levelAt(nowMs) >= (this.#cutOff?.burst ?? 0)
+    );
+  }
+
+  /** Ends it. Returns the last report. */
+  close(nowMs: number): ShareReport {
+    this.drain(nowMs);
     const report = { ...this.#toReport(nowMs), of: this.name.of, isOver: true };
     this.#context.buckets.endBorrowing(this.name.slot, this.equal.rule.shape);
     this.#context.standings.tellElsewhere(this.name.slot, undefined);
@@ -241,26 +274,30 @@ export class Share {
 
   /** Takes over what an earlier process has kept. */
   resume(kept: ShareState, nowMs: number): void {
-    this.held.resume(kept, nowMs);
+    const { isBudget, burst } = this.equal.limit;
+    // No owner takes back what a sidecar has kept of a budget.
+    this.held.resume(isBudget ? { ...kept, goodMs: 0 } : kept, nowMs);
     this.#kept = kept;
     this.#periodEndMs = kept.periodEndMs;
-    this.#leasedTotal = Math.min(kept.level, this.equal.limit.burst);
-    this.#borrow(0, this.equal.limit.burst, nowMs);
-    this.#add(this.#leasedTotal);
+    this.#leasedTotal = kept.level + (isBudget ? kept.spent : 0);
+    this.#refilled = isBudget ? 0 : kept.spent;
+    this.#borrow(0, burst, nowMs);
+    this.#add(Math.min(kept.level, burst));
     this.#expect();
   }
 
-  /** The owner may hear that the earlier process is dead. Unless that one was silent by then, its share of a budget goes to others. */
-  succeed(nowMs: number): void {
-    this.#live(nowMs);
-    if (this.#answer !== undefined || this.#cutOff !== undefined || !this.equal.limit.isBudget) return;
-    this.#add(-this.#leasedTotal);
-    this.#leasedTotal = 0;
+  /** Under `Open`: no owner answers, and the sidecar enforces the whole limit alone. A bucket without a share is that already. */
+  takeOver(nowMs: number): void {
+    if (this.#cutOff !== undefined || !this.#hasBucket) return;
+    const level = this.levelAt(nowMs);
+    this.#cutOff = { sinceMs: nowMs, part: this.#part, burst: 0, spent: 0, level };
+    this.#add(this.#answer?.elsewhere ?? this.equal.limit.burst);
+    this.#shape(this.#cutOff, nowMs);
   }
 
   /** Would a restart take more than this sidecar has? */
   mustKeep(nowMs: number): boolean {
-    return this.#kept !== undefined && isTooMuch(this.#kept, this.#stateAt(nowMs));
+    return isTooMuch(this.#kept, this.#stateAt(nowMs));
   }
 
   /** Would it take much less? */
@@ -271,7 +308,7 @@ export class Share {
   /** What is kept from now on; undefined for nothing. */
   keep(nowMs: number): KeptShare | undefined {
     const ahead = aheadOf(this.#stateAt(nowMs), this.equal.limit);
-    this.#kept = ahead.part + ahead.level > 0 ? ahead : undefined;
+    this.#kept = ahead.part + ahead.level + ahead.spent > 0 ? ahead : undefined;
     return this.#kept && { ...ahead, bucket: bucketOf(this.equal.rule, toWholeCall(this.name.of.call)) };
   }
 
@@ -289,23 +326,33 @@ export class Share {
 
   #stateAt(nowMs: number): ShareState {
     const { part, goodMs } = this.held;
+    const level = this.levelAt(nowMs) - this.#charging;
     return {
       part,
       goodMs,
       isCalm: this.#isCalm,
-      level: this.levelAt(nowMs) - this.#charging,
+      level,
+      spent: this.#spentAlone(level),
       periodEndMs: this.#periodEndMs,
     };
   }
 
+  #spentAlone(level: number): number {
+    const { isBudget, isSlow } = this.equal.limit;
+    if (isBudget) return this.#cutOff === undefined ? 0 : this.#spentUnknown(level);
+    const { spent = 0, burst = 0, level: before = level } = this.#cutOff ?? {};
+    // What has refilled and is kept will be spent by the next process.
+    const saved = this.name.isExtra ? 0 : Math.max(0, level - before);
+    return isSlow ? this.#refilled - (this.#known?.refilled ?? 0) + Math.min(spent + saved, burst) : 0;
+  }
+
   #writeAhead(units: number, level: number, nowMs: number): void {
-    if (this.#cutOff !== undefined) {
-      this.#cutOff.spent += units;
-      this.equal.spentAlone(Math.min(this.#cutOff.spent, this.#cutOff.burst));
-    }
-    if (level - units >= (this.#kept?.level ?? 0) && !this.equal.mustKeep) return;
+    if (this.#cutOff !== undefined) this.#cutOff.spent += units;
+    else if (level - units >= (this.#kept?.level ?? 0)) return;
+    if (!this.#context.persists()) return;
     this.#charging = units;
-    this.#context.keepNow(nowMs);
+    if (this.name.isExtra) this.equal.spentAlone(this.#spentAlone(level));
+    if (this.name.isExtra ? this.equal.mustKeep : this.mustKeep(nowMs)) this.#context.keepNow(nowMs);
     this.#charging = 0;
   }
 
@@ -360,9 +407,9 @@ export class Share {
     if (this.#cutOff !== undefined || nowMs < sinceMs || sinceMs === Number.NEGATIVE_INFINITY) return;
     const { isBudget, failureMode } = this.equal.limit;
     const part = this.#part;
-    // Under Open a bucket that holds no share is the whole limit already.
-    if (failureMode === 'Open' ? !this.#hasBucket : part === 0 && !isBudget) return;
-    this.#cutOff = { sinceMs, part, burst: 0, spent: 0 };
+    if (failureMode === 'Open') this.takeOver(nowMs);
+    if (failureMode === 'Open' || (part === 0 && !isBudget)) return;
+    this.#cutOff = { sinceMs, part, burst: 0, spent: 0, level: this.levelAt(sinceMs) };
     this.#shape(this.#cutOff, sinceMs);
   }
 
@@ -432,6 +479,7 @@ export class Share {
       largest: this.#largest,
       periodEndMs: this.#periodEndMs,
       isIdle: nowMs - this.calledAtMs >= IDLE_MS,
+      persists: this.#context.persists(),
       isOver: false,
     };
   }

@@ -45,6 +45,11 @@ export class SidecarShares {
     return this.#tables.shares[slot] ?? this.#byRule.get(rule)?.open({ rule, slot, call }, false, nowMs);
   }
 
+  /** See `Share.takeOver`. */
+  takeOver(slot: Slot, nowMs: number): void {
+    this.#tables.shares[slot]?.takeOver(nowMs);
+  }
+
   /** A call with these buckets is about to be settled. */
   beforeSettling(slots: Int32Array, nowMs: number): void {
     for (let at = 0; at < slots.length; at++)

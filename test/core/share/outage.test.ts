@@ -90,6 +90,22 @@ describe('without an owner', () => {
     expect(after).toBeGreaterThan(0.9);
   });
 
+  it('under Open a sidecar has all that was left of the limit, whatever its share', () => {
+    const world = connect(createRate(400, DAY_MS, { failureMode: 'Open' }));
+    useOnce(world, 0);
+    world.killOwner();
+    expect(burst(world, 0, 500)).toBe(399);
+  });
+
+  it('users who come and go do not fill the memory of a sidecar', () => {
+    const world = connect(createRate(60, MINUTE_MS, { per: ['user'] }));
+    world.killOwner();
+    let users = 0;
+    world.keepCalling(0, 25, () => ({ user: `u${users++}` }));
+    expect(world.run(8 * MINUTE_MS).filter(({ reason }) => reason !== '')).toEqual([]);
+    expect(users).toBeGreaterThan(11_000);
+  });
+
   it('every call under a lightly used budget passes', () => {
     const world = connect(createBudget(1_000));
     for (const at of [0, 1]) useOnce(world, at);
@@ -117,6 +133,31 @@ describe('the owner', () => {
     world.startOwner();
     world.run(5_000);
     expect(['u0', 'u349', 'other'].map((user) => burst(world, 1, 40, { user }))).toEqual([30, 30, 40]);
+  });
+
+  it('gets a part back from a sidecar whose 101st user always has a call open', () => {
+    const world = connect(createRate(400, MINUTE_MS, { per: ['user'] }));
+    world.killOwner();
+    world.run(2 * MINUTE_MS);
+    for (let i = 0; i < 100; i++) world.call(0, { user: `u${i}` });
+    world.keepCalling(0, 0.5, () => ({ user: 'busy', lastsMs: 20_000 }));
+    world.run(10_000);
+    world.startOwner();
+    world.run(70_000);
+    expect(burst(world, 1, 400, { user: 'other' })).toBeGreaterThanOrEqual(400);
+  });
+
+  it('hands over the use of a rate of which a part is set aside', () => {
+    const rule = createRate(300, MINUTE_MS);
+    const world = connect(rule);
+    world.cutOff(0);
+    world.keepCalling(1, 30);
+    world.run(30_000);
+    world.stopOwner();
+    world.heal(0);
+    world.startOwner();
+    world.run(20_000);
+    expect(excessOf(rule, world.calls)).toBe(0);
   });
 
   it('goes on refilling a limit of one call a window while a sidecar is silent', () => {
@@ -228,6 +269,19 @@ describe('a sidecar that is killed and starts again without an owner', () => {
     expect(burst(world, 0, 5)).toBe(0);
   });
 
+  it('tells the next owner what it had refilled and not spent', () => {
+    const rule = createRate(100, HOUR_MS, { failureMode: 'Closed' });
+    const world = connect(rule, 1);
+    expect(burst(world, 0, 100)).toBe(100);
+    world.killOwner();
+    world.run(HOUR_MS / 2);
+    world.restart(0);
+    world.startOwner();
+    world.run(5_000);
+    expect(burst(world, 0, 100)).toBeGreaterThan(40);
+    expect(excessOf(rule, world.calls)).toBe(0);
+  });
+
   it('tells the next owner what it had spent', () => {
     const rule = createRate(100, HOUR_MS, { per: ['user'], failureMode: 'Closed' });
     const world = connect(rule, 1);
@@ -237,19 +291,53 @@ describe('a sidecar that is killed and starts again without an owner', () => {
     world.restart(0);
     world.startOwner();
     world.run(5_000);
-    expect(burst(world, 0, 100, { user: 'ann' })).toBeGreaterThan(35);
+    expect(burst(world, 0, 100, { user: 'ann' })).toBeGreaterThan(45);
+    expect(burst(world, 0, 100, { user: 'ben' })).toBe(100);
     expect(excessOf(rule, world.calls)).toBe(0);
   });
 });
 
-it('a sidecar that starts again beside its owner does not spend what that one has taken back of a budget', () => {
+it.each([
+  1_000, 60_000,
+])('a sidecar that is down for %i ms beside its owner loses a sixteenth of its share of a budget at most', (ms) => {
   const world = connect(createBudget(400));
   useOnce(world, 0);
+  world.kill(0);
+  world.run(ms);
   world.restart(0);
   world.run(1_000);
   const allowed = burst(world, 1, 400) + burst(world, 0, 400);
   expect(allowed).toBeLessThanOrEqual(399);
-  expect(allowed).toBeGreaterThan(395);
+  expect(allowed).toBeGreaterThan(391);
+});
+
+describe('a change of policies', () => {
+  it('that removes a limit for a moment leaves sidecars their parts', () => {
+    const rule = createRate(600, MINUTE_MS);
+    const world = connect(rule);
+    useOnce(world, 0);
+    for (const each of [undefined, rule]) {
+      world.edit(each, [0, 1]);
+      world.run(500);
+    }
+    world.run(MINUTE_MS);
+    world.killOwner();
+    world.run(MINUTE_MS);
+    expect(burst(world, 1, 10)).toBe(10);
+  });
+
+  it('that lowers a budget and raises it again loses neither shares nor what open calls give back', () => {
+    const world = connect(createBudget(400));
+    world.call(0, { units: 20 });
+    world.run(5_000);
+    world.call(0, { units: 20, used: 0, lastsMs: 10_000 });
+    for (const limit of [401, 50, 400]) {
+      world.run(1_000);
+      world.edit(createBudget(limit), [0, 1]);
+    }
+    world.run(15_000);
+    expect(burst(world, 1, 400)).toBe(380);
+  });
 });
 
 it.each([

@@ -4,6 +4,7 @@ import { UNKNOWN } from '../../../core/call.ts';
 import type { BucketName, DueUse, UseRecord } from '../../../core/engine/durable-use.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { ShardOwner } from '../../../core/quota/shard-owner.ts';
+import type { Death } from '../../../core/share/owner/share-book.ts';
 import type { KeptShares } from '../../../core/share/sidecar/share-holder.ts';
 import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
 import { readReply, toReplyMessage } from '../../../wire/reply-message.ts';
@@ -134,7 +135,7 @@ export class SharedWorld {
 
   /** Its death becomes known. */
   bury(at: number): void {
-    this.#bury(this.#sidecar(at).instance);
+    this.#bury(this.#sidecar(at).instance, 'for good');
   }
 
   /** It is killed, and begins with what it has kept. */
@@ -216,9 +217,9 @@ export class SharedWorld {
     sidecar.connect();
   }
 
-  #bury(instance: string): void {
+  #bury(instance: string, death?: Death): void {
     this.#register.delete(instance);
-    this.#owner?.gone(instance, this.nowMs);
+    this.#owner?.gone(instance, this.nowMs, death);
     this.#serveAt(this.nowMs);
   }
 

@@ -90,7 +90,6 @@ export class SimulatedSidecar {
 
   /** It has a new stream to an owner. */
   connect(): void {
-    this.#shares.succeed(this.#nowMs);
     this.#desk.connect(
       { isFull: false, send: ({ message }) => this.#start.send(readReport(message?.value as ShardReport)) },
       this.#nowMs,

@@ -7,7 +7,7 @@ import { SharedWorld } from '../../core/share/shared-world.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 
 const PART = { part: 0.25, goodMs: 10_000, isCalm: true };
-const SHARE = { ...PART, bucket: ['rule', 'claimed', '', 'ann'], level: 7, periodEndMs: 1 };
+const SHARE = { ...PART, bucket: ['rule', 'claimed', '', 'ann'], level: 7, spent: 0, periodEndMs: 1 };
 const KEPT: KeptShares = { equalParts: [{ ...PART, rule: 'rule', spent: 3 }], shares: [SHARE] };
 
 let folder: Folder;
