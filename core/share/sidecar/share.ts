@@ -4,16 +4,11 @@
 import type { BucketTable, Slot } from '../../engine/bucket-table.ts';
 import { toWholeCall } from '../../quota/shared-call.ts';
 import type { Standings } from '../../standing.ts';
-import {
-  type BucketOfCall,
-  type ShareAnswer,
-  type ShareReport,
-  spentOf,
-  UNREPORTED_PART,
-} from '../messages.ts';
+import { type BucketOfCall, type ShareAnswer, type ShareReport, UNREPORTED_PART } from '../messages.ts';
 import type { EqualPart } from './equal-part.ts';
 import { HeldPart, IDLE_MS } from './held-part.ts';
 import { aheadOf, bucketOf, isTooLittle, isTooMuch, type KeptShare, type ShareState } from './kept-share.ts';
+import { ShareTotals } from './share-totals.ts';
 
 /** What was spent is reported at the latest after this time. */
 const REPORT_MS = 1_000;
@@ -23,8 +18,6 @@ const TOP_UP_MS = 200;
 const SLACK = 1.1;
 /** A part begins empty. For so long calls under a lightly used limit wait for it, as they would for their owner. */
 const FILLING_MS = 15_000;
-/** Reports that an answer may still refer to. */
-const MAX_SENT = 16;
 
 const NEVER = Number.POSITIVE_INFINITY;
 
@@ -72,12 +65,7 @@ export class Share {
   #hasBucket = false;
   #answer: ShareAnswer | undefined;
   #cutOff: CutOff | undefined;
-  #leasedTotal = 0;
-  #returned = 0;
-  #refilled = 0;
-  #refunded = 0;
-  /** When the first call was allowed whose refund is in no report yet. */
-  #refundSinceMs = NEVER;
+  readonly #totals = new ShareTotals();
   #periodEndMs = 0;
   #typical = 0;
   #largest = 0;
@@ -86,10 +74,6 @@ export class Share {
   #isShort = false;
   /** Until then calls of so many units are denied here. */
   #denied = { units: 0, untilMs: 0 };
-  /** The last report, those that the owner may not have, and the last one that it has. */
-  #last: ShareReport | undefined;
-  #sent: { readonly report: ShareReport; readonly refundSinceMs: number }[] = [];
-  #known: ShareReport | undefined;
   #kept: ShareState | undefined;
   /** Units of the call that is about to be charged. */
   #charging = 0;
@@ -104,7 +88,7 @@ export class Share {
 
   /** Has it taken something by itself that no owner knows? */
   get isUnsettled(): boolean {
-    return this.#refilled > (this.#known?.refilled ?? 0);
+    return this.#totals.refilledUnknown > 0;
   }
 
   /** A new call of so many units has come. */
@@ -160,8 +144,7 @@ export class Share {
   refund(units: number, sinceMs: number): void {
     if (this.#cutOff !== undefined) return;
     this.#add(-units);
-    this.#refunded += units;
-    this.#refundSinceMs = Math.min(this.#refundSinceMs, sinceMs);
+    this.#totals.refund(units, sinceMs);
   }
 
   /** See `HeldPart.isDue`. */
@@ -171,13 +154,8 @@ export class Share {
     const sinceMs = nowMs - this.held.reportedMs;
     if (sinceMs < TOP_UP_MS) return false;
     const level = this.levelAt(nowMs);
-    const last = this.#last;
-    const isNews =
-      last === undefined ||
-      this.#leasedTotal - level !== last.leasedTotal - last.level ||
-      this.#refunded !== last.refunded;
     return (
-      isNews &&
+      this.#totals.hasNews(level) &&
       (sinceMs >= REPORT_MS || (2 * level < (this.#answer?.share ?? 0) && nowMs >= this.#denied.untilMs))
     );
   }
@@ -188,13 +166,7 @@ export class Share {
     this.#isShort = false;
     const report = this.#toReport(nowMs);
     this.held.reported(nowMs);
-    this.#last = report;
-    const dropped = this.#sent.length < MAX_SENT ? undefined : this.#sent.pop();
-    this.#sent.push({
-      report,
-      refundSinceMs: Math.min(this.#refundSinceMs, dropped?.refundSinceMs ?? NEVER),
-    });
-    this.#refundSinceMs = NEVER;
+    this.#totals.sent(report);
     return report;
   }
 
@@ -203,13 +175,12 @@ export class Share {
     if (!this.held.take(answer, nowMs)) return;
     this.reconnect(nowMs);
     if (!this.#hasBucket) this.#borrow(0, this.equal.limit.burst, nowMs);
-    this.#add(answer.leasedTotal - this.#leasedTotal);
+    this.#add(answer.leasedTotal - this.#totals.leased);
     this.#answer = answer;
-    this.#leasedTotal = answer.leasedTotal;
+    this.#totals.leased = answer.leasedTotal;
     this.#periodEndMs = answer.periodEndMs;
     this.#hasOwed = false;
-    this.#known = this.#sent.findLast(({ report }) => report.seq <= answer.asOf)?.report ?? this.#known;
-    this.#sent = this.#sent.filter(({ report }) => report.seq > answer.asOf);
+    this.#totals.acknowledge(answer.asOf);
     if (answer.deniedUnits > 0) this.#denied = { units: answer.deniedUnits, untilMs: nowMs + answer.denyMs };
     const returned = this.levelAt(nowMs) > SLACK * answer.share ? this.#giveBack(answer.share, nowMs) : 0;
     // A call waits for it, or it would be lost with the owner for long.
@@ -226,7 +197,7 @@ export class Share {
     this.#hurry();
     if (this.equal.limit.isBudget) return;
     const refilled = Math.floor(Math.min(burst, part * this.equal.limit.perMs * (nowMs - sinceMs)));
-    this.#refilled += refilled;
+    this.#totals.refilled += refilled;
     if (this.equal.limit.failureMode === 'Open')
       this.#add(Math.min(0, level + refilled - this.levelAt(nowMs)));
     this.#borrow(0, this.equal.limit.burst, nowMs);
@@ -250,9 +221,9 @@ export class Share {
   drain(nowMs: number): void {
     this.reconnect(nowMs);
     // An owner that never knew the share takes nothing back, and charges what was refilled.
-    const unused = Math.max(0, Math.min(this.levelAt(nowMs), this.#refilled - (this.#last?.refilled ?? 0)));
+    const unused = Math.max(0, Math.min(this.levelAt(nowMs), this.#totals.refilledUnreported));
     this.#add(-unused);
-    this.#refilled -= unused;
+    this.#totals.refilled -= unused;
     this.#giveBack(0, nowMs);
   }
 
@@ -279,8 +250,8 @@ export class Share {
     this.held.resume(isBudget ? { ...kept, goodMs: 0 } : kept, nowMs);
     this.#kept = kept;
     this.#periodEndMs = kept.periodEndMs;
-    this.#leasedTotal = kept.level + (isBudget ? kept.spent : 0);
-    this.#refilled = isBudget ? 0 : kept.spent;
+    this.#totals.leased = kept.level + (isBudget ? kept.spent : 0);
+    this.#totals.refilled = isBudget ? 0 : kept.spent;
     this.#borrow(0, burst, nowMs);
     this.#add(Math.min(kept.level, burst));
     this.#expect();
@@ -339,11 +310,11 @@ export class Share {
 
   #spentAlone(level: number): number {
     const { isBudget, isSlow } = this.equal.limit;
-    if (isBudget) return this.#cutOff === undefined ? 0 : this.#spentUnknown(level);
+    if (isBudget) return this.#cutOff === undefined ? 0 : this.#totals.spentUnknown(level);
     const { spent = 0, burst = 0, level: before = level } = this.#cutOff ?? {};
     // What has refilled and is kept will be spent by the next process.
     const saved = this.name.isExtra ? 0 : Math.max(0, level - before);
-    return isSlow ? this.#refilled - (this.#known?.refilled ?? 0) + Math.min(spent + saved, burst) : 0;
+    return isSlow ? this.#totals.refilledUnknown + Math.min(spent + saved, burst) : 0;
   }
 
   #writeAhead(units: number, level: number, nowMs: number): void {
@@ -369,15 +340,11 @@ export class Share {
   /** Of a budget only so much is spent before the owner knows of it. */
   #maySpend(units: number, level: number): boolean {
     if (!this.equal.limit.isBudget || this.#cutOff !== undefined || units === 0) return true;
-    const known = this.#known;
+    const largest = this.#totals.largestKnown;
     return (
-      known !== undefined &&
-      this.#spentUnknown(level) + units <= Math.max(known.largest, level * UNREPORTED_PART)
+      largest !== undefined &&
+      this.#totals.spentUnknown(level) + units <= Math.max(largest, level * UNREPORTED_PART)
     );
-  }
-
-  #spentUnknown(level: number): number {
-    return Math.max(0, this.#leasedTotal - this.#returned - level - (this.#known ? spentOf(this.#known) : 0));
   }
 
   /** When the part of a lightly used limit has so many units, if that is soon after it begins. */
@@ -396,7 +363,7 @@ export class Share {
     if (!mayOwe || level >= units || level < 0 || units > this.#largest) return;
     if (!this.#hasBucket) this.#borrow(0, limit.burst, nowMs);
     this.#hasOwed = true;
-    this.#refilled += units - level;
+    this.#totals.refilled += units - level;
     this.#add(units - level);
   }
 
@@ -444,7 +411,7 @@ export class Share {
   #giveBack(keeps: number, nowMs: number): number {
     const units = Math.max(0, this.levelAt(nowMs) - keeps);
     this.#add(-units);
-    this.#returned += units;
+    this.#totals.returned += units;
     return units;
   }
 
@@ -455,32 +422,19 @@ export class Share {
 
   #toReport(nowMs: number): ShareReport {
     const { session, acked, part } = this.held;
-    const level = this.levelAt(nowMs);
-    const refundSinceMs = this.#sent.reduce(
-      (first, sent) => Math.min(first, sent.refundSinceMs),
-      this.#refundSinceMs,
-    );
     return {
       bucket: this.name.number,
       of: acked === 0 ? this.name.of : undefined,
-      seq: (this.#last?.seq ?? 0) + 1,
       session,
       acked,
       part,
-      level,
-      leasedTotal: this.#leasedTotal,
-      returned: this.#returned,
-      refilled: this.#refilled,
-      refilledKnown: this.#known?.refilled ?? 0,
-      spentUnknown: this.#spentUnknown(level),
-      refunded: this.#refunded,
-      refundAgeMs: Math.max(0, nowMs - refundSinceMs),
       typical: this.#typical,
       largest: this.#largest,
       periodEndMs: this.#periodEndMs,
       isIdle: nowMs - this.calledAtMs >= IDLE_MS,
       persists: this.#context.persists(),
       isOver: false,
+      ...this.#totals.toReport(this.levelAt(nowMs), nowMs),
     };
   }
 }
