@@ -155,10 +155,15 @@ describe('the doctor', { timeout: 120_000 }, () => {
     expect(code).toBe(0);
   });
 
+  // Here, so that the minute passes while other mistakes are made.
+  it('does not name a sidecar as missing that froze just now', async () => {
+    await freezeSidecar();
+    expect((await examine()).found.map(({ check }) => check)).not.toContain(FROZEN);
+  });
+
   describe('names', () => {
     let examined: Examined;
     beforeAll(async () => {
-      await freezeSidecar();
       await makeMistakes();
       examined = await untilNamed(TOGETHER);
     }, 180_000);
