@@ -53,7 +53,7 @@ await step('the owner is upgraded', async () => {
 for (const name of SIDECARS)
   await step(`the sidecar ${name} is upgraded`, () => cluster.startSidecar(name, CURRENT));
 const { limits } = (await cluster.viewsOf(OWNER)).shares;
-checkBudgetLoss(limits.find(({ limit }) => limit === BUDGET.tool)?.remaining ?? 0, AHEAD);
+checkBudgetLoss(Number(limits.find(({ limit }) => limit === BUDGET.tool)?.remaining ?? 0), AHEAD);
 await step('an old replica comes back while shares are out, and gets no shard', async () => {
   await untilLeased(BUDGET.tool);
   await cluster.startReplica(RETURNING, RELEASED);
