@@ -100,7 +100,11 @@ export class ControlPlane {
   async start(follower: Follower, changed: PolicyListener): Promise<void> {
     this.#follower = follower;
     const { tenant, pod } = this.#options.workload;
-    const [place, kept] = await Promise.all([takePlace(`${tenant}/${pod}`), this.#kept?.read()]);
+    const { podState, state } = this.#options.settings;
+    const [place, kept] = await Promise.all([
+      takePlace(`${tenant}/${pod}`, podState ?? state),
+      this.#kept?.read(),
+    ]);
     this.#place = place;
     await new Promise<void>((resolve) => {
       const policies = new ControlPolicies((load, revision) => {

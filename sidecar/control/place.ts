@@ -2,8 +2,12 @@
 // of a machine, or of a pod, and takes back when that is dead (unix(7), "abstract").
 
 import { hash } from 'node:crypto';
-import { readFile, readlink } from 'node:fs/promises';
+import { appendFile, readFile, readlink, stat, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:net';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+
+const FILE = 'control-place';
 
 /** A name that this process alone has here, for as long as it is open. */
 export type Place = {
@@ -12,8 +16,11 @@ export type Place = {
   close(): void;
 };
 
-/** Takes the name NAMESPACE/NAME. Never rejects. */
-export async function takePlace(name: string): Promise<Place> {
+/**
+ * Takes the name NAMESPACE/NAME. With a `folder` that this process has to itself, the place stays the same when the machine starts again.
+ * Never rejects.
+ */
+export async function takePlace(name: string, folder?: string): Promise<Place> {
   const server = createServer((socket) => socket.destroy());
   try {
     const [boot, network] = await Promise.all([
@@ -21,10 +28,25 @@ export async function takePlace(name: string): Promise<Place> {
       readlink('/proc/self/ns/net'),
     ]);
     await hold(server, name);
-    return { id: `${boot.trim()} ${network}`, close: () => void server.close() };
+    const id = `${boot.trim()} ${network}`;
+    return {
+      id: folder === undefined ? id : await keepPlace(id, join(folder, FILE)).catch(() => id),
+      close: () => void server.close(),
+    };
   } catch {
     return { id: '', close: () => undefined };
   }
+}
+
+/** The first place that had this file. A copy of the file is another one, and so is the same disk image on another host. */
+async function keepPlace(id: string, path: string): Promise<string> {
+  await appendFile(path, '', { mode: 0o600 });
+  const { ino, birthtimeMs } = await stat(path);
+  const file = `${hostname()} ${ino} ${birthtimeMs}`;
+  const [keptFor, kept = ''] = (await readFile(path, 'utf8')).split('\n');
+  if (keptFor === file && kept !== '') return kept;
+  await writeFile(path, `${file}\n${id}\n`);
+  return id;
 }
 
 /** Names of sockets are short. */

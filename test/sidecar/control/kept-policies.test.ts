@@ -155,7 +155,7 @@ it('policies for which a disk has no room are in force, and those before stay ke
   await until(sidecar.readiness, (said) => said.includes('Revision 2 is in force.'));
   control.send([]);
   await until(revisionThere, (revision) => revision === 3);
-  expect(readdirSync(state)).toEqual([FILE, 'control.lock']);
+  expect(readdirSync(state)).toEqual(['control-place', FILE, 'control.lock']);
 });
 
 it('what is kept can be read by its owner alone', async () => {

@@ -1,5 +1,9 @@
-import { expect, it } from 'vitest';
+import { randomUUID } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
 import { takePlace } from '../../../sidecar/control/place.ts';
+import { createFolder, type Folder } from '../../folder.ts';
 import { until } from '../until.ts';
 
 it.runIf(process.platform === 'linux')('one process has a name at a time, until it ends', async () => {
@@ -17,4 +21,21 @@ it.runIf(process.platform === 'linux')('one process has a name at a time, until 
   expect(next.id).toBe(first.id);
   other.close();
   next.close();
+});
+
+it('a state folder keeps its place when the machine starts again, and a copy of it does not', async () => {
+  const [folder, copy] = [createFolder(), createFolder()];
+  onTestFinished(() => folder.remove());
+  onTestFinished(() => copy.remove());
+  const placeOf = async ({ path }: Folder): Promise<string> => {
+    const place = await takePlace(randomUUID(), path);
+    place.close();
+    return place.id;
+  };
+  const here = await placeOf(folder);
+  const file = join(folder.path, 'control-place');
+  const text = readFileSync(file, 'utf8').replace(here, 'an earlier boot');
+  writeFileSync(file, text);
+  copy.write('control-place', text);
+  expect([await placeOf(folder), await placeOf(copy)]).toEqual(['an earlier boot', here]);
 });
