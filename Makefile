@@ -121,7 +121,7 @@ mutate: build ## mutation tests of what differs from main in core/: which change
 	$(if $(FILES),stryker run --mutate "$(call LISTED,$(FILES))" --testFiles "$(call LISTED,$(TESTS))",@echo 'core/ is as on main')
 
 .PHONY: sim
-sim: build ## simulate how sidecars share a limit, and print how well
+sim: build ## simulate how sidecars share limits, and print how well; some minutes, SEEDS=3: more of each
 	@$(NODE) test/core/share/main.ts
 
 .PHONY: sim-budgets

@@ -66,4 +66,3 @@ printRatio('ask_cpu_vs_echo', many.ratio('owner', 'grpc-js echo', 'cpuMicros'));
 for (const client of clients) client.close();
 await Promise.all(sidecars.map((sidecar) => sidecar.close()));
 await Promise.all([control.stop(), echo.stop()]);
-process.exit(0);

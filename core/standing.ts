@@ -42,7 +42,7 @@ export class Standings {
   readonly #returnableOf: (slot: Slot) => number;
   readonly #bands = new WarningBands();
   /** Units that others have of a bucket of which this process has, or keeps, only a part. */
-  readonly #elsewhere = new Map<Slot, number>();
+  readonly #elsewhere = new Map<Slot, number | 'unknown'>();
   readonly #use = new UseRate();
 
   /** `returnableOf`: units of a bucket that open calls may give back. */
@@ -52,14 +52,15 @@ export class Standings {
   }
 
   /** This process has only a part of the bucket, and others have so many units of it; undefined: it has all. */
-  tellElsewhere(slot: Slot, units: number | undefined): void {
+  tellElsewhere(slot: Slot, units: number | 'unknown' | undefined): void {
     if (units === undefined) this.#elsewhere.delete(slot);
     else this.#elsewhere.set(slot, units);
   }
 
   /** Units that others have of it, as far as is known. */
   elsewhereOf(slot: Slot): number {
-    return this.#elsewhere.get(slot) ?? 0;
+    const units = this.#elsewhere.get(slot);
+    return typeof units === 'number' ? units : 0;
   }
 
   /** Calls have used so much of this bucket. */
@@ -124,7 +125,7 @@ export class Standings {
   #leftOf({ shape }: LimitRule, slot: Slot): number {
     const level = this.#buckets.levelOf(slot);
     const elsewhere = this.#elsewhere.get(slot);
-    return elsewhere === undefined ? level : Math.min(shape.capacity, level + elsewhere);
+    return typeof elsewhere !== 'number' ? level : Math.min(shape.capacity, level + elsewhere);
   }
 
   /** A part has numbers of its own. */
@@ -141,6 +142,8 @@ export class Standings {
     const first = rule.warnAt[0] ?? Number.POSITIVE_INFINITY;
     // Who has open calls is looked up only where it matters.
     if (percent < first || this.#buckets.isGauge(slot)) return percent;
+    // That a part is small says nothing of the limit.
+    if (this.#elsewhere.get(slot) === 'unknown') return first - 1;
     return Math.max(percentOf(taken - this.#returnableOf(slot)), first - 1);
   }
 

@@ -10,6 +10,9 @@ import type { HeldLease } from '../quota/messages.ts';
  */
 export const UNREPORTED_PART = 1 / 64;
 
+/** A sidecar may hold so many times its share: that is no more than its part of the burst. */
+export const SLACK = 1.1;
+
 /** After this time a silent sidecar is forgotten. One that has had no answer since its start reports it as `silentMs`. */
 export const LONGEST_SILENCE_MS = 86_400_000;
 

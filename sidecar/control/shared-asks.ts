@@ -35,6 +35,7 @@ export class SharedAsks implements SharedLimits {
   readonly #options: SharedAsksOptions;
   readonly #desks = new Map<number, ShardDesk>();
   readonly #waiting = new Set<AskedCall>();
+  #hasLeft = false;
   #sending: NodeJS.Immediate | undefined;
   #reporter: NodeJS.Timeout | undefined;
   #looker: NodeJS.Timeout | undefined;
@@ -110,6 +111,7 @@ export class SharedAsks implements SharedLimits {
     if (desks.some(({ isConnected }) => isConnected))
       for (const desk of desks) desk.leave(this.#options.clock.nowMs());
     this.#send();
+    this.#hasLeft = true;
     clearImmediate(this.#sending);
     clearTimeout(this.#reporter);
     clearTimeout(this.#looker);
@@ -153,6 +155,7 @@ export class SharedAsks implements SharedLimits {
 
   #send(): void {
     this.#sending = undefined;
+    if (this.#hasLeft) return;
     const nowMs = this.#options.clock.nowMs();
     let nextMs = Number.POSITIVE_INFINITY;
     for (const desk of this.#desks.values()) {

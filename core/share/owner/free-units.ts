@@ -15,8 +15,8 @@ export type Elsewhere = {
   /** Units that sidecars hold. */
   readonly leased: number;
   readonly silent: readonly SilentParts[];
-  /** Units that sidecars which were not heard may have, and how many of these `silent` counts. */
-  readonly unheard: { readonly units: number; readonly refilled: number };
+  /** Beside that, units that sidecars which were not heard may hold; and those of them that the bucket had too many when its book began. */
+  readonly unheard: { readonly held: number; readonly surplus: number };
   /** What sidecars of earlier versions have. */
   readonly leases: BucketPart;
 };
@@ -25,7 +25,7 @@ export type Elsewhere = {
 export const NOTHING_ELSEWHERE: Elsewhere = {
   leased: 0,
   silent: [],
-  unheard: { units: 0, refilled: 0 },
+  unheard: { held: 0, surplus: 0 },
   leases: { milliPerS: 0, burst: 0 },
 };
 
@@ -41,7 +41,6 @@ export class FreeUnits {
   #aside = 0;
   /** Of that, what is set aside because sidecars that were not heard may hold as much. */
   #surplus = 0;
-  #unheardUnits = 0;
   /** A bucket counts whole units, and refills by whole units a window. What is rounded off is added up here: of "1 a minute" that is all. */
   #roundedPerMs = 0;
   #rounded = 0;
@@ -114,38 +113,31 @@ export class FreeUnits {
     this.refill(nowMs);
     const mayHave = refilledBy(silent, limit, nowMs);
     const refilled = Math.floor(mayHave);
-    const back = this.#takeAside(unheard.units, nowMs) - (mayHave - refilled);
+    const back = this.#takeAside(nowMs) - (mayHave - refilled);
     const whole = Math.max(0, Math.floor(back + ROUNDING));
     buckets.lend(this.slot, { ...own, held, aside: 0 });
-    buckets.giveBack(this.slot, returned + whole);
+    buckets.giveBack(this.slot, returned + whole + Math.max(0, this.#surplus - unheard.surplus));
+    buckets.chargeMore(this.slot, Math.max(0, unheard.surplus - this.#surplus));
     this.#rounded = this.room > 0 ? back - whole : Math.min(0, back - whole);
     this.#silent = silent;
     this.#limit = limit;
     this.#roundedPerMs = (exact - own.limit) / rule.shape.windowMs;
-    const unheardUnits = Math.max(0, unheard.units - unheard.refilled);
-    const surplus = Math.max(0, Math.min(unheardUnits - this.room, this.level - refilled));
-    this.#surplus = Math.max(0, Math.min(this.#surplus, this.room)) + surplus;
-    this.#aside = refilled + this.#surplus;
-    if (this.#aside + unheardUnits === 0) return;
-    buckets.chargeMore(this.slot, refilled + surplus);
+    this.#surplus = unheard.surplus;
+    const surplus = Math.max(0, Math.min(this.#surplus, this.room));
+    this.#aside = refilled + surplus;
+    if (this.#aside + unheard.held === 0) return;
+    buckets.chargeMore(this.slot, refilled);
     // The next owner refills what is saved at the whole rate, and sets aside one full part at most: verify/aside.pml.
-    const mostSaved =
-      part < 1 ? Math.floor(Math.max(0, this.level + this.#surplus) / (1 - part)) : limit.burst;
+    const mostSaved = part < 1 ? Math.floor(Math.max(0, this.level + surplus) / (1 - part)) : limit.burst;
     const aside = Math.min(this.#aside, mostSaved - this.level);
-    buckets.lend(this.slot, { ...own, held: held + refilled + unheardUnits, aside });
+    buckets.lend(this.slot, { ...own, held: held + refilled + unheard.held, aside });
   }
 
-  /** What is set aside by now, but for what sidecars that were not heard may still hold. */
-  #takeAside(unheardUnits: number, nowMs: number): number {
-    const released = Math.min(
-      this.#surplus,
-      unheardUnits === 0 ? this.#surplus : Math.max(0, this.#unheardUnits - unheardUnits),
-    );
-    this.#surplus -= released;
-    this.#unheardUnits = unheardUnits;
+  /** What has refilled by now, and not into the bucket. */
+  #takeAside(nowMs: number): number {
     const rounded = this.#rounded + this.#roundedPerMs * (nowMs - this.#atMs);
     this.#atMs = nowMs;
-    return refilledBy(this.#silent, this.#limit, nowMs) + released + rounded;
+    return refilledBy(this.#silent, this.#limit, nowMs) + rounded;
   }
 }
 

@@ -17,6 +17,11 @@ export class Inheritance {
     this.#room = room;
   }
 
+  /** Units that further sidecars may have without a charge. */
+  get roomLeft(): number {
+    return Math.max(0, this.#room + this.#charged - this.#had);
+  }
+
   /** A sidecar holds so many units, or has spent them, of which this owner knows nothing. */
   join(id: string, units: number): number {
     if (units > 0) this.#held.set(id, units);

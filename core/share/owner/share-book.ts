@@ -12,7 +12,7 @@ import { OldLeases } from './old-leases.ts';
 import { HALF, PartBook } from './part-book.ts';
 import { Recall } from './recall.ts';
 import { memoryMsOf, RecentUse } from './recent-use.ts';
-import { deniedMs, keptForOthers, leasable } from './share-size.ts';
+import { deniedMs, heldBeside, keptForOthers, leasable } from './share-size.ts';
 import { NO_SILENT_PARTS, SilentParts } from './silent-parts.ts';
 
 /** A call gives something back for at least so long after it was allowed. */
@@ -64,6 +64,7 @@ export class ShareBook {
   #headroom: Headroom;
   /** What all sidecars may still spend. */
   #leased = 0;
+  readonly #begunMs: number;
   readonly #inheritance: Inheritance;
   /** The parts by use that sidecars had of earlier owners. */
   #heardPart = 0;
@@ -75,6 +76,7 @@ export class ShareBook {
   constructor(of: LimitBook, free: FreeUnits, nowMs: number) {
     this.of = of;
     this.free = free;
+    this.#begunMs = nowMs;
     this.#period = { endMs: free.periodEndMs, sinceMs: Number.NEGATIVE_INFINITY };
     this.#headroom = this.#createHeadroom(nowMs);
     free.refill(nowMs);
@@ -295,17 +297,18 @@ export class ShareBook {
   }
 
   #update(returned: number, nowMs: number): void {
-    const limit = this.#limit;
     const part = this.#unheardPart;
-    const unheard =
-      part === 0 ? NO_SILENT_PARTS : new SilentParts([{ part, sinceMs: this.of.unheardSinceMs(nowMs) }]);
-    const refilled = unheard.refilled(limit, nowMs);
-    const most = Math.min(part * limit.burst, refilled + part * leasable(limit, limit.burst));
+    const sinceMs = this.of.unheardSinceMs(nowMs);
+    const unheard = part === 0 ? NO_SILENT_PARTS : new SilentParts([{ part, sinceMs }]);
+    const heldAt = (atMs: number): number => Math.floor(part * heldBeside(this.#limit, atMs - sinceMs));
     this.#asidePart = this.#silentPart;
     const elsewhere = {
       leased: this.#leased - this.#countedTwice(nowMs),
       silent: [this.of.parts.silent, this.#parts.silent, unheard],
-      unheard: { units: Math.floor(most), refilled: Math.floor(refilled) },
+      unheard: {
+        held: heldAt(nowMs),
+        surplus: Math.max(0, heldAt(this.#begunMs) - this.#inheritance.roomLeft),
+      },
       leases: this.#leases.sum,
     };
     this.free.update(elsewhere, returned, nowMs);

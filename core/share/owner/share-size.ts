@@ -1,6 +1,6 @@
-// How much of a bucket a sidecar holds, and how much it leaves to others. None of this is a matter of safety.
+// How much of a bucket a sidecar holds, and how much it leaves to others.
 
-import { UNREPORTED_PART } from '../messages.ts';
+import { SLACK, UNREPORTED_PART } from '../messages.ts';
 import { refilledIn, type SharedLimit } from '../shared-limit.ts';
 
 /** Of all that is not spent so much is leased, and at least this part of the bucket. */
@@ -18,6 +18,11 @@ export function leasable(limit: SharedLimit, left: number): number {
   if (limit.isBudget) return LEAST_LEASED * Math.min(left, limit.burst);
   const most = Math.max(limit.burst * UNREPORTED_PART, refilledIn(limit, LEASED_REFILL_MS));
   return Math.min(most, Math.max(LEASED * left, LEAST_LEASED * limit.burst));
+}
+
+/** The most that all sidecars together hold of leases, beside what they have refilled by themselves in this time. */
+export function heldBeside(limit: SharedLimit, silentMs: number): number {
+  return Math.min(limit.burst - refilledIn(limit, silentMs), SLACK * leasable(limit, limit.burst));
 }
 
 /** A call of one sidecar among others. */

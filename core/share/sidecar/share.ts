@@ -4,7 +4,13 @@
 import type { BucketTable, Slot } from '../../engine/bucket-table.ts';
 import { toWholeCall } from '../../quota/shared-call.ts';
 import type { Standings } from '../../standing.ts';
-import { type BucketOfCall, type ShareAnswer, type ShareReport, UNREPORTED_PART } from '../messages.ts';
+import {
+  type BucketOfCall,
+  type ShareAnswer,
+  type ShareReport,
+  SLACK,
+  UNREPORTED_PART,
+} from '../messages.ts';
 import type { EqualPart } from './equal-part.ts';
 import { HeldPart, IDLE_MS } from './held-part.ts';
 import { aheadOf, bucketOf, isTooLittle, isTooMuch, type KeptShare, type ShareState } from './kept-share.ts';
@@ -14,8 +20,6 @@ import { ShareTotals } from './share-totals.ts';
 const REPORT_MS = 1_000;
 /** A share that is nearly spent is filled up so often. */
 const TOP_UP_MS = 200;
-/** A sidecar may hold so many times its share: that is no more than its part of the burst. */
-const SLACK = 1.1;
 /** A part begins empty. For so long calls under a lightly used limit wait for it, as they would for their owner. */
 const FILLING_MS = 15_000;
 
@@ -394,7 +398,7 @@ export class Share {
     const { buckets, standings } = this.#context;
     this.#hasBucket = true;
     buckets.borrow(this.name.slot, { milliPerS: 1e6 * part * this.equal.limit.perMs, burst }, fromMs);
-    standings.tellElsewhere(this.name.slot, 0);
+    standings.tellElsewhere(this.name.slot, 'unknown');
   }
 
   /** Calls that do not fit are told to wait by its part. One that has none yet will. */

@@ -3,6 +3,9 @@ import { expect, it } from 'vitest';
 import { FAULTY_LIMITS, runFaultyWorld } from './faulty-world.ts';
 import { allowedOf, excessOf } from './meter.ts';
 
+/** Worlds in which a new owner can count wrongly what sidecars have of an earlier one. */
+const ONCE_OVER: [number][] = [[62], [314], [366], [815], [895]];
+
 it.each(
   Object.entries(FAULTY_LIMITS),
 )('%s is never exceeded, whatever is lost, late, cut off, restarted or dead, and serves again afterwards', (_, limit) => {
@@ -13,6 +16,6 @@ it.each(
       world.keepCalling(0, 1, () => ({ user: 'new' }));
       expect(allowedOf(world.run(20_000)).some(({ user }) => user === 'new')).toBe(true);
     }),
-    { numRuns: 20 },
+    { numRuns: 12, examples: ONCE_OVER },
   );
 });

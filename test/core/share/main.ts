@@ -13,7 +13,7 @@ import {
   RATES,
 } from './figures.ts';
 
-const SEEDS = Array.from({ length: Number(process.env.SEEDS ?? 3) }, (_, at) => at + 1);
+const SEEDS = Array.from({ length: Number(process.env.SEEDS ?? 1) }, (_, at) => at + 1);
 
 /** The mean of each figure over all seeds, and the most that was over. */
 function meanOf<Figures extends Record<string, number> & { over: number }>(

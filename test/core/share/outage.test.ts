@@ -97,6 +97,14 @@ describe('without an owner', () => {
     expect(burst(world, 0, 500)).toBe(399);
   });
 
+  it('nobody is warned that a limit is nearly used up because a part of it is small', () => {
+    const world = connect(createRate(600, MINUTE_MS, { warnAt: [50] }));
+    world.killOwner();
+    world.run(MINUTE_MS);
+    expect(burst(world, 0, 1)).toBe(1);
+    expect(world.sidecars[0]?.warnings).toEqual([]);
+  });
+
   it('users who come and go do not fill the memory of a sidecar', () => {
     const world = connect(createRate(60, MINUTE_MS, { per: ['user'] }));
     world.killOwner();

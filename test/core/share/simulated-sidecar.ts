@@ -52,6 +52,8 @@ export class SimulatedSidecar {
   /** What is in its state folder, and how often that was written. */
   kept: KeptShares | undefined;
   writes = 0;
+  /** Bands of `warnAt` that it has warned of. */
+  readonly warnings: number[] = [];
   isDead = false;
   readonly #start: SidecarStart;
   readonly #decider: Decider;
@@ -126,6 +128,7 @@ export class SimulatedSidecar {
         this.#decider.settle(decision.reservation, used, this.#nowMs);
         for (const grant of waiting.grants) grant.settle(used);
       };
+      this.warnings.push(...this.#decider.warnings(decision.chain, this.#nowMs).map(({ band }) => band));
       decided({ reason: '', hasAsked, end });
     }
   }
