@@ -59,14 +59,20 @@ const MAX_KEYS = 500;
 /** The limits of every key. */
 export function toAllLimits(source: LimitsSource): MostUsed {
   const entries: { readonly rule: LimitRule; readonly entry: KeyStanding | undefined }[] = [];
-  for (const rule of source.rules) {
-    const before = entries.length;
-    for (const entry of source.standingsByKey(rule)) entries.push({ rule, entry });
-    if (entries.length === before) entries.push({ rule, entry: undefined });
-  }
   const used = (entry: KeyStanding | undefined): number => entry?.standing.usedPercent ?? -1;
-  entries.sort((a, b) => used(b.entry) - used(a.entry));
-  const limits = entries.slice(0, MAX_KEYS).map(({ rule, entry }): KeyView => {
+  let omittedKeys = 0;
+  const keepMostUsed = (): void => {
+    omittedKeys += entries.sort((a, b) => used(b.entry) - used(a.entry)).splice(MAX_KEYS).length;
+  };
+  for (const rule of source.rules) {
+    const before = entries.length + omittedKeys;
+    // There may be hundreds of thousands.
+    for (const entry of source.standingsByKey(rule))
+      if (entries.push({ rule, entry }) > 4 * MAX_KEYS) keepMostUsed();
+    if (entries.length + omittedKeys === before) entries.push({ rule, entry: undefined });
+  }
+  keepMostUsed();
+  const limits = entries.map(({ rule, entry }): KeyView => {
     const { verifiedUser, usedPerS = 0 } = entry ?? {};
     return {
       ...toView(rule, entry?.key, entry?.standing),
@@ -74,7 +80,7 @@ export function toAllLimits(source: LimitsSource): MostUsed {
       ...(usedPerS > 0 && { usedPerSecond: toRate(rule, usedPerS) }),
     };
   });
-  return { limits, omittedKeys: entries.length - limits.length };
+  return { limits, omittedKeys };
 }
 
 /** One limit for one key. Without a standing it is full, without a key nobody's. */

@@ -25,7 +25,8 @@ const RATE_REASONS: Readonly<Record<Unit, Reason>> = {
   USD: 'SPEND_RATE_EXCEEDED',
 };
 
-const OVERFLOW_DETAIL =
+/** What a caller is told whom an overflow bucket denies. */
+export const OVERFLOW_DETAIL =
   'Others share this limit: more users, sessions, tools or models use it than are counted apart.';
 
 /**

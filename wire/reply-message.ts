@@ -45,6 +45,7 @@ function toAnswerMessage(answer: Answer): MessageInitShape<typeof AskAnswerSchem
     reason: answer.reason,
     waitMs: BigInt(answer.waitMs),
     limits: [...answer.shorts],
+    overflow: answer.isOverflow,
   };
 }
 
@@ -73,6 +74,7 @@ function readAnswer({
   limits,
   asOf,
   outputCap,
+  overflow,
 }: AskAnswer): Answer {
   const given = { id: readWhole('answers.id', id), heldMs: readWhole('answers.held_ms', heldMs) };
   if (refusedClass === '') {
@@ -86,6 +88,7 @@ function readAnswer({
     ...readCause(refusedClass, reason),
     waitMs: readWhole('answers.wait_ms', waitMs),
     shorts: limits.map(({ rule, remaining, requested }) => ({ rule, remaining, requested })),
+    isOverflow: overflow,
   };
 }
 

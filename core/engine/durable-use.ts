@@ -186,7 +186,9 @@ export class DurableUse {
     for (const slot of this.#touched) if (!this.#isDue(slot, nowMs)) this.#touched.delete(slot);
     if (this.#touched.size + this.#forgotten.length === 0) return undefined;
     const slots = [...this.#touched].filter((slot) => !this.#unknown.has(slot));
-    return { forgotten: this.#forgotten, records: slots.map((slot) => this.#ahead(slot, nowMs)), slots };
+    // A copy: what is forgotten while this is written must stay due.
+    const forgotten = [...this.#forgotten];
+    return { forgotten, records: slots.map((slot) => this.#ahead(slot, nowMs)), slots };
   }
 
   /** All use as it is, without a chunk ahead, and what is forgotten: for an end in order. */

@@ -25,6 +25,8 @@ export type KeyBounds = {
    * overflow buckets, never more than 1,000, and one more, in one limit and for each trust.
    */
   readonly maxKeysPerAgent: number;
+  /** Buckets of other tables in this process, which count towards `maxBuckets`. */
+  readonly bucketsElsewhere?: ((trust: Trust) => number) | undefined;
 };
 
 /** Distinct sessions, tools and models that one verified user may make up in one limit, where an agent may not have fewer. */
@@ -35,6 +37,9 @@ const KEYS_FOR_ALL = 1_000;
 
 /** Beyond them it has at most so many for each bucket that it leaves free for others. */
 const KEYS_PER_FREE = 4;
+
+/** Buckets of each trust that other tables cannot take from this one. */
+const OWN_BUCKETS = 2_048;
 
 /** Who else holds on to slots, so that forgetting a bucket does not pull it from under them. */
 export type SlotUse = {
@@ -192,8 +197,9 @@ export class KeyTable {
   }
 
   #isFull(room: KeyRoom, { trust, payer, verifiedUser }: Key): boolean {
-    const { maxBuckets, maxKeysPerAgent } = this.#bounds;
-    const free = maxBuckets - this.#sizes[trust];
+    const { maxBuckets, maxKeysPerAgent, bucketsElsewhere } = this.#bounds;
+    const left = Math.max(OWN_BUCKETS, maxBuckets - (bucketsElsewhere?.(trust) ?? 0));
+    const free = Math.min(maxBuckets, left) - this.#sizes[trust];
     if (free <= 0) return true;
     if (payer === undefined) return false;
     const most = verifiedUser === undefined ? maxKeysPerAgent : Math.min(maxKeysPerAgent, MAX_KEYS_PER_USER);

@@ -10,6 +10,9 @@ import { type Grant, heldMsOf, type OpenAsk } from './ask-book.ts';
 import { GRANT_MEMORY_MS } from './clocks.ts';
 import type { Ask } from './messages.ts';
 
+/** While more records than this are being written, what is due is not worked out anew for each report. */
+const MANY_RECORDS = 1_024;
+
 /** See above. Time is whole monotonic milliseconds. */
 export class GrantBook {
   readonly #decider: Decider;
@@ -76,7 +79,8 @@ export class GrantBook {
 
   /** Grants that may be told now, as their use is saved; each once. `seqOf`: the newest report of a sidecar. */
   takeSaved(seqOf: (sidecar: string) => number, nowMs: number): readonly OpenAsk[] {
-    this.#due = this.#decider.dueUse(nowMs);
+    const isLongSave = this.#isSaving && (this.#due?.records.length ?? 0) > MANY_RECORDS;
+    if (!isLongSave) this.#due = this.#decider.dueUse(nowMs);
     const saved: OpenAsk[] = [];
     for (const open of this.#unsaved) {
       const { state } = open;

@@ -144,6 +144,8 @@ export type Answer = {
       readonly waitMs: number;
       /** The binding one first. */
       readonly shorts: readonly Short[];
+      /** Several keys share the binding bucket, because they found no room. */
+      readonly isOverflow: boolean;
     }
 );
 

@@ -6,6 +6,7 @@ import type { DecideRequest } from '../decide-request.ts';
 import type { Decision, FinalDecision, Woken } from '../decision.ts';
 import type { DueUse, UseRecord } from '../engine/durable-use.ts';
 import type { HeldCall } from '../engine/hold-queue.ts';
+import type { Trust } from '../engine/key.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import type { Refusal } from '../refusal.ts';
 import { refuseOwnerless, refuseUnsaved } from '../refuse.ts';
@@ -37,7 +38,8 @@ const SWEEP_INTERVAL_MS = 5_000;
 
 const CHARGE_INTERVAL_MS = 1_000;
 
-const BOUNDS = { maxBuckets: 65_536, maxKeysPerAgent: 1_000, maxChains: 0 };
+/** Of all shards of a replica together. docs/threat-model.md says what these come to in memory. */
+const BOUNDS = { maxBuckets: 163_840, maxKeysPerAgent: 131_072, maxChains: 0 };
 
 /** All shared limits of one shard. Time is an argument: whole monotonic milliseconds, and the wall clock for budgets. */
 export class ShardOwner {
@@ -68,7 +70,7 @@ export class ShardOwner {
     this.#shard = start.shard;
     this.#epoch = start.epoch;
     this.#takeover = new Takeover(start, nowMs);
-    this.#decider = new Decider(BOUNDS, this.#takeover.past);
+    this.#decider = new Decider({ ...BOUNDS, bucketsElsewhere: start.bucketsElsewhere }, this.#takeover.past);
     this.#decider.tellTime(nowMs, wallMs);
     this.#grants = new GrantBook(this.#decider);
     this.#spreads = start.spreads === true;
@@ -86,6 +88,11 @@ export class ShardOwner {
   /** The rules in force. */
   get rules(): readonly LimitRule[] {
     return this.#decider.policySet?.rules ?? [];
+  }
+
+  /** Keys of this trust that have a bucket of their own. */
+  bucketsOf(trust: Trust): number {
+    return this.#decider.ownerBuckets.tables.keys.sizeOf(trust);
   }
 
   /** How every bucket of a rule stands. Charges nothing. */
@@ -182,6 +189,8 @@ export class ShardOwner {
     if (nowMs >= this.#nextSweepMs) {
       this.#nextSweepMs = nowMs + SWEEP_INTERVAL_MS;
       this.#renew(nowMs);
+      // After a long freeze the sweep ends reservations that still withhold something.
+      this.#grants.letGoOld(nowMs);
       this.#decider.sweep(nowMs);
     }
     if (nowMs >= this.#shares.nextSweepMs) this.#sweepShares(nowMs);

@@ -3,13 +3,13 @@
 import { windowSecondsOf } from '../engine/bucket-shape.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Refusal, Violation } from '../refusal.ts';
-import { toViolation } from '../refuse.ts';
+import { OVERFLOW_DETAIL, toViolation } from '../refuse.ts';
 import type { Answer } from './messages.ts';
 
 /** What is said of a refusal. */
 export type SharedRefusal = Pick<
   Extract<Answer, { kind: 'refused' }>,
-  'class' | 'reason' | 'waitMs' | 'shorts'
+  'class' | 'reason' | 'waitMs' | 'shorts' | 'isOverflow'
 >;
 
 /** What a sidecar needs to hear. `rules`: those in force at the owner. */
@@ -20,7 +20,7 @@ export function toSharedRefusal(refusal: Refusal, rules: readonly LimitRule[]): 
     remaining: violation.remaining,
     requested: violation.requested,
   }));
-  return { class: denyClass, reason, waitMs, shorts };
+  return { class: denyClass, reason, waitMs, shorts, isOverflow: refusal.detail.includes(OVERFLOW_DETAIL) };
 }
 
 /** What an owner told, as a refusal. `rules`: those that it was asked for. */
@@ -30,7 +30,7 @@ export function toWholeRefusal(shared: SharedRefusal, rules: readonly LimitRule[
     const rule = rules.find((asked) => asked.id === id);
     return rule === undefined ? [] : [toViolation(rule, remaining, requested)];
   });
-  return { class: denyClass, reason, waitMs, violations, detail: '' };
+  return { class: denyClass, reason, waitMs, violations, detail: shared.isOverflow ? OVERFLOW_DETAIL : '' };
 }
 
 function isOf(rule: LimitRule, { policy, limit, unit, windowSeconds }: Violation): boolean {

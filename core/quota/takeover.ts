@@ -2,7 +2,7 @@
 
 import { SLOW_MS, type UseRecord } from '../engine/durable-use.ts';
 import { RESERVATION_DEADLINE_MS } from '../engine/engine.ts';
-import type { Past } from '../engine/key-table.ts';
+import type { KeyBounds, Past } from '../engine/key-table.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import { atOwnerMs, GRANT_MEMORY_MS } from './clocks.ts';
 
@@ -21,6 +21,8 @@ export type OwnerStart = {
   readonly expected: ReadonlySet<string>;
   /** It may give shares: every replica knows them. */
   readonly spreads?: boolean;
+  /** Those of the replica's other shards. */
+  readonly bucketsElsewhere?: KeyBounds['bucketsElsewhere'];
 };
 
 /** The longest wait for sidecars to say which calls they have running: quota.md 3.9. */

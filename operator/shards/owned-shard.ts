@@ -2,6 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { DueUse } from '../../core/engine/durable-use.ts';
+import type { Trust } from '../../core/engine/key.ts';
 import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
 import { GRANT_MEMORY_MS } from '../../core/quota/clocks.ts';
 import type { Reply, Report } from '../../core/quota/messages.ts';
@@ -28,6 +29,8 @@ export type OwnedShardOptions = Ownership & {
   safeUntilMs(): number;
   /** Sidecars that may have something of an earlier owner. */
   findSidecars(): Promise<ReadonlySet<string>>;
+  /** Buckets of the replica's other shards. */
+  bucketsElsewhere(trust: Trust): number;
   send(sidecar: string, reply: Reply): void;
 };
 
@@ -74,6 +77,11 @@ export class OwnedShard {
   /** The rules in force; none before the shard is loaded. */
   get rules(): readonly LimitRule[] {
     return this.#owner?.rules ?? [];
+  }
+
+  /** Keys of this trust that have a bucket of their own. */
+  bucketsOf(trust: Trust): number {
+    return this.#owner?.bucketsOf(trust) ?? 0;
   }
 
   /** How every bucket of a rule stands. */
@@ -126,7 +134,7 @@ export class OwnedShard {
   }
 
   /**
-   * Grants nothing from now on, and saves what was used to the unit: the next owner goes on from there. Resolves when nothing that
+   * Grants nothing from now on, and saves what was used (`UseTable.saveLast`): the next owner goes on from there. Resolves when nothing that
    * was granted can be used any more. Never rejects.
    */
   async release(): Promise<void> {
@@ -142,7 +150,7 @@ export class OwnedShard {
     const nowMs = this.#options.clock.nowMs();
     const exact = owner.exactUse(nowMs);
     const handover = owner.handover(nowMs);
-    if (exact !== undefined) await this.#use.save(exact);
+    if (exact !== undefined) await this.#use.saveLast(exact);
     if (handover !== undefined) await this.#use.handOver(handover);
   }
 
@@ -154,12 +162,14 @@ export class OwnedShard {
   }
 
   async #load(): Promise<void> {
-    const { clock, findSidecars, shard, epoch, spreads } = this.#options;
+    const { clock, findSidecars, shard, epoch, spreads, bucketsElsewhere } = this.#options;
     while (this.#state === 'loading') {
       try {
         const [use, expected] = await Promise.all([this.#use.load(readClock(clock).wallMs), findSidecars()]);
         if (this.#state === 'loading')
-          this.#serve(new ShardOwner({ shard, epoch, expected, ...use, spreads }, readClock(clock)));
+          this.#serve(
+            new ShardOwner({ shard, epoch, expected, ...use, spreads, bucketsElsewhere }, readClock(clock)),
+          );
       } catch (error) {
         this.#logFailure(error);
         if (toProblem(error).code === 'INVALID') this.#state = 'broken';

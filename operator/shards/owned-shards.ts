@@ -1,5 +1,6 @@
 // The shards that this replica owns.
 
+import type { Trust } from '../../core/engine/key.ts';
 import type { LimitsSource } from '../../core/limit-view.ts';
 import { parsePolicies } from '../../core/policy/parse.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
@@ -15,7 +16,7 @@ import { Problem } from '../../runtime/problem.ts';
 import type { PolicySet } from '../registry/registry-reader.ts';
 import { OwnedShard, type OwnedShardOptions } from './owned-shard.ts';
 
-export type OwnedShardsOptions = Omit<OwnedShardOptions, 'shard' | 'epoch' | 'spreads'>;
+export type OwnedShardsOptions = Omit<OwnedShardOptions, 'shard' | 'epoch' | 'spreads' | 'bucketsElsewhere'>;
 
 /** Policies as owners need them. */
 type Planned = { readonly policies: readonly Policy[]; readonly revision: number };
@@ -74,7 +75,12 @@ export class OwnedShards implements LimitsSource {
 
   /** `spreads`: it may give shares. */
   won(shard: number, epoch: number, spreads: boolean): void {
-    const owned = new OwnedShard({ ...this.#options, shard, epoch, spreads });
+    const bucketsElsewhere = (trust: Trust): number => {
+      let buckets = 0;
+      for (const other of this.#shards.values()) if (other !== owned) buckets += other.bucketsOf(trust);
+      return buckets;
+    };
+    const owned = new OwnedShard({ ...this.#options, shard, epoch, spreads, bucketsElsewhere });
     this.#shards.set(shard, owned);
     if (this.#planned !== undefined)
       owned.apply(planShard(this.#planned.policies, shard, this.#planned.revision));

@@ -7,7 +7,7 @@ import type { OwnerStart } from '../../core/quota/takeover.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { OrderedWriter } from '../store/ordered-writer.ts';
-import { type Change, type Entry, KEY_PREFIX, type Store } from '../store/store.ts';
+import { type Change, type Entry, KEY_PREFIX, MAX_WRITE_BYTES, type Store } from '../store/store.ts';
 import { claimKey } from './cluster-layout.ts';
 
 /** One ownership of a shard. */
@@ -15,6 +15,12 @@ export type Ownership = { readonly shard: number; readonly epoch: number };
 
 /** What a new owner finds. */
 export type SavedShard = Pick<OwnerStart, 'saved' | 'isFirst' | 'handedOver'>;
+
+/** Changes that an owner writes at its end, while nobody serves the shard: some seventy writes. */
+const MAX_LAST_CHANGES = 8_192;
+
+/** The rest of a write is for its keys and its fence. */
+const MAX_HANDOVER_BYTES = MAX_WRITE_BYTES - 4_096;
 
 /** What one owner reads and writes. */
 export class UseTable {
@@ -48,10 +54,29 @@ export class UseTable {
     return { saved, isFirst: false, handedOver };
   }
 
-  /** Leaves to the next owner what is used of buckets that are not saved else. The last write of an owner. Rejects as `save`. */
-  handOver(records: readonly UseRecord[]): Promise<void> {
+  /**
+   * Saves exact use at the end of an ownership, that of limits with few keys first. Of very many keys the rest stays as it was saved
+   * ahead. Rejects as `save`.
+   */
+  saveLast({ forgotten, records }: Pick<DueUse, 'forgotten' | 'records'>): Promise<void> {
+    const keys = new Map<string, number>();
+    for (const { ruleId } of [...records, ...forgotten]) keys.set(ruleId, (keys.get(ruleId) ?? 0) + 1);
+    const keysOf = ({ ruleId }: BucketName): number => keys.get(ruleId) ?? 0;
+    // Records first: a bucket that was forgotten and used again must not only be deleted.
+    const all = [...records, ...forgotten].sort((a, b) => keysOf(a) - keysOf(b));
+    const first = new Set(all.slice(0, MAX_LAST_CHANGES));
+    const isFirst = (name: BucketName): boolean => first.has(name);
+    return this.save({ forgotten: forgotten.filter(isFirst), records: records.filter(isFirst) });
+  }
+
+  /**
+   * Leaves to the next owner what is used of buckets that are not saved else; nothing where one write cannot take it, so that they
+   * begin empty. The last write of an owner. Rejects as `save`.
+   */
+  async handOver(records: readonly UseRecord[]): Promise<void> {
     const value = records.map(writeRecord).join('\n');
-    return this.#writer.write([{ kind: 'put', key: this.#handoverKey, value }]);
+    if (Buffer.byteLength(value) > MAX_HANDOVER_BYTES) return;
+    await this.#writer.write([{ kind: 'put', key: this.#handoverKey, value }]);
   }
 
   /**

@@ -7,6 +7,10 @@ import type { Entry, Reading } from './store.ts';
 /** Entries of one answer: a policy may have a megabyte. */
 const PAGE_ENTRIES = 200;
 
+/** For each page etcd counts all keys that are left, so pages grow to this while entries are as small as the use of a bucket. */
+const MAX_PAGE_ENTRIES = 5_000;
+const SMALL_BYTES = 4_096;
+
 /** All keys that begin with a prefix, as etcd writes that: up to the prefix whose last byte is one more. */
 export function rangeOf(prefix: string): { readonly key: Buffer; readonly range_end: Buffer } {
   const end = Buffer.from(prefix);
@@ -24,8 +28,9 @@ export async function readRange(
   const entries: Entry[] = [];
   let key = first;
   let revision = 0;
+  let limit = PAGE_ENTRIES;
   for (;;) {
-    const request = { key, range_end, limit: PAGE_ENTRIES, revision };
+    const request = { key, range_end, limit, revision };
     const page = await client.call(terms, (etcd, options) => etcd.kv.range(request, options));
     entries.push(...page.kvs.map(toEntry));
     // Later pages are asked for at the revision of the first.
@@ -33,6 +38,8 @@ export async function readRange(
     const last = page.kvs.at(-1);
     if (!page.more || last === undefined) return { revision, entries };
     key = Buffer.concat([last.key, Buffer.alloc(1)]);
+    const areSmall = page.kvs.every(({ value }) => value.length <= SMALL_BYTES);
+    limit = areSmall ? Math.min(2 * limit, MAX_PAGE_ENTRIES) : PAGE_ENTRIES;
   }
 }
 

@@ -1,12 +1,11 @@
 // The users of one busy agent, none of them verified: each has its own limits, and memory for them is bounded.
 
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
 import { Decider } from '../../core/decide.ts';
 import { BUDGET_WINDOW_MS } from '../../core/engine/bucket-shape.ts';
 import { toMessage } from '../../core/signal/message.ts';
 import { DECIDER_BOUNDS } from '../../sidecar/bounds.ts';
+import { heapBytes } from './heap-bytes.ts';
 import { costOf, createCall, createRule } from './sample-rules.ts';
 
 const USERS = 100_000;
@@ -16,12 +15,6 @@ const SWEEP_MS = 600_000;
 
 /** docs/threat-model.md says where it goes. */
 const MOST_BYTES = 160 * 2 ** 20;
-
-function heapBytes(): number {
-  setFlagsFromString('--expose-gc');
-  (runInNewContext('gc') as () => void)();
-  return process.memoryUsage().heapUsed + process.memoryUsage().arrayBuffers;
-}
 
 it(`${USERS} users a day are each let through up to their limit per hour and their budget per day`, {
   timeout: 240_000,

@@ -119,6 +119,7 @@ const answer: fc.Arbitrary<Answer> = fc.oneof(
     class: fc.constantFrom(...DENY_CLASSES),
     reason: fc.constantFrom(...REASONS),
     waitMs: whole,
+    isOverflow: fc.boolean(),
     shorts: fc.array(fc.record({ rule: id, remaining: left, requested: amount }), { maxLength: 4 }),
   }),
 );

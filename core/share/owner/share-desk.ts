@@ -26,6 +26,8 @@ import { type Death, type Holding, ShareBook } from './share-book.ts';
 const SWEEP_MS = 150;
 /** Books that nobody needs are looked for so often. */
 const CLOSE_MS = 2_000;
+/** A book takes more memory than its bucket: beyond so many, none is opened only to be charged. */
+const MANY_BOOKS = 4_096;
 
 /** What one sidecar has of one bucket. */
 export type LentPart = Holding & {
@@ -298,8 +300,15 @@ export class ShareDesk {
   #chargeAll(of: LimitBook, spent: number, nowMs: number): void {
     const units = Math.floor(spent);
     if (units === 0) return;
-    for (const slot of this.#buckets.keysOf(of.rule).keys())
-      this.#bookAt(of, slot, nowMs).charge(units, nowMs);
+    for (const slot of this.#buckets.keysOf(of.rule).keys()) {
+      if (this.#books.size < MANY_BOOKS || this.#books.has(slot) || of.rule.per.length === 0) {
+        this.#bookAt(of, slot, nowMs).charge(units, nowMs);
+        continue;
+      }
+      // Saved with the key's next call: to write all of them now would hold up every grant of the shard.
+      this.#buckets.tables.buckets.refill(slot, nowMs);
+      this.#buckets.tables.buckets.chargeMore(slot, units);
+    }
     of.lose(units, nowMs);
   }
 

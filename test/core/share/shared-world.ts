@@ -4,6 +4,7 @@ import { UNKNOWN } from '../../../core/call.ts';
 import type { BucketName, DueUse, UseRecord } from '../../../core/engine/durable-use.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { ShardOwner } from '../../../core/quota/shard-owner.ts';
+import type { OwnerStart } from '../../../core/quota/takeover.ts';
 import type { Death } from '../../../core/share/owner/share-book.ts';
 import type { KeptShares } from '../../../core/share/sidecar/share-holder.ts';
 import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
@@ -19,6 +20,8 @@ export type WorldOptions = {
   readonly sidecars: number;
   /** Left out: messages arrive in order, as on a stream. They take 1 to 50 ms, late ones up to 3 s. */
   readonly faults?: Faults | undefined;
+  /** How the first owner begins. */
+  readonly owner?: Partial<OwnerStart>;
 };
 
 /** One call: `units` are reserved, and it ends after `lastsMs` with `used`. One unit, and over at once, unless it says otherwise. */
@@ -66,11 +69,11 @@ export class SharedWorld {
   #epoch = 0;
   #processes = 0;
 
-  constructor({ seed, rule, sidecars, faults }: WorldOptions) {
+  constructor({ seed, rule, sidecars, faults, owner }: WorldOptions) {
     this.choices = createChoices(seed);
     this.#rule = rule;
     this.#faults = faults;
-    this.startOwner();
+    this.startOwner(owner);
     for (let at = 0; at < sidecars; at++) this.start(at, undefined);
   }
 
@@ -175,12 +178,13 @@ export class SharedWorld {
     this.killOwner();
   }
 
-  startOwner(): void {
+  startOwner(more: Partial<OwnerStart> = {}): void {
     this.#epoch += 1;
     const past = {
       saved: [...this.#saved.values()],
       handedOver: this.#handedOver,
       expected: new Set(this.#register.keys()),
+      ...more,
     };
     const start = { shard: 0, epoch: this.#epoch, isFirst: this.#epoch === 1, spreads: true, ...past };
     const owner = new ShardOwner(start, { nowMs: this.nowMs, wallMs: this.nowMs });

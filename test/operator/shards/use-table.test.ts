@@ -91,6 +91,20 @@ describe('the saved use of a shard', () => {
     expect(byUser((await own().load(9)).saved)).toEqual(byUser(records));
   });
 
+  it('is made exact at the end for only so many keys, limits with few first', async () => {
+    const many = Array.from({ length: 9_000 }, (_, i) => recordOf(`user ${i}`, 1));
+    const table = own();
+    await table.save({ forgotten: [], records: [recordOf('user 8999', 2)] });
+    await table.saveLast({ forgotten: [], records: [...many, { ...recordOf('team', 7), ruleId: 'few' }] });
+    const used = byUser((await own().load(9)).saved);
+    expect([used.team, used['user 0'], used['user 8999']]).toEqual([7, 1, 2]);
+  });
+
+  it('is handed over whole or not at all', async () => {
+    await own().handOver(Array.from({ length: 20_000 }, (_, i) => recordOf(`user ${i}`, 1)));
+    expect((await own().load(9)).handedOver).toBeUndefined();
+  });
+
   it('is not touched by a former owner', async () => {
     const former = own();
     await own().save({ forgotten: [], records: [recordOf('ann', 3)] });
