@@ -80,7 +80,7 @@ export class ShareBook {
     this.#period = { endMs: free.periodEndMs, sinceMs: Number.NEGATIVE_INFINITY };
     this.#headroom = this.#createHeadroom(nowMs);
     free.refill(nowMs);
-    this.#inheritance = new Inheritance(free.room);
+    this.#inheritance = new Inheritance(Math.max(0, free.room - of.lostUnits(nowMs)));
     free.take(Math.min(of.lostUnits(nowMs) - free.room, free.level));
     this.#update(0, nowMs);
   }
