@@ -1,10 +1,11 @@
 // The port for kubelet and Prometheus: /healthz, /readyz, /metrics, and nothing else for other machines. It listens on all
 // addresses of the pod, so it takes no input but a path, and every wait on a client is short.
 
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from './clock.ts';
 import { closeServer } from './close-server.ts';
 import { listen } from './listen.ts';
+import { createServer } from './node-http.ts';
 import { Problem } from './problem.ts';
 import { requestProblem } from './request-problem.ts';
 import { writeHostPort } from './setting-parsers.ts';
@@ -143,7 +144,7 @@ function toReadinessReply(checks: readonly ReadinessCheck[]): Reply {
 async function toPrivate(request: IncomingMessage, read: () => unknown): Promise<Reply> {
   const { remoteAddress = '' } = request.socket;
   const isOwnProgram =
-    /^(?:::ffff:)?127\.|^::1$/.test(remoteAddress) && requestProblem(request) === undefined;
+    /^(?:::ffff:)?127\.|^::1$/.test(remoteAddress) && requestProblem(request.rawHeaders) === undefined;
   return isOwnProgram ? answer(200, JSON_TYPE, `${JSON.stringify(await read())}\n`) : refuse(403, FOREIGN);
 }
 

@@ -13,12 +13,13 @@ import type { CallRequest } from '../call/pending-call.ts';
 import { type CallsResult, PendingCalls } from '../call/pending-calls.ts';
 import { identityInvalid, malformed, stopping } from '../call/refusals.ts';
 import type { RepeatableCall } from '../call/refused-callers.ts';
+import type { Messages } from '../http1/request-handler.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import type { Splice } from '../protocol/body-splice.ts';
 import type { Answer, CallFacts, Endpoint, RequestFacts, Route } from '../protocol/protocol.ts';
 import { routeOf } from '../protocol/route.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import { sendRefusal } from './answer-sender.ts';
+import { sendAnswer } from './answer-sender.ts';
 import type { JobKey } from './background-jobs.ts';
 import {
   holdOf,
@@ -36,7 +37,6 @@ import { CLIENT_HEADER, type RequestHeaders, readRequestHeaders } from './header
 import type { ProxyContext } from './http-proxy.ts';
 import { bodyTooLarge } from './http-refusals.ts';
 import { readParsedBody } from './parsed-body.ts';
-import type { Messages } from './request-body.ts';
 import type { UpstreamTarget } from './target.ts';
 import { askingForUsage, toUpstreamRequest } from './upstream-request.ts';
 
@@ -87,7 +87,7 @@ export class Exchange implements OpenCall {
     this.#target = target;
     this.#upstream = upstream;
     this.#headers = readRequestHeaders(
-      messages.request.rawHeaders,
+      messages.request.fields,
       context.headerRoles,
       context.userTokens.header,
     );
@@ -105,18 +105,10 @@ export class Exchange implements OpenCall {
   /** Begins. `ended` is called once, when nothing of the call is left open. */
   start(ended: () => void): void {
     this.#ended = ended;
-    this.#messages.response.on('close', () => this.connectionClosed());
+    this.#messages.response.onClose = () => this.#end('client-abort');
     const { repeated, single } = this.#headers;
     if (repeated === undefined) proveUser(this.#context.userTokens, single, (proof) => this.#begin(proof));
     else this.#deny(repeatedHeader(repeated));
-  }
-
-  /**
-   * The caller's connection is gone, or the answer is complete. Of requests that wait behind another on one connection
-   * (pipelining) only the connection tells.
-   */
-  connectionClosed(): void {
-    this.#end('client-abort');
   }
 
   /** See `Forwarding.topUp`. */
@@ -126,9 +118,7 @@ export class Exchange implements OpenCall {
 
   /** The process is stopping: a call that is held is denied now, others may still end by themselves. */
   stopIfHeld(): void {
-    const denial = this.#pending?.stop(
-      stopping(this.#context.connectionOf(this.#messages.request.socket).id),
-    );
+    const denial = this.#pending?.stop(stopping(this.#messages.connection.id));
     if (denial !== undefined) this.#answer(denial);
   }
 
@@ -156,7 +146,7 @@ export class Exchange implements OpenCall {
       return;
     }
     if (proof.kind === 'verified') this.#verifiedUser = proof.user;
-    const route = routeOf(this.#upstream.service, this.#messages.request.method ?? '', this.#target.path);
+    const route = routeOf(this.#upstream.service, this.#messages.request.method, this.#target.path);
     switch (route.kind) {
       case 'invalid':
         this.#deny(malformed(route.problem));
@@ -182,7 +172,7 @@ export class Exchange implements OpenCall {
       if (this.#ended === undefined) return;
       if (parsed.kind === 'refused') this.#deny(parsed.refusal);
       else if (parsed.kind === 'parsed') this.#decide({ facts: parsed.facts, endpoint });
-      else if (parsed.kind === 'too-large') this.#decideUnread(parsed.body);
+      else this.#decideUnread(parsed.body);
     });
   }
 
@@ -248,7 +238,7 @@ export class Exchange implements OpenCall {
   #identify(content: RequestContent): Call {
     const { agent, upstream, path } = this.#target;
     const { service } = this.#upstream;
-    const target = { agent, upstream, service, method: this.#messages.request.method ?? '', path };
+    const target = { agent, upstream, service, method: this.#messages.request.method, path };
     return identify(this.#context.workload, this.#headers.single, target, content);
   }
 
@@ -305,8 +295,7 @@ export class Exchange implements OpenCall {
   }
 
   #answer(denial: Denial): void {
-    const { request, response } = this.#messages;
-    sendRefusal(request, response, this.#toAnswer(denial));
+    sendAnswer(this.#messages.response, this.#toAnswer(denial));
   }
 
   #toAnswer({ refusal, decisionId }: Denial): Answer {
@@ -325,7 +314,7 @@ export class Exchange implements OpenCall {
     const keys = service.keyHeaders.map((name) => this.#headers.single.get(name)).join('\n');
     return {
       digest: hashString(`${call.agent}\n${call.user}\n${call.session}\n${keys}\n${content}`),
-      connection: this.#context.connectionOf(this.#messages.request.socket),
+      connection: this.#messages.connection,
       repeats: repeatsOf(service, this.#headers.single),
     };
   }

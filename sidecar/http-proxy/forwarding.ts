@@ -1,37 +1,41 @@
 // An allowed request on its way to its upstream, and the answer on its way back. Whatever happens, it ends once, and its calls are
 // settled then.
 
-import type { Dispatcher } from 'undici';
 import type { Refusal } from '../../core/refusal.ts';
 import type { CallOutcome } from '../call/call-observer.ts';
 import type { Denial } from '../call/deny.ts';
+import type { OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
+import type { Fields } from '../http1/fields.ts';
+import type { ResponseHead } from '../http1/head.ts';
+import type { Messages } from '../http1/request-handler.ts';
 import type { Answer, AnswerHead, UsageReader } from '../protocol/protocol.ts';
 import { whenRead } from '../protocol/when-read.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { upstreamFailed } from '../upstream/upstream-error.ts';
-import { drain, sendRefusal } from './answer-sender.ts';
-import { AskingHandler } from './asking-handler.ts';
+import { sendAnswer } from './answer-sender.ts';
 import type { Failure } from './call-use.ts';
 import { showLimits } from './client-limits.ts';
 import type { ForwardedCall } from './forwarded-call.ts';
-import { readAnswerHeaders, readTrailers, toReasonPhrase } from './header-pass.ts';
+import { readAnswerHeaders } from './header-pass.ts';
 import type { ProxyContext } from './http-proxy.ts';
 import { appendLimitHeaders } from './limit-headers.ts';
 import { isRedirect } from './redirects.ts';
-import type { Messages } from './request-body.ts';
 import type { UpstreamTarget } from './target.ts';
 
 /** Informational answers forwarded; an upstream that sends more would fill our memory before its head. */
 const MAX_INFORMATIONAL = 16;
+
+/** How servers answer a field that they do not know. */
+const UNKNOWN_FIELD: ReadonlySet<number> = new Set([400, 422]);
 
 /** What is forwarded. */
 export type ForwardedRequest = {
   readonly messages: Messages;
   readonly upstream: Upstream;
   readonly target: UpstreamTarget;
-  readonly request: Dispatcher.DispatchOptions;
+  readonly request: OutgoingRequest;
   /** Makes the same, asking for usage in its stream; undefined where that is not needed. Its copy of the body is not kept. */
-  readonly toAskingRequest: (() => Dispatcher.DispatchOptions) | undefined;
+  readonly toAskingRequest: (() => OutgoingRequest) | undefined;
   readonly decisionId: string;
   readonly calls: readonly ForwardedCall[];
   /** The cap on output tokens that we wrote into the body; undefined where it is the caller's. */
@@ -45,12 +49,13 @@ export type ForwardedRequest = {
   toAnswer(denial: Denial): Answer;
 };
 
-export class Forwarding implements Dispatcher.DispatchHandler {
+export class Forwarding implements ResponseHandler {
   readonly #context: ProxyContext;
   readonly #forwarded: ForwardedRequest;
   readonly #response: Messages['response'];
   #state: 'sent' | 'answering' | 'done' = 'sent';
-  #controller: Dispatcher.DispatchController | undefined;
+  #transfer: Transfer | undefined;
+  #wasSent = false;
   #reader: UsageReader | undefined;
   #status = 0;
   #informational = 0;
@@ -69,26 +74,17 @@ export class Forwarding implements Dispatcher.DispatchHandler {
 
   /** Sends the request. */
   start(): void {
-    const { request, toAskingRequest, calls } = this.#forwarded;
-    if (toAskingRequest === undefined) this.#dispatch(request, this);
-    else this.#dispatch(toAskingRequest(), new AskingHandler(this, () => this.#sendUnasked()));
+    const { upstream, request, toAskingRequest, calls } = this.#forwarded;
+    this.#transfer = upstream.dispatcher.dispatch(toAskingRequest?.() ?? request, this);
     for (const { allowed } of calls) allowed.record();
   }
 
-  #dispatch(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): void {
-    try {
-      this.#forwarded.upstream.dispatcher.dispatch(request, handler);
-    } catch (error) {
-      // What undici refuses to send (a header it calls invalid) never left.
-      this.#fail(error);
-    }
-  }
-
-  /** The upstream refused the request, and may have done so because it asked for usage. */
+  /** The upstream refused the request, maybe because it asked for usage, which its caller never did: it is sent again as it came. */
   #sendUnasked(): void {
-    if (this.#state === 'done') return;
+    const { upstream, request } = this.#forwarded;
     this.#isAsking = false;
-    this.#dispatch(this.#forwarded.request, this);
+    this.#transfer?.abort();
+    this.#transfer = upstream.dispatcher.dispatch(request, this);
   }
 
   /** It goes on, whether bytes come or not: what its calls hold keeps up with them. To be called every second. */
@@ -110,41 +106,35 @@ export class Forwarding implements Dispatcher.DispatchHandler {
     if (this.#state === 'done') return;
     this.#reader?.end();
     this.#settle(outcome);
-    this.#controller?.abort(new Error('the caller has gone'));
+    this.#transfer?.abort();
   }
 
-  onRequestStart(controller: Dispatcher.DispatchController): void {
-    this.#controller = controller;
-    if (this.#state === 'done') controller.abort(new Error('the caller has gone'));
+  onSent(): void {
+    this.#wasSent = true;
   }
 
-  onResponseStart(
-    _controller: Dispatcher.DispatchController,
-    status: number,
-    headers: Record<string, string | string[] | undefined>,
-    statusText?: string,
-  ): void {
-    if (this.#state === 'done') return;
-    const read = readAnswerHeaders(headers);
-    if (status < 200) {
-      this.#inform(status, read.forwarded);
-      return;
-    }
+  onHead(head: ResponseHead): void {
+    if (head.status < 200) this.#inform(head);
+    else if (this.#isAsking && UNKNOWN_FIELD.has(head.status)) this.#sendUnasked();
+    else this.#begin(head);
+  }
+
+  #begin({ status, reason, fields }: ResponseHead): void {
+    const { forwarded: out, contentType, contentEncoding, contentLength } = readAnswerHeaders(fields);
     const { messages, upstream, toAskingRequest, createReader } = this.#forwarded;
     this.#state = 'answering';
     this.#status = status;
     if (toAskingRequest !== undefined && !this.#isAsking && status < 400)
       this.#context.usageRefusers.add(upstream);
-    this.#reader = createReader({ ...read, status }, this.#isAsking);
-    const out = read.forwarded;
+    this.#reader = createReader({ status, contentType, contentEncoding }, this.#isAsking);
     if (isRedirect(status)) this.#leadBack(out);
-    if (read.contentLength !== undefined && !this.#isAsking) out.push('content-length', read.contentLength);
+    if (contentLength !== undefined && !this.#isAsking) out.push('content-length', contentLength);
     this.#appendOwn(out, status);
     // An answer before the end of the request: what else its caller sends has nowhere to go.
-    if (!messages.request.complete) out.push('connection', 'close');
-    this.#response.writeHead(status, toReasonPhrase(statusText), out);
+    if (!messages.body.isComplete) this.#response.keepsAlive = false;
+    this.#response.begin(status, out, reason);
     // The head of a stream goes out at once; that of a plain answer travels with its first bytes.
-    if (read.contentType.startsWith('text/event-stream')) this.#response.flushHeaders();
+    if (contentType.startsWith('text/event-stream')) this.#response.flushHead();
   }
 
   /** What we say of the call, beside what the provider says. */
@@ -171,52 +161,40 @@ export class Forwarding implements Dispatcher.DispatchHandler {
   }
 
   /** Forwards an informational answer. Switching protocols is not forwarded, nor is a flood. */
-  #inform(status: number, headers: string[]): void {
-    if (status > 101 && ++this.#informational <= MAX_INFORMATIONAL) {
-      this.#response.writeInformation(status, headers);
-    }
+  #inform({ status, fields }: ResponseHead): void {
+    if (status > 101 && ++this.#informational <= MAX_INFORMATIONAL)
+      this.#response.inform(status, readAnswerHeaders(fields).forwarded);
   }
 
-  onResponseData(controller: Dispatcher.DispatchController, chunk: Buffer): void {
-    if (this.#state !== 'answering') return;
+  onData(data: Buffer): void {
     const reader = this.#reader;
-    const out = reader === undefined ? chunk : reader.push(chunk);
-    if (out.length > 0 && !this.#response.write(out)) {
-      controller.pause();
-      this.#response.once('drain', () => this.#resume(controller));
+    this.#response.write(reader?.push(data) ?? data);
+    if (this.#response.isBehind) {
+      this.#transfer?.pause();
+      this.#response.onDrain = () => this.#resume();
     }
     if (reader?.isBehind) {
-      controller.pause();
-      whenRead(reader, () => this.#resume(controller));
+      this.#transfer?.pause();
+      whenRead(reader, () => this.#resume());
     }
   }
 
   /** Goes on when neither the caller nor the reader is behind. */
-  #resume(controller: Dispatcher.DispatchController): void {
-    if (!this.#response.writableNeedDrain && !this.#reader?.isBehind) controller.resume();
+  #resume(): void {
+    if (!this.#response.isBehind && !this.#reader?.isBehind) this.#transfer?.resume();
   }
 
-  onResponseEnd(
-    _controller: Dispatcher.DispatchController,
-    trailers: Record<string, string | string[] | undefined>,
-  ): void {
-    if (this.#state !== 'answering') return;
-    const { request } = this.#forwarded.messages;
-    const rest = this.#reader?.end();
-    const pairs = readTrailers(trailers);
-    if (pairs.length > 0) this.#response.addTrailers(pairs);
-    if (rest !== undefined && rest.length > 0) this.#response.write(rest);
-    if (request.complete) this.#response.end();
-    else {
-      // Else an answer without a body would wait for it.
-      this.#response.flushHeaders();
-      drain(request, () => this.#response.end());
-    }
+  onEnd(data: Buffer, trailers: Fields): void {
+    const reader = this.#reader;
+    const out = reader === undefined || data.length === 0 ? data : reader.push(data);
+    const held = reader?.end();
+    const last = held === undefined || held.length === 0 ? out : Buffer.concat([out, held]);
+    this.#response.end(last, readAnswerHeaders(trailers).forwarded);
     // The caller waits for none of this.
     this.#settle('complete');
   }
 
-  onResponseError(_controller: Dispatcher.DispatchController, error: Error): void {
+  onError(error: unknown): void {
     if (this.#state === 'done') return;
     if (this.#state === 'answering') {
       // Too late for an answer of ours: the caller sees what we saw, a transfer that broke.
@@ -230,11 +208,11 @@ export class Forwarding implements Dispatcher.DispatchHandler {
 
   /** No answer came. */
   #fail(error: unknown): void {
-    const { messages, decisionId, toAnswer } = this.#forwarded;
-    const refusal: Refusal = upstreamFailed(error, this.#controller !== undefined);
+    const { decisionId, toAnswer } = this.#forwarded;
+    const refusal: Refusal = upstreamFailed(error, this.#wasSent);
     const answer = toAnswer({ refusal, decisionId });
     this.#settle('upstream-failed', { reason: refusal.reason, status: answer.status });
-    sendRefusal(messages.request, this.#response, answer);
+    sendAnswer(this.#response, answer);
   }
 
   /** Settles it as soon as what came is read. */
@@ -254,7 +232,7 @@ export class Forwarding implements Dispatcher.DispatchHandler {
     const { calls, isBackground, upstream } = this.#forwarded;
     const end = {
       outcome,
-      wasSent: this.#controller !== undefined,
+      wasSent: this.#wasSent,
       status: this.#status,
       reader: this.#reader,
       isBackground,

@@ -1,5 +1,6 @@
 // One pass over the headers of a message: what is forwarded, and what we need to know.
 
+import { type Fields, fieldValue } from '../http1/fields.ts';
 import { IN_BODY, type Service } from '../protocol/providers.ts';
 import { CLIENT_LIMITS } from './client-limits.ts';
 
@@ -136,67 +137,30 @@ export type AnswerHeaders = {
   readonly contentLength: string | undefined;
 };
 
-/** Reads an answer's headers as undici gives them (lower-case names). Nobody but us may speak as flyball. */
-export function readAnswerHeaders(
-  headers: Readonly<Record<string, string | string[] | undefined>>,
-): AnswerHeaders {
+/** Reads the headers or the trailers of an answer; names are forwarded in lower case. Nobody but us may speak as flyball. */
+export function readAnswerHeaders(fields: Fields): AnswerHeaders {
   const forwarded: string[] = [];
-  const connection = headers.connection;
-  const named = connection === undefined ? undefined : new Set(tokens(String(connection)));
-  for (const name in headers) {
-    const value = headers[name];
-    if (value === undefined || staysHere(name, named)) continue;
-    if (typeof value === 'string') forwarded.push(name, value);
-    else forwarded.push(...value.flatMap((one) => [name, one]));
+  const named = namedByConnection(fields);
+  let contentType: string | undefined;
+  let contentEncoding: string | undefined;
+  let contentLength: string | undefined;
+  for (let i = 0; i + 1 < fields.length; i += 2) {
+    const name = (fields[i] as string).toLowerCase();
+    const value = fields[i + 1] as string;
+    if (name === 'content-type') contentType ??= value;
+    else if (name === 'content-encoding') contentEncoding ??= value;
+    else if (name === 'content-length') contentLength ??= value;
+    if (!staysHere(name, named)) forwarded.push(name, value);
   }
-  return {
-    forwarded,
-    contentType: firstValue(headers['content-type']) ?? '',
-    contentEncoding: firstValue(headers['content-encoding']) ?? '',
-    contentLength: firstValue(headers['content-length']),
-  };
-}
-
-/** The trailers of an answer for the caller, as pairs. */
-export function readTrailers(
-  trailers: Readonly<Record<string, string | string[] | undefined>>,
-): [name: string, value: string][] {
-  const pairs: [string, string][] = [];
-  for (const name in trailers) {
-    if (staysHere(name, undefined)) continue;
-    for (const value of [trailers[name] ?? []].flat()) pairs.push([name, value]);
-  }
-  return pairs;
-}
-
-/**
- * The reason phrase as Node takes it: one character for each byte. undici decodes it as UTF-8; phrases in other
- * encodings lose their special characters.
- */
-export function toReasonPhrase(statusText: string | undefined): string | undefined {
-  if (statusText === undefined || PLAIN.test(statusText)) return statusText;
-  return Buffer.from(statusText).toString('latin1');
-}
-
-const PLAIN = /^[\t\x20-\x7e]*$/;
-
-/** The value of a header; of several the first. */
-export function firstValue(value: string | string[] | undefined): string | undefined {
-  return Array.isArray(value) ? value[0] : value;
+  return { forwarded, contentType: contentType ?? '', contentEncoding: contentEncoding ?? '', contentLength };
 }
 
 /** Headers that Connection headers name besides the usual ones; undefined where there are only the usual ones. */
-function namedByConnection(raw: readonly string[]): Set<string> | undefined {
-  let named: Set<string> | undefined;
-  for (let i = 0; i + 1 < raw.length; i += 2) {
-    const name = raw[i] as string;
-    if (name.length !== 10 || name.toLowerCase() !== 'connection') continue;
-    const value = (raw[i + 1] as string).toLowerCase();
-    if (value === 'keep-alive' || value === 'close') continue;
-    named ??= new Set();
-    for (const token of tokens(value)) named.add(token);
-  }
-  return named;
+function namedByConnection(fields: Fields): Set<string> | undefined {
+  const value = fieldValue(fields, 'connection');
+  return value === undefined || value === 'keep-alive' || value === 'close'
+    ? undefined
+    : new Set(tokens(value));
 }
 
 function tokens(value: string): string[] {

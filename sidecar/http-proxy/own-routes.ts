@@ -1,15 +1,16 @@
 // The sidecar's own endpoints: what an agent may ask about itself, and an operator about all.
 
-import type { ServerResponse } from 'node:http';
 import type { Refusal } from '../../core/refusal.ts';
 import type { ProviderAddress } from '../../wire/base-urls.ts';
 import { identityInvalid } from '../call/refusals.ts';
+import { fieldValue } from '../http1/fields.ts';
+import type { OutgoingResponse } from '../http1/outgoing-response.ts';
+import type { Messages } from '../http1/request-handler.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import type { ViewQuery } from '../views/limits-view.ts';
-import { firstValue } from './header-pass.ts';
+import { sendAnswer } from './answer-sender.ts';
 import { unknownRoute } from './http-refusals.ts';
-import type { Messages } from './request-body.ts';
 
 /** What the endpoints answer from: JSON-ready data. An agent that is undefined was not named in the path. */
 export interface OwnRoutes {
@@ -55,7 +56,7 @@ export function answerOwn(
     return;
   }
   if (isRead && target.path === '/v1/limits') {
-    const header = (name: string): string | undefined => firstValue(request.headers[name]);
+    const header = (name: string): string | undefined => fieldValue(request.fields, name);
     proveUser(userTokens, { get: header }, (proof) => {
       if (proof.kind === 'refused') refuse(identityInvalid(proof.detail));
       else sendJson(response, 200, own.limits(limitsQuery(target, proof, header)));
@@ -94,12 +95,10 @@ function viewOf(own: OwnRoutes, { agent, path }: OwnTarget): unknown {
   }
 }
 
-function sendJson(response: ServerResponse, status: number, body: unknown): void {
-  const text = `${JSON.stringify(body)}\n`;
-  response.writeHead(status, {
-    'content-type': 'application/json',
-    'content-length': Buffer.byteLength(text),
-    'cache-control': 'no-store',
-  });
-  response.end(text);
+function sendJson(response: OutgoingResponse, status: number, body: unknown): void {
+  const headers = [
+    ['content-type', 'application/json'],
+    ['cache-control', 'no-store'],
+  ] as const;
+  sendAnswer(response, { status, headers, body: `${JSON.stringify(body)}\n` });
 }

@@ -2,36 +2,39 @@
 
 import type { Refusal } from '../../core/refusal.ts';
 import { malformed } from '../call/refusals.ts';
+import { fieldValue } from '../http1/fields.ts';
+import type { Messages } from '../http1/request-handler.ts';
 import { decodeRequestBody, toCoding } from '../protocol/content-encoding.ts';
 import type { Endpoint, RequestFacts } from '../protocol/protocol.ts';
-import { type Messages, readBody } from './request-body.ts';
 
 export type ParsedBody =
   | { readonly kind: 'parsed'; readonly facts: RequestFacts }
   | { readonly kind: 'refused'; readonly refusal: Refusal }
   /** It is larger than is read. `body` is all of it where it came whole and is larger only when it is decoded; else it is still to be sent. */
-  | { readonly kind: 'too-large'; readonly body: Buffer | undefined }
-  /** The client went away before the end of the body. */
-  | { readonly kind: 'gone' };
+  | { readonly kind: 'too-large'; readonly body: Buffer | undefined };
 
-/** Reads and parses; calls `done` once. `maxBytes` bounds the body as sent and as decoded. */
+/**
+ * Reads and parses; calls `done` once, unless the caller leaves first. `maxBytes` bounds the body as sent and as decoded. Of a
+ * declared length above it nothing is asked for.
+ */
 export function readParsedBody(
-  messages: Messages,
+  { request, body }: Messages,
   endpoint: Endpoint,
   maxBytes: number,
   done: (parsed: ParsedBody) => void,
 ): void {
-  readBody(messages, maxBytes, (read) => {
-    if (read.kind === 'gone') done(read);
-    else if (read.kind === 'too-large') done({ kind: 'too-large', body: undefined });
-    else
-      parseBody(
-        read.body,
-        endpoint,
-        { encoding: messages.request.headers['content-encoding'] ?? '', maxBytes },
-        done,
-      );
-  });
+  if (body.framing !== 'chunked' && body.framing > maxBytes) {
+    done({ kind: 'too-large', body: undefined });
+    return;
+  }
+  const encoding = fieldValue(request.fields, 'content-encoding') ?? '';
+  body.watch(() => {
+    const isTooLarge = body.waitingBytes > maxBytes;
+    if (!isTooLarge && !body.isComplete) return;
+    body.unwatch();
+    if (isTooLarge) done({ kind: 'too-large', body: undefined });
+    else parseBody(body.take(), endpoint, { encoding, maxBytes }, done);
+  }, maxBytes);
 }
 
 function parseBody(

@@ -1,12 +1,11 @@
 // What the upstream is asked: the caller's request as it came, but for the headers that are not its business.
 
-import type { Readable } from 'node:stream';
-import type { Dispatcher } from 'undici';
+import { NO_BYTES } from '../http1/body-piece.ts';
+import type { OutgoingRequest } from '../http1/dispatcher.ts';
+import type { Messages } from '../http1/request-handler.ts';
 import { applySplices, type Splice } from '../protocol/body-splice.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { RequestHeaders } from './header-pass.ts';
-import { askForBody, type Messages } from './request-body.ts';
-import { streamBody } from './streamed-body.ts';
 import type { UpstreamTarget } from './target.ts';
 
 /** What is known of a request beside its line. `body` is undefined for one that was not read. */
@@ -19,44 +18,37 @@ export type SentRequest = {
   readonly silenceMs: number;
 };
 
-/** The request for the upstream. To be called once: a body that was not read begins to flow. */
+/** The request for the upstream. A body that was not read is sent on as it comes. */
 export function toUpstreamRequest(
   messages: Messages,
-  { origin, paths, timeouts }: Upstream,
+  { paths, timeouts }: Upstream,
   target: UpstreamTarget,
   { headers: { forwarded }, body, splices, silenceMs }: SentRequest,
-): Dispatcher.DispatchOptions {
+): OutgoingRequest {
   const path = paths[target.below] + target.pathAndQuery;
+  const unread = messages.request.framing === 0 ? NO_BYTES : messages.body;
   return {
-    origin,
-    path: path.startsWith('/') ? path : `/${path}`,
-    method: (messages.request.method ?? 'GET') as Dispatcher.HttpMethod, // Node's parser accepts only real methods.
-    headers: forwarded,
-    body: body === undefined ? streamedBody(messages, forwarded) : applySplices(body, splices),
-    headersTimeout: timeouts.headersMs ?? silenceMs,
-    bodyTimeout: timeouts.bodyMs ?? silenceMs,
+    method: messages.request.method,
+    target: path.startsWith('/') ? path : `/${path}`,
+    fields: forwarded,
+    body: body === undefined ? unread : applySplices(body, splices),
+    headMs: timeouts.headersMs ?? silenceMs,
+    silenceMs: timeouts.bodyMs ?? silenceMs,
   };
 }
 
 /** The same request, asking for usage in its stream. That must come back readable: the extra event is taken out on the way. */
 export function askingForUsage(
-  request: Dispatcher.DispatchOptions,
+  request: OutgoingRequest,
   { headers: { forwarded, acceptEncodingAt }, body, splices }: SentRequest,
   splice: Splice,
-): Dispatcher.DispatchOptions {
+): OutgoingRequest {
   const headers = [...forwarded];
   if (acceptEncodingAt >= 0) headers[acceptEncodingAt] = 'identity';
   else headers.push('accept-encoding', 'identity');
-  return { ...request, headers, body: body === undefined ? null : applySplices(body, [...splices, splice]) };
-}
-
-/** The body as it comes, under the length that announced it; null where there is none. */
-function streamedBody(messages: Messages, headers: string[]): Readable | null {
-  const { request } = messages;
-  const length = request.headers['content-length'];
-  const isChunked = request.headers['transfer-encoding'] !== undefined;
-  if (!isChunked && !(Number(length) > 0)) return null;
-  if (length !== undefined) headers.push('content-length', length);
-  askForBody(messages);
-  return streamBody(request) as unknown as Readable; // undici takes any async iterable, its types do not say so.
+  return {
+    ...request,
+    fields: headers,
+    body: body === undefined ? NO_BYTES : applySplices(body, [...splices, splice]),
+  };
 }

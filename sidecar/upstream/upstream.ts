@@ -2,9 +2,11 @@
 
 import { readFileSync } from 'node:fs';
 import { getCACertificates } from 'node:tls';
-import { type Dispatcher, EnvHttpProxyAgent, Pool } from 'undici';
+import { EnvHttpProxyAgent, Pool } from 'undici';
 import { Problem } from '../../runtime/problem.ts';
+import type { Dispatcher } from '../http1/dispatcher.ts';
 import type { Service } from '../protocol/providers.ts';
+import { UndiciTransfer } from './undici-transfer.ts';
 
 /** One service that calls are forwarded to. */
 export type Upstream = {
@@ -65,10 +67,18 @@ export function createUpstream(name: string, url: URL, service: Service, options
     pipelining: 1,
     connect: { timeout: timeouts.connectMs, ...tls },
   };
-  const dispatcher =
+  const agent =
     proxy === undefined
       ? new Pool(url.origin, settings)
       : new EnvHttpProxyAgent({ ...settings, ...proxy, requestTls: tls });
+  const dispatcher: Dispatcher = {
+    dispatch: (request, handler) => {
+      const transfer = new UndiciTransfer(handler);
+      transfer.start(agent, url.origin, request);
+      return transfer;
+    },
+    destroy: () => agent.destroy(),
+  };
   const base = url.pathname.replace(/\/+$/, '');
   const root = base.endsWith(service.version) ? base.slice(0, base.length - service.version.length) : base;
   return {

@@ -77,12 +77,12 @@ describe('a caller that leaves before the report', () => {
   });
 
   it('frees every slot, also of requests that waited behind another on its connection', async () => {
-    const target = await start('{name: c, unit: Concurrency, max: 10, onLimit: {action: Deny}}');
+    const target = await start('{name: c, unit: Concurrency, max: 1, onLimit: {action: Deny}}');
     const body = JSON.stringify(chatBody({ stream: true }));
     const request = requestOf('POST /openai/v1/chat/completions', body, ['x-provider-fault: stall']);
     const client = connect(target.sidecar.port);
     await client.send(Buffer.concat(Array.from({ length: 10 }, () => request)));
-    await untilArrived(target, 10);
+    await untilArrived(target, 1);
     expect((await askChat(target, chatBody({}))).status).toBe(429);
     client.destroy();
     await untilOpen(target, 0);

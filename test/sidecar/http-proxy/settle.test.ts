@@ -378,8 +378,8 @@ describe('slots', () => {
       'x-provider-event-delay-ms: 600000',
     ]);
     await client.send(Buffer.concat([one, one, one]));
-    await untilArrived(governed, 3);
-    expect(await readGauges(governed)).toEqual([3, 0, 3]);
+    await untilArrived(governed, 1);
+    expect(await readGauges(governed)).toEqual([1, 0, 1]);
     client.destroy();
     await untilClear(governed);
     await untilOpen(governed, 0);

@@ -1,0 +1,28 @@
+// The decoder for each framing.
+
+import { type BodyDecoder, type BodyPiece, NO_BYTES } from './body-piece.ts';
+import { ChunkDecoder } from './chunk-decoder.ts';
+import { NO_FIELDS } from './fields.ts';
+import type { Framing } from './head.ts';
+
+/** A body that ends with its connection has no last piece. */
+export function createBodyDecoder(framing: Framing): BodyDecoder {
+  if (framing === 'chunked') return new ChunkDecoder();
+  return new LengthDecoder(framing === 'until-close' ? Number.POSITIVE_INFINITY : framing);
+}
+
+class LengthDecoder implements BodyDecoder {
+  #missingBytes: number;
+
+  constructor(length: number) {
+    this.#missingBytes = length;
+  }
+
+  read(bytes: Buffer): BodyPiece {
+    const end = this.#missingBytes;
+    this.#missingBytes -= bytes.length;
+    if (bytes.length < end) return { kind: 'more', data: bytes };
+    if (bytes.length === end) return { kind: 'last', data: bytes, trailers: NO_FIELDS, rest: NO_BYTES };
+    return { kind: 'last', data: bytes.subarray(0, end), trailers: NO_FIELDS, rest: bytes.subarray(end) };
+  }
+}

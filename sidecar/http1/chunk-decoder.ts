@@ -1,0 +1,105 @@
+// A chunked body (RFC 9112, 7.1). The chunks of one read are moved together in place, so a thousand small ones are one piece and one write.
+
+import type { BodyDecoder, BodyPiece } from './body-piece.ts';
+import { parseFields } from './fields.ts';
+import { declaredFraming } from './head.ts';
+import { HeadReader } from './head-reader.ts';
+
+const CR = 0x0d;
+const LF = 0x0a;
+const SEMICOLON = 0x3b;
+
+/** Of the line before a chunk, and of all trailers. */
+const MAX_TEXT_BYTES = 16 * 1_024;
+
+const TOKEN = "[\\w!#$%&'*+.^`|~-]+";
+const QUOTED = String.raw`"(?:[\t !#-[\]-~\x80-\xff]|\\[\t -~\x80-\xff])*"`;
+const EXTENSIONS = new RegExp(`^(?:;${TOKEN}(?:=(?:${TOKEN}|${QUOTED}))?)+$`);
+
+/** Trailers are read as a head that has this first line. */
+const LAST_CHUNK = Buffer.from('0\r\n');
+
+/** By byte; -1 for all but hexadecimal digits. */
+const DIGITS = Int8Array.from({ length: 256 }, (_, byte) =>
+  '0123456789abcdef'.indexOf(String.fromCharCode(byte).toLowerCase()),
+);
+
+/** What comes next. */
+type State = 'size' | 'extensions' | 'size-lf' | 'data' | 'data-cr' | 'data-lf' | 'trailers' | 'malformed';
+
+/** Extensions are checked and dropped. */
+export class ChunkDecoder implements BodyDecoder {
+  #state: State = 'size';
+  #missingBytes = 0;
+  #digits = 0;
+  #extensions = '';
+  #trailers: HeadReader | undefined;
+
+  read(bytes: Buffer): BodyPiece {
+    let at = 0;
+    let dataBytes = 0;
+    while (at < bytes.length && this.#state !== 'trailers' && this.#state !== 'malformed') {
+      if (this.#state === 'data') {
+        const moved = this.#moveData(bytes, at, dataBytes);
+        at += moved;
+        dataBytes += moved;
+      } else if (this.#state === 'extensions') at = this.#readExtensions(bytes, at);
+      else this.#state = this.#after(bytes[at++] ?? 0);
+    }
+    const data = bytes.subarray(0, dataBytes);
+    if (this.#state === 'trailers') return this.#readTrailers(data, bytes.subarray(at));
+    return { kind: this.#state === 'malformed' ? 'malformed' : 'more', data };
+  }
+
+  #moveData(bytes: Buffer, from: number, to: number): number {
+    const count = Math.min(this.#missingBytes, bytes.length - from);
+    bytes.copyWithin(to, from, from + count);
+    this.#missingBytes -= count;
+    if (this.#missingBytes === 0) this.#state = 'data-cr';
+    return count;
+  }
+
+  #after(byte: number): State {
+    if (this.#state === 'size') return this.#afterSizeByte(byte);
+    if (this.#state === 'data-cr') return byte === CR ? 'data-lf' : 'malformed';
+    if (byte !== LF) return 'malformed';
+    if (this.#state === 'data-lf') return 'size';
+    return this.#missingBytes === 0 ? 'trailers' : 'data';
+  }
+
+  #afterSizeByte(byte: number): State {
+    const digit = DIGITS[byte] ?? -1;
+    if (digit >= 0) {
+      this.#missingBytes = 16 * this.#missingBytes + digit;
+      const isBounded = ++this.#digits <= MAX_TEXT_BYTES && this.#missingBytes <= Number.MAX_SAFE_INTEGER;
+      return isBounded ? 'size' : 'malformed';
+    }
+    if (this.#digits === 0) return 'malformed';
+    this.#digits = 0;
+    if (byte === CR) return 'size-lf';
+    this.#extensions = ';';
+    return byte === SEMICOLON ? 'extensions' : 'malformed';
+  }
+
+  /** Returns where to read on. */
+  #readExtensions(bytes: Buffer, from: number): number {
+    const cr = bytes.indexOf(CR, from);
+    this.#extensions += bytes.toString('latin1', from, cr < 0 ? bytes.length : cr);
+    if (this.#extensions.length > MAX_TEXT_BYTES) this.#state = 'malformed';
+    else if (cr >= 0) this.#state = EXTENSIONS.test(this.#extensions) ? 'size-lf' : 'malformed';
+    return cr < 0 ? bytes.length : cr + 1;
+  }
+
+  #readTrailers(data: Buffer, bytes: Buffer): BodyPiece {
+    if (this.#trailers === undefined) {
+      this.#trailers = new HeadReader(MAX_TEXT_BYTES);
+      this.#trailers.read(LAST_CHUNK);
+    }
+    const read = this.#trailers.read(bytes);
+    if (read.kind !== 'complete') return { kind: read.kind === 'incomplete' ? 'more' : 'malformed', data };
+    const trailers = parseFields(read.text);
+    return trailers === undefined || declaredFraming(trailers) !== undefined
+      ? { kind: 'malformed', data }
+      : { kind: 'last', data, trailers, rest: read.rest };
+  }
+}

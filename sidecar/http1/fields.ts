@@ -1,0 +1,62 @@
+// Header and trailer lines (RFC 9112, 5). Text is latin1, one character for each byte, so that it is forwarded as it came.
+
+/** Alternating names and values, in their order and case. */
+export type Fields = readonly string[];
+
+export const NO_FIELDS: Fields = [];
+
+const LINES = /(?:[\w!#$%&'*+.^`|~-]+:[\t\x20-\x7e\x80-\xff]*\r\n)*\r\n$/y;
+const NOT_IN_VALUE = /[^\t\x20-\x7e\x80-\xff]/;
+
+/**
+ * The fields behind the first line of `text`, which ends with an empty line. Undefined where a line is folded, has a space before
+ * its colon, or holds a control character. No value keeps `text` in memory.
+ */
+export function parseFields(text: string): Fields | undefined {
+  let at = text.indexOf('\n') + 1;
+  LINES.lastIndex = at;
+  if (!LINES.test(text)) return undefined;
+  const fields: string[] = [];
+  while (at < text.length - 2) {
+    const colon = text.indexOf(':', at);
+    const end = text.indexOf('\r', colon);
+    fields.push(text.slice(at, colon), detached(withoutSpaces(text, colon + 1, end)));
+    at = end + 2;
+  }
+  return fields;
+}
+
+/** Not `trim`: that also takes 0xa0, the last byte of many characters in UTF-8. */
+function withoutSpaces(text: string, from: number, to: number): string {
+  let start = from;
+  let end = to;
+  while (start < end && text.charCodeAt(start) <= 0x20) start++;
+  while (start < end && text.charCodeAt(end - 1) <= 0x20) end--;
+  return text.slice(start, end);
+}
+
+/** A copy. In V8 a slice points into its string: the name of a user, kept as a key, would keep a whole head. */
+export function detached(slice: string): string {
+  return ` ${slice}`.slice(1);
+}
+
+/** The value of a field, of several joined by commas (RFC 9110, 5.3). `name` is in lower case. */
+export function fieldValue(fields: Fields, name: string): string | undefined {
+  let value: string | undefined;
+  for (let at = 0; at < fields.length; at += 2) {
+    const other = fields[at];
+    if (other?.length !== name.length || other.toLowerCase() !== name) continue;
+    value = value === undefined ? fields[at + 1] : `${value}, ${fields[at + 1]}`;
+  }
+  return value;
+}
+
+/** One line for each field. A character that no value may hold becomes a space, so no value can begin a line. */
+export function toFieldLines(fields: Fields): string {
+  let lines = '';
+  for (let at = 0; at < fields.length; at += 2) {
+    const value = fields[at + 1] ?? '';
+    lines += `${fields[at]}: ${NOT_IN_VALUE.test(value) ? value.split(NOT_IN_VALUE).join(' ') : value}\r\n`;
+  }
+  return lines;
+}

@@ -1,0 +1,60 @@
+// Finds the end of a head in bytes that come in pieces. The work is linear in the bytes, however they are cut.
+
+export type HeadResult =
+  /** `text` ends with the empty line; `rest` is what follows it. */
+  | { readonly kind: 'complete'; readonly text: string; readonly rest: Buffer }
+  | { readonly kind: 'incomplete' }
+  | { readonly kind: 'malformed' | 'too-large' };
+
+const END = '\r\n\r\n';
+const END_BYTES = Buffer.from(END);
+/** A control character, a bare LF or a bare CR. */
+const NOT_IN_HEAD = /[^\t\r\n\x20-\x7e\x80-\xff]|[^\r]\n|\r[^\n]/;
+
+/** Reads one head after another. Of no use after a head that is malformed or too large. */
+export class HeadReader {
+  readonly #maxBytes: number;
+  readonly #prefix: string;
+  #text = '';
+  /** The last characters of the text: the end of the head may have begun in them. */
+  #tail = '';
+
+  /** `prefix` is how every head begins. */
+  constructor(maxBytes: number, prefix = '') {
+    this.#maxBytes = maxBytes;
+    this.#prefix = prefix;
+  }
+
+  /** Part of a head has come. */
+  get hasBegun(): boolean {
+    return this.#text !== '';
+  }
+
+  /** Takes the next bytes. Another protocol is malformed at once, since it may never send an empty line. */
+  read(bytes: Buffer): HeadResult {
+    const from = this.hasBegun ? 0 : afterEmptyLines(bytes);
+    const found = bytes.indexOf(END_BYTES, from);
+    const piece = bytes.toString('latin1', from, found < 0 ? bytes.length : found + END.length);
+    const recent = this.#tail + piece;
+    const end = recent.indexOf(END);
+    const taken = end < 0 ? piece.length : end + END.length - this.#tail.length;
+    const text = this.#text + piece.slice(0, taken);
+    if (text.length > this.#maxBytes) return { kind: 'too-large' };
+    if (end < 0 && (NOT_IN_HEAD.test(recent) || this.#lacksPrefix(text))) return { kind: 'malformed' };
+    this.#text = end < 0 ? text : '';
+    this.#tail = end < 0 ? recent.slice(1 - END.length) : '';
+    return end < 0 ? { kind: 'incomplete' } : { kind: 'complete', text, rest: bytes.subarray(from + taken) };
+  }
+
+  #lacksPrefix(text: string): boolean {
+    const { length } = this.#prefix;
+    return this.#text.length < length && !this.#prefix.startsWith(text.slice(0, length));
+  }
+}
+
+/** Some programs end a body with a line end that they do not count (RFC 9112, 2.2). */
+function afterEmptyLines(bytes: Buffer): number {
+  let at = 0;
+  while (bytes[at] === 0x0d || bytes[at] === 0x0a) at++;
+  return at;
+}

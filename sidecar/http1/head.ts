@@ -1,0 +1,81 @@
+// What the head of a message says (RFC 9112). Whatever two parties could read in two ways is malformed.
+
+import { METHODS } from '../../runtime/node-http.ts';
+import { detached, type Fields, fieldValue, parseFields } from './fields.ts';
+
+/** Where a body ends: after so many bytes, at its last chunk, or with the connection. */
+export type Framing = number | 'chunked' | 'until-close';
+
+export type RequestHead = {
+  readonly method: string;
+  /** Printable ASCII; not checked further. */
+  readonly target: string;
+  /** Its caller knows no chunks and no informational responses. */
+  readonly isHttp10: boolean;
+  readonly fields: Fields;
+  readonly framing: Exclude<Framing, 'until-close'>;
+  /** Another request may follow on its connection. */
+  readonly keepsAlive: boolean;
+  /** The protocols that it wants to switch to. */
+  readonly upgrade: string | undefined;
+  /** The Expect header in lower case. */
+  readonly expectation: string | undefined;
+};
+
+export type ResponseHead = {
+  readonly status: number;
+  readonly reason: string;
+  readonly fields: Fields;
+};
+
+const KNOWN_METHODS: ReadonlySet<string> = new Set(METHODS);
+const REQUEST_LINE = /^([A-Z-]+) ([\x21-\x7e]+) HTTP\/1\.([01])\r\n/;
+/** Fifteen digits are exact as a number. */
+const LENGTH = /^\d{1,15}$/;
+const CLOSE = listing('close');
+const KEEP_ALIVE = listing('keep-alive');
+const UPGRADE = listing('upgrade');
+
+/** `text` ends with the empty line. Undefined where it is malformed. */
+export function parseRequestHead(text: string): RequestHead | undefined {
+  const [, method = '', target = '', minor] = REQUEST_LINE.exec(text) ?? [];
+  const fields = KNOWN_METHODS.has(method) ? parseFields(text) : undefined;
+  if (fields === undefined) return undefined;
+  const isHttp10 = minor === '0';
+  const framing = declaredFraming(fields);
+  if (framing === 'malformed' || (isHttp10 && framing === 'chunked')) return undefined;
+  const connection = fieldValue(fields, 'connection') ?? '';
+  return {
+    method,
+    target: detached(target),
+    isHttp10,
+    fields,
+    framing: framing ?? 0,
+    keepsAlive: keepsAlive(connection, isHttp10),
+    upgrade: UPGRADE.test(connection) ? fieldValue(fields, 'upgrade') : undefined,
+    expectation: isHttp10 ? undefined : fieldValue(fields, 'expect')?.toLowerCase(),
+  };
+}
+
+/** Whether a body follows the head of a response, whatever its fields say (RFC 9112, 6.3). */
+export function hasResponseBody(method: string, status: number): boolean {
+  return method !== 'HEAD' && status >= 200 && status !== 204 && status !== 304;
+}
+
+/** Undefined where the fields say nothing of it. One that is repeated has a comma in its value, and so is malformed. */
+export function declaredFraming(fields: Fields): number | 'chunked' | 'malformed' | undefined {
+  const length = fieldValue(fields, 'content-length');
+  const coding = fieldValue(fields, 'transfer-encoding');
+  if (coding !== undefined)
+    return length === undefined && coding.toLowerCase() === 'chunked' ? 'chunked' : 'malformed';
+  if (length === undefined) return undefined;
+  return LENGTH.test(length) ? Number(length) : 'malformed';
+}
+
+function keepsAlive(connection: string, isHttp10: boolean): boolean {
+  return !CLOSE.test(connection) && (!isHttp10 || KEEP_ALIVE.test(connection));
+}
+
+function listing(token: string): RegExp {
+  return new RegExp(`(?:^|,)[ \\t]*${token}[ \\t]*(?:,|$)`, 'i');
+}

@@ -1,0 +1,40 @@
+// A server of HTTP/1.1 on node:net. Why it is our own: docs/adr/0022-an-http-path-of-our-own.md.
+
+import { createServer, type Server } from 'node:net';
+import { listen } from '../../runtime/listen.ts';
+import { ConnectionSet } from './connection-set.ts';
+import type { RequestHandler, ServerBounds } from './request-handler.ts';
+import { ServerConnection } from './server-connection.ts';
+
+export class HttpServer {
+  readonly #server: Server;
+  readonly #connections = new ConnectionSet<ServerConnection>();
+
+  constructor(handler: RequestHandler, bounds: ServerBounds) {
+    let count = 0;
+    this.#server = createServer({ noDelay: true }, (socket) =>
+      this.#connections.add(new ServerConnection(socket, ++count, handler, bounds)),
+    );
+  }
+
+  /** From `listen` to `close`. */
+  get isListening(): boolean {
+    return this.#server.listening;
+  }
+
+  /** Resolves to the port in use. Rejects with the system's error (EADDRINUSE, EACCES). */
+  listen(host: string, port: number): Promise<number> {
+    return listen(this.#server, host, port);
+  }
+
+  /** Takes no new connections and closes the idle ones. Resolves when the others have ended too. */
+  close(): Promise<void> {
+    for (const { isIdle, socket } of this.#connections.all()) if (isIdle) socket.destroy();
+    return new Promise((resolve) => this.#server.close(() => resolve()));
+  }
+
+  /** Breaks every connection. */
+  destroyConnections(): void {
+    for (const { socket } of this.#connections.all()) socket.destroy();
+  }
+}

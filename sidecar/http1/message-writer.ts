@@ -1,0 +1,47 @@
+// Writes one message. A system call is the dearest part of a call, so head, framing and data leave in one.
+
+import type { Socket } from 'node:net';
+import { type Fields, toFieldLines } from './fields.ts';
+
+/** Up to here a copy into one string costs less than a write of several parts. */
+const MAX_COPIED_BYTES = 8 * 1_024;
+
+export class MessageWriter {
+  readonly #socket: Socket;
+  readonly #isChunked: boolean;
+  #unsentHead: string;
+
+  /** `head` ends with the empty line, and leaves with the first write. */
+  constructor(socket: Socket, head: string, isChunked: boolean) {
+    this.#socket = socket;
+    this.#unsentHead = head;
+    this.#isChunked = isChunked;
+  }
+
+  /** Writes a piece of the body; an empty one sends only the head. */
+  write(data: Buffer): void {
+    if (data.length > 0 || this.#unsentHead !== '') this.#send(data, '', undefined);
+  }
+
+  /** Writes the last piece; only chunks can have trailers. `written` is called later, when the system has it all or the write failed. */
+  end(data: Buffer, trailers: Fields, written?: () => void): void {
+    this.#send(data, this.#isChunked ? `0\r\n${toFieldLines(trailers)}\r\n` : '', written);
+  }
+
+  #send(data: Buffer, ending: string, written: (() => void) | undefined): void {
+    const socket = this.#socket;
+    const isChunk = this.#isChunked && data.length > 0;
+    const before = isChunk ? `${this.#unsentHead}${data.length.toString(16)}\r\n` : this.#unsentHead;
+    const after = isChunk ? `\r\n${ending}` : ending;
+    this.#unsentHead = '';
+    if (data.length <= MAX_COPIED_BYTES) {
+      socket.write(before + data.toString('latin1') + after, 'latin1', written);
+      return;
+    }
+    socket.cork();
+    if (before !== '') socket.write(before, 'latin1');
+    socket.write(data, written);
+    if (after !== '') socket.write(after, 'latin1');
+    socket.uncork();
+  }
+}

@@ -1,0 +1,117 @@
+// The response to one request. It chooses the framing, and whether the connection is kept.
+
+import type { Socket } from 'node:net';
+import { STATUS_CODES } from '../../runtime/node-http.ts';
+import { NO_BYTES } from './body-piece.ts';
+import { type Fields, fieldValue, NO_FIELDS, toFieldLines } from './fields.ts';
+import { hasResponseBody, type RequestHead } from './head.ts';
+import { type IncomingBody, READ_AHEAD_BYTES } from './incoming-body.ts';
+import { MessageWriter } from './message-writer.ts';
+
+/** The connection of a response. */
+export interface ResponseSink {
+  readonly socket: Socket;
+  /** How long it is kept without a request. */
+  readonly idleMs: number;
+  /** The system has all of the response. */
+  onWritten(): void;
+}
+
+/** Once its caller has left, whatever is written to it is dropped. */
+export class OutgoingResponse {
+  /** Called once, and never from one of these methods: the response is sent, or its caller has left. */
+  onClose: (() => void) | undefined;
+  /** Called when `isBehind` is over. */
+  onDrain: (() => void) | undefined;
+  /** Whether another request may follow. Set it to false before the head to close the connection. */
+  keepsAlive: boolean;
+  readonly #sink: ResponseSink;
+  readonly #request: RequestHead;
+  readonly #requestBody: IncomingBody;
+  /** From the head to the end. */
+  #writer: MessageWriter | undefined;
+  #hasBegun = false;
+  #hasBody = false;
+
+  constructor(sink: ResponseSink, request: RequestHead, requestBody: IncomingBody) {
+    this.#sink = sink;
+    this.#request = request;
+    this.#requestBody = requestBody;
+    this.keepsAlive = request.keepsAlive;
+  }
+
+  /** It has its head. */
+  get hasBegun(): boolean {
+    return this.#hasBegun;
+  }
+
+  /** The caller reads more slowly than is written. */
+  get isBehind(): boolean {
+    return this.#sink.socket.writableNeedDrain;
+  }
+
+  /** Sends an informational response, to a caller that knows them and has no final one. */
+  inform(status: number, fields: Fields): void {
+    const { socket } = this.#sink;
+    if (socket.writable && !this.#hasBegun && !this.#request.isHttp10)
+      socket.write(`${toHeadLines(status, fields)}\r\n`, 'latin1');
+  }
+
+  /** To be called once; the head leaves with the first write. Of framing and connection, `fields` may say only a true content-length. */
+  begin(status: number, fields: Fields, reason?: string): void {
+    const { socket, idleMs } = this.#sink;
+    this.#hasBegun = true;
+    this.#hasBody = hasResponseBody(this.#request.method, status);
+    const lacksLength = this.#hasBody && fieldValue(fields, 'content-length') === undefined;
+    const isChunked = lacksLength && !this.#request.isHttp10;
+    if ((lacksLength && !isChunked) || !isSkippable(this.#requestBody)) this.keepsAlive = false;
+    let head = toHeadLines(status, fields, reason);
+    if (fieldValue(fields, 'date') === undefined) head += dateLine();
+    head += this.keepsAlive
+      ? `connection: keep-alive\r\nkeep-alive: timeout=${Math.floor(idleMs / 1_000)}\r\n`
+      : 'connection: close\r\n';
+    head += isChunked ? 'transfer-encoding: chunked\r\n\r\n' : '\r\n';
+    this.#writer = new MessageWriter(socket, head, isChunked);
+  }
+
+  /** Sends the head in this turn of the event loop, with the body that follows at once or without. */
+  flushHead(): void {
+    process.nextTick(() => this.write(NO_BYTES));
+  }
+
+  write(data: Buffer): void {
+    if (this.#sink.socket.writable) this.#writer?.write(this.#hasBody ? data : NO_BYTES);
+  }
+
+  /** Writes the last piece of the body. */
+  end(data: Buffer, trailers = NO_FIELDS): void {
+    const sink = this.#sink;
+    if (sink.socket.writable)
+      this.#writer?.end(this.#hasBody ? data : NO_BYTES, trailers, () => sink.onWritten());
+    this.#writer = undefined;
+  }
+
+  /** Breaks the transfer, and its connection. */
+  destroy(): void {
+    this.#sink.socket.destroy();
+  }
+}
+
+/** The status line and the fields, without the empty line. */
+export function toHeadLines(status: number, fields: Fields, reason = STATUS_CODES[status] ?? ''): string {
+  return `HTTP/1.1 ${status} ${reason}\r\n${toFieldLines(fields)}`;
+}
+
+/** Whether what is missing of a body is short and on its way, so that the next request can be read behind it. */
+function isSkippable({ isComplete, isWithheld, framing }: IncomingBody): boolean {
+  return isComplete || (!isWithheld && framing !== 'chunked' && framing <= READ_AHEAD_BYTES);
+}
+
+let lastDate = { second: 0, line: '' };
+
+/** Every response has one (RFC 9110, 6.6.1). */
+function dateLine(): string {
+  const second = Math.floor(Date.now() / 1_000);
+  if (second !== lastDate.second) lastDate = { second, line: `date: ${new Date().toUTCString()}\r\n` };
+  return lastDate.line;
+}

@@ -1,0 +1,182 @@
+// One connection of a caller. It serves one request at a time: pipelined ones wait, unparsed, for the response before them.
+
+import type { Socket } from 'node:net';
+import { createBodyDecoder } from './body-decoder.ts';
+import { type BodyDecoder, NO_BYTES } from './body-piece.ts';
+import { NO_DEADLINE, type TimedConnection } from './connection-set.ts';
+import { NO_FIELDS } from './fields.ts';
+import { parseRequestHead, type RequestHead } from './head.ts';
+import { HeadReader } from './head-reader.ts';
+import { type BodySource, IncomingBody, READ_AHEAD_BYTES } from './incoming-body.ts';
+import { MessageWriter } from './message-writer.ts';
+import { OutgoingResponse, type ResponseSink, toHeadLines } from './outgoing-response.ts';
+import type { Messages, RequestFault, RequestHandler, ServerBounds } from './request-handler.ts';
+
+/** Behind an early response so much of the request is dropped: a close with unread bytes is a reset, which may cost the response. */
+const MAX_DROPPED_BYTES = 8 * 1_024 * 1_024;
+const MAX_DROPPING_MS = 2_000;
+
+/** Beyond the idle time that was announced, for a request that is on its way. */
+const IDLE_MARGIN_MS = 1_000;
+
+export class ServerConnection implements TimedConnection, BodySource, ResponseSink {
+  readonly socket: Socket;
+  readonly idleMs: number;
+  deadlineMs: number;
+  readonly #handler: RequestHandler;
+  readonly #bounds: ServerBounds;
+  readonly #named: { readonly id: number; isOpen: boolean };
+  readonly #heads: HeadReader;
+  /** When the first byte of the request was read; undefined between requests. */
+  #startMs: number | undefined;
+  #current: Messages | undefined;
+  /** While the body of the request comes. */
+  #decoder: BodyDecoder | undefined;
+  /** What came behind the request. */
+  #pipelined = NO_BYTES;
+  #isPaused = false;
+
+  constructor(socket: Socket, id: number, handler: RequestHandler, bounds: ServerBounds) {
+    this.socket = socket;
+    this.idleMs = bounds.idleMs;
+    this.deadlineMs = performance.now() + bounds.headMs;
+    this.#handler = handler;
+    this.#bounds = bounds;
+    this.#named = { id, isOpen: true };
+    this.#heads = new HeadReader(bounds.maxHeadBytes);
+    // A caller that only closes its side cannot be told from one that has left.
+    const close = (): void => this.#close();
+    socket.on('end', close).on('error', close).on('close', close);
+    socket.on('data', (bytes: Buffer) => this.#read(bytes));
+    socket.on('drain', () => this.#current?.response.onDrain?.());
+  }
+
+  /** No request has begun. */
+  get isIdle(): boolean {
+    return this.#current === undefined && !this.#heads.hasBegun;
+  }
+
+  onDeadline(): void {
+    if (this.isIdle || !this.socket.writable) this.socket.destroy();
+    else this.#fail('too-slow');
+  }
+
+  askForBody(): void {
+    this.#current?.response.inform(100, NO_FIELDS);
+  }
+
+  adjustFlow(): void {
+    const isFull = this.#pipelined.length > READ_AHEAD_BYTES || this.#current?.body.isFull === true;
+    if (isFull === this.#isPaused) return;
+    this.#isPaused = isFull;
+    if (isFull) this.socket.pause();
+    else this.socket.resume();
+  }
+
+  onWritten(): void {
+    const body = this.#current?.body;
+    if (body === undefined || body.isComplete || body.isWithheld) this.#next();
+    else this.#drop(body);
+  }
+
+  #read(bytes: Buffer): void {
+    if (!this.socket.writable) return;
+    if (this.#current === undefined) this.#readHead(bytes);
+    else if (this.#decoder !== undefined) this.#readBody(this.#decoder, this.#current.body, bytes);
+    else this.#pipelined = Buffer.concat([this.#pipelined, bytes]);
+    this.adjustFlow();
+  }
+
+  #readHead(bytes: Buffer): void {
+    const read = this.#heads.read(bytes);
+    if (read.kind === 'complete') this.#begin(parseRequestHead(read.text), read.rest);
+    else if (read.kind !== 'incomplete') this.#fail(read.kind);
+    else if (this.#heads.hasBegun) this.#allow(this.#bounds.headMs);
+  }
+
+  /** Gives the request so much time from its first byte. */
+  #allow(durationMs: number): void {
+    this.#startMs ??= performance.now();
+    this.deadlineMs = this.#startMs + durationMs;
+  }
+
+  #begin(request: RequestHead | undefined, rest: Buffer): void {
+    if (request === undefined) {
+      this.#fail('malformed');
+      return;
+    }
+    const body = new IncomingBody(request, this);
+    const messages = {
+      request,
+      body,
+      response: new OutgoingResponse(this, request, body),
+      connection: this.#named,
+    };
+    this.#current = messages;
+    this.#decoder = createBodyDecoder(request.framing);
+    this.#readBody(this.#decoder, body, rest);
+    if (!this.#named.isOpen) return;
+    if (!body.isComplete) this.#allow(this.#bounds.requestMs);
+    this.#handler.onRequest(messages);
+  }
+
+  #readBody(decoder: BodyDecoder, body: IncomingBody, bytes: Buffer): void {
+    const piece = decoder.read(bytes);
+    if (piece.kind === 'last') {
+      this.#decoder = undefined;
+      this.#pipelined = piece.rest;
+      this.#startMs = undefined;
+      this.deadlineMs = NO_DEADLINE;
+    }
+    if (piece.kind === 'malformed') this.#fail('malformed');
+    else body.push(piece.data, piece.kind === 'last');
+  }
+
+  #drop(body: IncomingBody): void {
+    const maxBytesRead = this.socket.bytesRead + MAX_DROPPED_BYTES;
+    this.deadlineMs = performance.now() + MAX_DROPPING_MS;
+    body.watch(() => {
+      body.take();
+      if (body.isComplete) this.#next();
+      else if (this.socket.bytesRead > maxBytesRead) this.#close();
+    });
+  }
+
+  /** The request is over: the next one is served, or the connection ends. */
+  #next(): void {
+    if (this.#current?.response.keepsAlive !== true) {
+      this.#close();
+      return;
+    }
+    const bytes = this.#pipelined;
+    this.#release();
+    if (bytes.length > 0) this.#read(bytes);
+  }
+
+  /** The fault is reported where the caller can tell what the response is for. */
+  #fail(fault: RequestFault): void {
+    if (this.#current?.response.hasBegun !== true) {
+      const { status, fields, body } = this.#handler.onFault(fault, this.#current?.request);
+      new MessageWriter(this.socket, `${toHeadLines(status, fields)}connection: close\r\n\r\n`, false).write(
+        body,
+      );
+    }
+    this.#close();
+  }
+
+  /** What was written still leaves, within the idle time. */
+  #close(): void {
+    if (!this.#named.isOpen) return;
+    this.#named.isOpen = false;
+    this.socket.destroySoon();
+    this.#release();
+  }
+
+  #release(): void {
+    const response = this.#current?.response;
+    this.#current = undefined;
+    this.#pipelined = NO_BYTES;
+    this.deadlineMs = performance.now() + this.idleMs + IDLE_MARGIN_MS;
+    response?.onClose?.();
+  }
+}

@@ -1,0 +1,94 @@
+// One request that undici sends.
+
+import { Readable } from 'node:stream';
+import type { Dispatcher as Undici } from 'undici';
+import { NO_BYTES } from '../http1/body-piece.ts';
+import type { OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
+import type { Fields } from '../http1/fields.ts';
+import { IncomingBody } from '../http1/incoming-body.ts';
+
+type Controller = Undici.DispatchController;
+type Headers = Record<string, string | string[] | undefined>;
+
+export class UndiciTransfer implements Transfer, Undici.DispatchHandler {
+  /** Undefined after the end. */
+  #handler: ResponseHandler | undefined;
+  #controller: Controller | undefined;
+
+  constructor(handler: ResponseHandler) {
+    this.#handler = handler;
+  }
+
+  /** Sends the request, unless it was aborted. */
+  start(agent: Undici, origin: string, request: OutgoingRequest): void {
+    if (this.#handler === undefined) return;
+    const { method, target: path, fields, body, headMs: headersTimeout, silenceMs: bodyTimeout } = request;
+    const isStreamed = body instanceof IncomingBody;
+    const headers = [...fields];
+    if (isStreamed && body.framing !== 'chunked') headers.push('content-length', String(body.framing));
+    const sent = isStreamed ? this.#toStream(body) : body;
+    agent.dispatch({ origin, method, path, headers, body: sent, headersTimeout, bodyTimeout }, this);
+  }
+
+  pause(): void {
+    this.#controller?.pause();
+  }
+
+  resume(): void {
+    this.#controller?.resume();
+  }
+
+  abort(): void {
+    this.#handler = undefined;
+    this.#controller?.abort(new Error('the transfer was aborted'));
+  }
+
+  onRequestStart(controller: Controller): void {
+    this.#controller = controller;
+    if (this.#handler === undefined) this.abort();
+    else this.#handler.onSent();
+  }
+
+  onResponseStart(_controller: Controller, status: number, headers: Headers, statusText = ''): void {
+    // undici decodes the reason as UTF-8, and lets control characters pass.
+    const reason = Buffer.from(statusText.replace(/\p{Cc}/gu, ' ')).toString('latin1');
+    this.#handler?.onHead({ status, reason, fields: toFields(headers) });
+  }
+
+  onResponseData(_controller: Controller, data: Buffer): void {
+    this.#handler?.onData(data);
+  }
+
+  onResponseEnd(_controller: Controller, trailers: Headers): void {
+    this.#controller = undefined;
+    this.#handler?.onEnd(NO_BYTES, toFields(trailers));
+    this.#handler = undefined;
+  }
+
+  onResponseError(_controller: Controller | undefined, error: unknown): void {
+    this.#controller = undefined;
+    this.#handler?.onError(error);
+    this.#handler = undefined;
+  }
+
+  #toStream(body: IncomingBody): Readable {
+    const pass = (): void => {
+      if (body.waitingBytes === 0 && !body.isComplete) return;
+      body.unwatch();
+      stream.push(body.waitingBytes > 0 ? body.take() : null);
+    };
+    const stream = new Readable({
+      read: () => {
+        // After the end, the rest of the body is watched by its connection.
+        if (this.#handler !== undefined) body.watch(pass);
+      },
+    });
+    return stream;
+  }
+}
+
+function toFields(headers: Headers): Fields {
+  return Object.entries(headers).flatMap(([name, values = []]) =>
+    [values].flat().flatMap((value) => [name, value]),
+  );
+}
