@@ -7,9 +7,14 @@ const CHECK_INTERVAL_MS = 500;
 
 export const NO_DEADLINE = Number.POSITIVE_INFINITY;
 
+/** The time of sockets: monotonic, and apart from the clock of limits. */
+export function uptimeMs(): number {
+  return 1_000 * process.uptime();
+}
+
 export interface TimedConnection {
   readonly socket: Socket;
-  /** By `performance.now()`. */
+  /** By `uptimeMs()`. */
   readonly deadlineMs: number;
   /** Called at each look for as long as the deadline is past. */
   onDeadline(): void;
@@ -36,7 +41,7 @@ export class ConnectionSet<Connection extends TimedConnection> {
   }
 
   #check(): void {
-    const nowMs = performance.now();
+    const nowMs = uptimeMs();
     // After the process was stalled, what came in time is read first.
     setImmediate(() => {
       for (const connection of this.#connections) if (connection.deadlineMs <= nowMs) connection.onDeadline();

@@ -28,8 +28,12 @@ export type ResponseHead = {
   readonly fields: Fields;
 };
 
+/** With what its connection needs to know. */
+export type FramedResponseHead = ResponseHead & { readonly framing: Framing; readonly keepsAlive: boolean };
+
 const KNOWN_METHODS: ReadonlySet<string> = new Set(METHODS);
 const REQUEST_LINE = /^([A-Z-]+) ([\x21-\x7e]+) HTTP\/1\.([01])\r\n/;
+const STATUS_LINE = /^HTTP\/1\.([01]) ([1-9]\d\d)(?: ([\t\x20-\x7e\x80-\xff]*))?\r\n/;
 /** Fifteen digits are exact as a number. */
 const LENGTH = /^\d{1,15}$/;
 const CLOSE = listing('close');
@@ -55,6 +59,21 @@ export function parseRequestHead(text: string): RequestHead | undefined {
     upgrade: UPGRADE.test(connection) ? fieldValue(fields, 'upgrade') : undefined,
     expectation: isHttp10 ? undefined : fieldValue(fields, 'expect')?.toLowerCase(),
   };
+}
+
+/** The same for the response to a request of this method. */
+export function parseResponseHead(text: string, method: string): FramedResponseHead | undefined {
+  const [, minor, code, reason = ''] = STATUS_LINE.exec(text) ?? [];
+  const fields = code === undefined ? undefined : parseFields(text);
+  if (fields === undefined) return undefined;
+  const declared = declaredFraming(fields);
+  if (declared === 'malformed') return undefined;
+  const status = Number(code);
+  const framing = hasResponseBody(method, status) ? (declared ?? 'until-close') : 0;
+  // A body that is declared where none may be could still come.
+  const isKept =
+    framing === (declared ?? 0) && keepsAlive(fieldValue(fields, 'connection') ?? '', minor === '0');
+  return { status, reason, fields, framing, keepsAlive: isKept };
 }
 
 /** Whether a body follows the head of a response, whatever its fields say (RFC 9112, 6.3). */

@@ -29,7 +29,7 @@ export class IncomingBody {
   #isWithheld: boolean;
   #watcher: (() => void) | undefined;
 
-  constructor({ framing, expectation }: RequestHead, source: BodySource) {
+  constructor({ framing, expectation }: Pick<RequestHead, 'framing' | 'expectation'>, source: BodySource) {
     this.framing = framing;
     this.#source = source;
     this.#isWithheld = expectation !== undefined;

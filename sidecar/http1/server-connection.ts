@@ -3,7 +3,7 @@
 import type { Socket } from 'node:net';
 import { createBodyDecoder } from './body-decoder.ts';
 import { type BodyDecoder, NO_BYTES } from './body-piece.ts';
-import { NO_DEADLINE, type TimedConnection } from './connection-set.ts';
+import { NO_DEADLINE, type TimedConnection, uptimeMs } from './connection-set.ts';
 import { NO_FIELDS } from './fields.ts';
 import { parseRequestHead, type RequestHead } from './head.ts';
 import { HeadReader } from './head-reader.ts';
@@ -39,7 +39,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
   constructor(socket: Socket, id: number, handler: RequestHandler, bounds: ServerBounds) {
     this.socket = socket;
     this.idleMs = bounds.idleMs;
-    this.deadlineMs = performance.now() + bounds.headMs;
+    this.deadlineMs = uptimeMs() + bounds.headMs;
     this.#handler = handler;
     this.#bounds = bounds;
     this.#named = { id, isOpen: true };
@@ -96,7 +96,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
 
   /** Gives the request so much time from its first byte. */
   #allow(durationMs: number): void {
-    this.#startMs ??= performance.now();
+    this.#startMs ??= uptimeMs();
     this.deadlineMs = this.#startMs + durationMs;
   }
 
@@ -134,7 +134,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
 
   #drop(body: IncomingBody): void {
     const maxBytesRead = this.socket.bytesRead + MAX_DROPPED_BYTES;
-    this.deadlineMs = performance.now() + MAX_DROPPING_MS;
+    this.deadlineMs = uptimeMs() + MAX_DROPPING_MS;
     body.watch(() => {
       body.take();
       if (body.isComplete) this.#next();
@@ -176,7 +176,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     const response = this.#current?.response;
     this.#current = undefined;
     this.#pipelined = NO_BYTES;
-    this.deadlineMs = performance.now() + this.idleMs + IDLE_MARGIN_MS;
+    this.deadlineMs = uptimeMs() + this.idleMs + IDLE_MARGIN_MS;
     response?.onClose?.();
   }
 }

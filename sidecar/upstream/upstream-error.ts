@@ -1,4 +1,4 @@
-// Why an upstream gave no answer, from the errors of sockets, of TLS and of undici, and what helps.
+// Why an upstream gave no answer, from the errors of sockets, of TLS, of our pool and of undici, and what helps.
 
 import type { Reason, Refusal } from '../../core/refusal.ts';
 
@@ -22,6 +22,7 @@ const UNREACHABLE: Readonly<Record<string, string>> = {
   EHOSTUNREACH: NO_ROUTE,
   ENETUNREACH: NO_ROUTE,
   ETIMEDOUT: SLOW,
+  CONNECT_TIMEOUT: SLOW,
   UND_ERR_CONNECT_TIMEOUT: SLOW,
   DEPTH_ZERO_SELF_SIGNED_CERT: UNTRUSTED,
   SELF_SIGNED_CERT_IN_CHAIN: UNTRUSTED,
@@ -50,13 +51,13 @@ function causeOf(error: unknown, wasSent: boolean): Cause {
   const [code, message] = [String(given), String(text)];
   // undici has no code for what a proxy answers, only these words.
   if (/^Proxy .*\(407\)/.test(message)) return { reason: 'UPSTREAM_UNREACHABLE', detail: PROXY_LOGIN };
-  if (code === 'UND_ERR_HEADERS_TIMEOUT' || code === 'UND_ERR_BODY_TIMEOUT')
+  if (code === 'RESPONSE_TIMEOUT' || code === 'UND_ERR_HEADERS_TIMEOUT' || code === 'UND_ERR_BODY_TIMEOUT')
     return { reason: 'UPSTREAM_TIMEOUT', detail: 'The upstream did not answer in time.' };
   if (!wasSent) {
     const otherwise = message.startsWith('Proxy ') ? PROXY : 'No connection to the upstream could be made.';
     return { reason: 'UPSTREAM_UNREACHABLE', detail: UNREACHABLE[code] ?? otherwise };
   }
-  const isNoHttp = code.startsWith('HPE_');
+  const isNoHttp = code === 'MALFORMED_RESPONSE' || code.startsWith('HPE_');
   return {
     reason: 'UPSTREAM_BROKEN',
     detail: isNoHttp

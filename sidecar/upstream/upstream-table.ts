@@ -5,7 +5,8 @@ import { disguiseProblem, providerOf } from '../../wire/base-urls.ts';
 import { knownEnvironments, PROXY_VARIABLES } from '../../wire/told-environment.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
 import type { SidecarSettings } from '../settings.ts';
-import { createUpstream, type Upstream, type UpstreamProxy } from './upstream.ts';
+import type { UpstreamProxy } from './proxy-dispatcher.ts';
+import { createUpstream, type Upstream } from './upstream.ts';
 
 /** The upstreams and how to let go of them. */
 export type UpstreamTable = {
@@ -15,7 +16,7 @@ export type UpstreamTable = {
 
 /**
  * Opens every upstream; those of the settings replace `builtIn` ones of the same name, and these the usual ones. Throws a Problem (INVALID) when a
- * provider is given a name under which its calls would not be read, or when the certificates cannot be read.
+ * provider is given a name under which its calls would not be read, or when the certificates or a proxy's URL cannot be read.
  */
 export function openUpstreams(
   settings: SidecarSettings,

@@ -1,12 +1,11 @@
 // The services behind the sidecar: by name, where they are and which protocol they speak.
 
 import { readFileSync } from 'node:fs';
-import { getCACertificates } from 'node:tls';
-import { EnvHttpProxyAgent, Pool } from 'undici';
 import { Problem } from '../../runtime/problem.ts';
+import { ConnectionPool } from '../http1/connection-pool.ts';
 import type { Dispatcher } from '../http1/dispatcher.ts';
 import type { Service } from '../protocol/providers.ts';
-import { UndiciTransfer } from './undici-transfer.ts';
+import { createProxyDispatcher, type UpstreamProxy } from './proxy-dispatcher.ts';
 
 /** One service that calls are forwarded to. */
 export type Upstream = {
@@ -40,13 +39,6 @@ export type UpstreamTimeouts = {
   readonly bodyMs: number | undefined;
 };
 
-/** Proxies by the protocol of the upstream, '' for none, and a list of the hosts that need none. */
-export type UpstreamProxy = {
-  readonly httpProxy: string;
-  readonly httpsProxy: string;
-  readonly noProxy: string;
-};
-
 /** What is needed to reach upstreams. */
 export type UpstreamOptions = {
   readonly timeouts: UpstreamTimeouts;
@@ -58,27 +50,20 @@ export type UpstreamOptions = {
 /** Largest head of an answer accepted, in bytes. */
 const MAX_HEAD_BYTES = 32 * 1_024;
 
+/** So long after a change in DNS, new calls may still go to the old address. */
+const MAX_CONNECTION_AGE_MS = 60_000;
+
 /** Opens the way to a service. `url` must be http or https, without credentials, query or fragment. */
 export function createUpstream(name: string, url: URL, service: Service, options: UpstreamOptions): Upstream {
   const { timeouts, caFile, proxy } = options;
-  const tls = caFile === undefined ? {} : { ca: trustedWith(caFile) };
-  const settings = {
-    maxHeaderSize: MAX_HEAD_BYTES,
-    pipelining: 1,
-    connect: { timeout: timeouts.connectMs, ...tls },
+  const pool = {
+    connectMs: timeouts.connectMs,
+    maxAgeMs: MAX_CONNECTION_AGE_MS,
+    maxHeadBytes: MAX_HEAD_BYTES,
+    ca: caFile === undefined ? undefined : trustedWith(caFile),
   };
-  const agent =
-    proxy === undefined
-      ? new Pool(url.origin, settings)
-      : new EnvHttpProxyAgent({ ...settings, ...proxy, requestTls: tls });
-  const dispatcher: Dispatcher = {
-    dispatch: (request, handler) => {
-      const transfer = new UndiciTransfer(handler);
-      transfer.start(agent, url.origin, request);
-      return transfer;
-    },
-    destroy: () => agent.destroy(),
-  };
+  const dispatcher =
+    proxy === undefined ? new ConnectionPool(url, pool) : createProxyDispatcher(url, proxy, pool);
   const base = url.pathname.replace(/\/+$/, '');
   const root = base.endsWith(service.version) ? base.slice(0, base.length - service.version.length) : base;
   return {
@@ -92,7 +77,10 @@ export function createUpstream(name: string, url: URL, service: Service, options
 /** The system's certificates and those of a file: naming a private one must not distrust all others. */
 function trustedWith(caFile: string): string[] {
   try {
-    return [...getCACertificates('default'), readFileSync(caFile, 'utf8')];
+    return [
+      ...process.getBuiltinModule('node:tls').getCACertificates('default'),
+      readFileSync(caFile, 'utf8'),
+    ];
   } catch (error) {
     throw new Problem('INVALID', `the certificates ${caFile} cannot be read`, error);
   }

@@ -1,12 +1,12 @@
 // Messages with random damage, and what our parsers and Node's make of them.
 
-import { createServer, type IncomingMessage } from 'node:http';
+import { createServer, get, type IncomingMessage } from 'node:http';
 import { Duplex } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { createBodyDecoder } from '../../../sidecar/http1/body-decoder.ts';
 import type { Fields } from '../../../sidecar/http1/fields.ts';
-import { type Framing, parseRequestHead } from '../../../sidecar/http1/head.ts';
+import { type Framing, parseRequestHead, parseResponseHead } from '../../../sidecar/http1/head.ts';
 import { HeadReader } from '../../../sidecar/http1/head-reader.ts';
 
 /** The first message in some bytes. */
@@ -60,6 +60,14 @@ export function readOurRequest(text: string, pieceBytes = text.length): Reading 
   });
 }
 
+/** The same for a final response to GET. */
+export function readOurResponse(text: string, pieceBytes = text.length): Reading | undefined {
+  return readOurs(text, pieceBytes, (headText) => {
+    const head = parseResponseHead(headText, 'GET');
+    return head !== undefined && head.status >= 200 ? { ...head, line: String(head.status) } : undefined;
+  });
+}
+
 function readOurs(
   text: string,
   pieceBytes: number,
@@ -97,6 +105,13 @@ export function readNodesRequest(text: string): Promise<Reading | undefined> {
     createServer({ requireHostHeader: false }, onMessage)
       .on('clientError', ignore)
       .emit('connection', socket),
+  );
+}
+
+/** The same by a client of node:http. */
+export function readNodesResponse(text: string): Promise<Reading | undefined> {
+  return readNodes(text, (socket, onMessage) =>
+    get({ createConnection: () => socket }, onMessage).on('error', ignore),
   );
 }
 

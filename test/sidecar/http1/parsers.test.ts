@@ -5,7 +5,14 @@ import { describe, expect, it } from 'vitest';
 import { ChunkDecoder } from '../../../sidecar/http1/chunk-decoder.ts';
 import { toFieldLines } from '../../../sidecar/http1/fields.ts';
 import { HeadReader } from '../../../sidecar/http1/head-reader.ts';
-import { damaged, ENDINGS, readNodesRequest, readOurRequest } from './messages.ts';
+import {
+  damaged,
+  ENDINGS,
+  readNodesRequest,
+  readNodesResponse,
+  readOurRequest,
+  readOurResponse,
+} from './messages.ts';
 
 const RUNS = 20_000;
 
@@ -15,6 +22,12 @@ describe.each([
     starts: ['POST /a/b?c=%20 HTTP/1.1\r\nHost: localhost\r\n', '\r\nGET / HTTP/1.1\r\n'],
     ours: readOurRequest,
     nodes: readNodesRequest,
+  },
+  {
+    name: 'a response',
+    starts: ['HTTP/1.1 200 OK\r\nSet-Cookie: a=1\r\n', 'HTTP/1.0 404\r\n'],
+    ours: readOurResponse,
+    nodes: readNodesResponse,
   },
 ])('$name', ({ starts, ours, nodes }) => {
   const texts = starts.flatMap((start) => ENDINGS.map((ending) => start + ending));

@@ -17,6 +17,8 @@ describe('an upstream that gave no answer', () => {
     ['whatever else went wrong before', { code: 'EMFILE' }, 'UPSTREAM_UNREACHABLE', 'No connection'],
     ['silence', { code: 'UND_ERR_HEADERS_TIMEOUT' }, 'UPSTREAM_TIMEOUT', 'in time'],
     ['another protocol', { code: 'HPE_INVALID_CONSTANT' }, 'UPSTREAM_BROKEN', 'no HTTP/1.1'],
+    ['a slow handshake', { code: 'CONNECT_TIMEOUT' }, 'UPSTREAM_UNREACHABLE', '--connect-timeout'],
+    ['a malformed head', { code: 'MALFORMED_RESPONSE' }, 'UPSTREAM_BROKEN', 'no HTTP/1.1'],
     ['a reset', { code: 'ECONNRESET' }, 'UPSTREAM_BROKEN', 'broke off'],
     // A connection that was used before may be refused only now: what was sent on it is not known.
     ['a refusal after the request', { code: 'ECONNREFUSED' }, 'UPSTREAM_BROKEN', 'broke off'],

@@ -1,0 +1,53 @@
+// Opens sockets to one origin. Its name is resolved again for each of them.
+
+import { connect, isIP, type Socket } from 'node:net';
+import type { SecureContext } from 'node:tls';
+
+/** A model may think for minutes, and gateways on the way forget a connection without packets. */
+const PROBE_AFTER_MS = 60_000;
+
+export class Connector {
+  readonly #address: { readonly host: string; readonly port: number };
+  readonly #isTls: boolean;
+  readonly #ca: string[] | undefined;
+  #context: SecureContext | undefined;
+  #session: Buffer | undefined;
+
+  /** `ca`: all certificates to trust, in PEM; undefined = Node's. */
+  constructor({ protocol, hostname, port }: URL, ca: string[] | undefined) {
+    this.#isTls = protocol === 'https:';
+    const usualPort = this.#isTls ? 443 : 80;
+    this.#address = { host: hostname.replace(/^\[|\]$/g, ''), port: port === '' ? usualPort : Number(port) };
+    this.#ca = ca;
+  }
+
+  /** Calls `ready` when the socket is connected, and with TLS verified. A failure is an `error` of the socket. */
+  open(ready: () => void): Socket {
+    const socket = this.#isTls ? this.#openTls(ready) : connect(this.#address, ready);
+    return socket.setNoDelay(true).setKeepAlive(true, PROBE_AFTER_MS);
+  }
+
+  #openTls(ready: () => void): Socket {
+    // An `import` would read all root certificates into the heap.
+    const tls = process.getBuiltinModule('node:tls');
+    const { host, port } = this.#address;
+    this.#context ??= tls.createSecureContext({ ca: this.#ca });
+    const options = {
+      host,
+      port,
+      secureContext: this.#context,
+      session: this.#session,
+      ALPNProtocols: ['http/1.1'],
+      // An address is no server name (RFC 6066, 3).
+      servername: isIP(host) === 0 ? host : undefined,
+    };
+    return tls
+      .connect(options, ready)
+      .on('session', (session) => {
+        this.#session = session;
+      })
+      .on('error', () => {
+        this.#session = undefined;
+      });
+  }
+}

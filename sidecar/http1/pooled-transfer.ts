@@ -1,0 +1,197 @@
+// One request on a connection of the pool, and its response. The connection goes back only when both ended exactly where they said.
+
+import { createBodyDecoder } from './body-decoder.ts';
+import { type BodyDecoder, NO_BYTES } from './body-piece.ts';
+import { NO_DEADLINE, uptimeMs } from './connection-set.ts';
+import type { OutgoingRequest, ResponseHandler, Transfer } from './dispatcher.ts';
+import { type Fields, NO_FIELDS } from './fields.ts';
+import { type FramedResponseHead, parseResponseHead } from './head.ts';
+import { HeadReader } from './head-reader.ts';
+import { IncomingBody } from './incoming-body.ts';
+import type { ConnectionUser, PooledConnection } from './pooled-connection.ts';
+import { RequestSender } from './request-sender.ts';
+import { TransferError } from './transfer-error.ts';
+
+/** They change nothing (RFC 9110, 9.2.1). Any other call is counted once, and so is never sent twice. */
+const SAFE_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
+
+/** What a transfer needs of its pool. */
+export interface ConnectionSource {
+  /** As in the Host header. */
+  readonly host: string;
+  readonly maxHeadBytes: number;
+  takeIdle(): PooledConnection | undefined;
+  /** Throws where not even an attempt can be made. */
+  open(): PooledConnection;
+  /** Takes a connection back after a response with these fields. */
+  keep(connection: PooledConnection, fields: Fields): void;
+}
+
+export class PooledTransfer implements Transfer, ConnectionUser {
+  readonly #pool: ConnectionSource;
+  readonly #request: OutgoingRequest;
+  readonly #handler: ResponseHandler;
+  readonly #heads: HeadReader;
+  /** Undefined after the end. */
+  #connection: PooledConnection | undefined;
+  /** Undefined while it connects. */
+  #sender: RequestSender | undefined;
+  /** From the final head on. */
+  #response: { readonly head: FramedResponseHead; readonly decoder: BodyDecoder } | undefined;
+  /** An upstream may close a kept connection while a request is on its way. */
+  #mayRepeat = false;
+  #isPaused = false;
+
+  constructor(pool: ConnectionSource, request: OutgoingRequest, handler: ResponseHandler) {
+    this.#pool = pool;
+    this.#request = request;
+    this.#handler = handler;
+    this.#heads = new HeadReader(pool.maxHeadBytes, 'HTTP/1.');
+  }
+
+  /** Sends the request: at once where a connection is idle. */
+  start(): void {
+    const { method, body } = this.#request;
+    this.#connection = this.#pool.takeIdle();
+    if (this.#connection === undefined) {
+      this.#connect();
+      return;
+    }
+    this.#connection.user = this;
+    this.#mayRepeat = SAFE_METHODS.has(method) && !(body instanceof IncomingBody);
+    this.onReady();
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+    this.#connection?.socket.pause();
+    this.#renewDeadline();
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    this.#connection?.socket.resume();
+    this.#renewDeadline();
+  }
+
+  abort(): void {
+    this.#detach()?.socket.destroy();
+  }
+
+  onReady(): void {
+    if (this.#connection === undefined) return;
+    const { body } = this.#request;
+    this.#sender = new RequestSender(this.#connection.socket, this.#pool.host, this.#request);
+    this.#handler.onSent();
+    if (body instanceof IncomingBody) body.watch(() => this.onDrain());
+    else this.onDrain();
+  }
+
+  onDrain(): void {
+    this.#sender?.send();
+    this.#renewDeadline();
+  }
+
+  onBytes(bytes: Buffer): void {
+    this.#mayRepeat = false;
+    try {
+      let rest = bytes;
+      while (this.#connection !== undefined && this.#response === undefined && rest.length > 0)
+        rest = this.#readHead(rest);
+      this.#readBody(rest);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  onEnd(): void {
+    if (this.#response?.head.framing === 'until-close') this.#finish(NO_BYTES, NO_FIELDS, undefined);
+    else this.onError(new TransferError('CONNECTION_CLOSED'));
+  }
+
+  onError(error: unknown): void {
+    if (!this.#mayRepeat) {
+      this.#fail(error);
+      return;
+    }
+    this.#mayRepeat = false;
+    this.abort();
+    this.#connect();
+  }
+
+  onDeadline(): void {
+    this.#fail(new TransferError(this.#sender === undefined ? 'CONNECT_TIMEOUT' : 'RESPONSE_TIMEOUT'));
+  }
+
+  #connect(): void {
+    try {
+      this.#connection = this.#pool.open();
+      this.#connection.user = this;
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  /** Returns what follows the head. */
+  #readHead(bytes: Buffer): Buffer {
+    const read = this.#heads.read(bytes);
+    if (read.kind === 'incomplete') return NO_BYTES;
+    if (read.kind !== 'complete') throw new TransferError('MALFORMED_RESPONSE');
+    const head = parseResponseHead(read.text, this.#request.method);
+    // No request of ours asks to switch protocols.
+    if (head === undefined || head.status === 101) throw new TransferError('MALFORMED_RESPONSE');
+    if (head.status >= 200) this.#response = { head, decoder: createBodyDecoder(head.framing) };
+    this.#handler.onHead(head);
+    return read.rest;
+  }
+
+  #readBody(bytes: Buffer): void {
+    if (this.#connection === undefined || this.#response === undefined) return;
+    const { head, decoder } = this.#response;
+    const piece = decoder.read(bytes);
+    if (piece.kind === 'last') {
+      const isClean = head.keepsAlive && piece.rest.length === 0 && this.#sender?.allowsReuse === true;
+      this.#finish(piece.data, piece.trailers, isClean && !this.#isPaused ? head : undefined);
+      return;
+    }
+    if (piece.data.length > 0) this.#handler.onData(piece.data);
+    if (piece.kind === 'more') this.#renewDeadline();
+    else if (this.#connection !== undefined) throw new TransferError('MALFORMED_RESPONSE');
+  }
+
+  /** `keptAfter` is undefined where the connection is not to be used again. */
+  #finish(data: Buffer, trailers: Fields, keptAfter: FramedResponseHead | undefined): void {
+    const connection = this.#detach();
+    try {
+      this.#handler.onEnd(data, trailers);
+    } catch (error) {
+      this.#handler.onError(error);
+    }
+    // Only now: a held call that this end lets go would be sent before a close right behind the response is seen.
+    if (connection !== undefined && keptAfter !== undefined) this.#pool.keep(connection, keptAfter.fields);
+    else connection?.socket.destroy();
+  }
+
+  /** Time in which the caller is waited for is not the upstream's. */
+  #renewDeadline(): void {
+    if (this.#connection === undefined || this.#sender === undefined) return;
+    const waitMs = this.#response === undefined ? this.#request.headMs : this.#request.silenceMs;
+    const waitsForCaller = this.#isPaused || this.#sender.waitsForCaller;
+    this.#connection.deadlineMs = waitsForCaller ? NO_DEADLINE : uptimeMs() + waitMs;
+  }
+
+  #fail(error: unknown): void {
+    this.abort();
+    this.#handler.onError(error);
+  }
+
+  #detach(): PooledConnection | undefined {
+    const connection = this.#connection;
+    if (connection === undefined) return undefined;
+    if (this.#request.body instanceof IncomingBody) this.#request.body.unwatch();
+    connection.user = undefined;
+    this.#connection = undefined;
+    this.#sender = undefined;
+    return connection;
+  }
+}

@@ -1,0 +1,13 @@
+// How a transfer fails where its socket reports no error.
+
+type TransferErrorCode = 'CONNECT_TIMEOUT' | 'RESPONSE_TIMEOUT' | 'MALFORMED_RESPONSE' | 'CONNECTION_CLOSED';
+
+/** Has a `code`, as the errors of sockets do. */
+export class TransferError extends Error {
+  readonly code: TransferErrorCode;
+
+  constructor(code: TransferErrorCode) {
+    super(code);
+    this.code = code;
+  }
+}
