@@ -105,7 +105,7 @@ export class Exchange implements OpenCall {
   /** Begins. `ended` is called once, when nothing of the call is left open. */
   start(ended: () => void): void {
     this.#ended = ended;
-    this.#messages.response.onClose = () => this.#end('client-abort');
+    this.#messages.response.on('close', () => this.#end('client-abort'));
     const { repeated, single } = this.#headers;
     if (repeated === undefined) proveUser(this.#context.userTokens, single, (proof) => this.#begin(proof));
     else this.#deny(repeatedHeader(repeated));

@@ -171,7 +171,7 @@ export class Forwarding implements ResponseHandler {
     this.#response.write(reader?.push(data) ?? data);
     if (this.#response.isBehind) {
       this.#transfer?.pause();
-      this.#response.onDrain = () => this.#resume();
+      this.#response.on('drain', () => this.#resume());
     }
     if (reader?.isBehind) {
       this.#transfer?.pause();

@@ -17,12 +17,14 @@ export interface ResponseSink {
   onWritten(): void;
 }
 
+/**
+ * - close: it is sent, or its caller has left. Comes once, and never from within a method of the response.
+ * - drain: `isBehind` is over.
+ */
+type ResponseEvent = 'close' | 'drain';
+
 /** Once its caller has left, whatever is written to it is dropped. */
 export class OutgoingResponse {
-  /** Called once, and never from one of these methods: the response is sent, or its caller has left. */
-  onClose: (() => void) | undefined;
-  /** Called when `isBehind` is over. */
-  onDrain: (() => void) | undefined;
   /** Whether another request may follow. Set it to false before the head to close the connection. */
   keepsAlive: boolean;
   readonly #sink: ResponseSink;
@@ -32,6 +34,8 @@ export class OutgoingResponse {
   #writer: MessageWriter | undefined;
   #hasBegun = false;
   #hasBody = false;
+  #onClose: (() => void) | undefined;
+  #onDrain: (() => void) | undefined;
 
   constructor(sink: ResponseSink, request: RequestHead, requestBody: IncomingBody) {
     this.#sink = sink;
@@ -48,6 +52,20 @@ export class OutgoingResponse {
   /** The caller reads more slowly than is written. */
   get isBehind(): boolean {
     return this.#sink.socket.writableNeedDrain;
+  }
+
+  /**
+   * Sets the one listener of an event. Not a property to assign: V8 puts a function that is written as `a.b = () => c` into the old
+   * generation, where it keeps its whole call until a full collection.
+   */
+  on(event: ResponseEvent, listener: () => void): void {
+    if (event === 'close') this.#onClose = listener;
+    else this.#onDrain = listener;
+  }
+
+  /** For its connection. */
+  notify(event: ResponseEvent): void {
+    (event === 'close' ? this.#onClose : this.#onDrain)?.();
   }
 
   /** Sends an informational response, to a caller that knows them and has no final one. */

@@ -48,7 +48,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     const close = (): void => this.#close();
     socket.on('end', close).on('error', close).on('close', close);
     socket.on('data', (bytes: Buffer) => this.#read(bytes));
-    socket.on('drain', () => this.#current?.response.onDrain?.());
+    socket.on('drain', () => this.#current?.response.notify('drain'));
   }
 
   /** No request has begun. */
@@ -177,6 +177,6 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     this.#current = undefined;
     this.#pipelined = NO_BYTES;
     this.deadlineMs = uptimeMs() + this.idleMs + IDLE_MARGIN_MS;
-    response?.onClose?.();
+    response?.notify('close');
   }
 }

@@ -94,7 +94,7 @@ describe('a response', () => {
   it('that has begun is broken by a malformed chunk, and closed once', async () => {
     let closes = 0;
     const open = await start({}, ({ response }) => {
-      response.onClose = () => closes++;
+      response.on('close', () => closes++);
       response.begin(200, []);
       response.write(Buffer.from('begun'));
     });
@@ -109,7 +109,7 @@ describe('a response', () => {
   it('is not closed before the system has all of it', async () => {
     const states: string[] = [];
     const open = await start({}, ({ response }) => {
-      response.onClose = () => states.push('closed');
+      response.on('close', () => states.push('closed'));
       response.begin(200, []);
       response.end(Buffer.alloc(48 * 1_024 * 1_024));
       states.push('ended');
