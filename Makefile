@@ -127,6 +127,10 @@ build-bench: build
 bench: build-bench ## measure against peers in the same run; prints `ratio <name> <value>`
 	$(NODE) bench/main.ts
 
+.PHONY: bench-compare
+bench-compare: build-bench ## the same here and at BASE=COMMIT in turn, five times; ONLY='proxy streams': these alone
+	@$(NODE) bench/compare.ts '$(BASE)' $(or $(RUNS),5) $(ONLY)
+
 .PHONY: bench-control
 bench-control: build-bench etcd ## the same for the control plane, with up to 2,000 sidecars
 	$(NODE) bench/main.ts control

@@ -9,32 +9,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { cpus, loadavg, release } from 'node:os';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import { ALL, GROUPS, SIDECAR } from './benchmarks.ts';
 import { type BenchmarkResult, readPerformancePage, renderPerformancePage } from './performance-page.ts';
-
-/** In the order of the page. */
-const SIDECAR = [
-  'decision',
-  'when',
-  'shares',
-  'estimate',
-  'protocol',
-  'recording',
-  'proxy',
-  'grpc',
-  'streams',
-  'large-prompts',
-];
-const CONTROL = ['asks', 'shared-calls', 'policy-change', 'sidecars'];
-const CLUSTER = ['cluster', 'crowd'];
-
-const ALL = [...SIDECAR, ...CONTROL, ...CLUSTER];
-
-/** By the word that asks for them; one alone by its name. */
-const GROUPS: Readonly<Record<string, readonly string[]>> = {
-  ...Object.fromEntries(ALL.map((name) => [name, [name]])),
-  control: CONTROL,
-  cluster: CLUSTER,
-};
 
 /** Longest time for one benchmark. */
 const TIMEOUT_MS = 600_000;

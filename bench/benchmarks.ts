@@ -1,0 +1,26 @@
+// The benchmarks by name, in the order of docs/performance.md.
+
+/** Those of `make bench`. */
+export const SIDECAR = [
+  'decision',
+  'when',
+  'shares',
+  'estimate',
+  'protocol',
+  'recording',
+  'proxy',
+  'grpc',
+  'streams',
+  'large-prompts',
+];
+const CONTROL = ['asks', 'shared-calls', 'policy-change', 'sidecars'];
+const CLUSTER = ['cluster', 'crowd'];
+
+export const ALL = [...SIDECAR, ...CONTROL, ...CLUSTER];
+
+/** By the word that asks for them; one alone by its name. */
+export const GROUPS: Readonly<Record<string, readonly string[]>> = {
+  ...Object.fromEntries(ALL.map((name) => [name, [name]])),
+  control: CONTROL,
+  cluster: CLUSTER,
+};
