@@ -30,6 +30,8 @@ export class AnswerLengths {
   });
   /** Expected length in the end of an answer that has reached each step. */
   readonly #final = new Float64Array(STEPS);
+  #median = 0;
+  #mean = 0;
 
   constructor() {
     this.#expect();
@@ -37,6 +39,16 @@ export class AnswerLengths {
 
   get learned(): LearnedLengths {
     return { reached: [...this.#reached], ended: [...this.#ended] };
+  }
+
+  /** `expected(0)`, which every estimate asks for. */
+  get mean(): number {
+    return this.#mean;
+  }
+
+  /** The same for `quantile(0.5)`. */
+  get median(): number {
+    return this.#median;
   }
 
   /** Goes on from there. Numbers that no table has are passed over. */
@@ -52,7 +64,8 @@ export class AnswerLengths {
   learn(tokens: number, isCut = false): void {
     const last = stepOf(tokens);
     for (let step = 0; step <= last; step++) {
-      const [reached, ended] = this.#at(step);
+      const reached = this.#reached[step] as number;
+      const ended = this.#ended[step] as number;
       this.#reached[step] = reached + 1 - reached / MEMORY;
       this.#ended[step] = ended + (step === last && !isCut ? 1 : 0) - ended / MEMORY;
     }
@@ -68,8 +81,7 @@ export class AnswerLengths {
   quantile(share: number): number {
     let longer = 1;
     for (let step = 0; step < STEPS; step++) {
-      const [reached, ended] = this.#at(step);
-      longer *= 1 - ended / reached;
+      longer *= 1 - this.#endingShare(step);
       if (longer <= 1 - share) return Math.ceil(lengthAt(step + 0.5));
     }
     return LONGEST_ANSWER_TOKENS;
@@ -79,14 +91,16 @@ export class AnswerLengths {
   #expect(): void {
     let final = lengthAt(STEPS);
     for (let step = STEPS - 1; step >= 0; step--) {
-      const [reached, ended] = this.#at(step);
-      final += (ended / reached) * (lengthAt(step) - final);
+      final += this.#endingShare(step) * (lengthAt(step) - final);
       this.#final[step] = final;
     }
+    this.#mean = Math.ceil(final);
+    this.#median = this.quantile(0.5);
   }
 
-  #at(step: number): readonly [reached: number, ended: number] {
-    return [this.#reached[step] as number, this.#ended[step] as number]; // Steps are below STEPS.
+  /** Of the answers that reach a step, the share that ends there. */
+  #endingShare(step: number): number {
+    return (this.#ended[step] as number) / (this.#reached[step] as number); // Steps are below STEPS.
   }
 }
 

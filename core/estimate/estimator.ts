@@ -7,7 +7,7 @@
 
 import type { Usage } from '../usage.ts';
 import { AnswerLengths, type LearnedLengths } from './answer-lengths.ts';
-import { type InputTokens, wholeInputTokens } from './counted-tokens.ts';
+import { type CountedTokens, wholeInputTokens } from './counted-tokens.ts';
 import type { TokenEstimate } from './estimate.ts';
 import type { InputFeatures } from './features.ts';
 import { InputModel } from './input-model.ts';
@@ -117,23 +117,26 @@ export class Estimator {
     const model = entry?.input ?? this.#knownFamily(family);
     const vector = this.#vector;
     readFeatures(call.features, call.bodyBytes, vector);
-    const shown = model.expected(vector);
-    const p90 = model.p90(vector) + exactTokens(call) + this.#unseenTokens(call, shown, pair, 0.9);
+    let { expected, p90, p99 } = model.predict(vector);
+    const shown = expected;
+    const exact = exactTokens(call);
+    expected += exact;
+    p90 += exact;
+    p99 = Math.max(p99, INPUT_MARGIN * shown) + exact;
+    if (hasReferences(call)) {
+      expected += this.#unseenTokens(call, shown, pair, 0.5);
+      p90 += this.#unseenTokens(call, shown, pair, 0.9);
+      p99 += this.#unseenTokens(call, shown, pair, 0.99);
+    }
     const known = leastKnown(call.features, entry?.bytesPerToken ?? mostBytesPerToken(family), pair);
-    const mostShown = Math.max(model.p99(vector), INPUT_MARGIN * shown);
-    const p99 = mostShown + exactTokens(call) + this.#unseenTokens(call, shown, pair, 0.99);
     const strict = Math.max(known, Math.ceil(p99));
-    const expected = shown + exactTokens(call) + this.#unseenTokens(call, shown, pair, 0.5);
-    const toInput = (tokens: number): InputTokens => {
-      const whole = Math.max(known, Math.ceil(tokens));
-      const input = Math.max(known, Math.ceil(tokens * (pair?.uncachedShare ?? 1)));
-      return { input, cacheReads: whole - input };
-    };
     const strictCap = call.maxOutputTokens ?? call.modelMaxOutputTokens;
-    const typicalOutput = (pair?.answers ?? this.#unseenAnswers).quantile(0.5);
+    const answers = pair?.answers ?? this.#unseenAnswers;
+    const uncachedShare = pair?.uncachedShare ?? 1;
+    const most = mostOutput(call);
     return {
-      learned: { ...toInput(p90), output: this.heldOutput(call, 0) },
-      typical: { ...toInput(expected), output: Math.min(typicalOutput, mostOutput(call)) },
+      learned: toCounted(p90, known, uncachedShare, Math.min(REST_FACTOR * answers.mean, most)),
+      typical: toCounted(expected, known, uncachedShare, Math.min(answers.median, most)),
       strict: { input: strict, cacheReads: 0, output: strictCap ?? this.#unboundedOutput(pair) },
       known: { input: known, cacheReads: 0, output: 0 },
       // The model's maximum is what the call could cost at most, not what its caller asked for.
@@ -157,13 +160,13 @@ export class Estimator {
   usefulOutput(call: EstimateInput, when: 'alone' | 'beside'): number {
     const answers = this.#answersOf(call);
     const seen = this.#models.get(call.model)?.agents.get(call.agent)?.history.p90 ?? 0;
-    const useful = when === 'beside' ? answers.quantile(0.99) : Math.max(seen, answers.quantile(0.5));
+    const useful = when === 'beside' ? answers.quantile(0.99) : Math.max(seen, answers.median);
     return Math.min(useful, mostOutput(call));
   }
 
   /** Output tokens that the call will probably write, and never more than it can. Whole. */
   expectedOutput(call: EstimateInput): number {
-    return Math.min(this.#answersOf(call).expected(0), mostOutput(call));
+    return Math.min(this.#answersOf(call).mean, mostOutput(call));
   }
 
   /** Whole output tokens that the call has probably written in this time, of which none was seen. */
@@ -287,6 +290,13 @@ export class Estimator {
     if (agents?.size === 0) this.#models.delete(oldest.model);
     this.#pairs -= 1;
   }
+}
+
+/** So many input tokens, and at least `known`, divided into those that a cache gives and the others. */
+function toCounted(tokens: number, known: number, uncachedShare: number, output: number): CountedTokens {
+  const whole = Math.max(known, Math.ceil(tokens));
+  const input = uncachedShare === 1 ? whole : Math.max(known, Math.ceil(tokens * uncachedShare));
+  return { input, cacheReads: whole - input, output };
 }
 
 /** The most that the call can write, by its caller's cap or else by its model. */

@@ -21,6 +21,15 @@ export const MOST_RATIO = RATIO_SHAPE.lowest * 2 ** RATIO_SHAPE.octaves;
 
 const GROUP_OF: readonly number[] = WEIGHT_RULES.map(({ group }) => GROUPS.indexOf(group));
 
+/** Input tokens, not rounded. */
+type InputPrediction = {
+  readonly expected: number;
+  /** Exceeded by about one call in ten. At least 1/4 and at most 4 times `expected`. */
+  readonly p90: number;
+  /** Exceeded by about one call in a hundred. At least `p90`. */
+  readonly p99: number;
+};
+
 /**
  * Learns tokens per feature and the spread of its own error. Each group of features carries its own p90 and p99 factor,
  * so every estimate is a sum with positive weights: more text never means a smaller estimate.
@@ -31,8 +40,8 @@ export class InputModel {
   /** Quantiles of the ratios, by group. */
   readonly #p90Ratios = Float64Array.from(this.#ratios, (ratios) => ratios.quantile(0.9));
   readonly #p99Ratios = Float64Array.from(this.#ratios, (ratios) => ratios.quantile(0.99));
-  readonly #p90 = new Float64Array(WEIGHT_RULES.length);
-  readonly #p99 = new Float64Array(WEIGHT_RULES.length);
+  /** What one unit of each feature adds to a prediction. */
+  readonly #perUnit = WEIGHT_RULES.map(({ prior }) => ({ expected: prior, p90: prior, p99: prior }));
 
   constructor() {
     this.#applyRatios();
@@ -43,14 +52,20 @@ export class InputModel {
     return dot(this.#weights.values, vector);
   }
 
-  /** Exceeded by about one call in ten; not rounded. At least 1/4 and at most 4 times `expected`. */
-  p90(vector: FeatureVector): number {
-    return dot(this.#p90, vector);
-  }
-
-  /** Exceeded by about one call in a hundred; not rounded. At least `p90`. */
-  p99(vector: FeatureVector): number {
-    return dot(this.#p99, vector);
+  /** The expected tokens with their quantiles. */
+  predict(vector: FeatureVector): InputPrediction {
+    let expected = 0;
+    let p90 = 0;
+    let p99 = 0;
+    for (let i = 0; i < vector.length; i++) {
+      const amount = vector[i] ?? 0;
+      if (amount === 0) continue;
+      const unit = this.#perUnit[i] as InputPrediction; // One for each feature.
+      expected += unit.expected * amount;
+      p90 += unit.p90 * amount;
+      p99 += unit.p99 * amount;
+    }
+    return { expected, p90, p99 };
   }
 
   /** Learns from a call that cost `actual` input tokens, at least 1. */
@@ -81,12 +96,13 @@ export class InputModel {
   }
 
   #applyRatios(): void {
-    for (let i = 0; i < this.#p90.length; i++) {
+    this.#perUnit.forEach((unit, i) => {
       const weight = this.#weights.values[i] ?? 0;
       const group = GROUP_OF[i] ?? 0;
-      this.#p90[i] = weight * (this.#p90Ratios[group] ?? 1);
-      this.#p99[i] = weight * (this.#p99Ratios[group] ?? 1);
-    }
+      unit.expected = weight;
+      unit.p90 = weight * (this.#p90Ratios[group] ?? 1);
+      unit.p99 = weight * (this.#p99Ratios[group] ?? 1);
+    });
   }
 }
 
