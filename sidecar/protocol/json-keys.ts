@@ -1,7 +1,5 @@
 // Which of a few known names a key in a JSON document is, found by comparing bytes.
 
-import { startsWith } from './json-tokens.ts';
-
 /** The key is none of the names. */
 export const NO_KEY = -1;
 /** The key is not a name, but some parsers would take it for one. */
@@ -9,14 +7,15 @@ export const LOOK_ALIKE = -2;
 
 const UPPER_A = 0x41;
 const UPPER_Z = 0x5a;
+const CASE_BIT = 0x20;
 const BACKSLASH = 0x5c;
 const MAX_ASCII = 0x7f;
 /** A name of n letters that is written in escapes has 6n bytes. */
 const ESCAPE_BYTES = 6;
 
-type Candidate = { readonly index: number; readonly name: Buffer };
+type Candidate = { readonly index: number; readonly name: readonly number[] };
 const NONE: readonly Candidate[] = [];
-const NOTHING: Candidate = { index: NO_KEY, name: Buffer.alloc(0) };
+const NOTHING: Candidate = { index: NO_KEY, name: [] };
 
 /**
  * A fixed set of ASCII names, no two of which differ in case alone.
@@ -31,34 +30,33 @@ export class KeyTable<Name extends string = string> {
   /** For the text of a problem. */
   readonly spelling: string;
   private readonly folded: readonly string[];
-  /** By length: whether there is a name with letters in upper case, so that a key without any may be a look-alike. */
-  private readonly isMixed: readonly boolean[];
 
   constructor(names: readonly Name[]) {
     this.names = names;
     this.folded = names.map((name) => name.toLowerCase());
     const longest = Math.max(...names.map((name) => name.length));
     this.byLength = Array.from({ length: longest + 1 }, (_, length) =>
-      names.flatMap((name, index) => (name.length === length ? [{ index, name: Buffer.from(name) }] : [])),
+      names.flatMap((name, index) =>
+        name.length === length ? [{ index, name: [...Buffer.from(name)] }] : [],
+      ),
     );
     this.spelling = names.every((name, index) => name === this.folded[index])
       ? 'in lower case'
       : 'as the API has them';
-    this.isMixed = this.byLength.map((candidates) =>
-      candidates.some(({ index }) => names[index] !== this.folded[index]),
-    );
   }
 
   /** The index of the name that the key in `[start, end)` (inside its quotes) is, or NO_KEY, or LOOK_ALIKE. */
   find(bytes: Buffer, start: number, end: number): number {
     const candidates = end - start < this.byLength.length ? (this.byLength[end - start] ?? NONE) : NONE;
+    let isSuspect = false;
     for (let place = 0; place < candidates.length; place += 1) {
       const { index, name } = candidates[place] ?? NOTHING;
-      if (startsWith(bytes, start, name)) return index;
+      const bits = differingBits(bytes, start, name);
+      if (bits === 0) return index;
+      isSuspect ||= bits === CASE_BIT;
     }
     if (end - start >= ESCAPE_BYTES * this.byLength.length) return NO_KEY;
-    const isSuspect = this.isMixed[end - start] === true || isOdd(bytes, start, end, candidates.length > 0);
-    return isSuspect ? this.findDecoded(bytes, start, end) : NO_KEY;
+    return isSuspect || isOdd(bytes, start, end) ? this.findDecoded(bytes, start, end) : NO_KEY;
   }
 
   /** Letter by letter and without decoding the whole: documents may be full of such keys. */
@@ -78,6 +76,17 @@ export class KeyTable<Name extends string = string> {
     const index = this.folded.indexOf(folded);
     return index === NO_KEY || exact === this.names[index] ? index : LOOK_ALIKE;
   }
+}
+
+/** 0 where the bytes at `start` are the name, CASE_BIT where they differ in no other bit, else any other number. */
+function differingBits(bytes: Buffer, start: number, name: readonly number[]): number {
+  let bits = 0;
+  // From both ends: half the turns, and names that begin alike differ at once.
+  for (let low = 0, high = name.length - 1; low <= high; low += 1, high -= 1) {
+    bits |= ((bytes[start + low] ?? 0) ^ (name[low] ?? 0)) | ((bytes[start + high] ?? 0) ^ (name[high] ?? 0));
+    if ((bits | CASE_BIT) !== CASE_BIT) break;
+  }
+  return bits;
 }
 
 const LONG_S = 0x17f;
@@ -131,12 +140,11 @@ function fold(unit: number): number {
   return unit >= UPPER_A && unit <= UPPER_Z ? unit + 0x20 : unit;
 }
 
-/** Could be a name in another spelling: escapes and non-ASCII letters change the length, upper case does not. */
-function isOdd(bytes: Buffer, start: number, end: number, hasLengthOfName: boolean): boolean {
+/** Could be a name in another spelling: escapes and non-ASCII letters change the length. */
+function isOdd(bytes: Buffer, start: number, end: number): boolean {
   for (let pos = start; pos < end; pos += 1) {
     const byte = bytes[pos] ?? 0;
     if (byte > MAX_ASCII || byte === BACKSLASH) return true;
-    if (hasLengthOfName && byte >= UPPER_A && byte <= UPPER_Z) return true;
   }
   return false;
 }

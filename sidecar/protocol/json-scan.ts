@@ -259,7 +259,8 @@ export class JsonScan {
   }
 
   private take(byte: number): boolean {
-    if (this.peek() !== byte) return this.fail(NOT_JSON);
+    const isNext = this.pos < this.end && this.bytes[this.pos] === byte;
+    if (!isNext && this.peek() !== byte) return this.fail(NOT_JSON);
     this.pos += 1;
     return true;
   }
@@ -279,7 +280,9 @@ export class JsonScan {
       this.depth -= 1;
       return false;
     }
-    return fresh || this.take(COMMA);
+    if (fresh) return true;
+    this.pos += 1;
+    return byte === COMMA || this.fail(NOT_JSON);
   }
 
   private takeKey(): boolean {

@@ -22,7 +22,7 @@ export const MALFORMED = 0x3fffffff;
 const MAX_EXACT_DIGITS = 15;
 
 /** For so many bytes a loop is faster than a call into native code (about 30 ns). */
-const NEAR_BYTES = 64;
+const NEAR_BYTES = 32;
 
 /** The offset of the first byte that is not white space; `end` when there is none. */
 export function spaceEnd(bytes: Buffer, start: number, end: number): number {
@@ -40,29 +40,49 @@ function isSpace(byte: number | undefined): boolean {
  * opening quote. What lies between is not checked.
  */
 export function stringEnd(bytes: Buffer, start: number, end: number): number {
-  let pos = start;
-  for (;;) {
-    pos = nearQuote(bytes, pos, end);
-    if (pos >= end) return MALFORMED;
-    if (bytes[pos] === QUOTE) return pos;
-    const quote = bytes.indexOf(QUOTE, pos);
-    if (quote < 0 || quote >= end) return MALFORMED;
-    if (!isEscaped(bytes, pos, quote)) return quote;
-    // Escaped quotes come in crowds (JSON inside JSON): the loop takes over again.
-    pos = quote + 1;
-  }
+  const quote = nextQuote(bytes, start, end);
+  if (quote >= end) return MALFORMED;
+  return quote > start && bytes[quote - 1] === BACKSLASH ? closingQuote(bytes, start, quote, end) : quote;
 }
 
-/** The closing quote when it is near, else an offset from which the search may go on: never inside an escape. */
-function nearQuote(bytes: Buffer, start: number, end: number): number {
-  const near = Math.min(start + NEAR_BYTES, end);
+/** The same from the `first` quote on, which may be escaped. Escaped quotes come in crowds: JSON inside JSON. */
+function closingQuote(bytes: Buffer, start: number, first: number, end: number): number {
+  let quote = first;
+  while (quote < end && isEscaped(bytes, start, quote))
+    quote = nextQuote(bytes, crowdEnd(bytes, quote + 1, end), end);
+  return quote < end ? quote : MALFORMED;
+}
+
+/** Goes on to a quote that is not escaped, or to where escaped ones have become rare. */
+function crowdEnd(bytes: Buffer, start: number, end: number): number {
+  let near = start + NEAR_BYTES;
   let pos = start;
-  while (pos < near) {
+  // Two bytes a turn: an escape, or two others.
+  while (pos < near && pos + 1 < end) {
     const byte = bytes[pos];
+    const next = bytes[pos + 1];
     if (byte === QUOTE) return pos;
-    pos += byte === BACKSLASH ? 2 : 1;
+    if (next === QUOTE) {
+      if (byte !== BACKSLASH) return pos + 1;
+      near = pos + NEAR_BYTES;
+    }
+    pos += next === BACKSLASH && byte !== BACKSLASH ? 1 : 2;
   }
   return pos;
+}
+
+/** Escaped or not; `end` or more when there is none. Four bytes a turn: the checks of a turn cost more than its comparisons. */
+function nextQuote(bytes: Buffer, start: number, end: number): number {
+  const near = Math.min(start + NEAR_BYTES, end - 3);
+  let pos = start;
+  for (; pos < near; pos += 4) {
+    if (bytes[pos] === QUOTE) return pos;
+    if (bytes[pos + 1] === QUOTE) return pos + 1;
+    if (bytes[pos + 2] === QUOTE) return pos + 2;
+    if (bytes[pos + 3] === QUOTE) return pos + 3;
+  }
+  const quote = pos < end ? bytes.indexOf(QUOTE, pos) : end;
+  return quote < 0 ? end : quote;
 }
 
 /** True when an odd number of backslashes stands before `at`; none of them may belong to an escape before `start`. */
@@ -118,20 +138,21 @@ export function numberIn(bytes: Buffer, start: number, end: number): number {
   return value;
 }
 
-const LITERALS: readonly Buffer[] = ['true', 'false', 'null'].map((word) => Buffer.from(word));
+const TRUE = Buffer.from('true');
+const FALSE = Buffer.from('false');
+const NULL = Buffer.from('null');
 
 function literalEnd(bytes: Buffer, start: number): number {
-  for (const literal of LITERALS) {
-    if (startsWith(bytes, start, literal)) return start + literal.length;
-  }
-  return MALFORMED;
+  const first = bytes[start];
+  const literal = first === NULL[0] ? NULL : first === TRUE[0] ? TRUE : FALSE;
+  return startsWith(bytes, start, literal) ? start + literal.length : MALFORMED;
 }
 
 /** True when the bytes at `start` are those of `expected`, which is not empty. */
 export function startsWith(bytes: Buffer, start: number, expected: Buffer): boolean {
-  if (bytes[start] !== expected[0]) return false;
-  for (let index = 1; index < expected.length; index += 1) {
-    if (bytes[start + index] !== expected[index]) return false;
+  // From both ends: half the turns.
+  for (let low = 0, high = expected.length - 1; low <= high; low += 1, high -= 1) {
+    if (bytes[start + low] !== expected[low] || bytes[start + high] !== expected[high]) return false;
   }
   return true;
 }
@@ -141,7 +162,14 @@ export function startsWith(bytes: Buffer, start: number, expected: Buffer): bool
  * control character, bytes that are not UTF-8. Half a surrogate pair that is written as an escape is kept.
  */
 export function decodeString(bytes: Buffer, start: number, end: number): string | undefined {
-  if (isPlain(bytes, start, end)) return bytes.toString('latin1', start, end);
+  const length = end - start;
+  const last = lastPlainTexts[length];
+  if (last !== undefined && isWritten(bytes, start, last)) return last;
+  if (isPlain(bytes, start, end)) {
+    const text = bytes.toString('latin1', start, end);
+    if (length < lastPlainTexts.length) lastPlainTexts[length] = text;
+    return text;
+  }
   try {
     const raw = UTF8.decode(bytes.subarray(start, end));
     // The cast holds: what stands between two quotes parses to a string or not at all.
@@ -149,6 +177,15 @@ export function decodeString(bytes: Buffer, start: number, end: number): string 
   } catch {
     return undefined;
   }
+}
+
+/** By length. Call after call names the same model, and to compare it costs less than to make a string. */
+const lastPlainTexts = Array.from<string | undefined>({ length: 48 });
+
+function isWritten(bytes: Buffer, start: number, text: string): boolean {
+  for (let at = text.length - 1; at >= 0; at -= 1)
+    if (bytes[start + at] !== text.charCodeAt(at)) return false;
+  return true;
 }
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });

@@ -56,7 +56,7 @@ export class KeySearch {
     let pos = end - word.length;
     while (pos >= start) {
       const byte = bytes[pos] ?? 0;
-      if (byte === firstByte && this.valueOf(bytes, pos, end) >= 0) return pos;
+      if (byte === firstByte && bytes[pos + 1] === word[1] && this.valueOf(bytes, pos, end) >= 0) return pos;
       pos -= shiftsBack[byte] ?? 1;
     }
     return -1;
@@ -64,8 +64,13 @@ export class KeySearch {
 
   /** The offset of its value when the key stands at `at` (`end` when the value is cut off), or -1. */
   valueOf(bytes: Buffer, at: number, end: number): number {
+    const isThere = at + this.word.length <= end && startsWith(bytes, at, this.word);
+    return isThere ? this.valueOfFound(bytes, at, end) : -1;
+  }
+
+  /** The same where the word is known to stand at `at`. */
+  valueOfFound(bytes: Buffer, at: number, end: number): number {
     const behind = at + this.word.length;
-    if (behind > end || !startsWith(bytes, at, this.word)) return -1;
     const colon = bytes[behind] === COLON ? behind : spaceEnd(bytes, behind, end);
     if (colon >= end) return end;
     return bytes[colon] === COLON ? spaceEnd(bytes, colon + 1, end) : -1;

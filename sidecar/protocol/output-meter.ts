@@ -2,11 +2,13 @@
 
 import { KeyTable, NO_KEY } from './json-keys.ts';
 import { JsonScan, type JsonVisitor } from './json-scan.ts';
-import { stringEnd } from './json-tokens.ts';
+import { startsWith, stringEnd } from './json-tokens.ts';
 import { KeySearch } from './key-search.ts';
 
 const QUOTE = 0x22;
 const OPEN_OBJECT = 0x7b;
+const CLOSE_OBJECT = 0x7d;
+const CONTENT_START = Buffer.from('{"content":"');
 const DELTA = new KeySearch('delta');
 const CHOICES = new KeySearch('choices');
 const TEXT = new KeySearch('text');
@@ -35,7 +37,7 @@ export class OutputMeter implements JsonVisitor {
     if (value < 0 || value >= end) return false;
     this.end = end;
     if (bytes[value] === QUOTE) this.add(value + 1, stringEnd(bytes, value + 1, end));
-    else if (bytes[value] === OPEN_OBJECT) {
+    else if (bytes[value] === OPEN_OBJECT && !this.addContentAlone(bytes, value)) {
       this.bytes = bytes;
       new JsonScan(bytes, value, end).walk(this);
     }
@@ -56,6 +58,16 @@ export class OutputMeter implements JsonVisitor {
 
   close(): void {
     this.isWritten = true;
+  }
+
+  /** Nearly every delta of a chat is `{"content":"..."}`, which needs no scan. False for any other. */
+  private addContentAlone(bytes: Buffer, delta: number): boolean {
+    if (!startsWith(bytes, delta, CONTENT_START)) return false;
+    const start = delta + CONTENT_START.length;
+    const quote = stringEnd(bytes, start, this.end);
+    if (quote + 1 >= this.end || bytes[quote + 1] !== CLOSE_OBJECT) return false;
+    this.add(start, quote);
+    return true;
   }
 
   /** The string of an event that was cut off has no end. */

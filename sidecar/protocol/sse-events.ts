@@ -75,6 +75,7 @@ export class SseEvents {
   next(): boolean {
     if (this.isWhole) this.forget();
     while (this.pos < this.chunk.length) {
+      if (this.takeUsualEvent()) return true;
       if (this.passLine() && this.endLine()) return true;
     }
     // The chunk is not ours beyond this call.
@@ -88,6 +89,19 @@ export class SseEvents {
     if (this.isWhole) this.forget();
     this.endsInReturn = false;
     return this.from >= 0 && this.endEvent();
+  }
+
+  /** Most events end in one line of data and two line feeds, all in one chunk: that is taken in one step. */
+  private takeUsualEvent(): boolean {
+    if (this.line !== 'new' || this.hasData || this.endsInReturn) return false;
+    const { chunk, pos } = this;
+    const end = this.lineEnd();
+    const isLast = end + 1 < chunk.length && chunk[end] === LINE_FEED && chunk[end + 1] === LINE_FEED;
+    if (!isLast || end - pos > MAX_EVENT_BYTES || !startsWith(chunk, pos, DATA)) return false;
+    if (this.from < 0) this.from = this.base + pos;
+    this.stand(chunk, pos + DATA.length, end);
+    this.pos = end + 2;
+    return this.endEvent();
   }
 
   /** Goes on behind the end of the line; false when that is not in the chunk. */

@@ -126,7 +126,7 @@ export class StreamReader implements UsageReader {
   private readObject(bytes: Buffer, start: number, end: number): boolean {
     const { report, repeatsText, event } = this.shape;
     const at = report.findLast(bytes, start, end);
-    const hasReport = at >= 0 && bytes[report.valueOf(bytes, at, end)] === OPEN_OBJECT;
+    const hasReport = at >= 0 && bytes[report.valueOfFound(bytes, at, end)] === OPEN_OBJECT;
     const hasText = !(hasReport && repeatsText) && this.output.addEvent(bytes, start, end);
     if (hasText && !hasReport) return false;
     const found = readAnswer(new JsonScan(bytes, start, end), event, this.report);

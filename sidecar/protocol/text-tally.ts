@@ -99,8 +99,7 @@ export class TextTally {
 
   /** Counts one window. Returns where it ended: behind `end` when an escape reaches over it. */
   private lookAt(bytes: Buffer, start: number, end: number): number {
-    let counts = 0;
-    for (let pos = start; pos < end; pos += 1) counts += WEIGHTS[bytes[pos] ?? 0] ?? 0;
+    let counts = plainCounts(bytes, start, end);
     if (counts < ONE_ESCAPE) {
       this.note(counts, end - start);
       return end;
@@ -109,9 +108,14 @@ export class TextTally {
     let pos = start;
     while (pos < end) {
       const byte = bytes[pos] ?? 0;
-      const weight = byte === BACKSLASH ? escapeWeight(bytes, pos) : (WEIGHTS[byte] ?? 0);
-      counts += weight;
-      pos += byte === BACKSLASH ? escapeLength(weight) : 1;
+      if (byte === BACKSLASH) {
+        const weight = escapeWeight(bytes, pos);
+        counts += weight;
+        pos += escapeLength(weight);
+      } else {
+        counts += WEIGHTS[byte] ?? 0;
+        pos += 1;
+      }
     }
     this.note(counts, pos - start);
     return pos;
@@ -129,6 +133,23 @@ export class TextTally {
     this.seenNonAscii += nonAscii;
     this.seenEscapes += escapes;
   }
+}
+
+/** The weights of a window, added four a turn. It stops at a backslash: then they are at least ONE_ESCAPE. */
+function plainCounts(bytes: Buffer, start: number, end: number): number {
+  let counts = 0;
+  let pos = start;
+  for (; pos + 3 < end; pos += 4) {
+    counts +=
+      weightAt(bytes, pos) + weightAt(bytes, pos + 1) + weightAt(bytes, pos + 2) + weightAt(bytes, pos + 3);
+    if (counts >= ONE_ESCAPE) return counts;
+  }
+  for (; pos < end; pos += 1) counts += weightAt(bytes, pos);
+  return counts;
+}
+
+function weightAt(bytes: Buffer, pos: number): number {
+  return WEIGHTS[bytes[pos] ?? 0] ?? 0;
 }
 
 /** A line break is prose, `\u` with a code of 0x0100 or more is a non-ASCII character, all else is a mark of code. */

@@ -1,20 +1,9 @@
 // Usage as chat completions report it: in a plain answer, and in the chunks of a stream.
 
 import { type AnswerShape, shapeOf } from '../../answer-shape.ts';
-import { readFields } from '../../json-fields.ts';
-import { KeyTable } from '../../json-keys.ts';
-import { JsonScan } from '../../json-scan.ts';
-import { spaceEnd } from '../../json-tokens.ts';
 import { KeySearch } from '../../key-search.ts';
 import type { StreamShape } from '../../stream-reader.ts';
 import { createReadUsage } from '../token-usage.ts';
-import { hasOnlyUsualFields } from './usual-fields.ts';
-
-const OPEN_ARRAY = 0x5b;
-const OPEN_OBJECT = 0x7b;
-const LOWER_N = 0x6e;
-
-const CHUNK_KEYS = new KeyTable(['choices', 'usage', 'moderation', 'error']);
 
 /** Of chat completions, and of embeddings, which have no output. */
 export const readChatUsage = createReadUsage({
@@ -40,27 +29,3 @@ export const CHAT_STREAM: StreamShape = {
   report: new KeySearch('usage'),
   repeatsText: false,
 };
-
-/**
- * True for the chunk that a stream has only because usage was asked for: `choices` is empty, `usage` is an object, and it
- * brings no moderation result and no error. Its JSON is `bytes[start, end)`.
- */
-export function isUsageChunk(bytes: Buffer, start: number, end: number): boolean {
-  const scan = new JsonScan(bytes, start, end);
-  let hasUsage = false;
-  let hasChoices = true;
-  let hasOther = false;
-  readFields(scan, CHUNK_KEYS, (field) => {
-    const first = scan.peek();
-    const from = scan.pos;
-    scan.skip();
-    if (field === 'usage') hasUsage = first === OPEN_OBJECT;
-    else if (field === 'choices') hasChoices = !isEmptyArray(bytes, from, scan.pos);
-    else hasOther ||= first !== LOWER_N;
-  });
-  return scan.atEnd() && hasUsage && !hasChoices && !hasOther && hasOnlyUsualFields(bytes, start, end);
-}
-
-function isEmptyArray(bytes: Buffer, start: number, end: number): boolean {
-  return bytes[start] === OPEN_ARRAY && spaceEnd(bytes, start + 1, end) === end - 1;
-}

@@ -5,7 +5,7 @@ import { spaceEnd } from '../../json-tokens.ts';
 import { KeySearch } from '../../key-search.ts';
 import { MAX_EVENT_BYTES, type SseEvents } from '../../sse-events.ts';
 import type { EventFilter } from '../../stream-reader.ts';
-import { isUsageChunk } from './chat-usage.ts';
+import { isUsageChunk } from './usage-chunk.ts';
 
 const OPEN_ARRAY = 0x5b;
 const CLOSE_ARRAY = 0x5d;
