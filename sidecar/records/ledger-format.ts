@@ -27,7 +27,8 @@ class TextField {
   of(value: string): string {
     const known = this.#known.get(value);
     if (known !== undefined) return known;
-    const field = this.#head + JSON.stringify(toPrintable(value, this.#maxLength));
+    // Joined, it is one piece in memory; added, it would be two in every line.
+    const field = [this.#head, JSON.stringify(toPrintable(value, this.#maxLength))].join('');
     // Callers may send a new user with every call: what is remembered is bounded in number and length.
     if (this.#known.size >= MAX_CACHED) this.#known.clear();
     if (value.length <= this.#maxLength) this.#known.set(value, field);
@@ -56,22 +57,26 @@ export class LedgerFormat {
     return (
       `{"event":"decision","id":"${decision.id}","ts":${number(decision.wallMs)}` +
       `,"revision":${number(decision.revision)},"outcome":"${decision.outcome}"` +
-      `,"class":"${refusal?.class ?? ''}","reason":"${refusal?.reason ?? ''}"` +
-      this.#forbidder.of(refusal?.policy === undefined ? '' : policyLabel(refusal.policy)) +
+      this.#refusal(refusal) +
       this.#tenant.of(call.tenant) +
       this.#agent.of(call.agent) +
       this.#user.of(call.user) +
-      `,"userVerified":${call.userVerified}` +
+      (call.userVerified ? ',"userVerified":true' : ',"userVerified":false') +
       this.#session.of(call.session) +
       this.#pod.of(call.pod) +
       `,"kind":"${call.kind}"` +
       this.#upstream.of(call.upstream) +
       this.#model.of(call.model) +
       this.#tool.of(call.tool) +
-      `,"waitMs":${number(refusal?.waitMs ?? 0)},"heldMs":${number(decision.waited.heldMs)}` +
-      `,"askedMs":${number(decision.waited.askedMs)},"outputCap":${number(decision.outputCap ?? 0)}` +
+      restraints(decision) +
       `,"limits":[${this.#limits(refusal?.violations, decision.tightest)}]}\n`
     );
+  }
+
+  #refusal(refusal: Decision['refusal']): string {
+    if (refusal === undefined) return ',"class":"","reason":"","policy":""';
+    const forbidder = this.#forbidder.of(refusal.policy === undefined ? '' : policyLabel(refusal.policy));
+    return `,"class":"${refusal.class}","reason":"${refusal.reason}"${forbidder}`;
   }
 
   #limits(violations: readonly Violation[] | undefined, tightest: Violation | undefined): string {
@@ -105,10 +110,20 @@ export class LedgerFormat {
       `,"reason":"${settlement.reason ?? ''}"` +
       `,"inputTokens":${number(usage.inputTokens)},"cacheReadTokens":${number(usage.cacheReadTokens)}` +
       `,"cacheWriteTokens":${number(usage.cacheWriteTokens)},"outputTokens":${number(usage.outputTokens)}` +
-      `,"costMicros":${number(settlement.costMicros)},"estimated":${settlement.estimated},"cut":${settlement.cut === true}` +
+      `,"costMicros":${number(settlement.costMicros)}` +
+      (settlement.estimated ? ',"estimated":true' : ',"estimated":false') +
+      (settlement.cut === true ? ',"cut":true' : ',"cut":false') +
       `,"durationMs":${number(settlement.durationMs)},"origin":"${settlement.origin}"}\n`
     );
   }
+}
+
+/** Each piece of a line costs its time, and of most calls all of these are 0. */
+function restraints({ refusal, waited: { heldMs, askedMs }, outputCap = 0 }: Decision): string {
+  const waitMs = refusal?.waitMs ?? 0;
+  if (waitMs === 0 && heldMs === 0 && askedMs === 0 && outputCap === 0)
+    return ',"waitMs":0,"heldMs":0,"askedMs":0,"outputCap":0';
+  return `,"waitMs":${number(waitMs)},"heldMs":${number(heldMs)},"askedMs":${number(askedMs)},"outputCap":${number(outputCap)}`;
 }
 
 function joined(per: readonly string[]): string {
