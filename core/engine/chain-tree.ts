@@ -69,6 +69,13 @@ function attributeOf(call: Call, part: Exclude<ChainPart, 'toolNames'>): string 
       return String(isTool(call));
     case 'verifiedUser':
       return call.userVerified ? call.user : '';
+    // By name, since `call[part]` with many names is a search in a table.
+    case 'tenant':
+      return call.tenant;
+    case 'agent':
+      return call.agent;
+    case 'user':
+      return call.user;
     default:
       return call[part];
   }
