@@ -67,11 +67,15 @@ export function strangerOf(agent: string, roster: AgentRoster): string | undefin
 
 function toCall(kind: Call['kind'], message: CallNames, workload: Workload, said: SaidAmounts): Call {
   const tool = cleanId(message.tool);
+  const { agent, agentListed } = agentOf(workload, givenText(message.agent));
+  const { user, userVerified } = userOf(workload, { said: givenText(message.user) });
   return {
     kind,
     tenant: workload.tenant,
-    ...agentOf(workload, givenText(message.agent)),
-    ...userOf(workload, { said: givenText(message.user) }),
+    agent,
+    agentListed,
+    user,
+    userVerified,
     session: cleanId(givenText(message.session) ?? workload.pod),
     tool,
     toolNames: tool === UNKNOWN ? NO_TOOLS : [tool],

@@ -9,7 +9,6 @@ import { toBackpressure } from '../../core/signal/backpressure.ts';
 import {
   type CheckRequestSchema,
   type CheckResponse,
-  CheckResponseSchema,
   Ending,
   type LimitsService,
   Outcome,
@@ -207,15 +206,17 @@ function watch(
 function toCheckResponse(preview: Preview, governor: LimitsContext['governor']): CheckResponse {
   const { chain } = preview;
   const refusal = preview.kind === 'refuse' ? preview.refusal : undefined;
-  const object = refusal && toBackpressure(refusal, { decisionId: '', attempt: 1 });
-  return create(CheckResponseSchema, {
+  const response: CheckResponse = {
+    $typeName: 'flyball.v1.CheckResponse',
     verdict: VERDICTS[preview.kind],
     waitMs: BigInt(Math.ceil(preview.kind === 'hold' ? preview.waitMs : (refusal?.waitMs ?? 0))),
-    ...(object === undefined ? {} : { refusal: toBackpressureMessage(object) }),
     limits:
       chain === undefined ? [] : governor.standings(chain).map((standing) => toStandingMessage(standing)),
     revision: BigInt(governor.revision),
-  });
+  };
+  if (refusal !== undefined)
+    response.refusal = toBackpressureMessage(toBackpressure(refusal, { decisionId: '', attempt: 1 }));
+  return response;
 }
 
 /** Of a caller that has gone meanwhile. */

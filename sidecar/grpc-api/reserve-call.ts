@@ -56,7 +56,10 @@ export class ReserveCall implements OpenCall {
     this.#pending = new PendingCall(
       context,
       {
-        ...{ call, cost, metering, toRepeatable },
+        call,
+        cost,
+        metering,
+        toRepeatable,
         maxHoldMs: this.#maxHoldMs(),
         isPatient: deadlineMs < Number.POSITIVE_INFINITY,
       },
