@@ -3,33 +3,32 @@
 import { readFileSync } from 'node:fs';
 import { isGiven, readSettings } from '../runtime/settings.ts';
 import { parseArguments, suggestion } from './arguments.ts';
-import { audit } from './audit.ts';
-import { check } from './check.ts';
 import { type Command, EXIT, type Program, type Terminal } from './command.ts';
-import { control } from './control.ts';
-import { explain } from './explain.ts';
-import { forget } from './forget.ts';
 import { renderHelp, renderOverview } from './help.ts';
-import { inject } from './inject.ts';
-import { operator } from './operator.ts';
-import { prices } from './prices.ts';
-import { run } from './run.ts';
-import { serve } from './serve.ts';
-import { suggest } from './suggest.ts';
-import { top } from './top.ts';
-import { usage } from './usage.ts';
 
-/** Each command reads only the settings of its own table. */
-const FLYBALL: Program = {
+/** In the order of the help. Each is loaded when it is needed: the others would take memory for as long as a sidecar runs. */
+const COMMANDS = {
+  run: async () => (await import('./run.ts')).run,
+  serve: async () => (await import('./serve.ts')).serve,
+  control: async () => (await import('./control.ts')).control,
+  operator: async () => (await import('./operator.ts')).operator,
+  inject: async () => (await import('./inject.ts')).inject,
+  check: async () => (await import('./check.ts')).check,
+  explain: async () => (await import('./explain.ts')).explain,
+  top: async () => (await import('./top.ts')).top,
+  forget: async () => (await import('./forget.ts')).forget,
+  usage: async () => (await import('./usage.ts')).usage,
+  suggest: async () => (await import('./suggest.ts')).suggest,
+  prices: async () => (await import('./prices.ts')).prices,
+  audit: async () => (await import('./audit.ts')).audit,
+};
+
+const FLYBALL: Omit<Program, 'commands'> = {
   name: 'flyball',
   purpose:
     'It stands beside an agent and admits, holds or refuses every model and tool call, by policies that you write.\n' +
     '`kubectl flyball` is for people who operate it in a cluster.',
   start: 'flyball run --policies policies/ -- python agent.py',
-  commands: [
-    ...[run, serve, control, operator, inject],
-    ...[check, explain, top, forget, usage, suggest, prices, audit],
-  ] as unknown as readonly Command[],
 };
 
 /** The first word when we were started as kubectl-flyball. */
@@ -44,10 +43,18 @@ const terminal: Terminal = {
 };
 
 async function main(args: readonly string[]): Promise<number> {
-  if (args[0] !== KUBE) return runProgram(FLYBALL, args);
+  if (args[0] !== KUBE) return runProgram({ ...FLYBALL, commands: await loadCommands(args[0]) }, args);
   // A sidecar needs none of this, and it takes memory.
   const { KUBECTL_FLYBALL } = await import('./kube/commands.ts');
   return runProgram(KUBECTL_FLYBALL, args.slice(1));
+}
+
+/** The command of this name; all of them where it names none. */
+async function loadCommands(word: string | undefined): Promise<readonly Command[]> {
+  const all = Object.entries(COMMANDS);
+  const named = all.filter(([name]) => name === word);
+  const commands = await Promise.all((named.length > 0 ? named : all).map(([, load]) => load()));
+  return commands as unknown as readonly Command[]; // Each reads only the settings of its own table.
 }
 
 async function runProgram(program: Program, args: readonly string[]): Promise<number> {
