@@ -47,7 +47,7 @@ Written by \`npx --no-install node bench/main.ts --write\` and \`... bench/main.
 
 ## Against the targets
 
-What a row that says no means, and why it stays: [ADR 7](adr/0007-speed-on-node-http.md), for gRPC
+What a row that says no means, and why it stays: [ADR 22](adr/0022-an-http-path-of-our-own.md), for gRPC
 [ADR 11](adr/0011-grpc-server.md).
 
 ${renderTargets(results)}

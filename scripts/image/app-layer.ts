@@ -16,7 +16,7 @@ const compiledIn = (app: string) =>
 
 /** How an image with this layer, above that of Node, starts. */
 export const APP_START: Pick<Image, 'command' | 'user' | 'env'> = {
-  // A small young generation keeps the process small under load: docs/adr/0007-speed-on-node-http.md.
+  // A small young generation keeps the process small under load: docs/adr/0022-an-http-path-of-our-own.md.
   command: ['/usr/local/bin/node', '--max-semi-space-size=8', `/app/${MAIN}`],
   user: '65532:65532',
   env: Object.entries(compiledIn('/app')).map(([name, value]) => `${name}=${value}`),
