@@ -104,9 +104,10 @@ export class Forwarding implements ResponseHandler {
     }
     this.#ended = ended;
     if (this.#state === 'done') return;
+    // First: a held call gets its slot when it is settled, and is sent at once.
+    this.#transfer?.abort();
     this.#reader?.end();
     this.#settle(outcome);
-    this.#transfer?.abort();
   }
 
   onSent(): void {

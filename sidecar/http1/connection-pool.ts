@@ -12,6 +12,8 @@ import { TransferError } from './transfer-error.ts';
 const IDLE_MS = 4_000;
 /** Taken from the time that a server names, so that we close first. */
 const IDLE_MARGIN_MS = 2_000;
+/** After so long an upstream has noticed that we closed a connection. */
+const CLOSING_MS = 1_000;
 
 export type PoolOptions = {
   /** For the name, the connection and the handshake together. */
@@ -31,6 +33,8 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
   readonly #connections = new ConnectionSet<PooledConnection>();
   /** The last used is taken first, so that those of a burst expire. */
   readonly #idle: PooledConnection[] = [];
+  /** For each aborted connection that was not replaced, until when its close may be unseen; the latest last. */
+  readonly #closingUntilMs: number[] = [];
   #isDestroyed = false;
 
   constructor(url: URL, options: PoolOptions) {
@@ -53,6 +57,10 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
   }
 
   takeIdle(): PooledConnection | undefined {
+    // A call that gets the slot of an aborted one would arrive together with the close, and the upstream would count both as open. A
+    // handshake gives the close a lead of one round trip.
+    const closingUntilMs = this.#closingUntilMs.pop();
+    if (closingUntilMs !== undefined && closingUntilMs > uptimeMs()) return undefined;
     for (let connection = this.#idle.pop(); connection !== undefined; connection = this.#idle.pop()) {
       // One that was closed is still here until its `close` comes.
       if (connection.socket.writable && connection.deadlineMs > uptimeMs()) return connection;
@@ -71,6 +79,11 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
       connection.user?.onError(new TransferError('CONNECTION_CLOSED'));
     });
     return connection;
+  }
+
+  abort({ socket }: PooledConnection): void {
+    socket.destroy();
+    this.#closingUntilMs.push(uptimeMs() + CLOSING_MS);
   }
 
   keep(connection: PooledConnection, fields: Fields): void {

@@ -25,6 +25,8 @@ export interface ConnectionSource {
   open(): PooledConnection;
   /** Takes a connection back after a response with these fields. */
   keep(connection: PooledConnection, fields: Fields): void;
+  /** Closes a connection whose request the upstream may still work on. */
+  abort(connection: PooledConnection): void;
 }
 
 export class PooledTransfer implements Transfer, ConnectionUser {
@@ -75,7 +77,8 @@ export class PooledTransfer implements Transfer, ConnectionUser {
   }
 
   abort(): void {
-    this.#detach()?.socket.destroy();
+    const connection = this.#detach();
+    if (connection !== undefined) this.#pool.abort(connection);
   }
 
   onReady(): void {
@@ -115,7 +118,7 @@ export class PooledTransfer implements Transfer, ConnectionUser {
       return;
     }
     this.#mayRepeat = false;
-    this.abort();
+    this.#detach()?.socket.destroy();
     this.#connect();
   }
 

@@ -24,6 +24,7 @@ export function openUpstreams(
   builtIn: ReadonlyMap<string, URL>,
 ): UpstreamTable {
   const upstreams = new Map<string, Upstream>();
+  const dispatchers = new Map<string, Upstream['dispatcher']>();
   const options = {
     timeouts: {
       connectMs: settings.connectTimeout,
@@ -38,12 +39,17 @@ export function openUpstreams(
     const disguise = disguiseProblem(providers, name, url);
     if (disguise !== undefined) throw new Problem('INVALID', disguise);
     const service = providerOf(providers, name) ?? providerAt(providers, url) ?? OTHER_SERVICE;
-    upstreams.set(name, createUpstream(name, url, service, options));
+    const upstream = createUpstream(name, url, service, {
+      ...options,
+      dispatcher: dispatchers.get(url.origin),
+    });
+    dispatchers.set(url.origin, upstream.dispatcher);
+    upstreams.set(name, upstream);
   }
   return {
     upstreams,
     close: async () => {
-      await Promise.all([...upstreams.values()].map(({ dispatcher }) => dispatcher.destroy()));
+      await Promise.all([...dispatchers.values()].map((dispatcher) => dispatcher.destroy()));
     },
   };
 }

@@ -45,6 +45,8 @@ export type UpstreamOptions = {
   /** A file of PEM certificates to trust beside the system's; undefined = none. */
   readonly caFile: string | undefined;
   readonly proxy: UpstreamProxy | undefined;
+  /** That of another upstream at the same origin: one server has one pool. */
+  readonly dispatcher?: Dispatcher | undefined;
 };
 
 /** Largest head of an answer accepted, in bytes. */
@@ -55,15 +57,7 @@ const MAX_CONNECTION_AGE_MS = 60_000;
 
 /** Opens the way to a service. `url` must be http or https, without credentials, query or fragment. */
 export function createUpstream(name: string, url: URL, service: Service, options: UpstreamOptions): Upstream {
-  const { timeouts, caFile, proxy } = options;
-  const pool = {
-    connectMs: timeouts.connectMs,
-    maxAgeMs: MAX_CONNECTION_AGE_MS,
-    maxHeadBytes: MAX_HEAD_BYTES,
-    ca: caFile === undefined ? undefined : trustedWith(caFile),
-  };
-  const dispatcher =
-    proxy === undefined ? new ConnectionPool(url, pool) : createProxyDispatcher(url, proxy, pool);
+  const { timeouts, dispatcher = createDispatcher(url, options) } = options;
   const base = url.pathname.replace(/\/+$/, '');
   const root = base.endsWith(service.version) ? base.slice(0, base.length - service.version.length) : base;
   return {
@@ -72,6 +66,16 @@ export function createUpstream(name: string, url: URL, service: Service, options
     paths: { base, root, origin: '' },
     isRegional: service.regionalHosts?.test(url.hostname) ?? false,
   };
+}
+
+function createDispatcher(url: URL, { timeouts, caFile, proxy }: UpstreamOptions): Dispatcher {
+  const pool = {
+    connectMs: timeouts.connectMs,
+    maxAgeMs: MAX_CONNECTION_AGE_MS,
+    maxHeadBytes: MAX_HEAD_BYTES,
+    ca: caFile === undefined ? undefined : trustedWith(caFile),
+  };
+  return proxy === undefined ? new ConnectionPool(url, pool) : createProxyDispatcher(url, proxy, pool);
 }
 
 /** The system's certificates and those of a file: naming a private one must not distrust all others. */

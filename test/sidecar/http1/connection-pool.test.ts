@@ -66,6 +66,14 @@ describe('a connection', () => {
     expect((await exchange()).connection).toBe(2);
   });
 
+  it('is new for the request that follows an abort at once, so that the upstream sees the close first', async () => {
+    const { transfer } = send(pool);
+    await upstream.next();
+    await exchange();
+    transfer.abort();
+    expect([(await exchange()).connection, (await exchange()).connection]).toEqual([3, 3]);
+  });
+
   it('is closed before the idle time of the upstream is over', async () => {
     await (await exchange(okWith('keep-alive: timeout=2'))).closed;
   });
