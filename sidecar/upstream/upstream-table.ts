@@ -5,7 +5,8 @@ import { disguiseProblem, providerOf } from '../../wire/base-urls.ts';
 import { knownEnvironments, PROXY_VARIABLES } from '../../wire/told-environment.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
 import type { SidecarSettings } from '../settings.ts';
-import { createUpstream, type Upstream, type UpstreamProxy } from './upstream.ts';
+import type { UpstreamProxy } from './proxy-dispatcher.ts';
+import { createUpstream, type Upstream } from './upstream.ts';
 
 /** The upstreams and how to let go of them. */
 export type UpstreamTable = {
@@ -15,7 +16,7 @@ export type UpstreamTable = {
 
 /**
  * Opens every upstream; those of the settings replace `builtIn` ones of the same name, and these the usual ones. Throws a Problem (INVALID) when a
- * provider is given a name under which its calls would not be read, or when the certificates cannot be read.
+ * provider is given a name under which its calls would not be read, or when the certificates or a proxy's URL cannot be read.
  */
 export function openUpstreams(
   settings: SidecarSettings,
@@ -23,6 +24,7 @@ export function openUpstreams(
   builtIn: ReadonlyMap<string, URL>,
 ): UpstreamTable {
   const upstreams = new Map<string, Upstream>();
+  const dispatchers = new Map<string, Upstream['dispatcher']>();
   const options = {
     timeouts: {
       connectMs: settings.connectTimeout,
@@ -37,12 +39,17 @@ export function openUpstreams(
     const disguise = disguiseProblem(providers, name, url);
     if (disguise !== undefined) throw new Problem('INVALID', disguise);
     const service = providerOf(providers, name) ?? providerAt(providers, url) ?? OTHER_SERVICE;
-    upstreams.set(name, createUpstream(name, url, service, options));
+    const upstream = createUpstream(name, url, service, {
+      ...options,
+      dispatcher: dispatchers.get(url.origin),
+    });
+    dispatchers.set(url.origin, upstream.dispatcher);
+    upstreams.set(name, upstream);
   }
   return {
     upstreams,
     close: async () => {
-      await Promise.all([...upstreams.values()].map(({ dispatcher }) => dispatcher.destroy()));
+      await Promise.all([...dispatchers.values()].map((dispatcher) => dispatcher.destroy()));
     },
   };
 }
