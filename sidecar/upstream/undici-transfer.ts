@@ -83,7 +83,8 @@ export class UndiciTransfer implements Transfer, Undici.DispatchHandler {
         if (this.#handler !== undefined) body.watch(pass);
       },
     });
-    return stream;
+    // undici destroys it with the error of the transfer, at times after it has stopped listening: that would end the process.
+    return stream.on('error', () => undefined);
   }
 }
 
