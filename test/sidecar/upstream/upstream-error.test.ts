@@ -13,6 +13,12 @@ describe('an upstream that gave no answer', () => {
     ['a private authority', { code: 'SELF_SIGNED_CERT_IN_CHAIN' }, 'UPSTREAM_UNREACHABLE', '--upstream-ca'],
     ['an old certificate', { code: 'CERT_HAS_EXPIRED' }, 'UPSTREAM_UNREACHABLE', 'expired'],
     ['no TLS', { code: 'EPROTO' }, 'UPSTREAM_UNREACHABLE', 'http://'],
+    [
+      'only HTTP/2',
+      { code: 'ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL' },
+      'UPSTREAM_UNREACHABLE',
+      'HTTP/1.1',
+    ],
     ['a proxy that fails', { message: 'Proxy response (502) !== 200' }, 'UPSTREAM_UNREACHABLE', 'NO_PROXY'],
     ['whatever else went wrong before', { code: 'EMFILE' }, 'UPSTREAM_UNREACHABLE', 'No connection'],
     ['silence', { code: 'UND_ERR_HEADERS_TIMEOUT' }, 'UPSTREAM_TIMEOUT', 'in time'],
