@@ -33,6 +33,8 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
   readonly #connections = new ConnectionSet<PooledConnection>();
   /** The last used is taken first, so that those of a burst expire. */
   readonly #idle: PooledConnection[] = [];
+  /** Came back in this turn of the event loop. A close right behind a response is read only in the next. */
+  readonly #returned: PooledConnection[] = [];
   /** For each aborted connection that was not replaced, until when its close may be unseen; the latest last. */
   readonly #closingUntilMs: number[] = [];
   #isDestroyed = false;
@@ -90,6 +92,11 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
     const seconds = fieldValue(fields, 'keep-alive')?.match(/timeout=(\d+)/i)?.[1];
     const idleMs = seconds === undefined ? IDLE_MS : 1_000 * Number(seconds) - IDLE_MARGIN_MS;
     connection.deadlineMs = Math.min(uptimeMs() + idleMs, connection.openedMs + this.#options.maxAgeMs);
-    this.#idle.push(connection);
+    if (this.#returned.push(connection) === 1) setImmediate(() => this.#offerReturned());
+  }
+
+  #offerReturned(): void {
+    for (const connection of this.#returned.splice(0))
+      if (connection.socket.writable) this.#idle.push(connection);
   }
 }

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:https';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { closeServer } from '../../../runtime/close-server.ts';
@@ -37,6 +38,7 @@ async function exchange(response = KEPT, request: Partial<OutgoingRequest> = {})
   const call = await upstream.next();
   await call.write(response);
   expect(await ended).toMatch(/ end$/);
+  await nextTurn();
   return call;
 }
 
@@ -72,6 +74,15 @@ describe('a connection', () => {
     await exchange();
     transfer.abort();
     expect([(await exchange()).connection, (await exchange()).connection]).toEqual([3, 3]);
+  });
+
+  it('is not used again before a close right behind its response can be seen', async () => {
+    const first = send(pool);
+    (await upstream.next()).socket.end(KEPT);
+    await first.ended;
+    const second = send(pool);
+    await (await upstream.next()).write(OK);
+    expect(await second.ended).toBe('sent 200 ok end');
   });
 
   it('is closed before the idle time of the upstream is over', async () => {
@@ -135,6 +146,7 @@ describe('TLS', () => {
   it('names the server, keeps its connection, and resumes the session on the next one', async () => {
     usePool(`https://localhost:${port}`, { ca });
     expect(await send(pool).ended).toBe('sent 200 localhost http/1.1 new end');
+    await nextTurn();
     expect(await send(pool, { target: '/close' }).ended).toMatch(/ new end$/);
     expect(await send(pool).ended).toMatch(/ resumed end$/);
   });

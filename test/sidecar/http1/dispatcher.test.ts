@@ -1,5 +1,6 @@
 // What holds on both ways to an upstream.
 
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ConnectionPool } from '../../../sidecar/http1/connection-pool.ts';
 import type { Dispatcher } from '../../../sidecar/http1/dispatcher.ts';
@@ -89,6 +90,7 @@ describe.each([
     const first = send(dispatcher);
     await (await upstream.next()).write(OK);
     await first.ended;
+    await nextTurn();
     const second = send(dispatcher);
     const call = await upstream.next();
     first.transfer.pause();
