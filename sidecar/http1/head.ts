@@ -35,7 +35,7 @@ const KNOWN_METHODS: ReadonlySet<string> = new Set(METHODS);
 const REQUEST_LINE = /^([A-Z-]+) ([\x21-\x7e]+) HTTP\/1\.([01])\r\n/;
 const STATUS_LINE = /^HTTP\/1\.([01]) ([1-9]\d\d)(?: ([\t\x20-\x7e\x80-\xff]*))?\r\n/;
 /** Fifteen digits are exact as a number. */
-const LENGTH = /^\d{1,15}$/;
+const LENGTH = /^0*\d{1,15}$/;
 const CLOSE = listing('close');
 const KEEP_ALIVE = listing('keep-alive');
 const UPGRADE = listing('upgrade');

@@ -29,7 +29,7 @@ export class PooledConnection implements TimedConnection {
     const socket = connector.open(() => this.user?.onReady());
     socket.on('data', (bytes: Buffer) => this.#userOrClose()?.onBytes(bytes));
     socket.on('end', () => this.#userOrClose()?.onEnd());
-    socket.on('error', (error) => this.user?.onError(error));
+    socket.on('error', (error) => this.#onError(error));
     socket.on('drain', () => this.user?.onDrain());
     this.socket = socket;
     this.deadlineMs = this.openedMs + connectMs;
@@ -37,6 +37,13 @@ export class PooledConnection implements TimedConnection {
 
   onDeadline(): void {
     this.#userOrClose()?.onDeadline();
+  }
+
+  /** A paused socket has read ahead, maybe to the end of the response, and emits none of it after an error. */
+  #onError(error: Error): void {
+    for (let bytes = this.socket.read(); bytes !== null; bytes = this.socket.read())
+      this.user?.onBytes(bytes);
+    this.user?.onError(error);
   }
 
   #userOrClose(): ConnectionUser | undefined {

@@ -144,6 +144,7 @@ export class PooledTransfer implements Transfer, ConnectionUser {
     // No request of ours asks to switch protocols.
     if (head === undefined || head.status === 101) throw new TransferError('MALFORMED_RESPONSE');
     if (head.status >= 200) this.#response = { head, decoder: createBodyDecoder(head.framing) };
+    else this.#renewDeadline();
     this.#handler.onHead(head);
     return read.rest;
   }
@@ -170,7 +171,6 @@ export class PooledTransfer implements Transfer, ConnectionUser {
     } catch (error) {
       this.#handler.onError(error);
     }
-    // Only now: a held call that this end lets go would be sent before a close right behind the response is seen.
     if (connection !== undefined && keptAfter !== undefined) this.#pool.keep(connection, keptAfter.fields);
     else connection?.socket.destroy();
   }

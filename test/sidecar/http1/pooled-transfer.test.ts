@@ -1,0 +1,63 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { ConnectionPool } from '../../../sidecar/http1/connection-pool.ts';
+import type { PooledConnection } from '../../../sidecar/http1/pooled-connection.ts';
+import { createScriptedUpstream, type ScriptedUpstream } from '../http-proxy/scripted-upstream.ts';
+import { until } from '../until.ts';
+import { POOL_OPTIONS, send } from './transfers.ts';
+
+class WatchedPool extends ConnectionPool {
+  latest: PooledConnection | undefined;
+
+  override open(): PooledConnection {
+    this.latest = super.open();
+    return this.latest;
+  }
+}
+
+let upstream: ScriptedUpstream;
+let pool: WatchedPool;
+beforeEach(async () => {
+  upstream = await createScriptedUpstream();
+  pool = new WatchedPool(new URL(upstream.url), POOL_OPTIONS);
+});
+afterEach(async () => {
+  await pool.destroy();
+  await upstream.close();
+});
+
+describe('a transfer', () => {
+  it('waits anew for its head after an informational response', async () => {
+    const { events } = send(pool);
+    const call = await upstream.next();
+    const deadlineMs = Number(pool.latest?.deadlineMs);
+    await call.write('HTTP/1.1 102 Processing\r\n\r\n');
+    await until(() => events.includes('102'), Boolean);
+    expect(pool.latest?.deadlineMs).toBeGreaterThan(deadlineMs);
+  });
+
+  it.each([
+    [3, 'end'],
+    [4, 'ECONNRESET'],
+  ])('that is reset during a pause reports what had come: 3 bytes of %i', async (length, last) => {
+    const { transfer, events, ended } = send(pool);
+    const call = await upstream.next();
+    await call.write(`HTTP/1.1 200 OK\r\ncontent-length: ${length}\r\n\r\na`);
+    await until(() => events.includes('a'), Boolean);
+    transfer.pause();
+    for (const [at, piece] of ['b', 'c'].entries()) {
+      await call.write(piece);
+      await until(() => pool.latest?.socket.readableLength === at + 1, Boolean);
+    }
+    call.socket.resetAndDestroy();
+    await ended;
+    expect(events.join('')).toBe(`sent200abc${last}`);
+  });
+
+  it('reads a length that is padded with zeros', async () => {
+    const { ended } = send(pool);
+    await (await upstream.next()).write(
+      `HTTP/1.1 200 OK\r\ncontent-length: ${'2'.padStart(20, '0')}\r\n\r\nok`,
+    );
+    expect(await ended).toBe('sent 200 ok end');
+  });
+});
