@@ -153,6 +153,12 @@ export class BucketTable {
   giveBack(slot: Slot, units: number): void {
     const row = slot << ROW_SHIFT;
     this.#state[row + LEVEL] = this.levelOf(slot) + Math.min(units, this.missingOf(slot));
+    if (this.missingOf(slot) <= 0) this.roundDown(slot);
+  }
+
+  /** The bucket was full a moment ago, and so has nothing of its next unit. */
+  roundDown(slot: Slot): void {
+    this.#state[(slot << ROW_SHIFT) + FRACTION] = 0;
   }
 
   /**

@@ -93,6 +93,11 @@ export class FreeUnits {
     this.#tables.touch(this.slot);
   }
 
+  /** See `BucketTable.roundDown`. */
+  roundDown(): void {
+    this.#tables.buckets.roundDown(this.slot);
+  }
+
   /** From now on this is out of the bucket. `returned` units come back to it, as far as there is room. */
   update(elsewhere: Elsewhere, returned: number, nowMs: number): void {
     const { buckets, standings, touch } = this.#tables;

@@ -348,6 +348,7 @@ export class ShareBook {
     if (!this.#limit.isBudget) this.free.take(this.#inheritance.join(id, held + spentUnknown));
     // What an earlier owner leased in this period is saved as used.
     else if (report.periodEndMs !== this.#period.endMs) this.free.take(held + spentUnknown);
+    if (held + spentUnknown > 0 && this.#inheritance.roomLeft === 0) this.free.roundDown();
     return holder;
   }
 

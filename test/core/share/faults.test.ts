@@ -4,7 +4,7 @@ import { FAULTY_LIMITS, runFaultyWorld } from './faulty-world.ts';
 import { allowedOf, excessOf } from './meter.ts';
 
 /** Worlds in which a new owner can count wrongly what sidecars have of an earlier one. */
-const ONCE_OVER: [number][] = [[62], [314], [366], [815], [895]];
+const ONCE_OVER: [number][] = [[62], [314], [366], [815], [895], [1_054]];
 
 it.each(
   Object.entries(FAULTY_LIMITS),
