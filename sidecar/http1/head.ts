@@ -66,7 +66,7 @@ export function parseResponseHead(text: string, method: string): FramedResponseH
   const [, minor, code, reason = ''] = STATUS_LINE.exec(text) ?? [];
   const fields = code === undefined ? undefined : parseFields(text);
   if (fields === undefined) return undefined;
-  const declared = declaredFraming(fields);
+  const declared = responseFraming(fields);
   if (declared === 'malformed') return undefined;
   const status = Number(code);
   const framing = hasResponseBody(method, status) ? (declared ?? 'until-close') : 0;
@@ -89,6 +89,15 @@ export function declaredFraming(fields: Fields): number | 'chunked' | 'malformed
     return length === undefined && coding.toLowerCase() === 'chunked' ? 'chunked' : 'malformed';
   if (length === undefined) return undefined;
   return LENGTH.test(length) ? Number(length) : 'malformed';
+}
+
+/** Faulty gateways say `chunked` twice, or `identity`. The clients of Node take both, and neither leaves a doubt where the body ends. */
+function responseFraming(fields: Fields): ReturnType<typeof declaredFraming> {
+  const declared = declaredFraming(fields);
+  if (declared !== 'malformed' || fieldValue(fields, 'content-length') !== undefined) return declared;
+  const coding = fieldValue(fields, 'transfer-encoding') ?? '';
+  if (/^chunked, *chunked$/i.test(coding)) return 'chunked';
+  return coding.toLowerCase() === 'identity' ? undefined : declared;
 }
 
 function keepsAlive(connection: string, isHttp10: boolean): boolean {

@@ -53,6 +53,15 @@ describe('a transfer', () => {
     expect(events.join('')).toBe(`sent200abc${last}`);
   });
 
+  it.each([
+    ['chunked\r\ntransfer-encoding: chunked', '2\r\nok\r\n0\r\n\r\n'],
+    ['identity', 'ok'],
+  ])('reads a body whose coding a gateway calls %j', async (coding, body) => {
+    const { ended } = send(pool);
+    (await upstream.next()).socket.end(`HTTP/1.1 200 OK\r\ntransfer-encoding: ${coding}\r\n\r\n${body}`);
+    expect(await ended).toBe('sent 200 ok end');
+  });
+
   it('reads a length that is padded with zeros', async () => {
     const { ended } = send(pool);
     await (await upstream.next()).write(
