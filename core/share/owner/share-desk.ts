@@ -19,6 +19,7 @@ import type {
 import { IDLE_GOOD_MS, isSpreadable } from '../shared-limit.ts';
 import { FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import { LimitBook } from './limit-book.ts';
+import { HALF } from './part-book.ts';
 import { SLOW_RECALL_MS } from './recall.ts';
 import { type Death, type Holding, ShareBook } from './share-book.ts';
 
@@ -130,7 +131,7 @@ export class ShareDesk {
     for (const { book, units } of this.#booksOf(asking, nowMs)) {
       const asked = book.asked(asking.sidecar, units, nowMs);
       if (asked.kept > 0) kept.set(book.free.slot, asked.kept);
-      comesByMs = Math.max(comesByMs, asked.comesByMs, this.#releasedByMs(book, units + asked.kept));
+      comesByMs = Math.max(comesByMs, asked.comesByMs, this.#releasedByMs(book, units + asked.kept, nowMs));
       for (const other of asked.recalled) this.#notify(other).dueBooks.add(book);
     }
     return { kept, comesByMs };
@@ -290,9 +291,11 @@ export class ShareDesk {
   }
 
   /** Until when a call that would be denied for long waits for units that are set aside for sidecars that are about to be heard. */
-  #releasedByMs({ of, free }: ShareBook, units: number): number {
+  #releasedByMs({ of, free }: ShareBook, units: number, nowMs: number): number {
     if (!of.limit.isSlow || free.level >= units || free.level + free.aside < units)
       return Number.NEGATIVE_INFINITY;
+    // While all of the limit is set aside, no wait that could be announced is true.
+    if (of.unheardEqual === HALF) return nowMs + SWEEP_MS;
     return Math.max(this.#cameBackMs + SLOW_RECALL_MS, this.#takeover.heardByMs);
   }
 

@@ -6,7 +6,7 @@ import { refilledIn, type SharedLimit } from '../shared-limit.ts';
 /** Of all that is not spent so much is leased, and at least this part of the bucket. */
 const LEASED = 0.9;
 const LEAST_LEASED = 0.25;
-/** What a sidecar holds of a rate is lost with it. All of them together hold what refills in this time, or a 64th. */
+/** What a sidecar holds of a rate is lost with it. Of a slow one all hold a quarter at most, or what refills in this time, or a 64th. */
 const LEASED_REFILL_MS = 6 * 3_600_000;
 /** What is kept for others comes back within this time. */
 const KEPT_MS = 60_000;
@@ -16,8 +16,9 @@ const MOST_DENIED_MS = 15_000;
 /** Units that all sidecars together should hold, when so many are not spent. */
 export function leasable(limit: SharedLimit, left: number): number {
   if (limit.isBudget) return LEAST_LEASED * Math.min(left, limit.burst);
-  const most = Math.max(limit.burst * UNREPORTED_PART, refilledIn(limit, LEASED_REFILL_MS));
-  return Math.min(most, Math.max(LEASED * left, LEAST_LEASED * limit.burst));
+  const quarter = LEAST_LEASED * limit.burst;
+  if (!limit.isSlow) return Math.max(LEASED * left, quarter);
+  return Math.min(quarter, Math.max(limit.burst * UNREPORTED_PART, refilledIn(limit, LEASED_REFILL_MS)));
 }
 
 /** The most that all sidecars together hold of leases, beside what they have refilled by themselves in this time. */

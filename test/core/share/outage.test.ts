@@ -53,7 +53,7 @@ describe('without an owner', () => {
     for (const at of [0, 1]) useOnce(world, at);
     world.run(HOUR_MS);
     world.killOwner();
-    expect(burst(world, 0, 400)).toBe(400);
+    expect(burst(world, 0, 120)).toBe(120);
   });
 
   it.each([
@@ -219,6 +219,20 @@ describe('a new owner', () => {
     world.keepCalling(1, 100);
     world.run(3_000);
     expect(allowedOf(world.run(5_000)).length).toBeGreaterThan(190);
+  });
+
+  it('serves new sidecars under a lightly used slow rate when all earlier ones are missing', () => {
+    const world = connect(createRate(10_000, HOUR_MS));
+    for (const at of [0, 1]) useOnce(world, at);
+    world.killOwner();
+    for (const at of [0, 1]) {
+      world.kill(at);
+      world.start(at + 2, undefined);
+    }
+    world.startOwner();
+    world.keepCalling(2, 5);
+    expect(new Set(world.run(12_000).map(({ reason }) => reason))).toEqual(new Set(['OWNER_MISSING', '']));
+    expect(new Set(world.run(MINUTE_MS).map(({ reason }) => reason))).toEqual(new Set(['']));
   });
 
   it('does not save as used what it has only set aside', () => {
