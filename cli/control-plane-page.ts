@@ -20,8 +20,8 @@ const HOLDERS: TableShape = {
 /** Rows of a table: each is to be seen on one screen. */
 const MAX_ROWS = 15;
 
-/** A sidecar that has something reports each second. One that is silent for so long is cut off. */
-const CUT_OFF_MS = 3_000;
+/** A sidecar with open calls reports each second, one with a share every 10 s. One that is silent for so long is cut off. */
+const CUT_OFF_MS = { calls: 3_000, share: 12_000 };
 
 /** The page. `control`: where `flyball forget` can be told who is dead; undefined in Kubernetes. */
 export function controlPlanePage(view: ControlPlaneView, control?: URL): string[] {
@@ -95,17 +95,17 @@ function holderRows({ shares, leases }: ControlPlaneView): string[][] {
   return [
     ...leases.map(({ sidecar, policy, limit, key, perSecond, burst, wantedPerSecond, silentMs }) => [
       ...[sidecar, policy, limit, keyOf({ key }), '', ''],
-      ...[perSecond.toFixed(1), String(burst), wantedPerSecond.toFixed(1), toSilence(silentMs)],
+      ...[perSecond.toFixed(1), String(burst), wantedPerSecond.toFixed(1), toSilence(silentMs, 'share')],
     ]),
     ...shares.map(({ sidecar, policy, limit, running, waiting, silentMs }) => [
       ...[sidecar, policy, limit, '', String(running), String(waiting)],
-      ...['', '', '', toSilence(silentMs)],
+      ...['', '', '', toSilence(silentMs, 'calls')],
     ]),
   ];
 }
 
-function toSilence(silentMs: number): string {
-  return silentMs < CUT_OFF_MS ? '-' : toSeconds(silentMs);
+function toSilence(silentMs: number, has: keyof typeof CUT_OFF_MS): string {
+  return silentMs < CUT_OFF_MS[has] ? '-' : toSeconds(silentMs);
 }
 
 function toSeconds(ms: number): string {

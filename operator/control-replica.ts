@@ -222,7 +222,10 @@ export class ControlReplica implements ClaimUser {
     const { kind } = store.health;
     if (kind === this.#storeKind) return;
     this.#storeKind = kind;
-    if (kind === 'silent') log.error('etcd does not answer: nothing shared can be used until it does');
+    if (kind === 'silent')
+      log.error(
+        'etcd does not answer: shared limits have no owner until it does, and sidecars live on their parts',
+      );
     else if (kind === 'full') log.error('etcd is full: policies and budgets cannot be written');
     else log.info('etcd answers again');
   }

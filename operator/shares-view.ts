@@ -30,9 +30,9 @@ export type LeaseView = {
   /** What the lease earns, and the most that it holds; all 0 for a sidecar that asks for each call. */
   readonly perSecond: number;
   readonly burst: number;
-  /** What its agents ask for, admitted or not. */
+  /** What its agents used lately. */
   readonly wantedPerSecond: number;
-  /** Since the last report. It reports each second, so one that is silent for longer is cut off, frozen or dead. */
+  /** Since the last report. It reports every 10 s at least, so one that is silent for longer is cut off, frozen or dead. */
   readonly silentMs: number;
 };
 

@@ -184,7 +184,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--state',
     env: 'FLYBALL_STATE',
     parser: string('DIR'),
-    doc: 'A directory on a local disk, of this process alone, in which the use of budgets and slow limits outlives it; with --control the policies, so that it starts without a replica. By default flyball run keeps budgets for all runs of the user together; none = nowhere.',
+    doc: 'A directory on a local disk, of this process alone, in which the use of budgets and slow limits outlives it; with --control the policies and shares, so that it starts without a replica. By default flyball run keeps budgets for all runs of the user together; none = nowhere.',
   },
   podState: {
     env: 'FLYBALL_POD_STATE',

@@ -39,7 +39,9 @@ export class KeptParts {
     } catch (error) {
       // The error may quote the file, which names users.
       if (!isMissing(error))
-        this.#log.warn('kept parts of shared limits cannot be used and are ignored', { file: join(this.#folder, FILE) });
+        this.#log.warn('kept parts of shared limits cannot be used and are ignored', {
+          file: join(this.#folder, FILE),
+        });
     }
     return new Map(this.#shards);
   }

@@ -55,7 +55,9 @@ it.each([
 ])('a file with %j is ignored, and the log says so without quoting it', (text) => {
   folder.write('control-parts.json', text);
   expect(open().read().size).toBe(0);
-  expect(said).toEqual([[expect.stringContaining('are ignored'), { file: `${folder.path}/control-parts.json` }]]);
+  expect(said).toEqual([
+    [expect.stringContaining('are ignored'), { file: `${folder.path}/control-parts.json` }],
+  ]);
 });
 
 it.each([
