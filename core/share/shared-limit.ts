@@ -8,7 +8,7 @@ import type { FailureMode } from '../policy/policy.ts';
 const BUDGET_FILL_MS = 360_000;
 /** An answer is good for as long as the bucket takes to fill, within these bounds. */
 const LEAST_GOOD_MS = 1_500;
-const MOST_GOOD_MS = 10_000;
+export const MOST_GOOD_MS = 10_000;
 
 /** An answer to a sidecar without calls is good for so long. */
 export const IDLE_GOOD_MS = 30_000;

@@ -5,11 +5,20 @@
 
 import type { LimitRule } from '../../policy/plan.ts';
 import { type EqualPartAnswer, type EqualPartReport, LONGEST_SILENCE_MS } from '../messages.ts';
-import { IDLE_GOOD_MS, isSpreadable, refilledIn, type SharedLimit, toSharedLimit } from '../shared-limit.ts';
+import {
+  IDLE_GOOD_MS,
+  isSpreadable,
+  MOST_GOOD_MS,
+  refilledIn,
+  type SharedLimit,
+  toSharedLimit,
+} from '../shared-limit.ts';
 import { HALF, PartBook, ROUNDING } from './part-book.ts';
 
-/** So many sidecars hear of a new part at once. More of them hear of it with their next answer. */
-const FEW_SIDECARS = 32;
+/** What costs a message or a step for each sidecar is done for so many at most. */
+export const FEW_SIDECARS = 32;
+/** Answers are good for so long for each sidecar, so that renewing them takes 600 reports a second at most. */
+const GOOD_MS_EACH = 5;
 
 /** How an ownership began. */
 export type Beginning = {
@@ -79,6 +88,12 @@ export class LimitBook {
     return this.#assumed === 0 ? nowMs : Math.min(nowMs, Math.max(this.#silentSinceMs, this.emptyAtMs));
   }
 
+  /** For how long an answer is good. */
+  goodMs(isIdle: boolean): number {
+    if (isIdle) return IDLE_GOOD_MS;
+    return Math.max(this.#limit.goodMs, Math.min(MOST_GOOD_MS, GOOD_MS_EACH * this.#members.size));
+  }
+
   /** Does the sidecar know equal parts, and have none? Then it must have no other part: the next owner would not miss it. */
   lacksPart(id: string): boolean {
     return this.#members.has(id) && this.parts.partOf(id) <= ROUNDING;
@@ -109,7 +124,8 @@ export class LimitBook {
     const member = this.#members.get(id);
     if (member === undefined) return undefined;
     member.told = this.#grow(id);
-    const goodMs = member.isIdle ? IDLE_GOOD_MS : this.#limit.goodMs;
+    const goodMs =
+      member.isIdle && this.#members.size <= FEW_SIDECARS ? MOST_GOOD_MS : this.goodMs(member.isIdle);
     const sinceMs = Math.min(
       this.parts.silent.sinceMs,
       this.unheardEqual > 0 ? this.unheardSinceMs(nowMs) : nowMs,
@@ -118,7 +134,7 @@ export class LimitBook {
     return { ...answer, rule: this.#rule.id, isCalm, silentMs: nowMs - sinceMs };
   }
 
-  /** Sidecars that are to hear of another part now. */
+  /** Sidecars that are to hear of another part now. Many hear of it with their next answer. */
   takeChanged(): readonly string[] {
     if (!this.#isChanged || this.#members.size > FEW_SIDECARS) return [];
     this.#isChanged = false;

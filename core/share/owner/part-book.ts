@@ -15,6 +15,9 @@ const EARLIER = 0.8;
 /** Answers that are told apart, for a sidecar that acknowledges none. */
 const MAX_SENT = 32;
 
+/** Silence is looked for, and counted, in steps of this time: thousands of sidecars may fall silent at once. */
+const STEP_MS = 50;
+
 /** An answer that the sidecar may have, and until when it does not live on the part in it. */
 type SentAnswer = { readonly number: number; readonly part: number; readonly untilMs: number };
 
@@ -32,6 +35,8 @@ type Entry = {
 export class PartBook {
   readonly #entries = new Map<string, Entry>();
   readonly #silentSinceMs = new Map<string, number>();
+  /** Their parts, added up by that time. */
+  readonly #silentSums = new Map<number, SilentPart>();
   /** Undefined after a change. */
   #silent: SilentParts | undefined = NO_SILENT_PARTS;
   #sum = 0;
@@ -40,15 +45,13 @@ export class PartBook {
 
   /** As of the last `sweep`. The same object for as long as nothing changes. */
   get silent(): SilentParts {
-    this.#silent ??= new SilentParts(
-      Array.from(this.#silentSinceMs, ([id, sinceMs]) => ({ part: this.partOf(id), sinceMs })),
-    );
+    this.#silent ??= new SilentParts([...this.#silentSums.values()]);
     return this.#silent;
   }
 
   /** Whose parts these are. */
-  get silentIds(): Iterable<string> {
-    return this.#silentSinceMs.keys();
+  get silentIds(): Pick<ReadonlyMap<string, number>, 'size' | 'keys'> {
+    return this.#silentSinceMs;
   }
 
   /** The largest part that the sidecar may have. */
@@ -107,13 +110,15 @@ export class PartBook {
     if (nowMs < this.#nextSweepMs) return;
     this.#nextSweepMs = Number.POSITIVE_INFINITY;
     for (const [id, entry] of this.#entries) this.#check(id, entry, nowMs);
+    this.#nextSweepMs = Math.max(this.#nextSweepMs, nowMs + STEP_MS);
   }
 
   /** Its part is free. */
   remove(id: string): void {
     this.#sum -= this.partOf(id);
+    this.#addSilent(id, -this.partOf(id));
     this.#entries.delete(id);
-    if (this.#silentSinceMs.delete(id)) this.#silent = undefined;
+    this.#silentSinceMs.delete(id);
   }
 
   #entryOf(id: string): Entry {
@@ -123,20 +128,30 @@ export class PartBook {
   }
 
   /** Returns whether it is silent. */
-  #check(id: string, { sent }: Entry, nowMs: number): boolean {
+  #check(id: string, { sent, part }: Entry, nowMs: number): boolean {
     const untilMs = sent.reduce((first, each) => Math.min(first, each.untilMs), Number.POSITIVE_INFINITY);
     const isSilent = untilMs <= nowMs;
     if (!isSilent) this.#nextSweepMs = Math.min(this.#nextSweepMs, untilMs);
     if (isSilent === this.#silentSinceMs.has(id)) return isSilent;
-    if (isSilent) this.#silentSinceMs.set(id, untilMs);
-    else this.#silentSinceMs.delete(id);
-    this.#silent = undefined;
+    if (isSilent) this.#silentSinceMs.set(id, STEP_MS * Math.floor(untilMs / STEP_MS));
+    this.#addSilent(id, isSilent ? part : -part);
+    if (!isSilent) this.#silentSinceMs.delete(id);
     return isSilent;
   }
 
   #setPart(id: string, entry: Entry, part: number): void {
     this.#sum += part - entry.part;
+    this.#addSilent(id, part - entry.part);
     entry.part = part;
-    if (this.#silentSinceMs.has(id)) this.#silent = undefined;
+  }
+
+  /** Does nothing unless the sidecar is silent. */
+  #addSilent(id: string, more: number): void {
+    const sinceMs = this.#silentSinceMs.get(id);
+    if (sinceMs === undefined || more === 0) return;
+    const part = (this.#silentSums.get(sinceMs)?.part ?? 0) + more;
+    if (part > ROUNDING) this.#silentSums.set(sinceMs, { part, sinceMs });
+    else this.#silentSums.delete(sinceMs);
+    this.#silent = undefined;
   }
 }

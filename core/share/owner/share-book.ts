@@ -3,11 +3,11 @@
 
 import type { BucketPart } from '../../quota/messages.ts';
 import { type ShareAnswer, type ShareReport, spentOf, UNREPORTED_PART } from '../messages.ts';
-import { IDLE_GOOD_MS, refilledIn, type SharedLimit } from '../shared-limit.ts';
+import { refilledIn, type SharedLimit } from '../shared-limit.ts';
 import { type FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import { Headroom } from './headroom.ts';
 import { Inheritance } from './inheritance.ts';
-import type { LimitBook } from './limit-book.ts';
+import { FEW_SIDECARS, type LimitBook } from './limit-book.ts';
 import { OldLeases } from './old-leases.ts';
 import { HALF, PartBook } from './part-book.ts';
 import { Recall } from './recall.ts';
@@ -146,7 +146,7 @@ export class ShareBook {
     const { report, denied } = holder;
     holder.denied = NOT_DENIED;
     const isRecalled = this.#recall.isOn(this.#limit, nowMs);
-    const goodMs = report.isIdle ? IDLE_GOOD_MS : this.#limit.goodMs;
+    const goodMs = this.of.goodMs(report.isIdle);
     const { session, number, part } = this.#parts.answer(id, this.#grow(holder, nowMs), goodMs, nowMs);
     return {
       bucket: report.bucket,
@@ -178,6 +178,7 @@ export class ShareBook {
     if (comesByMs !== undefined) return { kept, comesByMs, recalled: [] };
     const recalled = [...this.#holders.values()]
       .filter((other) => other.leased > 0 && !this.#isSilent(other.id))
+      .slice(0, this.#limit.isSlow ? undefined : 4 * FEW_SIDECARS)
       .map((other) => other.id);
     return {
       kept,
@@ -317,7 +318,8 @@ export class ShareBook {
   /** What a silent sidecar holds and what it refills are in one bucket, which has the size of its part. */
   #countedTwice(nowMs: number): number {
     let units = 0;
-    for (const id of this.#parts.silentIds) {
+    if (this.#parts.silentIds.size > FEW_SIDECARS) return units;
+    for (const id of this.#parts.silentIds.keys()) {
       const silent = new SilentParts(
         [this.#parts.silentPartOf(id) ?? [], this.of.parts.silentPartOf(id) ?? []].flat(),
       );

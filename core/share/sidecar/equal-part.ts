@@ -6,8 +6,8 @@ import { type SharedLimit, toSharedLimit } from '../shared-limit.ts';
 import { HeldPart, IDLE_MS, type KeptPart } from './held-part.ts';
 import { spentAhead } from './kept-share.ts';
 
-/** Others wait for what is freed where a part shrinks to so much of what it was. */
-const SHRUNK = 0.97;
+/** Others wait for what is freed where a part shrinks by so much: one more sidecar among some dozens does that. */
+const SHRUNK = 0.0005;
 
 /** What persists of it across restarts. */
 export type KeptEqualPart = KeptPart & {
@@ -21,8 +21,8 @@ export class EqualPart {
   readonly held: HeldPart;
   rule: LimitRule;
   limit: SharedLimit;
-  /** Of the last call under the limit, or since when it is active. */
-  calledAtMs: number;
+  /** Of the last call under the limit. */
+  calledAtMs = Number.NEGATIVE_INFINITY;
   /** This process has had an answer. An earlier one may have had the calls that it may owe. */
   isAnswered = false;
   /** The owner is not told of its answers before it knows what was spent without it: until then it keeps the part set aside. */
@@ -37,7 +37,6 @@ export class EqualPart {
     this.held = new HeldPart(nextSession);
     this.rule = rule;
     this.limit = toSharedLimit(rule);
-    this.calledAtMs = nowMs;
     this.#silentSinceMs = nowMs - LONGEST_SILENCE_MS;
   }
 
@@ -83,7 +82,7 @@ export class EqualPart {
     this.held.expire(nowMs);
     const { part, acked } = this.held;
     if (!this.held.take(answer, nowMs)) return false;
-    if (answer.part < SHRUNK * part) this.held.hurry();
+    if (answer.part < part - SHRUNK) this.held.hurry();
     this.#isSettling ||= acked === 0 && part > 0;
     this.#silentSinceMs = nowMs - answer.silentMs;
     this.#spentBefore = 0;

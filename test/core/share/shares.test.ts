@@ -48,6 +48,14 @@ it('a bucket that takes no whole number of milliseconds to fill is shared like a
   expect(used).toBeGreaterThan(0.9);
 });
 
+it('many sidecars without calls report once in 10 s, also under a limit a second', () => {
+  const world = new SharedWorld({ seed: 1, rule: RATES['40 calls/s'].rule, sidecars: 50 });
+  world.run(25_000);
+  const before = world.reports;
+  world.run(20_000);
+  expect(world.reports - before).toBeLessThanOrEqual(2 * 50);
+});
+
 it('nobody is denied under a budget before its last calls', () => {
   const { over, left, leftAtDenial } = measureBudget(dollars(50), 3, 1);
   expect(over).toBe(0);
