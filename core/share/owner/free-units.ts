@@ -123,7 +123,9 @@ export class FreeUnits {
     buckets.lend(this.slot, { ...own, held, aside: 0 });
     buckets.giveBack(this.slot, returned + whole + Math.max(0, this.#surplus - unheard.surplus));
     buckets.chargeMore(this.slot, Math.max(0, unheard.surplus - this.#surplus));
-    this.#rounded = this.room > 0 ? back - whole : Math.min(0, back - whole);
+    // This fraction, that of what is set aside and the bucket's own must fit into the bucket together.
+    const isFull = this.room <= (own.limit > 0 ? 1 : 0);
+    this.#rounded = isFull || part === 0 ? Math.min(refilled - mayHave, back - whole) : back - whole;
     this.#silent = silent;
     this.#limit = limit;
     this.#roundedPerMs = (exact - own.limit) / rule.shape.windowMs;

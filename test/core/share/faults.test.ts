@@ -3,8 +3,8 @@ import { expect, it } from 'vitest';
 import { FAULTY_LIMITS, runFaultyWorld } from './faulty-world.ts';
 import { allowedOf, excessOf } from './meter.ts';
 
-/** Worlds in which a new owner can count wrongly what sidecars have of an earlier one. */
-const ONCE_OVER: [number][] = [[62], [314], [366], [815], [895], [1_054]];
+/** Worlds in which an owner can count wrongly what sidecars have of an earlier one, or fractions of units. */
+const ONCE_OVER: [number][] = [[62], [314], [366], [815], [895], [1_054], [2_035]];
 
 it.each(
   Object.entries(FAULTY_LIMITS),
