@@ -2,7 +2,7 @@
 // step, and every reservation ends exactly once.
 
 import { type CallCost, KNOWN_LEARNED, TYPICAL, toAmount } from '../cost.ts';
-import { type CostVector, VECTOR_LENGTH } from '../unit.ts';
+import type { CostVector } from '../unit.ts';
 import type { BucketTable, Slot } from './bucket-table.ts';
 import type { Chain } from './chain.ts';
 import {
@@ -67,7 +67,6 @@ const UNKNOWN = -1;
 export class Engine {
   readonly #buckets: BucketTable;
   readonly #reservations = new ReservationTable();
-  readonly #used = new Float64Array(VECTOR_LENGTH);
   /** What open calls may give back, by bucket, as of the change `summedAt` of the reservations. */
   readonly #returnables = new Map<Slot, number>();
   #summedAt = 0;
@@ -130,12 +129,11 @@ export class Engine {
     const cost = reservations.costOf(place);
     const adjusted = reservations.adjustedOf(place);
     const isToppedUp = reservations.toppedUpOf(place) !== undefined;
-    const used = this.#readUsed(actual);
     for (let i = 0; i < slots.length; i++) {
       const slot = slots[i] as number;
       const amount = (adjusted === undefined ? cost[chargeAt[i] as number] : adjusted[i]) as number;
       const reserved = amount === NOT_CHARGED ? 0 : amount;
-      const reported = used[unitAt[i] as number] as number;
+      const reported = reportedOf(actual, unitAt[i] as number);
       buckets.refill(slot, nowMs);
       const left = isToppedUp ? this.#closeToppedUp(place, i, reserved, reported) : reported;
       const isAsReserved = amount === NOT_CHARGED || left === UNKNOWN;
@@ -347,15 +345,6 @@ export class Engine {
     return reported === UNKNOWN ? UNKNOWN : Math.min(reported, reserved);
   }
 
-  /** Reported amounts as whole numbers; UNKNOWN where there is none. Valid until the next time. */
-  #readUsed(actual: CostVector | undefined): Float64Array {
-    const used = this.#used;
-    for (let unit = 0; unit < used.length; unit++) {
-      used[unit] = actual === undefined ? UNKNOWN : toAmount(actual[unit] as number, UNKNOWN);
-    }
-    return used;
-  }
-
   /**
    * The most that open calls may give back to a bucket: all that they hold and have not certainly used. Asked only where a call does
    * not fit, so admissions keep no sum; a flood that is denied asks for the same one again.
@@ -459,6 +448,11 @@ export class Engine {
     const { kind, shortages } = this.demands(chain, cost, nowMs);
     return { kind, shortages: shortages.filter(({ missing }) => missing > 0) };
   }
+}
+
+/** A reported amount as a whole number; UNKNOWN where there is none. */
+function reportedOf(actual: CostVector | undefined, unit: number): number {
+  return actual === undefined ? UNKNOWN : toAmount(actual[unit] as number, UNKNOWN);
 }
 
 function isLearnedBudget({ rules }: Chain, at: number): boolean {
