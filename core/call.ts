@@ -48,6 +48,8 @@ export type Call = {
    * Restrictions and `match.tools` look at all of them, so that a prefix in the path opens no hole.
    */
   readonly toolNames: readonly string[];
+  /** A model has asked for this tool, and the agent or the provider runs it: only the request is seen. Left out: false. */
+  readonly isFromModel?: boolean;
   readonly model: string;
   /** Name of the upstream: openai, anthropic, or the name given by the user. */
   readonly upstream: string;

@@ -1,11 +1,10 @@
 // Sends an answer of ours.
 
-import type { OutgoingResponse } from '../http1/outgoing-response.ts';
-import type { WholeResponse } from '../http1/request-handler.ts';
+import type { ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
 import type { Answer } from '../protocol/protocol.ts';
 
 /** Sends a complete answer. */
-export function sendAnswer(response: OutgoingResponse, answer: Answer): void {
+export function sendAnswer(response: ResponseWriter, answer: Answer): void {
   const { status, fields, body } = toWholeResponse(answer);
   response.begin(status, fields);
   response.end(body);

@@ -4,8 +4,7 @@ import type { Refusal } from '../../core/refusal.ts';
 import type { ProviderAddress } from '../../wire/base-urls.ts';
 import { identityInvalid } from '../call/refusals.ts';
 import { fieldValue } from '../http1/fields.ts';
-import type { OutgoingResponse } from '../http1/outgoing-response.ts';
-import type { Messages } from '../http1/request-handler.ts';
+import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import type { ViewQuery } from '../views/limits-view.ts';
@@ -95,7 +94,7 @@ function viewOf(own: OwnRoutes, { agent, path }: OwnTarget): unknown {
   }
 }
 
-function sendJson(response: OutgoingResponse, status: number, body: unknown): void {
+function sendJson(response: ResponseWriter, status: number, body: unknown): void {
   const headers = [
     ['content-type', 'application/json'],
     ['cache-control', 'no-store'],

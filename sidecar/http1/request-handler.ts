@@ -5,11 +5,14 @@ import type { RequestHead } from './head.ts';
 import type { IncomingBody } from './incoming-body.ts';
 import type { OutgoingResponse } from './outgoing-response.ts';
 
+/** Where a response is written: to its connection, or to something that changes or keeps it on the way. */
+export type ResponseWriter = Omit<OutgoingResponse, 'notify'>;
+
 /** A request and its response. */
 export type Messages = {
   readonly request: RequestHead;
   readonly body: IncomingBody;
-  readonly response: OutgoingResponse;
+  readonly response: ResponseWriter;
   /** The same for all requests of one connection. Who keeps it keeps no socket. */
   readonly connection: { readonly id: number; readonly isOpen: boolean };
 };

@@ -29,7 +29,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
   readonly #heads: HeadReader;
   /** When the first byte of the request was read; undefined between requests. */
   #startMs: number | undefined;
-  #current: Messages | undefined;
+  #current: (Messages & { readonly response: OutgoingResponse }) | undefined;
   /** While the body of the request comes. */
   #decoder: BodyDecoder | undefined;
   /** What came behind the request. */
