@@ -22,7 +22,12 @@ const POLICY: Policy = {
   mode: 'Enforce',
   failureMode: 'Share',
   restrictedTools: [],
+  restrictedCalls: [],
+  restrictedActions: [],
   allowedTools: undefined,
+  agentTools: undefined,
+  hideRestrictedTools: false,
+  longRunning: [],
   limits: [
     {
       name: 'calls',

@@ -161,7 +161,7 @@ function timeLoading(when: string): number {
   const limits = Array.from({ length: 32 }, () => ({ match: { when } }));
   const times = Array.from({ length: 9 }, () => {
     const startedMs = performance.now();
-    checkWhens(limits);
+    checkWhens({ limits });
     return performance.now() - startedMs;
   });
   return median(times);

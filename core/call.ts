@@ -17,6 +17,9 @@ export const UNKNOWN = 'unknown';
  */
 export const UNREADABLE_MODEL = 'unreadable';
 
+/** Arguments that were sent and cannot be read, known by identity: they could be any, so every rule on arguments applies. */
+export const UNREADABLE_ARGS: NonNullable<Call['args']> = Object.freeze({});
+
 /** Characters of the longest id. Longer ones that a caller gives are cut, and so share a bucket. */
 export const MAX_ID_LENGTH = 256;
 
@@ -48,6 +51,8 @@ export type Call = {
    * Restrictions and `match.tools` look at all of them, so that a prefix in the path opens no hole.
    */
   readonly toolNames: readonly string[];
+  /** Of an MCP call over HTTP: the first path segment, which names its server. Its `toolNames` begin with the two of the tool itself. */
+  readonly pathTool?: string | undefined;
   /** A model has asked for this tool, and the agent or the provider runs it: only the request is seen. Left out: false. */
   readonly isFromModel?: boolean;
   readonly model: string;

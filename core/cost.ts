@@ -68,6 +68,9 @@ const REPORT_COST: readonly number[] = REQUEST_COST.map((amount, at) =>
   at % VECTOR_LENGTH === UNIT_INDEX.Concurrency ? 0 : amount,
 );
 
+/** Passes every limit, whatever is left of it. */
+export const NO_COST: CallCost = REQUEST_COST.map(() => 0);
+
 /** The cost of a call that is only counted: one request, one slot, one session, no tokens. */
 export function createRequestCost(): CallCost {
   return REQUEST_COST;

@@ -39,6 +39,8 @@ export type DecideRequest = {
   readonly patienceMs?: number | undefined;
   /** Names the caller for its place in the line of the refused: the same caller, the same number. 32 bits. */
   callerHash(): number;
+  /** Ids of the rules that counted this call when a model asked for it: they are neither asked nor charged. */
+  readonly countedBy?: readonly string[] | undefined;
   readonly terms?: SharedTerms | undefined;
 };
 

@@ -4,7 +4,7 @@ import type { Call } from './call.ts';
 import type { DecideRequest, SharedTerms } from './decide-request.ts';
 import type { Decision, FinalDecision, Preview, Woken } from './decision.ts';
 import { BucketTable } from './engine/bucket-table.ts';
-import { type Chain, chainWithout } from './engine/chain.ts';
+import { type Chain, chainUncounted, chainWithout } from './engine/chain.ts';
 import { ChainCache } from './engine/chain-cache.ts';
 import { type DueUse, DurableUse, type FindUse, type UseRecord } from './engine/durable-use.ts';
 import { type Demand, Engine, NOT_RESERVED, type ReservationId } from './engine/engine.ts';
@@ -39,6 +39,9 @@ export type DeciderCounts = {
   readonly keys: Readonly<Record<Trust, number>>;
   readonly overflow: Readonly<Record<Trust, number>>;
 };
+
+/** What the chain of a call depends on. */
+type ChainRequest = Pick<DecideRequest, 'call' | 'cost' | 'terms' | 'countedBy'>;
 
 const NOTHING_TO_ASK: readonly LimitRule[] = [];
 
@@ -361,13 +364,14 @@ export class Decider {
       };
   }
 
-  #wholeChainOf({ call, terms }: Pick<DecideRequest, 'call' | 'terms'>, nowMs: number): Chain {
-    const isAsked = terms?.kind === 'asked';
-    return isAsked ? this.#chains.chainOfRules(terms.rules, call, nowMs) : this.#chains.chainOf(call, nowMs);
+  #wholeChainOf({ call, terms, countedBy }: ChainRequest, nowMs: number): Chain {
+    if (terms?.kind === 'asked') return this.#chains.chainOfRules(terms.rules, call, nowMs);
+    const chain = this.#chains.chainOf(call, nowMs);
+    return countedBy === undefined ? chain : chainUncounted(chain, countedBy);
   }
 
   /** The buckets that this process decides about. `isNew`: the call has just come. */
-  #ownChainOf(request: Pick<DecideRequest, 'call' | 'cost' | 'terms'>, isNew: boolean, nowMs: number): Chain {
+  #ownChainOf(request: ChainRequest, isNew: boolean, nowMs: number): Chain {
     const whole = this.#wholeChainOf(request, nowMs);
     const elsewhere =
       whole.shared.length === 0 ? whole.shared : this.#keptElsewhere(whole, request, isNew, nowMs);
@@ -378,7 +382,7 @@ export class Decider {
   /** Positions of the buckets that are at owners. Those without one are taken over, and parts that were lent are used. */
   #keptElsewhere(
     { rules, slots, shared }: Chain,
-    { call, cost, terms }: Pick<DecideRequest, 'call' | 'cost' | 'terms'>,
+    { call, cost, terms }: ChainRequest,
     isNew: boolean,
     nowMs: number,
   ): readonly number[] {

@@ -4,10 +4,11 @@ import type { CallCost, Metering } from './cost.ts';
 import { windowSecondsOf } from './engine/bucket-shape.ts';
 import type { Chain } from './engine/chain.ts';
 import type { Demand } from './engine/engine.ts';
-import { type LimitRule, policyOf, type ToolRule } from './policy/plan.ts';
+import { type LimitRule, policyOf } from './policy/plan.ts';
 import type { Mode } from './policy/policy.ts';
 import { policyLabel, type Reason, type Refusal, type Violation } from './refusal.ts';
 import { classOfWait } from './signal/retry-after.ts';
+import type { Restriction } from './tools/restriction.ts';
 import { METERED_UNITS, type Unit } from './unit.ts';
 
 /** Letters of a model's name that a text repeats. */
@@ -73,7 +74,7 @@ export function refuseTooLarge(chain: Chain, shortages: readonly Demand[]): Refu
 export function refuseForbidden(chain: Chain, cost: CallCost, mode: Mode): Refusal | undefined {
   const isShadow = mode === 'Shadow';
   const tools = isShadow ? chain.shadowForbiddenBy : chain.forbiddenBy;
-  if (tools !== undefined) return restricted(tools);
+  if (tools !== undefined) return refuseRestricted(tools);
   for (const at of isShadow ? chain.shadowZeros : chain.zeros) {
     const rule = chain.rules[at];
     if (rule !== undefined && (cost[chain.chargeAt[at] as number] as number) > 0) {
@@ -159,10 +160,11 @@ export function unavailable(reason: Reason, callerHash: number, detail: string):
   return { class: 'UNAVAILABLE', reason, waitMs: spreadWaitMs(callerHash), violations: [], detail };
 }
 
-function restricted(rule: ToolRule): Refusal {
+/** A policy forbids the tool, or this call of it. */
+export function refuseRestricted({ rule, what }: Restriction): Refusal {
   const policy = policyOf(rule);
   return {
-    ...forbidden('TOOL_RESTRICTED', [], `The policy ${policyLabel(policy)} does not allow this tool.`),
+    ...forbidden('TOOL_RESTRICTED', [], `The policy ${policyLabel(policy)} does not allow ${what}.`),
     policy,
   };
 }

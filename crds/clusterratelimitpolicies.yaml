@@ -133,7 +133,7 @@ spec:
                     - Share
                     - Open
                 limits:
-                  description: The limits. Each one that matches a call must pass. A policy has limits, restrictedTools or allowedTools.
+                  description: The limits. Each one that matches a call must pass. A policy has limits or rules on tools.
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -181,10 +181,10 @@ spec:
                                 - Tool
                                 - HTTP
                           tools:
-                            description: "Tool names, letter case ignored. Of a tool that is called over HTTP every path segment behind
+                            description: Tool names, letter case ignored. Of a tool that is called over HTTP every path segment behind
                               `/upstream/NAME` is looked at, decoded, whole and without its `;parameters`; one that
-                              matches is enough. Absent matches all. Not covered: functions that the agent runs itself,
-                              MCP tools, tools that the model provider runs."
+                              matches is enough. Absent matches all. An MCP tool is known with and without
+                              `mcp__SERVER__`. For tools inside the agent see `agentTools`.
                             type: array
                             minItems: 1
                             maxItems: 32
@@ -218,8 +218,7 @@ spec:
                               maxLength: 128
                           when:
                             description: 'CEL expression over `call`, for what globs cannot say: see "Expressions" in docs/policy-reference.md. A
-                              call for which it cannot be told is counted. `call.args` is filled from gRPC requests
-                              only, not from HTTP bodies.'
+                              call for which it cannot be told is counted.'
                             type: string
                             pattern: \S
                             minLength: 1
@@ -396,8 +395,8 @@ spec:
                           - Shadow
                 restrictedTools:
                   description: "Tools that are always refused, letter case ignored. Looked at is every path segment that `match.tools`
-                    looks at; one that matches is enough. Not covered: functions that the agent runs itself, MCP tools,
-                    tools that the model provider runs. Default: []."
+                    looks at; one that matches is enough. An MCP tool is known with and without `mcp__SERVER__`. For
+                    tools inside the agent see `agentTools`. Default: []."
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -407,11 +406,58 @@ spec:
                     pattern: ^[^\s()[\]{}|^$\\]+$
                     minLength: 1
                     maxLength: 128
+                restrictedCalls:
+                  description: 'Tools that are denied under a condition, such as one on their arguments. One rule that matches is enough.
+                    Example: "Tools" in docs/policy-reference.md.'
+                  type: array
+                  minItems: 1
+                  maxItems: 32
+                  items:
+                    type: object
+                    required:
+                      - tools
+                      - when
+                    properties:
+                      tools:
+                        description: Tool names, as in `restrictedTools`.
+                        type: array
+                        minItems: 1
+                        maxItems: 32
+                        x-kubernetes-list-type: set
+                        items:
+                          type: string
+                          pattern: ^[^\s()[\]{}|^$\\]+$
+                          minLength: 1
+                          maxLength: 128
+                      when:
+                        description: 'CEL expression over `call`: see "Expressions" in docs/policy-reference.md. The call is denied where it is
+                          true or cannot be evaluated, as where it reads `call.args` of a call that has none, or none
+                          that can be read.'
+                        type: string
+                        pattern: \S
+                        minLength: 1
+                        maxLength: 1024
+                restrictedActions:
+                  description: 'Ready-made sets of calls that are denied: tools with the usual names for the action, and calls of shell
+                    tools whose command does it. See "Actions" in docs/policy-reference.md. It is no sandbox: a script
+                    can do the same unseen.'
+                  type: array
+                  minItems: 1
+                  maxItems: 4
+                  x-kubernetes-list-type: set
+                  items:
+                    type: string
+                    enum:
+                      - DeleteFiles
+                      - SendMail
+                      - MakePayments
+                      - ForcePush
                 allowedTools:
-                  description: "The only tools that are allowed, letter case ignored; [] allows none. Looked at is the tool alone: the
-                    first path segment behind `/upstream/NAME`, decoded and without its `;parameters`. restrictedTools
-                    wins over it. Not covered: functions that the agent runs itself, MCP tools, tools that the model
-                    provider runs. Default: all tools."
+                  description: "The only tools that are allowed, letter case ignored; [] allows none. Over HTTP the tool is the first path
+                    segment behind `/upstream/NAME`, decoded and without its `;parameters`. An MCP tool may be listed
+                    with or without `mcp__SERVER__`; the path of an MCP server (`mcp`) allows all its tools. What is
+                    restricted stays denied. It holds for tools inside the agent only with `agentTools: All`. Default:
+                    all tools."
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -421,6 +467,22 @@ spec:
                     pattern: ^[^\s()[\]{}|^$\\]+$
                     minLength: 1
                     maxLength: 128
+                agentTools:
+                  description: "Which tools inside the agent this policy governs: those that a model asks for, and that the agent or the
+                    provider then runs. Named: those that `restrictedTools`, `restrictedCalls`, `restrictedActions` or
+                    `match.tools` name; `delete_*` names tools, `*` does not. All: rules for all tools hold for them
+                    too: `allowedTools`, the glob `*`, and limits with unit ToolCalls, `kinds: [Tool]` or `per: [tool]`.
+                    Either way only the units ToolCalls and Requests count them. Calls that reach the sidecar over MCP,
+                    HTTP or gRPC are under all rules. Default: `Named`."
+                  type: string
+                  enum:
+                    - Named
+                    - All
+                hideRestrictedTools:
+                  description: "Takes the tools that this policy denies by name out of the `tools` of model requests, so that the model
+                    does not ask for them. Tools that are denied only under a condition stay. It changes what the
+                    provider caches. Calls are denied with and without it. Default: false."
+                  type: boolean
                 adaptive:
                   description: Shrink the limits of a target that is hurting, and grow them back.
                   type: object
@@ -481,7 +543,8 @@ spec:
                       minimum: 1
                       maximum: 100
                 longRunning:
-                  description: Tools whose long calls become tasks instead of blocking.
+                  description: "Tools whose calls may be answered with a task, so that the agent need not wait. Only for callers that ask
+                    for it, by `Prefer: respond-async` or MCP tasks; others wait for the result. Not in mode Shadow."
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -489,10 +552,9 @@ spec:
                     type: object
                     required:
                       - tools
-                      - after
                     properties:
                       tools:
-                        description: Tool names.
+                        description: Names of tools behind an upstream, over HTTP or MCP, as in `restrictedTools`.
                         type: array
                         minItems: 1
                         maxItems: 32
@@ -502,13 +564,16 @@ spec:
                           minLength: 1
                           maxLength: 128
                       after:
-                        description: A call that takes longer becomes a task.
+                        description: "A call that has not ended after this time is answered with a task, from 0s (at once) to 1h. `Prefer:
+                          wait=N` of the caller replaces it. Of several rules for a tool the shortest holds. Default:
+                          30s."
                         type: string
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         minLength: 1
                         maxLength: 28
                       resultTTL:
-                        description: "How long the result of a finished task is kept. Default: 1h."
+                        description: "How long a task and its result are kept after its end, from 1s to 24h; also the longest that a task waits
+                          for its limits. Of several rules for a tool the longest holds. Default: 1h."
                         type: string
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         minLength: 1

@@ -71,7 +71,7 @@ const partitioned: Check = {
 
 const uncoveredTools: Check = {
   name: 'tools-not-covered',
-  title: 'A policy has rules on tools, which do not cover tools inside the agent or in HTTP bodies (MCP).',
+  title: 'A rule on tools leaves out the tools inside the agent, or applies to nothing.',
   severity: 'risk',
   find: (cluster) =>
     selectingPolicies(cluster).flatMap(({ resource, policy }) =>

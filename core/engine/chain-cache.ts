@@ -2,8 +2,10 @@
 
 import { type Call, type CallKind, UNREADABLE_MODEL } from '../call.ts';
 import { matchesGlob } from '../policy/glob.ts';
-import type { LimitRule, PolicySet, ToolRule } from '../policy/plan.ts';
+import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import { type Condition, compileWhen } from '../policy/when/when.ts';
+import { countsAgentTools, coversTool } from '../tools/agent-tools.ts';
+import { type Restriction, restrictionsOf } from '../tools/restriction.ts';
 import { type Chain, createChain } from './chain.ts';
 import {
   type ChainPart,
@@ -28,6 +30,7 @@ export class ChainCache {
   #parts: readonly ChainPart[] = [];
   /** By the expression that they were compiled from: limits with the same one share its answer. */
   #conditions: ReadonlyMap<string, Condition> = new Map();
+  #restrictions: readonly Restriction[] = [];
   #generation = -1;
 
   constructor(keys: KeyTable, maxChains: number) {
@@ -45,6 +48,7 @@ export class ChainCache {
     this.#policySet = policySet;
     this.#parts = partsOf(policySet);
     this.#conditions = conditionsOf(policySet);
+    this.#restrictions = policySet.tools.flatMap(restrictionsOf);
     this.#clear();
   }
 
@@ -74,9 +78,11 @@ export class ChainCache {
 
   /** What this call is asked beside its attributes. Calls that agree in their attributes are asked the same. */
   #questionsFor(call: Call): Questions {
-    if (this.#conditions.size === 0) return NO_QUESTIONS;
+    const restrictions = this.#restrictions.filter(({ condition, covers }) => condition && covers(call));
+    if (this.#conditions.size === 0 && restrictions.length === 0) return NO_QUESTIONS;
     const rules = this.#policySet.rules.filter((rule) => matches(rule, call));
     const conditions = new Set(rules.map((rule) => this.#conditionOf(rule)));
+    for (const { condition } of restrictions) conditions.add(condition);
     return toQuestions([...conditions].filter((condition) => condition !== undefined));
   }
 
@@ -98,13 +104,16 @@ export class ChainCache {
   }
 
   #toChain(rules: readonly LimitRule[], call: Call, nowMs: number): Chain {
+    const forbidding = this.#restrictions.filter(
+      ({ covers, condition }) => covers(call) && condition?.(call) !== false,
+    );
     return {
       ...createChain(
         rules,
         rules.map((rule) => this.#keys.slotOf(rule, call, nowMs)),
       ),
-      forbiddenBy: this.#policySet.tools.find((rule) => !rule.shadow && forbids(rule, call)),
-      shadowForbiddenBy: this.#policySet.tools.find((rule) => rule.shadow && forbids(rule, call)),
+      forbiddenBy: forbidding.find(({ rule }) => !rule.shadow),
+      shadowForbiddenBy: forbidding.find(({ rule }) => rule.shadow),
     };
   }
 }
@@ -123,7 +132,7 @@ function partsOf({ rules, tools }: PolicySet): readonly ChainPart[] {
   // Whether a call can be read stands in its model.
   if (rules.some(({ match }) => match.models !== undefined || match.kinds !== undefined)) parts.add('model');
   if (rules.some(({ match }) => match.upstreams !== undefined)) parts.add('upstream');
-  if (tools.some(({ allowed }) => allowed !== undefined)) parts.add('tool');
+  if (tools.some(({ allowed }) => allowed !== undefined)) parts.add('kind').add('tool').add('pathTool');
   if (tools.length > 0 || rules.some(({ match }) => match.tools !== undefined)) parts.add('toolNames');
   return [...parts];
 }
@@ -134,12 +143,13 @@ function conditionsOf({ rules }: PolicySet): ReadonlyMap<string, Condition> {
 }
 
 function matches(rule: LimitRule, call: Call): boolean {
+  if (call.isFromModel === true && !countsAgentTools(rule, rule.agentTools)) return false;
   const { kinds, tools, models, upstreams } = rule.match;
   // What is unknown makes a limit apply: else a route that cannot be read would be the way around it.
   const isUnreadable = call.model === UNREADABLE_MODEL;
   return (
     (kinds === undefined || isOfKind(kinds, call) || (isUnreadable && kinds.includes('LLM'))) &&
-    (tools === undefined || call.toolNames.some((name) => matchesTool(tools, name))) &&
+    (tools === undefined || coversTool(tools, rule.agentTools, call)) &&
     (models === undefined || isUnreadable || matchesAny(models, call.model)) &&
     (upstreams === undefined || matchesAny(upstreams, call.upstream))
   );
@@ -148,17 +158,6 @@ function matches(rule: LimitRule, call: Call): boolean {
 /** The call of a tool over HTTP is of both kinds. */
 function isOfKind(kinds: readonly CallKind[], call: Call): boolean {
   return kinds.includes(call.kind) || (kinds.includes('Tool') && isTool(call));
-}
-
-function forbids(rule: ToolRule, call: Call): boolean {
-  if (call.toolNames.length === 0) return false;
-  if (call.toolNames.some((name) => matchesTool(rule.restricted, name))) return true;
-  return rule.allowed !== undefined && !matchesTool(rule.allowed, call.tool);
-}
-
-/** Servers differ in whether they tell letter case apart in a tool's name; a limit must hold on all of them. */
-function matchesTool(globs: readonly string[], name: string): boolean {
-  return globs.some((glob) => matchesGlob(glob.toLowerCase(), name.toLowerCase()));
 }
 
 function matchesAny(globs: readonly string[], text: string): boolean {

@@ -4,7 +4,7 @@ import type { Call, KeyPart } from '../call.ts';
 import type { Condition } from '../policy/when/when.ts';
 
 /** What tells calls apart; `verifiedUser` is the user where it is proven. */
-export type ChainPart = KeyPart | 'kind' | 'isTool' | 'verifiedUser' | 'toolNames';
+export type ChainPart = KeyPart | 'kind' | 'isTool' | 'pathTool' | 'verifiedUser' | 'toolNames';
 
 /** What is asked of a call beside its attributes: conditions in groups whose answers fit in one whole number. */
 export type Questions = readonly (readonly Condition[])[];
@@ -36,10 +36,12 @@ export class ChainTree<Leaf> {
   /** How often something was added. */
   size = 0;
   readonly #root = createBranch<Leaf>();
+  /** Other rules hold for tool calls in the answers of models. As a part, that would cost every call a look-up. */
+  readonly #fromModel = createBranch<Leaf>();
 
   /** What was added for a call that agrees with this one in all parts and answers. */
   find(parts: readonly ChainPart[], call: Call): Leaf | undefined {
-    let branch: Branch<Leaf> | undefined = this.#root;
+    let branch: Branch<Leaf> | undefined = this.#rootOf(call);
     for (const part of parts) {
       if (branch === undefined) return undefined;
       if (part !== 'toolNames') branch = branch.next.get(attributeOf(call, part));
@@ -51,7 +53,7 @@ export class ChainTree<Leaf> {
   }
 
   add(parts: readonly ChainPart[], call: Call, leaf: Leaf, questions: Questions): void {
-    let branch = this.#root;
+    let branch = this.#rootOf(call);
     for (const part of parts) {
       if (part !== 'toolNames') branch = grown(branch, attributeOf(call, part));
       else for (const name of call.toolNames) branch = grown(branch, name);
@@ -61,12 +63,18 @@ export class ChainTree<Leaf> {
     branch.leaf = leaf;
     this.size += 1;
   }
+
+  #rootOf({ isFromModel }: Call): Branch<Leaf> {
+    return isFromModel === true ? this.#fromModel : this.#root;
+  }
 }
 
 function attributeOf(call: Call, part: Exclude<ChainPart, 'toolNames'>): string {
   switch (part) {
     case 'isTool':
       return String(isTool(call));
+    case 'pathTool':
+      return call.pathTool === undefined ? '' : `/${call.pathTool}`;
     case 'verifiedUser':
       return call.userVerified ? call.user : '';
     // By name, since `call[part]` with many names is a search in a table.

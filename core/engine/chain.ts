@@ -1,7 +1,8 @@
 // All buckets that one call must pass.
 
 import { KNOWN_LEARNED, KNOWN_STRICT, LEARNED, STRICT } from '../cost.ts';
-import type { LimitRule, ToolRule } from '../policy/plan.ts';
+import type { LimitRule } from '../policy/plan.ts';
+import type { Restriction } from '../tools/restriction.ts';
 import { METERED_UNITS } from '../unit.ts';
 
 /** The buckets of one call, parallel arrays over its rules. */
@@ -29,10 +30,10 @@ export type Chain = {
   readonly zeros: readonly number[];
   /** The same of Shadow rules. */
   readonly shadowZeros: readonly number[];
-  /** The tool rule that refuses this call whatever the levels are; undefined when none does. */
-  readonly forbiddenBy: ToolRule | undefined;
-  /** The tool rule that would refuse it if it were enforced. */
-  readonly shadowForbiddenBy: ToolRule | undefined;
+  /** The restriction that refuses this call whatever the levels are; undefined when none does. */
+  readonly forbiddenBy: Restriction | undefined;
+  /** The restriction that would refuse it if it were enforced. */
+  readonly shadowForbiddenBy: Restriction | undefined;
 };
 
 /** The buckets of these rules, as a whole chain. No tool rule forbids it. */
@@ -62,6 +63,12 @@ export function chainWithout(whole: Chain, positions: readonly number[]): Chain 
   const { forbiddenBy, shadowForbiddenBy } = whole;
   const part = createChain(whole.rules.filter(isKept), whole.slots.filter(isKept));
   return { ...part, whole, forbiddenBy, shadowForbiddenBy };
+}
+
+/** The whole chain of a call that the rules with these ids have counted already. One that allows nothing by now stays. */
+export function chainUncounted(chain: Chain, counted: readonly string[]): Chain {
+  const positions = positionsOf(chain.rules, (rule) => counted.includes(rule.id) && !allowsNothing(rule));
+  return { ...chainWithout(chain, positions), whole: undefined };
 }
 
 /** Where a CallCost says what a rule charges. */

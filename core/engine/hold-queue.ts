@@ -14,7 +14,7 @@ export const MAX_SUBJECTS = 4 * MAX_HELD;
 /** One call that is held. Identity is the object itself. */
 export type HeldCall = Pick<
   DecideRequest,
-  'call' | 'cost' | 'metering' | 'output' | 'isUnbounded' | 'terms'
+  'call' | 'cost' | 'metering' | 'output' | 'isUnbounded' | 'countedBy' | 'terms'
 > & {
   /** Who shares the line fairly with whom. */
   readonly subject: string;

@@ -228,6 +228,7 @@ export class WaitingRoom {
       metering: request.metering,
       output: request.output,
       isUnbounded: request.isUnbounded,
+      countedBy: request.countedBy,
       terms: request.terms,
       subject: subjectOf(request.call),
       callerHash: request.callerHash(),

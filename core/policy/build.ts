@@ -24,7 +24,16 @@ export function buildPolicy(filled: FilledPolicy): Policy {
     failureMode: spec.failureMode,
     limits: (spec.limits ?? []).map((limit) => buildLimit(limit, spec.mode)),
     restrictedTools: spec.restrictedTools,
+    restrictedCalls: spec.restrictedCalls ?? [],
+    restrictedActions: spec.restrictedActions ?? [],
     allowedTools: spec.allowedTools,
+    agentTools: spec.agentTools,
+    hideRestrictedTools: spec.hideRestrictedTools,
+    longRunning: (spec.longRunning ?? []).map(({ tools, after, resultTTL }) => ({
+      tools,
+      afterMs: milliseconds(after),
+      resultTtlMs: milliseconds(resultTTL),
+    })),
   };
 }
 

@@ -4,6 +4,7 @@
 
 import * as z from 'zod/mini';
 import { CALL_KINDS, KEY_PARTS } from '../call.ts';
+import { ACTIONS } from '../tools/actions.ts';
 import { UNITS } from '../unit.ts';
 import { PERIODS } from './calendar.ts';
 import {
@@ -76,9 +77,9 @@ const budget = z.strictObject({
   ),
 });
 
-/** Those whose name the sidecar never reads, so that no rule on tools applies to them. */
-export const UNCOVERED_TOOLS =
-  'functions that the agent runs itself, MCP tools, tools that the model provider runs';
+const expression = text('a CEL expression of at most 1024 characters', MAX_SOURCE_LENGTH, /\S/).check(
+  z.meta({ title: 'expression' }),
+);
 
 const match = z.strictObject({
   kinds: optional(
@@ -90,16 +91,14 @@ const match = z.strictObject({
     globs(1),
     'Tool names, letter case ignored. Of a tool that is called over HTTP every path segment behind `/upstream/NAME` ' +
       'is looked at, decoded, whole and without its `;parameters`; one that matches is enough. Absent matches all. ' +
-      `Not covered: ${UNCOVERED_TOOLS}.`,
+      'An MCP tool is known with and without `mcp__SERVER__`. For tools inside the agent see `agentTools`.',
   ),
   models: optional(globs(1), 'Model names; absent matches all.'),
   upstreams: optional(globs(1), 'Names of upstreams; absent matches all.'),
   when: optional(
-    text('a CEL expression of at most 1024 characters', MAX_SOURCE_LENGTH, /\S/).check(
-      z.meta({ title: 'expression' }),
-    ),
+    expression,
     'CEL expression over `call`, for what globs cannot say: see [Expressions](#expressions). A call for which it cannot ' +
-      'be told is counted. `call.args` is filled from gRPC requests only, not from HTTP bodies.',
+      'be told is counted.',
   ),
 });
 
@@ -191,10 +190,32 @@ const adaptive = z.strictObject({
   minPercent: defaulted(integer(1, 100), 5, 'The limits never shrink below this percentage.'),
 });
 
+const restrictedCall = z.strictObject({
+  tools: required(globs(1), 'Tool names, as in `restrictedTools`.'),
+  when: required(
+    expression,
+    'CEL expression over `call`: see [Expressions](#expressions). The call is denied where it is true or cannot be evaluated, ' +
+      'as where it reads `call.args` of a call that has none, or none that can be read.',
+  ),
+});
+
 const longRunning = z.strictObject({
-  tools: required(list(glob, 'globs', 1), 'Tool names.'),
-  after: required(duration, 'A call that takes longer becomes a task.'),
-  resultTTL: defaulted(duration, '1h', 'How long the result of a finished task is kept.'),
+  tools: required(
+    list(glob, 'globs', 1),
+    'Names of tools behind an upstream, over HTTP or MCP, as in `restrictedTools`.',
+  ),
+  after: defaulted(
+    duration,
+    '30s',
+    'A call that has not ended after this time is answered with a task, from 0s (at once) to 1h. `Prefer: wait=N` of the caller ' +
+      'replaces it. Of several rules for a tool the shortest holds.',
+  ),
+  resultTTL: defaulted(
+    duration,
+    '1h',
+    'How long a task and its result are kept after its end, from 1s to 24h; also the longest that a task waits for its limits. ' +
+      'Of several rules for a tool the longest holds.',
+  ),
 });
 
 const anomaly = z.strictObject({
@@ -247,25 +268,50 @@ const spec = z.strictObject({
   ),
   limits: optional(
     list(limit, 'limits', 1),
-    'The limits. Each one that matches a call must pass. A policy has limits, restrictedTools or allowedTools.',
+    'The limits. Each one that matches a call must pass. A policy has limits or rules on tools.',
   ),
   restrictedTools: defaulted(
     globs(0),
     [],
     'Tools that are always refused, letter case ignored. Looked at is every path segment that `match.tools` looks at; ' +
-      `one that matches is enough. Not covered: ${UNCOVERED_TOOLS}.`,
+      'one that matches is enough. An MCP tool is known with and without `mcp__SERVER__`. For tools inside the agent see `agentTools`.',
+  ),
+  restrictedCalls: optional(
+    list(restrictedCall, 'rules', 1),
+    'Tools that are denied under a condition, such as one on their arguments. One rule that matches is enough. Example: [Tools](#tools).',
+  ),
+  restrictedActions: optional(
+    list(z.enum(ACTIONS), 'actions', 1, ACTIONS.length).check(distinct),
+    'Ready-made sets of calls that are denied: tools with the usual names for the action, and calls of shell tools whose command ' +
+      'does it. See [Actions](#actions). It is no sandbox: a script can do the same unseen.',
   ),
   allowedTools: optional(
     globs(0),
-    'The only tools that are allowed, letter case ignored; [] allows none. Looked at is the tool alone: the first ' +
-      'path segment behind `/upstream/NAME`, decoded and without its `;parameters`. restrictedTools wins over it. ' +
-      `Not covered: ${UNCOVERED_TOOLS}.`,
+    'The only tools that are allowed, letter case ignored; [] allows none. Over HTTP the tool is the first ' +
+      'path segment behind `/upstream/NAME`, decoded and without its `;parameters`. An MCP tool may be listed with or without ' +
+      '`mcp__SERVER__`; the path of an MCP server (`mcp`) allows all its tools. What is restricted stays denied. It holds for tools inside the agent only with `agentTools: All`.',
     'all tools',
+  ),
+  agentTools: optional(
+    z.enum(['Named', 'All']),
+    'Which tools inside the agent this policy governs: those that a model asks for, and that the agent or the provider then runs. ' +
+      'Named: those that `restrictedTools`, `restrictedCalls`, `restrictedActions` or `match.tools` name; `delete_*` names tools, `*` does not. ' +
+      'All: rules for all tools hold for them too: `allowedTools`, the glob `*`, and limits with unit ToolCalls, `kinds: [Tool]` or ' +
+      '`per: [tool]`. Either way only the units ToolCalls and Requests count them. Calls that reach the sidecar over MCP, HTTP or gRPC ' +
+      'are under all rules.',
+    '`Named`',
+  ),
+  hideRestrictedTools: defaulted(
+    z.boolean({ error: 'true or false' }),
+    false,
+    'Takes the tools that this policy denies by name out of the `tools` of model requests, so that the model does not ask for them. ' +
+      'Tools that are denied only under a condition stay. It changes what the provider caches. Calls are denied with and without it.',
   ),
   adaptive: optional(adaptive, 'Shrink the limits of a target that is hurting, and grow them back.'),
   longRunning: optional(
     list(longRunning, 'rules', 1),
-    'Tools whose long calls become tasks instead of blocking.',
+    'Tools whose calls may be answered with a task, so that the agent need not wait. Only for callers that ask for it, by ' +
+      '`Prefer: respond-async` or MCP tasks; others wait for the result. Not in mode Shadow.',
   ),
   anomaly: nested(anomaly, 'What to do about agents that behave unlike themselves.'),
 });

@@ -4,7 +4,7 @@ import type { KeyPart } from '../call.ts';
 import { BUDGET_WINDOW_MS, type BucketShape } from '../engine/bucket-shape.ts';
 import type { PolicyName } from '../refusal.ts';
 import { UNIT_INDEX, type Unit, WITH_CACHE_READS } from '../unit.ts';
-import type { Bound, FailureMode, Limit, Match, OnLimit, Policy, Rate } from './policy.ts';
+import type { AgentTools, Bound, FailureMode, Limit, Match, OnLimit, Policy, Rate } from './policy.ts';
 import { holdsFor, type Labels, NAMESPACE_NAME_LABEL } from './selector.ts';
 import { isLogged } from './strict.ts';
 
@@ -25,6 +25,7 @@ export type LimitRule = {
   readonly unitIndex: number;
   readonly per: readonly KeyPart[];
   readonly match: Match;
+  readonly agentTools: AgentTools;
   readonly shape: BucketShape;
   /** What a person calls the limit: units per window, or of a gauge the most at once. */
   readonly quota: number;
@@ -50,13 +51,16 @@ export function policyOf({ namespace, policy, revision }: LimitRule | ToolRule):
 }
 
 /** What one policy says about tools. */
-export type ToolRule = {
+export type ToolRule = Pick<Policy, 'restrictedCalls' | 'restrictedActions' | 'longRunning'> & {
   /** Undefined for a ClusterRateLimitPolicy. */
   readonly namespace: string | undefined;
   readonly policy: string;
   readonly revision: number;
   readonly restricted: readonly string[];
   readonly allowed: readonly string[] | undefined;
+  readonly agentTools: AgentTools;
+  /** What it denies by name is taken out of model requests. */
+  readonly hides: boolean;
   readonly shadow: boolean;
 };
 
@@ -155,6 +159,7 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
     unitIndex: positionOf(limit),
     per: limit.per,
     match: limit.match,
+    agentTools: policy.agentTools ?? 'Named',
     shape,
     quota,
     strict,
@@ -197,14 +202,21 @@ function toShape(unit: Unit, { limit, windowMs, burst, strict }: Rate): BucketSh
 }
 
 function toToolRules(policy: Policy, revision: number): ToolRule[] {
-  if (policy.restrictedTools.length === 0 && policy.allowedTools === undefined) return [];
+  const { restrictedTools, restrictedCalls, restrictedActions, longRunning } = policy;
+  const lists = [restrictedTools, restrictedCalls, restrictedActions, longRunning];
+  if (lists.every(({ length }) => length === 0) && policy.allowedTools === undefined) return [];
   return [
     {
       namespace: policy.namespace,
       policy: policy.name,
       revision,
-      restricted: policy.restrictedTools,
+      restricted: restrictedTools,
+      restrictedCalls,
+      restrictedActions,
       allowed: policy.allowedTools,
+      agentTools: policy.agentTools ?? 'Named',
+      hides: policy.hideRestrictedTools,
+      longRunning,
       shadow: policy.mode === 'Shadow',
     },
   ];

@@ -2,6 +2,7 @@
 // After parsing no code meets the raw form.
 
 import type { CallKind, KeyPart } from '../call.ts';
+import type { Action } from '../tools/actions.ts';
 import type { Unit } from '../unit.ts';
 import type { Calendar } from './calendar.ts';
 import type { Selector } from './selector.ts';
@@ -64,6 +65,19 @@ export type Limit = {
   readonly mode: Mode;
 };
 
+/** Which tools inside the agent a policy governs: those that it names, or all. */
+export type AgentTools = 'Named' | 'All';
+
+/** Calls of these tools are denied where the expression holds. */
+export type RestrictedCall = { readonly tools: readonly string[]; readonly when: string };
+
+/** Calls of these tools become tasks. */
+export type LongRunning = {
+  readonly tools: readonly string[];
+  readonly afterMs: number;
+  readonly resultTtlMs: number;
+};
+
 export type Policy = {
   /** Undefined for a ClusterRateLimitPolicy. */
   readonly namespace: string | undefined;
@@ -77,8 +91,14 @@ export type Policy = {
   readonly limits: readonly Limit[];
   /** Globs of tools that are always refused. */
   readonly restrictedTools: readonly string[];
+  readonly restrictedCalls: readonly RestrictedCall[];
+  readonly restrictedActions: readonly Action[];
   /** Globs of tools that are allowed; undefined = all. */
   readonly allowedTools: readonly string[] | undefined;
+  /** Undefined where the policy does not say: as Named, and its author is told what All would change. */
+  readonly agentTools: AgentTools | undefined;
+  readonly hideRestrictedTools: boolean;
+  readonly longRunning: readonly LongRunning[];
 };
 
 /** One thing that is wrong with a policy. */

@@ -3,9 +3,10 @@
 
 import { POLICY_KINDS, type PolicyKind } from './description.ts';
 import { type Finding, invalid, isMap, listOf, mapOf } from './finding.ts';
-import { checkLimit, checkRepeats } from './limit-rules.ts';
+import { checkLimit } from './limit-rules.ts';
 import { checkSelector } from './selector-rules.ts';
 import { hintFor, oneOf } from './shape.ts';
+import { checkTools } from './tool-rules.ts';
 import { checkWhens } from './when-rules.ts';
 
 /** All findings of the rules in plain data that should be a policy. */
@@ -21,9 +22,8 @@ export function checkRules(document: Readonly<Record<string, unknown>>): Finding
       isMap(limit) ? checkLimit(limit, ['spec', 'limits', position]) : [],
     ),
     ...checkNames(limits),
-    ...checkRepeats(spec.restrictedTools, ['spec', 'restrictedTools']),
-    ...checkRepeats(spec.allowedTools, ['spec', 'allowedTools']),
-    ...checkWhens(limits),
+    ...checkTools(spec),
+    ...checkWhens(spec),
   ];
 }
 
@@ -41,6 +41,8 @@ function checkKind(kind: unknown): Finding[] {
 const IDLE: Readonly<Record<string, (value: unknown) => boolean>> = {
   limits: (value) => value === undefined,
   restrictedTools: (value) => value === undefined || (Array.isArray(value) && value.length === 0),
+  restrictedCalls: (value) => value === undefined,
+  restrictedActions: (value) => value === undefined,
   allowedTools: (value) => value === undefined || listOf(value).includes('*'),
   adaptive: (value) => value === undefined,
   longRunning: (value) => value === undefined,

@@ -20,7 +20,6 @@ export const UNSUPPORTED: readonly Unsupported[] = [
     instead: 'remove priority or write Normal',
   },
   { field: 'spec.adaptive', refused: 'any', what: 'adaptive limits', instead: 'remove adaptive' },
-  { field: 'spec.longRunning', refused: 'any', what: 'tasks for long calls', instead: 'remove longRunning' },
   {
     field: 'spec.anomaly.action',
     refused: ['Alert', 'Throttle', 'Quarantine'],

@@ -1,25 +1,62 @@
-// Tools are known by the path of an HTTP call and by a gRPC request. A rule on tools does nothing about any other, and
-// reads as if it did.
+// Rules on tools that hold for less than they seem to.
 
-import { UNCOVERED_TOOLS } from './description.ts';
-import type { Policy } from './policy.ts';
+import { countsAgentTools, matchesAgentTools, namesTool } from '../tools/agent-tools.ts';
+import type { Limit, Policy } from './policy.ts';
 
 /** Says what to do about tools that are not covered. */
 export const TOOLS_PAGE = 'docs/tools.md#which-tools-are-covered';
 
-const COVERED = `covers tools named in HTTP paths and gRPC requests; not covered: ${UNCOVERED_TOOLS}`;
-
-/** One sentence for each field of the policy that does not hold for every tool, however many limits use it. */
-export function warnAboutTools({ restrictedTools, allowedTools, limits }: Policy): string[] {
+/** One sentence for each rule that leaves out tools inside the agent, or does nothing. */
+export function warnAboutTools(policy: Policy): string[] {
   return [
-    ...(restrictedTools.length > 0 ? [`spec.restrictedTools ${COVERED}`] : []),
-    ...(allowedTools === undefined ? [] : [`spec.allowedTools ${COVERED}`]),
-    ...(limits.some(({ match }) => match.tools !== undefined) ? [`match.tools ${COVERED}`] : []),
-    ...(limits.some(({ match }) => /\bcall\s*\.\s*args\b/.test(match.when ?? ''))
-      ? [
-          'call.args is filled from gRPC requests only: a limit that reads a missing argument counts the call, model calls ' +
-            'too, unless has() asks first',
-        ]
+    ...(policy.agentTools === undefined ? warnAboutAllTools(policy) : []),
+    ...policy.limits.flatMap((limit, at) =>
+      isBlind(limit, policy)
+        ? [`spec.limits[${at}] does not hold for tools inside the agent: ${limit.unit} cannot see them`]
+        : [],
+    ),
+    ...warnAboutIdleFields(policy),
+  ];
+}
+
+/** What `agentTools: All` would change. */
+function warnAboutAllTools({ restrictedTools, restrictedCalls, allowedTools, limits }: Policy): string[] {
+  const leavesOut = (field: string, change: string): string[] => [
+    `spec.${field} leaves out tools inside the agent, such as Bash and Read: with agentTools: All it would ${change} ` +
+      '(agentTools: Named keeps it as it is)',
+  ];
+  const allowsAll = allowedTools === undefined || allowedTools.includes('*');
+  return [
+    ...(restrictedTools.every(namesTool) ? [] : leavesOut('restrictedTools', 'deny them')),
+    ...restrictedCalls.flatMap(({ tools }, at) =>
+      tools.every(namesTool) ? [] : leavesOut(`restrictedCalls[${at}]`, 'deny their calls too'),
+    ),
+    ...(allowsAll ? [] : leavesOut('allowedTools', 'deny those that it does not list')),
+    ...limits.flatMap((limit, at) =>
+      countsAgentTools(limit, 'All') && !limit.match.tools?.every(namesTool) && !limit.match.upstreams
+        ? leavesOut(`limits[${at}]`, 'count them')
+        : [],
+    ),
+  ];
+}
+
+/** It seems to hold for tools inside the agent, and its unit needs a call that passes the sidecar. */
+function isBlind(limit: Limit, { agentTools = 'Named' }: Policy): boolean {
+  const isUnseen = ['ComputeSeconds', 'Concurrency', 'Sessions'].includes(limit.unit);
+  return isUnseen && limit.match.upstreams === undefined && matchesAgentTools(limit, agentTools);
+}
+
+function warnAboutIdleFields(policy: Policy): string[] {
+  const { restrictedTools, restrictedActions, allowedTools, agentTools } = policy;
+  const deniesTools =
+    restrictedTools.length + restrictedActions.length > 0 ||
+    (allowedTools !== undefined && agentTools === 'All');
+  return [
+    ...(policy.hideRestrictedTools && !deniesTools
+      ? ['spec.hideRestrictedTools applies to nothing: this policy denies no tool of a model by its name']
+      : []),
+    ...(policy.mode === 'Shadow' && policy.longRunning.length > 0
+      ? ['spec.longRunning applies to nothing in mode Shadow']
       : []),
   ];
 }

@@ -7,6 +7,8 @@ import type { SharedCall } from './messages.ts';
 export function toSharedCall({
   kind,
   toolNames,
+  pathTool,
+  isFromModel,
   method,
   path,
   inputTokens,

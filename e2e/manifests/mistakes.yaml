@@ -147,7 +147,7 @@ kind: RateLimitPolicy
 metadata: {name: users, namespace: agents}
 spec:
   limits: [{name: tokens, per: [user], unit: TotalTokens, rates: [{limit: 10k, window: 1h}]}]
-  restrictedTools: [delete_file]
+  allowedTools: [search]
 ---
 apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy

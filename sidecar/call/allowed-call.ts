@@ -3,14 +3,17 @@
 import type { FinalDecision } from '../../core/decision.ts';
 import type { Chain } from '../../core/engine/chain.ts';
 import { actualOf, UNSENT } from '../../core/settlement.ts';
-import type { CostVector } from '../../core/unit.ts';
+import { type CostVector, UNIT_INDEX } from '../../core/unit.ts';
 import type { CallContext } from './call-context.ts';
 import type { DecidedCall, SettledCall } from './call-observer.ts';
+import type { Undo } from './counted-calls.ts';
 
 /** What is known of a call when it is allowed. */
 export type Admission = Pick<DecidedCall, 'id' | 'call' | 'waited' | 'decidingMs'> & {
   readonly cost: NonNullable<DecidedCall['charged']>['cost'];
   readonly decision: Extract<FinalDecision, { kind: 'admit' }>;
+  /** Called if it ends without having been sent. */
+  readonly undo?: Undo | undefined;
 };
 
 /** How a call ended, and what it used. */
@@ -104,6 +107,7 @@ export class AllowedCall {
     const { id, call, decision } = this.#admission;
     const durationMs = this.ranMs;
     governor.settle(decision.reservation, use.actual);
+    if (use.actual?.[UNIT_INDEX.Requests] === 0) this.#admission.undo?.();
     observer.settled({ ...use, id, call, chain: decision.chain, durationMs });
   }
 
@@ -112,6 +116,7 @@ export class AllowedCall {
     const { governor, observer } = this.#context;
     const { id, call, waited, decision } = this.#admission;
     governor.settle(decision.reservation, UNSENT);
+    this.#admission.undo?.();
     observer.abandoned({ id, call, revision: governor.revision, waited });
   }
 }

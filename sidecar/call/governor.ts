@@ -1,6 +1,7 @@
 // The decider with a clock: it wakes held calls when their time has come and settles what was forgotten.
 
 import type { Call } from '../../core/call.ts';
+import { LEARNED, NO_COST } from '../../core/cost.ts';
 import { Decider, type DeciderBounds } from '../../core/decide.ts';
 import type { DecideRequest } from '../../core/decide-request.ts';
 import type { Decision, FinalDecision, Preview } from '../../core/decision.ts';
@@ -15,8 +16,10 @@ import { refuseUnsaved } from '../../core/refuse.ts';
 import { UNSENT } from '../../core/settlement.ts';
 import type { ShareHolder } from '../../core/share/sidecar/share-holder.ts';
 import type { Standing, Warning } from '../../core/standing.ts';
-import type { CostVector } from '../../core/unit.ts';
+import { type RestrictedTool, type TaskTimes, ToolPolicies } from '../../core/tools/tool-policies.ts';
+import { type CostVector, VECTOR_LENGTH } from '../../core/unit.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import { CountedCalls } from './counted-calls.ts';
 import type { Grant, SharedLimits } from './shared-limits.ts';
 import type { Waited } from './waited.ts';
 import { WaitingCall } from './waiting-call.ts';
@@ -64,6 +67,8 @@ const LOOK_INTERVAL_MS = 250;
 
 /** All limits of this process. */
 export class Governor {
+  /** Tool calls that were counted in the answer of a model, and may still arrive. */
+  readonly countedCalls: CountedCalls;
   readonly #clock: Clock;
   readonly #saving: Saving | undefined;
   readonly #spending: SharedSpending | undefined;
@@ -74,6 +79,7 @@ export class Governor {
   readonly #grants = new Map<ReservationId, readonly Grant[]>();
   readonly #sweeper: NodeJS.Timeout;
   readonly #charger: NodeJS.Timeout;
+  #tools = new ToolPolicies({ rules: [], tools: [] });
   #waker: NodeJS.Timeout | undefined;
 
   /**
@@ -93,6 +99,7 @@ export class Governor {
       readonly shared?: SharedLimits | undefined;
     } = {},
   ) {
+    this.countedCalls = new CountedCalls(clock);
     this.#clock = clock;
     this.#saving = saving;
     this.#spending = spending;
@@ -126,10 +133,51 @@ export class Governor {
     return this.#decider.counts;
   }
 
+  /** Some active rule, in Shadow too, can apply to a tool call in the answer of a model. */
+  get seesModelTools(): boolean {
+    return this.#tools.seesModelTools;
+  }
+
+  /** Some active rule looks at the arguments of tools. */
+  get readsArguments(): boolean {
+    return this.#tools.readsArguments;
+  }
+
+  /** Some active rule tells tools from each other or from other calls. */
+  get limitsTools(): boolean {
+    return this.#tools.limitsTools;
+  }
+
+  /** Some enforced policy takes what it denies out of model requests. */
+  get hidesTools(): boolean {
+    return this.#tools.hidesTools;
+  }
+
+  /** Some enforced policy makes tasks of long calls. */
+  get hasLongRunning(): boolean {
+    return this.#tools.hasLongRunning;
+  }
+
+  /** See `ToolPolicies.namesTool`. */
+  namesTool(name: string): boolean {
+    return this.#tools.namesTool(name);
+  }
+
+  /** Undefined unless an enforced policy denies this tool whatever its arguments are. Changes nothing. */
+  restrictionOf(call: Call): RestrictedTool | undefined {
+    return this.#tools.restrictionOf(call);
+  }
+
+  /** Undefined unless long calls of this tool become tasks. */
+  longRunningOf(toolNames: readonly string[]): TaskTimes | undefined {
+    return this.#tools.longRunningOf(toolNames);
+  }
+
   /** Puts a policy set into force at once, for held calls too. */
   apply(policySet: PolicySet): void {
     if (this.#spending?.isOn) this.#decider.remember(this.#spending.load());
     this.#decider.apply(policySet, this.#now());
+    this.#tools = new ToolPolicies(policySet);
     this.#wake();
   }
 
@@ -153,7 +201,24 @@ export class Governor {
 
   /** What `decide` would say now. Charges nothing, holds nobody, and promises no place in a line. */
   check(request: DecideRequest): Preview {
-    return this.#decider.check(request, this.#now());
+    return this.#decider.check({ ...request, countedBy: this.countedCalls.peek(request.call) }, this.#now());
+  }
+
+  /**
+   * Charges the cost of tool calls that have happened, into debt if need be. Where the tool is restricted or an owner does not answer,
+   * only the limits and shares of this process are charged.
+   */
+  charge(request: DecideRequest): void {
+    const actual = Array.from(request.cost).slice(LEARNED, LEARNED + VECTOR_LENGTH);
+    // A call that reserves nothing is allowed at every level, and what it has used beyond that is debt.
+    const free = { ...request, cost: NO_COST, maxHoldMs: 0 };
+    const settle = (decision: FinalDecision): void => {
+      const { reservation } =
+        decision.kind === 'admit' ? decision : this.#alone(() => this.#decider.resume(free, this.#now()));
+      this.settle(reservation, actual);
+    };
+    const decision = this.decide(free, settle);
+    if ('kind' in decision) settle(decision);
   }
 
   /** Ends a reservation with what was used; undefined = as reserved. False if it had ended. */
@@ -258,6 +323,7 @@ export class Governor {
   }
 
   #sweep(): void {
+    this.countedCalls.sweep();
     const nowMs = this.#now();
     // Waits for the end of a period follow a wall clock that was set.
     this.#decider.tellTime(nowMs, this.#clock.wallMs());

@@ -6,6 +6,7 @@ import type { FinalDecision } from '../../core/decision.ts';
 import type { Refusal } from '../../core/refusal.ts';
 import { AllowedCall } from './allowed-call.ts';
 import type { CallContext } from './call-context.ts';
+import type { Undo } from './counted-calls.ts';
 import { type Denial, deny } from './deny.ts';
 import type { Hold } from './governor.ts';
 import type { RepeatableCall } from './refused-callers.ts';
@@ -13,7 +14,7 @@ import { ReturningCaller } from './returning-caller.ts';
 import { AT_ONCE, type Waited } from './waited.ts';
 
 /** A call to decide. */
-export type CallRequest = Omit<DecideRequest, 'callerHash' | 'terms'> & {
+export type CallRequest = Omit<DecideRequest, 'callerHash' | 'countedBy' | 'terms'> & {
   /** By what its caller is known when it repeats the call. Asked for only where the call does not fit. */
   toRepeatable(): RepeatableCall;
 };
@@ -31,6 +32,8 @@ export class PendingCall {
   readonly #id: string;
   readonly #startedMs = performance.now();
   #hold: Hold | undefined;
+  /** Where it was counted in the answer of a model: leaves that match to its next attempt. */
+  #unmatch: Undo | undefined;
 
   /** `decided` is called once: by `start`, or later; and not at all after `abandon` and `stop`. */
   constructor(context: CallContext, request: CallRequest, decided: (result: CallResult) => void) {
@@ -48,7 +51,9 @@ export class PendingCall {
 
   /** To be called once. */
   start(): void {
-    const request = { ...this.#request, callerHash: () => this.#caller.number() };
+    const match = this.#context.governor.countedCalls.take(this.#request.call);
+    this.#unmatch = match?.undo;
+    const request = { ...this.#request, countedBy: match?.rules, callerHash: () => this.#caller.number() };
     const decision = this.#context.governor.decide(request, (later, waited) => {
       this.#hold = undefined;
       this.#conclude(later, waited);
@@ -74,11 +79,13 @@ export class PendingCall {
   #giveUp(): Waited | undefined {
     const waited = this.#hold?.giveUp();
     this.#hold = undefined;
+    if (waited !== undefined) this.#unmatch?.();
     return waited;
   }
 
   #conclude(decision: FinalDecision, waited: Waited): void {
     if (decision.kind === 'refuse') {
+      this.#unmatch?.();
       this.#caller.refused(decision.refusal.waitMs);
       this.#decided({ kind: 'denied', denial: this.#deny(decision.refusal, waited) });
       return;
@@ -86,7 +93,16 @@ export class PendingCall {
     const { call, cost: asked } = this.#request;
     const cost = decision.cap?.cost ?? asked;
     const decidingMs = this.#decidingMs(waited);
-    const admission = { id: this.#id, call: withoutArguments(call), cost, decision, waited, decidingMs };
+    const undo = this.#unmatch ?? this.#context.governor.countedCalls.remember(call, decision.chain.rules);
+    const admission = {
+      id: this.#id,
+      call: withoutArguments(call),
+      cost,
+      decision,
+      waited,
+      decidingMs,
+      undo,
+    };
     this.#decided({ kind: 'allowed', allowed: new AllowedCall(this.#context, admission) });
   }
 

@@ -1,6 +1,7 @@
 // The call that a request describes: who, what, at what cost; or everything that is wrong with it.
 
 import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../core/call.ts';
+import { namesOfTool } from '../../core/tool-name.ts';
 import { CallKind, type Call as CallMessage } from '../../proto/gen/flyball/v1/call_pb.ts';
 import type { WatchRequest } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { NAME } from '../../runtime/name-parsers.ts';
@@ -78,7 +79,7 @@ function toCall(kind: Call['kind'], message: CallNames, workload: Workload, said
     userVerified,
     session: cleanId(givenText(message.session) ?? workload.pod),
     tool,
-    toolNames: tool === UNKNOWN ? NO_TOOLS : [tool],
+    toolNames: tool === UNKNOWN ? NO_TOOLS : namesOfTool(tool),
     model: cleanId(message.model),
     upstream: cleanId(message.upstream),
     pod: workload.pod,

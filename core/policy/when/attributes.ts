@@ -1,6 +1,6 @@
 // What an expression can see of a call.
 
-import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../call.ts';
+import { type Call, UNKNOWN, UNREADABLE_ARGS, UNREADABLE_MODEL } from '../../call.ts';
 import { Json, toCel } from './json.ts';
 
 /** By their names: types as the library calls them, and a sentence for the reference, in its order. */
@@ -22,7 +22,7 @@ export const ATTRIBUTES = {
   maxOutputTokens: ['int', 'The output cap that the caller set, over all choices; 0 where it set none.'],
   args: [
     'dyn',
-    'Arguments of a tool call, a map of JSON values; `{}` where they are not known, as over HTTP. Never recorded.',
+    'Arguments of a tool call, a map of JSON values; over HTTP the JSON body. `{}` where there are none, an error where they cannot be read. Never recorded.',
   ],
 } as const;
 
@@ -31,6 +31,7 @@ export class CallAttributes {
   constructor(call: Call) {
     // Of a paid route that cannot be read nobody knows the model, nor what it costs; it may be of kind LLM.
     const isReadable = call.model !== UNREADABLE_MODEL;
+    const args = call.args ?? (call.isFromModel === true ? UNREADABLE_ARGS : {});
     const attributes: Readonly<Record<keyof typeof ATTRIBUTES, unknown>> = {
       kind: isReadable ? call.kind : null,
       namespace: known(call.tenant),
@@ -44,7 +45,7 @@ export class CallAttributes {
       path: toCel(call.path),
       inputTokens: isReadable ? BigInt(call.inputTokens) : null,
       maxOutputTokens: isReadable ? BigInt(call.maxOutputTokens) : null,
-      args: new Json(call.args ?? {}),
+      args: args === UNREADABLE_ARGS ? null : new Json(args),
     };
     Object.assign(this, attributes);
   }

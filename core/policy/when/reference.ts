@@ -14,7 +14,7 @@ export function renderExpressions(maxParts: number): string {
   return `## Expressions
 
 \`match.when\` is an expression in [CEL](https://cel.dev), at most ${MAX_SOURCE_LENGTH} characters long. The limit counts the calls for
-which it is true:
+which it is true, and the \`when\` of \`restrictedCalls\` denies them:
 
 \`\`\`yaml
 match: {when: 'call.user != "ci" && call.inputTokens > 8000'}
@@ -34,7 +34,7 @@ There are the operators of CEL, \`has\`, \`size\`, \`int\`, \`double\`, \`starts
 \`exists\`, \`exists_one\`, \`filter\` and \`map\`. There are no regular expressions, maps or times.
 
 **What cannot be told counts.** A missing argument, a wrong type, a division by 0, and the kind, model and tokens of a paid
-route that cannot be read are errors. An expression that comes to an error holds, so that the limit applies. An error does
+route that cannot be read are errors. An expression that comes to an error holds, so that the rule applies. An error does
 not matter where it changes nothing: \`false && error\` is false, and \`true || error\` is true. Ask for an argument that may be
 missing: \`has(call.args.amount) && call.args.amount > 100\`.
 

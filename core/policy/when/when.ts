@@ -74,6 +74,17 @@ export function compileWhen(source: string): Condition {
   };
 }
 
+/** Can the expression look at this attribute of a call? */
+export function readsAttribute(source: string, name: keyof typeof ATTRIBUTES): boolean {
+  // An index may spell the name in any way.
+  const reads = (node: ASTNode): boolean =>
+    (node.op === '.' && node.args[1] === name) ||
+    (node.op === '[]' && node.args[0].op === 'id') ||
+    childrenOf(node).some(reads);
+  const expression = parseIfValid(source);
+  return expression !== undefined && reads(expression.ast);
+}
+
 function parseIfValid(source: string): ParseResult | undefined {
   try {
     return parse(source);

@@ -235,8 +235,8 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<Snapshot>, sa
   ],
   [
     'tools-not-covered',
-    policies(policyOf('review', { selector: SELECTOR, restrictedTools: ['delete_*'] })),
-    /agents\/review: spec\.restrictedTools covers .*not covered: functions that the agent runs itself.*docs\/tools\.md/,
+    policies(policyOf('review', { selector: SELECTOR, allowedTools: ['search'] })),
+    /agents\/review: spec\.allowedTools leaves out tools inside the agent.*agentTools: All it would deny.*docs\/tools\.md/,
   ],
 ];
 

@@ -211,11 +211,11 @@ describe('a chain', () => {
     const rule = createToolRule({ restricted, allowed });
     const call = createCall({ kind: 'HTTP', tool: names[0] ?? 'unknown', toolNames: names });
     const enforced = createChains([], [rule]).chains.chainOf(call, 0);
-    expect(enforced.forbiddenBy).toEqual(forbidden ? rule : undefined);
+    expect(enforced.forbiddenBy?.rule).toEqual(forbidden ? rule : undefined);
     expect(enforced.shadowForbiddenBy).toBeUndefined();
     const shadow = createChains([], [{ ...rule, shadow: true }]).chains.chainOf(call, 0);
     expect(shadow.forbiddenBy).toBeUndefined();
-    expect(shadow.shadowForbiddenBy).toEqual(forbidden ? { ...rule, shadow: true } : undefined);
+    expect(shadow.shadowForbiddenBy?.rule).toEqual(forbidden ? { ...rule, shadow: true } : undefined);
   });
 
   it.each([

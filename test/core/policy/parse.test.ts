@@ -63,8 +63,6 @@ describe('parsePolicy refuses a document that breaks a rule:', () => {
       'invalid spec.adaptive.targets[0].latency.percentile',
       'invalid spec.adaptive.targets[0].latency.objective',
       'invalid spec.adaptive.minPercent',
-      'unsupported spec.longRunning',
-      'invalid spec.longRunning[0].after',
       'invalid spec.longRunning[0].resultTTL',
       'invalid spec.anomaly.action',
     ]);
@@ -171,7 +169,12 @@ describe('parsePolicy accepts', () => {
         mode: 'Enforce',
         failureMode: 'Share',
         restrictedTools: [],
+        restrictedCalls: [],
+        restrictedActions: [],
         allowedTools: undefined,
+        agentTools: undefined,
+        hideRestrictedTools: false,
+        longRunning: [],
         limits: [
           {
             name: 'calls',
@@ -352,9 +355,6 @@ describe('parsePolicy accepts', () => {
 });
 
 describe('parsePolicy warns', () => {
-  const toolLimit = (name: string) => writtenLimit({ name, match: { tools: ['x'] } });
-  const argumentLimit = (name: string) => writtenLimit({ name, match: { when: 'call . args.amount > 100' } });
-
   const warningsOf = (document: unknown) => {
     const parsed = parsePolicy(document);
     return parsed.kind === 'valid' ? parsed.warnings : [];
@@ -377,25 +377,6 @@ describe('parsePolicy warns', () => {
     ]);
     const perAgent = writtenLimit({ name: 'agents', per: ['agent'] });
     expect(warningsOf(withSpec({ limits: [perUser, perAgent] }))).toEqual([]);
-  });
-
-  const covered =
-    /covers tools named in HTTP paths.*not covered: functions that the agent runs itself, MCP.*docs\/tools\.md/;
-
-  it.each([
-    ['restrictedTools', { limits: undefined, restrictedTools: ['x'] }, /^spec\.restrictedTools /, covered],
-    ['allowedTools', { limits: undefined, allowedTools: [] }, /^spec\.allowedTools /, covered],
-    ['match.tools', { limits: [toolLimit('a'), toolLimit('b')] }, /^match\.tools /, covered],
-    [
-      'call.args',
-      { limits: [argumentLimit('a'), argumentLimit('b')] },
-      /^call\.args /,
-      /gRPC requests only.*counts the call, model calls too.*docs\/tools\.md/,
-    ],
-  ])('once of the tools that %s does not cover, however many limits use it', (_field, spec, names, says) => {
-    const warnings = warningsOf(withSpec(spec));
-    expect(warnings).toEqual([expect.stringMatching(names)]);
-    expect(warnings[0]).toMatch(says);
   });
 
   it('of no tools where a policy says nothing about them', () => {

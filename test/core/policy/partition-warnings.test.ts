@@ -28,7 +28,12 @@ function warningsOf(limits: readonly Limit[]): string[] {
     failureMode: 'Share',
     limits,
     restrictedTools: [],
+    restrictedCalls: [],
+    restrictedActions: [],
     allowedTools: undefined,
+    agentTools: undefined,
+    hideRestrictedTools: false,
+    longRunning: [],
   };
   return warnAboutPartitions(policy);
 }

@@ -31,7 +31,12 @@ const POLICY: Policy = {
   failureMode: 'Share',
   limits: [LIMIT],
   restrictedTools: [],
+  restrictedCalls: [],
+  restrictedActions: [],
   allowedTools: undefined,
+  agentTools: undefined,
+  hideRestrictedTools: false,
+  longRunning: [],
 };
 
 const ANY = { labels: {}, namespaceLabels: {} };
@@ -113,6 +118,11 @@ describe('a plan', () => {
         policy: 'review',
         revision: 1,
         restricted: ['rm'],
+        restrictedCalls: [],
+        restrictedActions: [],
+        agentTools: 'Named',
+        hides: false,
+        longRunning: [],
         allowed: ['ls'],
         shadow: true,
       },

@@ -5,7 +5,6 @@ import { UNSUPPORTED } from '../../../core/policy/support.ts';
 import { placesOf, problemsOf, withLimit, withRate, withSpec } from './policies.ts';
 
 const adaptive = withSpec({ adaptive: { targets: [{ upstreams: ['db'] }] } });
-const longRunning = withSpec({ longRunning: [{ tools: ['report'], after: '30s' }] });
 
 /** Each use of what is not supported yet: the document has this one problem and no other. */
 const ROWS: readonly (readonly [path: string, document: unknown, fragment: string])[] = [
@@ -14,7 +13,6 @@ const ROWS: readonly (readonly [path: string, document: unknown, fragment: strin
   ['spec.priority', withSpec({ priority: 'Low' }), 'priorities'],
   ['spec.priority', withSpec({ priority: 'Background' }), 'priorities'],
   ['spec.adaptive', adaptive, 'adaptive limits'],
-  ['spec.longRunning', longRunning, 'tasks for long calls'],
   ['spec.anomaly.action', withSpec({ anomaly: { action: 'Alert' } }), 'anomaly detection'],
   ['spec.anomaly.action', withSpec({ anomaly: { action: 'Throttle' } }), 'anomaly detection'],
   ['spec.anomaly.action', withSpec({ anomaly: { action: 'Quarantine' } }), 'anomaly detection'],

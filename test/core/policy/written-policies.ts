@@ -338,7 +338,12 @@ function meantPolicy(written: Fields): Policy {
     failureMode: written.failureMode ?? 'Share',
     limits: written.limits.map((limit) => limit.meant(mode)),
     restrictedTools: written.restrictedTools ?? [],
+    restrictedCalls: [],
+    restrictedActions: [],
     allowedTools: written.allowedTools,
+    agentTools: undefined,
+    hideRestrictedTools: false,
+    longRunning: [],
   };
 }
 

@@ -1,0 +1,132 @@
+// The ready-made sets of `restrictedActions`: by which names of tools, and by which commands of a shell, each is recognized.
+
+export const ACTIONS = ['DeleteFiles', 'SendMail', 'MakePayments', 'ForcePush'] as const;
+export type Action = (typeof ACTIONS)[number];
+
+type ActionSet = {
+  /** Completes "does not allow". */
+  readonly what: string;
+  /** Tools that do it whatever their arguments are, in lower case with underscores. */
+  readonly tools: readonly string[];
+  /** Programs that do it whatever their arguments are. */
+  readonly programs: readonly string[];
+  /** What else is recognized, for the reference. */
+  readonly more: string;
+  /** Does another program do it with these arguments? */
+  isDoneBy(program: string, args: readonly string[]): boolean;
+};
+
+export const ACTION_SETS: Readonly<Record<Action, ActionSet>> = {
+  DeleteFiles: {
+    what: 'deleting files',
+    tools: [
+      ...pairs(['delete', 'remove'], ['file', 'files', 'directory', 'dir', 'folder']),
+      ...['file_delete', 'rmdir'],
+    ],
+    programs: ['rm', 'rmdir', 'unlink', 'shred', 'rimraf', 'trash', 'trash-put', 'remove-item'],
+    more: '`find -delete`, `git rm`, `git clean`, `rsync --delete`, a patch that deletes a file',
+    isDoneBy: deletesFiles,
+  },
+  SendMail: {
+    what: 'sending mail',
+    tools: [
+      ...pairs(['send', 'forward'], ['email', 'emails', 'mail']),
+      ...['send_gmail_message', 'gmail_send', 'gmail_send_message', 'gmail_send_draft', 'reply_to_email'],
+    ],
+    programs: ['sendmail', 'mail', 'mailx', 'mutt', 'neomutt', 'msmtp', 'ssmtp', 'swaks', 'send-mailmessage'],
+    more: '`git send-email`, `curl smtp://`, `aws ses send-*`',
+    isDoneBy: sendsMail,
+  },
+  MakePayments: {
+    what: 'payments',
+    tools: [
+      ...pairs(['create', 'make', 'send', 'process', 'capture'], ['payment']),
+      ...pairs(['create'], ['charge', 'refund', 'payout']),
+      ...pairs(['send', 'transfer'], ['money', 'funds']),
+      ...['create_payment_intent', 'charge_card', 'pay_invoice', 'pay_order'],
+    ],
+    programs: [],
+    more: '`stripe` and `curl` that write charges, payment intents, payouts, refunds or transfers at Stripe',
+    isDoneBy: pays,
+  },
+  ForcePush: {
+    what: 'force-pushes',
+    tools: ['force_push'],
+    programs: [],
+    more: '`git push` with `-f`, `--force`, `--force-with-lease`, `--mirror` or `+REF`; the tool `git_push` with `force`',
+    isDoneBy: (program, args) =>
+      isGit('push', program, args, (rest) => !isDryRun(rest) && rest.some(isForcing)),
+  },
+};
+
+/** Does the name of a tool say that it does this? `gmail.sendEmail` ends with the words of `send_email`; `undelete_file` deletes none. */
+export function isNameOf(action: Action, name: string): boolean {
+  const words = `_${name.replaceAll(/[-.]|(?<=[a-z])(?=[A-Z])/g, '_').toLowerCase()}`;
+  return ENDINGS.get(action)?.test(words) === true;
+}
+
+// Paths arrive in lower case, so the words of `sendEmail` may have nothing between them.
+const ENDINGS: ReadonlyMap<Action, RegExp> = new Map(
+  ACTIONS.map((action) => [
+    action,
+    new RegExp(`_(${ACTION_SETS[action].tools.join('|').replaceAll('_', '_?')})$`),
+  ]),
+);
+
+function pairs(verbs: readonly string[], nouns: readonly string[]): string[] {
+  return verbs.flatMap((verb) => nouns.map((noun) => `${verb}_${noun}`));
+}
+
+function deletesFiles(program: string, args: readonly string[]): boolean {
+  if (program === 'find') return args.includes('-delete');
+  if (program === 'rsync')
+    return !isDryRun(args) && args.some((arg) => /^--(del$|delete|remove-source-files)/.test(arg));
+  return (
+    isGit('rm', program, args, (rest) => !isDryRun(rest) && !rest.includes('--cached')) ||
+    isGit('clean', program, args, (rest) => !isDryRun(rest))
+  );
+}
+
+function sendsMail(program: string, args: readonly string[]): boolean {
+  if (program === 'curl') return args.some((arg) => /^smtps?:\/\//i.test(arg));
+  if (program === 'aws')
+    return args.some((arg, at) => /^ses(v2)?$/.test(arg) && args[at + 1]?.startsWith('send-'));
+  return isGit('send-email', program, args, (rest) => !rest.includes('--dry-run'));
+}
+
+const MONEY = /(^|\/v1\/)(charges|payment_intents|payouts|refunds|transfers)\b/;
+
+function pays(program: string, args: readonly string[]): boolean {
+  const has = (pattern: RegExp): boolean => args.some((arg) => pattern.test(arg));
+  if (program === 'stripe') return has(MONEY) && has(/^(create|confirm|capture|post)$/);
+  if (program !== 'curl' || has(/^(-G|--get)$/)) return false;
+  return has(/api\.stripe\.com\//) && has(MONEY) && has(/^(-d|--data|--json|(-X)?POST$)/);
+}
+
+/** Options of git itself whose value is the next word. */
+const GIT_OPTIONS = ['-C', '-c', '--git-dir', '--work-tree', '--namespace', '--config-env'];
+
+/** Is it this subcommand of git, with such words behind it? */
+function isGit(
+  subcommand: string,
+  program: string,
+  args: readonly string[],
+  holds: (rest: readonly string[]) => boolean,
+): boolean {
+  if (program !== 'git') return false;
+  const at = args.findIndex((arg, i) => !arg.startsWith('-') && !GIT_OPTIONS.includes(args[i - 1] ?? ''));
+  return args[at] === subcommand && holds(args.slice(at + 1));
+}
+
+function isForcing(arg: string): boolean {
+  return /^(\+|--force$|--force-w|--mirror$)/.test(arg) || hasLetter(arg, 'f');
+}
+
+function isDryRun(args: readonly string[]): boolean {
+  return args.some((arg) => arg === '--dry-run' || hasLetter(arg, 'n'));
+}
+
+/** Is it among short options such as `-fdx`? Behind `-e` and `-o` stands a value. */
+function hasLetter(arg: string, letter: string): boolean {
+  return /^-[^-eo]*/.exec(arg)?.[0].includes(letter) === true;
+}

@@ -1,0 +1,69 @@
+// The four fields by which a policy forbids tools, in one form.
+
+import { type Call, UNREADABLE_ARGS } from '../call.ts';
+import type { ToolRule } from '../policy/plan.ts';
+import type { RestrictedCall } from '../policy/policy.ts';
+import { type Condition, compileWhen, readsAttribute } from '../policy/when/when.ts';
+import { ACTION_SETS, type Action, isNameOf } from './actions.ts';
+import { coversTool, matchesTool } from './agent-tools.ts';
+import { ARGUMENT_READERS } from './argument-actions.ts';
+
+/** Forbids the calls that it covers and for which its condition holds. */
+export type Restriction = {
+  readonly rule: ToolRule;
+  /** Completes "does not allow". */
+  readonly what: string;
+  /** Looks at `kind`, `tool`, `pathTool`, `toolNames` and `isFromModel` alone. */
+  covers(call: Call): boolean;
+  /** Left out: all that it covers. */
+  readonly condition?: Condition;
+};
+
+/** All that one policy forbids. */
+export function restrictionsOf(rule: ToolRule): Restriction[] {
+  const covers = (call: Call): boolean =>
+    coversTool(rule.restricted, rule.agentTools, call) || isUnlisted(rule, call);
+  return [
+    { rule, what: 'this tool', covers },
+    ...rule.restrictedActions.flatMap((action) => restrictAction(rule, action)),
+    ...rule.restrictedCalls.map((restricted) => restrictCall(rule, restricted)),
+  ];
+}
+
+function isUnlisted({ allowed, agentTools }: ToolRule, call: Call): boolean {
+  if (allowed === undefined || call.toolNames.length === 0) return false;
+  if (call.isFromModel === true && agentTools === 'Named') return false;
+  return !matchesTool(allowed, ownNamesOf(call));
+}
+
+/** Without the later segments of a path, which must not allow the tool before them. */
+function ownNamesOf({ kind, tool, toolNames, pathTool }: Call): readonly string[] {
+  if (pathTool !== undefined) return [...toolNames.slice(0, 2), pathTool];
+  return kind === 'Tool' ? toolNames : [tool];
+}
+
+function restrictAction(rule: ToolRule, action: Action): Restriction[] {
+  const { what } = ACTION_SETS[action];
+  const byArguments = ARGUMENT_READERS.filter(({ actions }) => actions.includes(action)).map(
+    (reader): Restriction => ({
+      rule,
+      what,
+      covers: ({ toolNames }) => matchesTool(reader.tools, toolNames),
+      condition: ({ args = UNREADABLE_ARGS }) =>
+        args === UNREADABLE_ARGS || reader.actionsOf(args).includes(action),
+    }),
+  );
+  const covers = ({ toolNames }: Call): boolean => toolNames.some((name) => isNameOf(action, name));
+  return [{ rule, what, covers }, ...byArguments];
+}
+
+function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall): Restriction {
+  const holds = compileWhen(when);
+  return {
+    rule,
+    what: readsAttribute(when, 'args') ? 'this tool with these arguments' : 'this call of the tool',
+    covers: (call) => coversTool(tools, rule.agentTools, call),
+    // Else has() would allow whatever is sent where it is not read, as in a query.
+    condition: (call) => holds(call.args === undefined ? { ...call, args: UNREADABLE_ARGS } : call),
+  };
+}

@@ -1,0 +1,94 @@
+// Which actions a command of a shell does, by itself or by the commands that it starts. What cannot be read does all.
+
+import { ACTION_SETS, ACTIONS, type Action } from './actions.ts';
+import { readShellLine, type ShellCommand } from './shell-line.ts';
+
+/** Commands that start each other, as in `sudo env sh -c`. */
+const MAX_DEPTH = 8;
+
+const SHELLS = ['sh', 'bash', 'zsh', 'dash', 'ksh', 'ash', 'fish', 'su', 'pwsh', 'powershell'];
+
+/** What may stand before a program: a keyword, or the value of a variable. */
+const PRELUDE = /^(?:(?:[!{]|if|then|elif|else|while|until|do)$|\w+=)/;
+
+/** Programs that start the one behind their options, with the options whose value is the next word. Numbers are skipped anyway. */
+const STARTERS: ReadonlyMap<string, readonly string[]> = new Map(
+  Object.entries({
+    busybox: [],
+    command: [],
+    doas: ['-u'],
+    env: ['-u', '-C'],
+    exec: ['-a'],
+    nice: [],
+    nohup: [],
+    npx: ['-p'],
+    parallel: [],
+    setsid: [],
+    stdbuf: ['-i', '-o', '-e'],
+    sudo: ['-u', '-g', '-D', '--user', '--group'],
+    time: ['-f', '-o'],
+    timeout: ['-s', '--signal'],
+    xargs: ['-I', '-d', '-a', '-E'],
+  }),
+);
+
+/** Of all commands of a line, with repeats. */
+export function actionsOfLine(line: string, depth = 0): readonly Action[] {
+  return readShellLine(line)?.flatMap((command) => actionsOfCommand(command, depth)) ?? ACTIONS;
+}
+
+/** Of one command, with repeats. */
+export function actionsOfCommand({ words, inputs }: ShellCommand, depth = 0): readonly Action[] {
+  if (depth > MAX_DEPTH) return ACTIONS;
+  const [path = '', ...args] = from(words, (word) => !PRELUDE.test(word));
+  const program = programOf(path);
+  if (program === 'apply_patch') return [...args, ...inputs].flatMap(actionsOfPatch);
+  const isDone = (action: Action): boolean =>
+    ACTION_SETS[action].programs.includes(program) || ACTION_SETS[action].isDoneBy(program, args);
+  return [
+    ...ACTIONS.filter(isDone),
+    ...linesRunBy(program, args, inputs).flatMap((line) => actionsOfLine(line, depth + 1)),
+    ...commandsRunBy(program, args, inputs).flatMap((command) => actionsOfCommand(command, depth + 1)),
+  ];
+}
+
+/** Of a patch in the format of `apply_patch`. */
+export function actionsOfPatch(patch: string): readonly Action[] {
+  return /^[ \t]*\*\*\* Delete File:/m.test(patch) ? ['DeleteFiles'] : [];
+}
+
+function programOf(path: string): string {
+  const name = path.slice(path.lastIndexOf('/') + 1).toLowerCase();
+  return name.replace(/\.exe$/, '');
+}
+
+function linesRunBy(program: string, args: readonly string[], inputs: readonly string[]): readonly string[] {
+  if (program === 'eval') return [args.join(' ')];
+  if (!SHELLS.includes(program)) return [];
+  const line = from(args, (arg) => /^-[a-z]{0,8}c/i.test(arg)).find((arg) => !arg.startsWith('-'));
+  return line === undefined ? inputs : [line];
+}
+
+function commandsRunBy(program: string, args: readonly string[], inputs: string[]): ShellCommand[] {
+  if (program === 'find') return commandsOfFind(args);
+  const valued = STARTERS.get(program);
+  const isLookUp = program === 'command' && args[0]?.toLowerCase() === '-v';
+  if (valued === undefined || isLookUp) return [];
+  const words = from(args, (arg, at) => !/^[-\d]/.test(arg) && !valued.includes(args[at - 1] ?? ''));
+  return [{ words, inputs }];
+}
+
+function commandsOfFind(args: readonly string[]): ShellCommand[] {
+  const commands: ShellCommand[] = [];
+  for (const arg of args) {
+    if (/^-(exec|ok)(dir)?$/.test(arg)) commands.push({ words: [], inputs: [] });
+    else commands.at(-1)?.words.push(arg);
+  }
+  return commands;
+}
+
+/** The words from the first such one on; none without one. */
+function from(words: readonly string[], isFirst: (word: string, at: number) => boolean): string[] {
+  const first = words.findIndex(isFirst);
+  return first < 0 ? [] : words.slice(first);
+}

@@ -1,0 +1,155 @@
+// The commands that are written in a line of a POSIX shell. Nothing is expanded: `$X` stays `$X`.
+
+/** A simple command. */
+export type ShellCommand = {
+  /** Without quotes and redirections. */
+  readonly words: string[];
+  /** Its here-documents and here-strings. */
+  readonly inputs: string[];
+};
+
+/** Parentheses and substitutions inside each other. */
+const MAX_DEPTH = 16;
+
+const REDIRECTION = /\d{0,2}(<<<|<<-?|[<>]&|>\||&?>>?|<)(?!\()[ \t]*/y;
+const WORD_ENDS = ' \t\r\n;&|()<>';
+
+type HereDocument = { readonly end: string; readonly command: ShellCommand };
+
+/** All commands, also those in substitutions; undefined where they are nested too deeply. Takes linear time, and never throws. */
+export function readShellLine(line: string): ShellCommand[] | undefined {
+  return new ShellReader(line).read();
+}
+
+class ShellReader {
+  readonly #line: string;
+  readonly #commands: ShellCommand[] = [];
+  /** Their text begins behind the next line break. */
+  readonly #documents: HereDocument[] = [];
+  #at = 0;
+  #depth = 0;
+  #isTooDeep = false;
+
+  constructor(line: string) {
+    this.#line = line;
+  }
+
+  read(): ShellCommand[] | undefined {
+    this.#readCommands('');
+    return this.#isTooDeep ? undefined : this.#commands;
+  }
+
+  /** '' at the end. */
+  get #next(): string {
+    return this.#isTooDeep ? '' : this.#line.charAt(this.#at);
+  }
+
+  #skip(text: string): boolean {
+    const isThere = this.#line.startsWith(text, this.#at);
+    if (isThere) this.#at += text.length;
+    return isThere;
+  }
+
+  /** The text before `end`, which is skipped too; all the rest without one. */
+  #readThrough(end: string): string {
+    const found = this.#line.indexOf(end, this.#at);
+    const text = this.#line.slice(this.#at, found < 0 ? undefined : found);
+    this.#at += text.length + end.length;
+    return text;
+  }
+
+  #readCommands(closer: string): void {
+    this.#depth += 1;
+    this.#isTooDeep ||= this.#depth > MAX_DEPTH;
+    while (this.#next !== '' && this.#next !== closer) {
+      this.#readCommand(closer);
+      if (this.#next !== closer) this.#readSeparator();
+    }
+    this.#at += 1;
+    this.#depth -= 1;
+  }
+
+  #readCommand(closer: string): void {
+    const command: ShellCommand = { words: [], inputs: [] };
+    for (;;) {
+      if (this.#skip(' ') || this.#skip('\t') || this.#skip('\\\n')) continue;
+      if (this.#readRedirection(command, closer)) continue;
+      if (this.#next === '#' || this.#isWordOver(closer)) break;
+      command.words.push(this.#readWord(closer));
+    }
+    if (command.words.length > 0) this.#commands.push(command);
+  }
+
+  #readSeparator(): void {
+    if (this.#skip('(')) this.#readParentheses();
+    else if (this.#next === '#' || this.#next === '\n') {
+      this.#readThrough('\n');
+      for (const document of this.#documents.splice(0)) this.#readDocument(document);
+    } else this.#at += 1;
+  }
+
+  #readParentheses(): void {
+    const isArithmetic = this.#next === '(';
+    const awaited = this.#documents.length;
+    this.#readCommands(')');
+    // In `((1 << 2))` no here-document begins.
+    if (isArithmetic) this.#documents.splice(awaited);
+  }
+
+  #readRedirection(command: ShellCommand, closer: string): boolean {
+    REDIRECTION.lastIndex = this.#at;
+    const operator = REDIRECTION.exec(this.#line)?.[1];
+    if (operator === undefined) return false;
+    this.#at = REDIRECTION.lastIndex;
+    const word = this.#readWord(closer);
+    if (operator === '<<<') command.inputs.push(word);
+    else if (operator.startsWith('<<')) this.#documents.push({ end: word, command });
+    return true;
+  }
+
+  #readDocument({ end, command }: HereDocument): void {
+    const lines: string[] = [];
+    while (this.#next !== '') {
+      const line = this.#readThrough('\n');
+      if (line.trim() === end) break;
+      lines.push(line);
+    }
+    command.inputs.push(lines.join('\n'));
+  }
+
+  #isWordOver(closer: string): boolean {
+    return this.#next === '' || this.#next === closer || WORD_ENDS.includes(this.#next);
+  }
+
+  #readWord(closer: string): string {
+    let word = '';
+    while (!this.#isWordOver(closer)) {
+      if (this.#skip("'")) word += this.#readThrough("'");
+      else if (this.#skip("$'")) word += this.#readQuoted("'");
+      else if (this.#skip('"')) word += this.#readQuoted('"');
+      else word += this.#readSubstitution() ?? this.#readCharacter();
+    }
+    return word;
+  }
+
+  #readQuoted(quote: '"' | "'"): string {
+    let text = '';
+    while (this.#next !== '' && !this.#skip(quote))
+      text += (quote === '"' ? this.#readSubstitution() : undefined) ?? this.#readCharacter();
+    return text;
+  }
+
+  /** What it prints is not known, and stands as `$`. Undefined where none begins. */
+  #readSubstitution(): string | undefined {
+    if (this.#skip('$(')) this.#readParentheses();
+    else if (this.#skip('`')) this.#readCommands('`');
+    else return undefined;
+    return '$';
+  }
+
+  #readCharacter(): string {
+    if (this.#skip('\\\n')) return '';
+    this.#skip('\\');
+    return this.#line.charAt(this.#at++);
+  }
+}

@@ -1,0 +1,88 @@
+// What the active policies say about tools, for front ends that must know it before there is a call to decide.
+
+import type { Call } from '../call.ts';
+import type { LimitRule, PolicySet, ToolRule } from '../policy/plan.ts';
+import type { LongRunning } from '../policy/policy.ts';
+import { readsAttribute } from '../policy/when/when.ts';
+import type { Refusal } from '../refusal.ts';
+import { refuseRestricted } from '../refuse.ts';
+import { countsAgentTools, matchesTool, namesTool, speaksOfTools } from './agent-tools.ts';
+import { type Restriction, restrictionsOf } from './restriction.ts';
+
+/** A tool that is denied whatever its arguments are. `hides`: a policy that denies it keeps it out of model requests. */
+export type RestrictedTool = { readonly refusal: Refusal; readonly hides: boolean };
+
+/** When a call becomes a task, and how long its result is kept. */
+export type TaskTimes = Omit<LongRunning, 'tools'>;
+
+/** Of one policy set. Immutable. */
+export class ToolPolicies {
+  /** Some rule, in Shadow too, can apply to a tool call in the answer of a model. */
+  readonly seesModelTools: boolean;
+  /** Some rule, in Shadow too, looks at the arguments of tools. */
+  readonly readsArguments: boolean;
+  /** Some rule, in Shadow too, tells tools from each other or from other calls. */
+  readonly limitsTools: boolean;
+  /** Some enforced policy takes what it denies out of model requests. */
+  readonly hidesTools: boolean;
+  /** Some enforced policy makes tasks of long calls. */
+  readonly hasLongRunning: boolean;
+  readonly #named: readonly string[];
+  readonly #unconditional: readonly Restriction[];
+  readonly #longRunning: readonly LongRunning[];
+
+  constructor({ rules, tools }: Pick<PolicySet, 'rules' | 'tools'>) {
+    this.seesModelTools =
+      tools.some(restrictsAgentTools) || rules.some((rule) => countsAgentTools(rule, rule.agentTools));
+    const conditional = [
+      ...rules.map(({ match }) => match),
+      ...tools.flatMap((rule) => rule.restrictedCalls),
+    ];
+    this.readsArguments =
+      tools.some(({ restrictedActions }) => restrictedActions.length > 0) ||
+      conditional.some(({ when }) => when !== undefined && readsAttribute(when, 'args'));
+    const enforced = tools.filter(({ shadow }) => !shadow);
+    this.#unconditional = enforced.flatMap(restrictionsOf).filter(({ condition }) => condition === undefined);
+    this.#longRunning = enforced.flatMap(({ longRunning }) => longRunning);
+    this.hasLongRunning = this.#longRunning.length > 0;
+    this.hidesTools = enforced.some(({ hides }) => hides);
+    this.limitsTools = tools.length > 0 || this.readsArguments || rules.some(isAboutTools);
+    this.#named = [
+      ...rules.flatMap(({ match }) => match.tools ?? []),
+      ...tools.flatMap(({ restricted }) => restricted),
+    ].filter(namesTool);
+  }
+
+  /** Does a glob of `match.tools` or `restrictedTools` match this name, other than one for all tools? */
+  namesTool(name: string): boolean {
+    return matchesTool(this.#named, [name]);
+  }
+
+  /** Undefined unless an enforced policy denies every call of this tool. */
+  restrictionOf(call: Call): RestrictedTool | undefined {
+    const all = this.#unconditional.filter(({ covers }) => covers(call));
+    const [first] = all;
+    return first && { refusal: refuseRestricted(first), hides: all.some(({ rule }) => rule.hides) };
+  }
+
+  /** Of all enforced rules for this tool the shortest wait and the longest keeping; undefined without one. */
+  longRunningOf(toolNames: readonly string[]): TaskTimes | undefined {
+    const all = this.#longRunning.filter(({ tools }) => matchesTool(tools, toolNames));
+    if (all.length === 0) return undefined;
+    return {
+      afterMs: Math.min(...all.map(({ afterMs }) => afterMs)),
+      resultTtlMs: Math.max(...all.map(({ resultTtlMs }) => resultTtlMs)),
+    };
+  }
+}
+
+function restrictsAgentTools(rule: ToolRule): boolean {
+  const globs = [...rule.restricted, ...rule.restrictedCalls.flatMap(({ tools }) => tools)];
+  if (rule.restrictedActions.length > 0 || globs.some(namesTool)) return true;
+  return rule.agentTools === 'All' && (globs.length > 0 || rule.allowed !== undefined);
+}
+
+function isAboutTools(rule: LimitRule): boolean {
+  const { when } = rule.match;
+  return speaksOfTools(rule) || (when !== undefined && readsAttribute(when, 'tool'));
+}

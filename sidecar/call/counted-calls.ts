@@ -1,0 +1,102 @@
+// Tool calls that were counted in the answer of a model. When one arrives over MCP, HTTP or gRPC, it is not counted again.
+
+import { type Call, UNREADABLE_ARGS } from '../../core/call.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { digestArguments } from './argument-digest.ts';
+
+/** How long a call is waited for. */
+export const MATCH_MS = 600_000;
+
+/** Beyond it the oldest is forgotten, and counts again if it arrives. */
+export const MAX_COUNTED_CALLS = 10_000;
+
+type CountedCall = {
+  /** Agent and tool. */
+  readonly key: string;
+  readonly digest: string;
+  /** Ids of the rules that have counted it. */
+  readonly rules: readonly string[];
+  readonly untilMs: number;
+};
+
+/** Takes back a step for a call that was never made. At most once. */
+export type Undo = () => void;
+
+/** Of all front ends of a process. */
+export class CountedCalls {
+  readonly #clock: Clock;
+  /** In the order in which they were added. */
+  readonly #all = new Set<CountedCall>();
+  readonly #byKey = new Map<string, Set<CountedCall>>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** A call was allowed under these rules. Undefined where it is not one to wait for. */
+  remember(call: Call, charged: readonly LimitRule[]): Undo | undefined {
+    if (call.isFromModel !== true || call.args === undefined || call.args === UNREADABLE_ARGS)
+      return undefined;
+    // The bucket of the tool's own upstream has not been charged.
+    const rules = charged.filter(({ per }) => !per.includes('upstream')).map(({ id }) => id);
+    if (rules.length === 0) return undefined;
+    const counted = {
+      key: keyOf(call, call.toolNames[0] ?? call.tool),
+      digest: digestArguments(call.args),
+      rules,
+      untilMs: this.#clock.nowMs() + MATCH_MS,
+    };
+    this.#add(counted);
+    return () => this.#remove(counted);
+  }
+
+  /** The rules that have counted a call that arrives. No other call gets this match, unless it is undone. */
+  take(call: Call): { readonly rules: readonly string[]; readonly undo: Undo } | undefined {
+    const counted = this.#find(call);
+    if (counted === undefined) return undefined;
+    this.#remove(counted);
+    return { rules: counted.rules, undo: () => this.#add(counted) };
+  }
+
+  /** The rules that `take` would give. */
+  peek(call: Call): readonly string[] | undefined {
+    return this.#find(call)?.rules;
+  }
+
+  /** Forgets what has not arrived in time. */
+  sweep(): void {
+    const nowMs = this.#clock.nowMs();
+    for (const counted of this.#all) if (counted.untilMs <= nowMs) this.#remove(counted);
+  }
+
+  /** A call that comes without arguments is recognized by its name alone. */
+  #find(call: Call): CountedCall | undefined {
+    if (this.#all.size === 0 || call.isFromModel === true || call.args === UNREADABLE_ARGS) return undefined;
+    const named = call.toolNames.map((name) => this.#byKey.get(keyOf(call, name))).find(Boolean);
+    if (named === undefined) return undefined;
+    const digest = call.args && digestArguments(call.args);
+    const nowMs = this.#clock.nowMs();
+    for (const counted of named)
+      if (counted.untilMs > nowMs && (digest === undefined || digest === counted.digest)) return counted;
+    return undefined;
+  }
+
+  #add(counted: CountedCall): void {
+    const [oldest] = this.#all;
+    if (oldest !== undefined && this.#all.size >= MAX_COUNTED_CALLS) this.#remove(oldest);
+    this.#all.add(counted);
+    this.#byKey.set(counted.key, (this.#byKey.get(counted.key) ?? new Set<CountedCall>()).add(counted));
+  }
+
+  #remove(counted: CountedCall): void {
+    this.#all.delete(counted);
+    const named = this.#byKey.get(counted.key);
+    named?.delete(counted);
+    if (named?.size === 0) this.#byKey.delete(counted.key);
+  }
+}
+
+function keyOf({ agent }: Call, name: string): string {
+  return `${agent}\n${name.toLowerCase()}`;
+}
