@@ -11,7 +11,7 @@ import { Problem, toProblem } from '../runtime/problem.ts';
 import { string, url } from '../runtime/setting-parsers.ts';
 import type { LedgerEntry } from '../sidecar/records/ledger.ts';
 import { readLedgerFile } from '../sidecar/records/ledger-file.ts';
-import type { LimitLine, SettleLine } from '../sidecar/records/ledger-line.ts';
+import type { DecisionLine, LimitLine, SettleLine } from '../sidecar/records/ledger-line.ts';
 import { DEFAULT_ORIGIN } from '../sidecar/settings.ts';
 import { ask } from './ask.ts';
 import { type Command, EXIT } from './command.ts';
@@ -106,13 +106,11 @@ const VERBS = {
 } as const;
 
 /** A decision in lines for people. */
-export function describeDecision({ decision, settle }: LedgerEntry): string {
-  const target = [decision.upstream, decision.model, decision.tool]
-    .filter((part) => part !== '' && part !== UNKNOWN)
-    .join(' ');
+export function describeDecision(entry: LedgerEntry): string {
+  const { decision } = entry;
   const lines = [
     `${decision.id}  ${new Date(decision.ts).toISOString()}`,
-    `${decision.kind} call to ${target}: ${VERBS[decision.outcome]}${decision.class === '' ? '' : ` (${decision.class}, ${decision.reason})`}`,
+    `${describeCall(decision)}: ${VERBS[decision.outcome]}${decision.class === '' ? '' : ` (${decision.class}, ${decision.reason})`}`,
     `by revision ${decision.revision}, for agent ${decision.agent} in ${decision.tenant}, ${decision.userVerified ? 'verified user' : 'user'} ${decision.user}, session ${decision.session}`,
   ];
   if (decision.heldMs > 0) lines.push(`held for ${decision.heldMs} ms`);
@@ -125,8 +123,19 @@ export function describeDecision({ decision, settle }: LedgerEntry): string {
   if (decision.waitMs > 0) lines.push(`told to wait ${toDuration(decision.waitMs)}`);
   if (decision.policy !== '') lines.push(`policy ${decision.policy} does not allow this tool`);
   for (const limit of decision.limits) lines.push(describeLimit(limit));
-  lines.push(settle === undefined ? notSettled(decision.outcome) : describeSettle(settle));
+  lines.push(describeEnd(entry));
   return `${lines.join('\n')}\n`;
+}
+
+function describeCall({ kind, upstream, model, tool, fromModel }: DecisionLine): string {
+  if (fromModel) return `call of the tool ${tool}, asked for by ${upstream} ${model}`;
+  const target = [upstream, model, tool].filter((part) => part !== '' && part !== UNKNOWN);
+  return `${kind} call to ${target.join(' ')}`;
+}
+
+function describeEnd({ decision, settle }: LedgerEntry): string {
+  if (settle === undefined) return notSettled(decision.outcome);
+  return decision.fromModel ? 'left to the agent or the provider to run' : describeSettle(settle);
 }
 
 function describeLimit(limit: LimitLine): string {

@@ -42,15 +42,20 @@ export async function observeLog(lines: AsyncIterable<LedgerLine>): Promise<Obse
     log.lastMs = Math.max(log.lastMs, line.ts);
     if (line.event === 'settle') join.ended(line.id, toUse(line));
     else if (isAdmitted(line)) join.started(line.id, toCall(line));
-    else if (line.outcome === 'deny') log.refused += 1;
+    else if (isDenied(line)) log.refused += 1;
   }
   join.finish();
   for (const profile of profiles.values()) profile.finish();
   return log;
 }
 
-function isAdmitted({ outcome }: DecisionLine): boolean {
-  return outcome === 'allow' || outcome === 'hold' || outcome === 'shadow';
+/** Not a tool call in the answer of a model: it is no request, and the limits that are suggested would not count it. */
+function isAdmitted({ outcome, fromModel }: DecisionLine): boolean {
+  return !fromModel && (outcome === 'allow' || outcome === 'hold' || outcome === 'shadow');
+}
+
+function isDenied({ outcome, fromModel }: DecisionLine): boolean {
+  return !fromModel && outcome === 'deny';
 }
 
 function toCall({ ts, kind, tenant, agent, user, tool, model }: DecisionLine): ObservedCall {

@@ -32,7 +32,7 @@ export function renderUsageTable(rows: readonly UsageRow[]): string {
   const lastWords = hasRefusal ? LAST_WORDS : [];
   const numbersOf = (row: UsageSum): string[] => numbers.map(({ textOf }) => textOf(row));
   const cells = rows.map((row) => [
-    ...[row.agent, row.upstream, row.subject],
+    ...[row.agent, row.upstream, row.fromModel ? `${row.subject} (asked by model)` : row.subject],
     ...numbersOf(row),
     ...(hasRefusal ? [row.lastRefusal?.reason ?? '', row.lastRefusal?.id ?? ''] : []),
   ]);

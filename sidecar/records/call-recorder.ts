@@ -205,7 +205,8 @@ function countDecision(metrics: Metrics, decided: DecidedCall, { refusal, outcom
   const badInput = BAD_INPUT_REASONS.find((reason) => reason === decided.refusal?.reason);
   if (badInput !== undefined) metrics.badInput.at({ reason: badInput }).add(1);
   const isAdmitted = decided.refusal === undefined;
-  if (isAdmitted) metrics.addedLatency.at({ kind: decided.call.kind }).record(decided.decidingMs / 1_000);
+  if (isAdmitted && !decided.call.isFromModel)
+    metrics.addedLatency.at({ kind: decided.call.kind }).record(decided.decidingMs / 1_000);
   const { heldMs } = decided.waited;
   if (heldMs > 0) {
     metrics.holdTime.at({ outcome: isAdmitted ? 'admitted' : 'refused' }).record(heldMs / 1_000);
@@ -240,9 +241,10 @@ function recordSettlement(
   const { metrics, ledger, totals } = records;
   const { call, usage, spendMicros } = settled;
   const outcome = SETTLE_OUTCOME_OF[settled.outcome];
-  metrics.calls
-    .at({ upstream: call.upstream, kind: call.kind, outcome, status: toStatusClass(settled.status) })
-    .add(1);
+  if (!call.isFromModel)
+    metrics.calls
+      .at({ upstream: call.upstream, kind: call.kind, outcome, status: toStatusClass(settled.status) })
+      .add(1);
   const failure = UPSTREAM_FAILURES.find(({ reason }) => reason === settled.failure);
   if (failure !== undefined)
     metrics.upstreamFailures.at({ upstream: call.upstream, reason: failure.label }).add(1);

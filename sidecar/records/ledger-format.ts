@@ -68,6 +68,7 @@ export class LedgerFormat {
       this.#upstream.of(call.upstream) +
       this.#model.of(call.model) +
       this.#tool.of(call.tool) +
+      (call.isFromModel === true ? ',"fromModel":true' : '') +
       restraints(decision) +
       `,"limits":[${this.#limits(refusal?.violations, decision.tightest)}]}\n`
     );

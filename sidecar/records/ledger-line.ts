@@ -99,6 +99,8 @@ export type DecisionLine = {
   readonly upstream: string;
   readonly model: string;
   readonly tool: string;
+  /** A tool call in the answer of a model, and no request. Other lines do not have it. */
+  readonly fromModel?: true;
   readonly waitMs: number;
   readonly heldMs: number;
   /** How long it waited for owners of shared limits to answer. */
@@ -148,7 +150,7 @@ const LIMIT_FIELDS: Readonly<Record<keyof LimitLine, FieldType>> = {
   requested: 'number',
 };
 
-const DECISION_FIELDS: Readonly<Record<Exclude<keyof DecisionLine, 'limits'>, FieldType>> = {
+const DECISION_FIELDS: Readonly<Record<Exclude<keyof DecisionLine, 'limits' | 'fromModel'>, FieldType>> = {
   event: 'string',
   id: 'string',
   ts: 'number',
@@ -209,7 +211,11 @@ export function parseLedgerLine(line: string): LedgerLine | undefined {
   const limits = raw.limits.map((limit: unknown) => (isMap(limit) ? pick(limit, LIMIT_FIELDS) : undefined));
   if (decision === undefined || limits.includes(undefined)) return undefined;
   // As above.
-  return { ...decision, limits } as unknown as DecisionLine;
+  return {
+    ...decision,
+    ...(raw.fromModel === true && { fromModel: true }),
+    limits,
+  } as unknown as DecisionLine;
 }
 
 function parseObject(json: string): Readonly<Record<string, unknown>> | undefined {

@@ -11,6 +11,8 @@ export type UsageRow = {
   readonly upstream: string;
   /** The model; for calls without one the tool. */
   readonly subject: string;
+  /** Tool calls in the answers of a model, and no requests. Other rows do not have it. */
+  readonly fromModel?: true;
   readonly admitted: number;
   /** How many of the admitted were held first, and for how long together. */
   readonly held: number;
@@ -37,14 +39,14 @@ export type UsageSum = Pick<
   'admitted' | 'held' | 'refused' | 'wouldRefuse' | 'inputTokens' | 'outputTokens' | 'spendMicros'
 >;
 
-/** Adds rows up. */
+/** Adds rows up. Tool calls in answers are not added to `admitted`: the call of the model is. */
 export function sumUsage(rows: readonly UsageRow[]): UsageSum {
   const sum = {
     ...{ admitted: 0, held: 0, refused: 0, wouldRefuse: 0 },
     ...{ inputTokens: 0, outputTokens: 0, spendMicros: 0 },
   };
   for (const row of rows) {
-    sum.admitted += row.admitted;
+    sum.admitted += row.fromModel ? 0 : row.admitted;
     sum.held += row.held;
     sum.refused += row.refused;
     sum.wouldRefuse += row.wouldRefuse;
@@ -59,7 +61,7 @@ type Mutable = { -readonly [Key in keyof UsageRow]: UsageRow[Key] } & {
   refusals: Partial<Record<DenyClass, number>>;
 };
 
-type RowKey = Pick<UsageRow, 'agent' | 'upstream' | 'subject'>;
+type RowKey = Pick<UsageRow, 'agent' | 'upstream' | 'subject' | 'fromModel'>;
 
 /**
  * Rows kept; what comes later shares a row per agent, and agents that are not listed one row. Callers choose the names of
@@ -67,6 +69,8 @@ type RowKey = Pick<UsageRow, 'agent' | 'upstream' | 'subject'>;
  */
 const MAX_ROWS = 1_000;
 const OTHER = 'other';
+
+const FROM_MODEL = { fromModel: true } as const;
 
 /** Sums decisions and settlements by agent, upstream and model. */
 export class UsageTotals {
@@ -111,9 +115,15 @@ export class UsageTotals {
 
   #rowOf(call: Call): Mutable {
     const subject = call.kind === 'LLM' ? call.model : call.tool;
-    const own = { agent: call.agent, upstream: call.upstream, subject };
+    const origin = call.isFromModel ? FROM_MODEL : undefined;
+    const own = { agent: call.agent, upstream: call.upstream, subject, ...origin };
     if (this.#rows.size < MAX_ROWS || this.#rows.has(keyOf(own))) return this.#row(own);
-    return this.#row({ agent: call.agentListed ? call.agent : OTHER, upstream: OTHER, subject: OTHER });
+    return this.#row({
+      agent: call.agentListed ? call.agent : OTHER,
+      upstream: OTHER,
+      subject: OTHER,
+      ...origin,
+    });
   }
 
   #row(who: RowKey): Mutable {
@@ -138,6 +148,6 @@ export class UsageTotals {
   }
 }
 
-function keyOf({ agent, upstream, subject }: RowKey): string {
-  return `${agent}\n${upstream}\n${subject}`;
+function keyOf({ agent, upstream, subject, fromModel }: RowKey): string {
+  return `${agent}\n${upstream}\n${subject}${fromModel ? '\n' : ''}`;
 }
