@@ -1,9 +1,10 @@
 // The words of the Anthropic API: messages, token counts, models, errors.
 
+import type { Fields } from './fields.ts';
 import type { Generation } from './generation.ts';
+import { isCall, type Output, signatureOf, textOf, tokensOf } from './output.ts';
 import type { Prompt } from './prompt.ts';
 import type { Reply, SseEvent, Tokens } from './reply.ts';
-import { toAnswerText, toTokenText } from './text.ts';
 
 /** A message, plain or streamed as the prompt asks. */
 export function toMessageReply(prompt: Prompt, generation: Generation): Reply {
@@ -72,10 +73,22 @@ function toRequestId(number: number): { readonly 'request-id': string } {
 function toMessage(generation: Generation): Readonly<Record<string, unknown>> {
   return {
     ...toEnvelope(generation),
-    content: [{ type: 'text', text: toAnswerText(generation.tokensPerChoice), citations: null }],
+    content: generation.outputs.map(toContentBlock),
     stop_reason: toStopReason(generation),
     ...toUsageField(generation.reported, generation.compaction),
   };
+}
+
+/** A block as it stands in a whole message. */
+export function toContentBlock(output: Output): Fields {
+  switch (output.kind) {
+    case 'text':
+      return { type: 'text', text: textOf(output), citations: null };
+    case 'thinking':
+      return { type: 'thinking', thinking: textOf(output), signature: signatureOf(output) };
+    case 'call':
+      return { type: 'tool_use', id: `toolu_${output.id}`, name: output.name, input: output.args };
+  }
 }
 
 /**
@@ -83,20 +96,37 @@ function toMessage(generation: Generation): Readonly<Record<string, unknown>> {
  * output token, and that of `message_delta` is cumulative over the whole message: a reader that adds them is wrong.
  */
 function* messageEvents(generation: Generation): Generator<SseEvent> {
-  const { reported, tokensPerChoice } = generation;
+  const { reported, outputs } = generation;
   const first = reported === undefined ? undefined : { ...reported, output: Math.min(1, reported.output) };
   const message = { ...toEnvelope(generation), content: [], stop_reason: null, ...toUsageField(first) };
   yield toEvent({ type: 'message_start', message });
-  yield toEvent({ type: 'content_block_start', index: 0, content_block: { type: 'text', text: '' } });
-  yield toEvent({ type: 'ping' });
-  for (let token = 0; token < tokensPerChoice; token += 1) {
-    const delta = { type: 'text_delta', text: toTokenText(token) };
-    yield { ...toEvent({ type: 'content_block_delta', index: 0, delta }), outputTokens: 1 };
-  }
-  yield toEvent({ type: 'content_block_stop', index: 0 });
+  for (const [index, output] of outputs.entries()) yield* blockEvents(output, index);
   const delta = { stop_reason: toStopReason(generation), stop_sequence: null };
   yield toEvent({ type: 'message_delta', delta, ...toUsageField(reported, generation.compaction) });
   yield toEvent({ type: 'message_stop' });
+}
+
+function* blockEvents(output: Output, index: number): Generator<SseEvent> {
+  const toDelta = (delta: Fields): SseEvent => toEvent({ type: 'content_block_delta', index, delta });
+  yield toEvent({ type: 'content_block_start', index, content_block: toEmptyBlock(output) });
+  if (index === 0) yield toEvent({ type: 'ping' });
+  if (output.kind === 'call') yield toDelta(DELTAS.call(''));
+  for (const token of tokensOf(output)) yield { ...toDelta(DELTAS[output.kind](token)), outputTokens: 1 };
+  if (output.kind === 'thinking') yield toDelta({ type: 'signature_delta', signature: signatureOf(output) });
+  yield toEvent({ type: 'content_block_stop', index });
+}
+
+const DELTAS: Readonly<Record<Output['kind'], (token: string) => Fields>> = {
+  text: (text) => ({ type: 'text_delta', text }),
+  thinking: (thinking) => ({ type: 'thinking_delta', thinking }),
+  call: (json) => ({ type: 'input_json_delta', partial_json: json }),
+};
+
+function toEmptyBlock(output: Output): Fields {
+  if (output.kind === 'call') return { ...toContentBlock(output), input: {} };
+  return output.kind === 'text'
+    ? { type: 'text', text: '' }
+    : { type: 'thinking', thinking: '', signature: '' };
 }
 
 function toEvent(data: { readonly type: string; readonly [field: string]: unknown }): SseEvent {
@@ -114,6 +144,7 @@ function toEnvelope(generation: Generation): Readonly<Record<string, unknown>> {
 }
 
 function toStopReason(generation: Generation): string {
+  if (generation.outputs.some(isCall)) return 'tool_use';
   return generation.capped ? 'max_tokens' : 'end_turn';
 }
 

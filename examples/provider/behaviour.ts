@@ -31,6 +31,8 @@ export type Behaviour = {
   readonly earlyHints: boolean;
   /** Sends the body in chunks with the trailer `x-provider-trailer: done`. */
   readonly trailers: boolean;
+  /** The arguments of parallel tool calls alternate in a chat stream. */
+  readonly interleavedCalls: boolean;
   readonly fault: Fault;
 };
 
@@ -48,6 +50,7 @@ export const DEFAULT_BEHAVIOUR: Behaviour = {
   encoding: 'identity',
   earlyHints: false,
   trailers: false,
+  interleavedCalls: false,
   fault: { kind: 'none' },
 };
 
@@ -83,6 +86,7 @@ const SETTINGS: ReadonlyMap<string, Setting> = new Map(
     encoding: oneOf(['identity', 'gzip', 'br', 'zstd'], (encoding) => ({ encoding })),
     'early-hints': oneOf(['on', 'off'], (text) => ({ earlyHints: text === 'on' })),
     trailers: oneOf(['on', 'off'], (text) => ({ trailers: text === 'on' })),
+    'interleaved-calls': oneOf(['on', 'off'], (text) => ({ interleavedCalls: text === 'on' })),
     fault: {
       takes: 'a fault, such as abort:3 (see fault.ts)',
       read: (text) => {

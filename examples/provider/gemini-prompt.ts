@@ -1,5 +1,6 @@
 // What the mock reads from the body of a Gemini request. As Google's servers do, it denies fields that the API does not have.
 
+import { type Fields, isFields, parseFields } from './fields.ts';
 import type { Parsed, Prompt } from './prompt.ts';
 import { countTokens } from './text.ts';
 
@@ -26,8 +27,6 @@ const ROLES: ReadonlySet<unknown> = new Set([undefined, 'user', 'model', 'functi
 const MAX_CANDIDATES = 8;
 const TOKENS_PER_REQUEST = 3;
 const TOKENS_PER_CONTENT = 4;
-
-type Fields = Readonly<Record<string, unknown>>;
 
 /** Reads the body of generateContent. Tokens count as `Prompt.inputTokens` has them, a content as a message. */
 export function parseGeminiPrompt(
@@ -107,24 +106,11 @@ function partsOf(content: unknown): readonly unknown[] {
   return isFields(content) && Array.isArray(content.parts) ? content.parts : [];
 }
 
-function parseFields(body: Buffer): Fields | undefined {
-  try {
-    const value: unknown = JSON.parse(body.toString('utf8'));
-    return isFields(value) ? value : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
 function unknownField(name = ''): Parsed<never> {
   return {
     kind: 'invalid',
     problem: `Invalid JSON payload received. Unknown name "${name}": Cannot find field.`,
   };
-}
-
-function isFields(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function isCount(value: unknown, most: number): boolean {

@@ -8,6 +8,7 @@ import {
   toGeminiEmbeddingReply,
   toGeminiError,
   toGeminiModelList,
+  withThoughts,
 } from './gemini-wire.ts';
 import { planGeneration } from './generation.ts';
 import type { Reply } from './reply.ts';
@@ -42,7 +43,7 @@ export function answerGemini(request: Request, behaviour: Behaviour, models: rea
 }
 
 function answerCall(
-  { body, number, query }: Request,
+  { body, number, query, generator }: Request,
   behaviour: Behaviour,
   { model, call }: { readonly model: string; readonly call: string },
 ): Reply {
@@ -55,9 +56,13 @@ function answerCall(
   if (!['generateContent', 'streamGenerateContent', 'countTokens'].includes(call))
     return toGeminiError(404, `models/${model} is not found, or is not supported for ${call}.`);
   const prompt = parseGeminiPrompt(body, { model, stream: call === 'streamGenerateContent' });
-  if (prompt.kind === 'invalid') return toGeminiError(400, prompt.problem);
+  const asked = { api: 'gemini', body, deny: (problem: string) => toGeminiError(400, problem) } as const;
+  if (prompt.kind === 'invalid') return generator.answer(asked, prompt);
   if (call === 'countTokens') return toGeminiCountReply(prompt.value);
   // Google bills no writes to a cache.
-  const generation = planGeneration(prompt.value, { ...behaviour, cacheWriteTokens: 0 }, number);
-  return toContentReply(prompt.value, generation, query.get('alt') === 'sse');
+  const planned = planGeneration(prompt.value, { ...behaviour, cacheWriteTokens: 0 }, number);
+  return generator.answer(asked, {
+    generation: withThoughts(planned, prompt.value),
+    toReply: (generation) => toContentReply(prompt.value, generation, query.get('alt') === 'sse'),
+  });
 }

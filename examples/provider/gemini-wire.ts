@@ -1,30 +1,46 @@
 // The words of the Gemini API: generated content, embeddings, token counts, models, errors.
 
+import type { Fields } from './fields.ts';
 import type { GeminiPrompt } from './gemini-prompt.ts';
 import type { Generation } from './generation.ts';
+import { isCall, type Output, signatureOf, textOf, toFixedOutput, tokensOf } from './output.ts';
 import type { Reply, SseEvent, Tokens } from './reply.ts';
-import { toAnswerText, toTokenText } from './text.ts';
 
 const EMBEDDING_LENGTH = 8;
 /** It reports no usage. */
 const OLD_EMBEDDINGS = 'gemini-embedding-001';
 
+/** The fixed text with thoughts in place of its first tokens. Only a stream shows them. */
+export function withThoughts(generation: Generation, { thoughtTokens, stream }: GeminiPrompt): Generation {
+  const { tokensPerChoice, number } = generation;
+  const thoughts: Output = {
+    ...toFixedOutput(Math.min(thoughtTokens, tokensPerChoice), number),
+    kind: 'thinking',
+  };
+  const text = toFixedOutput(tokensPerChoice - thoughts.tokens, number);
+  return { ...generation, outputs: stream ? [thoughts, text] : [text] };
+}
+
 /** An answer, plain or streamed as the prompt asks: as events, or as one list. */
 export function toContentReply(prompt: GeminiPrompt, generation: Generation, asEvents: boolean): Reply {
-  const { tokensPerChoice, choices, charge } = generation;
-  const thoughts = Math.min(prompt.thoughtTokens, tokensPerChoice);
+  const { tokensPerChoice, choices, charge, outputs } = generation;
+  const thoughts = outputs.reduce(
+    (rest, { kind, tokens }) => (kind === 'thinking' ? rest : rest - tokens),
+    tokensPerChoice,
+  );
   return {
     status: 200,
     headers: {},
     charge,
     body: prompt.stream
-      ? { kind: asEvents ? 'events' : 'list', events: contentEvents(generation, thoughts) }
+      ? { kind: asEvents ? 'events' : 'list', events: contentEvents(generation) }
       : {
           kind: 'plain',
-          json: toContent(generation, toAnswerText(tokensPerChoice - thoughts), {
-            thoughts,
-            tokens: tokensPerChoice,
-          }),
+          json: toContent(
+            generation,
+            outputs.map((output) => toPart(output, textOf(output), outputs)),
+            { thoughts, tokens: tokensPerChoice },
+          ),
           outputTokens: choices * tokensPerChoice,
         },
   };
@@ -81,32 +97,37 @@ function toPlainReply(status: number, json: unknown): Reply {
 /** How many tokens each candidate has so far, and how many of them are thoughts. */
 type Made = { readonly tokens: number; readonly thoughts: number };
 
-/** One token an event, thoughts first. Each counts the whole answer up to then, and the last of a candidate says why it ended. */
-function* contentEvents(generation: Generation, thoughts: number): Generator<SseEvent> {
-  const { tokensPerChoice, choices } = generation;
-  for (let token = 0; token < Math.max(1, tokensPerChoice); token += 1) {
-    const made = { tokens: Math.min(token + 1, tokensPerChoice), thoughts: Math.min(token + 1, thoughts) };
-    const isThought = token < thoughts;
-    const text = tokensPerChoice === 0 ? '' : toTokenText(isThought ? token : token - thoughts);
-    yield {
-      name: undefined,
-      data: toContent(generation, text, made, isThought),
-      outputTokens: Math.min(1, tokensPerChoice) * choices,
-    };
+/** One token or one whole call an event. Each counts the whole answer up to then, and the last of a candidate says why it ended. */
+function* contentEvents(generation: Generation): Generator<SseEvent> {
+  const { outputs, tokensPerChoice, choices } = generation;
+  const made = { tokens: 0, thoughts: 0 };
+  const toEvent = (part: Fields, tokens: number): SseEvent => {
+    made.tokens += tokens;
+    if (part.thought === true) made.thoughts += tokens;
+    return { name: undefined, data: toContent(generation, [part], made), outputTokens: tokens * choices };
+  };
+  if (tokensPerChoice === 0) yield toEvent({ text: '' }, 0);
+  for (const output of outputs) {
+    if (isCall(output)) yield toEvent(toPart(output, '', outputs), output.tokens);
+    else for (const token of tokensOf(output)) yield toEvent(toPart(output, token, outputs), 1);
   }
 }
 
-function toContent(
-  generation: Generation,
-  text: string,
-  made: Made,
-  isThought = false,
-): Readonly<Record<string, unknown>> {
+/** Of the calls in an answer only the first is signed. */
+function toPart(output: Output, text: string, answer: readonly Output[]): Fields {
+  if (!isCall(output)) return output.kind === 'thinking' ? { text, thought: true } : { text };
+  const functionCall = { name: output.name, args: output.args };
+  return output === answer.find(isCall)
+    ? { functionCall, thoughtSignature: signatureOf(output) }
+    : { functionCall };
+}
+
+function toContent(generation: Generation, parts: readonly Fields[], made: Made): Fields {
   const isLast = made.tokens === generation.tokensPerChoice;
   const finishReason = generation.capped ? 'MAX_TOKENS' : 'STOP';
   return {
     candidates: Array.from({ length: generation.choices }, (_, index) => ({
-      content: { parts: [{ text, ...(isThought ? { thought: true } : {}) }], role: 'model' },
+      content: { parts, role: 'model' },
       ...(isLast ? { finishReason } : {}),
       index,
     })),

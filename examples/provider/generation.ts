@@ -1,6 +1,7 @@
 // What one call generates and what it costs: decided once, then told in the words of either provider.
 
 import type { Behaviour } from './behaviour.ts';
+import { type Output, toFixedOutput } from './output.ts';
 import type { Prompt } from './prompt.ts';
 import type { Charge, Tokens } from './reply.ts';
 
@@ -10,6 +11,8 @@ export type Generation = {
   readonly model: string;
   readonly choices: number;
   readonly tokensPerChoice: number;
+  /** What each choice consists of. */
+  readonly outputs: readonly Output[];
   /** True when the caller's cap ended the text. */
   readonly capped: boolean;
   readonly charge: Charge;
@@ -43,9 +46,24 @@ export function planGeneration(prompt: Prompt, behaviour: Behaviour, number: num
     model: prompt.model,
     choices: prompt.choices,
     tokensPerChoice,
+    outputs: [toFixedOutput(tokensPerChoice, number)],
     capped: cap < behaviour.outputTokens,
     charge: { model: prompt.model, tokens },
     reported: reports[behaviour.usage],
+  };
+}
+
+/** The same with another answer, which no cap ends. */
+export function withOutputs(generation: Generation, outputs: readonly Output[]): Generation {
+  const { reported, choices } = generation;
+  const tokensPerChoice = outputs.reduce((sum, { tokens }) => sum + tokens, 0);
+  const isActual = reported !== undefined && reported !== NO_TOKENS;
+  return {
+    ...generation,
+    outputs,
+    tokensPerChoice,
+    capped: false,
+    reported: isActual ? { ...reported, output: tokensPerChoice * choices } : reported,
   };
 }
 

@@ -1,22 +1,23 @@
 // The words of the OpenAI API: chat completions, embeddings, models, errors.
 
+import type { Fields } from './fields.ts';
 import type { Generation } from './generation.ts';
+import { type CallOutput, isCall, type Output, textOf, tokensOf } from './output.ts';
 import type { EmbeddingPrompt, Prompt } from './prompt.ts';
 import type { Reply, SseEvent, Tokens } from './reply.ts';
-import { toAnswerText, toTokenText } from './text.ts';
 
 /** Every answer is dated alike, so that the same calls give the same bytes. */
 export const CREATED_S = 1_767_225_600;
 const EMBEDDING_LENGTH = 8;
 
 /** A chat completion, plain or streamed as the prompt asks. */
-export function toChatReply(prompt: Prompt, generation: Generation): Reply {
+export function toChatReply(prompt: Prompt, generation: Generation, isInterleaved: boolean): Reply {
   return {
     status: 200,
     headers: toRequestId(generation.number),
     charge: generation.charge,
     body: prompt.stream
-      ? { kind: 'events', events: chatEvents(generation, prompt.includeUsage) }
+      ? { kind: 'events', events: chatEvents(generation, prompt.includeUsage, isInterleaved) }
       : {
           kind: 'plain',
           json: toChatCompletion(generation),
@@ -85,7 +86,12 @@ export function toRequestId(number: number): Readonly<Record<string, string>> {
 }
 
 function toChatCompletion(generation: Generation): Readonly<Record<string, unknown>> {
-  const content = toAnswerText(generation.tokensPerChoice);
+  const texts = generation.outputs.filter((output) => !isCall(output)).map(textOf);
+  const calls = generation.outputs.filter(isCall).map((call) => toToolCall(call, textOf(call)));
+  const said = {
+    content: texts.length > 0 ? texts.join('') : null,
+    ...(calls.length > 0 && { tool_calls: calls }),
+  };
   return {
     id: toChatId(generation),
     object: 'chat.completion',
@@ -93,7 +99,7 @@ function toChatCompletion(generation: Generation): Readonly<Record<string, unkno
     model: generation.model,
     choices: Array.from({ length: generation.choices }, (_, index) => ({
       index,
-      message: { role: 'assistant', content, refusal: null, annotations: [] },
+      message: { role: 'assistant', ...said, refusal: null, annotations: [] },
       logprobs: null,
       finish_reason: toFinishReason(generation),
     })),
@@ -107,7 +113,11 @@ function toChatCompletion(generation: Generation): Readonly<Record<string, unkno
  * Role, content and finish chunks of all choices, then, when asked for, one chunk without choices that carries the
  * usage (every other chunk then says `usage: null`), then `[DONE]`.
  */
-function* chatEvents(generation: Generation, includeUsage: boolean): Generator<SseEvent> {
+function* chatEvents(
+  generation: Generation,
+  includeUsage: boolean,
+  isInterleaved: boolean,
+): Generator<SseEvent> {
   const common = {
     id: toChatId(generation),
     object: 'chat.completion.chunk',
@@ -125,14 +135,11 @@ function* chatEvents(generation: Generation, includeUsage: boolean): Generator<S
   });
   const choices = Array.from({ length: generation.choices }, (_, index) => index);
   for (const index of choices) {
-    const delta = { role: 'assistant', content: '', refusal: null };
+    const delta = { role: 'assistant', content: generation.outputs.every(isCall) ? null : '', refusal: null };
     yield { name: undefined, data: toChunk(index, delta, null), outputTokens: 0 };
   }
-  for (let token = 0; token < generation.tokensPerChoice; token += 1) {
-    for (const index of choices) {
-      const delta = { content: toTokenText(token) };
-      yield { name: undefined, data: toChunk(index, delta, null), outputTokens: 1 };
-    }
+  for (const { delta, outputTokens } of chatDeltas(generation.outputs, isInterleaved)) {
+    for (const index of choices) yield { name: undefined, data: toChunk(index, delta, null), outputTokens };
   }
   for (const index of choices) {
     yield { name: undefined, data: toChunk(index, {}, toFinishReason(generation)), outputTokens: 0 };
@@ -143,11 +150,42 @@ function* chatEvents(generation: Generation, includeUsage: boolean): Generator<S
   yield { name: undefined, data: '[DONE]', outputTokens: 0 };
 }
 
+type Delta = { readonly delta: Fields; readonly outputTokens: number };
+
+/** The text, then the calls: one after the other, or a step of each in turn. */
+function* chatDeltas(outputs: readonly Output[], isInterleaved: boolean): Generator<Delta> {
+  for (const text of outputs.filter((output) => !isCall(output))) {
+    for (const content of tokensOf(text)) yield { delta: { content }, outputTokens: 1 };
+  }
+  const steps = outputs.filter(isCall).flatMap((call, index) =>
+    [toToolCall(call, ''), ...Array.from(tokensOf(call), (token) => toInput(call, token))].map(
+      (part, step) => ({
+        step,
+        delta: { tool_calls: [{ index, ...part }] },
+        outputTokens: Math.min(step, 1),
+      }),
+    ),
+  );
+  yield* isInterleaved ? steps.toSorted((a, b) => a.step - b.step) : steps;
+}
+
+function toToolCall(call: CallOutput, input: string): Fields {
+  const type = typeof call.args === 'string' ? 'custom' : 'function';
+  return { id: `call_${call.id}`, type, ...toInput(call, input, { name: call.name }) };
+}
+
+function toInput({ args }: CallOutput, input: string, head: Fields = {}): Fields {
+  return typeof args === 'string'
+    ? { custom: { ...head, input } }
+    : { function: { ...head, arguments: input } };
+}
+
 function toChatId(generation: Generation): string {
   return `chatcmpl-mock-${generation.number}`;
 }
 
 function toFinishReason(generation: Generation): string {
+  if (generation.outputs.some(isCall)) return 'tool_calls';
   return generation.capped ? 'length' : 'stop';
 }
 

@@ -1,5 +1,6 @@
 // What the mock reads from a request body. Both providers send `messages`, `tools` and a cap, so one reader serves both.
 
+import { isFields } from './fields.ts';
 import { countTokens } from './text.ts';
 
 /** A request to generate text. */
@@ -63,7 +64,7 @@ export function parsePrompt(body: Buffer): Parsed<Prompt> {
     value: {
       model,
       stream: stream === true,
-      includeUsage: isRecord(streamOptions) && streamOptions.include_usage === true,
+      includeUsage: isFields(streamOptions) && streamOptions.include_usage === true,
       maxOutputTokens: cap,
       choices: isPositiveInteger(n) ? n : 1,
       inputTokens: countInput(system === undefined ? messages : [{ content: system }, ...messages], tools),
@@ -106,7 +107,7 @@ function toItems(input: unknown): readonly unknown[] {
   if (!Array.isArray(input)) return [];
   const items: readonly unknown[] = input;
   return items.map((item) =>
-    isRecord(item) && item.content === undefined ? { content: JSON.stringify(item) } : item,
+    isFields(item) && item.content === undefined ? { content: JSON.stringify(item) } : item,
   );
 }
 
@@ -140,7 +141,7 @@ function countInput(messages: readonly unknown[], tools: unknown): number {
 }
 
 function countMessage(message: unknown): number {
-  if (!isRecord(message)) return TOKENS_PER_MESSAGE;
+  if (!isFields(message)) return TOKENS_PER_MESSAGE;
   const toolCalls = message.tool_calls === undefined ? '' : JSON.stringify(message.tool_calls);
   return TOKENS_PER_MESSAGE + countTokens(toText(message.content) + toolCalls);
 }
@@ -150,21 +151,17 @@ function toText(content: unknown): string {
   if (!Array.isArray(content)) return '';
   const parts: readonly unknown[] = content;
   return parts
-    .map((part) => (isRecord(part) && typeof part.text === 'string' ? part.text : JSON.stringify(part)))
+    .map((part) => (isFields(part) && typeof part.text === 'string' ? part.text : JSON.stringify(part)))
     .join('');
 }
 
 function parseObject(body: Buffer): Parsed<Readonly<Record<string, unknown>>> {
   try {
     const value: unknown = JSON.parse(body.toString('utf8'));
-    return isRecord(value) ? { kind: 'parsed', value } : invalid('body: a JSON object is required');
+    return isFields(value) ? { kind: 'parsed', value } : invalid('body: a JSON object is required');
   } catch {
     return invalid('body: it is not valid JSON');
   }
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function isPositiveInteger(value: unknown): value is number {

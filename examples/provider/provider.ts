@@ -1,13 +1,22 @@
 // A deterministic stand-in for the APIs of OpenAI, Anthropic and Gemini and for HTTP tools. It keeps its own books (meter.ts), so
 // that whatever sits between it and its callers can be checked against what really arrived.
 
-import { createServer, type IncomingHttpHeaders, type IncomingMessage, type ServerResponse } from 'node:http';
+import {
+  createServer,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  type Server,
+  type ServerResponse,
+} from 'node:http';
 import { type Behaviour, DEFAULT_BEHAVIOUR, parseBehaviour } from './behaviour.ts';
 import { ANONYMOUS, type Arrival, createMeter, type Meter, type OpenCall } from './meter.ts';
+import { FIXED_MODEL } from './model.ts';
 import { PRICES, type Price } from './prices.ts';
 import type { Reply } from './reply.ts';
 import { ResponseStore } from './response-store.ts';
 import { answer, type Request, toError, toPathName } from './routes.ts';
+import type { Script } from './script/script.ts';
+import { type RecordedExchange, ScriptedModel } from './script/scripted-model.ts';
 import { transmit } from './transmission.ts';
 
 /** What a caller sent, for tests that look at it or choose the behaviour by it. */
@@ -28,6 +37,8 @@ export type ProviderOptions = {
   /** How calls are answered, for all or call by call. `x-provider-*` request headers win. */
   readonly behaviour?: Partial<Behaviour> | ((request: ReceivedRequest) => Partial<Behaviour>);
   readonly prices?: readonly Price[];
+  /** Chooses the answers, in place of the fixed text. Histories are then checked as real providers do, and recorded. */
+  readonly script?: Script;
 };
 
 export type Provider = {
@@ -40,6 +51,10 @@ export type Provider = {
   /** What GOOGLE_GEMINI_BASE_URL takes. */
   readonly geminiBaseUrl: string;
   readonly meter: Meter;
+  /** Every request to the model so far, oldest first. Empty without a script. */
+  readonly exchanges: readonly RecordedExchange[];
+  /** All that was invalid in them. */
+  problems(): readonly string[];
   /** Closes the port and every connection, whatever state it is in. Safe to call again. */
   close(): Promise<void>;
 };
@@ -54,9 +69,10 @@ const KEEP_ALIVE_MS = 65_000;
  */
 export async function createProvider(options: ProviderOptions = {}): Promise<Provider> {
   const prices = options.prices ?? PRICES;
-  const host = options.host ?? '127.0.0.1';
+  const scripted = options.script && new ScriptedModel(options.script);
+  const exchanges = scripted?.exchanges ?? [];
   const models = prices.map((price) => price.model);
-  const responses = new ResponseStore();
+  const shared = { models, responses: new ResponseStore(), generator: scripted ?? FIXED_MODEL };
   const startMs = performance.now();
   const meter = createMeter(prices, () => performance.now() - startMs);
 
@@ -74,7 +90,7 @@ export async function createProvider(options: ProviderOptions = {}): Promise<Pro
     });
     const body = await readBody(request);
     if (body === undefined) return;
-    const { reply, behaviour } = decide(options, { models, responses }, { request, path, body, call });
+    const { reply, behaviour } = decide(options, shared, { request, path, body, call });
     await transmit(reply, behaviour, { response, gone: gone.signal }, call);
   };
 
@@ -85,26 +101,33 @@ export async function createProvider(options: ProviderOptions = {}): Promise<Pro
       response.destroy();
     });
   });
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(options.port ?? 0, host, resolve);
-  });
-  const address = server.address();
-  if (address === null || typeof address === 'string')
-    throw new Error('the mock provider has no TCP address');
-  const url = `http://${host}:${address.port}`;
+  const url = await listen(server, options);
   return {
     url,
     openaiBaseUrl: `${url}/v1`,
     anthropicBaseUrl: url,
     geminiBaseUrl: url,
     meter,
+    exchanges,
+    problems: () => exchanges.flatMap(({ problems }) => problems),
     close: () =>
       new Promise((resolve) => {
         server.close(() => resolve());
         server.closeAllConnections();
       }),
   };
+}
+
+/** Resolves with the URL of the server. */
+async function listen(server: Server, { host = '127.0.0.1', port = 0 }: ProviderOptions): Promise<string> {
+  await new Promise<void>((resolve, reject) => {
+    server.once('error', reject);
+    server.listen(port, host, resolve);
+  });
+  const address = server.address();
+  if (address === null || typeof address === 'string')
+    throw new Error('the mock provider has no TCP address');
+  return `http://${host}:${address.port}`;
 }
 
 function toTravel({ 'x-sent-ms': sentMs }: IncomingHttpHeaders): Pick<Arrival, 'travelMs'> {
@@ -114,7 +137,11 @@ function toTravel({ 'x-sent-ms': sentMs }: IncomingHttpHeaders): Pick<Arrival, '
 /** What to answer and how. A malformed `x-provider-*` header is answered 400 in the plainest way. */
 function decide(
   options: ProviderOptions,
-  { models, responses }: { readonly models: readonly string[]; readonly responses: ResponseStore },
+  {
+    models,
+    responses,
+    generator,
+  }: Pick<Request, 'responses' | 'generator'> & { readonly models: readonly string[] },
   received: {
     readonly request: IncomingMessage;
     readonly path: string;
@@ -140,6 +167,7 @@ function decide(
     hasKey: arrival.account !== ANONYMOUS,
     body,
     responses,
+    generator,
   };
   return parsed.kind === 'invalid'
     ? { reply: toError(asked, 400, parsed.problem), behaviour: DEFAULT_BEHAVIOUR }

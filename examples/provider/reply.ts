@@ -15,12 +15,15 @@ export type SseEvent = {
   /** Sent as JSON; a string is sent as it is. */
   readonly data: Readonly<Record<string, unknown>> | string;
   readonly outputTokens: number;
+  /** By default a line feed. */
+  readonly lineEnd?: string;
 };
 
 /** The input that a call is billed for. Output is billed as it is generated. */
 export type Charge = { readonly model: string; readonly tokens: Tokens };
 
 export type ReplyBody =
+  /** A string is sent as it is. */
   | { readonly kind: 'plain'; readonly json: unknown; readonly outputTokens: number }
   /** `list`: the data of the events as items of one JSON list. */
   | { readonly kind: 'events' | 'list'; readonly events: Iterable<SseEvent> };
@@ -36,13 +39,26 @@ export type Reply = {
 /** The bytes of an event as they go over the wire. `padding` is added as one more field to data that is an object. */
 export function toFrame(event: SseEvent, padding?: string): Buffer {
   const data = toJson(event, padding);
-  const name = event.name === undefined ? '' : `event: ${event.name}\n`;
-  return Buffer.from(`${name}data: ${data}\n\n`);
+  const { lineEnd = '\n' } = event;
+  const name = event.name === undefined ? '' : `event: ${event.name}${lineEnd}`;
+  return Buffer.from(`${name}data: ${data}${lineEnd}${lineEnd}`);
 }
 
 /** The same as an item of a list, with what stands in front of it. */
 export function toItem(event: SseEvent, index: number, padding?: string): Buffer {
   return Buffer.from(`${index === 0 ? '[' : ',\r\n'}${toJson(event, padding)}`);
+}
+
+/** A whole body without faults. */
+export function toBytes(body: ReplyBody): Buffer {
+  switch (body.kind) {
+    case 'plain':
+      return Buffer.from(typeof body.json === 'string' ? body.json : JSON.stringify(body.json));
+    case 'events':
+      return Buffer.concat(Array.from(body.events, (event) => toFrame(event)));
+    case 'list':
+      return Buffer.concat([...Array.from(body.events, (event, at) => toItem(event, at)), Buffer.from(']')]);
+  }
 }
 
 function toJson({ data }: SseEvent, padding: string | undefined): string {

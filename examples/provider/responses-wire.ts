@@ -1,11 +1,12 @@
 // The words of OpenAI's responses: at once, as a stream, or later for whoever asks.
 
+import type { Fields } from './fields.ts';
 import type { Generation } from './generation.ts';
 import { CREATED_S, toRequestId } from './openai-wire.ts';
+import { type CallOutput, type Output, signatureOf, textOf, tokensOf } from './output.ts';
 import type { ResponsePrompt } from './prompt.ts';
 import type { Reply, ReplyBody, SseEvent, Tokens } from './reply.ts';
 import type { StoredResponse } from './response-store.ts';
-import { toAnswerText, toTokenText } from './text.ts';
 
 type Status = 'queued' | 'in_progress' | 'completed' | 'incomplete' | 'cancelled';
 
@@ -69,71 +70,113 @@ function toResponse(
     error: null,
     incomplete_details: status === 'incomplete' ? { reason: 'max_output_tokens' } : null,
     model: generation.model,
-    output: isReady ? [toMessage(generation)] : [],
+    output: isReady ? generation.outputs.map((output) => toOutputItem(output, status)) : [],
     usage: isReady && reported !== undefined ? toUsage(reported) : null,
   };
 }
 
-function toMessage(generation: Generation): Readonly<Record<string, unknown>> {
-  return {
-    id: toMessageId(generation),
-    type: 'message',
-    status: finalStatusOf(generation),
-    role: 'assistant',
-    content: [toPart(toAnswerText(generation.tokensPerChoice))],
-  };
+/** An item as it stands in a whole response. */
+export function toOutputItem(output: Output, status: Status): Fields {
+  const text = textOf(output);
+  switch (output.kind) {
+    case 'text':
+      return { id: `msg_${output.id}`, type: 'message', status, role: 'assistant', content: [toPart(text)] };
+    case 'thinking':
+      return {
+        id: `rs_${output.id}`,
+        type: 'reasoning',
+        summary: [toSummary(text)],
+        encrypted_content: signatureOf(output),
+      };
+    case 'call':
+      return toCallItem(output, status, text);
+  }
 }
 
-function toMessageId(generation: Generation): string {
-  return `msg_mock_${generation.number}`;
+function toCallItem({ id, name, namespace, args }: CallOutput, status: Status, input: string): Fields {
+  const common = { status, call_id: `call_${id}`, name, namespace };
+  return typeof args === 'string'
+    ? { id: `ctc_${id}`, type: 'custom_tool_call', ...common, input }
+    : { id: `fc_${id}`, type: 'function_call', ...common, arguments: input };
+}
+
+function toSummary(text: string): Fields {
+  return { type: 'summary_text', text };
 }
 
 function toPart(text: string): Readonly<Record<string, unknown>> {
   return { type: 'output_text', text, annotations: [], logprobs: [] };
 }
 
-type ResponseEvent = readonly [
-  type: string,
-  fields: Readonly<Record<string, unknown>>,
-  outputTokens?: number,
-];
+type ResponseEvent = readonly [type: string, fields: Fields];
 
-/** The events of the API in their order, numbered. */
+/** Where in a response an event belongs. */
+type Position = { readonly item_id: unknown; readonly output_index: number };
+
+/** The events of the API in their order, numbered. Each delta bills `tokensPerDelta`. */
 function* responseEvents(generation: Generation, tokensPerDelta: number): Generator<SseEvent> {
   let sequence = 0;
-  for (const [type, fields, outputTokens = 0] of unnumberedEvents(generation, tokensPerDelta)) {
+  for (const [type, fields] of unnumberedEvents(generation)) {
+    const outputTokens = 'delta' in fields ? tokensPerDelta : 0;
     yield { name: type, data: { type, sequence_number: sequence, ...fields }, outputTokens };
     sequence += 1;
   }
 }
 
 /**
- * The response so far, its text word by word in the one part of its one item, and the whole response; each word bills
- * `tokensPerDelta`. SDKs keep what is open by these events: text for a part that was not opened is an error to some.
+ * The response so far, its items token by token, and the whole response. SDKs keep what is open by these events: text for a
+ * part that was not opened is an error to some.
  */
-function* unnumberedEvents(generation: Generation, tokensPerDelta: number): Generator<ResponseEvent> {
+function* unnumberedEvents(generation: Generation): Generator<ResponseEvent> {
   const pending = toResponse(generation, 'in_progress', false);
-  const item = toMessage(generation);
-  const text = toAnswerText(generation.tokensPerChoice);
-  const place = { item_id: toMessageId(generation), output_index: 0, content_index: 0 };
+  const status = finalStatusOf(generation);
   yield ['response.created', { response: pending }];
   yield ['response.in_progress', { response: pending }];
-  yield [
-    'response.output_item.added',
-    { output_index: 0, item: { ...item, status: 'in_progress', content: [] } },
-  ];
+  for (const [index, output] of generation.outputs.entries()) {
+    const item = toOutputItem(output, status);
+    const position = { item_id: item.id, output_index: index };
+    yield ['response.output_item.added', { output_index: index, item: toEmptyItem(output, item) }];
+    if (output.kind === 'call') yield* callEvents(output, position);
+    else if (output.kind === 'text') yield* textEvents(output, position);
+    else yield* reasoningEvents(output, position);
+    yield ['response.output_item.done', { output_index: index, item }];
+  }
+  yield [`response.${status}`, { response: toResponse(generation, status, false) }];
+}
+
+function toEmptyItem(output: Output, whole: Fields): Fields {
+  if (output.kind === 'call') return toCallItem(output, 'in_progress', '');
+  return output.kind === 'text'
+    ? { ...whole, status: 'in_progress', content: [] }
+    : { ...whole, summary: [] };
+}
+
+function* textEvents(output: Output, position: Position): Generator<ResponseEvent> {
+  const place = { ...position, content_index: 0 };
+  const text = textOf(output);
   yield ['response.content_part.added', { ...place, part: toPart('') }];
-  for (let token = 0; token < generation.tokensPerChoice; token += 1)
-    yield [
-      'response.output_text.delta',
-      { ...place, delta: toTokenText(token), logprobs: [] },
-      tokensPerDelta,
-    ];
+  for (const delta of tokensOf(output))
+    yield ['response.output_text.delta', { ...place, delta, logprobs: [] }];
   yield ['response.output_text.done', { ...place, text, logprobs: [] }];
   yield ['response.content_part.done', { ...place, part: toPart(text) }];
-  yield ['response.output_item.done', { output_index: 0, item }];
-  const status = finalStatusOf(generation);
-  yield [`response.${status}`, { response: toResponse(generation, status, false) }];
+}
+
+function* reasoningEvents(output: Output, position: Position): Generator<ResponseEvent> {
+  const place = { ...position, summary_index: 0 };
+  const text = textOf(output);
+  yield ['response.reasoning_summary_part.added', { ...place, part: toSummary('') }];
+  for (const delta of tokensOf(output)) yield ['response.reasoning_summary_text.delta', { ...place, delta }];
+  yield ['response.reasoning_summary_text.done', { ...place, text }];
+  yield ['response.reasoning_summary_part.done', { ...place, part: toSummary(text) }];
+}
+
+function* callEvents(call: CallOutput, position: Position): Generator<ResponseEvent> {
+  const [type, whole] =
+    typeof call.args === 'string'
+      ? ['response.custom_tool_call_input', { input: call.args }]
+      : ['response.function_call_arguments', { name: call.name, arguments: textOf(call) }];
+  for (const delta of tokensOf(call)) yield [`${type}.delta`, { ...position, delta }];
+  yield [`${type}.done`, { ...position, ...whole }];
 }
 
 /** OpenAI's `input_tokens` include the cached ones. */

@@ -10,11 +10,13 @@ import type { Behaviour } from './behaviour.ts';
 import { answerGemini, isGeminiPath, toGeminiPathName } from './gemini-routes.ts';
 import { toGeminiError, toGeminiModelList } from './gemini-wire.ts';
 import { planGeneration, withCompaction } from './generation.ts';
+import type { Model, Plan } from './model.ts';
 import { toChatReply, toEmbeddingReply, toOpenAiError, toOpenAiModelList } from './openai-wire.ts';
 import { parseEmbeddingPrompt, parsePrompt, parseResponsePrompt } from './prompt.ts';
 import type { Reply } from './reply.ts';
 import type { ResponseStore } from './response-store.ts';
 import { toResponseId, toResponseReply, toStoredReply } from './responses-wire.ts';
+import type { Api } from './script/script.ts';
 
 /** A request whose body has arrived. */
 export type Request = {
@@ -33,15 +35,16 @@ export type Request = {
   readonly body: Buffer;
   /** What earlier requests have left. */
   readonly responses: ResponseStore;
+  readonly generator: Model;
 };
 
 type Route = (request: Request, behaviour: Behaviour) => Reply;
 
 const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
-  ['POST /v1/chat/completions', answerChat],
+  ['POST /v1/chat/completions', toModelRoute('chat', planChat)],
   ['POST /v1/embeddings', answerEmbeddings],
-  ['POST /v1/responses', answerResponse],
-  ['POST /v1/messages', answerMessage],
+  ['POST /v1/responses', toModelRoute('responses', planResponse)],
+  ['POST /v1/messages', toModelRoute('anthropic', planMessage)],
   ['POST /v1/messages/count_tokens', answerTokenCount],
 ]);
 
@@ -99,11 +102,21 @@ export function toPathName(path: string): string {
   return STORED_PATH.test(path) ? '/v1/responses/ID' : (TOOL_PATH.exec(path)?.[0] ?? 'other');
 }
 
-function answerChat(request: Request, behaviour: Behaviour): Reply {
-  const prompt = parsePrompt(request.body);
-  return prompt.kind === 'invalid'
-    ? toError(request, 400, prompt.problem)
-    : toChatReply(prompt.value, planGeneration(prompt.value, behaviour, request.number));
+function toModelRoute(api: Api, plan: (request: Request, behaviour: Behaviour) => Plan): Route {
+  return (request, behaviour) =>
+    request.generator.answer(
+      { api, body: request.body, deny: (problem) => toError(request, 400, problem) },
+      plan(request, behaviour),
+    );
+}
+
+function planChat({ body, number }: Request, behaviour: Behaviour): Plan {
+  const prompt = parsePrompt(body);
+  if (prompt.kind === 'invalid') return prompt;
+  return {
+    generation: planGeneration(prompt.value, behaviour, number),
+    toReply: (generation) => toChatReply(prompt.value, generation, behaviour.interleavedCalls),
+  };
 }
 
 function answerEmbeddings(request: Request): Reply {
@@ -113,22 +126,22 @@ function answerEmbeddings(request: Request): Reply {
     : toEmbeddingReply(prompt.value, request.number);
 }
 
-function answerResponse(request: Request, behaviour: Behaviour): Reply {
+function planResponse(request: Request, behaviour: Behaviour): Plan {
   const prompt = parseResponsePrompt(request.body);
-  if (prompt.kind === 'invalid') return toError(request, 400, prompt.problem);
+  if (prompt.kind === 'invalid') return prompt;
   const { responses, number } = request;
   const { previousId, inputTokens } = prompt.value;
   if (previousId !== undefined && responses.find(previousId) === undefined) {
-    return toError(request, 400, 'previous_response_id: there is no such response');
+    return { problem: 'previous_response_id: there is no such response' };
   }
   const context = previousId === undefined ? 0 : responses.contextTokens(previousId);
-  const generation = planGeneration(
-    { ...prompt.value, inputTokens: inputTokens + context },
-    behaviour,
-    number,
-  );
-  responses.add(toResponseId(number), generation, prompt.value.background ? behaviour.pendingPolls : 0);
-  return toResponseReply(prompt.value, generation);
+  return {
+    generation: planGeneration({ ...prompt.value, inputTokens: inputTokens + context }, behaviour, number),
+    toReply: (generation) => {
+      responses.add(toResponseId(number), generation, prompt.value.background ? behaviour.pendingPolls : 0);
+      return toResponseReply(prompt.value, generation);
+    },
+  };
 }
 
 /** A stored response. Asking brings it nearer to its end, cancelling ends it unless it is ready. */
@@ -141,13 +154,15 @@ function answerStored({ responses, query, number, ...request }: Request, id: str
   return reply;
 }
 
-function answerMessage(request: Request, behaviour: Behaviour): Reply {
+function planMessage(request: Request, behaviour: Behaviour): Plan {
   const prompt = parsePrompt(request.body);
-  if (prompt.kind === 'invalid') return toError(request, 400, prompt.problem);
-  if (prompt.value.maxOutputTokens === undefined) return toError(request, 400, 'max_tokens: Field required');
+  if (prompt.kind === 'invalid') return prompt;
+  if (prompt.value.maxOutputTokens === undefined) return { problem: 'max_tokens: Field required' };
   const single = { ...prompt.value, choices: 1 };
-  const generation = planGeneration(single, behaviour, request.number);
-  return toMessageReply(single, withCompaction(generation, behaviour.compactionTokens));
+  return {
+    generation: withCompaction(planGeneration(single, behaviour, request.number), behaviour.compactionTokens),
+    toReply: (generation) => toMessageReply(single, generation),
+  };
 }
 
 function answerTokenCount(request: Request): Reply {

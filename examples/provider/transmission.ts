@@ -3,7 +3,7 @@
 import type { Behaviour } from './behaviour.ts';
 import type { Fault } from './fault.ts';
 import type { OpenCall } from './meter.ts';
-import { type Reply, type ReplyBody, type SseEvent, toFrame, toItem } from './reply.ts';
+import { type Reply, type ReplyBody, type SseEvent, toBytes, toFrame, toItem } from './reply.ts';
 import { createEncodingSink, createPlainSink, type Exchange, encodeBody, pause, type Sink } from './sink.ts';
 
 /** The cuts of fault.ts. */
@@ -117,7 +117,7 @@ function planPlain(
   exchange: Exchange,
 ): Delivery {
   const { fault, encoding, trailers } = behaviour;
-  const bytes = encodeBody(Buffer.from(JSON.stringify(body.json)), encoding);
+  const bytes = encodeBody(toBytes(body), encoding);
   const surplusBytes = fault.kind === 'length' ? fault.surplusBytes : 0;
   const half = Math.ceil(bytes.length / 2);
   return {

@@ -1,0 +1,37 @@
+// What the readers of the four APIs have in common.
+
+import type { Fields } from '../fields.ts';
+import type { Output } from '../output.ts';
+import type { Conversation } from './script.ts';
+
+/** A request as its provider reads it. With any problem the provider answers 400. */
+export type History = Omit<Conversation, 'api'> & { readonly problems: readonly string[] };
+
+/** A block that the model has generated, within its answer. */
+export type Origin = { readonly output: Output; readonly answer: readonly Output[] };
+
+/** Every generated block, by its signature. */
+export type Origins = ReadonlyMap<unknown, Origin>;
+
+export type Turn = { readonly role: unknown; readonly parts: readonly Fields[] };
+
+/** Anthropic and Google read neighbours of the same role as one turn. */
+export function mergeTurns(turns: readonly Turn[]): readonly Turn[] {
+  const merged: { role: unknown; parts: Fields[] }[] = [];
+  for (const { role, parts } of turns) {
+    const last = merged.at(-1);
+    if (last !== undefined && last.role === role) last.parts.push(...parts);
+    else merged.push({ role, parts: [...parts] });
+  }
+  return merged;
+}
+
+/** The values that occur again. */
+export function repeated<T>(values: readonly T[]): readonly T[] {
+  return values.filter((value, at) => values.indexOf(value) < at);
+}
+
+/** The values that `others` lacks. */
+export function missing<T>(values: readonly T[], others: readonly T[]): readonly T[] {
+  return values.filter((value) => !others.includes(value));
+}

@@ -1,0 +1,54 @@
+// A script stands for the model: it reads a conversation and chooses the answer, in terms that all four APIs share.
+
+import type { Fields } from '../fields.ts';
+
+export type Api = 'anthropic' | 'chat' | 'responses' | 'gemini';
+
+export type ToolCall = {
+  readonly kind: 'call';
+  readonly name: string;
+  /** A string is the input of a custom tool, which only OpenAI's APIs have. */
+  readonly args: Fields | string;
+  /** The group of tools that it belongs to; only in Responses. */
+  readonly namespace?: string;
+};
+
+/** One part of an answer. Chat completions have no thinking and leave it out. */
+export type Block = { readonly kind: 'text' | 'thinking'; readonly text: string } | ToolCall;
+
+/** One part of a history: of the model, of the user, or the result of a tool. */
+export type Entry = Block | { readonly kind: 'user' | 'result'; readonly text: string };
+
+export type Conversation = {
+  readonly api: Api;
+  /** Names of the tools that the request offers; `NAMESPACE.NAME` for one in a namespace. */
+  readonly tools: readonly string[];
+  /** The tool that the request tells the model to call. */
+  readonly forcedTool: string | undefined;
+  /** In order, including what the request only refers to. */
+  readonly entries: readonly Entry[];
+};
+
+/** Called once for each valid request. */
+export type Script = (conversation: Conversation) => readonly Block[];
+
+export function say(text: string): Block {
+  return { kind: 'text', text };
+}
+
+export function think(text: string): Block {
+  return { kind: 'thinking', text };
+}
+
+export function call(name: string, args: ToolCall['args']): ToolCall {
+  return { kind: 'call', name, args };
+}
+
+/** Gives these answers, one for each request, and then repeats the last. */
+export function inTurn(...answers: readonly (readonly Block[])[]): Script {
+  let requests = 0;
+  return () => {
+    requests += 1;
+    return answers[Math.min(requests, answers.length) - 1] ?? [];
+  };
+}
