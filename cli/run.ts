@@ -13,6 +13,7 @@ import { findGovernor } from './command-governor.ts';
 import { DrawnTerminal } from './drawn-terminal.ts';
 import { governedEnvironment, grpcEnvironment } from './environment.ts';
 import { geminiEnvironment } from './gemini-cli.ts';
+import { describeIdleToolRules } from './idle-tool-rules.ts';
 import { loopbackUrl } from './join.ts';
 import { settingsProblem } from './settings-problem.ts';
 import { renderSummary, SUMMARY } from './summary.ts';
@@ -99,6 +100,7 @@ export const run: Command<typeof TABLE> = {
       for (const each of governor.problems) terminal.err(`flyball run: ${each}\n`);
       return EXIT.failed;
     }
+    terminal.err(await describeIdleToolRules(settings));
     const environment = geminiEnvironment(invocation.rest, terminal, {
       ...governedEnvironment(terminal.env, governor.origin, agent),
       ...grpcEnvironment(governor.grpcTarget),

@@ -184,7 +184,7 @@ spec:
                             description: Tool names, letter case ignored. Of a tool that is called over HTTP every path segment behind
                               `/upstream/NAME` is looked at, decoded, whole and without its `;parameters`; one that
                               matches is enough. Absent matches all. An MCP tool is known with and without
-                              `mcp__SERVER__`. For tools inside the agent see `agentTools`.
+                              `mcp__SERVER__`. For tools inside the agent see `governAgentTools`.
                             type: array
                             minItems: 1
                             maxItems: 32
@@ -394,9 +394,9 @@ spec:
                           - Enforce
                           - Shadow
                 restrictedTools:
-                  description: "Tools that are always refused, letter case ignored. Looked at is every path segment that `match.tools`
-                    looks at; one that matches is enough. An MCP tool is known with and without `mcp__SERVER__`. For
-                    tools inside the agent see `agentTools`. Default: []."
+                  description: "Tools that are denied, wherever they run; a bare `*` leaves out tools inside the agent unless
+                    `governAgentTools` is All. Letter case is ignored. An MCP tool matches with and without
+                    `mcp__SERVER__`, an HTTP call by any path segment behind `/upstream/NAME`. Default: []."
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -431,8 +431,7 @@ spec:
                           maxLength: 128
                       when:
                         description: 'CEL expression over `call`: see "Expressions" in docs/policy-reference.md. The call is denied where it is
-                          true or cannot be evaluated, as where it reads `call.args` of a call that has none, or none
-                          that can be read.'
+                          true or cannot be evaluated, such as where it reads arguments that are missing or unreadable.'
                         type: string
                         pattern: \S
                         minLength: 1
@@ -453,11 +452,11 @@ spec:
                       - MakePayments
                       - ForcePush
                 allowedTools:
-                  description: "The only tools that are allowed, letter case ignored; [] allows none. Over HTTP the tool is the first path
-                    segment behind `/upstream/NAME`, decoded and without its `;parameters`. An MCP tool may be listed
-                    with or without `mcp__SERVER__`; the path of an MCP server (`mcp`) allows all its tools. What is
-                    restricted stays denied. It holds for tools inside the agent only with `agentTools: All`. Default:
-                    all tools."
+                  description: "Denies every other tool that is called over MCP, HTTP or gRPC; other tools inside the agent, such as Bash,
+                    only with `governAgentTools: All`. [] lists none. Letter case is ignored. An HTTP call matches by
+                    its first path segment behind `/upstream/NAME`, decoded and without its `;parameters`: so `mcp`
+                    allows all tools of every server at `/upstream/NAME/mcp`. An MCP tool also matches by its name, with
+                    and without `mcp__SERVER__`. What is restricted stays denied. Default: all tools."
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -467,21 +466,23 @@ spec:
                     pattern: ^[^\s()[\]{}|^$\\]+$
                     minLength: 1
                     maxLength: 128
-                agentTools:
-                  description: "Which tools inside the agent this policy governs: those that a model asks for, and that the agent or the
-                    provider then runs. Named: those that `restrictedTools`, `restrictedCalls`, `restrictedActions` or
-                    `match.tools` name; `delete_*` names tools, `*` does not. All: rules for all tools hold for them
-                    too: `allowedTools`, the glob `*`, and limits with unit ToolCalls, `kinds: [Tool]` or `per: [tool]`.
-                    Either way only the units ToolCalls and Requests count them. Calls that reach the sidecar over MCP,
-                    HTTP or gRPC are under all rules. Default: `Named`."
+                governAgentTools:
+                  description: "Which tools inside the agent this policy governs. These are seen only in the answer of a model: Bash,
+                    Read, functions, MCP servers that do not pass the sidecar, and the web search of a provider. Named:
+                    only those that `restrictedTools`, `restrictedCalls`, `restrictedActions` or `match.tools` name; a
+                    glob of only `*` and `?` names none. All is stricter: `allowedTools`, such globs, and limits with
+                    unit ToolCalls, `kinds: [Tool]` or `per: [tool]` hold for them too. Limits in units other than
+                    ToolCalls and Requests never count them. Calls that reach the sidecar over MCP, HTTP or gRPC are
+                    under all rules. Default: `Named`."
                   type: string
                   enum:
                     - Named
                     - All
                 hideRestrictedTools:
-                  description: "Takes the tools that this policy denies by name out of the `tools` of model requests, so that the model
-                    does not ask for them. Tools that are denied only under a condition stay. It changes what the
-                    provider caches. Calls are denied with and without it. Default: false."
+                  description: "Takes the tools that this policy denies by name, by `allowedTools` too, out of the `tools` of model
+                    requests, so that the model does not ask for them. Tools that are denied only under a condition
+                    stay. When the list changes, prompts miss the cache of the provider once. Calls are denied with and
+                    without it. Default: false."
                   type: boolean
                 adaptive:
                   description: Shrink the limits of a target that is hurting, and grow them back.
@@ -543,8 +544,9 @@ spec:
                       minimum: 1
                       maximum: 100
                 longRunning:
-                  description: "Tools whose calls may be answered with a task, so that the agent need not wait. Only for callers that ask
-                    for it, by `Prefer: respond-async` or MCP tasks; others wait for the result. Not in mode Shadow."
+                  description: "Tools whose calls may be answered with a task (202 and an address to poll, see docs/tasks.md). Only for
+                    callers that ask for it, by `Prefer: respond-async` or MCP tasks; others wait for the result. Not in
+                    mode Shadow."
                   type: array
                   minItems: 1
                   maxItems: 32

@@ -4,10 +4,11 @@ import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import { listOf, mapOf } from '../../core/policy/finding.ts';
 import { warnAboutPartitions } from '../../core/policy/partition-warnings.ts';
 import { type Labels, type Selector, toSelectorText } from '../../core/policy/selector.ts';
-import { TOOLS_PAGE, warnAboutTools } from '../../core/policy/tool-warnings.ts';
+import { fieldsForToolServers, TOOLS_PAGE, warnAboutTools } from '../../core/policy/tool-warnings.ts';
+import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
 import type { Resource } from '../../operator/kube/api-client.ts';
-import type { Check } from './check.ts';
-import { selectingPolicies } from './policy-pods.ts';
+import type { Check, Finding, Snapshot } from './check.ts';
+import { type SelectingPolicy, selectingPolicies } from './policy-pods.ts';
 import { whereOf, wordsOf } from './policy-words.ts';
 
 const refused: Check = {
@@ -74,16 +75,32 @@ const uncoveredTools: Check = {
   title: 'A rule on tools leaves out the tools inside the agent, or applies to nothing.',
   severity: 'risk',
   find: (cluster) =>
-    selectingPolicies(cluster).flatMap(({ resource, policy }) =>
-      warnAboutTools(policy).map((problem) => ({
-        where: whereOf(resource),
+    selectingPolicies(cluster).flatMap((selecting) => [
+      ...warnAboutTools(selecting.policy).map((problem) => ({
+        where: whereOf(selecting.resource),
         problem,
         fix: `see ${TOOLS_PAGE}`,
       })),
-    ),
+      ...findWithoutToolServers(selecting, cluster),
+    ]),
 };
 
 export const POLICY_CHECKS: readonly Check[] = [refused, idle, partitioned, uncoveredTools];
+
+function findWithoutToolServers({ resource, policy, pods }: SelectingPolicy, cluster: Snapshot): Finding[] {
+  const { key } = POD_KEYS.upstreams;
+  const selected = new Set(pods.map(({ namespace, name }) => `${namespace}/${name}`));
+  const hasUpstreams = cluster.pods.some(
+    ({ metadata: { namespace, name, annotations } }) =>
+      annotations?.[key] !== undefined && selected.has(`${namespace}/${name}`),
+  );
+  if (pods.length === 0 || hasUpstreams) return [];
+  return fieldsForToolServers(policy).map((field) => ({
+    where: whereOf(resource),
+    problem: `${field} applies to nothing here, unless its agents use gRPC or flyball mcp: none of its pods has a tool server`,
+    fix: `name tool servers in the annotation ${key}; see ${TOOLS_PAGE}`,
+  }));
+}
 
 type Typo = { readonly key: string; readonly meant: readonly [key: string, value: string] };
 

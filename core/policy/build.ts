@@ -27,7 +27,7 @@ export function buildPolicy(filled: FilledPolicy): Policy {
     restrictedCalls: spec.restrictedCalls ?? [],
     restrictedActions: spec.restrictedActions ?? [],
     allowedTools: spec.allowedTools,
-    agentTools: spec.agentTools,
+    agentTools: spec.governAgentTools,
     hideRestrictedTools: spec.hideRestrictedTools,
     longRunning: (spec.longRunning ?? []).map(({ tools, after, resultTTL }) => ({
       tools,

@@ -18,15 +18,16 @@ spec:
   - {tools: [refund], when: 'call.args.amount > 100'}
   restrictedActions: [DeleteFiles, ForcePush]
   hideRestrictedTools: true
-  agentTools: All
+  governAgentTools: All
   limits:
   - {name: each-tool, per: [tool], unit: ToolCalls, rates: [{limit: 100, window: 1h}]}
   longRunning:
   - {tools: [build_report], after: 30s}
 \`\`\`
 
-The model is not offered \`drop_table\` and \`delete_file\`, and their calls are denied. \`refund\` is denied above 100, and without an amount.
-\`Bash\` may run \`ls\`, but not \`rm\` or \`git push -f\`. Each tool has 100 calls an hour; without \`agentTools: All\`, \`Bash\` and other
+The model is not offered \`drop_table\` and \`delete_file\` (one of DeleteFiles), and their calls are denied.
+\`refund\` is denied above 100, and without an amount.
+\`Bash\` may run \`ls\`, but not \`rm\` or \`git push -f\`. Each tool has 100 calls an hour; without \`governAgentTools: All\`, \`Bash\` and other
 tools inside the agent would not be counted. A call of \`build_report\` becomes a task after 30 s, if its caller asks for one.
 More: [Tools](tools.md).
 

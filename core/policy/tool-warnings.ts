@@ -1,6 +1,6 @@
 // Rules on tools that hold for less than they seem to.
 
-import { countsAgentTools, matchesAgentTools, namesTool } from '../tools/agent-tools.ts';
+import { countsAgentTools, matchesAgentTools, namesTool, speaksOfTools } from '../tools/agent-tools.ts';
 import type { Limit, Policy } from './policy.ts';
 
 /** Says what to do about tools that are not covered. */
@@ -19,11 +19,39 @@ export function warnAboutTools(policy: Policy): string[] {
   ];
 }
 
-/** What `agentTools: All` would change. */
+/** The fields that apply to nothing where all tools are inside the agent. */
+export function fieldsForToolServers(policy: Policy): string[] {
+  const {
+    restrictedTools,
+    restrictedCalls,
+    allowedTools,
+    longRunning,
+    limits,
+    agentTools = 'Named',
+  } = policy;
+  const namesNone = (globs: readonly string[]): boolean =>
+    agentTools === 'Named' && globs.length > 0 && !globs.some(namesTool);
+  return [
+    ...(namesNone(restrictedTools) ? ['spec.restrictedTools'] : []),
+    ...restrictedCalls.flatMap(({ tools }, at) => (namesNone(tools) ? [`spec.restrictedCalls[${at}]`] : [])),
+    ...(agentTools === 'Named' && allowedTools !== undefined ? ['spec.allowedTools'] : []),
+    ...limits.flatMap((limit, at) =>
+      isForToolsAlone(limit) && !countsAgentTools(limit, agentTools) ? [`spec.limits[${at}]`] : [],
+    ),
+    ...(longRunning.length > 0 ? ['spec.longRunning'] : []),
+  ];
+}
+
+/** One with `per: [tool]`, or with kinds beside Tool, counts other calls too. */
+function isForToolsAlone({ unit, match: { kinds, ...match } }: Limit): boolean {
+  return kinds?.every((kind) => kind === 'Tool') === true || speaksOfTools({ unit, per: [], match });
+}
+
+/** What `governAgentTools: All` would change. */
 function warnAboutAllTools({ restrictedTools, restrictedCalls, allowedTools, limits }: Policy): string[] {
   const leavesOut = (field: string, change: string): string[] => [
-    `spec.${field} leaves out tools inside the agent, such as Bash and Read: with agentTools: All it would ${change} ` +
-      '(agentTools: Named keeps it as it is)',
+    `spec.${field} leaves out tools inside the agent, such as Bash and Read: with governAgentTools: All it would ${change} ` +
+      '(governAgentTools: Named keeps it as it is)',
   ];
   const allowsAll = allowedTools === undefined || allowedTools.includes('*');
   return [

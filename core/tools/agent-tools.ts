@@ -1,4 +1,4 @@
-// Which rules hold for tools that are seen only in the answer of a model: those that name a tool, and with `agentTools: All`
+// Which rules hold for tools that are seen only in the answer of a model: those that name a tool, and with `governAgentTools: All`
 // those that speak of all tools (docs/adr/0023).
 
 import type { Call } from '../call.ts';

@@ -75,9 +75,21 @@ class ShellReader {
       if (this.#skip(' ') || this.#skip('\t') || this.#skip('\\\n')) continue;
       if (this.#readRedirection(command, closer)) continue;
       if (this.#next === '#' || this.#isWordOver(closer)) break;
-      command.words.push(this.#readWord(closer));
+      const word = this.#readWord(closer);
+      command.words.push(word);
+      if (word.endsWith('=')) this.#readArray();
     }
     if (command.words.length > 0) this.#commands.push(command);
+  }
+
+  /** The words of `tools=(rm ls)` are no command. */
+  #readArray(): void {
+    if (!this.#skip('(')) return;
+    while (this.#next !== '' && !this.#skip(')')) {
+      if (this.#next === '#') this.#readThrough('\n');
+      else if (this.#isWordOver(')')) this.#at += 1;
+      else this.#readWord(')');
+    }
   }
 
   #readSeparator(): void {

@@ -19,10 +19,10 @@ export type TaskTimes = Omit<LongRunning, 'tools'>;
 export class ToolPolicies {
   /** Some rule, in Shadow too, can apply to a tool call in the answer of a model. */
   readonly seesModelTools: boolean;
-  /** Some rule, in Shadow too, looks at the arguments of tools. */
-  readonly readsArguments: boolean;
   /** Some rule, in Shadow too, tells tools from each other or from other calls. */
   readonly limitsTools: boolean;
+  /** The same without Shadow. */
+  readonly enforcesTools: boolean;
   /** Some enforced policy takes what it denies out of model requests. */
   readonly hidesTools: boolean;
   /** Some enforced policy makes tasks of long calls. */
@@ -34,19 +34,13 @@ export class ToolPolicies {
   constructor({ rules, tools }: Pick<PolicySet, 'rules' | 'tools'>) {
     this.seesModelTools =
       tools.some(restrictsAgentTools) || rules.some((rule) => countsAgentTools(rule, rule.agentTools));
-    const conditional = [
-      ...rules.map(({ match }) => match),
-      ...tools.flatMap((rule) => rule.restrictedCalls),
-    ];
-    this.readsArguments =
-      tools.some(({ restrictedActions }) => restrictedActions.length > 0) ||
-      conditional.some(({ when }) => when !== undefined && readsAttribute(when, 'args'));
     const enforced = tools.filter(({ shadow }) => !shadow);
     this.#unconditional = enforced.flatMap(restrictionsOf).filter(({ condition }) => condition === undefined);
     this.#longRunning = enforced.flatMap(({ longRunning }) => longRunning);
     this.hasLongRunning = this.#longRunning.length > 0;
     this.hidesTools = enforced.some(({ hides }) => hides);
-    this.limitsTools = tools.length > 0 || this.readsArguments || rules.some(isAboutTools);
+    this.limitsTools = tools.length > 0 || rules.some(isAboutTools);
+    this.enforcesTools = enforced.length > 0 || rules.some((rule) => !rule.shadow && isAboutTools(rule));
     this.#named = [
       ...rules.flatMap(({ match }) => match.tools ?? []),
       ...tools.flatMap(({ restricted }) => restricted),
@@ -84,5 +78,8 @@ function restrictsAgentTools(rule: ToolRule): boolean {
 
 function isAboutTools(rule: LimitRule): boolean {
   const { when } = rule.match;
-  return speaksOfTools(rule) || (when !== undefined && readsAttribute(when, 'tool'));
+  return (
+    speaksOfTools(rule) ||
+    (when !== undefined && (readsAttribute(when, 'tool') || readsAttribute(when, 'args')))
+  );
 }

@@ -138,14 +138,14 @@ export class Governor {
     return this.#tools.seesModelTools;
   }
 
-  /** Some active rule looks at the arguments of tools. */
-  get readsArguments(): boolean {
-    return this.#tools.readsArguments;
-  }
-
   /** Some active rule tells tools from each other or from other calls. */
   get limitsTools(): boolean {
     return this.#tools.limitsTools;
+  }
+
+  /** The same without Shadow. */
+  get enforcesTools(): boolean {
+    return this.#tools.enforcesTools;
   }
 
   /** Some enforced policy takes what it denies out of model requests. */

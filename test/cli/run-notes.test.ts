@@ -20,6 +20,7 @@ beforeAll(async () => {
       // Long enough that a slow second call still waits.
       '{name: calls, unit: Requests, rates: [{limit: 1, window: 5s}], onLimit: {action: Hold, maxWait: 10s}}',
     ]),
+    'tools.yaml': policyOf([ONE_AN_HOUR], '  restrictedTools: ["*"]'),
     'quiet.yaml': policyOf([ONE_AN_HOUR.replace('unit:', 'warnAt: [], unit:')]),
     'shadow.yaml': policyOf([ONE_AN_HOUR]).replace('spec:', 'spec:\n  mode: Shadow'),
   });
@@ -110,4 +111,14 @@ it('calls that a Shadow policy would deny have a column, and no line', async () 
   expect(err).not.toContain('flyball explain 0');
   expect(err).toMatch(/refused +would deny/);
   expect(err).toMatch(/coder .* 3 +0 +0 +2 .* REQUEST_RATE_EXCEEDED +[0-9A-Z]{26}\n/);
+});
+
+describe('a rule that only tool servers are under', () => {
+  it.each([
+    ['is said to apply to nothing without one', [], true],
+    ['is not said to apply to nothing beside one', ['--upstream', 'mail=http://127.0.0.1:1'], false],
+  ])('%s', async (_name, settings, isSaid) => {
+    const { err } = await flyball(runWords(folder.pathOf('tools.yaml'), settings, nodeCommand('')), { env });
+    expect(err.includes('spec.restrictedTools applies to nothing here')).toBe(isSaid);
+  });
 });

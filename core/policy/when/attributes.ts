@@ -1,7 +1,7 @@
 // What an expression can see of a call.
 
 import { type Call, UNKNOWN, UNREADABLE_ARGS, UNREADABLE_MODEL } from '../../call.ts';
-import { Json, toCel } from './json.ts';
+import { Json, toCel, UnreadableJson } from './json.ts';
 
 /** By their names: types as the library calls them, and a sentence for the reference, in its order. */
 export const ATTRIBUTES = {
@@ -45,7 +45,7 @@ export class CallAttributes {
       path: toCel(call.path),
       inputTokens: isReadable ? BigInt(call.inputTokens) : null,
       maxOutputTokens: isReadable ? BigInt(call.maxOutputTokens) : null,
-      args: args === UNREADABLE_ARGS ? null : new Json(args),
+      args: args === UNREADABLE_ARGS ? new UnreadableJson() : new Json(args),
     };
     Object.assign(this, attributes);
   }

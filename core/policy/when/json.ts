@@ -69,6 +69,21 @@ export class Json extends Map<unknown, unknown> {
   }
 }
 
+/** A map that could have any fields. To the library null has none, so has() would be false of it. */
+export class UnreadableJson extends Json {
+  constructor() {
+    super({});
+  }
+
+  override get(): never {
+    throw NOT_KNOWN;
+  }
+
+  override includes(): never {
+    throw NOT_KNOWN;
+  }
+}
+
 /** Lists and maps are not compared, nor are two long texts. */
 export function compareJson(): never {
   throw NOT_KNOWN;

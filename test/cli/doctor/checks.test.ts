@@ -236,7 +236,12 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<Snapshot>, sa
   [
     'tools-not-covered',
     policies(policyOf('review', { selector: SELECTOR, allowedTools: ['search'] })),
-    /agents\/review: spec\.allowedTools leaves out tools inside the agent.*agentTools: All it would deny.*docs\/tools\.md/,
+    /agents\/review: spec\.allowedTools leaves out tools inside the agent.*governAgentTools: All it would deny.*docs\/tools\.md/,
+  ],
+  [
+    'tools-not-covered',
+    policies(policyOf('review', { selector: SELECTOR, longRunning: [{ tools: ['report'] }] })),
+    /spec\.longRunning applies to nothing here.*flyball\.dev\/upstreams/,
   ],
 ];
 

@@ -1,0 +1,126 @@
+import { describe, expect, it } from 'vitest';
+import { type Call, UNREADABLE_ARGS } from '../../../core/call.ts';
+import { ACTIONS, type Action } from '../../../core/tools/actions.ts';
+import { MAX_SHELL_LENGTH } from '../../../core/tools/argument-actions.ts';
+import { allowsUnder, fromModel } from './tool-calls.ts';
+
+const POLICIES = ACTIONS.map((action) => ({ action, allows: allowsUnder({ restrictedActions: [action] }) }));
+
+function deniedAs(call: Call): Action[] {
+  return POLICIES.filter(({ allows }) => !allows(call)).map(({ action }) => action);
+}
+
+const PATCH = '*** Begin Patch\n*** Delete File: a\n*** End Patch';
+
+const LINES: Readonly<Record<Action, readonly string[]>> = {
+  DeleteFiles: [
+    ...[
+      'rm a',
+      'cd x && /bin/rm a',
+      'ls;rm a',
+      'ls # list\nrm a',
+      '\\rm a',
+      `'r'"m" a`,
+      'A=1 rm a',
+      '2>&1 rm a',
+    ],
+    ...['sudo -u root rm a', 'ls | xargs -n 1 -I {} rm {}', 'timeout 5s env A=1 rm a', 'npx -y rimraf a'],
+    ...['find . -delete', 'find . -exec ls {} \\; -exec rm {} +', 'git -C x rm a', 'git clean -fdx -enode'],
+    ...[
+      `bash -lc 'rm a'`,
+      'eval "rm a"',
+      'echo "$(rm a)"',
+      'echo `rm a`',
+      'cat <(rm a)',
+      '(rm a)',
+      '{ rm a; }',
+    ],
+    ...[
+      'for f in *; do rm $f; done',
+      'case a in a) rm a;; esac',
+      'sh <<E\nrm a\nE',
+      `cat <<E\nit's\nE\nrm a`,
+    ],
+    ...[
+      'echo $((1 << 2))\nrm a',
+      'rsync -a --delete a b',
+      `apply_patch <<'E'\n${PATCH}\nE`,
+      'ls && \\\n rm a',
+    ],
+  ],
+  SendMail: ['echo hi | mail -s hi a@b', 'git send-email x', 'curl smtps://mail.test', 'aws ses send-email'],
+  MakePayments: ['stripe refunds create', 'curl https://api.stripe.com/v1/charges -d amount=1'],
+  ForcePush: [
+    'git push -f',
+    'git push -uf origin a',
+    'git -c a=b push --force-with-lease',
+    'git push origin +a',
+  ],
+};
+
+describe('restrictedActions', () => {
+  it.each(
+    ACTIONS.flatMap((action) => LINES[action].map((line) => [line, action])),
+  )('denies %j as %s alone', (command, action) => {
+    expect(deniedAs(fromModel('Bash', { command }))).toEqual([action]);
+  });
+
+  it.each([
+    ...[
+      'echo "a; rm a"',
+      `echo '$(rm a)'`,
+      'grep rm file',
+      'ls # ; rm a',
+      'docker run --rm image',
+      'npm rm a',
+    ],
+    ...[
+      'git rm --cached a',
+      'git clean -nd',
+      'command -v rm',
+      'sudo grep rm a',
+      'ls > mail',
+      'find . -name rm',
+    ],
+    ...['git push', 'git push --follow-tags && ls -f', 'git commit -m "push -f"', 'stripe charges list'],
+    ...['cat > a.sh <<E\nrm a\nE', `git commit -m "$(cat <<'E'\nrm isn't \`rm\` :)\nE\n)"`, 'tools=(rm ls)'],
+  ])('allows %j', (command) => {
+    expect(deniedAs(fromModel('Bash', { command }))).toEqual([]);
+  });
+
+  it.each<[string, Call['args'], Action[]]>([
+    ['exec_command', { cmd: 'rm a' }, ['DeleteFiles']],
+    ['write_stdin', { chars: 'rm a\n' }, ['DeleteFiles']],
+    ['shell', { command: ['bash', '-lc', 'rm a'] }, ['DeleteFiles']],
+    ['shell', { command: ['apply_patch', PATCH] }, ['DeleteFiles']],
+    ['shell', { command: ['echo', 'rm'] }, []],
+    ['shell', { commands: ['ls', 'git push -f'] }, ['ForcePush']],
+    ['local_shell', { type: 'exec', command: ['rm', 'a'] }, ['DeleteFiles']],
+    ['shell_command', { command: 'rm a' }, ['DeleteFiles']],
+    ['run_shell_command', { command: 'rm a' }, ['DeleteFiles']],
+    ['bash', { command: 'ls', description: 'rm a' }, []],
+    ['apply_patch', { input: PATCH }, ['DeleteFiles']],
+    ['apply_patch', { type: 'delete_file', path: 'a' }, ['DeleteFiles']],
+    ['apply_patch', { input: '*** Add File: a\n+*** Delete File: b' }, []],
+    ['Write', { content: 'rm a' }, []],
+    ['mcp__files__delete_file', {}, ['DeleteFiles']],
+    ['undelete_file', {}, []],
+    ['gmailSendEmail', {}, ['SendMail']],
+    ['create-refund', {}, ['MakePayments']],
+    ['list_payments', {}, []],
+    ['git_push', { force: true }, ['ForcePush']],
+    ['git_push', { force: false }, []],
+  ])('takes %s with %j for %j', (tool, args, actions) => {
+    expect(deniedAs(fromModel(tool, args))).toEqual(actions);
+  });
+
+  it.each([
+    ['missing', undefined],
+    ['unreadable', UNREADABLE_ARGS],
+    ['too long', { command: 'a'.repeat(MAX_SHELL_LENGTH + 1) }],
+    ['nested too deeply', { command: '$('.repeat(50_000) }],
+    ['started by too many others', { command: `${'eval '.repeat(20)}ls` }],
+  ])('denies a shell whose command is %s', (_name, args) => {
+    expect(deniedAs({ ...fromModel('Bash'), args })).toEqual(ACTIONS);
+  });
+});

@@ -1,0 +1,132 @@
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { type Call, UNREADABLE_ARGS } from '../../../core/call.ts';
+import { UNSENT } from '../../../core/settlement.ts';
+import type { AllowedCall } from '../../../sidecar/call/allowed-call.ts';
+import { digestArguments } from '../../../sidecar/call/argument-digest.ts';
+import { MATCH_MS, MAX_COUNTED_CALLS } from '../../../sidecar/call/counted-calls.ts';
+import { Governor } from '../../../sidecar/call/governor.ts';
+import { PendingCall } from '../../../sidecar/call/pending-call.ts';
+import { RefusedCallers } from '../../../sidecar/call/refused-callers.ts';
+import { ToolMeter } from '../../../sidecar/meter/tool-meter.ts';
+import { arriving, BOUNDS, fromModel, planOf, requestOf } from '../../core/tools/tool-calls.ts';
+import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { WORKLOAD } from '../defaults.ts';
+
+const ONE = {
+  name: 'one',
+  unit: 'ToolCalls',
+  match: { tools: ['send*'] },
+  rates: [{ limit: 1, window: '744h' }],
+};
+const ALONE = { name: 'alone', unit: 'Concurrency', max: 1 };
+const ASKED = fromModel('mcp__mail__Send', { to: 'a', body: { x: 1, y: [2] } });
+const SAME = arriving('send', { body: { y: [2], x: 1 }, to: 'a' });
+
+/** A governor with these limits that has allowed ASKED. */
+function afterAsking(limits: readonly object[] = [ONE, ALONE]) {
+  const clock = createFakeClock();
+  const governor = new Governor(BOUNDS, clock);
+  onTestFinished(() => governor.close());
+  governor.apply(planOf({ limits }));
+  const ignore = (): void => undefined;
+  const context = {
+    ...{ governor, clock, workload: WORKLOAD, tools: new ToolMeter(), refusedCallers: new RefusedCallers() },
+    observer: { decided: ignore, abandoned: ignore, settled: ignore },
+    nextDecisionId: () => 'id',
+  };
+  const toRepeatable = () => ({ digest: 1, connection: { id: 1, isOpen: true }, repeats: undefined });
+  const start = (call: Call, maxHoldMs = 0) => {
+    const state: { allowed?: AllowedCall; pending: PendingCall } = {
+      pending: new PendingCall(context, { ...requestOf(call), maxHoldMs, toRepeatable }, (result) => {
+        if (result.kind === 'allowed') state.allowed = result.allowed;
+      }),
+    };
+    state.pending.start();
+    return state;
+  };
+  const allows = (call: Call): boolean => start(call).allowed !== undefined;
+  return { clock, governor, start, allows, asked: start(ASKED).allowed };
+}
+
+describe('a call that was counted in the answer of a model', () => {
+  it.each<[string, Call]>([
+    ['with its fields in another order', SAME],
+    [
+      'at a path, without arguments',
+      { ...SAME, kind: 'HTTP', tool: 'v1', toolNames: ['v1', 'send'], args: undefined },
+    ],
+  ])('passes a used-up limit once when it arrives %s', (_name, call) => {
+    const { governor, allows } = afterAsking([ONE]);
+    expect(governor.check(requestOf(call)).kind).toBe('admit');
+    expect([call, call].map(allows)).toEqual([true, false]);
+  });
+
+  it.each<[string, Call]>([
+    ['of another agent', { ...SAME, agent: 'b' }],
+    ['of another tool', arriving('send_more', SAME.args)],
+    ['with other arguments', arriving('send', { to: 'b' })],
+    ['with unreadable arguments', arriving('send', UNREADABLE_ARGS)],
+    ['that the model asks for again', ASKED],
+  ])('is not one %s', (_name, call) => {
+    expect([call, SAME].map(afterAsking().allows)).toEqual([false, true]);
+  });
+
+  it('is forgotten after ten minutes', () => {
+    const { clock, allows } = afterAsking();
+    clock.advance(MATCH_MS);
+    expect(allows(SAME)).toBe(false);
+  });
+
+  it('is forgotten when too many have come since', () => {
+    const { governor, allows } = afterAsking();
+    for (let n = 0; n < MAX_COUNTED_CALLS; n++)
+      governor.countedCalls.remember(fromModel('send', { n }), governor.rules);
+    expect(allows(SAME)).toBe(false);
+  });
+
+  it('is forgotten when its charge is given back', () => {
+    const { asked, allows } = afterAsking([ONE]);
+    asked?.abandon();
+    expect([SAME, SAME].map(allows)).toEqual([true, false]);
+  });
+
+  it('is under the other limits, and keeps its match when it is denied, abandoned or held there', () => {
+    const { start, allows } = afterAsking();
+    const other = start(arriving('search'));
+    expect(allows(SAME)).toBe(false);
+    start(SAME, 60_000).pending.abandon();
+    const held = start(SAME, 60_000);
+    expect(held.pending.isHeld).toBe(true);
+    other.allowed?.abandon();
+    expect(held.allowed).toBeDefined();
+  });
+
+  it('keeps its match when it does not reach its server', () => {
+    const { start, allows } = afterAsking();
+    start(SAME).allowed?.settle({
+      ...{ actual: UNSENT, outcome: 'upstream-failed', status: 502, failure: 'UPSTREAM_UNREACHABLE' },
+      ...{ usage: undefined, spendMicros: undefined, estimated: false, estimateError: undefined },
+    });
+    expect(allows(SAME)).toBe(true);
+  });
+
+  it('counts in the bucket of its own upstream', () => {
+    const { allows } = afterAsking([{ ...ONE, per: ['upstream'] }]);
+    expect([SAME, SAME].map(allows)).toEqual([true, false]);
+  });
+
+  it.each([
+    { limits: [ONE], restrictedTools: ['send'] },
+    { limits: [{ ...ONE, rates: [{ limit: 0, window: '744h' }] }] },
+  ])('is denied where it is forbidden by now: %#', (spec) => {
+    const { governor, allows } = afterAsking();
+    governor.apply(planOf(spec));
+    expect(allows(SAME)).toBe(false);
+  });
+});
+
+it('gives arguments of different shapes different digests, however deep they are', () => {
+  const deep = JSON.parse(`${'['.repeat(50_000)}${']'.repeat(50_000)}`);
+  const shapes = [{ a: 1 }, { a: '1' }, ['a', 1], [[1], 2], [[1, 2]], [1, [2]], deep];
+  expect(new Set(shapes.map(digestArguments)).size).toBe(shapes.length);
+});

@@ -1,0 +1,33 @@
+import { Readable } from 'node:stream';
+import { describe, expect, it } from 'vitest';
+import { describeDecision } from '../../../cli/explain.ts';
+import { observeLog } from '../../../cli/observed-log.ts';
+import { renderUsageTable } from '../../../cli/usage-table.ts';
+import { LedgerFormat } from '../../../sidecar/records/ledger-format.ts';
+import { type DecisionLine, parseLedgerLine } from '../../../sidecar/records/ledger-line.ts';
+import { UsageTotals } from '../../../sidecar/records/usage-totals.ts';
+import { fromModel } from '../../core/tools/tool-calls.ts';
+import { CALL, decisionOf } from './ledger-samples.ts';
+
+const call = fromModel('Bash', { command: 'secret' });
+const line = new LedgerFormat().decision(
+  decisionOf('01JD8ZK3Q6V7N2M5R8T0W4X1Y3', { call, outcome: 'allow' }),
+);
+const decision = parseLedgerLine(line) as DecisionLine;
+
+describe('a tool call in the answer of a model', () => {
+  it('is explained as one, and logged without its arguments', () => {
+    expect(describeDecision({ decision, settle: undefined })).toContain('tool Bash, asked for by openai m');
+    expect(line).not.toContain('secret');
+  });
+
+  it('is no use from which limits are suggested', async () => {
+    expect((await observeLog(Readable.from([decision]))).profiles.size).toBe(0);
+  });
+
+  it('has a row in the summary, and is not in its total of calls', () => {
+    const totals = new UsageTotals();
+    for (const each of [CALL, call, call]) totals.decided(each, undefined, 0);
+    expect(renderUsageTable(totals.rows())).toMatch(/Bash \(asked by model\) +2 .*\ntotal +1 /s);
+  });
+});
