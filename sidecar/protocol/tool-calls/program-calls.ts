@@ -1,0 +1,124 @@
+// The tool calls in a program that a model has written. Codex gives its newer models one tool, `exec`, whose input is JavaScript that
+// calls the others: `await tools.exec_command({ cmd: "ls" })`.
+
+import { isMap } from '../../../core/policy/finding.ts';
+import { type Token, tokensOf } from './program-tokens.ts';
+
+export type ProgramCall = {
+  readonly name: string;
+  /** A string stands under `input`, as that of a custom tool. Undefined where the program computes them. */
+  readonly args: Readonly<Record<string, unknown>> | undefined;
+};
+
+/** Arguments that are nested deeper count as computed. */
+const MAX_DEPTH = 32;
+
+const KEYWORDS: ReadonlyMap<string, boolean | null> = new Map([
+  ['true', true],
+  ['false', false],
+  ['null', null],
+]);
+
+/**
+ * One call for each `tools.NAME` and `tools["NAME"]`, however often the program passes there. A tool that is reached in another way,
+ * such as `tools[name]`, is not found. Takes linear time, and never throws.
+ */
+export function callsOfProgram(source: string): ProgramCall[] {
+  const tokens = tokensOf(source);
+  const constants = constantsOf(tokens);
+  return tokens.flatMap((token, at) =>
+    isCode(token, 'tools') ? (new CallReader(tokens, constants, at + 1).read() ?? []) : [],
+  );
+}
+
+function isCode(token: Token | undefined, text: string): boolean {
+  return token?.text === text && token.kind !== 'string';
+}
+
+/** Each `const NAME = "text";` whose name occurs just once more, so that no other variable can have it. Models write patches so. */
+function constantsOf(tokens: readonly Token[]): ReadonlyMap<string, string> {
+  const occurrences = new Map<string, number>();
+  const declared: [name: string, value: string][] = [];
+  for (const [at, { kind, text }] of tokens.entries()) {
+    if (kind !== 'word' || isCode(tokens[at + 1], ':')) continue;
+    occurrences.set(text, (occurrences.get(text) ?? 0) + 1);
+    if (!isCode(tokens[at - 1], 'const')) continue;
+    const [equals, value, end] = tokens.slice(at + 1, at + 4);
+    const isWhole = isCode(end, ';') || end?.kind === 'word';
+    if (isCode(equals, '=') && value?.kind === 'string' && isWhole) declared.push([text, value.text]);
+  }
+  return new Map(declared.filter(([name]) => occurrences.get(name) === 2));
+}
+
+/** Reads what follows the word `tools`. Each method returns undefined for what is not a literal. */
+class CallReader {
+  readonly #tokens: readonly Token[];
+  readonly #constants: ReadonlyMap<string, string>;
+  #at: number;
+
+  constructor(tokens: readonly Token[], constants: ReadonlyMap<string, string>, at: number) {
+    this.#tokens = tokens;
+    this.#constants = constants;
+    this.#at = at;
+  }
+
+  read(): ProgramCall | undefined {
+    const name = this.#readName();
+    if (typeof name !== 'string') return undefined;
+    const values = this.#skip('(') ? this.#readList(')', () => this.#readValue(0)) : undefined;
+    const first = values && (values[0] ?? {});
+    if (typeof first === 'string') return { name, args: { input: first } };
+    return { name, args: isMap(first) ? first : undefined };
+  }
+
+  #readName(): unknown {
+    const hasDot = this.#skip('.') || this.#skip('?.');
+    if (this.#skip('[')) return this.#readList(']', () => this.#readValue(0))?.at(-1);
+    const token = this.#next();
+    return hasDot && token?.kind === 'word' ? token.text : undefined;
+  }
+
+  #readValue(depth: number): unknown {
+    if (depth > MAX_DEPTH) return undefined;
+    if (this.#skip('[')) return this.#readList(']', () => this.#readValue(depth + 1));
+    if (!this.#skip('{')) return this.#readScalar();
+    const fields = this.#readList('}', () => this.#readField(depth + 1));
+    return fields && Object.fromEntries(fields);
+  }
+
+  #readScalar(): unknown {
+    const sign = this.#skip('-') ? -1 : 1;
+    const { kind, text = '' } = this.#next() ?? {};
+    if (kind === 'number') return sign * Number(text);
+    if (sign < 0) return undefined;
+    return kind === 'string' ? text : (this.#constants.get(text) ?? KEYWORDS.get(text));
+  }
+
+  #readField(depth: number): [string, unknown] | undefined {
+    const key = this.#next();
+    if (key === undefined || key.kind === 'other') return undefined;
+    const value = this.#skip(':') ? this.#readValue(depth) : this.#constants.get(key.text);
+    return value === undefined ? undefined : [key.text, value];
+  }
+
+  #readList<T>(end: string, readItem: () => T | undefined): T[] | undefined {
+    const items: T[] = [];
+    while (!this.#skip(end)) {
+      const item = readItem();
+      if (item === undefined) return undefined;
+      items.push(item);
+      if (!this.#skip(',')) return this.#skip(end) ? items : undefined;
+    }
+    return items;
+  }
+
+  #next(): Token | undefined {
+    return this.#tokens[this.#at++];
+  }
+
+  #skip(text: string): boolean {
+    const isThere = isCode(this.#tokens[this.#at], text);
+    if (isThere) this.#at += 1;
+    return isThere;
+  }
+}

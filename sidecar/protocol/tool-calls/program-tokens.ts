@@ -1,0 +1,97 @@
+// Splits JavaScript into tokens, as far as is needed to tell code from strings and comments. Nothing is run.
+
+/** The text of a string is its value. `other`: punctuation, a regular expression, a piece of a template with substitutions. */
+export type Token = { readonly kind: 'word' | 'number' | 'string' | 'other'; readonly text: string };
+
+const BLANK = /\s+|\/\/.*|\/\*[\s\S]*?(?:\*\/|$)/y;
+const WORD = /[A-Za-z_$][\w$]*/y;
+const NUMBER = /\d[\d_]*(?:\.\d+)?(?:e[+-]?\d+)?/y;
+const PUNCTUATION = /\?\.|\+\+|--|\.\.\.|./sy;
+const ESCAPE =
+  /\\(?:x([\da-fA-F]{2})|u([\da-fA-F]{4})|u\{0*((?:10|[\da-fA-F])?[\da-fA-F]{1,4})\}|(\r\n|.))/gs;
+const ESCAPED: Readonly<Record<string, string>> = {
+  ...{ n: '\n', r: '\r', t: '\t', b: '\b', f: '\f', v: '\v', 0: '\0' },
+  ...{ '\n': '', '\r': '', '\r\n': '', '\u2028': '', '\u2029': '' },
+};
+
+/** After these a slash begins a regular expression; after others it divides. */
+const BEFORE_PATTERN = /^(?:[(,=:[!&|?{;>]|\$\{|return)$/;
+
+/** Takes linear time, and never throws. What is not closed reaches to the end. */
+export function tokensOf(source: string): readonly Token[] {
+  return new Tokenizer(source).read();
+}
+
+class Tokenizer {
+  readonly #source: string;
+  readonly #tokens: Token[] = [];
+  readonly #openBraces: ('{' | '${')[] = [];
+  #at = 0;
+
+  constructor(source: string) {
+    this.#source = source;
+  }
+
+  read(): readonly Token[] {
+    while (this.#at < this.#source.length) {
+      if (this.#take(BLANK) === '') this.#tokens.push(this.#readToken());
+    }
+    return this.#tokens;
+  }
+
+  #take(pattern: RegExp): string {
+    pattern.lastIndex = this.#at;
+    const text = pattern.exec(this.#source)?.[0] ?? '';
+    this.#at += text.length;
+    return text;
+  }
+
+  #readToken(): Token {
+    const word = this.#take(WORD);
+    if (word !== '') return { kind: 'word', text: word };
+    const number = this.#take(NUMBER);
+    if (number !== '') return { kind: 'number', text: number.replaceAll('_', '') };
+    const text = this.#take(PUNCTUATION);
+    if (text === '"' || text === "'") return toStringToken(this.#readThrough([text, '\n']).raw);
+    if (text === '`') return this.#readTemplate(true);
+    if (text === '}' && this.#openBraces.pop() === '${') return this.#readTemplate(false);
+    if (text === '{') this.#openBraces.push(text);
+    if (text === '/') this.#skipPattern();
+    return { kind: 'other', text };
+  }
+
+  #readTemplate(isFirstPiece: boolean): Token {
+    const { raw, end } = this.#readThrough(['`', '${']);
+    if (end === '${') this.#openBraces.push(end);
+    return isFirstPiece && end === '`'
+      ? toStringToken(raw.replaceAll(/\r\n?/g, '\n'))
+      : { kind: 'other', text: end };
+  }
+
+  #skipPattern(): void {
+    const before = this.#tokens.at(-1);
+    if (before?.kind === 'string' || !BEFORE_PATTERN.test(before?.text ?? ';')) return;
+    while (this.#readThrough(['/', '[', '\n']).end === '[') this.#readThrough([']', '\n']);
+  }
+
+  /** Up to and with the first of `ends` that no backslash escapes. */
+  #readThrough(ends: readonly string[]): { readonly raw: string; readonly end: string } {
+    const source = this.#source;
+    const start = this.#at;
+    const isHere = (end: string): boolean => source.startsWith(end, this.#at);
+    while (this.#at < source.length && !ends.some(isHere)) this.#at += source[this.#at] === '\\' ? 2 : 1;
+    const found = { raw: source.slice(start, this.#at), end: ends.find(isHere) ?? '' };
+    this.#at += found.end.length;
+    return found;
+  }
+}
+
+function toStringToken(raw: string): Token {
+  const text = raw.replaceAll(ESCAPE, (_, ...[byte, unit, point, character = '']: (string | undefined)[]) => {
+    const hex = byte ?? unit ?? point;
+    return hex === undefined
+      ? (ESCAPED[character] ?? character)
+      : String.fromCodePoint(Number.parseInt(hex, 16));
+  });
+  return { kind: 'string', text };
+}
