@@ -33,7 +33,9 @@ export class ResponsesHistories {
     const items = this.#resolve(body);
     const previous = stringOf(body.previous_response_id);
     return {
-      tools: listOf(body.tools).flatMap(namesOf),
+      tools: [body, ...items.filter(({ type }) => type === 'additional_tools')].flatMap(({ tools }) =>
+        listOf(tools).flatMap(namesOf),
+      ),
       forcedTool: stringOf(fieldsOf(body.tool_choice).name) || undefined,
       entries: items.flatMap(toEntries),
       problems: [
