@@ -68,6 +68,10 @@ unit: build etcd ## the tests without the SDK matrix
 explore: build ## the random properties with other cases than `make test`; SEED=7 repeats a run
 	@seed=$${SEED:-$$(date +%s)}; echo "SEED=$$seed"; SEED=$$seed vitest run --project parts $$(grep -rl fast-check test --include='*.test.ts')
 
+.PHONY: fuzz
+fuzz: build ## random input for the parsers, ten minutes a file; MINUTES=1, SEED=7, ONLY='mcp gemini': these files alone
+	@$(NODE) test/fuzz/main.ts
+
 # The control plane is tested on a real etcd. Where none is found, it is built once, which takes minutes.
 .PHONY: etcd
 etcd:
