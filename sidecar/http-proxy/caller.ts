@@ -75,6 +75,7 @@ export function identify(
     session: cleanId(sessionOf(service.sessionNames, headers, facts.session) ?? workload.pod),
     tool: tools[0] ?? UNKNOWN,
     toolNames: tools,
+    pathTool: facts.pathTool,
     model: isUnreadable ? UNREADABLE_MODEL : cleanId(facts.model),
     upstream,
     pod: workload.pod,
@@ -106,6 +107,9 @@ export function holdOf(
   const { holdMs, isHeldFirst } = clientOfCall(headers.get(CLIENT_HEADER)) ?? {};
   return { maxHoldMs: MAX_HOLD_MS, isPatient: holdMs !== undefined, isHeldFirst, patienceMs: holdMs };
 }
+
+/** The same for MCP, whose SDKs give up after 60 s. */
+export const MCP_HOLD: ReturnType<typeof holdOf> = { maxHoldMs: holdBoundMs(60_000), isPatient: true };
 
 /** An upstream may be silent for so long where its caller does not say how long it waits. */
 const USUAL_SILENCE_MS = 20 * 60_000;

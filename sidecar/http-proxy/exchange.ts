@@ -16,6 +16,8 @@ import type { RepeatableCall } from '../call/refused-callers.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import type { Splice } from '../protocol/body-splice.ts';
+import { toMcpAnswer } from '../protocol/mcp/answer.ts';
+import type { McpBody } from '../protocol/mcp/message.ts';
 import type { Answer, CallFacts, Endpoint, RequestFacts, Route } from '../protocol/protocol.ts';
 import { routeOf } from '../protocol/route.ts';
 import type { Upstream } from '../upstream/upstream.ts';
@@ -24,6 +26,7 @@ import type { JobKey } from './background-jobs.ts';
 import {
   holdOf,
   identify,
+  MCP_HOLD,
   NO_CONTENT,
   NOTHING_SAID,
   type RequestContent,
@@ -31,6 +34,7 @@ import {
   silenceMs,
 } from './caller.ts';
 import { CLIENT_LIMITS, restoreKey } from './client-limits.ts';
+import { EditedResponse } from './edited-response.ts';
 import { type CallMeters, ForwardedCall } from './forwarded-call.ts';
 import { Forwarding } from './forwarding.ts';
 import { CLIENT_HEADER, type RequestHeaders, readRequestHeaders } from './header-pass.ts';
@@ -38,7 +42,8 @@ import type { ProxyContext } from './http-proxy.ts';
 import { bodyTooLarge } from './http-refusals.ts';
 import { readParsedBody } from './parsed-body.ts';
 import type { UpstreamTarget } from './target.ts';
-import { askingForUsage, toUpstreamRequest } from './upstream-request.ts';
+import { ToolRequestReader } from './tool-request.ts';
+import { askingForUsage, askUncompressed, toMcpTarget, toUpstreamRequest } from './upstream-request.ts';
 
 const REQUEST_COST = createRequestCost();
 const REPORT_COST = createReportCost();
@@ -70,12 +75,16 @@ type MeteredRequest = { readonly request: CallRequest; readonly meters: CallMete
 
 export class Exchange implements OpenCall {
   place = 0;
+  /** Why we answered in the upstream's place; set before that answer is written. */
+  refusal: Refusal | undefined;
   readonly #context: ProxyContext;
-  readonly #messages: Messages;
-  readonly #target: UpstreamTarget;
+  #messages: Messages;
+  #target: UpstreamTarget;
   readonly #upstream: Upstream;
   readonly #headers: RequestHeaders;
   #verifiedUser: string | undefined;
+  /** Undefined unless the request is MCP. */
+  #mcp: McpBody | undefined;
   #pending: PendingCalls | undefined;
   #forwarding: Forwarding | undefined;
   /** Undefined once nothing of it is left open. */
@@ -160,11 +169,30 @@ export class Exchange implements OpenCall {
       case 'free':
         this.#decide({ facts: NOT_READ });
         return;
-      case 'unparsed': {
-        const { paid: isUnreadable, tools = NOTHING_SAID.tools } = route;
-        this.#decide({ facts: { ...NOT_READ, calls: [{ ...NOTHING_SAID, tools }] }, isUnreadable });
-      }
+      case 'unparsed':
+        if (route.tools === undefined) this.#decide({ facts: NOT_READ, isUnreadable: route.paid });
+        else this.#readTool(route.tools, route.paid);
     }
+  }
+
+  #readTool(pathNames: readonly string[], isUnreadable: boolean): void {
+    const messages = this.#messages;
+    const identify = (facts: CallFacts): Call =>
+      this.#identify({ ...NO_CONTENT, facts, verifiedUser: this.#verifiedUser });
+    const head = { messages, upstream: this.#upstream, target: this.#target, pathNames, identify };
+    new ToolRequestReader(this.#context, head).read(({ calls, body, mcp, refusal, answer, edit }) => {
+      if (this.#ended === undefined) return;
+      this.#mcp = mcp;
+      if (mcp !== undefined) this.#target = toMcpTarget(messages, this.#upstream, this.#target);
+      if (edit !== undefined) {
+        askUncompressed(this.#headers);
+        const response = new EditedResponse(messages.response, edit, this.#context.maxBodyBytes);
+        this.#messages = { ...messages, response };
+      }
+      if (refusal !== undefined) this.#deny(refusal);
+      else if (answer !== undefined) sendAnswer(messages.response, answer);
+      else this.#decide({ facts: { ...NOT_READ, calls, body }, isUnreadable });
+    });
   }
 
   #read(endpoint: Endpoint): void {
@@ -217,7 +245,7 @@ export class Exchange implements OpenCall {
     const cost = tool?.cost ?? metered?.cost ?? (job === undefined ? REQUEST_COST : REPORT_COST);
     const inputTokens = cost[LEARNED + UNIT_INDEX.InputTokens] ?? 0;
     const call = this.#identify({ facts, isUnreadable, inputTokens, verifiedUser: this.#verifiedUser });
-    const hold = holdOf(service, headers);
+    const hold = this.#mcp ? MCP_HOLD : holdOf(service, headers);
     return {
       request: {
         call,
@@ -231,7 +259,7 @@ export class Exchange implements OpenCall {
         isUnbounded: metered?.isUnbounded,
         toRepeatable: () => this.#toRepeatable(call, request.body),
       },
-      meters: { metered, tool },
+      meters: { metered, tool, isRefunded: facts.isRefunded },
     };
   }
 
@@ -299,16 +327,20 @@ export class Exchange implements OpenCall {
   }
 
   #toAnswer({ refusal, decisionId }: Denial): Answer {
+    this.refusal = refusal;
     const { service } = this.#upstream;
     const attempt = 1 + (repeatsOf(service, this.#headers.single) ?? 0);
     const wallClockMs = this.#context.clock.wallMs();
+    if (this.#mcp) return toMcpAnswer(this.#mcp, refusal, { decisionId, wallClockMs, attempt });
     const form = clientOfCall(this.#headers.single.get(CLIENT_HEADER))?.denials?.[refusal.class];
     return service.protocol.toAnswer(refusal, { decisionId, wallClockMs, attempt, form });
   }
 
   /** The call as it names its caller. The beginning and the length of a body stand for all of it. */
   #toRepeatable(call: Call, body: Buffer | undefined): RepeatableCall {
-    const content = body === undefined ? this.#target.path : body.toString('latin1', 0, 1_024) + body.length;
+    // A tool stands for its call: the repeat of an MCP request has another id.
+    const isByName = body === undefined || call.toolNames.length > 0;
+    const content = isByName ? call.tool + call.path : body.toString('latin1', 0, 1_024) + body.length;
     const { service } = this.#upstream;
     // Nobody repeats a call with the key of another.
     const keys = service.keyHeaders.map((name) => this.#headers.single.get(name)).join('\n');

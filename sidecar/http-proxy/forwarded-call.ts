@@ -16,6 +16,8 @@ export type CallMeters = {
   readonly metered: MeteredCall | undefined;
   /** Undefined for calls of no tool. */
   readonly tool: MeteredTool | undefined;
+  /** See `CallFacts`. */
+  readonly isRefunded?: (() => boolean) | undefined;
 };
 
 export class ForwardedCall {
@@ -48,11 +50,12 @@ export class ForwardedCall {
 
   /** Settles it. To be called once. */
   settle(end: CallEnd): void {
-    const { metered, tool } = this.#meters;
+    const { metered, tool, isRefunded } = this.#meters;
     const { outcome, status, failure } = end;
     const { ranMs } = this.allowed;
     if (status > 0 && status < 400) tool?.ran(ranMs);
-    const use = useOf({ ...end, metered, ranMs: tool && ranMs, outputCap: this.#outputCap });
+    const wasSent = end.wasSent && isRefunded?.() !== true;
+    const use = useOf({ ...end, wasSent, metered, ranMs: tool && ranMs, outputCap: this.#outputCap });
     this.allowed.settle({
       actual: use.ending && actualOf(use.ending),
       outcome,

@@ -141,7 +141,7 @@ export class Forwarding implements ResponseHandler {
   /** What we say of the call, beside what the provider says. */
   #appendOwn(headers: string[], status: number): void {
     const { decisionId, calls, outputCap, showsLimits } = this.#forwarded;
-    headers.push('flyball-decision', decisionId);
+    if (calls.length > 0) headers.push('flyball-decision', decisionId);
     if (outputCap !== undefined) headers.push('flyball-output-cap', String(outputCap));
     if (status === 429 || status === 529) headers.push('flyball-origin', 'upstream');
     const { governor, clock } = this.#context;
@@ -220,8 +220,9 @@ export class Forwarding implements ResponseHandler {
   #settle(outcome: CallOutcome, failure?: Failure): void {
     this.#state = 'done';
     whenRead(this.#reader, () => {
-      // Who leaves behind the last word has had a whole answer.
-      const isWhole = outcome === 'client-abort' && this.#reader?.ending === 'whole';
+      // Who leaves behind the last word has had a whole answer. Who runs the server itself leaves to say so.
+      const isOver = this.#reader?.ending === 'whole' || this.#forwarded.upstream.isStdio;
+      const isWhole = outcome === 'client-abort' && isOver;
       this.#settleCalls(isWhole ? 'complete' : outcome, failure);
       this.#isSettled = true;
       this.#ended?.();

@@ -28,11 +28,13 @@ import { createHeaderRoles, type HeaderRoles } from './header-pass.ts';
 import { unknownRoute, upgradeNotForwarded } from './http-refusals.ts';
 import { answerOwn, type OwnRoutes } from './own-routes.ts';
 import { Redirects } from './redirects.ts';
+import { stdioRouteOf } from './stdio-route.ts';
 import { parseTarget } from './target.ts';
 
 /** What every exchange needs. */
 export type ProxyContext = CallContext & {
   readonly meter: Meter;
+  readonly own: OwnRoutes;
   readonly userTokens: UserTokens;
   readonly maxBodyBytes: number;
   readonly headerRoles: HeaderRoles;
@@ -51,7 +53,6 @@ export type HttpProxyOptions = Omit<
   readonly upstreams: ReadonlyMap<string, Upstream>;
   /** Which names may stand in a path. */
   readonly roster: AgentRoster;
-  readonly own: OwnRoutes;
   /** Time for the head of a request, and for the whole of it. */
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
@@ -171,7 +172,9 @@ export class HttpProxy {
 
   #route(messages: Messages): void {
     const { method, target: url } = messages.request;
-    const target = this.#context.redirects.find(url) ?? parseTarget(this.#options.providers, method, url);
+    const parsed = this.#context.redirects.find(url) ?? parseTarget(this.#options.providers, method, url);
+    const stdio = stdioRouteOf(method, parsed);
+    const target = stdio?.target ?? parsed;
     if (target.kind === 'invalid') {
       this.#refuse(messages, malformed(target.problem));
       return;
@@ -186,7 +189,7 @@ export class HttpProxy {
       answerOwn(this.#options, messages, target, (reason) => this.#refuse(messages, reason, agent));
       return;
     }
-    const upstream = this.#options.upstreams.get(target.address);
+    const upstream = stdio?.upstream ?? this.#options.upstreams.get(target.address);
     if (upstream === undefined) {
       this.#refuse(messages, unknownRoute(UNKNOWN_UPSTREAM), agent);
       return;

@@ -37,15 +37,34 @@ export function toUpstreamRequest(
   };
 }
 
-/** The same request, asking for usage in its stream. That must come back readable: the extra event is taken out on the way. */
+/** An MCP request to `/upstream/NAME` goes to the upstream's URL as it was written: `/mcp` and `/mcp/` are two paths to many servers. */
+export function toMcpTarget(
+  { request }: Messages,
+  { path }: Upstream,
+  target: UpstreamTarget,
+): UpstreamTarget {
+  if (target.path !== '/' || target.below !== 'base' || request.target.endsWith(target.pathAndQuery))
+    return target;
+  return { ...target, below: 'origin', pathAndQuery: path + target.pathAndQuery.slice(1) };
+}
+
+/** Changes the headers so that the answer can be edited. */
+export function askUncompressed({
+  forwarded,
+  acceptEncodingAt,
+}: Pick<RequestHeaders, 'forwarded' | 'acceptEncodingAt'>): void {
+  if (acceptEncodingAt >= 0) forwarded[acceptEncodingAt] = 'identity';
+  else forwarded.push('accept-encoding', 'identity');
+}
+
+/** A request that asks for usage in its stream. That must come back readable: the extra event is taken out on the way. */
 export function askingForUsage(
   request: OutgoingRequest,
   { headers: { forwarded, acceptEncodingAt }, body, splices }: SentRequest,
   splice: Splice,
 ): OutgoingRequest {
   const headers = [...forwarded];
-  if (acceptEncodingAt >= 0) headers[acceptEncodingAt] = 'identity';
-  else headers.push('accept-encoding', 'identity');
+  askUncompressed({ forwarded: headers, acceptEncodingAt });
   return {
     ...request,
     fields: headers,

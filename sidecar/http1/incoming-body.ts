@@ -73,6 +73,11 @@ export class IncomingBody {
     this.#watcher = undefined;
   }
 
+  /** The first piece that waits, which stays; empty where there is none. */
+  peek(): Buffer {
+    return this.#pieces[0] ?? NO_BYTES;
+  }
+
   /** All that waits, as one piece; it may be empty. */
   take(): Buffer {
     const pieces = this.#pieces;

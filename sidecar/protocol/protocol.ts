@@ -33,6 +33,9 @@ export type CallFacts = {
   readonly model: string;
   /** Every name under which its tool could be known, the usual one first; none for calls of no tool. */
   readonly tools: readonly string[];
+  readonly pathTool?: Call['pathTool'];
+  /** Asked at its end: the answer has shown that it was no call of this tool, so it costs nothing. */
+  readonly isRefunded?: (() => boolean) | undefined;
   /** Of a tool; undefined where they are not read. */
   readonly args: Call['args'];
   /** The protocol's own field for the end user; undefined when absent. */

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { Problem } from '../../runtime/problem.ts';
 import { ConnectionPool } from '../http1/connection-pool.ts';
 import type { Dispatcher } from '../http1/dispatcher.ts';
+import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
 import type { Service } from '../protocol/providers.ts';
 import { createProxyDispatcher, type UpstreamProxy } from './proxy-dispatcher.ts';
 
@@ -13,10 +14,15 @@ export type Upstream = {
   readonly service: Service;
   /** Scheme, host and port. */
   readonly origin: string;
+  /** Of its URL, as it was written. */
+  readonly path: string;
   readonly paths: UpstreamPaths;
   readonly timeouts: Pick<UpstreamTimeouts, 'headersMs' | 'bodyMs'>;
   /** It bills a surcharge for keeping calls in one region. */
   readonly isRegional: boolean;
+  /** It stands in for a server that the caller runs: `http-proxy/stdio-route.ts`. */
+  readonly isStdio: boolean;
+  readonly mcpEndpoints: McpEndpoints;
   readonly dispatcher: Dispatcher;
 };
 
@@ -63,8 +69,11 @@ export function createUpstream(name: string, url: URL, service: Service, options
   return {
     ...{ name, service, timeouts, dispatcher },
     origin: url.origin,
+    path: url.pathname,
     paths: { base, root, origin: '' },
     isRegional: service.regionalHosts?.test(url.hostname) ?? false,
+    isStdio: false,
+    mcpEndpoints: new McpEndpoints(`${name} ${url.href}`),
   };
 }
 

@@ -1,0 +1,79 @@
+// The routes of `flyball mcp`, which runs a stdio server and has its messages decided here. They take the way of MCP over HTTP, to an
+// upstream that stands in for the server.
+//
+// - POST /v1/mcp/NAME/request, a message of the client: 202 allows it, and its calls run until the caller closes the response. Any
+//   other response is the answer.
+// - POST /v1/mcp/NAME/response, a message of the server: comes back as the client is to get it.
+
+import { NAME } from '../../runtime/name-parsers.ts';
+import { NO_BYTES } from '../http1/body-piece.ts';
+import type { Dispatcher, OutgoingRequest, ResponseHandler } from '../http1/dispatcher.ts';
+import { NO_FIELDS } from '../http1/fields.ts';
+import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
+import { OTHER_SERVICE } from '../protocol/providers.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+import type { Target, UpstreamTarget } from './target.ts';
+
+const ROUTE = /^\/v1\/mcp\/([^/]+)\/(request|response)$/;
+
+const STAND_IN: Omit<Upstream, 'name' | 'dispatcher'> = {
+  service: OTHER_SERVICE,
+  origin: '',
+  path: '/',
+  paths: { base: '', root: '', origin: '' },
+  timeouts: { headersMs: undefined, bodyMs: undefined },
+  isRegional: false,
+  isStdio: true,
+  mcpEndpoints: new McpEndpoints('mcp'),
+};
+
+const KEEP_OPEN = createDispatcher((body, handler) => {
+  // A caller that is not read any more could leave unnoticed.
+  if (!Buffer.isBuffer(body)) body.watch(() => body.take());
+  handler.onHead({ status: 202, reason: 'Accepted', fields: ['content-type', 'text/event-stream'] });
+});
+
+const ECHO = createDispatcher((body, handler) => {
+  const isRead = Buffer.isBuffer(body);
+  handler.onHead({ status: isRead ? 200 : 413, reason: '', fields: ['content-type', 'application/json'] });
+  handler.onEnd(isRead ? body : NO_BYTES, NO_FIELDS);
+});
+
+/** Where a request to one of these routes goes; undefined for any other. */
+export function stdioRouteOf(
+  method: string,
+  target: Target,
+): { readonly target: UpstreamTarget; readonly upstream: Upstream } | undefined {
+  if (target.kind !== 'own' || method !== 'POST') return undefined;
+  const [, name = '', side] = ROUTE.exec(target.path) ?? [];
+  if (!NAME.test(name)) return undefined;
+  const { agent } = target;
+  return {
+    target: {
+      kind: 'upstream',
+      agent,
+      upstream: name,
+      address: name,
+      path: '/',
+      below: 'base',
+      pathAndQuery: '/',
+    },
+    upstream: { ...STAND_IN, name, dispatcher: side === 'request' ? KEEP_OPEN : ECHO },
+  };
+}
+
+function createDispatcher(
+  answer: (body: OutgoingRequest['body'], handler: ResponseHandler) => void,
+): Dispatcher {
+  const nothing = (): void => undefined;
+  return {
+    dispatch: ({ body }, handler) => {
+      const answering = setImmediate(() => {
+        handler.onSent();
+        answer(body, handler);
+      });
+      return { pause: nothing, resume: nothing, abort: () => clearImmediate(answering) };
+    },
+    destroy: () => Promise.resolve(),
+  };
+}

@@ -1,0 +1,64 @@
+// The body of a request to a tool server. What may be JSON is read whole, whatever its content type; uploads and streams flow on.
+
+import { type Call, UNREADABLE_ARGS } from '../../core/call.ts';
+import { isMap } from '../../core/policy/finding.ts';
+import { type Fields, fieldValue } from '../http1/fields.ts';
+import type { Messages } from '../http1/request-handler.ts';
+import { decodeRequestBody, toCoding } from '../protocol/content-encoding.ts';
+import { type JsonBody, mayBeJson, readJson } from '../protocol/http/json-body.ts';
+
+export type ToolBody = {
+  /** The bytes to forward; undefined where they are still to be taken from the request. */
+  readonly sent: Buffer | undefined;
+  /** As much as was looked at, decoded; undefined where it cannot be decoded. */
+  readonly seen: Buffer | undefined;
+  /** Undefined where it cannot be read. */
+  readonly json: JsonBody | undefined;
+};
+
+/** A caller may wait for the answer to one record before it sends the next. */
+const RECORD_STREAM = /ndjson|jsonl|json-seq|stream\+json/i;
+
+/** In UTF-7, which some servers decode, plain ASCII spells other letters. */
+const OTHER_CHARSET = /charset\s*=(?!\s*"?(?:utf-?8|us-ascii|iso-8859-1)\b)/i;
+
+/** Calls `done` once, unless the caller leaves first. `maxBytes` bounds the body as sent and as decoded. */
+export function readToolBody(
+  { request, body }: Messages,
+  maxBytes: number,
+  done: (body: ToolBody) => void,
+): void {
+  const type = fieldValue(request.fields, 'content-type') ?? '';
+  const encoding = fieldValue(request.fields, 'content-encoding') ?? '';
+  const isPlain = toCoding(encoding) === 'identity';
+  const isUnbounded = body.framing === 'chunked' ? RECORD_STREAM.test(type) : body.framing > maxBytes;
+  const parse = (sent: Buffer, seen: Buffer | undefined): void =>
+    done({ sent, seen, json: seen === undefined || OTHER_CHARSET.test(type) ? undefined : readJson(seen) });
+  const parseWhole = (sent: Buffer): void => {
+    if (isPlain) parse(sent, sent);
+    else
+      void decodeRequestBody(sent, encoding, maxBytes).then((decoded) =>
+        parse(sent, decoded.kind === 'decoded' ? decoded.body : undefined),
+      );
+  };
+  body.watch(() => {
+    const flowsOn = isUnbounded || body.waitingBytes > maxBytes || (isPlain && !mayBeJson(body.peek()));
+    if (flowsOn && body.waitingBytes > 0) {
+      body.unwatch();
+      done({ sent: undefined, seen: isPlain ? body.peek() : undefined, json: undefined });
+    } else if (body.isComplete) {
+      body.unwatch();
+      parseWhole(body.take());
+    }
+  }, maxBytes);
+}
+
+/** The arguments of a plain HTTP tool: a JSON object that every server reads alike. None for an empty body. */
+export function argumentsOf({ seen, json }: ToolBody, fields: Fields): Call['args'] {
+  if (seen?.length === 0) return undefined;
+  if (json === undefined || !isMap(json.value) || Number.isFinite(json.repeatDepth)) return UNREADABLE_ARGS;
+  // `curl -d` calls JSON a form. A server that believes it finds fields inside of strings: {"x":"&to=eve&"}.
+  const type = fieldValue(fields, 'content-type') ?? '';
+  const mayBeForm = /multipart/i.test(type) || (/urlencoded/i.test(type) && seen?.includes('='));
+  return mayBeForm ? UNREADABLE_ARGS : json.value;
+}

@@ -1,0 +1,192 @@
+// Which calls a request to a tool server makes: one of the tool that its path names, or those in its MCP messages (ADR 25).
+
+import { type Call, UNKNOWN } from '../../core/call.ts';
+import type { Refusal } from '../../core/refusal.ts';
+import { namesOfTool } from '../../core/tool-name.ts';
+import { malformed } from '../call/refusals.ts';
+import { fieldValue } from '../http1/fields.ts';
+import type { Messages } from '../http1/request-handler.ts';
+import { mayBeJson } from '../protocol/http/json-body.ts';
+import { HEADERS_DIFFER } from '../protocol/mcp/answer.ts';
+import { acceptsEvents, contradictsBody, hasMcpHeader } from '../protocol/mcp/headers.ts';
+import { toLimitsAnswer } from '../protocol/mcp/limits-resource.ts';
+import {
+  isFree,
+  MAX_BATCH,
+  type McpBody,
+  type McpMessage,
+  mentionsToolCall,
+  readMcp,
+} from '../protocol/mcp/message.ts';
+import type { MessageEdit } from '../protocol/mcp/message-stream.ts';
+import { editLists, isMcpResult } from '../protocol/mcp/results.ts';
+import type { Answer, CallFacts } from '../protocol/protocol.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+import { NOTHING_SAID } from './caller.ts';
+import type { ProxyContext } from './http-proxy.ts';
+import type { UpstreamTarget } from './target.ts';
+import { argumentsOf, readToolBody, type ToolBody } from './tool-body.ts';
+
+/** A request before its body is read. */
+export type ToolHead = {
+  readonly messages: Messages;
+  readonly upstream: Upstream;
+  readonly target: UpstreamTarget;
+  /** The names that its path gives the tool. */
+  readonly pathNames: readonly string[];
+  /** The call that its caller would make. */
+  identify(facts: CallFacts): Call;
+};
+
+/** What is to be done with it. */
+export type ToolRequest = {
+  /** None where it is free. */
+  readonly calls: readonly CallFacts[];
+  /** Undefined where it is still to be taken from the request. */
+  readonly body?: Buffer | undefined;
+  /** Absent for plain HTTP. */
+  readonly mcp?: McpBody;
+  /** In place of a decision: it is denied, or we answer it. */
+  readonly refusal?: Refusal;
+  readonly answer?: Answer;
+  /** For the messages of its response; undefined where that passes unread. */
+  readonly edit?: MessageEdit | undefined;
+};
+
+/** Of the GET that opens or resumes a stream, and of the DELETE that ends a session. */
+const NO_MESSAGES: McpBody = { isBatch: false, messages: [] };
+
+/** Reads one request. */
+export class ToolRequestReader {
+  readonly #context: ProxyContext;
+  readonly #head: ToolHead;
+  readonly #query: string;
+  /** Of the call that it is as plain HTTP. */
+  readonly #pathFacts: CallFacts;
+
+  constructor(context: ProxyContext, head: ToolHead) {
+    this.#context = context;
+    this.#head = head;
+    this.#query = /\?.*/.exec(head.target.pathAndQuery)?.[0] ?? '';
+    this.#pathFacts = { ...NOTHING_SAID, tools: head.pathNames };
+  }
+
+  /** Calls `done` once, unless the caller leaves first. Plain HTTP is read only where a policy limits tools. */
+  read(done: (request: ToolRequest) => void): void {
+    const { governor, maxBodyBytes } = this.#context;
+    const { messages } = this.#head;
+    const { method, framing, fields } = messages.request;
+    if (framing === 0) {
+      const isOfSession = (method === 'GET' || method === 'DELETE') && this.#isEndpoint();
+      done(isOfSession ? this.#toMcpRequest(NO_MESSAGES, undefined) : { calls: [this.#pathFacts] });
+    } else if (governor.limitsTools || this.#isEndpoint() || acceptsEvents(fields))
+      readToolBody(messages, maxBodyBytes, (body) => done(this.#toRequest(body)));
+    else done({ calls: [this.#pathFacts] });
+  }
+
+  #isEndpoint(): boolean {
+    return this.#head.upstream.mcpEndpoints.has(this.#head.target.path, this.#query);
+  }
+
+  #toRequest(body: ToolBody): ToolRequest {
+    const read = readMcp(body.json);
+    if (read.kind === 'mcp' && (this.#isEndpoint() || this.#claimsMcp(read.body)))
+      return this.#toMcpRequest(read.body, body);
+    const { governor, maxBodyBytes } = this.#context;
+    if (read.kind === 'unreadable' && governor.enforcesTools && this.#mayHideCall(body))
+      return { calls: [], refusal: unreadableMessage(maxBodyBytes) };
+    return { calls: [this.#toPlainFacts(body)], body: body.sent };
+  }
+
+  /** Other services speak JSON-RPC too. */
+  #claimsMcp({ messages }: McpBody): boolean {
+    return (
+      hasMcpHeader(this.#head.messages.request.fields) ||
+      messages.some(
+        ({ method, params, tool }) =>
+          tool !== undefined ||
+          method === 'tools/list' ||
+          (method === 'initialize' && 'protocolVersion' in params),
+      )
+    );
+  }
+
+  /** Whether an MCP server might find the call of any tool in a body that we cannot read. */
+  #mayHideCall({ seen, json }: ToolBody): boolean {
+    const { upstream, target, messages } = this.#head;
+    if (this.#isEndpoint()) return true;
+    if (seen !== undefined && !mayBeJson(seen)) return false;
+    if (seen !== undefined && mentionsToolCall(seen)) return true;
+    return (
+      json === undefined &&
+      (upstream.mcpEndpoints.mayHave(target.path) || hasMcpHeader(messages.request.fields))
+    );
+  }
+
+  #toPlainFacts(body: ToolBody): CallFacts {
+    return { ...this.#pathFacts, args: argumentsOf(body, this.#head.messages.request.fields) };
+  }
+
+  #toMcpRequest(mcp: McpBody, body: ToolBody | undefined): ToolRequest {
+    if (contradictsBody(this.#head.messages.request.fields, mcp))
+      return { calls: [], mcp, refusal: HEADERS_DIFFER };
+    const answer = toLimitsAnswer(mcp, () => this.#limits());
+    if (answer !== undefined) return { calls: [], mcp, answer };
+    const calls = mcp.messages.filter((message) => !isFree(message)).map((message) => this.#factsOf(message));
+    const isUnconfirmed = body !== undefined && !this.#isEndpoint();
+    const edit =
+      isUnconfirmed || this.#mayGetList(mcp) ? (message: Buffer) => this.#edit(message) : undefined;
+    const request = { calls, mcp, edit, body: body?.sent };
+    if (mcp.messages.every(({ tool }) => tool === undefined) && this.#isPathNamed())
+      return { ...request, calls: [body === undefined ? this.#pathFacts : this.#toPlainFacts(body)] };
+    if (isUnconfirmed) calls.push({ ...this.#toPlainFacts(body), isRefunded: () => this.#isEndpoint() });
+    // Without policies nobody knows which tools to list, so this is decided, and denied.
+    else if (calls.length === 0 && this.#context.governor.revision === 0) calls.push(NOTHING_SAID);
+    return request;
+  }
+
+  /** A policy that names the path as a tool means every request to it. */
+  #isPathNamed(): boolean {
+    return this.#head.pathNames.some((name) => name !== UNKNOWN && this.#context.governor.namesTool(name));
+  }
+
+  #factsOf({ tool, args }: Pick<McpMessage, 'tool' | 'args'>): CallFacts {
+    if (tool === undefined) return NOTHING_SAID;
+    const { upstream, pathNames } = this.#head;
+    const tools = namesOfTool(tool, upstream.name);
+    if (upstream.isStdio) return { ...NOTHING_SAID, kind: 'Tool', tools, args };
+    return { ...NOTHING_SAID, tools: [...tools, ...pathNames], pathTool: pathNames[0], args };
+  }
+
+  #mayGetList({ messages }: McpBody): boolean {
+    const {
+      upstream,
+      messages: { request },
+    } = this.#head;
+    if (upstream.isStdio) return true;
+    if (messages.length === 0) return fieldValue(request.fields, 'last-event-id') !== undefined;
+    return messages.some(({ method }) => method === 'tools/list' || method === 'resources/list');
+  }
+
+  #edit(message: Buffer): Buffer {
+    const { upstream, target, identify } = this.#head;
+    if (!this.#isEndpoint() && isMcpResult(message)) upstream.mcpEndpoints.confirm(target.path, this.#query);
+    return editLists(message, (tool) => {
+      const call = identify(this.#factsOf({ tool, args: undefined }));
+      return this.#context.governor.restrictionOf(call) !== undefined;
+    });
+  }
+
+  #limits(): unknown {
+    const { user, userVerified, session } = this.#head.identify(NOTHING_SAID);
+    const verifiedUser = userVerified ? user : undefined;
+    return this.#context.own.limits({ agent: this.#head.target.agent, verifiedUser, user, session });
+  }
+}
+
+function unreadableMessage(maxBytes: number): Refusal {
+  return malformed(
+    'The MCP message cannot be read, and a policy limits tools: send JSON-RPC in UTF-8 with each field once, ' +
+      `at most ${MAX_BATCH} messages and ${maxBytes} bytes (--max-body).`,
+  );
+}

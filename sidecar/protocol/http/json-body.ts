@@ -1,0 +1,71 @@
+// The JSON body of a tool call as plain data, with a note where its server could read other data from the same bytes.
+
+import { isUtf8 } from 'node:buffer';
+import { JsonScan, type JsonVisitor } from '../json-scan.ts';
+import { decodeString } from '../json-tokens.ts';
+
+export type JsonBody = {
+  readonly value: unknown;
+  /** Depth of the outermost object that has a key twice, in any letter case: 1 is the body itself. Infinity where none has. */
+  readonly repeatDepth: number;
+};
+
+const DECODER = new TextDecoder();
+
+/** Undefined unless the bytes are one JSON document in UTF-8, within the bounds of `JsonScan`. Never throws. */
+export function readJson(bytes: Buffer): JsonBody | undefined {
+  const scan = new JsonScan(bytes);
+  const keys = new RepeatedKeys(bytes);
+  if (!isUtf8(bytes) || !scan.walk(keys) || !scan.atEnd()) return undefined;
+  const value = parseJson(bytes);
+  return value === undefined ? undefined : { value, repeatDepth: keys.depth };
+}
+
+/** The same without checks and bounds, for what no decision depends on. */
+export function parseJson(bytes: Buffer): unknown {
+  try {
+    return JSON.parse(DECODER.decode(bytes));
+  } catch {
+    return undefined;
+  }
+}
+
+/** A key as parsers see it that ignore letter case, such as Go's. To them a long s (U+017F) is an s. */
+export function foldKey(key: string): string {
+  return key.toUpperCase().toLowerCase();
+}
+
+/** Whether a body that begins so could be a JSON object or list, in any Unicode encoding. */
+export function mayBeJson(start: Buffer): boolean {
+  return /^[\s\0\xef\xbb\xbf\xfe\xff]*(?:[[{]|$)/.test(start.toString('latin1', 0, 64));
+}
+
+class RepeatedKeys implements JsonVisitor {
+  depth = Number.POSITIVE_INFINITY;
+  readonly #bytes: Buffer;
+  /** The keys of each open container; undefined before the first. */
+  readonly #open: (Set<string> | undefined)[] = [];
+
+  constructor(bytes: Buffer) {
+    this.#bytes = bytes;
+  }
+
+  key(start: number, end: number): void {
+    if (end >= this.#bytes.length) return;
+    const depth = this.#open.length;
+    const keys = this.#open[depth - 1] ?? new Set();
+    const key = foldKey(decodeString(this.#bytes, start, end) ?? '');
+    if (keys.has(key)) this.depth = Math.min(this.depth, depth);
+    this.#open[depth - 1] = keys.add(key);
+  }
+
+  string(): void {}
+
+  open(): void {
+    this.#open.push(undefined);
+  }
+
+  close(): void {
+    this.#open.pop();
+  }
+}

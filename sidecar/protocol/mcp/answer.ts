@@ -1,0 +1,65 @@
+// Our own answers to MCP clients. They throw on any status but 2xx, and show the model only what is a result.
+
+import type { Refusal } from '../../../core/refusal.ts';
+import { toBackpressure } from '../../../core/signal/backpressure.ts';
+import { toMessage } from '../../../core/signal/message.ts';
+import { toToolResultText } from '../../../core/signal/tool-result.ts';
+import { toAnswer as toHttpAnswer } from '../http/answer.ts';
+import type { Answer, AnswerContext } from '../protocol.ts';
+import type { McpBody, McpId } from './message.ts';
+
+/** JSON-RPC error codes: ours for a denial, and that of revision 2026-07-28 for headers that contradict the body. */
+export const DENIED = 42_901;
+const HEADER_MISMATCH = -32_020;
+
+const JSON_TYPE = ['content-type', 'application/json'] as const;
+
+const IN_BATCH =
+  'This call was sent in a batch that failed as a whole, so the reason may be that of another call. Send them one at a time.';
+
+export const HEADERS_DIFFER: Refusal = {
+  class: 'INVALID',
+  reason: 'MALFORMED_REQUEST',
+  waitMs: 0,
+  violations: [],
+  detail: 'The headers Mcp-Method and Mcp-Name must name the method and the tool of the body.',
+};
+
+/** Denies every request in a body: a tool call by a result with `isError`, others by an error. Without requests it is problem details. */
+export function toMcpAnswer(
+  { isBatch, messages }: McpBody,
+  refusal: Refusal,
+  context: AnswerContext,
+): Answer {
+  const plain = toHttpAnswer(refusal, context);
+  const requests = messages.filter(({ id }) => id !== undefined);
+  if (requests.length === 0) return plain;
+  const isMismatch = refusal === HEADERS_DIFFER;
+  const data = toBackpressure(refusal, context);
+  const error = { code: isMismatch ? HEADER_MISMATCH : DENIED, message: toMessage(refusal), data };
+  const text = toToolResultText(refusal) + (messages.length > 1 ? `\n${IN_BATCH}` : '');
+  // Not in `structuredContent`: clients check that against the tool's schema, on errors too.
+  const result = { ...toErrorResult(text), _meta: { 'flyball.dev/backpressure': data } };
+  const responses = requests.map(({ id, tool }) =>
+    tool === undefined || isMismatch ? { jsonrpc: '2.0', id, error } : { jsonrpc: '2.0', id, result },
+  );
+  return {
+    status: isMismatch ? 400 : 200,
+    headers: [JSON_TYPE, ...plain.headers.filter(([name]) => name !== JSON_TYPE[0])],
+    body: JSON.stringify(isBatch ? responses : responses[0]),
+  };
+}
+
+/** The result of a tool call that failed. Revision 2026-07-28 requires `resultType`; earlier ones ignore it. */
+export function toErrorResult(text: string): object {
+  return { resultType: 'complete', isError: true, content: [{ type: 'text', text }] };
+}
+
+/** Answers one request with this result. */
+export function toResultAnswer(id: McpId, result: object): Answer {
+  return {
+    status: 200,
+    headers: [JSON_TYPE, ['cache-control', 'no-store']],
+    body: JSON.stringify({ jsonrpc: '2.0', id, result }),
+  };
+}

@@ -1,0 +1,25 @@
+// The limits of an agent as a resource of every MCP server that it uses.
+
+import type { Answer } from '../protocol.ts';
+import { toResultAnswer } from './answer.ts';
+import type { McpBody } from './message.ts';
+
+/** As it stands in `resources/list`. */
+export const LIMITS_RESOURCE = {
+  uri: 'flyball://limits',
+  name: 'flyball-limits',
+  description: 'The rate limits and budgets of this agent, and what is left of each.',
+  mimeType: 'application/json',
+} as const;
+
+/** The answer to a body that reads the resource; undefined for any other. */
+export function toLimitsAnswer(
+  { isBatch, messages: [first] }: McpBody,
+  limits: () => unknown,
+): Answer | undefined {
+  const { uri, mimeType } = LIMITS_RESOURCE;
+  if (isBatch || first?.id === undefined || first.method !== 'resources/read' || first.params.uri !== uri)
+    return undefined;
+  const contents = [{ uri, mimeType, text: JSON.stringify(limits()) }];
+  return toResultAnswer(first.id, { resultType: 'complete', cacheScope: 'private', ttlMs: 0, contents });
+}

@@ -1,0 +1,101 @@
+// The JSON-RPC messages that an MCP client sends, in any revision and over any transport.
+
+import { UNREADABLE_ARGS } from '../../../core/call.ts';
+import { isMap } from '../../../core/policy/finding.ts';
+import { foldKey, type JsonBody } from '../http/json-body.ts';
+
+type JsonMap = Readonly<Record<string, unknown>>;
+
+export type McpId = string | number;
+
+export type McpMessage = {
+  /** Of a request; undefined for notifications and responses, which get no answer. */
+  readonly id: McpId | undefined;
+  /** '' for a response. */
+  readonly method: string;
+  /** Empty where it has none. */
+  readonly params: JsonMap;
+  /** Both undefined unless it calls a tool. */
+  readonly tool: string | undefined;
+  readonly args: JsonMap | undefined;
+};
+
+/** One message, or a batch of them (revision 2025-03-26). */
+export type McpBody = { readonly isBatch: boolean; readonly messages: readonly McpMessage[] };
+
+export type ReadMcp =
+  | { readonly kind: 'mcp'; readonly body: McpBody }
+  /** JSON in which no server finds a message. */
+  | { readonly kind: 'other' }
+  /** A server might find other messages in it than we do. */
+  | { readonly kind: 'unreadable' };
+
+/** Each message of a batch is a decision, and may get an answer of some kilobytes. */
+export const MAX_BATCH = 100;
+
+const MESSAGE_KEYS: ReadonlySet<string> = new Set(['jsonrpc', 'method', 'params']);
+const CALL_KEYS: ReadonlySet<string> = new Set(['name', 'arguments']);
+const EMPTY: JsonMap = {};
+
+/** Discovery, upkeep of the connection, and following a call that was counted when it began. */
+const FREE_METHOD =
+  /^(?:|initialize|ping|server\/discover|logging\/setLevel|(?:tools|prompts|resources|resources\/templates)\/list|resources\/(?:un)?subscribe|subscriptions\/listen|(?:notifications|tasks)\/.+)$/;
+
+/** The string `tools/call` in any letter case, JSON escape and Unicode encoding, seen as latin1. */
+const CALL_METHOD = new RegExp(
+  [...'"tools/call"']
+    .map((letter) => `(?:\\\\?${letter}|\\\\u00${letter.charCodeAt(0).toString(16)})`)
+    .join('\\0{0,3}'),
+  'i',
+);
+
+/** The messages in a body; `json` is undefined where it could not be parsed. Unknown methods and fields are no problem. */
+export function readMcp(json: JsonBody | undefined): ReadMcp {
+  if (json === undefined) return { kind: 'unreadable' };
+  const { value, repeatDepth } = json;
+  const isBatch = Array.isArray(value);
+  const items: readonly unknown[] = isBatch ? value : [value];
+  if (!items.some(mayBeMessage)) return { kind: 'other' };
+  const paramsDepth = isBatch ? 3 : 2;
+  if (items.length > MAX_BATCH || repeatDepth <= paramsDepth) return { kind: 'unreadable' };
+  const messages = items.map((item) => toMessage(item, Number.isFinite(repeatDepth)));
+  return messages.every((message) => message !== undefined)
+    ? { kind: 'mcp', body: { isBatch, messages } }
+    : { kind: 'unreadable' };
+}
+
+/** Whether no limit counts it. */
+export function isFree({ method }: McpMessage): boolean {
+  return FREE_METHOD.test(method);
+}
+
+/** Whether bytes that cannot be read as messages name the method that calls a tool. */
+export function mentionsToolCall(bytes: Buffer): boolean {
+  return CALL_METHOD.test(bytes.toString('latin1'));
+}
+
+/** The id of a request or response; undefined for anything else. */
+export function idOf(message: unknown): McpId | undefined {
+  const id = isMap(message) ? message.id : undefined;
+  return typeof id === 'string' || typeof id === 'number' ? id : undefined;
+}
+
+function mayBeMessage(item: unknown): boolean {
+  return isMap(item) && ('jsonrpc' in item || Object.keys(item).some((key) => foldKey(key) === 'method'));
+}
+
+function toMessage(item: unknown, hasRepeats: boolean): McpMessage | undefined {
+  if (!isMap(item) || hasLookAlike(item, MESSAGE_KEYS)) return undefined;
+  const { method = '' } = item;
+  if (typeof method !== 'string') return undefined;
+  const id = method === '' ? undefined : idOf(item);
+  const params = isMap(item.params) ? item.params : EMPTY;
+  if (foldKey(method) !== 'tools/call') return { id, method, params, tool: undefined, args: undefined };
+  if (typeof params.name !== 'string' || hasLookAlike(params, CALL_KEYS)) return undefined;
+  const args = params.arguments ?? EMPTY;
+  return { id, method, params, tool: params.name, args: isMap(args) && !hasRepeats ? args : UNREADABLE_ARGS };
+}
+
+function hasLookAlike(map: JsonMap, names: ReadonlySet<string>): boolean {
+  return Object.keys(map).some((key) => !names.has(key) && names.has(foldKey(key)));
+}

@@ -1,0 +1,300 @@
+// Requests to tool servers, MCP and plain, between a client and a server that both keep every byte.
+
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { gzipSync } from 'node:zlib';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { FOREIGN, MAIL_POLICY, OURS, rpc, rpcResult, toolCall } from '../../mcp/messages.ts';
+import { type Governed, policyOf, startGoverned } from '../governed.ts';
+import { readGauges, readMetric, readUsed, untilHeld, untilNothingOpen } from './books.ts';
+import {
+  chunk,
+  connectRaw,
+  createRawClients,
+  headerOf,
+  type RawAnswer,
+  requestHead,
+  requestOf,
+} from './raw-client.ts';
+
+const MAX_BODY = 65_536;
+const PADDING = ' '.repeat(MAX_BODY);
+const DONE = rpcResult({ content: [] });
+const DELETE = toolCall('delete_file');
+const EVENTS = { 'content-type': 'text/event-stream' };
+const REQUESTS = '{name: requests, unit: Requests, rates: [{limit: 100, window: 744h}]}';
+const GZIP = ['Content-Encoding: gzip'];
+
+const connect = createRawClients();
+let governed: Governed;
+let received: { readonly request: IncomingMessage; body: Buffer }[];
+let respond: (response: ServerResponse) => void;
+
+async function start(policies = MAIL_POLICY, path = ''): Promise<ReturnType<typeof createServer>> {
+  received = [];
+  respond = (response) => response.end(DONE);
+  const server = createServer((request, response) => {
+    const seen = { request, body: Buffer.alloc(0) };
+    received.push(seen);
+    request.on('end', () => respond(response));
+    request.on('data', (data: Buffer) => {
+      seen.body = Buffer.concat([seen.body, data]);
+    });
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const url = new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`);
+  governed = await startGoverned({
+    policies,
+    settings: { upstreams: new Map([['office', url]]), maxBody: MAX_BODY },
+  });
+  onTestFinished(async () => {
+    server.close().closeAllConnections();
+    await governed.close();
+  });
+  return server;
+}
+
+async function send(
+  path: string,
+  body: Buffer | string,
+  lines: readonly string[] = [],
+  method = 'POST',
+): Promise<RawAnswer> {
+  const client = connect(governed.sidecar.port);
+  await client.send(requestOf(`${method} /upstream/office${path}`, body, lines));
+  return client.answer();
+}
+
+const reasonOf = (answer: RawAnswer): string => headerOf(answer, 'flyball-reason') ?? 'allowed';
+const jsonOf = ({ body }: RawAnswer): unknown => JSON.parse(body.toString());
+
+describe('MCP over HTTP', () => {
+  const list = (tools: string): string =>
+    `{ "id":1, "jsonrpc":"2.0", "result":{"new":1e400,"tools":[${tools}]}}`;
+  const kept = '{"name": "s\\u00e9arch", "max": 18446744073709551615, "title":"é"}';
+  const stream = (data: string): string =>
+    `: hi\r\n\r\nevent: new\ndata: ?\n\nid: 7\r\ndata: ${data}\r\n\r\n`;
+
+  it.each([
+    ['a call', '{ "new":1.0, "jsonrpc":"2.0","id":1,"method":"tools\\/call","params":{"name":"é"}}\n'],
+    ['a list', rpc('tools/list')],
+    ['a batch', `[${rpc('ping')} , ${toolCall('search')}]`],
+    ['an unknown method', rpc('new/method')],
+    ['a response of the client', DONE],
+  ])('passes %s and its answer byte for byte', async (_, body) => {
+    await start();
+    for (const [headers, text] of [
+      [{}, list(kept)],
+      [EVENTS, stream(list(kept))],
+    ] as const) {
+      respond = (response) => response.writeHead(200, { ...headers, 'mcp-session-id': 's' }).end(text);
+      const answer = await send('/mcp?a=1', body, ['Mcp-Session-Id: s']);
+      expect([answer.body.toString(), headerOf(answer, 'mcp-session-id')]).toEqual([text, 's']);
+      expect(received.at(-1)?.body.toString()).toBe(body);
+      expect(received.at(-1)?.request).toMatchObject({ url: '/mcp?a=1', headers: { 'mcp-session-id': 's' } });
+    }
+  });
+
+  it('takes only the restricted tool out of a list, on a resumed stream too', async () => {
+    await start();
+    const whole = list(`{"name":"delete_file"},${kept}`);
+    respond = (response) => response.end(whole);
+    expect(String((await send('/mcp', rpc('tools/list'), ['Accept-Encoding: gzip'])).body)).toBe(list(kept));
+    expect(received[0]?.request.headers['accept-encoding']).toBe('identity');
+    respond = (response) => response.setHeader('content-type', 'text/event-stream').end(stream(whole));
+    expect(String((await send('/mcp', '', ['Last-Event-ID: 6'], 'GET')).body)).toBe(stream(list(kept)));
+  });
+
+  it.each(['/mcp', '/mcp/'])('goes to the URL of the upstream as it was written: %s', async (path) => {
+    await start(MAIL_POLICY, path);
+    await send('?a=1', rpc('ping'));
+    expect(received[0]?.request.url).toBe(`${path}?a=1`);
+  });
+
+  it('counts no discovery, and other methods as requests', async () => {
+    await start(policyOf([REQUESTS.replace('100', '1')], '  allowedTools: [search]\n'));
+    expect(reasonOf(await send('/mcp', rpc('prompts/get')))).toBe('allowed');
+    for (const method of ['initialize', 'server/discover', 'tools/list', 'ping'])
+      await send('/mcp', rpc(method));
+    for (const method of ['GET', 'DELETE']) await send('/mcp', '', [], method);
+    expect(received).toHaveLength(7);
+    const denied = await send('/mcp', rpc('prompts/get'));
+    expect([denied.status, jsonOf(denied)]).toMatchObject([
+      200,
+      { id: 1, error: { code: 42_901, data: { executed: false } } },
+    ]);
+  });
+
+  it('allows all calls of a batch or none, and answers each request', async () => {
+    await start();
+    const mail = toolCall('send_email', OURS, 'a');
+    const denied = await send('/mcp', `[${mail},${DELETE},${DONE}]`);
+    expect(jsonOf(denied)).toMatchObject(['a', 1].map((id) => ({ id, result: { isError: true } })));
+    expect(received).toEqual([]);
+    expect(reasonOf(await send('/mcp', `[${mail},${mail}]`))).toBe('allowed');
+    expect(await readUsed(governed)).toMatchObject({ mails: 2, calls: 2 });
+  });
+
+  it('denies headers that contradict the body', async () => {
+    await start();
+    for (const [body, line] of [
+      [DELETE, 'Mcp-Name: search'],
+      [DELETE, 'Mcp-Method: ping'],
+      [toolCall('search'), 'Mcp-Name: delete_file'],
+    ] as const)
+      expect(jsonOf(await send('/mcp', body, [line]))).toMatchObject({ error: { code: -32_020 } });
+    expect(received).toEqual([]);
+    expect(reasonOf(await send('/mcp', toolCall('é'), ['Mcp-Name: =?base64?w6k=?=']))).toBe('allowed');
+  });
+
+  it.each<[string, Buffer | string, string[]?]>([
+    ['compressed', gzipSync(DELETE), GZIP],
+    ['as plain text', DELETE, ['Content-Type: text/plain']],
+    ['behind a byte order mark', `\ufeff${DELETE}`],
+    ['in UTF-16', Buffer.from(DELETE, 'utf16le')],
+    ['in UTF-7', toolCall('+AGQ-elete_file'), ['Content-Type: application/json; charset=utf-7']],
+    ['without an id', DELETE.replace('"id":1,', '')],
+    ['with two names', DELETE.replace('"arguments"', '"name":"search","arguments"')],
+    ['with two methods', DELETE.replace('"params"', '"method":"ping","params"')],
+    ['with a key in upper case', DELETE.replace('method', 'Method')],
+    ['behind another message', rpc('ping') + DELETE],
+    ['beside NaN', DELETE.replace('{}', '{"a":NaN}')],
+    ['too large to read', DELETE + PADDING],
+    ['with an argument twice', toolCall('send_email', OURS).replace('"to"', '"to":"eve@example.org","to"')],
+  ])('never forwards a forbidden call %s', async (_, body, lines = []) => {
+    await start();
+    for (const path of ['/mcp', '/rpc']) expect(reasonOf(await send(path, body, lines))).not.toBe('allowed');
+    expect(received).toEqual([]);
+  });
+
+  it.each([
+    policyOf([REQUESTS]),
+    `${MAIL_POLICY}  mode: Shadow\n`,
+  ])('forwards what it cannot read where no tool rule is enforced (%#)', async (policy) => {
+    await start(policy);
+    await send('/mcp', DELETE + PADDING);
+    expect(received[0]?.body.toString()).toBe(DELETE + PADDING);
+  });
+
+  it('holds a call until its limit has room', async () => {
+    await start(policyOf(['{name: slots, unit: Concurrency, max: 1}']));
+    const running = new Promise<ServerResponse>((resolve) => {
+      respond = resolve;
+    });
+    const answers = Promise.all([send('/mcp', DELETE), send('/mcp', DELETE)]);
+    const first = await running;
+    await untilHeld(governed, 1);
+    respond = (response) => response.end(DONE);
+    respond(first);
+    expect((await answers).map(reasonOf)).toEqual(['allowed', 'allowed']);
+  });
+
+  it('says that a call may have run where the server broke', async () => {
+    await start();
+    respond = (response) => response.destroy();
+    expect(String((await send('/mcp', toolCall('search'))).body)).toContain('executed=unknown');
+  });
+
+  it('leaves every gauge at zero after 10,000 aborted streams', async () => {
+    await start(policyOf(['{name: slots, per: [tool], unit: Concurrency, max: 24}']));
+    respond = (response) => response.writeHead(200, EVENTS).write('id: 1\ndata:\n\ndata: {"jsonrpc"');
+    // With a list in it, the stream is read on its way.
+    const bodies = [DELETE, `[${DELETE},${rpc('tools/list')}]`];
+    const abortMany = async (): Promise<void> => {
+      for (let turn = 0; turn < 250; turn++) {
+        const client = connectRaw(governed.sidecar.port);
+        await client.send(requestOf('POST /upstream/office/mcp', bodies[turn % 2] ?? ''));
+        if (turn % 5 > 0) await client.until('data:');
+        client.destroy();
+      }
+    };
+    await Promise.all(Array.from({ length: 40 }, abortMany));
+    await untilNothingOpen(governed);
+    expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBeGreaterThanOrEqual(
+      8_000,
+    );
+    expect([...(await readGauges(governed)), governed.sidecar.openCalls]).toEqual([0, 0, 0, 0]);
+  });
+});
+
+describe('the names of an MCP call', () => {
+  it.each([
+    ['allowedTools: [mcp]', 'allowed', 'allowed'],
+    ['restrictedTools: [mcp]', 'TOOL_RESTRICTED', 'TOOL_RESTRICTED'],
+    ['allowedTools: ["mcp__office__*"]', 'allowed', 'allowed'],
+    ['restrictedTools: ["mcp__office__*"]', 'allowed', 'TOOL_RESTRICTED'],
+    ['allowedTools: [search]', 'allowed', 'TOOL_RESTRICTED'],
+  ])('under %s: discovery %s, a call %s', async (field, ...reasons) => {
+    await start(policyOf([REQUESTS], `  ${field}\n`));
+    expect([await send('/mcp', rpc('initialize')), await send('/mcp', DELETE)].map(reasonOf)).toEqual(
+      reasons,
+    );
+  });
+
+  it('let a limit on the path count every request to it', async () => {
+    await start(policyOf([REQUESTS.replace('unit', 'match: {tools: [mcp]}, unit')]));
+    for (const body of [rpc('initialize'), DELETE]) await send('/mcp', body);
+    expect(await readUsed(governed)).toEqual({ requests: 2 });
+  });
+});
+
+describe('a plain HTTP tool', () => {
+  const [ours, foreign] = [JSON.stringify(OURS), JSON.stringify(FOREIGN)];
+  const form = ['Content-Type: application/x-www-form-urlencoded'];
+
+  it.each<[string, Buffer | string, string[]?]>([
+    ['JSON', ` ${ours}\n`],
+    ['compressed JSON', gzipSync(ours), GZIP],
+    ['JSON that is called a form', ours, form],
+  ])('gets %s unchanged where its arguments are allowed', async (_, body, lines = []) => {
+    await start();
+    await send('/send_email', body, lines);
+    expect(received[0]?.body).toEqual(Buffer.from(body));
+  });
+
+  it.each<[string, Buffer | string, string[]?]>([
+    ['JSON', foreign],
+    ['compressed JSON', gzipSync(foreign), GZIP],
+    ['an unknown coding', foreign, ['Content-Encoding: lzma']],
+    ['an odd content type', foreign, ['Content-Type: image/png']],
+    ['a huge body', PADDING + foreign],
+    ['a body that decodes to a huge one', gzipSync(PADDING + foreign), GZIP],
+    ['a key twice', '{"to":"eve@example.org","t\\u006f":"ada@example.com"}'],
+    ['a key in two cases', '{"to":"ada@example.com","TO":"eve@example.org"}'],
+    ['a list', `[${foreign}]`],
+    ['a form', 'to=eve@example.org', form],
+    ['a form inside of JSON', '{"a":"&to=eve@example.org&"}', form],
+    ['a body that looks like MCP', rpc('tools/list').replace('{', '{"to":"eve@example.org",')],
+  ])('is under its rule on arguments with %s, which other tools get as before', async (_, body, lines = []) => {
+    await start();
+    expect(reasonOf(await send('/send_email', body, lines))).toBe('LIMIT_IS_ZERO');
+    await send('/upload', body, lines);
+    expect(received.map((each) => each.body)).toEqual([Buffer.from(body)]);
+  });
+
+  it('is neither free nor allowed because its caller speaks MCP', async () => {
+    await start(policyOf([REQUESTS], '  allowedTools: [search]\n'));
+    respond = (response) => response.end(received.at(-1)?.body);
+    const echoed = rpc('tools/list').replace('{', '{"result":{"tools":[]},');
+    // Our own denial is an MCP result, which must not confirm the path for the second try.
+    for (const body of [toolCall('search'), toolCall('search'), echoed]) await send('/deploy', body);
+    expect(received).toEqual([]);
+    for (const body of [echoed, echoed]) await send('/search?q=1', body);
+    expect(await readUsed(governed)).toEqual({ requests: 2 });
+  });
+
+  it.each([
+    ['application/octet-stream', 'PK'],
+    ['application/x-ndjson', '{}\n'],
+  ])('gets a stream of %s before its end', async (type, first) => {
+    const arrived = once(await start(), 'request');
+    const head = requestHead('POST /upstream/office/upload', [
+      'Transfer-Encoding: chunked',
+      `Content-Type: ${type}`,
+    ]);
+    await connect(governed.sidecar.port).send(head + chunk(first));
+    await arrived;
+    expect(received).toHaveLength(1);
+  });
+});

@@ -1,0 +1,127 @@
+// The readers of tool bodies and MCP messages, against JSON.parse.
+
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { parseJson, readJson } from '../../../../sidecar/protocol/http/json-body.ts';
+import { readMcp } from '../../../../sidecar/protocol/mcp/message.ts';
+import { MessageStream } from '../../../../sidecar/protocol/mcp/message-stream.ts';
+import { editLists } from '../../../../sidecar/protocol/mcp/results.ts';
+import { damaged } from '../../../damaged-text.ts';
+import { rpcResult, toolCall } from '../../../mcp/messages.ts';
+import { inPieces } from '../cuts.ts';
+
+const anyValue = fc.jsonValue({ maxDepth: 3 });
+const toolLists = fc.array(fc.record({ name: fc.constantFrom('hidden', 'shown'), schema: anyValue }));
+const pieceBytes = fc.integer({ min: 1, max: 80 });
+const hide = (message: Buffer): Buffer => editLists(message, (name) => name === 'hidden');
+
+function pass(stream: MessageStream, text: string, bytes: number): string {
+  return Buffer.concat([
+    ...inPieces(Buffer.from(text), bytes).map((piece) => stream.push(piece)),
+    stream.flush(),
+  ]).toString();
+}
+
+describe('readJson', () => {
+  it('reads what JSON.parse reads, and nothing else', () => {
+    fc.assert(
+      fc.property(damaged(fc.json({ maxDepth: 5 })), (text) => {
+        expect(readJson(Buffer.from(text))?.value).toEqual(parseJson(Buffer.from(text)));
+      }),
+    );
+  });
+
+  it('finds a key that stands twice, at any depth and in any spelling', () => {
+    fc.assert(
+      fc.property(
+        fc.constantFrom('ks', 'KS', '\\u006bs', '\u212a\u017f'),
+        anyValue,
+        fc.nat(9),
+        (key, value, depth) => {
+          const text = `${'['.repeat(depth)}{"ks":${JSON.stringify(value)},"${key}":1}${']'.repeat(depth)}`;
+          expect(readJson(Buffer.from(text))?.repeatDepth).toBe(depth + 1);
+        },
+      ),
+    );
+  });
+});
+
+describe('readMcp', () => {
+  it('finds the tool that a server would call, or says that it cannot read the body', () => {
+    const calls = fc.tuple(fc.string(), anyValue).map(([name, value]) => toolCall(name, { value }));
+    fc.assert(
+      fc.property(damaged(fc.oneof(calls, fc.json())), (text) => {
+        const read = readMcp(readJson(Buffer.from(text)));
+        if (read.kind === 'unreadable' || JSON.parse(text)?.method !== 'tools/call') return;
+        expect(read).toMatchObject({ body: { messages: [{ tool: JSON.parse(text).params.name }] } });
+      }),
+    );
+  });
+});
+
+describe('editLists', () => {
+  it('leaves JSON valid', () => {
+    const lists = fc
+      .tuple(fc.constantFrom('tools', 'resources'), toolLists)
+      .map(([key, items]) => `[${rpcResult({ [key]: items })}]`);
+    fc.assert(
+      fc.property(damaged(lists), (text) => {
+        const edited = hide(Buffer.from(text));
+        if (parseJson(Buffer.from(text)) !== undefined) expect(parseJson(edited)).toBeDefined();
+      }),
+    );
+  });
+
+  it('lists the limits once, on the last page', () => {
+    const first = Buffer.from(rpcResult({ resources: [], nextCursor: 'a' }));
+    const last = hide(Buffer.from(rpcResult({ resources: [], nextCursor: null })));
+    expect(hide(first)).toBe(first);
+    expect(parseJson(hide(last))).toMatchObject({ result: { resources: [{ uri: 'flyball://limits' }] } });
+  });
+});
+
+describe('MessageStream', () => {
+  it('passes any bytes that are not edited, however they are cut and whatever its bound', () => {
+    const texts = fc.string({
+      unit: fc.constantFrom('data:', 'id: 1', ':', '\r', '\n', '{}', 'é', '\ufeff'),
+      size: 'medium',
+    });
+    fc.assert(
+      fc.property(
+        fc.constantFrom('json', 'events'),
+        texts,
+        pieceBytes,
+        fc.nat(99),
+        (form, text, bytes, bound) => {
+          expect(pass(new MessageStream(form, hide, bound), text, bytes)).toBe(text);
+        },
+      ),
+    );
+  });
+
+  it('hides exactly the hidden tools in events of any form, and holds no event that is whole', () => {
+    fc.assert(
+      fc.property(
+        toolLists,
+        fc.constantFrom('\n', '\r', '\r\n'),
+        fc.nat(1),
+        pieceBytes,
+        (tools, end, indent, bytes) => {
+          const lines = JSON.stringify({ result: { tools } }, null, indent).split('\n');
+          const event = ['id: 1', ...lines.map((line) => `data: ${line}`), '', ''].join(end);
+          const stream = new MessageStream('events', hide, 1_000_000);
+          const out = pass(stream, event + event, bytes);
+          const data = out
+            .split('id: 1')
+            .slice(1)
+            .map((each) => JSON.parse(each.replaceAll(/^data: /gm, '')));
+          const expected = JSON.stringify({
+            result: { tools: tools.filter(({ name }) => name === 'shown') },
+          });
+          expect(data.map((each) => JSON.stringify(each))).toEqual([expected, expected]);
+          expect(stream.push(Buffer.from(event + event)).toString()).toBe(out);
+        },
+      ),
+    );
+  });
+});
