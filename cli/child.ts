@@ -2,6 +2,7 @@
 
 import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
+import type { Readable, Writable } from 'node:stream';
 import { EXIT } from './command.ts';
 
 /** How the command ended. */
@@ -17,8 +18,12 @@ const FORWARDED: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SI
 /** Signals that a terminal sends to the whole foreground group: the command has its own already. */
 const FROM_TERMINAL: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT']);
 
-/** Starts the command and waits for its end. The terminal is shared with it. */
-export function runChild(command: readonly string[], env: NodeJS.ProcessEnv): Promise<ChildEnd> {
+/** Starts the command and waits for its end. The terminal is shared with it, unless `attach` takes its input and output. */
+export function runChild(
+  command: readonly string[],
+  env: NodeJS.ProcessEnv,
+  attach?: (input: Writable, output: Readable) => void,
+): Promise<ChildEnd> {
   const [file = '', ...args] = command;
   return new Promise((resolve) => {
     const forward = (signal: NodeJS.Signals): void => {
@@ -27,7 +32,8 @@ export function runChild(command: readonly string[], env: NodeJS.ProcessEnv): Pr
     };
     // Before the command starts: one that comes at once must not end us and leave the command behind.
     for (const signal of FORWARDED) process.on(signal, forward);
-    const child = spawn(file, args, { env, stdio: 'inherit' });
+    const child = spawn(file, args, { env, stdio: attach ? ['pipe', 'pipe', 'inherit'] : 'inherit' });
+    if (child.stdin && child.stdout) attach?.(child.stdin, child.stdout);
     const finish = (end: ChildEnd): void => {
       for (const signal of FORWARDED) process.off(signal, forward);
       resolve(end);

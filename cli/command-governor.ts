@@ -9,6 +9,7 @@ import type { Terminal } from './command.ts';
 import { join } from './join.ts';
 import { KeptDecisions } from './kept-decisions.ts';
 import { LimitNotes } from './limit-notes.ts';
+import { publishRunAddress } from './run-address.ts';
 import { podName, startStandalone } from './standalone.ts';
 import { NO_STATE, userStateFolder } from './state-folder.ts';
 import type { SummaryForm } from './summary.ts';
@@ -36,8 +37,15 @@ export type GovernorWish = {
   readonly version: string;
 };
 
-/** Joins the sidecar that the settings name, or starts one for this command. */
-export async function findGovernor(
+/** Joins the sidecar that the settings name, or starts one for this command. Until it is left, `flyball mcp` below finds it. */
+export async function findGovernor(wish: GovernorWish, agent: string): Promise<CommandGovernor> {
+  const governor = await joinOrStart(wish, agent);
+  if (governor.kind === 'none') return governor;
+  const removeAddress = publishRunAddress(`${governor.origin}/@${agent}`);
+  return { ...governor, leave: () => governor.leave().finally(removeAddress) };
+}
+
+async function joinOrStart(
   { settings, terminal, version }: GovernorWish,
   agent: string,
 ): Promise<CommandGovernor> {

@@ -10,6 +10,7 @@ import { renderHelp, renderOverview } from './help.ts';
 const COMMANDS = {
   run: async () => (await import('./run.ts')).run,
   serve: async () => (await import('./serve.ts')).serve,
+  mcp: async () => (await import('./mcp/command.ts')).mcp,
   control: async () => (await import('./control.ts')).control,
   operator: async () => (await import('./operator.ts')).operator,
   inject: async () => (await import('./inject.ts')).inject,

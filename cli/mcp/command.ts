@@ -1,0 +1,87 @@
+// `flyball mcp`: governs an MCP server that speaks over stdio, and puts itself before the servers in a client's configuration.
+
+import { exitCodeOf, runChild } from '../child.ts';
+import { type Command, EXIT } from '../command.ts';
+import { editConfigFiles } from './config-files.ts';
+import { findSidecar } from './find-sidecar.ts';
+import { Relay } from './relay.ts';
+import { MCP_SETTINGS, type McpInvocation } from './settings.ts';
+import { SidecarClient } from './sidecar-client.ts';
+
+/** Settings that only a sidecar of its own obeys. */
+const WITH_POLICIES = ['user', 'labels', 'namespace', 'state'];
+
+const OF_WRAP: ReadonlySet<string> = new Set(['--policies', '--join', '--agent']);
+
+export const mcp: Command<typeof MCP_SETTINGS> = {
+  name: 'mcp',
+  summary: 'govern the tools of MCP servers that speak over stdio',
+  usage: [
+    'mcp [--name NAME] [settings] -- COMMAND [ARGUMENT...]',
+    'mcp wrap [--policies PATH | --join URL] [--agent NAME] FILE...',
+    'mcp unwrap FILE...',
+  ],
+  description:
+    'Runs the MCP server COMMAND and has each tool call decided before the server gets it. Restricted tools are not listed.\n' +
+    'Under flyball run that sidecar decides; else that of --join, one of its own with --policies, or the one at the usual\n' +
+    'port, as in a pod. Without any the server is not started.\n' +
+    'wrap puts this command before every stdio server in the configuration of a client (Claude Code, Claude Desktop, Cursor,\n' +
+    'VS Code, gemini-cli, Codex), and unwrap takes it out. Servers over HTTP need only --upstream: docs/mcp.md.',
+  examples: [
+    ['flyball mcp --name files --policies p.yaml -- ./server', 'one server with limits of its own'],
+    ['flyball mcp wrap --policies policies/ .mcp.json', 'all servers of a project'],
+    ['flyball mcp unwrap .mcp.json', 'the file as it was'],
+  ],
+  table: MCP_SETTINGS,
+  run: async (invocation) => {
+    const problem = wordsProblem(invocation) ?? flagsProblem(invocation);
+    if (problem === undefined)
+      return invocation.words.length > 0 ? editConfigFiles(invocation) : runServer(invocation);
+    invocation.terminal.err(`flyball mcp: ${problem}\n`);
+    return EXIT.usage;
+  },
+};
+
+function wordsProblem({ words: [action, ...files], rest }: McpInvocation): string | undefined {
+  if (action === undefined)
+    return rest.length > 0
+      ? undefined
+      : 'missing argument COMMAND, for example: flyball mcp --policies p.yaml -- ./server';
+  if (action !== 'wrap' && action !== 'unwrap')
+    return `"${action}" is neither wrap nor unwrap; the command of a server stands behind --`;
+  if (rest.length > 0) return `${action} takes files and no command; remove --`;
+  return files.length > 0 ? undefined : `missing argument FILE, for example: flyball mcp ${action} .mcp.json`;
+}
+
+/** Variables are not looked at: they may be meant for the `flyball run` above. */
+function flagsProblem({ words: [action], given }: McpInvocation): string | undefined {
+  const flags = new Map([...given].filter(([, origin]) => origin.startsWith('--')));
+  if (flags.has('join') && flags.has('policies'))
+    return 'with --join the policies are those of that sidecar; give --join or --policies';
+  if (action !== undefined) {
+    const unused = [...flags.values()].find((flag) => action === 'unwrap' || !OF_WRAP.has(flag));
+    return unused && `${action} does not take ${unused}`;
+  }
+  const unused = given.has('policies') ? undefined : WITH_POLICIES.find((name) => flags.has(name));
+  return unused && `${flags.get(unused)} needs --policies; or give it to the sidecar that decides`;
+}
+
+async function runServer(invocation: McpInvocation): Promise<number> {
+  const { settings, rest, terminal } = invocation;
+  const warn = (problem: string): void => terminal.err(`flyball mcp: ${problem}\n`);
+  const found = await findSidecar(invocation);
+  if (found.kind === 'none') {
+    found.problems.forEach(warn);
+    return EXIT.failed;
+  }
+  const sidecar = new SidecarClient(found.base, settings.name);
+  const client = { from: process.stdin, to: process.stdout };
+  let relayed: Promise<void> | undefined;
+  const end = await runChild(rest, terminal.env, (to, from) => {
+    relayed = new Relay({ client, server: { from, to }, sidecar, warn }).run();
+  });
+  if (end.kind === 'not-started') warn(end.problem);
+  await relayed;
+  await found.leave();
+  return exitCodeOf(end);
+}

@@ -1,0 +1,83 @@
+// `flyball mcp wrap` and `unwrap` on files.
+
+import { isUtf8 } from 'node:buffer';
+import { randomUUID } from 'node:crypto';
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { toPrintable } from '../../runtime/printable.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { EXIT } from '../command.ts';
+import { type EditedConfig, unwrapConfig, type Wrapper, wrapConfig } from './config-wrap.ts';
+import type { McpInvocation } from './settings.ts';
+
+/** By its whole path, as seen from the compiled file: clients with a window do not have the PATH of a shell. */
+const FLYBALL = fileURLToPath(new URL('../../../bin/flyball', import.meta.url));
+
+/** Edits each file whole or not at all, and says what became of each server. Returns the exit code. */
+export function editConfigFiles({ words: [action, ...files], settings, terminal }: McpInvocation): number {
+  const wrapper = action === 'wrap' ? toWrapper(settings) : undefined;
+  if (wrapper !== undefined && settings.policies !== undefined && !existsSync(settings.policies)) {
+    terminal.err(`flyball mcp: --policies "${settings.policies}" does not exist; no file was changed\n`);
+    return EXIT.problems;
+  }
+  const isEdited = files.map((file) => {
+    try {
+      for (const { name, outcome } of editFile(file, wrapper))
+        terminal.out(`${file}: ${toPrintable(name, 100)}: ${outcome}\n`);
+      return true;
+    } catch (error) {
+      terminal.err(
+        `flyball mcp: ${file} was not changed: ${error instanceof Error ? error.message : error}\n`,
+      );
+      return false;
+    }
+  });
+  if (wrapper !== undefined && settings.policies === undefined && isEdited.includes(true))
+    terminal.err('Without --policies these servers start only under flyball run or beside flyball serve.\n');
+  return isEdited.includes(false) ? EXIT.problems : EXIT.ok;
+}
+
+function toWrapper({ policies, join, agent }: McpInvocation['settings']): Wrapper {
+  const values = { '--policies': policies && resolve(policies), '--join': join?.origin, '--agent': agent };
+  const flags = Object.entries(values).flatMap(([flag, value]) => (value === undefined ? [] : [flag, value]));
+  return { command: FLYBALL, flags };
+}
+
+/** Without a wrapper it unwraps. */
+function editFile(file: string, wrapper: Wrapper | undefined): EditedConfig['servers'] {
+  const bytes = readFileSync(file);
+  if (!isUtf8(bytes)) throw new Problem('INVALID', 'it is not UTF-8');
+  const before = bytes.toString();
+  const format = file.endsWith('.toml') ? 'toml' : 'json';
+  const { text, servers } =
+    wrapper === undefined ? unwrapConfig(before, format) : wrapConfig(before, format, wrapper);
+  if (servers.length === 0)
+    throw new Problem('INVALID', 'it has no servers under mcpServers, servers or mcp_servers');
+  if (text !== before) replaceText(realpathSync(file), text);
+  return servers;
+}
+
+/** In one step, with the same owner and mode: these files hold keys. */
+function replaceText(path: string, text: string): void {
+  const { mode, uid, gid } = statSync(path);
+  const written = `${path}.${randomUUID()}`;
+  try {
+    writeFileSync(written, text, { flag: 'wx', mode: 0o600, flush: true });
+    chownSync(written, uid, gid);
+    chmodSync(written, mode);
+    renameSync(written, path);
+  } finally {
+    rmSync(written, { force: true });
+  }
+}

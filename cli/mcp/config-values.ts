@@ -1,0 +1,152 @@
+// Where the values of a configuration file stand, so that one can be replaced and every other character stays. JSON with comments and
+// TOML differ in their tokens, and in TOML's table headers.
+
+import { Problem } from '../../runtime/problem.ts';
+
+export type ConfigFormat = 'json' | 'toml';
+
+export type ConfigValue = {
+  /** The keys and list indexes that lead to it. */
+  readonly path: readonly string[];
+  /** Offsets in the text: of its key (of itself in a list), of its first character, and behind its last. */
+  readonly keyStart: number;
+  readonly start: number;
+  readonly end: number;
+  /** It stands between braces or brackets, not on a line of a TOML table. */
+  readonly isInline: boolean;
+  /** Of a string; undefined for all else. */
+  readonly text: string | undefined;
+};
+
+const QUOTED = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"/y;
+
+const TOKENS = {
+  json: {
+    space: /(?:\s+|\/\/[^\n]*|\/\*.*?\*\/)*/sy,
+    key: QUOTED,
+    assign: ':',
+    string: QUOTED,
+    other: /true|false|null|-?\d[\d.eE+-]*/y,
+  },
+  toml: {
+    space: /(?:\s+|#[^\n]*)*/y,
+    key: new RegExp(`${QUOTED.source}|'[^'\\n]*'|[\\w-]+`, 'y'),
+    assign: '=',
+    string: new RegExp(`"""(?:[^\\\\]|\\\\.)*?"{3,5}|'''.*?'{3,5}|${QUOTED.source}|'[^'\\n]*'`, 'sy'),
+    other: /[\w:.+-]+(?: \d\d:[\w:.+-]+)?/y,
+  },
+} as const;
+
+const MAX_DEPTH = 64;
+
+/** All values, inner ones first. Throws a Problem (INVALID) that names the line, and no text: these files hold keys. */
+export function readConfigValues(text: string, format: ConfigFormat): readonly ConfigValue[] {
+  return new ValueReader(text, format).read();
+}
+
+class ValueReader {
+  readonly #text: string;
+  readonly #format: ConfigFormat;
+  readonly #values: ConfigValue[] = [];
+  #at = 0;
+
+  constructor(text: string, format: ConfigFormat) {
+    this.#text = text;
+    this.#format = format;
+  }
+
+  read(): readonly ConfigValue[] {
+    if (this.#format === 'json') this.#value([], this.#next(), true);
+    else this.#tables();
+    return this.#next() < this.#text.length ? this.#fail('the end of the file') : this.#values;
+  }
+
+  #tables(): void {
+    let table: readonly string[] = [];
+    while (this.#next() < this.#text.length) {
+      if (this.#take('[')) {
+        const isList = this.#take('[');
+        table = isList ? [...this.#key(), String(this.#at)] : this.#key();
+        this.#expect(isList ? ']]' : ']');
+      } else this.#member(table, false);
+    }
+  }
+
+  #member(parent: readonly string[], isInline: boolean): void {
+    const keyStart = this.#next();
+    const path = [...parent, ...this.#key()];
+    this.#expect(TOKENS[this.#format].assign);
+    this.#value(path, keyStart, isInline);
+  }
+
+  #key(): string[] {
+    const parts: string[] = [];
+    do parts.push(unquote(this.#token('key') ?? this.#fail('a key')));
+    while (this.#format === 'toml' && this.#take('.'));
+    return parts;
+  }
+
+  #value(path: readonly string[], keyStart: number, isInline: boolean): void {
+    if (path.length > MAX_DEPTH) this.#fail(`at most ${MAX_DEPTH} levels`);
+    const start = this.#next();
+    const literal = this.#token('string');
+    if (literal === undefined) {
+      if (this.#take('{')) this.#elements('}', () => this.#member(path, true));
+      else if (this.#take('['))
+        this.#elements(']', (index) => this.#value([...path, String(index)], this.#next(), true));
+      else if (this.#token('other') === undefined) this.#fail('a value');
+    }
+    this.#values.push({ path, keyStart, start, end: this.#at, isInline, text: literal && unquote(literal) });
+  }
+
+  #elements(closer: string, read: (index: number) => void): void {
+    for (let index = 0; !this.#take(closer); index++) {
+      read(index);
+      if (this.#take(closer)) return;
+      this.#expect(',');
+    }
+  }
+
+  /** Steps over white space and comments; returns the offset behind them. */
+  #next(): number {
+    this.#match(TOKENS[this.#format].space);
+    return this.#at;
+  }
+
+  #token(kind: 'key' | 'string' | 'other'): string | undefined {
+    this.#next();
+    return this.#match(TOKENS[this.#format][kind]);
+  }
+
+  #match(pattern: RegExp): string | undefined {
+    pattern.lastIndex = this.#at;
+    const found = pattern.exec(this.#text)?.[0];
+    this.#at += found?.length ?? 0;
+    return found;
+  }
+
+  #take(mark: string): boolean {
+    const isNext = this.#text.startsWith(mark, this.#next());
+    if (isNext) this.#at += mark.length;
+    return isNext;
+  }
+
+  #expect(mark: string): void {
+    if (!this.#take(mark)) this.#fail(`"${mark}"`);
+  }
+
+  #fail(expected: string): never {
+    const line = this.#text.slice(0, this.#at).split('\n').length;
+    throw new Problem('INVALID', `line ${line} is not ${this.#format.toUpperCase()}: expected ${expected}`);
+  }
+}
+
+/** Escapes that only TOML has stay as they are: texts are compared, and literals are moved as they stand. */
+function unquote(literal: string): string {
+  try {
+    if (literal.startsWith('"')) return String(JSON.parse(literal));
+  } catch {
+    // A string of several lines, or such an escape.
+  }
+  return literal.replace(/^("""|'''|"|')(.*)\1$/s, '$2');
+}

@@ -1,0 +1,146 @@
+// Puts `flyball mcp` before the stdio servers in the text of a client's configuration, and takes it out again. All that is needed to
+// undo it stands in the file itself, so the file may be edited in between.
+
+import { basename } from 'node:path';
+import { type ConfigFormat, type ConfigValue, readConfigValues } from './config-values.ts';
+
+/** The command that a client is to start, and its flags beside `--name`. */
+export type Wrapper = { readonly command: string; readonly flags: readonly string[] };
+
+/** The new text, and what became of each server. */
+export type EditedConfig = {
+  readonly text: string;
+  readonly servers: readonly { readonly name: string; readonly outcome: string }[];
+};
+
+type Server = {
+  readonly name: string;
+  readonly command: ConfigValue;
+  readonly args: ConfigValue | undefined;
+  readonly words: readonly ConfigValue[];
+};
+
+type Replacement = { readonly start: number; readonly end: number; readonly text: string };
+type Change = { readonly outcome: string; readonly replacements?: readonly Replacement[] };
+
+/** A field of a server, as the keys that lead to it on one line each. Claude Code also has servers for each project. */
+const SERVER_FIELD =
+  /^(?:(?:projects\n.*\n)?mcpServers|mcp_servers|(?:(?:settings\n|customizations\nvscode\n)?mcp[\n.])?servers)\n.*\n.*$/;
+
+/** How `args` begins where we added it. Without the space it was there before, and stays when it is empty again. */
+const ADDED_LIST = '[ ';
+
+/** Servers that are wrapped already stay as they are. Throws a Problem (INVALID) where the text is not of its format. */
+export function wrapConfig(text: string, format: ConfigFormat, wrapper: Wrapper): EditedConfig {
+  return editServers(text, format, (server) => {
+    const { name, command, args } = server;
+    const obstacle = obstacleOf(text, server);
+    if (obstacle !== undefined) return { outcome: obstacle };
+    const own = ['mcp', '--name', toName(name), ...wrapper.flags, '--'].map((word) => JSON.stringify(word));
+    const words = [...own, text.slice(command.start, command.end)].join(', ');
+    const inserted =
+      args === undefined
+        ? insertion(command.end, `${argsKey(text, format, command)}${ADDED_LIST}${words} ]`)
+        : insertion(args.start + 1, server.words.length > 0 ? `${words}, ` : words);
+    return {
+      outcome: 'wrapped',
+      replacements: [{ ...command, text: JSON.stringify(wrapper.command) }, inserted],
+    };
+  });
+}
+
+/** Gives back the very text that was wrapped, with whatever else was edited since. Throws as `wrapConfig` does. */
+export function unwrapConfig(text: string, format: ConfigFormat): EditedConfig {
+  return editServers(text, format, (server) => {
+    const { command, args, words } = server;
+    const original = originalOf(server);
+    if (original === undefined || args === undefined) return { outcome: 'not wrapped' };
+    const wasAdded =
+      text.slice(command.end, words[0]?.start) === argsKey(text, format, command) + ADDED_LIST &&
+      text.slice(original.end, args.end) === ' ]';
+    const removed = wasAdded
+      ? { start: command.end, end: args.end, text: '' }
+      : removeWords(text, args, original);
+    const restored = { ...command, text: text.slice(original.start, original.end) };
+    return { outcome: 'unwrapped', replacements: [restored, removed] };
+  });
+}
+
+/** Removes the beginning of a list up to `last`, and the comma behind it. A comment before that comma stays. */
+function removeWords(text: string, list: ConfigValue, last: ConfigValue): Replacement {
+  const rest = text.slice(last.end, list.end);
+  const [, gap = '', comma = ''] = /^((?:\s|(?:#|\/\/)[^\n]*|\/\*.*?\*\/)*)(, ?)?/s.exec(rest) ?? [];
+  return { start: list.start + 1, end: last.end + gap.length + comma.length, text: gap };
+}
+
+function editServers(text: string, format: ConfigFormat, edit: (server: Server) => Change): EditedConfig {
+  const changes = findServers(readConfigValues(text, format)).map(({ name, command, ...rest }) => {
+    const change: Change =
+      command?.text === undefined
+        ? { outcome: 'skipped: no stdio server; govern it with --upstream (docs/mcp.md)' }
+        : edit({ name, command, ...rest });
+    return { name, ...change };
+  });
+  const edited = changes
+    .flatMap(({ replacements = [] }) => replacements)
+    .sort((a, b) => b.start - a.start)
+    .reduce((whole, { start, end, text: put }) => whole.slice(0, start) + put + whole.slice(end), text);
+  return { text: edited, servers: changes.map(({ name, outcome }) => ({ name, outcome })) };
+}
+
+function findServers(
+  values: readonly ConfigValue[],
+): (Omit<Server, 'command'> & { command: ConfigValue | undefined })[] {
+  const fieldsByServer = new Map<string, ConfigValue[]>();
+  for (const value of values) {
+    if (!SERVER_FIELD.test(value.path.join('\n'))) continue;
+    const server = value.path.slice(0, -1).join('\n');
+    fieldsByServer.set(server, [...(fieldsByServer.get(server) ?? []), value]);
+  }
+  return [...fieldsByServer.values()].map((fields) => {
+    const [command, args] = ['command', 'args'].map((key) =>
+      fields.findLast(({ path }) => path.at(-1) === key),
+    );
+    const words = values.filter(
+      ({ start, end }) => args !== undefined && start > args.start && end < args.end,
+    );
+    return { name: fields[0]?.path.at(-2) ?? '', command, args, words };
+  });
+}
+
+function obstacleOf(text: string, server: Server): string | undefined {
+  const { command, args, words } = server;
+  if (originalOf(server) !== undefined) return 'already wrapped; unwrap it first to change its settings';
+  if (args !== undefined && text[args.start] !== '[') return 'skipped: args must be a list';
+  // Some clients split such a line themselves.
+  const isLine = words.length === 0 && /^[^/\s]*\s|\s[-/]/.test(command.text ?? '');
+  return isLine ? 'skipped: move the arguments from command to args' : undefined;
+}
+
+/** The server's own command among the words of a wrapped one; undefined where it is not wrapped. */
+function originalOf({ command, words }: Server): ConfigValue | undefined {
+  const separator = words.findIndex(({ text }) => text === '--');
+  const isWrapped = basename(command.text ?? '') === 'flyball' && words[0]?.text === 'mcp' && separator > 0;
+  return isWrapped ? words[separator + 1] : undefined;
+}
+
+/** What leads from the value of `command` to that of a new `args`. A TOML key may be dotted. */
+function argsKey(text: string, format: ConfigFormat, { keyStart, start, isInline }: ConfigValue): string {
+  if (format === 'json') return ', "args": ';
+  const lineEnd = text.includes('\r\n') ? '\r\n' : '\n';
+  return `${isInline ? ', ' : lineEnd}${text.slice(keyStart, start).replace(/[^.]*$/, 'args = ')}`;
+}
+
+function insertion(at: number, text: string): Replacement {
+  return { start: at, end: at, text };
+}
+
+/** As clients write it before the names of tools, and fit for `--name`. */
+function toName(server: string): string {
+  return (
+    server
+      .replaceAll(/[^\w-]/g, '_')
+      .replace(/^[_-]+/, '')
+      .slice(0, 63) || 'stdio'
+  );
+}

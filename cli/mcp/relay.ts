@@ -1,0 +1,159 @@
+// Stands between an MCP client and a stdio server. Lines pass as they are, once the sidecar has allowed those that count.
+
+import type { Readable, Writable } from 'node:stream';
+import { setTimeout as pause } from 'node:timers/promises';
+import { isMap } from '../../core/policy/finding.ts';
+import { parseJson, readJson } from '../../sidecar/protocol/http/json-body.ts';
+import { DENIED, toErrorResult } from '../../sidecar/protocol/mcp/answer.ts';
+import { idOf, isFree, type McpId, readMcp } from '../../sidecar/protocol/mcp/message.ts';
+import { readLines, withoutInnerReturns } from './lines.ts';
+import type { SidecarClient } from './sidecar-client.ts';
+
+const MAX_LINE_BYTES = 128 * 1_024 * 1_024;
+
+/** Each has a connection to the sidecar. */
+const MAX_OPEN = 512;
+
+/** Messages keep their order, but for a call that is held: after this time later ones pass it. */
+const IN_ORDER_MS = 250;
+
+/** The client or the server. */
+export type Peer = { readonly from: Readable; readonly to: Writable };
+
+export type RelayParts = {
+  readonly client: Peer;
+  readonly server: Peer;
+  readonly sidecar: SidecarClient;
+  warn(problem: string): void;
+};
+
+/** A line that is being decided or runs, with its requests that have no response yet. */
+type OpenLine = { readonly ids: Set<McpId | undefined>; readonly ending: AbortController };
+
+export class Relay {
+  readonly #parts: RelayParts;
+  readonly #open = new Set<OpenLine>();
+  readonly #deciding = new Set<Promise<void>>();
+
+  constructor(parts: RelayParts) {
+    this.#parts = parts;
+  }
+
+  /** Resolves when the server's output has ended and the client has all of it. Then no call is open. Never rejects. */
+  async run(): Promise<void> {
+    const { client, server } = this.#parts;
+    // A side that breaks has ended, and the other learns of it by the end of its own input.
+    const ignore = (): void => undefined;
+    client.to.on('error', ignore);
+    server.to.on('error', ignore);
+    void this.#readClient()
+      .catch(ignore)
+      .then(() => server.to.end());
+    await this.#readServer().catch(ignore);
+    client.from.destroy();
+    for (const open of this.#open) this.#close(open);
+  }
+
+  async #readClient(): Promise<void> {
+    const { client, warn } = this.#parts;
+    for await (const line of readLines(client.from, MAX_LINE_BYTES)) {
+      if (client.from.readableAborted) return;
+      if (line === undefined) warn(tooLong('client'));
+      else await this.#fromClient(withoutInnerReturns(line));
+    }
+    await Promise.all(this.#deciding);
+  }
+
+  async #fromClient(line: Buffer): Promise<void> {
+    const json = readJson(line);
+    const read = readMcp(json);
+    const messages = read.kind === 'mcp' ? read.body.messages : [];
+    for (const { method, params } of messages)
+      if (method === 'notifications/cancelled') this.#end(idOf({ id: params.requestId }));
+    const isCounted =
+      read.kind === 'unreadable' ? /\S/.test(line.toString('latin1')) : !messages.every(isFree);
+    if (!isCounted) return send(this.#parts.server, line);
+    const value = json?.value ?? parseJson(line);
+    if (this.#open.size >= MAX_OPEN)
+      return this.#fail(
+        value,
+        `${MAX_OPEN} calls are open. The call was not executed. Repeat it when some have ended.`,
+      );
+    const deciding = this.#decide(line, value).finally(() => this.#deciding.delete(deciding));
+    this.#deciding.add(deciding);
+    await Promise.race([deciding, pause(IN_ORDER_MS, undefined, { ref: false })]);
+  }
+
+  async #decide(line: Buffer, value: unknown): Promise<void> {
+    const { client, server, sidecar } = this.#parts;
+    const open = { ids: new Set(requestsIn(value).map(idOf)), ending: new AbortController() };
+    this.#open.add(open);
+    const decision = await sidecar.decide(line, open.ending.signal);
+    if (open.ending.signal.aborted) return;
+    if (decision.kind === 'allowed') await send(server, line);
+    else if (decision.kind === 'answered') await send(client, `${decision.response}\n`);
+    else await this.#fail(value, decision.problem);
+    if (decision.kind !== 'allowed' || open.ids.size === 0) this.#close(open);
+  }
+
+  async #fail(value: unknown, problem: string): Promise<void> {
+    this.#parts.warn(problem);
+    const responses = requestsIn(value).map(({ id, method }) =>
+      method === 'tools/call'
+        ? { jsonrpc: '2.0', id, result: toErrorResult(problem) }
+        : { jsonrpc: '2.0', id, error: { code: DENIED, message: problem } },
+    );
+    if (responses.length > 0)
+      await send(this.#parts.client, `${JSON.stringify(Array.isArray(value) ? responses : responses[0])}\n`);
+  }
+
+  async #readServer(): Promise<void> {
+    const { server, warn } = this.#parts;
+    for await (const line of readLines(server.from, MAX_LINE_BYTES)) {
+      if (line === undefined) warn(tooLong('server'));
+      else await this.#fromServer(line);
+    }
+  }
+
+  async #fromServer(line: Buffer): Promise<void> {
+    const { client, sidecar } = this.#parts;
+    // The server numbers its own requests, so their ids say nothing of the client's.
+    const responses = messagesIn(parseJson(line)).filter(({ method }) => method === undefined);
+    for (const response of responses) this.#end(idOf(response));
+    const hasList = responses.some(
+      ({ result }) => isMap(result) && ('tools' in result || 'resources' in result),
+    );
+    await send(client, hasList ? await sidecar.edit(line) : line);
+  }
+
+  /** The oldest request of this id is answered or cancelled. */
+  #end(id: McpId | undefined): void {
+    for (const open of this.#open) {
+      if (!open.ids.delete(id)) continue;
+      if (open.ids.size === 0) this.#close(open);
+      return;
+    }
+  }
+
+  #close(open: OpenLine): void {
+    this.#open.delete(open);
+    open.ending.abort();
+  }
+}
+
+function messagesIn(value: unknown): Readonly<Record<string, unknown>>[] {
+  return [value].flat().filter(isMap);
+}
+
+function requestsIn(value: unknown): ReturnType<typeof messagesIn> {
+  return messagesIn(value).filter((message) => 'method' in message && idOf(message) !== undefined);
+}
+
+/** Resolves when the system has the bytes, or the peer has gone. */
+function send({ to }: Peer, bytes: Buffer | string): Promise<void> {
+  return new Promise((resolve) => to.write(bytes, () => resolve()));
+}
+
+function tooLong(side: string): string {
+  return `A message of the ${side} was dropped: it is longer than ${MAX_LINE_BYTES} bytes.`;
+}

@@ -1,0 +1,31 @@
+// The settings of `flyball mcp`.
+
+import { name } from '../../runtime/name-parsers.ts';
+import { SIDECAR_SETTINGS } from '../../sidecar/settings.ts';
+import type { Invocation } from '../command.ts';
+import { loopbackUrl } from '../join.ts';
+
+const { policies, agent, user, labels, namespace, state } = SIDECAR_SETTINGS;
+
+export const MCP_SETTINGS = {
+  name: {
+    flag: '--name',
+    parser: name(),
+    default: 'stdio',
+    doc: 'Name of the server in policies and records: match.upstreams, mcp__NAME__TOOL.',
+  },
+  join: {
+    flag: '--join',
+    env: 'FLYBALL_JOIN',
+    parser: loopbackUrl(),
+    doc: 'Use the sidecar of this flyball serve.',
+  },
+  policies,
+  agent: { ...agent, doc: 'Name of the agent. Default: that of the sidecar, or mcp with --policies.' },
+  user,
+  labels,
+  namespace,
+  state,
+} as const;
+
+export type McpInvocation = Invocation<typeof MCP_SETTINGS>;

@@ -1,0 +1,70 @@
+// Has the messages of a stdio server decided by a sidecar. The other side is sidecar/http-proxy/stdio-route.ts.
+
+import { type IncomingMessage, request } from 'node:http';
+import { buffer } from 'node:stream/consumers';
+import { isMap } from '../../core/policy/finding.ts';
+import { parseJson } from '../../sidecar/protocol/http/json-body.ts';
+
+/** A sidecar holds a call for 15 s at most. */
+const TIMEOUT_MS = 45_000;
+
+export type MessageDecision =
+  | { readonly kind: 'allowed' }
+  /** The server must not get it. `response` is for the client. */
+  | { readonly kind: 'answered'; readonly response: Buffer }
+  /** The same without a response: `problem` says why. */
+  | { readonly kind: 'failed'; readonly problem: string };
+
+export class SidecarClient {
+  readonly #url: URL;
+
+  /** `base` may name an agent in its path. */
+  constructor(base: URL, server: string) {
+    this.#url = new URL(`${base.pathname.replace(/\/+$/, '')}/v1/mcp/${server}/`, base);
+  }
+
+  /** Decides a message of the client. Its calls count as running until `ended` aborts. Never rejects. */
+  async decide(message: Buffer, ended: AbortSignal): Promise<MessageDecision> {
+    try {
+      const response = await this.#post('request', message, ended);
+      if (response.statusCode === 202) return { kind: 'allowed' };
+      const body = await buffer(response);
+      if (response.statusCode === 200) return { kind: 'answered', response: body };
+      const problem = parseJson(body);
+      if (isMap(problem) && typeof problem.detail === 'string')
+        return { kind: 'failed', problem: problem.detail };
+    } catch {
+      // As for an answer that is not a sidecar's.
+    }
+    const problem = `The flyball sidecar at ${this.#url.origin} is unavailable. The call was not executed. Stop and report it.`;
+    return { kind: 'failed', problem };
+  }
+
+  /** A list of the server as the client is to get it. Without a sidecar it is unchanged, and no tool in it can be called. */
+  async edit(message: Buffer): Promise<Buffer> {
+    try {
+      const response = await this.#post('response', message, undefined);
+      const body = await buffer(response);
+      return response.statusCode === 200 ? body : message;
+    } catch {
+      return message;
+    }
+  }
+
+  #post(
+    side: 'request' | 'response',
+    body: Buffer,
+    signal: AbortSignal | undefined,
+  ): Promise<IncomingMessage> {
+    return new Promise((resolve, reject) => {
+      // Without an agent: no proxy of the environment gets the arguments, and the connection ends with the call.
+      const sent = request(new URL(side, this.#url), { method: 'POST', agent: false, signal }, (response) => {
+        clearTimeout(timer);
+        resolve(response);
+      });
+      const timer = setTimeout(() => sent.destroy(), TIMEOUT_MS).unref();
+      sent.on('error', reject).on('close', () => clearTimeout(timer));
+      sent.end(body);
+    });
+  }
+}

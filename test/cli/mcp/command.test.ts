@@ -1,0 +1,86 @@
+// `flyball mcp` as a process. With the SDKs it is tested in test/mcp.
+
+import { execFileSync } from 'node:child_process';
+import { chmodSync, lstatSync, readFileSync, statSync, symlinkSync } from 'node:fs';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { createFolder, type Folder } from '../../folder.ts';
+import { MAIL_POLICY, toolCall } from '../../mcp/messages.ts';
+import { startGoverned } from '../../sidecar/governed.ts';
+import { FLYBALL, flyball } from '../flyball.ts';
+import { CONFIGS } from './configs.ts';
+
+function folderOf(files: Readonly<Record<string, string>>): Folder {
+  const folder = createFolder(files);
+  onTestFinished(() => folder.remove());
+  return folder;
+}
+
+const read = (path: string): string => readFileSync(path, 'utf8');
+
+describe('flyball mcp wrap', () => {
+  it('wraps every stdio server once, and unwrap gives back every byte', async () => {
+    const files = Object.keys(CONFIGS).map(folderOf(CONFIGS).pathOf);
+    const { out, code } = await flyball(['mcp', 'wrap', ...files, ...files]);
+    expect(code).toBe(0);
+    expect(out.match(/\w+(?=: wrapped)/g)).toEqual(files.flatMap(() => ['files', 'bare']));
+    expect(out).toContain('web: skipped');
+    expect(read(files.at(-1) ?? '')).toBe(
+      `[mcp_servers]\r\nfiles = { command = "${FLYBALL}", args = [ "mcp", "--name", "files", "--", "npx" ] }\r\n` +
+        `bare.command = "${FLYBALL}"\r\nbare.args = [ "mcp", "--name", "bare", "--", "bare" ]\r\n`,
+    );
+    await flyball(['mcp', 'unwrap', ...files]);
+    expect(files.map(read)).toEqual(Object.values(CONFIGS));
+  });
+
+  it('writes a command that governs the server, and keeps link and mode of the file', async () => {
+    const { pathOf } = folderOf({ 'p.yaml': MAIL_POLICY, real: '{"mcpServers":{"echo":{"command":"cat"}}}' });
+    chmodSync(pathOf('real'), 0o640);
+    symlinkSync(pathOf('real'), pathOf('link'));
+    await flyball(['mcp', 'wrap', '--policies', pathOf('p.yaml'), pathOf('link')]);
+    expect([lstatSync(pathOf('link')).isSymbolicLink(), statSync(pathOf('real')).mode & 0o777]).toEqual([
+      true,
+      0o640,
+    ]);
+    const { command, args } = JSON.parse(read(pathOf('real'))).mcpServers.echo;
+    const input = `${toolCall('delete_file')}\n${toolCall('search')}\n`;
+    const out = execFileSync(command, args, { input, encoding: 'utf8', stdio: 'pipe' });
+    expect(out.split('\n').sort()).toEqual([
+      '',
+      toolCall('search'),
+      expect.stringContaining('TOOL_RESTRICTED'),
+    ]);
+  });
+
+  it('names the line of a broken file, shows nothing of it, and leaves it', async () => {
+    const text = '{"mcpServers":{"a":{"command":"a"}},\n"key": secret}';
+    const file = folderOf({ 'a.json': text }).pathOf('a.json');
+    const err = `flyball mcp: ${file} was not changed: line 2 is not JSON: expected a value\n`;
+    expect(await flyball(['mcp', 'wrap', file])).toEqual({ code: 1, out: '', err });
+    expect(read(file)).toBe(text);
+  });
+});
+
+describe('flyball mcp', () => {
+  it('ends as its server does, and starts none without a sidecar', async () => {
+    const governed = await startGoverned({ policies: MAIL_POLICY });
+    const options = { env: { FLYBALL_URL: governed.url } };
+    const words = ['mcp', '--', 'sh', '-c', 'echo started; exit 3'];
+    const ends = [await flyball(words, options), await flyball(['mcp', '--', '/missing'], options)];
+    await governed.close();
+    expect([...ends, await flyball(words, options)]).toMatchObject([
+      { code: 3, out: 'started\n' },
+      { code: 127, out: '' },
+      { code: 125, out: '', err: expect.stringContaining('--policies PATH') },
+    ]);
+  });
+
+  it.each([
+    [['npx'], 'stands behind --'],
+    [['wrap', '--user', 'a', 'a.json'], 'wrap does not take --user'],
+  ])('says what is wrong with %j', async (words, problem) => {
+    expect(await flyball(['mcp', ...words])).toMatchObject({
+      code: 2,
+      err: expect.stringContaining(problem),
+    });
+  });
+});

@@ -1,0 +1,59 @@
+// The readers of client configurations and of stdio lines.
+
+import { Readable } from 'node:stream';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { unwrapConfig, wrapConfig } from '../../../cli/mcp/config-wrap.ts';
+import { readLines } from '../../../cli/mcp/lines.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import { damaged } from '../../damaged-text.ts';
+import { inPieces } from '../../sidecar/protocol/cuts.ts';
+import { CONFIGS } from './configs.ts';
+
+const WRAPPER = { command: '/bin/flyball', flags: [] };
+
+describe('a configuration', () => {
+  it.each(Object.entries(CONFIGS))('like %s is refused, or comes back as it was', (file, sample) => {
+    const format = file.endsWith('toml') ? 'toml' : 'json';
+    fc.assert(
+      fc.property(damaged(fc.constant(sample)), (text) => {
+        let wrapped: string;
+        try {
+          wrapped = wrapConfig(text, format, WRAPPER).text;
+        } catch (error) {
+          expect(error).toBeInstanceOf(Problem);
+          return;
+        }
+        expect(unwrapConfig(wrapped, format).text).toBe(text);
+      }),
+    );
+  });
+
+  it('keeps all else, also where its client writes it again while it is wrapped', () => {
+    fc.assert(
+      fc.property(fc.array(fc.string()), fc.jsonValue({ maxDepth: 4 }), fc.nat(2), (args, env, indent) => {
+        const text = JSON.stringify({ mcpServers: { 'a b': { env, args, command: 'npx' } } });
+        const wrapped = JSON.parse(wrapConfig(text, 'json', WRAPPER).text);
+        expect(wrapped.mcpServers['a b'].args).toEqual(['mcp', '--name', 'a_b', '--', 'npx', ...args]);
+        expect(
+          JSON.stringify(JSON.parse(unwrapConfig(JSON.stringify(wrapped, null, indent), 'json').text)),
+        ).toBe(text);
+      }),
+    );
+  });
+});
+
+describe('readLines', () => {
+  it('finds the same lines however they are cut, and keeps none above its bound', async () => {
+    const texts = fc.string({ unit: fc.constantFrom('a', 'é', '\r', '\n'), size: 'medium' });
+    await fc.assert(
+      fc.asyncProperty(texts, fc.integer({ min: 1, max: 20 }), fc.nat(20), async (text, bytes, bound) => {
+        const lines: unknown[] = [];
+        for await (const line of readLines(Readable.from(inPieces(Buffer.from(text), bytes)), bound))
+          lines.push(line?.toString());
+        const expected = text.match(/[^\n]*\n|[^\n]+/g) ?? [];
+        expect(lines).toEqual(expected.map((line) => (Buffer.byteLength(line) > bound ? undefined : line)));
+      }),
+    );
+  });
+});

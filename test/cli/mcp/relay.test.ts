@@ -1,0 +1,114 @@
+// The relay with a real sidecar, between a client and a server that both keep every byte.
+
+import { PassThrough } from 'node:stream';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { Relay } from '../../../cli/mcp/relay.ts';
+import { SidecarClient } from '../../../cli/mcp/sidecar-client.ts';
+import { MAIL_POLICY, rpc, rpcResult, toolCall } from '../../mcp/messages.ts';
+import { policyOf, startGoverned } from '../../sidecar/governed.ts';
+import { readGauges, readMetric, untilHeld, untilNothingOpen } from '../../sidecar/http-proxy/books.ts';
+import { until } from '../../sidecar/until.ts';
+
+const ONE_SLOT = policyOf(['{name: slots, match: {upstreams: [office]}, unit: Concurrency, max: 1}']);
+
+class RecordingPeer {
+  readonly from = new PassThrough();
+  readonly to = new PassThrough().on('data', (data: Buffer) => {
+    this.#received += data;
+  });
+  #received = '';
+
+  say(...lines: readonly string[]): void {
+    this.from.write(`${lines.join('\n')}\n`);
+  }
+
+  /** All that it has received, once this is in it. */
+  until(text: string): Promise<string> {
+    return until(
+      () => this.#received,
+      (received) => received.includes(text),
+    );
+  }
+}
+
+async function start(policies: string) {
+  const governed = await startGoverned({ policies });
+  const [client, server] = [new RecordingPeer(), new RecordingPeer()];
+  const sidecar = new SidecarClient(new URL(governed.url), 'office');
+  const ended = new Relay({ client, server, sidecar, warn: () => undefined }).run();
+  onTestFinished(async () => {
+    server.from.end();
+    await ended;
+    await governed.close();
+  });
+  return { governed, client, server };
+}
+
+const cancel = (requestId: number): string =>
+  JSON.stringify({ jsonrpc: '2.0', method: 'notifications/cancelled', params: { requestId } });
+
+describe('the stdio relay', () => {
+  it('passes what is allowed byte for byte', async () => {
+    const { client, server } = await start(MAIL_POLICY);
+    const asked = [
+      `${rpc('tools/list')}\r`,
+      '',
+      rpcResult({}),
+      ` ${toolCall('é').replace('{}', '{ "n":1.0 }')}`,
+    ];
+    const answered = ['Listening', `${rpcResult({ tools: [{ name: 'é' }] })} \r`, rpc('new/method')];
+    client.say(...asked);
+    expect(await server.until('1.0')).toBe(`${asked.join('\n')}\n`);
+    server.say(...answered);
+    expect(await client.until('new/')).toBe(`${answered.join('\n')}\n`);
+  });
+
+  it('keeps a slot until the response, and lets other messages pass a held call', async () => {
+    const { governed, client, server } = await start(ONE_SLOT);
+    client.say(toolCall('first'));
+    await server.until('first');
+    server.say(rpc('elicitation/create'));
+    client.say(toolCall('second', {}, 2), rpc('ping', {}, 3));
+    await untilHeld(governed, 1);
+    expect(await server.until('ping')).not.toContain('second');
+    server.say(rpcResult({ content: [] }));
+    await server.until('second');
+    server.from.end();
+    await untilNothingOpen(governed);
+    expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBe(0);
+  });
+
+  it('never sends a call that was cancelled while it was held', async () => {
+    const { governed, client, server } = await start(ONE_SLOT);
+    client.say(toolCall('first'));
+    await server.until('first');
+    client.say(toolCall('second', {}, 2), cancel(2), cancel(1), toolCall('third', {}, 3));
+    expect(await server.until('third')).not.toContain('second');
+    expect(await readGauges(governed)).toEqual([1, 0, 1]);
+  });
+
+  it('lets no call through inside of another line', async () => {
+    const { client, server } = await start(MAIL_POLICY);
+    const hidden = `{"method":"ping","params":\r${toolCall('delete_file')}\r}`;
+    client.say(toolCall('delete_file').replace('"params"', '"method":"ping","params"'), hidden);
+    await client.until('cannot be read');
+    expect(await server.until('ping')).toBe(`${hidden.replaceAll('\r', ' ')}\n`);
+  });
+
+  it('denies calls once the sidecar has gone', async () => {
+    const { governed, client, server } = await start(MAIL_POLICY);
+    await governed.sidecar.close();
+    client.say(toolCall('search'), rpc('ping'));
+    expect(JSON.parse(await client.until('unavailable'))).toMatchObject({ id: 1, result: { isError: true } });
+    expect(await server.until('ping')).not.toContain('search');
+  });
+
+  it('leaves every gauge at zero after 10,000 cancelled calls', async () => {
+    const { governed, client, server } = await start(ONE_SLOT);
+    for (let id = 0; id < 10_000; id++) client.say(toolCall('search', {}, id), cancel(id));
+    client.from.end();
+    await new Promise((resolve) => server.to.on('end', resolve));
+    await untilNothingOpen(governed);
+    expect(await readMetric(governed, 'flyball_calls_total')).toBeGreaterThan(9_000);
+  });
+});
