@@ -3,7 +3,7 @@
 import type { Call } from '../../core/call.ts';
 import { LEARNED, NO_COST } from '../../core/cost.ts';
 import { Decider, type DeciderBounds } from '../../core/decide.ts';
-import type { DecideRequest } from '../../core/decide-request.ts';
+import type { DecideRequest, SharedTerms } from '../../core/decide-request.ts';
 import type { Decision, FinalDecision, Preview } from '../../core/decision.ts';
 import type { Chain } from '../../core/engine/chain.ts';
 import type { DueUse, FindUse, UseRecord } from '../../core/engine/durable-use.ts';
@@ -22,7 +22,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import { CountedCalls } from './counted-calls.ts';
 import type { Grant, SharedLimits } from './shared-limits.ts';
 import type { Waited } from './waited.ts';
-import { WaitingCall } from './waiting-call.ts';
+import { toTerms, WaitingCall } from './waiting-call.ts';
 
 /** A call that waits for its decision. */
 export type Hold = {
@@ -205,20 +205,27 @@ export class Governor {
   }
 
   /**
-   * Charges the cost of tool calls that have happened, into debt if need be. Where the tool is restricted or an owner does not answer,
+   * Charges the cost of tool calls that have happened, into debt if need be. Where an owner does not answer,
    * only the limits and shares of this process are charged.
    */
   charge(request: DecideRequest): void {
     const actual = Array.from(request.cost).slice(LEARNED, LEARNED + VECTOR_LENGTH);
     // A call that reserves nothing is allowed at every level, and what it has used beyond that is debt.
     const free = { ...request, cost: NO_COST, maxHoldMs: 0 };
-    const settle = (decision: FinalDecision): void => {
-      const { reservation } =
-        decision.kind === 'admit' ? decision : this.#alone(() => this.#decider.resume(free, this.#now()));
+    const chargeHere = (terms?: SharedTerms): void => {
+      const { reservation } = this.#alone(() => this.#decider.resume({ ...free, terms }, this.#now()));
       this.settle(reservation, actual);
     };
-    const decision = this.decide(free, settle);
-    if ('kind' in decision) settle(decision);
+    // Owners are always asked: a share would take a call that costs nothing, also before it has a bucket for the debt.
+    const rules = this.check(free).chain?.rules.filter(({ shared }) => shared) ?? [];
+    if (rules.length === 0) {
+      chargeHere();
+      return;
+    }
+    this.#shared?.ask(free, rules, (answer) => {
+      if (answer.kind === 'granted') answer.grant.settle(actual);
+      chargeHere(answer.kind === 'granted' ? toTerms(undefined, rules, answer) : undefined);
+    });
   }
 
   /** Ends a reservation with what was used; undefined = as reserved. False if it had ended. */

@@ -117,7 +117,7 @@ export class WaitingCall {
 }
 
 /** What is known of shared limits once these were asked for too. */
-function toTerms(
+export function toTerms(
   earlier: SharedTerms | undefined,
   asked: readonly LimitRule[],
   { alone, whole }: Extract<SharedAnswer, { kind: 'granted' }>,

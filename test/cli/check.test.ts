@@ -37,11 +37,11 @@ describe('flyball check', () => {
   });
 
   it('warns of what a valid policy does not cover, and keeps code 0', async () => {
-    folder.write('tools.yaml', GOOD.replace('spec:', 'spec:\n  restrictedTools: ["delete_*"]'));
+    folder.write('tools.yaml', GOOD.replace('spec:', 'spec:\n  allowedTools: [search]'));
     const end = await flyball(['check', folder.pathOf('tools.yaml')]);
     expect(end.code).toBe(0);
     expect(end.out).toMatch(
-      /^warning: .*tools\.yaml: spec\.restrictedTools covers .*\n.*: 1 policy with 1 limit, valid\n$/,
+      /^warning: .*tools\.yaml: spec\.allowedTools .*governAgentTools: All it would deny .*\n.*: 1 policy with 1 limit, valid\n$/,
     );
   });
 

@@ -1,0 +1,97 @@
+// Tool calls that have happened are charged whatever is left, here and at a real owner.
+
+import { describe, expect, it, onTestFinished } from 'vitest';
+import type { FinalDecision } from '../../../core/decision.ts';
+import { planPolicySet } from '../../../core/policy/plan.ts';
+import { createClock } from '../../../runtime/clock.ts';
+import { createTelemetry } from '../../../runtime/telemetry.ts';
+import { Governor } from '../../../sidecar/call/governor.ts';
+import { ControlPlane } from '../../../sidecar/control/control-plane.ts';
+import { agentLabels } from '../../../sidecar/identity/agent-labels.ts';
+import { createMetrics } from '../../../sidecar/metrics.ts';
+import { BOUNDS, fromModel, planOf, requestOf } from '../../core/tools/tool-calls.ts';
+import { ControlWorld } from '../../operator/control-world.ts';
+import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { SILENT } from '../../silent-log.ts';
+import { defaultSettings, WORKLOAD } from '../defaults.ts';
+import { policyOf } from '../governed.ts';
+import { until } from '../until.ts';
+
+const HOUR_MS = 3_600_000;
+const SEARCH = requestOf({ ...fromModel('web_search'), tenant: WORKLOAD.tenant, pod: WORKLOAD.pod });
+const LIMIT = {
+  name: 'searches',
+  unit: 'ToolCalls',
+  match: { tools: ['web_search'] },
+  onLimit: { action: 'Deny' },
+};
+
+async function follow(address: string, pod: string): Promise<Governor> {
+  const [clock, settings] = [createClock(), defaultSettings()];
+  const plane = new ControlPlane({
+    ...{ clock, settings, version: '0.0.0', log: SILENT, workload: { ...WORKLOAD, pod } },
+    control: { addresses: [address], isEncrypted: false },
+    metrics: createMetrics(createTelemetry(clock)),
+  });
+  const governor = new Governor({ ...BOUNDS, spreads: true }, clock, { shared: plane.limits });
+  onTestFinished(() => plane.close().then(() => governor.close()));
+  await plane.start(governor, (load, revision) => {
+    if (load.kind === 'loaded')
+      governor.apply(planPolicySet(load.policies, agentLabels(settings), revision, 'cluster'));
+  });
+  return governor;
+}
+
+/** Whether a search is allowed, or why not. */
+async function search(governor: Governor, pod = WORKLOAD.pod): Promise<string> {
+  const decision = await new Promise<FinalDecision>((resolve) => {
+    const atOnce = governor.decide({ ...SEARCH, call: { ...SEARCH.call, pod } }, resolve);
+    if ('kind' in atOnce) resolve(atOnce);
+  });
+  if (decision.kind === 'refuse') return decision.refusal.reason;
+  governor.settle(decision.reservation, undefined);
+  return 'allowed';
+}
+
+describe('tool calls that have happened', () => {
+  it.each([
+    {},
+    { restrictedTools: ['web_search'] },
+  ])('become debt, which is repaid before the next call: %j', async (spec) => {
+    const clock = createFakeClock();
+    const governor = new Governor(BOUNDS, clock);
+    onTestFinished(() => governor.close());
+    const limits = [{ ...LIMIT, rates: [{ limit: 1, window: '1h' }] }];
+    governor.apply(planOf({ limits, ...spec }));
+    for (let n = 0; n < 3; n++) governor.charge(SEARCH);
+    governor.apply(planOf({ limits }));
+    clock.advance(2 * HOUR_MS);
+    expect(await search(governor)).toBe('TOOL_RATE_EXCEEDED');
+    clock.advance(HOUR_MS);
+    expect(await search(governor)).toBe('allowed');
+    expect(governor.counts.reservations).toBe(0);
+  });
+
+  it.each([
+    { rates: [{ limit: 3, window: '744h' }] },
+    { rates: [{ limit: 3, window: '744h', strict: true }] },
+    { budget: { limit: 3, period: 'Total' } },
+  ])('use up a shared limit for other sidecars: %j', async (bound) => {
+    const world = new ControlWorld();
+    onTestFinished(() => world.close());
+    const { address, shares } = await world.start(policyOf([JSON.stringify({ ...LIMIT, ...bound })]));
+    const one = await follow(address, WORKLOAD.pod);
+    await until(
+      () => search(one),
+      (result) => result === 'allowed',
+    );
+    for (let n = 0; n < 4; n++) one.charge(SEARCH);
+    await until(shares, ({ limits }) => limits[0]?.remaining === -2);
+    const two = await follow(address, 'two');
+    const result = await until(
+      () => search(two, 'two'),
+      (each) => !each.endsWith('_MISSING'),
+    );
+    expect(result).toMatch(/TOOL_RATE_EXCEEDED|BUDGET_EXHAUSTED/);
+  });
+});
