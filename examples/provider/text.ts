@@ -13,8 +13,3 @@ export function toTokenText(index: number): string {
   const word = WORDS[index % WORDS.length] ?? WORDS[0];
   return index === 0 ? word : ` ${word}`;
 }
-
-/** The text of an answer of `tokens` output tokens. It is counted as generated, so it has `tokens` tokens by definition. */
-export function toAnswerText(tokens: number): string {
-  return Array.from({ length: tokens }, (_, index) => toTokenText(index)).join('');
-}
