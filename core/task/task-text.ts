@@ -1,0 +1,44 @@
+// How a task stands, in words for a person or a model. They hold no text of the caller's.
+
+import type { Task } from './task.ts';
+
+const STATE_TEXTS: Readonly<Record<Task['state'], string>> = {
+  queued: 'The call waits for its limits, and starts by itself.',
+  running: 'The tool is running.',
+  succeeded: 'The tool has answered.',
+  tool_failed: 'The tool has answered with an error.',
+  failed: 'No answer of the tool has arrived.',
+  cancelled: 'The task was cancelled.',
+  rejected: 'The call was denied.',
+};
+
+const REASON_TEXTS: ReadonlyMap<string | undefined, string> = new Map([
+  ['WORKER_LOST', 'The process that ran the task has stopped.'],
+  [
+    'RESULT_TOO_LARGE',
+    'The tool ran, but its answer is too large to be kept: ask for less, or call it without a task.',
+  ],
+  ['INPUT_REQUIRED', 'The tool asked for input, which a task cannot give: call it without a task.'],
+]);
+
+const NOT_RUN = 'The tool was NOT run.';
+const MAY_HAVE_RUN =
+  'The tool may have run, and is not run again: check its effects before you repeat the call.';
+const NOT_DURABLE = 'A restart of flyball loses this task; --state DIR or a control plane keeps it.';
+
+export function toStatusMessage({ state, reason, executed }: Task, isDurable: boolean): string {
+  const text = REASON_TEXTS.get(reason) ?? STATE_TEXTS[state];
+  if (state === 'queued' || state === 'running') return isDurable ? text : `${text} ${NOT_DURABLE}`;
+  return executed === true ? text : `${text} ${executed === false ? NOT_RUN : MAY_HAVE_RUN}`;
+}
+
+/** A tenth of its age, from 1 to 5 s. */
+export function pollIntervalMs({ createdMs }: Task, nowMs: number): number {
+  return 1_000 * Math.min(Math.max(Math.round((nowMs - createdMs) / 10_000), 1), 5);
+}
+
+/** What a model is given in place of the result. */
+export function toAcceptedText(task: Task, nowMs: number): string {
+  const marker = `[TASK_ACCEPTED task=${task.id} poll_ms=${pollIntervalMs(task, nowMs)}]`;
+  return `${marker}\nThe call was accepted as a task. Do not repeat it. Do other work, and read the result of the task later.`;
+}

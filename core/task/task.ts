@@ -1,0 +1,135 @@
+// A task: a tool call that goes on without its caller. Times are of the wall clock, since several processes read them.
+//
+//   queued <--> running --> succeeded | tool_failed | failed | cancelled | rejected --> expired --> deleted
+//
+// Each change returns the next task, or undefined where it does not apply. No change leads out of a final state.
+
+/** queued: it waits for its limits. */
+const OPEN_STATES = ['queued', 'running'] as const;
+export type OpenState = (typeof OPEN_STATES)[number];
+
+/** tool_failed: the tool answered with an error. failed: there is no answer of the tool. rejected: the call was denied. */
+export const FINAL_STATES = ['succeeded', 'tool_failed', 'failed', 'cancelled', 'rejected'] as const;
+export type FinalState = (typeof FINAL_STATES)[number];
+
+export const TASK_STATES = [...OPEN_STATES, ...FINAL_STATES] as const;
+
+/** Every durable write in the life of a task. The crash test kills a process before and after each. */
+export const TASK_WRITES = ['create', 'renew', 'replay', 'end', 'claim', 'notified', 'remove'] as const;
+export type TaskWrite = (typeof TASK_WRITES)[number];
+
+export const TASK_ID = /^fbt_[0-9a-f]{32}$/;
+export const CALLER_ID = /^[0-9a-f]{32}$/;
+
+/** One run of a sidecar. Only one runs in a `place` at a time, so it knows that the others there are dead. */
+export type WorkerId = { readonly place: string; readonly instance: string };
+
+/** `caller` is a digest of agent and user: nobody else finds the task. */
+export type TaskKey = { readonly caller: string; readonly id: string };
+
+/** A response without its body, which is stored apart. `fields` are alternating names and values. */
+export type ResultHead = {
+  readonly status: number;
+  readonly fields: readonly string[];
+  readonly bytes: number;
+};
+
+/** How a task ended. */
+export type Ending = {
+  readonly state: FinalState;
+  /** Whether the tool ran; null where it may have. */
+  readonly executed: boolean | null;
+  /** Why there is no answer of the tool. */
+  readonly reason?: string | undefined;
+  readonly result?: ResultHead | undefined;
+};
+
+/** All that is stored of a call. It has neither arguments nor credentials, so nobody can run it again. */
+export type Task = TaskKey &
+  Omit<Ending, 'state'> & {
+    readonly state: OpenState | FinalState;
+    readonly upstream: string;
+    readonly tool: string;
+    /** A digest of the request, keyed with its idempotency key. */
+    readonly fingerprint?: string | undefined;
+    /** Somebody who repeated the request knows the id. */
+    readonly isReplayed: boolean;
+    /** The URL that is still to be notified of its end. */
+    readonly callback?: string | undefined;
+    readonly createdMs: number;
+    /** When the state changed last. */
+    readonly updatedMs: number;
+    /** How long it is kept after its end. */
+    readonly ttlMs: number;
+    /** Who runs it, or notifies of its end, and until when at least. */
+    readonly worker: WorkerId;
+    readonly leaseEndMs: number;
+  };
+
+/** What a request says of its task. */
+export type TaskPlan = TaskKey & Pick<Task, 'upstream' | 'tool' | 'fingerprint' | 'callback' | 'ttlMs'>;
+
+export const MAX_TTL_MS = 24 * 3_600_000;
+
+/** The difference of the two is how long a store may be unavailable, or how far clocks may differ. */
+export const LEASE_MS = 60_000;
+const RENEW_MS = 10_000;
+
+/** Bounds of the time between two attempts to notify. */
+export const MIN_NOTIFY_GAP_MS = 15_000;
+const MAX_NOTIFY_GAP_MS = 600_000;
+
+/** So long an expired task is told from an unknown one. */
+const TOMBSTONE_MS = 600_000;
+
+export const WORKER_LOST: Ending = { state: 'failed', executed: null, reason: 'WORKER_LOST' };
+
+export function createTask(plan: TaskPlan, worker: WorkerId, nowMs: number): Task {
+  const times = { createdMs: nowMs, updatedMs: nowMs, leaseEndMs: nowMs + LEASE_MS };
+  return { ...plan, ...times, worker, state: 'running', executed: null, isReplayed: false };
+}
+
+export function isOpen({ state }: Pick<Task, 'state'>): boolean {
+  return state === 'queued' || state === 'running';
+}
+
+/** Whether its worker counts as dead, to another one. */
+export function isAbandoned({ worker, leaseEndMs }: Task, asker: WorkerId, nowMs: number): boolean {
+  return nowMs >= leaseEndMs || (worker.place === asker.place && worker.instance !== asker.instance);
+}
+
+/** expired: its result is to be deleted. gone: all of it is. One that nobody has ended waits a day for its caller. */
+export function retentionOf(task: Task, nowMs: number): 'kept' | 'expired' | 'gone' {
+  const expiryMs = isOpen(task) ? task.leaseEndMs + MAX_TTL_MS : task.updatedMs + task.ttlMs;
+  if (nowMs < expiryMs) return 'kept';
+  return nowMs < expiryMs + TOMBSTONE_MS ? 'expired' : 'gone';
+}
+
+/** Its worker is alive. Applies where the state is new, or the lease is due. */
+export function renew(task: Task, state: OpenState, nowMs: number): Task | undefined {
+  if (!isOpen(task)) return undefined;
+  const leaseEndMs = nowMs + LEASE_MS;
+  if (state !== task.state) return { ...task, state, leaseEndMs, updatedMs: nowMs };
+  return leaseEndMs - task.leaseEndMs >= RENEW_MS ? { ...task, leaseEndMs } : undefined;
+}
+
+/** Its request was repeated: from now on its worker must not remove it. */
+export function replay(task: Task): Task | undefined {
+  return isOpen(task) && !task.isReplayed ? { ...task, isReplayed: true } : undefined;
+}
+
+/** The first ending stays. */
+export function end(task: Task, ending: Ending, nowMs: number): Task | undefined {
+  return isOpen(task) ? { ...task, ...ending, updatedMs: nowMs, leaseEndMs: nowMs } : undefined;
+}
+
+/** This worker makes the next attempt to notify. The time to the one after it doubles. */
+export function claim(task: Task, worker: WorkerId, nowMs: number): Task | undefined {
+  if (isOpen(task) || task.callback === undefined || !isAbandoned(task, worker, nowMs)) return undefined;
+  const gapMs = Math.min(Math.max(nowMs - task.updatedMs, MIN_NOTIFY_GAP_MS), MAX_NOTIFY_GAP_MS);
+  return { ...task, worker, leaseEndMs: nowMs + gapMs };
+}
+
+export function notified(task: Task): Task | undefined {
+  return isOpen(task) || task.callback === undefined ? undefined : { ...task, callback: undefined };
+}
