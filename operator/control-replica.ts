@@ -17,6 +17,7 @@ import { RegisterReconciler } from './sidecars/register-reconciler.ts';
 import { SidecarHub } from './sidecars/sidecar-hub.ts';
 import { SidecarRegister } from './sidecars/sidecar-register.ts';
 import type { Store, StoreHealth } from './store/store.ts';
+import { SharedTasks } from './tasks/shared-tasks.ts';
 
 export type ControlReplicaOptions = {
   /** Unlike that of every other replica. */
@@ -32,7 +33,7 @@ export type ControlReplicaOptions = {
   readonly source: Pick<PolicySource, 'authors'>;
 };
 
-/** Sidecars that went long ago are forgotten this often. */
+/** Sidecars that went long ago, and expired tasks, are forgotten this often. */
 const SWEEP_MS = 10_000;
 
 /** See above. It owns nothing before `join`. */
@@ -44,6 +45,7 @@ export class ControlReplica implements ClaimUser {
   readonly #register: SidecarRegister;
   readonly #reconciler: RegisterReconciler;
   readonly #publisher: Publisher;
+  readonly #tasks: SharedTasks;
   #membership: Membership | undefined;
   #cluster: Cluster | undefined;
   #registry: RegistryState | undefined;
@@ -75,8 +77,9 @@ export class ControlReplica implements ClaimUser {
       findSidecars: () => this.#reconciler.expected(),
       send: (sidecar, reply) => this.hub.send(sidecar, reply),
     });
+    this.#tasks = new SharedTasks(store, clock);
     this.hub = new SidecarHub({
-      ...{ replica, log, metrics, register: this.#register },
+      ...{ replica, log, metrics, register: this.#register, tasks: this.#tasks },
       take: (sidecar, report) => this.#shards.take(sidecar, report),
       ownersTaken: (...taken) => this.#shards.ownersTaken(...taken),
       gone: (sidecar, death) => {
@@ -233,6 +236,7 @@ export class ControlReplica implements ClaimUser {
   async #sweep(): Promise<void> {
     const { store, clock, log } = this.#options;
     this.#logStore();
+    this.#tasks.sweep().catch((error: unknown) => log.debug('expired tasks were not deleted', { error }));
     for (const sidecar of this.#register.sweep()) this.#shards.gone(sidecar);
     // What a replica had registered that was down meanwhile shows later.
     this.#buryForgotten();

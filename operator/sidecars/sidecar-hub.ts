@@ -3,6 +3,7 @@
 import type { Reply, Report } from '../../core/quota/messages.ts';
 import type { Death } from '../../core/share/owner/share-book.ts';
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v1/task_store_pb.ts';
 import type { Log } from '../../runtime/log.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -10,6 +11,8 @@ import { toReplyMessage } from '../../wire/reply-message.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { PolicySet } from '../registry/registry-reader.ts';
 import type { Cluster } from '../shards/cluster-layout.ts';
+import type { SharedTasks } from '../tasks/shared-tasks.ts';
+import { answerTaskRequest } from '../tasks/task-requests.ts';
 import { toOwnersMessage } from './owners-message.ts';
 import { PolicyPush } from './policy-push.ts';
 import { REMEMBERED_MS } from './register-layout.ts';
@@ -31,6 +34,7 @@ export type HubOptions = {
   readonly log: Log;
   readonly metrics: ControlMetrics;
   readonly register: SidecarRegister;
+  readonly tasks: SharedTasks;
   /** Takes a report to its shard. False when this replica does not own it. */
   take(sidecar: string, report: Report): boolean;
   /** The sidecar knows who owns what as of this revision, and never asked anything of other shards than these. */
@@ -158,6 +162,10 @@ export class SidecarHub implements StreamListener {
     this.#options.ownersTaken(instance, revision, asked);
   }
 
+  answerTask(sidecar: SidecarIdentity, request: TaskStoreRequest): Promise<TaskStoreReply> {
+    return answerTaskRequest(this.#options.tasks, sidecar, request);
+  }
+
   drained(stream: SidecarStream): void {
     this.#tellOwners(stream);
   }
@@ -218,7 +226,9 @@ export class SidecarHub implements StreamListener {
   }
 
   #welcome(stream: SidecarStream, sidecar: SidecarIdentity, { lineage, revision }: PolicySet): void {
-    stream.tell(toResponse({ case: 'welcome', value: { replica: this.#options.replica, lineage } }));
+    stream.tell(
+      toResponse({ case: 'welcome', value: { replica: this.#options.replica, lineage, storesTasks: true } }),
+    );
     this.#push.add(stream, sidecar.lineage === lineage && sidecar.revision === revision);
     this.#tellOwners(stream);
   }

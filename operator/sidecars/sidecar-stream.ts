@@ -12,6 +12,7 @@ import {
   ConnectResponseSchema,
   type Hello,
 } from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v1/task_store_pb.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import { readList, readWhole } from '../../wire/field.ts';
 import { checkFields, readReport } from '../../wire/report-message.ts';
@@ -44,6 +45,8 @@ export interface StreamListener {
   /** It has heard who owns what as of this revision, and never asked anything of other shards than these. */
   ownersTaken(sidecar: SidecarIdentity, revision: number, asked: ReadonlySet<number>): void;
   reported(stream: SidecarStream, sidecar: SidecarIdentity, report: Report): void;
+  /** Never rejects. */
+  answerTask(sidecar: SidecarIdentity, request: TaskStoreRequest): Promise<TaskStoreReply>;
   /** It reads again. */
   drained(stream: SidecarStream): void;
   /** `problem`: the sidecar broke the protocol. Once. */
@@ -52,6 +55,9 @@ export interface StreamListener {
 
 /** From the beginning to the hello. */
 const HELLO_TIMEOUT_MS = 5_000;
+
+/** Requests about tasks whose replies have not left yet. */
+const MAX_TASK_REQUESTS = 16;
 
 /** See above. */
 export class SidecarStream implements Worker {
@@ -63,6 +69,7 @@ export class SidecarStream implements Worker {
   #sidecar: SidecarIdentity | undefined;
   #isAdmitted = true;
   #isOver = false;
+  #taskRequests = 0;
 
   constructor(
     call: ConnectCall,
@@ -148,10 +155,22 @@ export class SidecarStream implements Worker {
         this.#listener.ownersTaken(sidecar, readWhole('owners_taken.revision', revision), shards);
         return;
       }
+      case 'taskRequest':
+        void this.#answerTask(sidecar, message.value);
+        return;
       case undefined:
         // A sidecar of a later version may say what is not known here.
         return;
     }
+  }
+
+  async #answerTask(sidecar: SidecarIdentity, request: TaskStoreRequest): Promise<void> {
+    if (this.#taskRequests === MAX_TASK_REQUESTS) return;
+    this.#taskRequests += 1;
+    const value = await this.#listener.answerTask(sidecar, request);
+    this.tell(toResponse({ case: 'taskReply', value }), () => {
+      this.#taskRequests -= 1;
+    });
   }
 
   #greet(hello: Hello): void {

@@ -1,0 +1,132 @@
+// The tasks of all namespaces, in the store of the control plane. Every replica serves all of them.
+
+import { retentionOf, type Task } from '../../core/task/task.ts';
+import { isDue, MAX_SHARED_BODY_BYTES, newest, type TaskStore } from '../../core/task/task-store.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { type Change, type Condition, MAX_WRITE_CHANGES, type Store } from '../store/store.ts';
+import { TaskIndex } from './task-index.ts';
+import {
+  keyOf,
+  prefixOf,
+  putTask,
+  resultKeyOf,
+  TASKS_PREFIX,
+  type TaskEntry,
+  toTaskEntry,
+} from './task-layout.ts';
+
+/** A task with later times would never expire. */
+const MAX_AHEAD_MS = 3_600_000;
+
+/** Each has two keys. */
+const SWEPT_AT_ONCE = MAX_WRITE_CHANGES / 2;
+
+export class SharedTasks {
+  readonly #store: Store;
+  readonly #clock: Clock;
+  #index = new TaskIndex();
+
+  constructor(store: Store, clock: Clock) {
+    this.#store = store;
+    this.#clock = clock;
+  }
+
+  /** Callers and ids must be well-formed. */
+  of(namespace: string): TaskStore {
+    return {
+      get: async (key) => (await this.#read(keyOf(namespace, key)))[0],
+      body: async (key) => {
+        const [entry] = (await this.#store.read(resultKeyOf(keyOf(namespace, key)))).entries;
+        return entry && Buffer.from(entry.value, 'base64');
+      },
+      list: async (caller) => newest(await this.#read(keyOf(namespace, { caller, id: '' }))),
+      due: async (query) => {
+        const nowMs = this.#clock.wallMs();
+        return newest(this.#index.below(prefixOf(namespace)).filter(({ task }) => isDue(task, query, nowMs)));
+      },
+      put: (task, revision, body) => this.#put(keyOf(namespace, task), task, revision, body),
+      remove: (key, revision) => this.#remove(keyOf(namespace, key), revision),
+    };
+  }
+
+  /** Counts what all replicas have written, and deletes what has expired. Rejects as the store does. */
+  async sweep(): Promise<void> {
+    const entries = await this.#read(TASKS_PREFIX);
+    this.#index = new TaskIndex();
+    for (const entry of entries) this.#index.set(entry.key, entry);
+    const nowMs = this.#clock.wallMs();
+    const old = entries.filter((entry) => toExpiry(entry, nowMs).length > 0);
+    for (let at = 0; at < old.length; at += SWEPT_AT_ONCE) {
+      const some = old.slice(at, at + SWEPT_AT_ONCE);
+      await this.#store.write(
+        some.map(toCondition),
+        some.flatMap((entry) => toExpiry(entry, nowMs)),
+      );
+    }
+  }
+
+  /** Parses only what has changed: a sweep of 20,000 tasks would hold up the calls of sidecars. */
+  async #read(prefix: string): Promise<TaskEntry[]> {
+    const { entries } = await this.#store.read(prefix);
+    return entries.flatMap((entry) => this.#known(entry.key, entry.modRevision) ?? toTaskEntry(entry) ?? []);
+  }
+
+  #known(key: string, revision: number): TaskEntry | undefined {
+    const known = this.#index.get(key);
+    return known?.revision === revision ? known : undefined;
+  }
+
+  async #put(key: string, task: Task, revision: number, body?: Uint8Array): Promise<number | undefined> {
+    if (Math.max(task.updatedMs, task.leaseEndMs) > this.#clock.wallMs() + MAX_AHEAD_MS)
+      throw new Problem(
+        'INVALID',
+        'the clock of the sidecar is an hour ahead of the control plane; set both',
+      );
+    const bytes = body?.length ?? 0;
+    const hasRoom =
+      bytes <= MAX_SHARED_BODY_BYTES && this.#index.hasRoom(key, { tasks: revision === 0 ? 1 : 0, bytes });
+    // A new task takes one request to the store. A repeat finds its task in a full store too.
+    const before =
+      revision === 0 && hasRoom ? undefined : (this.#known(key, revision) ?? (await this.#read(key))[0]);
+    if ((before?.revision ?? 0) !== revision) return undefined;
+    if (!hasRoom)
+      throw new Problem(
+        'EXHAUSTED',
+        'the control plane has no room for more tasks; wait until some expire, or lower resultTTL',
+      );
+    return this.#write({ key, task, revision, bodyBytes: body?.length ?? before?.bodyBytes ?? 0 }, body);
+  }
+
+  async #write(entry: TaskEntry, body: Uint8Array | undefined): Promise<number | undefined> {
+    const { key, task, bodyBytes } = entry;
+    const changes = [putTask(key, task, bodyBytes)];
+    if (body !== undefined)
+      changes.push({ kind: 'put', key: resultKeyOf(key), value: Buffer.from(body).toString('base64') });
+    const written = await this.#store.write([toCondition(entry)], changes);
+    if (written.kind === 'conflict') return undefined;
+    this.#index.set(key, { ...entry, revision: written.revision });
+    return written.revision;
+  }
+
+  async #remove(key: string, revision: number): Promise<boolean> {
+    const { kind } = await this.#store.write([toCondition({ key, revision })], toRemoval(key));
+    if (kind === 'written') this.#index.set(key, undefined);
+    return kind === 'written';
+  }
+}
+
+function toCondition({ key, revision }: Pick<TaskEntry, 'key' | 'revision'>): Condition {
+  return revision === 0 ? { kind: 'absent', key } : { kind: 'unchanged', key, modRevision: revision };
+}
+
+function toRemoval(key: string): Change[] {
+  return [key, resultKeyOf(key)].map((each) => ({ kind: 'delete', key: each }));
+}
+
+function toExpiry({ key, task, bodyBytes }: TaskEntry, nowMs: number): Change[] {
+  const retention = retentionOf(task, nowMs);
+  if (retention === 'gone') return toRemoval(key);
+  if (retention === 'kept' || bodyBytes === 0) return [];
+  return [putTask(key, task, 0), { kind: 'delete', key: resultKeyOf(key) }];
+}

@@ -1,0 +1,45 @@
+// The tasks that a replica knows of without asking the store: those of its last sweep, and what it has written since. Bounds go by
+// it, so between two sweeps each replica can fill the room that was left.
+
+import { fits, NAMESPACE_BOUNDS, type StoreSize } from '../../core/task/task-store.ts';
+import { prefixOfKey, type TaskEntry } from './task-layout.ts';
+
+/** Of all namespaces. An etcd has 2 GiB by default, and budgets need room in it. */
+const CLUSTER_BOUNDS: StoreSize = { tasks: 20_000, bytes: 192 * 2 ** 20 };
+
+type Namespace = { readonly entries: Map<string, TaskEntry>; bytes: number };
+
+export class TaskIndex {
+  /** By prefix. */
+  readonly #namespaces = new Map<string, Namespace>();
+  readonly #size = { tasks: 0, bytes: 0 };
+
+  get(key: string): TaskEntry | undefined {
+    return this.#namespaces.get(prefixOfKey(key))?.entries.get(key);
+  }
+
+  /** Those of the namespace with this prefix. */
+  below(prefix: string): readonly TaskEntry[] {
+    return [...(this.#namespaces.get(prefix)?.entries.values() ?? [])];
+  }
+
+  hasRoom(key: string, added: StoreSize): boolean {
+    const namespace = this.#namespaces.get(prefixOfKey(key));
+    const used = { tasks: namespace?.entries.size ?? 0, bytes: namespace?.bytes ?? 0 };
+    return fits(used, added, NAMESPACE_BOUNDS) && fits(this.#size, added, CLUSTER_BOUNDS);
+  }
+
+  /** Undefined: the task is deleted. */
+  set(key: string, entry: TaskEntry | undefined): void {
+    const prefix = prefixOfKey(key);
+    const namespace: Namespace = this.#namespaces.get(prefix) ?? { entries: new Map(), bytes: 0 };
+    this.#namespaces.set(prefix, namespace);
+    const before = namespace.entries.get(key);
+    const addedBytes = (entry?.bodyBytes ?? 0) - (before?.bodyBytes ?? 0);
+    namespace.bytes += addedBytes;
+    this.#size.bytes += addedBytes;
+    this.#size.tasks += Number(entry !== undefined) - Number(before !== undefined);
+    if (entry === undefined) namespace.entries.delete(key);
+    else namespace.entries.set(key, entry);
+  }
+}

@@ -1,0 +1,44 @@
+// Tasks in the store:
+//
+//   /flyball/v1/tasks/NAMESPACE/CALLER/ID          the bytes of its stored result, a space, and its JSON
+//   /flyball/v1/task-results/NAMESPACE/CALLER/ID   the body of its result in base64
+
+import { parseTask } from '../../core/task/parse-task.ts';
+import type { Task, TaskKey } from '../../core/task/task.ts';
+import type { StoredTask } from '../../core/task/task-store.ts';
+import { type Change, type Entry, KEY_PREFIX } from '../store/store.ts';
+
+export const TASKS_PREFIX = `${KEY_PREFIX}v1/tasks/`;
+const RESULTS_PREFIX = `${KEY_PREFIX}v1/task-results/`;
+
+export type TaskEntry = StoredTask & { readonly key: string; readonly bodyBytes: number };
+
+/** No namespace has one that begins with that of another. */
+export function prefixOf(namespace: string): string {
+  return `${TASKS_PREFIX}${encodeURIComponent(namespace)}/`;
+}
+
+/** The prefix of the namespace that a key is in. */
+export function prefixOfKey(key: string): string {
+  return key.slice(0, key.indexOf('/', TASKS_PREFIX.length) + 1);
+}
+
+/** With an empty id, the prefix of a caller. */
+export function keyOf(namespace: string, { caller, id }: TaskKey): string {
+  return `${prefixOf(namespace)}${caller}/${id}`;
+}
+
+export function resultKeyOf(key: string): string {
+  return RESULTS_PREFIX + key.slice(TASKS_PREFIX.length);
+}
+
+export function putTask(key: string, task: Task, bodyBytes: number): Change {
+  return { kind: 'put', key, value: `${bodyBytes} ${JSON.stringify(task)}` };
+}
+
+/** Undefined for what this version cannot read. */
+export function toTaskEntry({ key, value, modRevision }: Entry): TaskEntry | undefined {
+  const [, bodyBytes, json = ''] = /^(\d+) (.*)/s.exec(value) ?? [];
+  const task = parseTask(json);
+  return task && { key, task, revision: modRevision, bodyBytes: Number(bodyBytes) };
+}

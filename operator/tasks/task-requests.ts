@@ -1,0 +1,92 @@
+// What a sidecar asks of the store of tasks. The namespace is that of its stream, whatever the request says.
+
+import { create, type MessageInitShape } from '@bufbuild/protobuf';
+import { parseTask } from '../../core/task/parse-task.ts';
+import { CALLER_ID, TASK_ID, type TaskKey } from '../../core/task/task.ts';
+import type { StoredTask, TaskStore } from '../../core/task/task-store.ts';
+import {
+  type PutTask,
+  type TaskStoreReply,
+  TaskStoreReplySchema,
+  type TaskStoreRequest,
+} from '../../proto/gen/flyball/v1/task_store_pb.ts';
+import { Problem, toProblem } from '../../runtime/problem.ts';
+import { readWhole } from '../../wire/field.ts';
+import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
+import type { SharedTasks } from './shared-tasks.ts';
+
+type Reply = MessageInitShape<typeof TaskStoreReplySchema>;
+
+const MAX_CALLBACKS = 100;
+
+/** Never rejects. */
+export async function answerTaskRequest(
+  tasks: SharedTasks,
+  { namespace, instance }: SidecarIdentity,
+  { number, operation }: TaskStoreRequest,
+): Promise<TaskStoreReply> {
+  const reply = await perform(tasks.of(namespace), instance, operation).catch((error: unknown) => {
+    const { code, message } = toProblem(error);
+    return { problem: message, exhausted: code === 'EXHAUSTED' };
+  });
+  return create(TaskStoreReplySchema, { ...reply, number });
+}
+
+async function perform(
+  store: TaskStore,
+  instance: string,
+  operation: TaskStoreRequest['operation'],
+): Promise<Reply> {
+  switch (operation.case) {
+    case 'get': {
+      const stored = await store.get(readKey(operation.value));
+      return toReply(stored === undefined ? [] : [stored]);
+    }
+    case 'body':
+      return { body: (await store.body(readKey(operation.value))) ?? new Uint8Array() };
+    case 'list':
+      return toReply(await store.list(readCaller(operation.value)));
+    case 'due': {
+      const { place, callbacks } = operation.value;
+      return toReply(
+        await store.due({ worker: { place, instance }, callbacks: callbacks.split('\n', MAX_CALLBACKS) }),
+      );
+    }
+    case 'put':
+      return put(store, operation.value);
+    case 'remove': {
+      const { key, revision } = operation.value;
+      return (await store.remove(readKey(key), readWhole('revision', revision, 1))) ? { revision } : {};
+    }
+    case undefined:
+      throw new Problem('UNSUPPORTED', 'the control plane does not know this request; upgrade it');
+  }
+}
+
+async function put(store: TaskStore, { json, revision, body }: PutTask): Promise<Reply> {
+  // What is stored must be readable, to be counted and deleted; and 1e20 is longer when it is written again.
+  const task = parseTask(JSON.stringify(parseTask(json) ?? null));
+  if (task === undefined) throw new Problem('INVALID', 'put.json is no task');
+  const written = await store.put(
+    task,
+    readWhole('revision', revision),
+    body.length === 0 ? undefined : body,
+  );
+  return { revision: BigInt(written ?? 0) };
+}
+
+function toReply(tasks: readonly StoredTask[]): Reply {
+  return {
+    tasks: tasks.map(({ task, revision }) => ({ json: JSON.stringify(task), revision: BigInt(revision) })),
+  };
+}
+
+function readKey(key: TaskKey | undefined): TaskKey {
+  if (key === undefined || !TASK_ID.test(key.id)) throw new Problem('INVALID', 'id is not that of a task');
+  return { caller: readCaller(key.caller), id: key.id };
+}
+
+function readCaller(caller: string): string {
+  if (!CALLER_ID.test(caller)) throw new Problem('INVALID', 'caller is not 32 hexadecimal digits');
+  return caller;
+}
