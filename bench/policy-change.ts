@@ -88,6 +88,7 @@ function connect(address: string, i: number, arrivals: Arrivals): ControlLink {
       },
       asked: () => [],
       reply: () => undefined,
+      taskReply: () => undefined,
       changed: () => undefined,
     },
     clock,

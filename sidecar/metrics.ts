@@ -4,6 +4,7 @@
 import { CALL_KINDS } from '../core/call.ts';
 import { TRUSTS } from '../core/engine/key.ts';
 import { DENY_CLASSES, type Reason } from '../core/refusal.ts';
+import { FINAL_STATES, TASK_WRITES } from '../core/task/task.ts';
 import {
   createInstruments,
   type Instruments,
@@ -166,6 +167,34 @@ export const METRICS = {
     labels: { outcome: ASK_OUTCOMES },
     buckets: [0.000_5, 0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 2, 10, 60],
     doc: 'Time in which the owners of shared limits answered a call, their holds included; `alone`: without an owner the limits were enforced here (failureMode Open); `unavailable`: the call was refused for that; `abandoned`: its caller left',
+  },
+  openTasks: {
+    name: 'flyball_open_tasks',
+    type: 'gauge',
+    unit: '',
+    labels: {},
+    doc: 'Tasks that this sidecar runs, or whose end it has not stored yet',
+  },
+  tasksEnded: {
+    name: 'flyball_tasks_ended_total',
+    type: 'counter',
+    unit: '',
+    labels: { state: FINAL_STATES },
+    doc: 'Tasks whose end this sidecar has stored',
+  },
+  taskWrites: {
+    name: 'flyball_task_writes_total',
+    type: 'counter',
+    unit: '',
+    labels: { write: TASK_WRITES, outcome: ['written', 'conflict', 'failed'] },
+    doc: 'Writes to the store of tasks; `conflict`: another write came first; `failed`: the store is full or unavailable',
+  },
+  taskWebhooks: {
+    name: 'flyball_task_webhooks_total',
+    type: 'counter',
+    unit: '',
+    labels: { outcome: ['delivered', 'failed'] },
+    doc: 'Attempts to notify of the end of a task',
   },
   upstreamFailures: {
     name: 'flyball_upstream_failures_total',

@@ -9,7 +9,9 @@ import {
   oneOf,
   port,
   type SettingParser,
+  secret,
   string,
+  urls,
 } from '../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
 import { CALL_PORT, HEALTH_PORT } from '../wire/ports.ts';
@@ -18,6 +20,7 @@ import { createHeaderRoles } from './http-proxy/header-pass.ts';
 import { STRICT_CAPS } from './meter/model-meter.ts';
 import { UNPRICED_MODELS } from './meter/price-lookup.ts';
 import { OTHER_SERVICE, PROVIDERS } from './protocol/providers.ts';
+import { webhookKeys } from './tasks/webhook-keys.ts';
 
 /** Where a sidecar is asked that was not told other ports. */
 export const DEFAULT_ORIGIN = `http://127.0.0.1:${CALL_PORT}`;
@@ -184,12 +187,23 @@ export const SIDECAR_SETTINGS = {
     flag: '--state',
     env: 'FLYBALL_STATE',
     parser: string('DIR'),
-    doc: 'A directory on a local disk, of this process alone, in which the use of budgets and slow limits outlives it; with --control the policies and shares, so that it starts without a replica. By default flyball run keeps budgets for all runs of the user together; none = nowhere.',
+    doc: 'A directory on a local disk, of this process alone, in which tasks and the use of budgets and slow limits outlive it; with --control the policies and shares, so that it starts without a replica. By default flyball run keeps budgets for all runs of the user together; none = nowhere.',
   },
   podState: {
     env: 'FLYBALL_POD_STATE',
     parser: string('DIR'),
     doc: 'Set by injection: the --state of a sidecar in a pod.',
+  },
+  taskWebhooks: {
+    flag: '--task-webhook',
+    env: 'FLYBALL_TASK_WEBHOOKS',
+    parser: urls('https://agent.example.com/hooks/tasks'),
+    doc: 'The only URLs that a caller may have notified of the end of its task: docs/tasks.md.',
+  },
+  taskWebhookKeys: {
+    env: 'FLYBALL_TASK_WEBHOOK_KEYS',
+    parser: secret(webhookKeys()),
+    doc: 'The keys that these notifications are signed with.',
   },
   prices: {
     flag: '--prices',

@@ -34,6 +34,7 @@ import { openCallRecords } from './records/call-records.ts';
 import type { LedgerEntry } from './records/ledger.ts';
 import type { UsageRow } from './records/usage-totals.ts';
 import type { SidecarSettings } from './settings.ts';
+import { openTasks } from './tasks/open-tasks.ts';
 import { openUpstreams } from './upstream/upstream-table.ts';
 import { type BudgetFolder, type KeptUse, openKeptUse } from './usage-store/kept-use.ts';
 import type { LimitsView, ViewQuery } from './views/limits-view.ts';
@@ -128,10 +129,10 @@ async function start(
   const proxy = new HttpProxy({
     ...shared,
     meter: createModelMeter(kept.estimator, priceOf, settings.strictCaps),
-    ...{ userTokens, upstreams, providers: parts.providers },
-    log: parts.log,
+    ...{ userTokens, upstreams, providers: parts.providers, log: parts.log },
     maxBodyBytes: settings.maxBody,
     own: views,
+    ...openTasks(settings, control?.tasks, { clock, lifecycle, metrics, log: parts.log }),
     headersTimeoutMs: settings.headersTimeout,
     requestTimeoutMs: settings.requestTimeout,
   });

@@ -9,7 +9,7 @@ import { type JsonPatchOperation, pointer } from './json-patch.ts';
 import { type OwnVariables, ownBaseUrls, ownProxy } from './own-variables.ts';
 import type { Container, EnvVariable, Pod } from './pod.ts';
 import { POD_KEYS, type ReadPodKeys, readPodKey, readPodKeys } from './pod-keys.ts';
-import { SIDECAR, sidecarContainer, sidecarVolumes } from './sidecar-container.ts';
+import { SIDECAR, sidecarContainer, sidecarVolumes, webhookVariables } from './sidecar-container.ts';
 import { ToldContainers } from './told-containers.ts';
 
 /** The annotation of a pod that says which of its calls do not go through its sidecar, and why. Whoever enforces policies reads it. */
@@ -124,6 +124,7 @@ function inject(pod: Pod, place: InjectionPlace, settings: InjectionSettings, sa
     ...labelVariable('FLYBALL_LABELS', metadata?.labels ?? {}),
     ...labelVariable('FLYBALL_NAMESPACE_LABELS', otherLabels),
     ...(upstreams === undefined ? [] : [{ name: 'FLYBALL_UPSTREAMS', value: upstreams }]),
+    ...webhookVariables(said.values.taskWebhooks),
     ...told.variables,
   ]);
   const ungoverned = led.flatMap((each) => each.ungoverned);

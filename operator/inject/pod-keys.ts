@@ -3,7 +3,7 @@
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import type { Labels } from '../../core/policy/selector.ts';
 import { name, upstreams } from '../../runtime/name-parsers.ts';
-import { boolean, oneOf, type SettingParser } from '../../runtime/setting-parsers.ts';
+import { boolean, oneOf, type SettingParser, urls } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import type { Pod } from './pod.ts';
 import { quantity } from './quantity.ts';
@@ -49,6 +49,13 @@ export const POD_KEYS = {
     parser: { ...upstreams(), hint: 'one or more with commas, such as mail=http://mail.tools:9000' },
     otherwise: 'none',
     doc: 'Tool servers, reached at $FLYBALL_URL/upstream/NAME/. The names openai, anthropic and gemini say where calls of all containers to these go.',
+  },
+  taskWebhooks: {
+    key: `${PREFIX}task-webhooks`,
+    kind: 'annotation',
+    parser: urls('http://agent.team-a:8080/hooks/tasks'),
+    otherwise: 'none',
+    doc: 'The only URLs that may be notified of the end of a task. The pod then needs the Secret flyball-task-webhook, with the signing keys under `keys`.',
   },
   cpuLimit: {
     key: `${PREFIX}sidecar-cpu-limit`,

@@ -92,6 +92,16 @@ export function sidecarContainer(
   };
 }
 
+/** What lets the sidecar notify these URLs of the end of tasks. */
+export function webhookVariables(urls: readonly URL[] | undefined): EnvVariable[] {
+  if (urls === undefined) return [];
+  const secretKeyRef = { name: 'flyball-task-webhook', key: 'keys' };
+  return [
+    { name: 'FLYBALL_TASK_WEBHOOKS', value: urls.join(',') },
+    { name: 'FLYBALL_TASK_WEBHOOK_KEYS', valueFrom: { secretKeyRef } },
+  ];
+}
+
 function probe(path: string) {
   return { httpGet: { path, port: HEALTH_PORT }, timeoutSeconds: 5 };
 }

@@ -3,6 +3,7 @@
 
 import type { Reply } from '../../core/quota/messages.ts';
 import type { Owners, Welcome } from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import type { TaskStoreReply } from '../../proto/gen/flyball/v1/task_store_pb.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log, LogFields } from '../../runtime/log.ts';
 import type { Problem } from '../../runtime/problem.ts';
@@ -18,6 +19,7 @@ export type ControlListener = {
   /** `lineage`: of the registry that they are of. */
   policies(received: PolicyRevision, lineage: string): AppliedPolicies;
   reply(reply: Reply): void;
+  taskReply(reply: TaskStoreReply): void;
   /** Owners have changed, or the streams to them. */
   changed(): void;
   /** Shards that were ever asked for anything. */
@@ -91,6 +93,13 @@ export class ControlLink {
     return owner === undefined ? undefined : this.#connectionTo(owner)?.stream;
   }
 
+  /** The streams to the replicas that store tasks. */
+  get taskStreams(): readonly ReplicaStream[] {
+    return [...this.#links.values()].flatMap(({ connection }) =>
+      connection?.stream.storesTasks ? connection.stream : [],
+    );
+  }
+
   /** How many replicas there are. */
   get counts(): ReplicaCounts {
     const links = [...this.#links.values()].filter(({ spareFor }) => spareFor === undefined);
@@ -136,6 +145,9 @@ export class ControlLink {
         stream.send({ message: { case: 'ownersTaken', value } });
         return;
       }
+      case 'taskReply':
+        listener.taskReply(message.value);
+        return;
       case 'reply':
         listener.reply(readReply(message.value));
         return;

@@ -9,12 +9,14 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { ReadinessCheck } from '../../runtime/health-server.ts';
 import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { digestOf } from '../../wire/digest.ts';
 import type { PolicyRevision } from '../../wire/policies-message.ts';
 import type { Governor } from '../call/governor.ts';
 import type { SharedLimits } from '../call/shared-limits.ts';
 import type { Workload } from '../identity/identity.ts';
 import type { Metrics } from '../metrics.ts';
 import type { SidecarSettings } from '../settings.ts';
+import type { TaskStorage } from '../tasks/store/task-records.ts';
 import type { AskOutcome } from './ask-outcome.ts';
 import { withoutOwner } from './asked-call.ts';
 import { readAccess } from './control-access.ts';
@@ -22,6 +24,7 @@ import type { ControlAddresses } from './control-addresses.ts';
 import { checkNewest, checkOwners, checkReplicas, type OwnerlessLimit } from './control-checks.ts';
 import { ControlLink, type ReplicaCounts } from './control-link.ts';
 import { type AppliedPolicies, ControlPolicies, type PolicyListener } from './control-policies.ts';
+import { ControlTaskStore } from './control-task-store.ts';
 import { KeptParts } from './kept-parts.ts';
 import { KeptPolicies, type KeptRevision } from './kept-policies.ts';
 import { type Place, takePlace } from './place.ts';
@@ -50,6 +53,7 @@ export class ControlPlane {
   readonly #options: ControlPlaneOptions;
   readonly #asks: SharedAsks;
   readonly #instance = randomUUID();
+  readonly #tasks = new ControlTaskStore(() => this.#link?.taskStreams ?? []);
   /** Undefined before `start`. */
   #follower: Follower | undefined;
   #policies: ControlPolicies | undefined;
@@ -83,6 +87,13 @@ export class ControlPlane {
   /** Asks for the limits that are kept there. */
   get limits(): SharedLimits {
     return this.#asks;
+  }
+
+  /** Where tasks are stored. After `start`. */
+  get tasks(): TaskStorage {
+    const instance = this.#instance;
+    const place = this.#place?.id ? digestOf([this.#place.id, this.#options.workload.pod]) : instance;
+    return { store: this.#tasks, worker: { place, instance }, isDurable: true };
   }
 
   /** What `/readyz` says of it. */
@@ -194,7 +205,11 @@ export class ControlPlane {
       listener: {
         policies: (received, of) => this.#take(policies, received, of),
         reply: (reply) => this.#asks.take(reply),
-        changed: () => this.#asks.connect(),
+        taskReply: (reply) => this.#tasks.take(reply),
+        changed: () => {
+          this.#asks.connect();
+          this.#tasks.advance();
+        },
         asked: () => this.#asks.shards,
       },
       clock,

@@ -57,6 +57,8 @@ const CONNECT = toDefinition(ControlService.method.connect);
 
 /** A stream that has said hello. */
 export class ReplicaStream {
+  /** By its welcome. */
+  storesTasks = false;
   readonly #listener: StreamListener;
   readonly #call: ClientDuplexStream<Received<typeof ConnectRequestSchema>, ConnectResponse>;
   readonly #ended: Promise<void>;
@@ -123,6 +125,7 @@ export class ReplicaStream {
     try {
       if (message.case === 'welcome' && !this.#isWelcome) {
         this.#isWelcome = true;
+        this.storesTasks = message.value.storesTasks;
         clearTimeout(this.#patience);
         this.#listener.welcomed(message.value);
       } else if (this.#isWelcome && message.case !== 'welcome') {

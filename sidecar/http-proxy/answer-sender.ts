@@ -10,6 +10,12 @@ export function sendAnswer(response: ResponseWriter, answer: Answer): void {
   response.end(body);
 }
 
+/** JSON that is not to be cached. */
+export function toJsonAnswer(status: number, body: unknown, more: Answer['headers'] = []): Answer {
+  const headers = [['content-type', 'application/json'], ['cache-control', 'no-store'], ...more] as const;
+  return { status, headers, body: `${JSON.stringify(body)}\n` };
+}
+
 /** The answer in bytes, with its length. */
 export function toWholeResponse({ status, headers, body: text }: Answer): WholeResponse {
   const body = Buffer.from(text);

@@ -17,6 +17,9 @@ import type { UserTokens } from '../identity/user-tokens.ts';
 import type { Meter } from '../meter/meter.ts';
 import type { Answer } from '../protocol/protocol.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
+import { TASKS_PATH } from '../tasks/http/task-answers.ts';
+import type { OpenedTasks } from '../tasks/open-tasks.ts';
+import { TaskRouter } from '../tasks/task-router.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { OpenCount } from '../views/top-view.ts';
 import { sendAnswer, toWholeResponse } from './answer-sender.ts';
@@ -29,7 +32,7 @@ import { unknownRoute, upgradeNotForwarded } from './http-refusals.ts';
 import { answerOwn, type OwnRoutes } from './own-routes.ts';
 import { Redirects } from './redirects.ts';
 import { stdioRouteOf } from './stdio-route.ts';
-import { parseTarget } from './target.ts';
+import { type OwnTarget, parseTarget, type UpstreamTarget } from './target.ts';
 
 /** What every exchange needs. */
 export type ProxyContext = CallContext & {
@@ -56,7 +59,7 @@ export type HttpProxyOptions = Omit<
   /** Time for the head of a request, and for the whole of it. */
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
-};
+} & OpenedTasks;
 
 /** Time for the last large answers to be read to their end, so that they are settled: they take milliseconds. */
 const READING_MS = 2_000;
@@ -73,6 +76,7 @@ export class HttpProxy {
   readonly #options: HttpProxyOptions;
   readonly #context: ProxyContext;
   readonly #server: HttpServer;
+  readonly #taskRouter: TaskRouter;
   readonly #open = new OpenCalls<Exchange>();
   readonly #toppingUp: NodeJS.Timeout;
   #onIdle: (() => void) | undefined;
@@ -87,6 +91,7 @@ export class HttpProxy {
       usageRefusers: new WeakSet(),
       headerRoles: createHeaderRoles([...options.providers, OTHER_SERVICE]),
     };
+    this.#taskRouter = new TaskRouter(options);
     this.#server = new HttpServer(
       {
         onRequest: (messages) => this.#onRequest(messages),
@@ -135,8 +140,11 @@ export class HttpProxy {
    */
   async close(graceMs: number): Promise<void> {
     const closed = this.#server.close();
+    this.#options.tasks.drain();
     for (const exchange of this.#open.all()) exchange.stopIfHeld();
     if (this.#open.size > 0) await this.#idle(graceMs);
+    // First, so that they end with the true reason. Who opened them waits for the writes.
+    void this.#options.tasks.stop();
     for (const exchange of this.#open.all()) exchange.stop();
     if (this.#open.size > 0) await this.#idle(READING_MS);
     clearInterval(this.#toppingUp);
@@ -186,7 +194,7 @@ export class HttpProxy {
       return;
     }
     if (target.kind === 'own') {
-      answerOwn(this.#options, messages, target, (reason) => this.#refuse(messages, reason, agent));
+      this.#answerOwn(messages, target);
       return;
     }
     const upstream = stdio?.upstream ?? this.#options.upstreams.get(target.address);
@@ -195,9 +203,20 @@ export class HttpProxy {
       return;
     }
     if (agent !== undefined) this.#options.roster.take(agent);
+    if (upstream.service !== OTHER_SERVICE || upstream.isStdio) this.#start(messages, target, upstream);
+    else this.#taskRouter.route(messages, target, (call) => this.#start(call, target, upstream));
+  }
+
+  #answerOwn(messages: Messages, target: OwnTarget): void {
+    if (target.path.startsWith(TASKS_PATH)) this.#taskRouter.answer(messages, target);
+    else answerOwn(this.#options, messages, target, (reason) => this.#refuse(messages, reason, target.agent));
+  }
+
+  #start(messages: Messages, target: UpstreamTarget, upstream: Upstream): Exchange {
     const exchange = new Exchange(this.#context, messages, target, upstream);
     this.#open.add(exchange);
     exchange.start(() => this.#ended(exchange));
+    return exchange;
   }
 
   #ended(exchange: Exchange): void {

@@ -8,8 +8,9 @@ import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import type { ViewQuery } from '../views/limits-view.ts';
-import { sendAnswer } from './answer-sender.ts';
+import { sendAnswer, toJsonAnswer } from './answer-sender.ts';
 import { unknownRoute } from './http-refusals.ts';
+import type { OwnTarget } from './target.ts';
 
 /** What the endpoints answer from: JSON-ready data. An agent that is undefined was not named in the path. */
 export interface OwnRoutes {
@@ -28,9 +29,7 @@ export interface OwnRoutes {
 const DECISIONS = '/v1/decisions/';
 const UNKNOWN_DECISION = 'No decision of this id is remembered; older ones are in the decision log.';
 const OWN_PATHS =
-  '/upstream/NAME/..., /v1/about, /v1/limits, /v1/usage, /v1/decisions/ID, and without an agent /v1/top.';
-
-type OwnTarget = { readonly agent: string | undefined; readonly path: string };
+  '/upstream/NAME/..., /v1/about, /v1/limits, /v1/usage, /v1/tasks, /v1/decisions/ID, and without an agent /v1/top.';
 
 /** What the answers are made from. */
 type OwnContext = {
@@ -95,9 +94,5 @@ function viewOf(own: OwnRoutes, { agent, path }: OwnTarget): unknown {
 }
 
 function sendJson(response: ResponseWriter, status: number, body: unknown): void {
-  const headers = [
-    ['content-type', 'application/json'],
-    ['cache-control', 'no-store'],
-  ] as const;
-  sendAnswer(response, { status, headers, body: `${JSON.stringify(body)}\n` });
+  sendAnswer(response, toJsonAnswer(status, body));
 }

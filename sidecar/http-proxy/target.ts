@@ -28,6 +28,9 @@ export type Target =
 /** A request to an upstream. */
 export type UpstreamTarget = Extract<Target, { kind: 'upstream' }>;
 
+/** A request to one of our own endpoints. */
+export type OwnTarget = Extract<Target, { kind: 'own' }>;
+
 /** Whatever the path: they cost nothing, and are sent under the path that the client wrote. */
 const READS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 

@@ -5,6 +5,8 @@ import { Estimator } from '../../core/estimate/estimator.ts';
 import { planPolicySet } from '../../core/policy/plan.ts';
 import { createProvider } from '../../examples/provider/provider.ts';
 import { createClock } from '../../runtime/clock.ts';
+import { createLifecycle } from '../../runtime/lifecycle.ts';
+import { createTelemetry } from '../../runtime/telemetry.ts';
 import { createDecisionIds } from '../../sidecar/call/decision-id.ts';
 import { Governor } from '../../sidecar/call/governor.ts';
 import { HttpProxy } from '../../sidecar/http-proxy/http-proxy.ts';
@@ -14,7 +16,9 @@ import { createModelMeter } from '../../sidecar/meter/model-meter.ts';
 import { readPrices } from '../../sidecar/meter/price-file.ts';
 import { createPriceLookup } from '../../sidecar/meter/price-lookup.ts';
 import { ToolMeter } from '../../sidecar/meter/tool-meter.ts';
+import { createMetrics } from '../../sidecar/metrics.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import { openTasks } from '../../sidecar/tasks/open-tasks.ts';
 import { createUpstream } from '../../sidecar/upstream/upstream.ts';
 import { defaultSettings, WORKLOAD } from '../sidecar/defaults.ts';
 import { SILENT } from '../silent-log.ts';
@@ -33,7 +37,10 @@ export async function startWithoutPolicies(dialect: Dialect): Promise<World> {
     caFile: undefined,
     proxy: undefined,
   });
+  const lifecycle = createLifecycle(clock);
+  const metrics = createMetrics(createTelemetry(clock));
   const proxy = new HttpProxy({
+    ...openTasks(defaultSettings(), undefined, { clock, lifecycle, metrics, log: SILENT }),
     governor,
     clock,
     meter: createModelMeter(
@@ -70,6 +77,7 @@ export async function startWithoutPolicies(dialect: Dialect): Promise<World> {
     },
     close: async () => {
       await proxy.close(0);
+      await lifecycle.stop(0);
       governor.close();
       await upstream.dispatcher.destroy();
       await provider.close();

@@ -73,6 +73,10 @@ describe('the metrics of a process', () => {
     );
     metrics.sharedAsks.at({ outcome: 'granted' }).record(0.002);
     observeProcess(metrics, () => ({ p50Ms: 1, p99Ms: 20, maxMs: 250 }));
+    metrics.openTasks.observe((set) => set({}, 1));
+    metrics.tasksEnded.at({ state: 'failed' }).add(1);
+    metrics.taskWrites.at({ write: 'end', outcome: 'written' }).add(1);
+    metrics.taskWebhooks.at({ outcome: 'delivered' }).add(1);
 
     const families = parsePrometheusText(await telemetry.scrape());
     expect([...families.keys()].toSorted()).toEqual(DEFINITIONS.map(({ name }) => name).toSorted());

@@ -228,3 +228,18 @@ describe('a pod that wants a sidecar', () => {
     expect(decide({ ...asked, namespace: 'enabled' })).toBe(decided);
   });
 });
+
+it('the keys of webhooks go from their Secret to the sidecar alone', () => {
+  const annotations = { 'flyball.dev/task-webhooks': 'http://127.0.0.1:8080/done' };
+  const pod: Pod = { metadata: { name: 'coder', annotations }, spec: { containers: [{ name: 'agent' }] } };
+  const injection = injectSidecar(pod, PLACE, SETTINGS);
+  const { spec } = patched(pod, injection.kind === 'injected' ? injection.patch : []);
+  expect(spec.initContainers?.[0]?.env?.filter(({ name }) => name.includes('WEBHOOK'))).toEqual([
+    { name: 'FLYBALL_TASK_WEBHOOKS', value: 'http://127.0.0.1:8080/done' },
+    {
+      name: 'FLYBALL_TASK_WEBHOOK_KEYS',
+      valueFrom: { secretKeyRef: { name: 'flyball-task-webhook', key: 'keys' } },
+    },
+  ]);
+  expect(JSON.stringify(spec.containers)).not.toContain('WEBHOOK');
+});

@@ -1,0 +1,28 @@
+// The header Prefer (RFC 7240), as far as it is about tasks.
+
+export type Preferences = {
+  /** `respond-async`. */
+  readonly isAsync: boolean;
+  /** `wait=N`; an hour at most. */
+  readonly waitMs: number | undefined;
+  /** The other preferences, for the upstream; '' for none. */
+  readonly others: string;
+};
+
+const MAX_WAIT_MS = 3_600_000;
+
+/** Up to a comma outside of quotes. */
+const PREFERENCE = /(?:[^,"]|"(?:[^"\\]|\\.)*"?)+/g;
+const ASYNC = /^respond-async\s*(?:;|$)/i;
+const WAIT = /^wait\s*=\s*("?)(\d+)\1\s*(?:;|$)/i;
+
+/** What cannot be read is among the others. Of two waits the first counts. */
+export function parsePrefer(header = ''): Preferences {
+  const all = (header.match(PREFERENCE) ?? []).map((each) => each.trim()).filter((each) => each !== '');
+  const [seconds] = all.flatMap((each) => WAIT.exec(each)?.[2] ?? []);
+  return {
+    isAsync: all.some((each) => ASYNC.test(each)),
+    waitMs: seconds === undefined ? undefined : Math.min(Number(seconds) * 1_000, MAX_WAIT_MS),
+    others: all.filter((each) => !ASYNC.test(each) && !WAIT.test(each)).join(', '),
+  };
+}

@@ -1,0 +1,59 @@
+// A call of a plain HTTP tool that asks for a task: `Prefer: respond-async`, or `wait=N`.
+
+import { hash } from 'node:crypto';
+import type { Task } from '../../../core/task/task.ts';
+import { toAcceptedText } from '../../../core/task/task-text.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import { toJsonAnswer } from '../../http-proxy/answer-sender.ts';
+import { fieldValue } from '../../http1/fields.ts';
+import { cleanId } from '../../identity/identity.ts';
+import { toolNamesOf } from '../../protocol/http/tool-names.ts';
+import { hasMcpHeader } from '../../protocol/mcp/headers.ts';
+import type { Answer } from '../../protocol/protocol.ts';
+import { MAX_REQUEST_BYTES, type TaskProtocol, toCallHead, toIdempotency } from '../task-protocol.ts';
+import type { TaskRequest } from '../task-request.ts';
+import { parsePrefer } from './prefer.ts';
+import { toPollHeaders, toProblemAnswer, toView, type ViewContext } from './task-answers.ts';
+
+const TOO_LARGE = `the body of a task may have ${MAX_REQUEST_BYTES} bytes; send less, or leave the header Prefer out`;
+
+export const httpTasks: TaskProtocol = ({ tasks, governor, messages: { request }, target }) => {
+  const { isAsync, waitMs, others } = parsePrefer(fieldValue(request.fields, 'prefer'));
+  if ((!isAsync && waitMs === undefined) || hasMcpHeader(request.fields)) return undefined;
+  const names = toolNamesOf(target.path) ?? [];
+  const terms = governor.longRunningOf(names);
+  if (terms === undefined) return undefined;
+  const key = fieldValue(request.fields, 'idempotency-key')?.replace(/^"(.*)"$/, '$1');
+  const toRequest = (body: Buffer | undefined): TaskRequest => {
+    if (body === undefined) throw new Problem('TOO_LARGE', TOO_LARGE);
+    return {
+      // The other segments of its path may be arguments.
+      tool: cleanId(names.find((name) => governor.longRunningOf([name]) !== undefined)),
+      ttlMs: terms.resultTtlMs,
+      waitMs: waitMs ?? terms.afterMs,
+      head: toCallHead(request, others),
+      body,
+      idempotency: toIdempotency(
+        key,
+        () => `${request.method} ${target.pathAndQuery} ${hash('sha256', body)}`,
+      ),
+      toAccepted: (task) => toAccepted({ tasks, agent: target.agent }, task),
+      toOutcome: (response) => ({
+        state: response.status < 400 ? 'succeeded' : 'tool_failed',
+        executed: true,
+        response,
+      }),
+    };
+  };
+  return (body) => ({ kind: 'submit', toRequest: () => toRequest(body), toProblemAnswer });
+};
+
+function toAccepted(context: ViewContext, task: Task): Answer {
+  const view = toView(context, task);
+  return toJsonAnswer(202, { task: view, forModel: toAcceptedText(task, context.tasks.clock.wallMs()) }, [
+    ['location', view.links.self],
+    ['preference-applied', 'respond-async'],
+    ['flyball-task', task.id],
+    ...toPollHeaders(view),
+  ]);
+}

@@ -1,0 +1,65 @@
+// Tasks and their problems as plain HTTP shows them.
+
+import { isUtf8 } from 'node:buffer';
+import { isOpen, type ResultHead, type Task } from '../../../core/task/task.ts';
+import { pollIntervalMs, toStatusMessage } from '../../../core/task/task-text.ts';
+import { STATUS_CODES } from '../../../runtime/node-http.ts';
+import type { Problem } from '../../../runtime/problem.ts';
+import type { Answer } from '../../protocol/protocol.ts';
+import type { Tasks } from '../tasks.ts';
+
+export const TASKS_PATH = '/v1/tasks';
+
+/** `agent` is the one that the path of the request names. */
+export type ViewContext = { readonly tasks: Tasks; readonly agent: string | undefined };
+
+/** `body` is that of its result; it is shown where it is text. */
+export function toView({ tasks, agent }: ViewContext, task: Task, body?: Buffer) {
+  const { isDurable } = tasks.records.storage;
+  const self = `${agent === undefined ? '' : `/@${agent}`}${TASKS_PATH}/${task.id}`;
+  return {
+    taskId: task.id,
+    status: task.state,
+    statusMessage: toStatusMessage(task, isDurable),
+    upstream: task.upstream,
+    tool: task.tool,
+    durable: isDurable,
+    createdAt: new Date(task.createdMs).toISOString(),
+    lastUpdatedAt: new Date(task.updatedMs).toISOString(),
+    ttlMs: task.ttlMs,
+    pollIntervalMs: isOpen(task) ? pollIntervalMs(task, tasks.clock.wallMs()) : undefined,
+    executed: isOpen(task) ? undefined : task.executed,
+    reason: task.reason,
+    result: task.result && toResultView(task.result, body),
+    links: { self, events: `${self}:subscribe`, cancel: `${self}:cancel`, result: `${self}/result` },
+  };
+}
+
+export type TaskView = ReturnType<typeof toView>;
+
+function toResultView({ status, fields, bytes }: ResultHead, body: Buffer | undefined) {
+  const headers = Object.fromEntries(
+    fields.flatMap((name, at) => (at % 2 === 0 ? [[name, fields[at + 1]] as const] : [])),
+  );
+  return { status, headers, bytes, body: body !== undefined && isUtf8(body) ? body.toString() : undefined };
+}
+
+/** When to look again, of a task that is open. */
+export function toPollHeaders({ pollIntervalMs: intervalMs }: TaskView): Answer['headers'] {
+  return intervalMs === undefined ? [] : [['retry-after', String(intervalMs / 1_000)]];
+}
+
+export function toProblemAnswer({ meaning, message: detail }: Problem): Answer {
+  const status = meaning.httpStatus;
+  return {
+    status,
+    headers: [
+      ['content-type', 'application/problem+json'],
+      ['cache-control', 'no-store'],
+      ['flyball-origin', 'flyball'],
+      ...(meaning.retryable ? [['retry-after', '5'] as const] : []),
+      ...(status === 401 ? [['www-authenticate', 'Flyball'] as const] : []),
+    ],
+    body: `${JSON.stringify({ title: STATUS_CODES[status], status, detail })}\n`,
+  };
+}

@@ -1,0 +1,130 @@
+// A response that is written to memory, so that its call needs no connection.
+
+import { NO_BYTES } from '../http1/body-piece.ts';
+import { type Fields, NO_FIELDS } from '../http1/fields.ts';
+import type { ResponseWriter } from '../http1/request-handler.ts';
+
+export const MAX_RESULT_BYTES = 8 * 2 ** 20;
+
+/** What the requests and responses of all open tasks may still take. */
+export type MemoryBudget = { freeBytes: number };
+
+/** Who makes the call. */
+export type ResponseListener = {
+  /** The response is too large to be kept. Returns where all of it goes instead; undefined = nowhere. */
+  overflowed(): ResponseWriter | undefined;
+  /** Once. */
+  ended(how: 'whole' | 'too-large' | 'broken'): void;
+};
+
+export class KeptResponse implements ResponseWriter {
+  keepsAlive = true;
+  status = 0;
+  fields = NO_FIELDS;
+  readonly #budget: MemoryBudget;
+  readonly #listener: ResponseListener;
+  readonly #listeners = new Map<'close' | 'drain', () => void>();
+  #reason: string | undefined;
+  #trailers = NO_FIELDS;
+  #buffer = NO_BYTES;
+  #length = 0;
+  #relay: ResponseWriter | undefined;
+  #state: 'keeping' | 'too-large' | 'ended' = 'keeping';
+
+  constructor(budget: MemoryBudget, listener: ResponseListener) {
+    this.#budget = budget;
+    this.#listener = listener;
+  }
+
+  get hasBegun(): boolean {
+    return this.status !== 0;
+  }
+
+  get isBehind(): boolean {
+    return this.#relay?.isBehind === true;
+  }
+
+  get body(): Buffer {
+    return this.#buffer.subarray(0, this.#length);
+  }
+
+  on(event: 'close' | 'drain', listener: () => void): void {
+    this.#listeners.set(event, listener);
+  }
+
+  inform(): void {}
+
+  flushHead(): void {}
+
+  begin(status: number, fields: Fields, reason?: string): void {
+    this.status = status;
+    this.fields = fields;
+    this.#reason = reason;
+  }
+
+  write(data: Buffer): void {
+    if (this.#state === 'keeping' && !this.#makeRoom(this.#length + data.length)) this.#overflow();
+    if (this.#state === 'keeping') this.#length += data.copy(this.#buffer, this.#length);
+    else this.#relay?.write(data);
+  }
+
+  end(data: Buffer, trailers = NO_FIELDS): void {
+    this.write(data);
+    this.#trailers = trailers;
+    this.#relay?.end(NO_BYTES, trailers);
+    this.#end(this.#state === 'keeping' ? 'whole' : 'too-large');
+  }
+
+  destroy(): void {
+    this.#relay?.destroy();
+    this.#end('broken');
+  }
+
+  /** Notifies its writer now that nobody reads it any more. */
+  close(): void {
+    const listener = this.#listeners.get('close');
+    this.#listeners.clear();
+    listener?.();
+  }
+
+  /** Sends a whole response on, as it was written. */
+  sendTo(response: ResponseWriter): void {
+    response.begin(this.status, this.fields, this.#reason);
+    response.end(this.body, this.#trailers);
+  }
+
+  /** Gives its bytes back to the budget. Once, after its end. */
+  release(): void {
+    this.#budget.freeBytes += this.#buffer.length;
+  }
+
+  #makeRoom(length: number): boolean {
+    const before = this.#buffer.length;
+    if (length <= before) return true;
+    const size = Math.min(Math.max(length, 2 * before), MAX_RESULT_BYTES, before + this.#budget.freeBytes);
+    if (size < length) return false;
+    this.#budget.freeBytes -= size - before;
+    this.#buffer = Buffer.concat([this.body], size);
+    return true;
+  }
+
+  #overflow(): void {
+    this.#state = 'too-large';
+    this.#relay = this.#listener.overflowed();
+    this.#relay?.on('drain', () => this.#listeners.get('drain')?.());
+    this.#relay?.on('close', () => this.#end('broken'));
+    this.#relay?.begin(this.status, this.fields, this.#reason);
+    this.#relay?.write(this.body);
+  }
+
+  #end(how: 'whole' | 'too-large' | 'broken'): void {
+    if (this.#state === 'ended') return;
+    this.#state = 'ended';
+    this.#relay = undefined;
+    // A response never closes from within one of its methods.
+    queueMicrotask(() => {
+      this.close();
+      this.#listener.ended(how);
+    });
+  }
+}

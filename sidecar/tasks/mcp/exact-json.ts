@@ -1,0 +1,40 @@
+// JSON that is changed and written again without rounding its numbers: ids and amounts have more digits than a double.
+
+import { isMap } from '../../../core/policy/finding.ts';
+import { readJson } from '../../protocol/http/json-body.ts';
+
+export type JsonMap = Record<string, unknown>;
+
+/** Node has these; the types of ES2023 do not. */
+const ExactJson = JSON as unknown as {
+  parse(text: string, revive: (key: string, value: unknown, context: { source: string }) => unknown): unknown;
+  rawJSON(text: string): unknown;
+  isRawJSON(value: unknown): boolean;
+};
+
+/** Undefined unless the bytes are a JSON object within the bounds of `readJson`. */
+export function parseExact(bytes: Buffer): JsonMap | undefined {
+  // A reviver overflows the stack on deeply nested lists.
+  if (readJson(bytes) === undefined) return undefined;
+  return mapAt(
+    ExactJson.parse(new TextDecoder().decode(bytes), (_, value, { source }) =>
+      typeof value === 'number' && String(value) !== source ? ExactJson.rawJSON(source) : value,
+    ),
+  );
+}
+
+/** The object at this path of keys; undefined where there is none. */
+export function mapAt(value: unknown, ...[key, ...rest]: readonly string[]): JsonMap | undefined {
+  if (!isMap(value) || ExactJson.isRawJSON(value)) return undefined;
+  return key === undefined ? value : mapAt(value[key], ...rest);
+}
+
+/** The object as `edit` leaves it. The same bytes where they are no object, or nothing was changed. Never throws. */
+export function editJson(bytes: Buffer, edit: (json: JsonMap) => void): Buffer {
+  const json = parseExact(bytes);
+  if (json === undefined) return bytes;
+  const before = JSON.stringify(json);
+  edit(json);
+  const after = JSON.stringify(json);
+  return after === before ? bytes : Buffer.from(after);
+}

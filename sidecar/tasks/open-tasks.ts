@@ -1,0 +1,55 @@
+// The tasks of one sidecar, put together.
+
+import { randomUUID } from 'node:crypto';
+import { SWEEP_MS } from '../../core/task/task-store.ts';
+import type { Lifecycle } from '../../runtime/lifecycle.ts';
+import { Problem } from '../../runtime/problem.ts';
+import type { SidecarSettings } from '../settings.ts';
+import { SqliteTaskStore } from './store/sqlite-task-store.ts';
+import { type RecordsContext, TaskRecords, type TaskStorage } from './store/task-records.ts';
+import { Tasks } from './tasks.ts';
+import { Webhooks } from './webhooks.ts';
+
+export type OpenedTasks = {
+  readonly tasks: Tasks;
+  /** The URLs that a caller may name. */
+  readonly callbacks: readonly string[];
+};
+
+/** Time for the last writes and webhooks. */
+const CLOSE_GRACE_MS = 1_000;
+
+/** It is stored with each task. */
+const MAX_URL_LENGTH = 512;
+
+/** `shared` is the storage of the control plane, where there is one. Throws a Problem (INVALID) about the settings of webhooks. */
+export function openTasks(
+  { state, namespace, taskWebhooks = [], taskWebhookKeys: keys }: SidecarSettings,
+  shared: TaskStorage | undefined,
+  context: RecordsContext & { readonly lifecycle: Lifecycle },
+): OpenedTasks {
+  const { clock, lifecycle, metrics } = context;
+  const callbacks = taskWebhooks.map(({ href }) => href);
+  if (callbacks.length > 0 && keys === undefined)
+    throw new Problem('INVALID', '--task-webhook needs a key to sign with: set FLYBALL_TASK_WEBHOOK_KEYS');
+  if (callbacks.some(({ length }) => length > MAX_URL_LENGTH))
+    throw new Problem('INVALID', `a URL of --task-webhook is longer than ${MAX_URL_LENGTH} characters`);
+  const store = new SqliteTaskStore(state, clock);
+  lifecycle.onStop('task store', () => store.close(), 0);
+  const own = { store, worker: { place: 'local', instance: randomUUID() }, isDurable: state !== undefined };
+  const records = new TaskRecords(shared ?? own, context);
+  const tasks = new Tasks(records, clock);
+  metrics.openTasks.observe((set) => set({}, tasks.open));
+  const webhooks = keys && new Webhooks(tasks, { ...context, callbacks, keys, namespace });
+  const sweep = (): void =>
+    void Promise.all([store.sweep(), webhooks?.sweep()]).catch((error: unknown) => records.warn(error));
+  const sweeper = setInterval(sweep, SWEEP_MS).unref();
+  sweep();
+  const close = async (): Promise<void> => {
+    clearInterval(sweeper);
+    await tasks.stop();
+    await webhooks?.idle();
+  };
+  lifecycle.onStop('tasks', close, CLOSE_GRACE_MS);
+  return { tasks, callbacks };
+}

@@ -1,0 +1,162 @@
+// A task that this process runs: from its first write until its end is stored. Its caller gets the response if that comes in time,
+// and else the task.
+
+import { end, isOpen, type ResultHead, renew, type Task } from '../../core/task/task.ts';
+import type { StoredTask } from '../../core/task/task-store.ts';
+import { sendAnswer } from '../http-proxy/answer-sender.ts';
+import { fieldValue } from '../http1/fields.ts';
+import type { Messages, ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
+import type { KeptResponse } from './kept-response.ts';
+import type { TaskRecords } from './store/task-records.ts';
+import { TaskCall, type TaskCallContext } from './task-call.ts';
+import type { Outcome } from './task-request.ts';
+
+export type RunningContext = TaskCallContext & {
+  readonly records: TaskRecords;
+  /** Nothing is left to do. Once. */
+  done(): void;
+};
+
+/** Between two looks at what is to be stored. */
+const SAVE_MS = 1_000;
+
+/** The headers of a result that are stored: no cookie is. */
+const STORED_FIELDS = ['content-type', 'content-encoding', 'location', 'flyball-decision'];
+const MAX_FIELD_LENGTH = 512;
+
+export class RunningTask {
+  readonly #context: RunningContext;
+  readonly #call: TaskCall;
+  readonly #saver = setInterval(() => void this.save(), SAVE_MS).unref();
+  #stored: StoredTask;
+  /** Until it is answered, or has left. */
+  #caller: ResponseWriter | undefined;
+  #callerTimer: NodeJS.Timeout | undefined;
+  #isAcknowledged = false;
+  #outcome: Outcome | undefined;
+  #saving: Promise<void> | undefined;
+  #isDone = false;
+
+  constructor(context: RunningContext, stored: StoredTask) {
+    this.#context = context;
+    this.#stored = stored;
+    this.#call = new TaskCall(context, {
+      overflowed: () => this.#takeCaller(),
+      queued: (waitMs) => this.#queued(waitMs),
+      ended: (outcome, whole) => void this.#ended(outcome, whole),
+    });
+  }
+
+  /** As it stands here. An end shows only once it is stored. */
+  get task(): Task {
+    const { task } = this.#stored;
+    return isOpen(task) ? { ...task, state: this.#call.state } : task;
+  }
+
+  /** Makes the call. To be called once. */
+  start({ response, connection }: Messages): void {
+    const { waitMs } = this.#context.request;
+    if (!connection.isOpen) {
+      this.#call.abort({ state: 'cancelled' });
+      return;
+    }
+    this.#caller = response;
+    response.on('close', () => this.#callerLeft());
+    this.#call.start();
+    if (waitMs === 'never') this.#acknowledge();
+    // Behind a denial that comes at once, and sooner than any timer.
+    else if (waitMs === 0) queueMicrotask(() => this.#acknowledge());
+    else this.#callerTimer = setTimeout(() => this.#acknowledge(), waitMs);
+  }
+
+  /** Ends its call, unless that has ended, and tries to store the end. */
+  abort(ending: Pick<Outcome, 'state' | 'reason'>): Promise<void> {
+    this.#acknowledge();
+    this.#call.abort(ending);
+    return this.save();
+  }
+
+  /** Stores what has changed. Never rejects: what fails is logged by the records, and tried again. */
+  save(): Promise<void> {
+    this.#saving ??= this.#write()
+      .catch(() => undefined)
+      .finally(() => {
+        this.#saving = undefined;
+      });
+    return this.#saving;
+  }
+
+  #takeCaller(): ResponseWriter | undefined {
+    const caller = this.#caller;
+    this.#caller = undefined;
+    clearTimeout(this.#callerTimer);
+    return caller;
+  }
+
+  #acknowledge(): void {
+    const caller = this.#takeCaller();
+    if (caller === undefined) return;
+    this.#isAcknowledged = true;
+    sendAnswer(caller, this.#context.request.toAccepted(this.task));
+  }
+
+  /** A caller with an idempotency key may come back for it. */
+  #callerLeft(): void {
+    if (this.#takeCaller() !== undefined && this.#context.request.idempotency === undefined)
+      this.#call.abort({ state: 'cancelled' });
+  }
+
+  #queued(limitWaitMs: number): void {
+    const { waitMs } = this.#context.request;
+    if (waitMs === 'never' || limitWaitMs >= waitMs) this.#acknowledge();
+  }
+
+  async #ended(outcome: Outcome, whole: KeptResponse | undefined): Promise<void> {
+    this.#outcome = outcome;
+    const caller = this.#takeCaller();
+    // Stored first: a repeat that follows the response must find the end.
+    if (this.#context.request.idempotency !== undefined) await this.save();
+    if (whole === undefined) caller?.destroy();
+    else if (caller !== undefined) whole.sendTo(caller);
+    await this.save();
+  }
+
+  async #write(): Promise<void> {
+    const { records } = this.#context;
+    if (this.#outcome === undefined)
+      this.#take(
+        await records.change('renew', this.#stored, (task, nowMs) => renew(task, this.#call.state, nowMs)),
+      );
+    if (this.#outcome !== undefined && !this.#isDone) this.#take(await this.#writeEnd(this.#outcome));
+  }
+
+  async #writeEnd({ response, ...outcome }: Outcome): Promise<StoredTask | undefined> {
+    const { records, request } = this.#context;
+    // The key of a call that was not made is free again.
+    const isKeyUsed = request.idempotency !== undefined && outcome.executed !== false;
+    const isNeeded = this.#isAcknowledged || this.#stored.task.isReplayed || isKeyUsed;
+    if (!isNeeded && (await records.write('remove', this.#stored)) !== undefined) return undefined;
+    const ending = { ...outcome, result: response && toResultHead(response) };
+    return records.change('end', this.#stored, (task, nowMs) => end(task, ending, nowMs), response?.body);
+  }
+
+  #take(stored: StoredTask | undefined): void {
+    this.#stored = stored ?? this.#stored;
+    if (stored !== undefined && isOpen(stored.task)) return;
+    this.#isDone = true;
+    clearInterval(this.#saver);
+    // Another sidecar may have ended it.
+    this.#acknowledge();
+    this.#call.abort({ state: 'cancelled' });
+    this.#call.release();
+    this.#context.done();
+  }
+}
+
+function toResultHead({ status, fields, body }: WholeResponse): ResultHead {
+  const stored = STORED_FIELDS.flatMap((name) => {
+    const value = fieldValue(fields, name);
+    return value === undefined || JSON.stringify(value).length > MAX_FIELD_LENGTH ? [] : [name, value];
+  });
+  return { status, fields: stored, bytes: body.length };
+}

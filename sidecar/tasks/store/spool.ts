@@ -1,0 +1,30 @@
+// Results that the store does not take. They stay in the memory of their worker until they expire or newer ones need the room.
+
+const MAX_BYTES = 32 * 2 ** 20;
+
+export class Spool {
+  /** By task id, the oldest first. */
+  readonly #kept = new Map<string, { readonly body: Buffer; readonly expiry: NodeJS.Timeout }>();
+  #bytes = 0;
+
+  get(id: string): Buffer | undefined {
+    return this.#kept.get(id)?.body;
+  }
+
+  keep(id: string, body: Buffer, ttlMs: number): void {
+    this.#drop(id);
+    this.#kept.set(id, { body, expiry: setTimeout(() => this.#drop(id), ttlMs).unref() });
+    this.#bytes += body.length;
+    for (const oldest of this.#kept.keys()) {
+      if (this.#bytes <= MAX_BYTES) return;
+      this.#drop(oldest);
+    }
+  }
+
+  #drop(id: string): void {
+    const kept = this.#kept.get(id);
+    clearTimeout(kept?.expiry);
+    this.#bytes -= kept?.body.length ?? 0;
+    this.#kept.delete(id);
+  }
+}

@@ -1,0 +1,153 @@
+// The tasks of a sidecar without a control plane: in `tasks.db` of its state directory, or in memory. A write is one statement, and
+// on the disk before it returns. Nothing is opened before there is a task.
+
+import { appendFileSync, existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { DatabaseSync, SQLInputValue, SQLOutputValue } from 'node:sqlite';
+import { parseTask } from '../../../core/task/parse-task.ts';
+import { retentionOf, type Task, type TaskKey } from '../../../core/task/task.ts';
+import {
+  type DueQuery,
+  fits,
+  isDue,
+  NAMESPACE_BOUNDS,
+  newest,
+  type StoredTask,
+  type TaskStore,
+} from '../../../core/task/task-store.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { Problem } from '../../../runtime/problem.ts';
+
+const FORMAT = 1;
+
+/** A row that is replaced gets a revision that no row ever had. */
+const SCHEMA = `
+  PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA secure_delete = ON;
+  CREATE TABLE IF NOT EXISTS task (
+    revision INTEGER PRIMARY KEY AUTOINCREMENT,
+    caller TEXT NOT NULL,
+    id TEXT NOT NULL,
+    json TEXT NOT NULL,
+    body BLOB,
+    UNIQUE (caller, id)
+  ) STRICT;
+  CREATE INDEX IF NOT EXISTS task_bytes ON task (length(body));
+  PRAGMA user_version = ${FORMAT};
+`;
+
+const REPLACE = `
+  REPLACE INTO task (caller, id, json, body)
+  VALUES (?, ?, ?, coalesce(?, (SELECT body FROM task WHERE revision = ?))) RETURNING revision
+`;
+
+const OF_KEY = 'caller = ? AND id = ?';
+
+export class SqliteTaskStore implements TaskStore {
+  readonly #file: string | undefined;
+  readonly #clock: Clock;
+  #database: DatabaseSync | undefined;
+  #hasTasks: boolean;
+
+  /** `directory` exists, and is of this process alone; undefined = in memory. */
+  constructor(directory: string | undefined, clock: Clock) {
+    this.#file = directory && join(directory, 'tasks.db');
+    this.#clock = clock;
+    this.#hasTasks = this.#file !== undefined && existsSync(this.#file);
+  }
+
+  async get({ caller, id }: TaskKey): Promise<StoredTask | undefined> {
+    return this.#select(OF_KEY, caller, id)[0];
+  }
+
+  async body({ caller, id }: TaskKey): Promise<Uint8Array | undefined> {
+    const [row] = this.#run(`SELECT body FROM task WHERE ${OF_KEY}`, caller, id);
+    return row?.body instanceof Uint8Array ? row.body : undefined;
+  }
+
+  async list(caller: string): Promise<readonly StoredTask[]> {
+    return newest(this.#select('caller = ?', caller));
+  }
+
+  async due(query: DueQuery): Promise<readonly StoredTask[]> {
+    const nowMs = this.#clock.wallMs();
+    return newest(
+      this.#select(`json ->> 'callback' NOT NULL`).filter(({ task }) => isDue(task, query, nowMs)),
+    );
+  }
+
+  async put(task: Task, revision: number, body?: Uint8Array): Promise<number | undefined> {
+    this.#hasTasks = true;
+    const { caller, id } = task;
+    const [stored] = this.#run(`SELECT revision FROM task WHERE ${OF_KEY}`, caller, id);
+    if ((stored?.revision ?? 0) !== revision) return undefined;
+    const [size] = this.#run('SELECT count(*) AS tasks, total(length(body)) AS bytes FROM task');
+    const used = { tasks: Number(size?.tasks), bytes: Number(size?.bytes) };
+    if (!fits(used, { tasks: revision === 0 ? 1 : 0, bytes: body?.length ?? 0 }, NAMESPACE_BOUNDS))
+      throw new Problem(
+        'EXHAUSTED',
+        'the store of tasks is full; wait until some expire, or lower resultTTL',
+      );
+    return Number(this.#run(REPLACE, caller, id, JSON.stringify(task), body ?? null, revision)[0]?.revision);
+  }
+
+  async remove({ caller, id }: TaskKey, revision: number): Promise<boolean> {
+    return (
+      this.#run(`DELETE FROM task WHERE ${OF_KEY} AND revision = ? RETURNING id`, caller, id, revision)
+        .length > 0
+    );
+  }
+
+  /** Deletes what has expired. */
+  async sweep(): Promise<void> {
+    const nowMs = this.#clock.wallMs();
+    // No task expires before this, and reading all of them would delay calls.
+    const old = this.#select(`(json ->> 'updatedMs') + (json ->> 'ttlMs') <= ?`, nowMs);
+    const revisionsOf = (retention: 'expired' | 'gone'): string =>
+      old.flatMap(({ task, revision }) => (retentionOf(task, nowMs) === retention ? revision : [])).join();
+    this.#run(`UPDATE task SET body = NULL WHERE body NOT NULL AND revision IN (${revisionsOf('expired')})`);
+    this.#run(`DELETE FROM task WHERE revision IN (${revisionsOf('gone')})`);
+  }
+
+  close(): void {
+    this.#database?.close();
+  }
+
+  #select(condition: string, ...values: SQLInputValue[]): StoredTask[] {
+    return this.#run(`SELECT json, revision FROM task WHERE ${condition}`, ...values).flatMap((row) => {
+      const task = parseTask(String(row.json));
+      return task === undefined ? [] : { task, revision: Number(row.revision) };
+    });
+  }
+
+  #run(statement: string, ...values: SQLInputValue[]): Record<string, SQLOutputValue>[] {
+    if (!this.#hasTasks) return [];
+    try {
+      this.#database ??= open(this.#file);
+      return this.#database.prepare(statement).all(...values);
+    } catch (error) {
+      const why = error instanceof Error ? error.message : 'unknown error';
+      const fix = 'check its disk, or move the file away and restart: its tasks are then lost';
+      throw new Problem(
+        'UNAVAILABLE',
+        `tasks.db in the state directory cannot be used (${why}); ${fix}`,
+        error,
+      );
+    }
+  }
+}
+
+function open(file: string | undefined): DatabaseSync {
+  // SQLite gives its log the mode of the file.
+  if (file !== undefined) appendFileSync(file, '', { mode: 0o600 });
+  const database = new (process.getBuiltinModule('node:sqlite').DatabaseSync)(file ?? ':memory:');
+  try {
+    database.exec('PRAGMA locking_mode = EXCLUSIVE');
+    const format = Number(database.prepare('PRAGMA user_version').get()?.user_version);
+    if (format > FORMAT) throw new Error(`a newer flyball wrote it, in format ${format}`);
+    database.exec(SCHEMA);
+    return database;
+  } catch (error) {
+    database.close();
+    throw error;
+  }
+}

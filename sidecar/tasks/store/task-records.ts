@@ -1,0 +1,128 @@
+// The stored tasks as one sidecar reads and changes them. Every change is a compare-and-set, so any number of sidecars may try one.
+
+import { EventEmitter } from 'node:events';
+import {
+  end,
+  FINAL_STATES,
+  isAbandoned,
+  type Task,
+  type TaskWrite,
+  WORKER_LOST,
+  type WorkerId,
+} from '../../../core/task/task.ts';
+import type { StoredTask, TaskStore } from '../../../core/task/task-store.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { toProblem } from '../../../runtime/problem.ts';
+import { NO_BYTES } from '../../http1/body-piece.ts';
+import type { Metrics } from '../../metrics.ts';
+import { Spool } from './spool.ts';
+
+/** A store, and who this process is to it. */
+export type TaskStorage = {
+  readonly store: TaskStore;
+  readonly worker: WorkerId;
+  /** Its tasks persist across restarts. */
+  readonly isDurable: boolean;
+};
+
+export type RecordsContext = { readonly clock: Clock; readonly log: Log; readonly metrics: Metrics };
+
+/** One of core/task/task.ts. */
+type Change = (task: Task, nowMs: number) => Task | undefined;
+
+const WARNING_GAP_MS = 60_000;
+
+/** Methods reject as those of the store do. */
+export class TaskRecords {
+  readonly storage: TaskStorage;
+  /** Of what this process writes: `ended`, and each change under the id of its task. */
+  readonly events = new EventEmitter<Record<string, [StoredTask]>>().setMaxListeners(0);
+  readonly #context: RecordsContext;
+  readonly #spool = new Spool();
+  #warnedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(storage: TaskStorage, context: RecordsContext) {
+    this.storage = storage;
+    this.#context = context;
+  }
+
+  /** Writes a task in place of this revision, or removes that. Undefined where somebody else wrote first. All writes pass here. */
+  async write(write: TaskWrite, next: StoredTask, body?: Buffer): Promise<StoredTask | undefined> {
+    const { metrics } = this.#context;
+    try {
+      const written = await (write === 'remove' ? this.#remove(next) : this.#put(next, body));
+      metrics.taskWrites.at({ write, outcome: written === undefined ? 'conflict' : 'written' }).add(1);
+      return written;
+    } catch (error) {
+      metrics.taskWrites.at({ write, outcome: 'failed' }).add(1);
+      this.warn(error);
+      throw error;
+    }
+  }
+
+  /** Applies a change to the newest state of a task. Resolves to what is stored then; undefined where the task is gone. */
+  async change(
+    write: TaskWrite,
+    known: StoredTask,
+    change: Change,
+    body?: Buffer,
+  ): Promise<StoredTask | undefined> {
+    const task = change(known.task, this.#context.clock.wallMs());
+    if (task === undefined) return known;
+    const written = await this.write(write, { task, revision: known.revision }, body);
+    if (written !== undefined) {
+      this.#announce(write, written);
+      return written;
+    }
+    const stored = await this.storage.store.get(task);
+    // Its idempotency key may name a later task by now.
+    return stored?.task.createdMs === task.createdMs ? this.change(write, stored, change, body) : undefined;
+  }
+
+  /** Ends the task if its worker is dead. */
+  failIfLost(stored: StoredTask): Promise<StoredTask | undefined> {
+    return this.change('end', stored, (task, nowMs) =>
+      isAbandoned(task, this.storage.worker, nowMs) ? end(task, WORKER_LOST, nowMs) : undefined,
+    );
+  }
+
+  /** The body of its result; undefined where it has none, or none that this process can reach. */
+  async body(task: Task): Promise<Buffer | undefined> {
+    if (task.result === undefined) return undefined;
+    if (task.result.bytes === 0) return NO_BYTES;
+    const body = this.#spool.get(task.id) ?? (await this.storage.store.body(task));
+    return body && Buffer.from(body.buffer, body.byteOffset, body.length);
+  }
+
+  /** Logs a failure of the store, one a minute at most. */
+  warn(error: unknown): void {
+    const { clock, log } = this.#context;
+    if (clock.nowMs() - this.#warnedMs < WARNING_GAP_MS) return;
+    this.#warnedMs = clock.nowMs();
+    log.warn('the store of tasks failed', { error });
+  }
+
+  async #put({ task, revision }: StoredTask, body?: Buffer): Promise<StoredTask | undefined> {
+    try {
+      const written = await this.storage.store.put(task, revision, body);
+      return written === undefined ? undefined : { task, revision: written };
+    } catch (error) {
+      if (body === undefined || toProblem(error).code !== 'EXHAUSTED') throw error;
+      this.#spool.keep(task.id, body, task.ttlMs);
+      return this.#put({ task, revision });
+    }
+  }
+
+  async #remove(stored: StoredTask): Promise<StoredTask | undefined> {
+    return (await this.storage.store.remove(stored.task, stored.revision)) ? stored : undefined;
+  }
+
+  #announce(write: TaskWrite, written: StoredTask): void {
+    this.events.emit(written.task.id, written);
+    const state = FINAL_STATES.find((final) => final === written.task.state);
+    if (write !== 'end' || state === undefined) return;
+    this.#context.metrics.tasksEnded.at({ state }).add(1);
+    this.events.emit('ended', written);
+  }
+}

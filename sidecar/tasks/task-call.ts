@@ -1,0 +1,124 @@
+// The call of a task: an ordinary one that is answered to memory. While its limits announce a wait, it is made again after that wait.
+
+import type { Refusal } from '../../core/refusal.ts';
+import { executedOf } from '../../core/signal/deny-class.ts';
+import type { OpenState } from '../../core/task/task.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { IncomingBody } from '../http1/incoming-body.ts';
+import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
+import { KeptResponse, type MemoryBudget, type ResponseListener } from './kept-response.ts';
+import type { Outcome, StartCall, StartedCall, TaskRequest } from './task-request.ts';
+
+export type TaskCallContext = {
+  readonly request: TaskRequest;
+  readonly startCall: StartCall;
+  /** By which its limits know it again, so that it keeps its place in their queue. */
+  readonly connection: Messages['connection'];
+  readonly budget: MemoryBudget;
+  readonly clock: Clock;
+};
+
+export type CallListener = Pick<ResponseListener, 'overflowed'> & {
+  /** It was denied, and is made again after this time. */
+  queued(waitMs: number): void;
+  /** Once. `whole` is what a caller without a task would have got. */
+  ended(outcome: Outcome, whole?: KeptResponse): void;
+};
+
+const WITHOUT_RESULT: Readonly<Record<'too-large' | 'broken', Outcome>> = {
+  'too-large': { state: 'failed', executed: true, reason: 'RESULT_TOO_LARGE' },
+  broken: { state: 'failed', executed: null, reason: 'UPSTREAM_BROKEN' },
+};
+
+const NO_CONNECTION = { askForBody: () => undefined, adjustFlow: () => undefined };
+const NO_LISTENER: ResponseListener = { overflowed: () => undefined, ended: () => undefined };
+
+export class TaskCall {
+  readonly #context: TaskCallContext;
+  readonly #listener: CallListener;
+  readonly #lastStartMs: number;
+  #response: KeptResponse | undefined;
+  /** Undefined between attempts. */
+  #call: StartedCall | undefined;
+  #retry: NodeJS.Timeout | undefined;
+  #hasEnded = false;
+
+  constructor(context: TaskCallContext, listener: CallListener) {
+    this.#context = context;
+    this.#listener = listener;
+    this.#lastStartMs = context.clock.nowMs() + context.request.ttlMs;
+  }
+
+  get state(): OpenState {
+    return this.#call === undefined || this.#call.isHeld ? 'queued' : 'running';
+  }
+
+  start(): void {
+    this.release();
+    const response: KeptResponse = new KeptResponse(this.#context.budget, {
+      overflowed: () => this.#listener.overflowed(),
+      ended: (how) => (how === 'whole' ? this.#answered(response) : this.#end(WITHOUT_RESULT[how])),
+    });
+    this.#response = response;
+    this.#call = this.#send(this.#context.request.body, response);
+  }
+
+  /** Ends it now, unless it has ended. */
+  abort(ending: Pick<Outcome, 'state' | 'reason'>): void {
+    if (this.#hasEnded) return;
+    const { cancellation } = this.#context.request;
+    const wasSent = this.state === 'running';
+    clearTimeout(this.#retry);
+    this.#response?.destroy();
+    // At once: a held call could still be allowed in this turn, and is said not to have run.
+    if (!wasSent) this.#response?.close();
+    if (wasSent && ending.state === 'cancelled' && cancellation !== undefined)
+      this.#send(cancellation, new KeptResponse({ freeBytes: 0 }, NO_LISTENER));
+    this.#end({ ...ending, executed: wasSent ? null : false });
+  }
+
+  /** Gives back the memory of its response. */
+  release(): void {
+    this.#response?.release();
+  }
+
+  #send(bytes: Buffer, response: ResponseWriter): StartedCall {
+    const { request, startCall, connection } = this.#context;
+    const head = { ...request.head, framing: bytes.length, expectation: undefined };
+    const body = new IncomingBody(head, NO_CONNECTION);
+    body.push(bytes, true);
+    return startCall({ request: head, body, response, connection });
+  }
+
+  #answered(response: KeptResponse): void {
+    if (this.#hasEnded) return;
+    const refusal = this.#call?.refusal;
+    if (refusal !== undefined && this.#waitsFor(refusal)) {
+      this.#call = undefined;
+      this.#retry = setTimeout(() => this.start(), refusal.waitMs);
+      this.#listener.queued(refusal.waitMs);
+      return;
+    }
+    const outcome = this.#context.request.toOutcome(response);
+    this.#end({ ...outcome, ...(refusal && toDenied(refusal)) }, response);
+  }
+
+  /** Only a call that reached no upstream is given a wait. */
+  #waitsFor({ waitMs }: Refusal): boolean {
+    return waitMs > 0 && this.#context.clock.nowMs() + waitMs <= this.#lastStartMs;
+  }
+
+  #end(outcome: Outcome, whole?: KeptResponse): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    this.#listener.ended(outcome, whole);
+  }
+}
+
+function toDenied({ class: denyClass, reason }: Refusal): Outcome {
+  return {
+    state: denyClass === 'UPSTREAM_FAILED' ? 'failed' : 'rejected',
+    executed: executedOf(reason),
+    reason,
+  };
+}

@@ -1,0 +1,28 @@
+// What can be wrong with the task that a caller names.
+
+import { Problem, type ProblemMeaning } from '../../runtime/problem.ts';
+
+const KINDS = {
+  unknown: [404, 'there is no such task of this agent and user; ask as the one who made the call'],
+  expired: [410, 'the task has expired; a higher resultTTL keeps tasks for longer'],
+  'no-result': [404, 'the task has no result; its state says why'],
+  'result-lost': [
+    410,
+    'the tool ran, but its result did not fit into the store; only the sidecar that ran it may still have it',
+  ],
+  'key-reused': [422, 'this idempotency key was used for another request; give each call a key of its own'],
+} as const;
+
+export class TaskProblem extends Problem {
+  readonly #httpStatus: number;
+
+  constructor(kind: keyof typeof KINDS) {
+    const [httpStatus, message] = KINDS[kind];
+    super('INVALID', message);
+    this.#httpStatus = httpStatus;
+  }
+
+  override get meaning(): ProblemMeaning {
+    return { ...super.meaning, httpStatus: this.#httpStatus };
+  }
+}

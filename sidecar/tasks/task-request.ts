@@ -1,0 +1,32 @@
+// A call whose caller understands tasks, whichever protocol it speaks.
+
+import type { Refusal } from '../../core/refusal.ts';
+import type { Ending, Task, TaskPlan } from '../../core/task/task.ts';
+import type { RequestHead } from '../http1/head.ts';
+import type { Messages, WholeResponse } from '../http1/request-handler.ts';
+import type { Answer } from '../protocol/protocol.ts';
+
+/** What a response makes of a task. Without `response` there is no result. */
+export type Outcome = Omit<Ending, 'result'> & { readonly response?: WholeResponse };
+
+/** An ordinary call on its way through the sidecar. */
+export type StartedCall = { readonly isHeld: boolean; readonly refusal: Refusal | undefined };
+
+/** Decides and forwards a request to the upstream that its caller named. */
+export type StartCall = (messages: Messages) => StartedCall;
+
+/** What the protocol says of it. */
+export type TaskRequest = Pick<TaskPlan, 'tool' | 'ttlMs'> & {
+  /** The call as the upstream gets it. */
+  readonly head: RequestHead;
+  readonly body: Buffer;
+  /** How long its caller waits for the response itself; `never`: it understands nothing but a task. */
+  readonly waitMs: number | 'never';
+  /** `content` is the same for each repeat of the call. */
+  readonly idempotency: { readonly key: string; readonly content: string } | undefined;
+  /** The body of a request that cancels the call, where closing its connection does not. */
+  readonly cancellation?: Buffer | undefined;
+  /** The answer that names the task. */
+  toAccepted(task: Task): Answer;
+  toOutcome(response: WholeResponse): Outcome;
+};

@@ -1,0 +1,142 @@
+// The requests of the HTTP port that are about tasks: who makes them, and in which protocol.
+
+import { hash } from 'node:crypto';
+import { Problem, toProblem } from '../../runtime/problem.ts';
+import type { CallContext } from '../call/call-context.ts';
+import { sendAnswer } from '../http-proxy/answer-sender.ts';
+import { EditedResponse } from '../http-proxy/edited-response.ts';
+import type { OwnTarget, UpstreamTarget } from '../http-proxy/target.ts';
+import { fieldValue } from '../http1/fields.ts';
+import type { IncomingBody } from '../http1/incoming-body.ts';
+import type { Messages } from '../http1/request-handler.ts';
+import { agentOf, userOf } from '../identity/identity.ts';
+import { proveUser, type UserProof } from '../identity/prove-user.ts';
+import type { UserTokens } from '../identity/user-tokens.ts';
+import { httpTasks } from './http/protocol.ts';
+import { toProblemAnswer } from './http/task-answers.ts';
+import { answerTaskRoute } from './http/task-routes.ts';
+import { MAX_RESULT_BYTES } from './kept-response.ts';
+import { mcpTasks } from './mcp/protocol.ts';
+import type { OpenedTasks } from './open-tasks.ts';
+import { MAX_REQUEST_BYTES, type ServedIntent, toCallHead } from './task-protocol.ts';
+import type { StartCall } from './task-request.ts';
+import type { Submission } from './tasks.ts';
+
+export type TaskRouterOptions = OpenedTasks &
+  Pick<CallContext, 'governor' | 'workload'> & { readonly userTokens: UserTokens };
+
+export class TaskRouter {
+  readonly #options: TaskRouterOptions;
+  /** A policy has named long tools. Their tasks can be asked for after it has gone. */
+  #isOn = false;
+
+  constructor(options: TaskRouterOptions) {
+    this.#options = options;
+  }
+
+  /** Answers a request below /v1/tasks. */
+  answer(messages: Messages, { agent, path }: OwnTarget): void {
+    this.#callerOf(messages, agent)
+      .then((caller) => answerTaskRoute({ tasks: this.#options.tasks, agent }, messages, path, caller))
+      .catch((error: unknown) => this.#fail(messages, error, { toProblemAnswer }));
+  }
+
+  /** Takes a request to a tool server. One that is not about a task goes to `startCall` as it came. */
+  route(messages: Messages, target: UpstreamTarget, startCall: StartCall): void {
+    const { tasks, governor } = this.#options;
+    this.#isOn ||= governor.hasLongRunning;
+    const call = { tasks, governor, messages, target };
+    const toIntent = this.#isOn ? (httpTasks(call) ?? mcpTasks(call)) : undefined;
+    if (toIntent === undefined) {
+      startCall(messages);
+      return;
+    }
+    peek(messages.body, (body) => {
+      const intent = toIntent(body);
+      if (intent === undefined) startCall(messages);
+      else if (intent.kind === 'edit') {
+        const response = new EditedResponse(messages.response, intent.edit, MAX_RESULT_BYTES);
+        startCall({ ...messages, request: toCallHead(messages.request), response });
+      } else
+        this.#serve(intent, messages, target, startCall).catch((error: unknown) =>
+          this.#fail(messages, error, intent),
+        );
+    });
+  }
+
+  async #serve(
+    intent: ServedIntent,
+    messages: Messages,
+    target: UpstreamTarget,
+    startCall: StartCall,
+  ): Promise<void> {
+    const caller = await this.#callerOf(messages, target.agent);
+    if (intent.kind === 'query') {
+      sendAnswer(messages.response, await intent.answer(caller));
+      return;
+    }
+    const callback = this.#callbackOf(messages);
+    await this.#submit({
+      caller,
+      upstream: target.upstream,
+      callback,
+      request: intent.toRequest(),
+      messages,
+      startCall,
+    });
+  }
+
+  /** Where no task can be stored, a call that only prefers one is made without. */
+  async #submit(submission: Submission): Promise<void> {
+    const { request, callback, messages, startCall } = submission;
+    try {
+      await this.#options.tasks.submit(submission);
+    } catch (error) {
+      const needsTask =
+        request.idempotency !== undefined || callback !== undefined || request.waitMs === 'never';
+      if (needsTask || !toProblem(error).meaning.retryable) throw error;
+      if (messages.connection.isOpen) startCall(messages);
+    }
+  }
+
+  /** A user who is only named is another caller than the same one with a token. */
+  async #callerOf({ request }: Messages, named: string | undefined): Promise<string> {
+    const { workload, userTokens } = this.#options;
+    const get = (name: string): string | undefined => fieldValue(request.fields, name);
+    const proof = await new Promise<UserProof>((resolve) => proveUser(userTokens, { get }, resolve));
+    if (proof.kind === 'refused') throw new Problem('UNAUTHENTICATED', proof.detail);
+    const verifiedUser = proof.kind === 'verified' ? proof.user : undefined;
+    const { user, userVerified } = userOf(workload, { verifiedUser, said: get('flyball-user') });
+    const { agent } = agentOf(workload, named);
+    return hash('sha256', JSON.stringify([workload.tenant, agent, user, userVerified])).slice(0, 32);
+  }
+
+  #callbackOf({ request }: Messages): string | undefined {
+    const named = fieldValue(request.fields, 'flyball-callback');
+    if (named === undefined) return undefined;
+    const href = URL.parse(named)?.href ?? '';
+    if (this.#options.callbacks.includes(href)) return href;
+    throw new Problem(
+      'FORBIDDEN',
+      'the URL in flyball-callback is not allowed; name it exactly with --task-webhook',
+    );
+  }
+
+  #fail({ response }: Messages, error: unknown, protocol: Pick<ServedIntent, 'toProblemAnswer'>): void {
+    if (!(error instanceof Problem)) this.#options.tasks.records.warn(error);
+    if (response.hasBegun) response.destroy();
+    else sendAnswer(response, protocol.toProblemAnswer(toProblem(error)));
+  }
+}
+
+/** Reads a body and leaves it for the next reader. Calls `done` once, unless the caller leaves; without bytes where they are too many. */
+function peek(body: IncomingBody, done: (bytes: Buffer | undefined) => void): void {
+  body.watch(() => {
+    const isTooLarge = body.waitingBytes > MAX_REQUEST_BYTES;
+    if (!isTooLarge && !body.isComplete) return;
+    body.unwatch();
+    const bytes = isTooLarge ? undefined : body.take();
+    if (bytes !== undefined) body.push(bytes, true);
+    done(bytes);
+  }, MAX_REQUEST_BYTES);
+}

@@ -1,0 +1,223 @@
+// What a caller can do with tasks, in any protocol: submit, read, list, watch and cancel.
+
+import { createHmac, hash, randomUUID } from 'node:crypto';
+import {
+  createTask,
+  end,
+  isOpen,
+  replay,
+  retentionOf,
+  TASK_ID,
+  type Task,
+  type TaskKey,
+  type TaskPlan,
+  WORKER_LOST,
+} from '../../core/task/task.ts';
+import type { StoredTask } from '../../core/task/task-store.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { sendAnswer } from '../http-proxy/answer-sender.ts';
+import type { Messages } from '../http1/request-handler.ts';
+import type { MemoryBudget } from './kept-response.ts';
+import { RunningTask } from './running-task.ts';
+import type { TaskRecords } from './store/task-records.ts';
+import { TaskProblem } from './task-problem.ts';
+import type { StartCall, TaskRequest } from './task-request.ts';
+
+/** A request for a task, and who makes it. */
+export type Submission = Pick<TaskPlan, 'caller' | 'upstream' | 'callback'> & {
+  readonly request: TaskRequest;
+  readonly messages: Messages;
+  readonly startCall: StartCall;
+};
+
+const MAX_OPEN = 1_000;
+const MAX_WATCHERS = 1_000;
+
+/** Of the requests and responses of all open tasks. Requests may take half. */
+const MEMORY_BYTES = 64 * 2 ** 20;
+
+/** Between two looks at a task that is watched: what other sidecars write is not announced. */
+const LOOK_MS = 1_000;
+
+/** Methods reject with a Problem that can be shown to the caller. */
+export class Tasks {
+  readonly records: TaskRecords;
+  readonly clock: Clock;
+  readonly #running = new Map<string, RunningTask>();
+  readonly #budget: MemoryBudget = { freeBytes: MEMORY_BYTES };
+  /** With those whose first write is under way. */
+  #open = 0;
+  #started = 0;
+  #watchers = 0;
+  #isStopping = false;
+
+  constructor(records: TaskRecords, clock: Clock) {
+    this.records = records;
+    this.clock = clock;
+  }
+
+  /** Tasks that this process runs. */
+  get open(): number {
+    return this.#open;
+  }
+
+  /** Stores the task, and then makes its call; a repeat is answered with the task of before. Where it rejects, no call was made. */
+  async submit(submission: Submission): Promise<void> {
+    const plan = toPlan(submission);
+    if (!this.#running.has(plan.id) && (await this.#start(plan, submission))) return;
+    const stored = await this.records.storage.store.get(plan);
+    if (stored !== undefined && stored.task.fingerprint !== plan.fingerprint)
+      throw new TaskProblem('key-reused');
+    const replayed = stored && (await this.records.change('replay', stored, replay));
+    if (replayed === undefined)
+      throw new Problem('UNAVAILABLE', 'a call with this idempotency key is just ending; repeat this one');
+    const answer = submission.request.toAccepted(this.#kept(await this.#current(replayed)));
+    const headers = [...answer.headers, ['idempotency-replayed', 'true'] as const];
+    sendAnswer(submission.messages.response, { ...answer, headers });
+  }
+
+  async get(key: TaskKey): Promise<Task> {
+    return this.#runningOf(key)?.task ?? this.#kept(await this.#current(await this.#stored(key)));
+  }
+
+  /** The newest first. */
+  async list(caller: string): Promise<readonly Task[]> {
+    const stored = await this.records.storage.store.list(caller);
+    const tasks = await Promise.all(stored.map((each) => this.#current(each)));
+    return tasks.flatMap((task) => (task && retentionOf(task, this.clock.wallMs()) === 'kept' ? task : []));
+  }
+
+  /** Resolves to the ended task; one that had ended before stays as it was. */
+  async cancel(key: TaskKey): Promise<Task> {
+    await this.#runningOf(key)?.abort({ state: 'cancelled' });
+    const stored = await this.records.change('end', await this.#stored(key), (task, nowMs) =>
+      end(task, { state: 'cancelled', executed: null }, nowMs),
+    );
+    return this.#kept(stored?.task);
+  }
+
+  /** Resolves to the task once it has ended, the time is up or the caller has left. `seen` gets it at least once a second. */
+  async watch(
+    key: TaskKey,
+    connection: Messages['connection'],
+    waitMs: number,
+    seen?: (task: Task) => void,
+  ): Promise<Task> {
+    if (this.#watchers >= MAX_WATCHERS)
+      throw new Problem('EXHAUSTED', `${MAX_WATCHERS} requests wait for tasks; poll without waiting`);
+    const endMs = this.clock.nowMs() + waitMs;
+    this.#watchers += 1;
+    try {
+      for (;;) {
+        const task = await this.get(key);
+        seen?.(task);
+        const leftMs = endMs - this.clock.nowMs();
+        if (!isOpen(task) || leftMs <= 0 || !connection.isOpen) return task;
+        await this.#changed(key.id, Math.min(leftMs, LOOK_MS));
+      }
+    } finally {
+      this.#watchers -= 1;
+    }
+  }
+
+  /** The process is stopping: no call starts any more. */
+  drain(): void {
+    this.#isStopping = true;
+    for (const running of this.#running.values())
+      if (running.task.state === 'queued') void running.abort({ state: 'rejected', reason: 'SHUTTING_DOWN' });
+  }
+
+  /** Ends every task of this process, and tries once to store that. Never rejects. */
+  async stop(): Promise<void> {
+    await Promise.all([...this.#running.values()].map((running) => running.abort(WORKER_LOST)));
+  }
+
+  /** False where there is a task of this id. */
+  async #start(plan: TaskPlan, { request, messages, startCall }: Submission): Promise<boolean> {
+    const { records, clock } = this;
+    const release = this.#reserve(request.body.length);
+    let stored: StoredTask | undefined;
+    try {
+      const task = createTask(plan, records.storage.worker, clock.wallMs());
+      stored = await records.write('create', { task, revision: 0 });
+    } finally {
+      if (stored === undefined) release();
+    }
+    if (stored === undefined) return false;
+    // Real connections count upwards.
+    const connection = { id: -++this.#started, isOpen: true };
+    const done = (): void => {
+      this.#running.delete(plan.id);
+      release();
+    };
+    const context = { request, startCall, connection, records, clock, budget: this.#budget, done };
+    const running = new RunningTask(context, stored);
+    this.#running.set(plan.id, running);
+    if (!this.#isStopping) {
+      running.start(messages);
+      return true;
+    }
+    await running.abort({ state: 'rejected', reason: 'SHUTTING_DOWN' });
+    throw new Problem('UNAVAILABLE', 'the sidecar is stopping; repeat the call');
+  }
+
+  /** Takes room for one more task, and returns how to give it back. */
+  #reserve(bytes: number): () => void {
+    if (this.#open >= MAX_OPEN || this.#budget.freeBytes - bytes < MEMORY_BYTES / 2)
+      throw new Problem(
+        'EXHAUSTED',
+        'this sidecar runs as many tasks as it can; wait until one ends, or cancel one',
+      );
+    this.#open += 1;
+    this.#budget.freeBytes -= bytes;
+    return () => {
+      this.#open -= 1;
+      this.#budget.freeBytes += bytes;
+    };
+  }
+
+  #runningOf({ caller, id }: TaskKey): RunningTask | undefined {
+    const running = this.#running.get(id);
+    return running?.task.caller === caller ? running : undefined;
+  }
+
+  async #stored(key: TaskKey): Promise<StoredTask> {
+    const stored = TASK_ID.test(key.id) ? await this.records.storage.store.get(key) : undefined;
+    if (stored === undefined) throw new TaskProblem('unknown');
+    return stored;
+  }
+
+  async #current(stored: StoredTask): Promise<Task | undefined> {
+    if (!isOpen(stored.task)) return stored.task;
+    return (this.#runningOf(stored.task) ?? (await this.records.failIfLost(stored)))?.task;
+  }
+
+  #kept(task: Task | undefined): Task {
+    if (task === undefined) throw new TaskProblem('unknown');
+    if (retentionOf(task, this.clock.wallMs()) !== 'kept') throw new TaskProblem('expired');
+    return task;
+  }
+
+  #changed(id: string, timeoutMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        clearTimeout(timer);
+        this.records.events.off(id, wake);
+        // The writer takes the change over first.
+        setImmediate(resolve);
+      };
+      const timer = setTimeout(wake, timeoutMs).unref();
+      this.records.events.on(id, wake);
+    });
+  }
+}
+
+/** An idempotency key names its task, so that creating the task and taking the key are one write. */
+function toPlan({ caller, upstream, callback, request }: Submission): TaskPlan {
+  const { tool, ttlMs, idempotency } = request;
+  const id = `fbt_${hash('sha256', `${caller}\n${upstream}\n${idempotency?.key ?? randomUUID()}`).slice(0, 32)}`;
+  const fingerprint =
+    idempotency && createHmac('sha256', idempotency.key).update(idempotency.content).digest('base64url');
+  return { id, caller, upstream, tool, ttlMs, callback, fingerprint };
+}

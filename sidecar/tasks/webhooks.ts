@@ -1,0 +1,106 @@
+// Notifies of the end of tasks, at least once: CloudEvents 1.0 in JSON, signed as Standard Webhooks 1.0 says. Any sidecar that allows
+// the URL takes over from one that is dead.
+
+import { createHmac } from 'node:crypto';
+import { claim, isOpen, MIN_NOTIFY_GAP_MS, notified, type Task } from '../../core/task/task.ts';
+import type { StoredTask } from '../../core/task/task-store.ts';
+import type { Secret } from '../../runtime/secret.ts';
+import type { RecordsContext } from './store/task-records.ts';
+import type { Tasks } from './tasks.ts';
+
+export type WebhookOptions = RecordsContext & {
+  /** The only URLs that are called. */
+  readonly callbacks: readonly string[];
+  /** Each signs, so that one can be replaced. */
+  readonly keys: Secret<readonly Buffer[]>;
+  readonly namespace: string;
+};
+
+/** Over before the next attempt may begin. */
+const TIMEOUT_MS = MIN_NOTIFY_GAP_MS - 5_000;
+
+/** The others are found by a later sweep. */
+const MAX_SENDING = 64;
+
+export class Webhooks {
+  readonly #tasks: Tasks;
+  readonly #options: WebhookOptions;
+  readonly #sending = new Set<Promise<void>>();
+
+  constructor(tasks: Tasks, options: WebhookOptions) {
+    this.#tasks = tasks;
+    this.#options = options;
+    tasks.records.events.on('ended', (stored) => this.#notify(stored));
+  }
+
+  /** Takes up what failed, and what dead workers left. Rejects as the store does. */
+  async sweep(): Promise<void> {
+    const { store, worker } = this.#tasks.records.storage;
+    const due = await store.due({ worker, callbacks: this.#options.callbacks });
+    for (const stored of due) this.#notify(stored);
+    // Reading ends a task whose worker is dead.
+    await Promise.allSettled(due.filter(({ task }) => isOpen(task)).map(({ task }) => this.#tasks.get(task)));
+  }
+
+  /** Resolves when the attempts that are under way have ended. */
+  async idle(): Promise<void> {
+    await Promise.all(this.#sending);
+  }
+
+  #notify({ task, revision }: StoredTask): void {
+    const { records, clock } = this.#tasks;
+    const url = this.#options.callbacks.find((allowed) => allowed === task.callback);
+    const claimed = claim(task, records.storage.worker, clock.wallMs());
+    if (url === undefined || claimed === undefined || this.#sending.size >= MAX_SENDING) return;
+    const sending = this.#attempt(url, { task: claimed, revision })
+      .catch((error: unknown) => records.warn(error))
+      .finally(() => this.#sending.delete(sending));
+    this.#sending.add(sending);
+  }
+
+  async #attempt(url: string, next: StoredTask): Promise<void> {
+    const { records } = this.#tasks;
+    const { metrics, log } = this.#options;
+    const claimed = await records.write('claim', next);
+    if (claimed === undefined) return;
+    const status = await this.#post(url, claimed.task).catch(() => 0);
+    const isDelivered = status >= 200 && status < 300;
+    metrics.taskWebhooks.at({ outcome: isDelivered ? 'delivered' : 'failed' }).add(1);
+    if (!isDelivered)
+      log.warn('a webhook of a task was not delivered', { address: new URL(url).host, status });
+    // 410: the receiver wants no more.
+    if (isDelivered || status === 410) await records.change('notified', claimed, notified);
+  }
+
+  async #post(url: string, task: Task): Promise<number> {
+    const { keys, clock, namespace } = this.#options;
+    const event = toEvent(task, namespace);
+    const body = JSON.stringify(event);
+    const seconds = Math.floor(clock.wallMs() / 1_000);
+    const sign = (key: Buffer): string =>
+      `v1,${createHmac('sha256', key).update(`${event.id}.${seconds}.${body}`).digest('base64')}`;
+    const headers = {
+      'content-type': 'application/cloudevents+json',
+      'webhook-id': event.id,
+      'webhook-timestamp': String(seconds),
+      'webhook-signature': keys.reveal().map(sign).join(' '),
+    };
+    const signal = AbortSignal.timeout(TIMEOUT_MS);
+    const response = await fetch(url, { method: 'POST', headers, body, redirect: 'manual', signal });
+    await response.body?.cancel();
+    return response.status;
+  }
+}
+
+function toEvent({ id, state, executed, reason, createdMs, updatedMs }: Task, namespace: string) {
+  return {
+    specversion: '1.0',
+    // An idempotency key may be used again after its task has expired.
+    id: `${id}_${createdMs}`,
+    source: `urn:flyball:${namespace}`,
+    type: 'dev.flyball.task.ended.v1',
+    subject: id,
+    time: new Date(updatedMs).toISOString(),
+    data: { taskId: id, status: state, executed, reason },
+  };
+}

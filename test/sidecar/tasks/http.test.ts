@@ -1,0 +1,272 @@
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { DEAD_UPSTREAM } from '../governed.ts';
+import { until } from '../until.ts';
+import { createState, startTaskSidecar, startWorld, taskPolicy } from './world.ts';
+
+const KEY = { 'idempotency-key': '"k1"' };
+const PATIENT = { prefer: 'respond-async, wait=50' };
+const onePer = (window: string, terms = 'after: 0s') => ({
+  policies: taskPolicy({
+    limits: [`{name: few, unit: ToolCalls, rates: [{limit: 1, window: ${window}}], onLimit: {action: Deny}}`],
+    terms,
+  }),
+});
+
+describe('the handshake', () => {
+  test('a long tool is answered with 202, and its result is in the task', async () => {
+    const { tool, submit, get, ended, idle } = await startWorld({
+      policies: taskPolicy({ terms: 'after: 20ms' }),
+    });
+    const { status, headers, task } = await submit({ prefer: 'respond-async, return=minimal' });
+    expect([status, headers.get('location'), headers.get('retry-after')]).toEqual([
+      202,
+      task.links.self,
+      '1',
+    ]);
+    expect(task).toMatchObject({
+      status: 'running',
+      durable: false,
+      statusMessage: expect.stringMatching(/restart .* loses/),
+    });
+    const unchanged = { 'if-none-match': (await get(task.links.self)).headers.get('etag') ?? '' };
+    expect((await get(task.links.self, unchanged)).status).toBe(304);
+    const polling = ended(task);
+    const call = await tool.call();
+    expect([call.body, call.headers.prefer]).toEqual(['{"year":2026}', 'return=minimal']);
+    call.response.writeHead(201).end('done');
+    expect(await polling).toMatchObject({
+      status: 'succeeded',
+      executed: true,
+      result: { status: 201, body: 'done' },
+    });
+    expect((await get(task.links.self, unchanged)).status).toBe(200);
+    await idle();
+  });
+
+  test.each([
+    ['that does not ask for a task', { prefer: '' }, 'report', 4],
+    ['of another tool', {}, 'search', 4],
+    ['that ends in time', PATIENT, 'report', 4],
+    ['that ends in time with more than a task can keep', PATIENT, 'report', 20_000_000],
+  ])('a call %s gets its response, and leaves no task', async (_, headers, name, bytes) => {
+    const { tool, submit, get, idle } = await startWorld();
+    const answer = submit(headers, '{}', name);
+    (await tool.call()).response.writeHead(200, { 'x-own': '1' }).end('x'.repeat(bytes));
+    expect([(await answer).body.length, (await answer).headers.get('x-own')]).toEqual([bytes, '1']);
+    await idle();
+    expect((await get('/v1/tasks')).tasks).toEqual([]);
+  });
+
+  test('a subscriber gets the task at once, and again at its end', async () => {
+    const { tool, submit, url } = await startWorld();
+    const events = await fetch(url + (await submit()).task.links.events);
+    (await tool.call()).response.writeHead(500).end('no');
+    expect(await events.text()).toMatch(/^data: .*"running".*\n\ndata: .*"tool_failed".*"body":"no".*\n\n$/);
+  });
+
+  test('cancelling ends the call, and changes nothing the second time', async () => {
+    const { tool, submit, cancel, idle } = await startWorld();
+    const { task } = await submit();
+    const { response } = await tool.call();
+    const first = (await cancel(task)).task;
+    expect(first).toMatchObject({ status: 'cancelled', executed: null });
+    await until(() => response.destroyed, Boolean);
+    expect((await cancel(task)).task).toEqual(first);
+    await idle();
+  });
+
+  test('other agents and users find no task of a caller', async () => {
+    const { submit, get, cancel } = await startWorld();
+    const { task } = await submit(KEY);
+    const eve = { 'flyball-user': 'eve' };
+    const answers = [
+      get(`/@other${task.links.self}`),
+      get(task.links.events, eve),
+      cancel(task, eve),
+      get('/v1/tasks/x'),
+    ];
+    expect((await Promise.all(answers)).map(({ status }) => status)).toEqual([404, 404, 404, 404]);
+    expect((await submit({ ...KEY, ...eve })).task.taskId).not.toBe(task.taskId);
+    expect((await get('/v1/tasks')).tasks).toMatchObject([{ taskId: task.taskId, status: 'running' }]);
+  });
+
+  test('a large result has a link, and one beyond 8 MiB fails the task', async () => {
+    const { tool, submit, get, ended } = await startWorld();
+    const { task } = await submit();
+    (await tool.call()).response.end('x'.repeat(1_000_000));
+    expect((await ended(task)).result).not.toHaveProperty('body');
+    expect((await get(task.links.result)).body).toHaveLength(1_000_000);
+    const huge = await submit();
+    (await tool.call(1)).response.end(Buffer.alloc(9_000_000));
+    expect(await ended(huge.task)).toMatchObject({
+      status: 'failed',
+      reason: 'RESULT_TOO_LARGE',
+      executed: true,
+    });
+  });
+
+  test('a failed task says whether the tool may have run', async () => {
+    const { tool, submit, ended } = await startWorld();
+    const { task } = await submit();
+    (await tool.call()).response.destroy();
+    expect(await ended(task)).toMatchObject({ status: 'failed', executed: null });
+    const dead = await startTaskSidecar(DEAD_UPSTREAM);
+    expect(await dead.ended((await dead.submit()).task)).toMatchObject({ status: 'failed', executed: false });
+  });
+
+  test('an expired task is answered with 410', async () => {
+    const { submit, cancel, get } = await startWorld(onePer('1s', 'after: 0s, resultTTL: 1s'));
+    const { task } = await cancel((await submit()).task);
+    expect(
+      (
+        await until(
+          () => get(task.links.self),
+          ({ status }) => status !== 200,
+        )
+      ).status,
+    ).toBe(410);
+  });
+
+  test('bad input is denied before any call is made', async () => {
+    const { tool, submit, send } = await startWorld();
+    expect((await submit({ 'idempotency-key': 'k'.repeat(256) })).status).toBe(400);
+    expect((await submit({}, 'x'.repeat(4 * 2 ** 20 + 1))).status).toBe(413);
+    expect((await send('/v1/tasks/x', { method: 'DELETE' })).body).toContain('ID:cancel');
+    expect(tool.calls).toHaveLength(0);
+  });
+
+  test('open tasks take bounded memory, and give it back', async () => {
+    const { submit, cancel } = await startWorld(onePer('1m'));
+    const large = (key: number) => submit({ 'idempotency-key': `${key}` }, 'x'.repeat(4_000_000));
+    const { task } = await large(0);
+    for (let key = 1; key < 8; key++) await large(key);
+    expect((await large(8)).status).toBe(429);
+    await cancel(task);
+    expect((await large(8)).status).toBe(202);
+  });
+});
+
+describe('an idempotency key', () => {
+  test('names one task, run once, however many send it at once', async () => {
+    const { tool, submit, ended } = await startWorld(onePer('1h'));
+    const answers = await Promise.all(Array.from({ length: 20 }, () => submit(KEY)));
+    (await tool.call()).response.end('done');
+    const again = await submit(KEY);
+    expect(new Set([...answers, again].map(({ task }) => task.taskId)).size).toBe(1);
+    expect(again.headers.get('idempotency-replayed')).toBe('true');
+    expect((await ended(again.task)).status).toBe('succeeded');
+    expect((await submit(KEY, '{"year":1}')).status).toBe(422);
+    expect(tool.calls).toHaveLength(1);
+  });
+
+  test('keeps a call going whose caller leaves; without one the call ends', async () => {
+    const { tool, send, submit, ended } = await startWorld();
+    const leaving = new AbortController();
+    for (const [at, key] of [KEY, {}].entries()) {
+      const init = { method: 'POST', headers: { ...PATIENT, ...key }, body: '{}', signal: leaving.signal };
+      send('/upstream/tools/report', init).catch(() => undefined);
+      await tool.call(at);
+    }
+    leaving.abort();
+    await until(() => tool.calls[1]?.response.destroyed, Boolean);
+    (await tool.call()).response.end('done');
+    expect((await ended((await submit(KEY, '{}')).task)).result?.body).toBe('done');
+  });
+
+  test('keeps its task after a denial where a repeat was given the id', async () => {
+    const limits = ['{name: one, unit: Concurrency, max: 1, onLimit: {action: Deny}}'];
+    const { submit, get, change, ended } = await startWorld({ policies: taskPolicy({ limits }) });
+    await submit();
+    const first = submit({ ...KEY, ...PATIENT });
+    await until(
+      () => get('/v1/tasks'),
+      ({ tasks }) => tasks.length === 2,
+    );
+    const { task } = await submit(KEY);
+    change(taskPolicy({ limits: ['{name: none, unit: Concurrency, max: 0}'] }));
+    expect((await first).status).toBe(403);
+    expect(await ended(task)).toMatchObject({ status: 'rejected', executed: false });
+  });
+
+  test('is free again after a denial', async () => {
+    const { tool, submit } = await startWorld();
+    expect((await submit(KEY, '{}', 'delete_all')).status).toBe(403);
+    expect(tool.calls).toHaveLength(0);
+    expect((await submit(KEY)).status).toBe(202);
+  });
+});
+
+describe('a throttled call', () => {
+  test('is queued, and starts by itself when its slot is free', async () => {
+    const limits = ['{name: one, unit: Concurrency, max: 1, onLimit: {action: Deny}}'];
+    const { tool, submit, ended } = await startWorld({ policies: taskPolicy({ limits }) });
+    await submit();
+    const { task } = await submit();
+    expect(task.status).toBe('queued');
+    (await tool.call()).response.end('first');
+    (await tool.call(1)).response.end('second');
+    expect((await ended(task)).result?.body).toBe('second');
+  });
+
+  test('gets its task at once where the wait is long, and never runs once it is cancelled', async () => {
+    const { submit, cancel } = await startWorld(onePer('30m', 'after: 10m'));
+    await submit({ prefer: 'wait=0' });
+    expect((await cancel((await submit()).task)).task).toMatchObject({
+      status: 'cancelled',
+      executed: false,
+    });
+  });
+
+  test('is denied where the wait is longer than resultTTL', async () => {
+    const { submit } = await startWorld(onePer('1h', 'after: 0s, resultTTL: 1m'));
+    await submit();
+    expect((await submit()).status).toBe(429);
+  });
+});
+
+describe('with --state', () => {
+  test('a sidecar that stops stores which tasks ran', async () => {
+    const options = { ...onePer('30m'), settings: { state: createState() } };
+    const first = await startWorld(options);
+    const [running, queued] = [await first.submit(), await first.submit()];
+    await first.sidecar.close();
+    const { ended } = await startWorld(options);
+    expect(await ended(running.task)).toMatchObject({
+      status: 'failed',
+      reason: 'WORKER_LOST',
+      durable: true,
+    });
+    expect(await ended(queued.task)).toMatchObject({ status: 'rejected', executed: false });
+  });
+
+  test('no credential, argument, key or user is stored, and only the owner reads the rest', async () => {
+    const state = createState();
+    const { tool, submit, ended } = await startWorld({ settings: { state } });
+    const headers = { authorization: 'canary', 'idempotency-key': 'canary', 'flyball-user': 'canary' };
+    await submit(headers, '{"to":"canary"}', 'canary/report?q=canary');
+    await tool.call();
+    const { task } = await submit();
+    (await tool.call(1)).response.writeHead(200, { 'set-cookie': 'canary' }).end('the result');
+    await ended(task);
+    const files = readdirSync(state).flatMap((name) => (name.startsWith('tasks') ? join(state, name) : []));
+    const stored = files.map((file) => readFileSync(file, 'latin1')).join();
+    expect([stored.includes('the result'), stored.includes('canary')]).toEqual([true, false]);
+    for (const file of files) expect(statSync(file).mode & 0o077).toBe(0);
+  });
+
+  test('where nothing can be stored, a call with a key is denied and one without is made as ever', async () => {
+    const state = createState();
+    writeFileSync(join(state, 'tasks.db'), 'no database');
+    const { tool, submit } = await startWorld({ settings: { state } });
+    expect(await submit(KEY)).toMatchObject({
+      status: 503,
+      body: expect.stringContaining('move the file away'),
+    });
+    const answer = submit();
+    const { body, response } = await tool.call();
+    response.end(body);
+    expect(await answer).toMatchObject({ status: 200, body: '{"year":2026}' });
+  });
+});

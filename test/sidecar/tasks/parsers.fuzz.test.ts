@@ -1,0 +1,85 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { parseTask } from '../../../core/task/parse-task.ts';
+import { toStatusMessage } from '../../../core/task/task-text.ts';
+import { parsePrefer } from '../../../sidecar/tasks/http/prefer.ts';
+import { markLongTools, offerTasks, withoutTask } from '../../../sidecar/tasks/mcp/capabilities.ts';
+import { toOutcome } from '../../../sidecar/tasks/mcp/outcome.ts';
+import { sampleTask } from '../../core/task/sample-task.ts';
+
+const textOf = (...pieces: string[]) =>
+  fc.string({ unit: fc.oneof(fc.constantFrom(...pieces), fc.string({ maxLength: 1 })) });
+
+test('a task with any value in any field is denied, or can be shown', () => {
+  const sample = sampleTask(1, 0, {
+    state: 'failed',
+    reason: 'X',
+    result: { status: 200, fields: [], bytes: 0 },
+  });
+  expect(parseTask(JSON.stringify(sample))).toEqual(sample);
+  fc.assert(
+    fc.property(fc.constantFrom(...Object.keys(sample), '__proto__'), fc.jsonValue(), (name, value) => {
+      const task = parseTask(JSON.stringify({ ...sample, [name]: value }));
+      if (task === undefined) return;
+      expect(`${task.caller}/${task.id}`).toMatch(/^\w{32}\/\w{36}$/);
+      expect(toStatusMessage(task, true)).not.toContain('undefined');
+      for (const ms of [task.createdMs, task.updatedMs]) expect(new Date(ms).getTime()).toBe(ms);
+    }),
+  );
+});
+
+test('any Prefer header gives a bounded wait, and leaves the upstream nothing about tasks', () => {
+  fc.assert(
+    fc.property(textOf('respond-async', 'wait=', 'wait=99999', '1', ',', ';', '"', '\\', ' '), (header) => {
+      const { waitMs = 0, others } = parsePrefer(header);
+      expect(waitMs).toBeLessThanOrEqual(3_600_000);
+      expect(parsePrefer(others)).toMatchObject({ isAsync: false, waitMs: undefined });
+    }),
+  );
+});
+
+test('what stands in quotes is no preference', () => {
+  fc.assert(
+    fc.property(textOf(',', 'respond-async', ',wait=1,', '"'), fc.nat(3_600), (text, seconds) => {
+      const others = `note=${JSON.stringify(text)}`;
+      expect(parsePrefer(`${others}, Wait=${seconds}`)).toEqual({
+        isAsync: false,
+        waitMs: seconds * 1_000,
+        others,
+      });
+    }),
+  );
+});
+
+test('taking the task out of a call changes no argument, and no digit of a number', () => {
+  fc.assert(
+    fc.property(fc.json(), fc.bigInt(), (json, number) => {
+      const args = `"arguments":{"a":${json},"n":${number}.10}`;
+      expect(String(withoutTask(Buffer.from(`{"params":{"task":{},${args}}}`)))).toBe(`{"params":{${args}}}`);
+    }),
+  );
+});
+
+test('the result of a call is found behind any other events', () => {
+  fc.assert(
+    fc.property(fc.array(fc.json()), fc.constantFrom('\n\n', '\r\n\r\n'), fc.json(), (others, gap, json) => {
+      const answer = `{"id":"ours","result":{"content":${json}}}`;
+      const body = Buffer.from([...others, answer].map((data) => `data: ${data}${gap}`).join(''));
+      const outcome = toOutcome('ours', { status: 200, fields: ['content-type', 'text/event-stream'], body });
+      expect([outcome.state, String(outcome.response?.body)]).toEqual(['succeeded', answer]);
+    }),
+  );
+});
+
+test('no response of a server makes its readers throw', () => {
+  const key = fc.constantFrom('result', 'error', 'capabilities', 'extensions', 'tools', 'name', 'execution');
+  const message = fc.object({ key }).map((result) => JSON.stringify({ id: 1, result }));
+  fc.assert(
+    fc.property(fc.oneof(message, fc.json(), fc.uint8Array()), (text) => {
+      const body = Buffer.from(text);
+      toOutcome(1, { status: 200, fields: [], body });
+      markLongTools(offerTasks(body), () => true);
+    }),
+    { examples: [[`{"id":1,"result":${'['.repeat(20_000)}${']'.repeat(20_000)}}`]] },
+  );
+});

@@ -1,0 +1,67 @@
+import { describe, expect, test } from 'vitest';
+import { LEASE_MS } from '../../../core/task/task.ts';
+import { MAX_SHARED_BODY_BYTES, NAMESPACE_BOUNDS, type TaskStore } from '../../../core/task/task-store.ts';
+import { createMemoryStore } from '../../../operator/store/memory-store.ts';
+import { SharedTasks } from '../../../operator/tasks/shared-tasks.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { SqliteTaskStore } from '../../../sidecar/tasks/store/sqlite-task-store.ts';
+import { sampleTask, WORKER } from '../../core/task/sample-task.ts';
+import { createFakeClock } from '../../runtime/fake-clock.ts';
+
+const STORES: Record<string, (clock: Clock) => TaskStore & { sweep(): Promise<void> }> = {
+  SQLite: (clock) => new SqliteTaskStore(undefined, clock),
+  'the control plane': (clock) => {
+    const shared = new SharedTasks(createMemoryStore(clock), clock);
+    return { ...shared.of('default'), sweep: () => shared.sweep() };
+  },
+};
+
+describe.each(Object.entries(STORES))('tasks in %s', (_, open) => {
+  const clock = createFakeClock();
+  const ended = (number: number) => sampleTask(number, clock.wallMs(), { state: 'succeeded' });
+
+  test('a write needs the stored revision, and no revision comes twice', async () => {
+    const [store, task] = [open(clock), ended(1)];
+    const first = (await store.put(task, 0)) ?? 0;
+    expect(await store.put(task, 0)).toBeUndefined();
+    expect([await store.remove(task, first + 1), await store.remove(task, first)]).toEqual([false, true]);
+    const revision = await store.put(task, 0);
+    expect(await store.put(task, first)).toBeUndefined();
+    expect(await store.list(task.caller)).toMatchObject([{ task, revision }]);
+  });
+
+  test('a result stays through later writes, and is deleted before its task', async () => {
+    const [store, task] = [open(clock), ended(1)];
+    await store.put(task, (await store.put(task, 0, Buffer.from('done'))) ?? 0);
+    const keptAfter = async (ms: number) => {
+      clock.advance(ms);
+      await store.sweep();
+      return [(await store.get(task))?.task, (await store.body(task))?.length];
+    };
+    expect(await keptAfter(task.ttlMs - 1)).toEqual([task, 4]);
+    expect(await keptAfter(1)).toEqual([task, undefined]);
+    expect(await keptAfter(600_000)).toEqual([undefined, undefined]);
+  });
+
+  test('a webhook is due when its lease is over, to those who may call its URL', async () => {
+    const store = open(clock);
+    await store.put(sampleTask(1, clock.wallMs(), { callback: 'a' }), 0);
+    const due = async (url: string) => (await store.due({ worker: WORKER, callbacks: [url] })).length;
+    expect(await due('a')).toBe(0);
+    clock.advance(LEASE_MS);
+    expect([await due('a'), await due('b')]).toEqual([1, 0]);
+  });
+
+  test('a full store takes no task and no result, but knows repeats and lets tasks end', async () => {
+    const store = open(clock);
+    const body = Buffer.alloc(MAX_SHARED_BODY_BYTES);
+    const revision = (await store.put(ended(0), 0)) ?? 0;
+    for (let at = 1; at < NAMESPACE_BOUNDS.tasks; at++)
+      await store.put(ended(at), 0, at * body.length <= NAMESPACE_BOUNDS.bytes ? body : undefined);
+    await store.sweep();
+    await expect(store.put(ended(9_999), 0)).rejects.toMatchObject({ code: 'EXHAUSTED' });
+    await expect(store.put(ended(0), revision, body)).rejects.toMatchObject({ code: 'EXHAUSTED' });
+    expect(await store.put(ended(0), 0)).toBeUndefined();
+    expect(await store.put(ended(0), revision)).toBeGreaterThan(revision);
+  });
+});

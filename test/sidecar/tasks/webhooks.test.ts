@@ -1,0 +1,61 @@
+import { createHmac } from 'node:crypto';
+import { expect, test } from 'vitest';
+import { Secret } from '../../../runtime/secret.ts';
+import { webhookKeys } from '../../../sidecar/tasks/webhook-keys.ts';
+import { until } from '../until.ts';
+import { createState, startRecorder, startWorld, WEBHOOK_KEY } from './world.ts';
+
+const KEYS = [WEBHOOK_KEY, Buffer.alloc(24, 1)];
+const allowing = (url: URL) => ({ taskWebhooks: [url], taskWebhookKeys: new Secret(KEYS) });
+
+test('the end of a task is posted without its result, signed with each key', async () => {
+  const receiver = await startRecorder((response) => response.end());
+  const { tool, submit } = await startWorld({ settings: allowing(receiver.url) });
+  const { task } = await submit({ 'flyball-callback': receiver.url.href });
+  (await tool.call()).response.end('confidential');
+  const { headers, body } = await receiver.call();
+  const signed = `${headers['webhook-id']}.${headers['webhook-timestamp']}.${body}`;
+  const signatures = KEYS.map((key) => `v1,${createHmac('sha256', key).update(signed).digest('base64')}`);
+  expect(headers['webhook-signature']).toBe(signatures.join(' '));
+  expect(JSON.parse(body).data).toEqual({ taskId: task.taskId, status: 'succeeded', executed: true });
+});
+
+test('a URL that is not exactly one of the list is denied, and the tool is not run', async () => {
+  const [{ url }, other] = [await startRecorder(), await startRecorder()];
+  const { tool, submit } = await startWorld({ settings: allowing(url) });
+  for (const callback of [
+    other.url.href,
+    `${url}below`,
+    `${url}?a`,
+    `http://${url.host}@${other.url.host}/`,
+    '',
+  ])
+    expect((await submit({ 'flyball-callback': callback })).status).toBe(403);
+  expect(tool.calls).toHaveLength(0);
+});
+
+test('a redirect is not followed, and the same event is sent again later', async () => {
+  const other = await startRecorder((response) => response.end());
+  const receiver = await startRecorder((response) =>
+    response.writeHead(307, { location: other.url.href }).end(),
+  );
+  const settings = { ...allowing(receiver.url), state: createState() };
+  const { submit, cancel, metrics, sidecar } = await startWorld({ settings });
+  await cancel((await submit({ 'flyball-callback': receiver.url.href })).task);
+  await until(metrics, (text) => text.includes('flyball_task_webhooks_total{outcome="failed"} 1'));
+  await sidecar.close();
+  await startWorld({ settings });
+  expect((await receiver.call(1)).body).toBe((await receiver.call()).body);
+  expect(other.calls).toHaveLength(0);
+});
+
+test('webhooks need a key of at least 24 bytes', async () => {
+  const { url } = await startRecorder();
+  await expect(startWorld({ settings: { taskWebhooks: [url] } })).rejects.toThrow(
+    'FLYBALL_TASK_WEBHOOK_KEYS',
+  );
+  expect(webhookKeys().parse('whsec_c2hvcnQ=').kind).toBe('invalid');
+  expect(webhookKeys().parse(KEYS.map((key) => `whsec_${key.toString('base64')}`).join())).toMatchObject({
+    value: KEYS,
+  });
+});

@@ -1,0 +1,99 @@
+// A tool that answers when the test says so, and a caller of tasks. What is started here ends with the test.
+
+import { createServer, type IncomingHttpHeaders, type RequestListener, type ServerResponse } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { onTestFinished } from 'vitest';
+import { listen } from '../../../runtime/listen.ts';
+import type { TaskView } from '../../../sidecar/tasks/http/task-answers.ts';
+import { createFolder } from '../../folder.ts';
+import { type GovernedOptions, policyOf, startGoverned } from '../governed.ts';
+import { until } from '../until.ts';
+
+export const WEBHOOK_KEY = Buffer.alloc(32, 7);
+
+const WIDE = '{name: calls, unit: ToolCalls, rates: [{limit: 1M, window: 1s}]}';
+
+/** `report` and `delete_all` are long tools, and the second is restricted. */
+export function taskPolicy({ limits = [WIDE], terms = 'after: 0s' } = {}): string {
+  return policyOf(
+    limits,
+    `  restrictedTools: [delete_all]\n  longRunning: [{tools: [report, delete_all], ${terms}}]\n`,
+  );
+}
+
+type Received = {
+  readonly headers: IncomingHttpHeaders;
+  readonly body: string;
+  readonly response: ServerResponse;
+};
+
+export async function serve(listener: RequestListener): Promise<URL> {
+  const server = createServer(listener);
+  onTestFinished(() => server.close().closeAllConnections());
+  return new URL(`http://127.0.0.1:${await listen(server, '127.0.0.1', 0)}/`);
+}
+
+/** A tool, or a receiver of webhooks. */
+export async function startRecorder(answer?: (response: ServerResponse) => void) {
+  const calls: Received[] = [];
+  const url = await serve(async (request, response) => {
+    calls.push({ headers: request.headers, body: await text(request).catch(() => ''), response });
+    answer?.(response);
+  });
+  return { url, calls, call: (at = 0) => until(() => calls[at], Boolean) as Promise<Received> };
+}
+
+export function createState(): string {
+  const folder = createFolder();
+  onTestFinished(folder.remove);
+  return folder.path;
+}
+
+type Headers = Record<string, string>;
+
+export function callerAt(url: string) {
+  const send = async (path: string, init: RequestInit) => {
+    const response = await fetch(url + path, init);
+    const body = await response.text();
+    const json = (body.startsWith('{') ? JSON.parse(body) : {}) as { task: TaskView; tasks: TaskView[] };
+    return { ...json, status: response.status, headers: response.headers, body };
+  };
+  const get = (path: string, headers: Headers = {}) => send(path, { headers });
+  return {
+    get,
+    send,
+    submit: (headers: Headers = {}, body = '{"year":2026}', tool = 'report') =>
+      send(`/upstream/tools/${tool}`, {
+        method: 'POST',
+        headers: { prefer: 'respond-async', ...headers },
+        body,
+      }),
+    cancel: ({ links }: TaskView, headers: Headers = {}) => send(links.cancel, { method: 'POST', headers }),
+    ended: async ({ links }: TaskView) => (await get(links.self, { prefer: 'wait=50' })).task,
+  };
+}
+
+/** A sidecar with this server as its upstream `tools`. */
+export async function startTaskSidecar(tools: URL, options: Partial<GovernedOptions> = {}) {
+  const governed = await startGoverned({
+    policies: options.settings?.control === undefined ? taskPolicy() : undefined,
+    ...options,
+    settings: { upstreams: new Map([['tools', tools]]), grace: 0, ...options.settings },
+  });
+  onTestFinished(() => governed.close());
+  return {
+    ...governed,
+    ...callerAt(governed.url),
+    /** Resolves when no task and no call is open. */
+    idle: () =>
+      until(
+        governed.metrics,
+        (all) => /^flyball_open_tasks 0$/m.test(all) && governed.sidecar.openCalls === 0,
+      ),
+  };
+}
+
+export async function startWorld(options: Partial<GovernedOptions> = {}) {
+  const tool = await startRecorder();
+  return { tool, ...(await startTaskSidecar(tool.url, options)) };
+}
