@@ -13,7 +13,7 @@ export const SIDECAR = [
   'streams',
   'large-prompts',
 ];
-const CONTROL = ['asks', 'shared-calls', 'policy-change', 'sidecars'];
+const CONTROL = ['asks', 'shared-calls', 'policy-change', 'sidecars', 'tasks'];
 const CLUSTER = ['cluster', 'crowd'];
 
 export const ALL = [...SIDECAR, ...CONTROL, ...CLUSTER];
