@@ -1,0 +1,24 @@
+// A server on the official TypeScript SDK. office.py is the same on the Python SDK.
+
+import { McpServer } from '@modelcontextprotocol/server';
+import { z } from 'zod';
+
+/** Its tool `history` says which of the others have run. */
+export function createOffice(ran: string[]): McpServer {
+  const server = new McpServer({ name: 'office', version: '1.0.0' });
+  const schemas = {
+    inputSchema: z.object({ to: z.string() }),
+    outputSchema: z.object({ result: z.string() }),
+  };
+  for (const name of ['delete_file', 'send_email']) {
+    server.registerTool(name, schemas, ({ to }) => {
+      ran.push(`${name} ${to}`);
+      return { content: [{ type: 'text', text: 'done' }], structuredContent: { result: 'done' } };
+    });
+  }
+  server.registerTool('history', {}, () => ({ content: [{ type: 'text', text: ran.join(', ') }] }));
+  server.registerResource('notes', 'office://notes', {}, ({ href }) => ({
+    contents: [{ uri: href, text: '' }],
+  }));
+  return server;
+}
