@@ -9,6 +9,7 @@ export const SIDECAR = [
   'protocol',
   'recording',
   'proxy',
+  'mcp',
   'grpc',
   'streams',
   'large-prompts',

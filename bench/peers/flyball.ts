@@ -52,6 +52,15 @@ export function startSharingFlyball(
   return start({ ...env, OPENAI_BASE_URL: upstream }, ['--control', `http://${control}`], 'FLYBALL_URL');
 }
 
+/** Starts flyball in front of a tool server, the upstream `tools`. `firstLine` is FLYBALL_URL of the command. */
+export function startToolFlyball(
+  server: string,
+  env: NodeJS.ProcessEnv,
+  policies: string,
+): Promise<PinnedProcess> {
+  return startWithPolicies(policies, env, ['--upstream', `tools=${server}`], 'FLYBALL_URL');
+}
+
 /** Starts flyball with its gRPC API. `firstLine` is FLYBALL_GRPC of the command. */
 export function startGrpcFlyball(env: NodeJS.ProcessEnv): Promise<PinnedProcess> {
   return startWithPolicies(POLICIES, env, ['--grpc-port', '0'], 'FLYBALL_GRPC');
