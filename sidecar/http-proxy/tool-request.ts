@@ -6,7 +6,7 @@ import { namesOfTool } from '../../core/tool-name.ts';
 import { malformed } from '../call/refusals.ts';
 import { fieldValue } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
-import { mayBeJson } from '../protocol/http/json-body.ts';
+import { MAX_KEYS, mayBeJson } from '../protocol/http/json-body.ts';
 import { HEADERS_DIFFER } from '../protocol/mcp/answer.ts';
 import { acceptsEvents, contradictsBody, hasMcpHeader } from '../protocol/mcp/headers.ts';
 import { toLimitsAnswer } from '../protocol/mcp/limits-resource.ts';
@@ -187,6 +187,6 @@ export class ToolRequestReader {
 function unreadableMessage(maxBytes: number): Refusal {
   return malformed(
     'The MCP message cannot be read, and a policy limits tools: send JSON-RPC in UTF-8 with each field once, ' +
-      `at most ${MAX_BATCH} messages and ${maxBytes} bytes (--max-body).`,
+      `at most ${MAX_BATCH} messages, ${MAX_KEYS} keys and ${maxBytes} bytes (--max-body).`,
   );
 }

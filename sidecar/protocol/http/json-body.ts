@@ -10,13 +10,16 @@ export type JsonBody = {
   readonly repeatDepth: number;
 };
 
+/** Each takes microseconds to compare and to build, in which no other call is served. */
+export const MAX_KEYS = 50_000;
+
 const DECODER = new TextDecoder();
 
-/** Undefined unless the bytes are one JSON document in UTF-8, within the bounds of `JsonScan`. Never throws. */
+/** Undefined unless the bytes are one JSON document in UTF-8, within MAX_KEYS and the bounds of `JsonScan`. Never throws. */
 export function readJson(bytes: Buffer): JsonBody | undefined {
   const scan = new JsonScan(bytes);
   const keys = new RepeatedKeys(bytes);
-  if (!isUtf8(bytes) || !scan.walk(keys) || !scan.atEnd()) return undefined;
+  if (!isUtf8(bytes) || !scan.walk(keys) || !scan.atEnd() || keys.count > MAX_KEYS) return undefined;
   const value = parseJson(bytes);
   return value === undefined ? undefined : { value, repeatDepth: keys.depth };
 }
@@ -42,6 +45,7 @@ export function mayBeJson(start: Buffer): boolean {
 
 class RepeatedKeys implements JsonVisitor {
   depth = Number.POSITIVE_INFINITY;
+  count = 0;
   readonly #bytes: Buffer;
   /** The keys of each open container; undefined before the first. */
   readonly #open: (Set<string> | undefined)[] = [];
@@ -51,7 +55,7 @@ class RepeatedKeys implements JsonVisitor {
   }
 
   key(start: number, end: number): void {
-    if (end >= this.#bytes.length) return;
+    if (++this.count > MAX_KEYS || end >= this.#bytes.length) return;
     const depth = this.#open.length;
     const keys = this.#open[depth - 1] ?? new Set();
     const key = foldKey(decodeString(this.#bytes, start, end) ?? '');

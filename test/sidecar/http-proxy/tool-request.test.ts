@@ -7,7 +7,7 @@ import { gzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { FOREIGN, MAIL_POLICY, OURS, rpc, rpcResult, toolCall } from '../../mcp/messages.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
-import { readGauges, readMetric, readUsed, untilHeld, untilNothingOpen } from './books.ts';
+import { readGauges, readMetric, readUsed, untilHeld, untilOpen } from './books.ts';
 import {
   chunk,
   connectRaw,
@@ -210,11 +210,11 @@ describe('MCP over HTTP', () => {
       }
     };
     await Promise.all(Array.from({ length: 40 }, abortMany));
-    await untilNothingOpen(governed);
+    await untilOpen(governed, 0);
     expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBeGreaterThanOrEqual(
       8_000,
     );
-    expect([...(await readGauges(governed)), governed.sidecar.openCalls]).toEqual([0, 0, 0, 0]);
+    expect(await readGauges(governed)).toEqual([0, 0, 0]);
   });
 });
 

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { parseJson, readJson } from '../../../../sidecar/protocol/http/json-body.ts';
+import { MAX_KEYS, parseJson, readJson } from '../../../../sidecar/protocol/http/json-body.ts';
 import { readMcp } from '../../../../sidecar/protocol/mcp/message.ts';
 import { MessageStream } from '../../../../sidecar/protocol/mcp/message-stream.ts';
 import { editLists } from '../../../../sidecar/protocol/mcp/results.ts';
@@ -29,6 +29,12 @@ describe('readJson', () => {
         expect(readJson(Buffer.from(text))?.value).toEqual(parseJson(Buffer.from(text)));
       }),
     );
+  });
+
+  it('builds no document with more keys than its bound', () => {
+    const withKeys = (count: number): Buffer => Buffer.from(`[${'{"a":1},'.repeat(count)}0]`);
+    expect(readJson(withKeys(MAX_KEYS))).toBeDefined();
+    expect(readJson(withKeys(MAX_KEYS + 1))).toBeUndefined();
   });
 
   it('finds a key that stands twice, at any depth and in any spelling', () => {
