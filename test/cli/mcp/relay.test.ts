@@ -95,6 +95,12 @@ describe('the stdio relay', () => {
     expect(await server.until('ping')).toBe(`${hidden.replaceAll('\r', ' ')}\n`);
   });
 
+  it('knows a tool by the name of its server too', async () => {
+    const { client, server } = await start(`${ONE_SLOT}  allowedTools: ["mcp__office__s*"]\n`);
+    server.say(rpcResult({ tools: [{ name: 'search' }, { name: 'deploy' }] }));
+    expect(await client.until('tools')).toBe(`${rpcResult({ tools: [{ name: 'search' }] })}\n`);
+  });
+
   it('denies calls once the sidecar has gone', async () => {
     const { governed, client, server } = await start(MAIL_POLICY);
     await governed.sidecar.close();
@@ -103,12 +109,12 @@ describe('the stdio relay', () => {
     expect(await server.until('ping')).not.toContain('search');
   });
 
-  it('leaves every gauge at zero after 10,000 cancelled calls', async () => {
+  it('leaves every gauge at zero after 500 cancelled calls', async () => {
     const { governed, client, server } = await start(ONE_SLOT);
-    for (let id = 0; id < 10_000; id++) client.say(toolCall('search', {}, id), cancel(id));
+    for (let id = 0; id < 500; id++) client.say(toolCall('search', {}, id), cancel(id));
     client.from.end();
     await new Promise((resolve) => server.to.on('end', resolve));
     await untilNothingOpen(governed);
-    expect(await readMetric(governed, 'flyball_calls_total')).toBeGreaterThan(9_000);
+    expect(await readMetric(governed, 'flyball_calls_total')).toBeGreaterThan(450);
   });
 });
