@@ -37,7 +37,7 @@ const THREAD_FIELDS = new KeyTable(['previous_message_id']);
 const CONTEXT_FIELDS = new KeyTable(['edits']);
 
 /** Tools of any other type (searches, code, remote servers) are run by the provider within the call. */
-const RUN_BY_CALLER = /^(custom$|function$|bash_|text_editor_|computer_|memory_)/;
+export const RUN_BY_CALLER = /^(custom$|function$|bash_|text_editor_|computer_|memory_)/;
 
 /**
  * Reads a messages request. The user and the session come from `metadata.user_id`. The body is returned as the very
@@ -90,7 +90,7 @@ class MessagesRequest implements RequestReader<Field> {
         input.readInstructions();
         break;
       case 'tools':
-        this.isUnbounded ||= input.readTools((type) => RUN_BY_CALLER.test(type)) > 0;
+        if (input.readTools((type) => RUN_BY_CALLER.test(type)) > 0) this.isUnbounded = true;
         break;
       case 'output_config':
       case 'output_format':
