@@ -9,6 +9,7 @@ import type { Usage } from '../../core/usage.ts';
 import type { DenialForm } from '../../wire/clients.ts';
 import type { Splice } from './body-splice.ts';
 import type { OutputField } from './output-field.ts';
+import type { ToolDialect } from './tool-calls/tool-dialect.ts';
 
 /**
  * What a request path means.
@@ -154,6 +155,8 @@ export interface Endpoint {
   /** Never throws. */
   parseRequest(body: Buffer): ParsedRequest;
   createUsageReader(asked: Asked, head: AnswerHead): UsageReader;
+  /** Absent where its answers have no tool calls. */
+  readonly tools?: ToolDialect;
 }
 
 /** One API as it is spoken on the wire. */

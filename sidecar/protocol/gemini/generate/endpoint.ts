@@ -2,6 +2,7 @@
 
 import type { Endpoint } from '../../protocol.ts';
 import { parseRequest } from './request.ts';
+import { tools } from './tools/dialect.ts';
 import { createUsageReader } from './usage.ts';
 
 /** The endpoint of one model, as a stream or not. */
@@ -9,5 +10,6 @@ export function generate(model: string, stream: boolean): Endpoint {
   return {
     parseRequest: (body) => parseRequest(body, model, stream),
     createUsageReader: (asked, head) => createUsageReader(model, asked, head),
+    tools,
   };
 }

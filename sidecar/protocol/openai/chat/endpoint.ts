@@ -2,6 +2,7 @@
 
 import type { Endpoint } from '../../protocol.ts';
 import { parseRequest } from './request.ts';
+import { tools } from './tools/dialect.ts';
 import { createUsageReader } from './usage.ts';
 
-export const chat: Endpoint = { parseRequest, createUsageReader };
+export const chat: Endpoint = { parseRequest, createUsageReader, tools };

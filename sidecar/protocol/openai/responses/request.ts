@@ -33,7 +33,7 @@ type Field = (typeof FIELDS.names)[number];
 const LEAST_CAP = 16;
 
 /** Tools of any other type (searches, interpreters, remote servers) are run by the provider within the call. */
-const RUN_BY_CALLER: ReadonlySet<string> = new Set([
+export const RUN_BY_CALLER: ReadonlySet<string> = new Set([
   'function',
   'custom',
   'namespace',

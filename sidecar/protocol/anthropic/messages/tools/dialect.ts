@@ -1,0 +1,19 @@
+// How messages speak of tools.
+
+import { isMap, mapOf } from '../../../tool-calls/json.ts';
+import type { ToolDialect } from '../../../tool-calls/tool-dialect.ts';
+import { askAgain, restore, resume, signatureOf, toResult, toStored } from './history.ts';
+import { filterOffers } from './offers.ts';
+import { MessageReader } from './reader.ts';
+import { MessageRewriter } from './rewriter.ts';
+
+export const tools: ToolDialect = {
+  name: 'anthropic/messages',
+  marker: /tool_use"/,
+  keepAlive: 'event: ping\ndata: {"type":"ping"}\n\n',
+  namesEvents: true,
+  createReader: (providerCalls) => new MessageReader(providerCalls),
+  createRewriter: (answerId) => new MessageRewriter(answerId),
+  wantsJson: (request) => isMap(mapOf(request.get('output_config')).format ?? request.get('output_format')),
+  ...{ toResult, toStored, signatureOf, restore, resume, askAgain, filterOffers },
+};

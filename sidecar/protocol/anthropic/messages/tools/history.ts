@@ -1,0 +1,107 @@
+// The messages of a request, with the calls that were withheld and their error results.
+
+import { isMap, type Json, listOf, mapOf, mapsOf, textOf } from '../../../tool-calls/json.ts';
+import { hasNotice } from '../../../tool-calls/notice.ts';
+import type { RequestDocument } from '../../../tool-calls/request-document.ts';
+import { restoreAnswers, withResults } from '../../../tool-calls/restored-answers.ts';
+import type {
+  Continuation,
+  ModelAnswer,
+  WithheldCall,
+  WithheldCalls,
+} from '../../../tool-calls/tool-dialect.ts';
+
+const FORMS = { isCall: ({ type }: Json) => type === 'tool_use', signatureOf };
+
+export function signatureOf(block: Json): string {
+  return textOf(block.type === 'redacted_thinking' ? block.data : block.signature);
+}
+
+export function toResult(call: Json, error: string): Json {
+  return { type: 'tool_result', tool_use_id: call.id, is_error: true, content: error };
+}
+
+export function toStored(call: Json, { parts }: ModelAnswer): Json {
+  return parts.some(isThinking) ? call : { ...call, input: {} };
+}
+
+export function restore(request: RequestDocument, withheld: WithheldCalls): void {
+  const given = request.get('messages');
+  if (!Array.isArray(given) || !given.every(isMap)) return;
+  const messages: Json[] = [];
+  let owed: readonly WithheldCall[] = [];
+  const addResults = (message: Json = { role: 'user' }): void => {
+    if (owed.length > 0)
+      messages.push({ ...message, content: withResults(blocksOf(message), owed, isResult) });
+    owed = [];
+  };
+  for (const message of given) {
+    if (message.role === 'user' && owed.length > 0) addResults(message);
+    else
+      for (const [restored, calls] of restoreMessage(message, withheld)) {
+        addResults();
+        messages.push(restored);
+        owed = calls;
+      }
+  }
+  addResults();
+  request.set('messages', messages);
+}
+
+function restoreMessage(message: Json, withheld: WithheldCalls): [Json, readonly WithheldCall[]][] {
+  if (message.role !== 'assistant') return [[message, []]];
+  const answers = restoreAnswers(blocksOf(message), withheld, FORMS);
+  if (answers === undefined) return [[withOneThinking(message), []]];
+  return answers.map((answer) => [{ ...message, content: answer.parts }, answer.withheld]);
+}
+
+/** Thinking of two answers may not stand in one message: behind a notice whose call is forgotten, the later one stays. */
+function withOneThinking(message: Json): Json {
+  const blocks = blocksOf(message);
+  const lastThinking = blocks.findLastIndex(isThinking);
+  const at = blocks.findLastIndex(({ text }, index) => index < lastThinking && hasNotice(textOf(text)));
+  if (at < 0) return message;
+  const rest = blocks.filter((block) => !isThinking(block));
+  return { ...message, content: [...blocks.slice(at).filter(isThinking), ...rest] };
+}
+
+export function resume(request: RequestDocument, { answerId, results }: Continuation): void {
+  request.set('thread', { type: 'continue', previous_message_id: answerId });
+  if (results.length > 0)
+    request.set('messages', [{ role: 'user', content: results }, ...listOf(request.get('messages'))]);
+}
+
+export function askAgain(
+  request: RequestDocument,
+  { id, parts }: ModelAnswer,
+  results: readonly Json[],
+): void {
+  // A forced tool would be chosen again.
+  const { type, disable_parallel_tool_use } = mapOf(request.get('tool_choice'));
+  if (type === 'tool' || type === 'any')
+    request.set('tool_choice', { type: 'auto', disable_parallel_tool_use });
+  if (isMap(request.get('thread'))) {
+    request.set('messages', []);
+    resume(request, { answerId: id, results });
+    return;
+  }
+  // The API writes blank text, and does not take it.
+  const content = parts.filter((block) => block.type !== 'text' || textOf(block.text).trim() !== '');
+  request.set('messages', [
+    ...listOf(request.get('messages')),
+    { role: 'assistant', content },
+    { role: 'user', content: results },
+  ]);
+}
+
+function blocksOf({ content }: Json): Json[] {
+  return typeof content === 'string' ? [{ type: 'text', text: content }] : mapsOf(content);
+}
+
+function isThinking(block: Json): boolean {
+  return signatureOf(block) !== '';
+}
+
+function isResult({ type }: Json): boolean {
+  return type === 'tool_result';
+}

@@ -1,0 +1,102 @@
+// A message with a text block in the place of each withheld call.
+
+import { type Json, mapOf, mapsOf, numberOf } from '../../../tool-calls/json.ts';
+import type { Notice } from '../../../tool-calls/notice.ts';
+import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
+import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+
+type NoticesByIndex = ReadonlyMap<number, Notice | undefined>;
+
+export class MessageRewriter implements AnswerRewriter {
+  readonly #numbers = new PartNumbers();
+  /** Of plain answers. */
+  readonly #content: Json[] = [];
+  readonly #id: string;
+  #isFirst = true;
+  /** Of a later message_start, which the agent does not get. */
+  #startUsage: Json = {};
+  #closing: Json[] = [];
+
+  constructor(id: string) {
+    this.#id = id;
+  }
+
+  rewrite(events: readonly Json[], _calls: readonly ToolCall[], notices: Notices): Json[] {
+    const byIndex = new Map(Array.from(notices, ([{ index }, notice]) => [index, notice]));
+    return events.flatMap((event) => {
+      if (typeof event.index === 'number') return this.#rewriteBlock(event, byIndex);
+      if (event.type === 'message_start') return this.#start(event, byIndex);
+      if (Array.isArray(event.content))
+        this.#content.push(...this.#blocksOf(event, byIndex).map(([, block]) => block));
+      else if (event.type !== 'message_delta' && event.type !== 'message_stop') return [event];
+      this.#closing.push(event);
+      return [];
+    });
+  }
+
+  goOn(): void {
+    this.#numbers.goOn();
+    this.#isFirst = false;
+    this.#closing = [];
+  }
+
+  end(hasCalls: boolean): Json[] {
+    const stopped = (state: Json): Json =>
+      state.stop_reason === 'tool_use' && !hasCalls ? { ...state, stop_reason: 'end_turn' } : state;
+    return this.#closing.map((event) => {
+      if (event.type === 'message_stop') return event;
+      if (event.type !== 'message_delta') return { ...stopped(event), id: this.#id, content: this.#content };
+      const said = Object.entries(mapOf(event.usage)).filter(([, count]) => count !== null);
+      const usage = { ...mapOf(event.usage), ...this.#startUsage, ...Object.fromEntries(said) };
+      return { ...event, delta: stopped(mapOf(event.delta)), usage };
+    });
+  }
+
+  #start(event: Json, notices: NoticesByIndex): Json[] {
+    const message = mapOf(event.message);
+    const blocks = this.#blocksOf(message, notices).flatMap(([index, block]) => toEvents(index, block));
+    const { stop_reason, container, usage } = message;
+    // A message that is whole at its start has no message_delta.
+    if (typeof stop_reason === 'string')
+      this.#closing.push({ type: 'message_delta', delta: { stop_reason, container }, usage });
+    if (this.#isFirst)
+      return [{ ...event, message: { ...message, content: [], stop_reason: null } }, ...blocks];
+    this.#startUsage = mapOf(usage);
+    return blocks;
+  }
+
+  /** With the agent's number of each. */
+  #blocksOf(message: Json, notices: NoticesByIndex): [number, Json][] {
+    return mapsOf(message.content).flatMap((block, index) =>
+      notices.has(index) ? this.#replace(index, notices.get(index)) : [[this.#numbers.of(index), block]],
+    );
+  }
+
+  #replace(index: number, notice: Notice | undefined): [number, Json][] {
+    if (notice !== undefined) return [[this.#numbers.of(index), { type: 'text', text: notice.text }]];
+    this.#numbers.leaveOut(index);
+    return [];
+  }
+
+  #rewriteBlock(event: Json, notices: NoticesByIndex): Json[] {
+    const given = numberOf(event.index);
+    if (notices.has(given)) {
+      const replaced = event.type === 'content_block_start' ? this.#replace(given, notices.get(given)) : [];
+      return replaced.flatMap(([index, block]) => toEvents(index, block));
+    }
+    const index = this.#numbers.of(given);
+    return [index === given ? event : { ...event, index }];
+  }
+}
+
+/** Clients show only the text of deltas. */
+function toEvents(index: number, block: Json): Json[] {
+  const isText = block.type === 'text';
+  return [
+    { type: 'content_block_start', index, content_block: isText ? { ...block, text: '' } : block },
+    ...(isText
+      ? [{ type: 'content_block_delta', index, delta: { type: 'text_delta', text: block.text } }]
+      : []),
+    { type: 'content_block_stop', index },
+  ];
+}

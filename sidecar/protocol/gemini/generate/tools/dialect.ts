@@ -1,0 +1,24 @@
+// How Gemini speaks of tools.
+
+import { mapOf } from '../../../tool-calls/json.ts';
+import type { ToolDialect } from '../../../tool-calls/tool-dialect.ts';
+import { askAgain, restore, toResult, toStored } from './history.ts';
+import { filterOffers } from './offers.ts';
+import { ContentReader } from './reader.ts';
+import { ContentRewriter } from './rewriter.ts';
+import { fieldOf, nameIn } from './spelling.ts';
+
+export const tools: ToolDialect = {
+  name: 'gemini/generate',
+  marker: /functionCall"|executableCode"|webSearchQueries"|urlMetadata"/,
+  // Its SDKs take a comment for an error.
+  keepAlive: '\r\n\r\n',
+  namesEvents: false,
+  createReader: (providerCalls) => new ContentReader(providerCalls),
+  createRewriter: (answerId) => new ContentRewriter(answerId),
+  signatureOf: () => '',
+  wantsJson: (request) =>
+    fieldOf(mapOf(request.get(nameIn(request, 'generationConfig'))), 'responseMimeType') ===
+    'application/json',
+  ...{ toResult, toStored, restore, askAgain, filterOffers },
+};

@@ -1,0 +1,93 @@
+// The contents of a Gemini request, with the calls that were withheld and their error results.
+
+import { isMap, type Json, listOf, mapOf, mapsOf, textOf } from '../../../tool-calls/json.ts';
+import { hasNotice } from '../../../tool-calls/notice.ts';
+import type { RequestDocument } from '../../../tool-calls/request-document.ts';
+import { restoreAnswers, withResults } from '../../../tool-calls/restored-answers.ts';
+import type { ModelAnswer, WithheldCall, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
+import { callingOf, setCalling } from './offers.ts';
+import { fieldOf } from './spelling.ts';
+
+const FORMS = { isCall: (part: Json) => isMap(fieldOf(part, 'functionCall')), signatureOf: () => '' };
+
+/** What Google publishes for a call whose signature nobody has. */
+const NO_SIGNATURE = 'skip_thought_signature_validator';
+
+export function toResult(call: Json, error: string): Json {
+  const { id, name } = mapOf(call.functionCall);
+  return { functionResponse: { id, name, response: { error } } };
+}
+
+export function toStored(call: Json): Json {
+  return call.thoughtSignature ? call : { ...call, functionCall: { ...mapOf(call.functionCall), args: {} } };
+}
+
+export function restore(request: RequestDocument, withheld: WithheldCalls): void {
+  const given = request.get('contents');
+  if (!Array.isArray(given) || !given.every(isMap)) return;
+  const contents: Json[] = [];
+  let owed: readonly WithheldCall[] = [];
+  const addResults = (turn: readonly Json[]): void => {
+    const own = turn.filter((content) => owed.length > 0 && mapsOf(content.parts).some(isResult));
+    if (owed.length > 0) contents.push({ role: 'user', parts: withResults(partsOf(own), owed, isResult) });
+    contents.push(...turn.filter((content) => !own.includes(content)));
+    owed = [];
+  };
+  for (const turn of toTurns(given)) {
+    const answers = turn[0]?.role === 'model' ? restoreAnswers(partsOf(turn), withheld, FORMS) : undefined;
+    if (answers === undefined) addResults(withSignature(turn, withheld));
+    for (const answer of answers ?? []) {
+      addResults([]);
+      contents.push({ role: 'model', parts: answer.parts });
+      owed = answer.withheld;
+    }
+  }
+  addResults([]);
+  request.set('contents', contents);
+}
+
+/** Some clients keep each event of a stream as a content of its own. */
+function toTurns(contents: readonly Json[]): Json[][] {
+  const turns: Json[][] = [];
+  for (const [at, content] of contents.entries()) {
+    if (at === 0 || content.role !== contents[at - 1]?.role) turns.push([]);
+    turns.at(-1)?.push(content);
+  }
+  return turns;
+}
+
+function partsOf(turn: readonly Json[]): Json[] {
+  return turn.flatMap(({ parts }) => mapsOf(parts)).filter((part) => part.text !== '' || isSigned(part));
+}
+
+/** The first call of an answer has the signature, which is gone with a call that is not restored. */
+function withSignature(turn: readonly Json[], { hasUnmarked }: WithheldCalls): readonly Json[] {
+  const parts = partsOf(turn);
+  const first = parts.find(FORMS.isCall);
+  if (first === undefined || isSigned(first)) return turn;
+  if (!hasUnmarked && !parts.some(({ text }) => hasNotice(textOf(text)))) return turn;
+  return [
+    { role: 'model', parts: parts.with(parts.indexOf(first), { ...first, thoughtSignature: NO_SIGNATURE }) },
+  ];
+}
+
+export function askAgain(request: RequestDocument, { parts }: ModelAnswer, results: readonly Json[]): void {
+  const given = request.get('contents');
+  // A single content needs no list and no role.
+  const contents = (isMap(given) ? [given] : listOf(given)).map((content) =>
+    mapOf(content).role ? content : { ...mapOf(content), role: 'user' },
+  );
+  request.set('contents', [...contents, { role: 'model', parts }, { role: 'user', parts: results }]);
+  // A forced tool would be chosen again.
+  const { mode, allowedFunctionNames } = callingOf(request);
+  if (mode === 'ANY')
+    setCalling(request, { mode: allowedFunctionNames ? 'VALIDATED' : 'AUTO', allowedFunctionNames });
+}
+
+function isSigned(part: Json): boolean {
+  return Boolean(fieldOf(part, 'thoughtSignature'));
+}
+
+function isResult(part: Json): boolean {
+  return isMap(fieldOf(part, 'functionResponse'));
+}

@@ -1,0 +1,52 @@
+// The tools that a Gemini request offers: sets with functions of the agent, and a field for each tool of the provider.
+
+import { namesOfTool } from '../../../../../core/tool-name.ts';
+import { type Json, listOf, mapOf, textOf } from '../../../tool-calls/json.ts';
+import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
+import { namesOfProviderTool } from '../../../tool-calls/provider-calls.ts';
+import type { RequestDocument } from '../../../tool-calls/request-document.ts';
+import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';
+import { fieldOf, nameIn, toSnakeCase } from './spelling.ts';
+
+/** The functionCallingConfig of a request, in one spelling. */
+export function callingOf(request: RequestDocument): Json {
+  const calling = mapOf(fieldOf(mapOf(request.get(nameIn(request, 'toolConfig'))), 'functionCallingConfig'));
+  return {
+    mode: textOf(calling.mode).toUpperCase(),
+    allowedFunctionNames: fieldOf(calling, 'allowedFunctionNames'),
+  };
+}
+
+export function setCalling(request: RequestDocument, functionCallingConfig: Json): void {
+  const name = nameIn(request, 'toolConfig');
+  request.set(name, {
+    ...mapOf(request.get(name)),
+    function_calling_config: undefined,
+    functionCallingConfig,
+  });
+}
+
+export function filterOffers(request: RequestDocument, keeps: OfferFilter): void {
+  const calling = callingOf(request);
+  const forced = calling.mode === 'ANY' ? listOf(calling.allowedFunctionNames) : [];
+  const narrowFunction = (tool: Json): Json | undefined => {
+    const isForced = forced.length === 1 && forced[0] === tool.name;
+    return keeps({ names: namesOfTool(textOf(tool.name)), isRunByProvider: false }, isForced)
+      ? tool
+      : undefined;
+  };
+  const narrowField = (set: Json, field: string): unknown => {
+    const name = toSnakeCase(field);
+    if (name === 'function_declarations') return narrowGroup(set, field, narrowFunction)?.[field];
+    const names = name === 'mcp_servers' ? ['remote_mcp'] : namesOfProviderTool(name);
+    return set[field] === null || keeps({ names, isRunByProvider: true }, false) ? set[field] : undefined;
+  };
+  const narrow = (set: Json): Json | undefined => {
+    const fields = Object.keys(set).map((field) => [field, narrowField(set, field)] as const);
+    if (fields.every(([field, value]) => value === set[field])) return set;
+    return fields.some(([, value]) => value) ? Object.fromEntries(fields) : undefined;
+  };
+  const allowed = narrowGroup(calling, 'allowedFunctionNames', narrowFunction);
+  if (allowed !== calling) setCalling(request, allowed ?? { mode: 'NONE' });
+  narrowTools(request, narrow, [nameIn(request, 'toolConfig')]);
+}

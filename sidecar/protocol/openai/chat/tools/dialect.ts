@@ -1,0 +1,21 @@
+// How chat completions speak of tools.
+
+import { mapOf, textOf } from '../../../tool-calls/json.ts';
+import type { ToolDialect } from '../../../tool-calls/tool-dialect.ts';
+import { askAgain, restore, toResult, toStored } from './history.ts';
+import { filterOffers, SEARCH_FIELD } from './offers.ts';
+import { ChatReader } from './reader.ts';
+import { ChatRewriter } from './rewriter.ts';
+
+export const tools: ToolDialect = {
+  name: 'openai/chat',
+  marker: /_calls?"(?!:null)/,
+  offerMarker: SEARCH_FIELD,
+  keepAlive: ': keep-alive\n\n',
+  namesEvents: false,
+  createReader: () => new ChatReader(),
+  createRewriter: (answerId, callsBefore) => new ChatRewriter(answerId, callsBefore),
+  signatureOf: () => '',
+  wantsJson: (request) => textOf(mapOf(request.get('response_format')).type).startsWith('json'),
+  ...{ toResult, toStored, restore, askAgain, filterOffers },
+};

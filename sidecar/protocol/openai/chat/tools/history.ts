@@ -1,0 +1,75 @@
+// The messages of a chat request, with the calls that were withheld and their error results.
+
+import { isMap, type Json, listOf, mapOf, mapsOf, textOf } from '../../../tool-calls/json.ts';
+import type { RequestDocument } from '../../../tool-calls/request-document.ts';
+import { restoreAnswers } from '../../../tool-calls/restored-answers.ts';
+import type { ModelAnswer, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
+import { LEGACY } from './reader.ts';
+
+const FORMS = { isCall: (part: Json) => isMap(part.function ?? part.custom), signatureOf: () => '' };
+
+/** The fields of a message or a delta that has these calls and no others. */
+export function toCallFields(calls: readonly Json[]): Json {
+  const current = calls.filter(({ type }) => type !== LEGACY);
+  return {
+    tool_calls: current.length > 0 ? current : undefined,
+    function_call: calls.find(({ type }) => type === LEGACY)?.function,
+  };
+}
+
+export function toResult(call: Json, content: string): Json {
+  if (call.type === LEGACY) return { role: 'function', name: mapOf(call.function).name, content };
+  return { role: 'tool', tool_call_id: call.id, content };
+}
+
+export function toStored(call: Json): Json {
+  if (isMap(call.custom)) return { ...call, custom: { ...call.custom, input: '' } };
+  return { ...call, function: { ...mapOf(call.function), arguments: '{}' } };
+}
+
+export function restore(request: RequestDocument, withheld: WithheldCalls): void {
+  const messages = request.get('messages');
+  if (!Array.isArray(messages) || !messages.every(isMap)) return;
+  request.set(
+    'messages',
+    messages.flatMap((message) => restoreMessage(message, withheld)),
+  );
+}
+
+function restoreMessage(message: Json, withheld: WithheldCalls): Json[] {
+  const { role, content, tool_calls, function_call } = message;
+  if (role !== 'assistant') return [message];
+  const given = [
+    ...(typeof content === 'string' ? [{ text: content }] : mapsOf(content)),
+    ...mapsOf(tool_calls),
+    ...(isMap(function_call) ? [{ type: LEGACY, function: function_call }] : []),
+  ];
+  const restored = restoreAnswers(given, withheld, FORMS)?.flatMap(({ parts, withheld: calls }) => [
+    {
+      ...message,
+      content: parts.map(({ text }) => textOf(text)).join('') || null,
+      ...toCallFields(parts.filter(FORMS.isCall)),
+    },
+    ...calls.map(({ result }) => result),
+  ]);
+  return restored ?? [message];
+}
+
+export function askAgain(request: RequestDocument, { parts }: ModelAnswer, results: readonly Json[]): void {
+  const [message = {}, ...calls] = parts;
+  const answer = {
+    ...message,
+    annotations: undefined,
+    content: message.content || null,
+    ...toCallFields(calls),
+  };
+  request.set('messages', [...listOf(request.get('messages')), answer, ...results]);
+  // A forced tool would be chosen again.
+  const choice = mapOf(request.get('tool_choice'));
+  const allowed = isMap(choice.allowed_tools) && {
+    ...choice,
+    allowed_tools: { ...choice.allowed_tools, mode: 'auto' },
+  };
+  request.set('tool_choice', allowed || undefined);
+  request.set('function_call', undefined);
+}

@@ -1,0 +1,117 @@
+// The tool calls of a chat completion. Their deltas may alternate, so all of a choice are whole at its finish_reason.
+
+import { namesOfTool } from '../../../../../core/tool-name.ts';
+import {
+  isMap,
+  type Json,
+  listOf,
+  mapOf,
+  mapsOf,
+  numberOf,
+  textOf,
+  toArguments,
+} from '../../../tool-calls/json.ts';
+import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
+
+/** The type that we give to a `function_call`, the form before `tool_calls`. */
+export const LEGACY = 'function_call';
+
+/** Some servers repeat these in each delta. */
+const REPEATED: ReadonlySet<string> = new Set(['role', 'id', 'type', 'name']);
+
+const WHOLE: ReadonlySet<unknown> = new Set(['tool_calls', 'function_call', 'stop']);
+
+/** `key`: by what its deltas name it. */
+type OpenCall = { readonly choice: number; readonly key: unknown; readonly part: Record<string, unknown> };
+
+/** The parts of its answer are the message without calls, then each call. */
+export class ChatReader implements ToolCallReader {
+  readonly #message: Record<string, unknown> = { role: 'assistant' };
+  readonly #calls: Json[] = [];
+  #open: OpenCall[] = [];
+  #id = '';
+  #hasChoices = false;
+  #finishReason: unknown;
+
+  get isInCall(): boolean {
+    return this.#open.length > 0;
+  }
+
+  get answer(): ModelAnswer {
+    const canGoOn = !this.#hasChoices && WHOLE.has(this.#finishReason);
+    return { id: this.#id, parts: [this.#message, ...this.#calls], canGoOn };
+  }
+
+  read({ id, choices }: Json): ToolCall[] {
+    this.#id ||= textOf(id);
+    const calls: ToolCall[] = [];
+    for (const { index, delta, message, finish_reason } of mapsOf(choices)) {
+      const choice = numberOf(index);
+      this.#hasChoices ||= choice > 0;
+      this.#add(choice, mapOf(delta ?? message), isMap(delta));
+      if (!finish_reason) continue;
+      this.#finishReason = finish_reason;
+      calls.push(...this.#open.filter((call) => call.choice === choice).map(toCall));
+      this.#open = this.#open.filter((call) => call.choice !== choice);
+    }
+    return calls;
+  }
+
+  end(): ToolCall[] {
+    return this.#open.splice(0).map(toCall);
+  }
+
+  #add(choice: number, delta: Json, isStream: boolean): void {
+    merge(this.#message, delta, NOT_OF_MESSAGE);
+    if (isMap(delta.function_call))
+      this.#addToCall(choice, LEGACY, { type: LEGACY, function: delta.function_call });
+    for (const call of mapsOf(delta.tool_calls)) this.#addToCall(choice, isStream ? call.index : call, call);
+  }
+
+  #addToCall(choice: number, key: unknown, delta: Json): void {
+    let call = this.#open.findLast((open) => open.choice === choice && open.key === key);
+    if (call === undefined || beginsAnother(call.part, delta)) {
+      call = { choice, key, part: {} };
+      this.#open.push(call);
+      this.#calls.push(call.part);
+    }
+    merge(call.part, delta, NOT_OF_CALL);
+  }
+}
+
+const NOT_OF_MESSAGE = ['tool_calls', 'function_call'];
+const NOT_OF_CALL = ['index'];
+
+/** Some servers give all calls the same index, or none, and some no id either. */
+function beginsAnother(call: Json, delta: Json): boolean {
+  const [known, given] = [mapOf(call.function), mapOf(delta.function)];
+  if (!given.name || !known.name) return false;
+  if (delta.id && call.id && delta.id !== call.id) return true;
+  return Boolean(known.arguments && given.arguments) && toArguments(known.arguments) !== undefined;
+}
+
+function merge(whole: Record<string, unknown>, delta: Json, except: readonly string[] = []): void {
+  for (const field in delta)
+    if (field !== '__proto__' && !except.includes(field))
+      whole[field] = joined(field, whole[field], delta[field]);
+}
+
+function joined(field: string, known: unknown, added: unknown): unknown {
+  if (typeof added === 'string')
+    return REPEATED.has(field) && known === added ? known : textOf(known) + added;
+  if (Array.isArray(added)) return [...listOf(known), ...added];
+  if (!isMap(added) || !isMap(known)) return added ?? known;
+  const whole = { ...known };
+  merge(whole, added);
+  return whole;
+}
+
+function toCall({ choice, part }: OpenCall): ToolCall {
+  const { name, input, arguments: args } = mapOf(part.function ?? part.custom);
+  return {
+    part,
+    index: choice,
+    names: namesOfTool(textOf(name)),
+    args: toArguments(isMap(part.function) ? args : { input }),
+  };
+}

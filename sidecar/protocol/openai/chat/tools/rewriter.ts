@@ -1,0 +1,113 @@
+// A chat completion with notices in its content. Allowed calls follow them, each whole.
+
+import { isMap, type Json, mapOf, mapsOf, numberOf, textOf } from '../../../tool-calls/json.ts';
+import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import { toCallFields } from './history.ts';
+
+export class ChatRewriter implements AnswerRewriter {
+  readonly #id: string;
+  /** Calls that the agent got, by choice. */
+  readonly #callCounts = new Map<number, number>();
+  /** Of plain answers, by choice. */
+  readonly #contents = new Map<number, string>();
+  #isFirst = true;
+  #closing: Json[] = [];
+
+  constructor(id: string, callsBefore: number) {
+    this.#id = id;
+    this.#callCounts.set(0, callsBefore);
+  }
+
+  rewrite(events: readonly Json[], calls: readonly ToolCall[], notices: Notices): Json[] {
+    const last = events.findLast(({ choices }) => mapsOf(choices).length > 0) ?? {};
+    const choices = mapsOf(last.choices);
+    if (choices.some(({ message, delta }) => isMap(message) && !isMap(delta))) {
+      this.#closing.push({
+        ...last,
+        choices: choices.map((choice) => this.#rewriteWhole(choice, calls, notices)),
+      });
+      return [];
+    }
+    const toChunk = (index: number, delta: Json): Json =>
+      this.#toChunk(last, [{ index, delta, finish_reason: null }]);
+    return [
+      ...events.flatMap((event) => this.#withoutCalls(event)),
+      ...[...notices].flatMap(([{ index }, notice]) =>
+        notice ? [toChunk(index, { content: notice.text })] : [],
+      ),
+      ...calls
+        .filter((call) => !notices.has(call))
+        .map(({ index, part }) => toChunk(index, toCallFields([{ index: this.#count(index, 1), ...part }]))),
+    ];
+  }
+
+  goOn(): void {
+    this.#isFirst = false;
+    this.#closing = [];
+  }
+
+  end(): Json[] {
+    const stopped = (choice: Json): Json => {
+      const promisesCalls = choice.finish_reason === 'tool_calls' || choice.finish_reason === 'function_call';
+      return promisesCalls && !this.#callCounts.get(numberOf(choice.index))
+        ? { ...choice, finish_reason: 'stop' }
+        : choice;
+    };
+    return this.#closing.map((event) => ({
+      ...event,
+      id: this.#id,
+      choices: mapsOf(event.choices).map(stopped),
+    }));
+  }
+
+  /** Returns the count before. */
+  #count(choice: number, calls: number): number {
+    const before = this.#callCounts.get(choice) ?? 0;
+    this.#callCounts.set(choice, before + calls);
+    return before;
+  }
+
+  #rewriteWhole(choice: Json, calls: readonly ToolCall[], notices: Notices): Json {
+    const index = numberOf(choice.index);
+    const message = mapOf(choice.message);
+    const own = calls.filter((call) => call.index === index);
+    const allowed = own.filter((call) => !notices.has(call)).map(({ part }) => part);
+    const texts = [
+      this.#contents.get(index),
+      ...textsOf(message.content),
+      ...own.map((call) => notices.get(call)?.text),
+    ];
+    const content = texts.join('');
+    this.#contents.set(index, content);
+    this.#count(index, allowed.length);
+    return { ...choice, message: { ...message, content: content || null, ...toCallFields(allowed) } };
+  }
+
+  /** What ends a choice, and usage, is kept for the end. */
+  #withoutCalls(event: Json): Json[] {
+    if (!Array.isArray(event.choices)) return [event];
+    const choices = mapsOf(event.choices);
+    const ends = choices
+      .filter(({ finish_reason }) => finish_reason)
+      .map((choice) => ({ ...choice, delta: {}, logprobs: null }));
+    const isUsage = isMap(event.usage) && (choices.length === 0 || this.#closing.length > 0);
+    if (ends.length > 0 || isUsage) this.#closing.push({ ...event, choices: ends });
+    const rest = choices
+      .map((choice) => ({ ...choice, delta: this.#restOf(mapOf(choice.delta)), finish_reason: null }))
+      .filter(({ delta }) => Object.values(delta).some(Boolean));
+    return rest.length === 0 ? [] : [this.#toChunk(event, rest)];
+  }
+
+  /** Clients join a repeated role like text. */
+  #restOf(delta: Json): Json {
+    return { ...delta, ...toCallFields([]), role: this.#isFirst ? delta.role : undefined };
+  }
+
+  #toChunk(like: Json, choices: readonly Json[]): Json {
+    return { ...like, id: this.#id, choices, usage: undefined };
+  }
+}
+
+function textsOf(content: unknown): string[] {
+  return typeof content === 'string' ? [content] : mapsOf(content).map(({ text }) => textOf(text));
+}

@@ -1,0 +1,93 @@
+// The kinds of item by which a response asks its agent to run something.
+
+import { namesOfTool } from '../../../../../core/tool-name.ts';
+import { type Json, mapOf, textOf, toArguments } from '../../../tool-calls/json.ts';
+import { callsOfProgram } from '../../../tool-calls/program-calls.ts';
+import { type ToolCall, UnreadableAnswer } from '../../../tool-calls/tool-dialect.ts';
+
+type CallItem = {
+  /** JSON text, or a value. */
+  argumentsOf(item: Json): unknown;
+  /** The fields of its result, beside type and call_id. */
+  toFailure(error: string): Json;
+  /** Fields in place of its arguments; absent where the API takes no call without them. */
+  readonly blank?: Json;
+};
+
+/** One transparent pixel: the result of a computer call can only be a picture. */
+const NO_SCREEN =
+  'data:image/png;base64,iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAQAAAC1HAwCAAAAC0lEQVR42mNkYAAAAAYAAjCB0C8AAAAASUVORK5CYII=';
+
+const toOutput = (output: string): Json => ({ output });
+
+const CALL_ITEMS: ReadonlyMap<unknown, CallItem> = new Map<unknown, CallItem>([
+  [
+    'function_call',
+    { argumentsOf: (item) => item.arguments, toFailure: toOutput, blank: { arguments: '{}' } },
+  ],
+  [
+    'custom_tool_call',
+    { argumentsOf: ({ input }) => ({ input }), toFailure: toOutput, blank: { input: '' } },
+  ],
+  ['local_shell_call', { argumentsOf: ({ action }) => action, toFailure: toOutput }],
+  [
+    'shell_call',
+    {
+      argumentsOf: ({ action }) => action,
+      toFailure: (stderr) => ({
+        output: [{ stdout: '', stderr, outcome: { type: 'exit', exit_code: 126 } }],
+      }),
+    },
+  ],
+  [
+    'apply_patch_call',
+    { argumentsOf: ({ operation }) => operation, toFailure: (output) => ({ status: 'failed', output }) },
+  ],
+  [
+    'computer_call',
+    {
+      argumentsOf: ({ action, actions }) => action ?? { actions },
+      toFailure: () => ({ output: { type: 'computer_screenshot', image_url: NO_SCREEN } }),
+    },
+  ],
+]);
+
+/** Of a tool or its call: a shell in a container of the provider. */
+export function isHosted({ environment }: Json): boolean {
+  return textOf(mapOf(environment).type).startsWith('container');
+}
+
+export function isCall(item: Json): boolean {
+  return CALL_ITEMS.has(item.type) && !isHosted(item);
+}
+
+/** More than any model writes in one answer. */
+const MAX_PROGRAM_LENGTH = 1_000_000;
+
+export function toCall(part: Json, index: number): ToolCall {
+  const program = part.type === 'custom_tool_call' && part.name === 'exec' ? textOf(part.input) : '';
+  if (program.length > MAX_PROGRAM_LENGTH)
+    throw new UnreadableAnswer(`a program has more than ${MAX_PROGRAM_LENGTH} characters`);
+  const inner = callsOfProgram(program).map(({ name, args }) => ({ names: namesOfTool(name), args }));
+  return {
+    part,
+    index,
+    inner,
+    names: namesOf(part),
+    args: toArguments(CALL_ITEMS.get(part.type)?.argumentsOf(part)),
+  };
+}
+
+/** Of a tool or its call. Codex puts the tools of an MCP server into a namespace `mcp__SERVER`. */
+export function namesOf({ type, name, namespace }: Json): string[] {
+  const server = /^mcp__(.+?)(?:__)?$/.exec(textOf(namespace))?.[1];
+  return namesOfTool(textOf(name) || textOf(type).replace(/_call$|_use_preview$/, ''), server);
+}
+
+export function toResult({ type, call_id, caller }: Json, error: string): Json {
+  return { type: `${textOf(type)}_output`, call_id, caller, ...CALL_ITEMS.get(type)?.toFailure(error) };
+}
+
+export function toStored(call: Json): Json {
+  return { ...call, ...CALL_ITEMS.get(call.type)?.blank };
+}

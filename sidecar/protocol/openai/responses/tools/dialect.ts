@@ -1,0 +1,22 @@
+// How responses speak of tools.
+
+import { mapOf, textOf } from '../../../tool-calls/json.ts';
+import type { ToolDialect } from '../../../tool-calls/tool-dialect.ts';
+import { toResult, toStored } from './call-items.ts';
+import { askAgain, restore, resume, signatureOf } from './history.ts';
+import { filterOffers } from './offers.ts';
+import { ResponseReader } from './reader.ts';
+import { ResponseRewriter } from './rewriter.ts';
+
+export const tools: ToolDialect = {
+  name: 'openai/responses',
+  marker: /_call"/,
+  offerMarker: 'container_',
+  // Codex does not count a comment.
+  keepAlive: 'event: keepalive\ndata: {"type":"keepalive"}\n\n',
+  namesEvents: true,
+  createReader: (providerCalls) => new ResponseReader(providerCalls),
+  createRewriter: (answerId) => new ResponseRewriter(answerId),
+  wantsJson: (request) => textOf(mapOf(mapOf(request.get('text')).format).type).startsWith('json'),
+  ...{ toResult, toStored, signatureOf, restore, resume, askAgain, filterOffers },
+};

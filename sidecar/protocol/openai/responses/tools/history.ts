@@ -1,0 +1,109 @@
+// The input of a request for a response, with the calls that were withheld and their error results.
+
+import { isMap, type Json, listOf, mapOf, mapsOf, textOf } from '../../../tool-calls/json.ts';
+import { hasNotice, NOTICE_MARKER, splitAtNotices } from '../../../tool-calls/notice.ts';
+import type { RequestDocument } from '../../../tool-calls/request-document.ts';
+import type {
+  Continuation,
+  ModelAnswer,
+  WithheldCall,
+  WithheldCalls,
+} from '../../../tool-calls/tool-dialect.ts';
+import { isCall } from './call-items.ts';
+
+/** With the id of a notice, the id of its item: some clients send nothing else of it. */
+export const NOTICE_ITEM = `msg_${NOTICE_MARKER}`;
+
+/** An item, and the result that it lacks. */
+type Restored = Pick<WithheldCall, 'part'> & Partial<Pick<WithheldCall, 'result'>>;
+
+/** Of reasoning, or a reference to it. Clients that store nothing may leave its id out. */
+export function signatureOf(item: Json): string {
+  return isReasoning(item) ? textOf(item.id) : '';
+}
+
+export function restore(request: RequestDocument, withheld: WithheldCalls): void {
+  const given = request.get('input');
+  if (!Array.isArray(given) || !given.every(isMap)) return;
+  const input: Json[] = [];
+  const owed: Json[] = [];
+  for (const { part, result } of given.flatMap((item) => restoreItem(item, withheld))) {
+    if (!isCall(part)) input.push(...owed.splice(0));
+    if (isNotice(part)) addForgotten(input, part);
+    else input.push(result === undefined ? part : fitCall(part, input));
+    if (result !== undefined) owed.push(result);
+  }
+  request.set('input', [...input, ...owed]);
+}
+
+function restoreItem(item: Json, withheld: WithheldCalls): Restored[] {
+  const id = textOf(item.id);
+  const isOurs = id.startsWith(NOTICE_ITEM);
+  const text = assistantTextOf(item);
+  const referred = isOurs && text === '' && withheld.ofNotice(id.slice(NOTICE_ITEM.length));
+  const pieces = referred ? [referred] : splitAtNotices(text, (notice) => withheld.ofNotice(notice));
+  if (pieces === undefined) return [{ part: item }, ...withheld.behind(signatureOf(item))];
+  return pieces.map((piece, at) => {
+    if (typeof piece !== 'string') return piece;
+    // Of messages that a client has joined, the first has given its id.
+    const keepsId = at === 0 && id !== '' && !isOurs;
+    const content = [{ type: 'output_text', text: piece, annotations: [] }];
+    return { part: keepsId ? { ...item, content } : { role: 'assistant', content: piece } };
+  });
+}
+
+/** The call of a function with its id needs the reasoning of its answer, which some clients drop. */
+function fitCall(call: Json, input: readonly Json[]): Json {
+  const isOutput = (item: Json): boolean =>
+    isCall(item) || item.role === 'assistant' || item.type === 'item_reference';
+  const before = input.findLast((item) => isReasoning(item) || !isOutput(item)) ?? {};
+  return call.name === undefined || signatureOf(before) !== '' ? call : { ...call, id: undefined };
+}
+
+/** The API takes no reasoning without the item that followed it, and no id that it has not given. */
+function addForgotten(input: Json[], notice: Json): void {
+  while (isReasoning(input.at(-1) ?? {})) input.pop();
+  const content = assistantTextOf(notice);
+  if (content !== '') input.push({ role: 'assistant', content });
+}
+
+export function resume(request: RequestDocument, { answerId, results }: Continuation): void {
+  if (request.get('previous_response_id')) request.set('previous_response_id', answerId);
+  if (results.length > 0) request.set('input', [...results, ...inputOf(request)]);
+}
+
+export function askAgain(request: RequestDocument, { parts }: ModelAnswer, results: readonly Json[]): void {
+  // A forced tool would be chosen again.
+  const choice = mapOf(request.get('tool_choice'));
+  if (request.get('tool_choice') !== 'auto')
+    request.set('tool_choice', choice.type === 'allowed_tools' ? { ...choice, mode: 'auto' } : undefined);
+  // Reasoning that is neither stored nor handed out cannot be sent back, nor can ids that depend on it.
+  const isLost =
+    request.get('store') === false && parts.some((item) => isReasoning(item) && !item.encrypted_content);
+  const output = isLost
+    ? parts.filter((item) => !isReasoning(item)).map((item) => ({ ...item, id: undefined }))
+    : parts;
+  request.set('input', request.get('conversation') ? results : [...inputOf(request), ...output, ...results]);
+}
+
+function inputOf(request: RequestDocument): readonly unknown[] {
+  const input = request.get('input');
+  return typeof input === 'string' ? [{ role: 'user', content: input }] : listOf(input);
+}
+
+function isReasoning({ type, id }: Json): boolean {
+  return type === 'reasoning' || textOf(id).startsWith('rs_');
+}
+
+function isNotice(item: Json): boolean {
+  return item.id === undefined ? hasNotice(assistantTextOf(item)) : textOf(item.id).startsWith(NOTICE_ITEM);
+}
+
+function assistantTextOf({ role, content }: Json): string {
+  if (role !== 'assistant') return '';
+  return typeof content === 'string'
+    ? content
+    : mapsOf(content)
+        .map(({ text }) => textOf(text))
+        .join('');
+}

@@ -1,0 +1,55 @@
+// The tools that a request for a response offers.
+
+import { namesOfTool } from '../../../../../core/tool-name.ts';
+import { isMap, type Json, mapOf, mapsOf, textOf } from '../../../tool-calls/json.ts';
+import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
+import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
+import type { RequestDocument } from '../../../tool-calls/request-document.ts';
+import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
+import { RUN_BY_CALLER } from '../request.ts';
+import { isHosted, namesOf } from './call-items.ts';
+
+export function filterOffers(request: RequestDocument, keeps: OfferFilter): void {
+  const choice = request.get('tool_choice');
+  const isAnyForced = choice === 'required' && mapsOf(request.get('tools')).length === 1;
+  const narrow = (tool: Json): Json | undefined => {
+    if (tool.type === 'namespace')
+      return narrowGroup(tool, 'tools', (inner) =>
+        keeps(offerOf({ ...inner, namespace: tool.name }), false) ? inner : undefined,
+      );
+    if (!keeps(offerOf(tool), isAnyForced || (isHosted(tool) && mapOf(choice).type === tool.type)))
+      return undefined;
+    return tool.type === 'mcp' ? narrowServer(tool, keeps) : tool;
+  };
+  if (isMap(choice) && choice.type === 'allowed_tools')
+    request.set('tool_choice', narrowGroup(choice, 'tools', narrow) ?? 'none');
+  else if (isMap(choice)) keeps(offerOf(choice), true);
+  narrowTools(request, narrow, ['tool_choice']);
+  const input = request.get('input');
+  if (!Array.isArray(input)) return;
+  const narrowItem = (item: unknown): unknown =>
+    isMap(item) && item.type === 'additional_tools' ? (narrowGroup(item, 'tools', narrow) ?? []) : [item];
+  request.set('input', input.flatMap(narrowItem));
+}
+
+/** Of a tool, or of the choice of one. */
+function offerOf(tool: Json): Offer {
+  const type = textOf(tool.type);
+  if (isHosted(tool)) return { names: ['code_execution', type], isRunByProvider: true };
+  if (RUN_BY_CALLER.has(type)) return { names: namesOf(tool), isRunByProvider: false };
+  if (type !== 'mcp') return { names: namesOfProviderTool(type), isRunByProvider: true };
+  const server = textOf(tool.server_label);
+  const names = tool.name
+    ? [...namesOfTool(textOf(tool.name), server), 'remote_mcp']
+    : namesOfRemoteServer(server);
+  return { names, isRunByProvider: true };
+}
+
+/** Only the tools that the request names are known. */
+function narrowServer(server: Json, keeps: OfferFilter): Json | undefined {
+  const narrow = (tool: Json): Json | undefined =>
+    keeps(offerOf({ ...server, name: tool.name }), false) ? tool : undefined;
+  if (!isMap(server.allowed_tools)) return narrowGroup(server, 'allowed_tools', narrow);
+  const allowed = narrowGroup(server.allowed_tools, 'tool_names', narrow);
+  return allowed === server.allowed_tools ? server : allowed && { ...server, allowed_tools: allowed };
+}

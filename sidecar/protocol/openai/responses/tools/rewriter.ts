@@ -1,0 +1,125 @@
+// A response with a message in the place of each withheld call. It keeps its first id: clients end at another one.
+
+import { isMap, type Json, mapOf, mapsOf, numberOf, textOf } from '../../../tool-calls/json.ts';
+import type { Notice } from '../../../tool-calls/notice.ts';
+import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
+import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import { isCall } from './call-items.ts';
+import { NOTICE_ITEM } from './history.ts';
+import { keyOf } from './reader.ts';
+
+const LAST_EVENT = /^response\.(completed|incomplete|failed)$/;
+
+export class ResponseRewriter implements AnswerRewriter {
+  readonly #id: string;
+  readonly #numbers = new PartNumbers();
+  /** Of this answer, by the keys of their calls. */
+  readonly #notices = new Map<unknown, Notice | undefined>();
+  readonly #output: Json[] = [];
+  #sequence: number | undefined;
+  #last: Json | undefined;
+
+  constructor(id: string) {
+    this.#id = id;
+  }
+
+  rewrite(events: readonly Json[], _calls: readonly ToolCall[], notices: Notices): Json[] {
+    this.#sequence ??= numberOf(events[0]?.sequence_number);
+    for (const [{ part }, notice] of notices) this.#notices.set(keyOf(part), notice);
+    const withheld = [...notices.keys()];
+    const unsaid = new Set(withheld);
+    const rewritten = events.flatMap((event) => {
+      const call = withheld.find((each) => isOf(each, event));
+      if (call === undefined) return this.#pass(event);
+      return unsaid.delete(call) ? this.#replace(call.index, notices.get(call)) : [];
+    });
+    return rewritten.map((event) => this.#numbered(event));
+  }
+
+  goOn(): void {
+    this.#numbers.goOn();
+    this.#notices.clear();
+    this.#last = undefined;
+  }
+
+  end(): Json[] {
+    const last = this.#last;
+    if (last === undefined) return [];
+    const whole = { id: this.#id, output: this.#output };
+    return [
+      isMap(last.response)
+        ? this.#numbered({ ...last, response: { ...last.response, ...whole } })
+        : { ...last, ...whole },
+    ];
+  }
+
+  #pass(event: Json): Json[] {
+    if (LAST_EVENT.test(textOf(event.type)) || Array.isArray(event.output)) {
+      this.#last = event;
+      this.#output.push(
+        ...mapsOf(mapOf(event.response ?? event).output).flatMap((item) => this.#itemsFor(item)),
+      );
+      return [];
+    }
+    if (isMap(event.response)) return [];
+    if (typeof event.output_index !== 'number') return [event];
+    const output_index = this.#numbers.of(event.output_index);
+    return [output_index === event.output_index ? event : { ...event, output_index }];
+  }
+
+  #itemsFor(item: Json): Json[] {
+    if (!isCall(item) || !this.#notices.has(keyOf(item))) return [item];
+    const notice = this.#notices.get(keyOf(item));
+    return notice === undefined ? [] : [toMessage(notice)];
+  }
+
+  #replace(index: number, notice: Notice | undefined): Json[] {
+    if (notice !== undefined) return toEvents(this.#numbers.of(index), notice);
+    this.#numbers.leaveOut(index);
+    return [];
+  }
+
+  #numbered(event: Json): Json {
+    if (event.sequence_number === undefined && !textOf(event.type).startsWith('response.')) return event;
+    const sequence_number = this.#sequence ?? 0;
+    this.#sequence = sequence_number + 1;
+    return event.sequence_number === sequence_number ? event : { ...event, sequence_number };
+  }
+}
+
+function isOf({ part, index }: ToolCall, { item, item_id, output_index }: Json): boolean {
+  if (isMap(item)) return keyOf(item) === keyOf(part);
+  return output_index === index || (item_id !== undefined && item_id === part.id);
+}
+
+function toText(text: string): Json {
+  return { type: 'output_text', text, annotations: [], logprobs: [] };
+}
+
+function toMessage({ id, text }: Notice): Json {
+  return {
+    id: NOTICE_ITEM + id,
+    type: 'message',
+    status: 'completed',
+    role: 'assistant',
+    content: [toText(text)],
+  };
+}
+
+function toEvents(output_index: number, notice: Notice): Json[] {
+  const { text } = notice;
+  const item = toMessage(notice);
+  const place = { item_id: item.id, output_index, content_index: 0 };
+  return [
+    {
+      type: 'response.output_item.added',
+      output_index,
+      item: { ...item, status: 'in_progress', content: [] },
+    },
+    { type: 'response.content_part.added', ...place, part: toText('') },
+    { type: 'response.output_text.delta', ...place, delta: text, logprobs: [] },
+    { type: 'response.output_text.done', ...place, text, logprobs: [] },
+    { type: 'response.content_part.done', ...place, part: toText(text) },
+    { type: 'response.output_item.done', output_index, item },
+  ];
+}

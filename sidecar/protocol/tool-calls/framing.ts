@@ -1,0 +1,156 @@
+// How the events of an answer stand in its body. Text is latin1, one character for each byte, so that it is forwarded as it came.
+
+import { isMap, type Json, parseExactly, textOf } from './json.ts';
+import type { ToolDialect } from './tool-dialect.ts';
+
+/** A frame is an event with all that stands around it. */
+export interface Framing {
+  /** What may stand between frames, and keeps a client waiting. */
+  readonly keepAlive: string;
+  /** Takes the next piece of the body: where its last frame ends, 0 if none does. */
+  cut(piece: string): number;
+  /** The frames of a text that begins with one. The last may be unfinished. */
+  split(text: string): string[];
+  /** Its JSON text, or what stands in the place of that. */
+  dataOf(frame: string): string;
+  /** It ends the body, and is no event. */
+  isLast(frame: string): boolean;
+  /** The frame of an event; `given` is the one in which it came. */
+  write(event: Json, given: string | undefined, isFirst: boolean): string;
+}
+
+const NOT_ASCII = /[\x80-\xff]/;
+
+/** By how a body begins, which servers get right more often than its type. Undefined while it is blank. */
+export function framingOf(start: string, dialect: ToolDialect): Framing | undefined {
+  const first = /[^\s\xef\xbb\xbf]/.exec(start)?.[0];
+  if (first === undefined) return undefined;
+  if (first === '{') return ONE_OBJECT;
+  return first === '[' ? new JsonList() : new EventStream(dialect);
+}
+
+/** Undefined unless it is a JSON object. */
+export function parseEvent(data: string): Json | undefined {
+  const event = parseExactly(NOT_ASCII.test(data) ? Buffer.from(data, 'latin1').toString() : data);
+  return isMap(event) ? event : undefined;
+}
+
+function toData(event: Json): string {
+  return Buffer.from(JSON.stringify(event)).toString('latin1');
+}
+
+function fromBrace(frame: string): string {
+  return frame.slice(Math.max(0, frame.indexOf('{')));
+}
+
+const ONE_OBJECT: Framing = {
+  keepAlive: ' ',
+  cut: () => 0,
+  split: (text) => [text],
+  dataOf: fromBrace,
+  isLast: () => false,
+  write: (event, given) => given ?? toData(event),
+};
+
+/** A line end and an empty line. A CR behind CRLF waits for its LF. */
+const EVENT_END = /\n\r?\n|\r\r\n?|\n\r(?=[^\n])/g;
+const DATA_LINE = /^(?:\xef\xbb\xbf)?data:(.*)/gm;
+
+/** WHATWG HTML, "server-sent events". */
+class EventStream implements Framing {
+  readonly keepAlive: string;
+  readonly #namesEvents: boolean;
+  /** The last characters of an unfinished frame: its end may begin there. */
+  #carried = '';
+
+  constructor({ keepAlive, namesEvents }: ToolDialect) {
+    this.keepAlive = keepAlive;
+    this.#namesEvents = namesEvents;
+  }
+
+  cut(piece: string): number {
+    const carried = this.#carried;
+    this.#carried = '';
+    if (piece.endsWith('\n\n') || piece.endsWith('\n\r\n')) return piece.length;
+    const text = carried + piece;
+    const end = eventEnds(text).at(-1) ?? 0;
+    this.#carried = text.slice(Math.max(end, text.length - 2));
+    return Math.max(0, end - carried.length);
+  }
+
+  split(text: string): string[] {
+    return splitAt(text, eventEnds(text));
+  }
+
+  dataOf(frame: string): string {
+    let data = '';
+    for (let line = DATA_LINE.exec(frame); line !== null; line = DATA_LINE.exec(frame))
+      data = data === '' ? (line[1] ?? '') : `${data}\n${line[1]}`;
+    return data;
+  }
+
+  isLast(frame: string): boolean {
+    return this.dataOf(frame).trim() === '[DONE]';
+  }
+
+  write(event: Json, given: string | undefined): string {
+    if (given !== undefined && eventEnds(given).length > 0) return given;
+    return `${this.#namesEvents ? `event: ${textOf(event.type)}\n` : ''}data: ${toData(event)}\n\n`;
+  }
+}
+
+function eventEnds(text: string): number[] {
+  const ends: number[] = [];
+  if (text.includes('\r')) while (EVENT_END.test(text)) ends.push(EVENT_END.lastIndex);
+  else for (let at = text.indexOf('\n\n'); at >= 0; at = text.indexOf('\n\n', at + 2)) ends.push(at + 2);
+  return ends;
+}
+
+/** A JSON list whose objects come one by one, as Gemini streams without `alt=sse`. */
+class JsonList implements Framing {
+  readonly keepAlive = ' ';
+  #depth = 0;
+  #isInString = false;
+  #isEscaped = false;
+
+  cut(piece: string): number {
+    return this.#objectEnds(piece).at(-1) ?? 0;
+  }
+
+  split(text: string): string[] {
+    return splitAt(text, new JsonList().#objectEnds(text));
+  }
+
+  dataOf(frame: string): string {
+    return fromBrace(frame);
+  }
+
+  isLast(frame: string): boolean {
+    return frame.trim() === ']';
+  }
+
+  write(event: Json, given: string | undefined, isFirst: boolean): string {
+    return (isFirst ? '[' : ',\r\n') + (given === undefined ? toData(event) : fromBrace(given));
+  }
+
+  #objectEnds(text: string): number[] {
+    const ends: number[] = [];
+    for (let at = 0; at < text.length; at++) if (this.#endsObject(text[at])) ends.push(at + 1);
+    return ends;
+  }
+
+  #endsObject(character: string | undefined): boolean {
+    if (character === '"' && !this.#isEscaped) this.#isInString = !this.#isInString;
+    this.#isEscaped = character === '\\' && !this.#isEscaped;
+    if (this.#isInString) return false;
+    if (character === '{') this.#depth += 1;
+    return character === '}' && --this.#depth === 0;
+  }
+}
+
+function splitAt(text: string, ends: readonly number[]): string[] {
+  const frames = ends.map((end, at) => text.slice(ends[at - 1] ?? 0, end));
+  const rest = text.slice(ends.at(-1) ?? 0);
+  if (rest !== '') frames.push(rest);
+  return frames;
+}

@@ -1,0 +1,54 @@
+// JSON of any shape, read without trusting it.
+
+import { isMap, listOf } from '../../../core/policy/finding.ts';
+
+export { isMap, listOf, mapOf } from '../../../core/policy/finding.ts';
+
+export type Json = Readonly<Record<string, unknown>>;
+
+/** A number that a double may not hold, such as the id of a message. */
+const LONG_NUMBER = /[:,[]\s*-?\d{16}/;
+
+// Node has it since version 21.
+const { rawJSON } = JSON as unknown as { rawJSON(source: string): unknown };
+
+/** Undefined for what is not JSON. Long whole numbers are opaque, and `JSON.stringify` writes them as they came. */
+export function parseExactly(text: string): unknown {
+  try {
+    return JSON.parse(text, LONG_NUMBER.test(text) ? keepLongNumber : undefined);
+  } catch {
+    return undefined;
+  }
+}
+
+function keepLongNumber(_key: string, value: unknown, context?: { source?: string }): unknown {
+  const isLong = typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER;
+  return isLong && context?.source !== undefined ? rawJSON(context.source) : value;
+}
+
+/** The arguments of a tool as plain data, from JSON text or from a value. Undefined unless they are an object, or left out. */
+export function toArguments(given: unknown): Json | undefined {
+  try {
+    const value: unknown = JSON.parse(
+      typeof given === 'string' ? given || '{}' : JSON.stringify(given ?? {}),
+    );
+    return isMap(value) ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** '' for anything but text. */
+export function textOf(value: unknown): string {
+  return typeof value === 'string' ? value : '';
+}
+
+/** 0 for anything but a number. */
+export function numberOf(value: unknown): number {
+  return typeof value === 'number' ? value : 0;
+}
+
+/** The objects of a list; none for anything else. */
+export function mapsOf(value: unknown): Json[] {
+  return listOf(value).filter(isMap);
+}

@@ -1,0 +1,55 @@
+// The text that an agent gets in place of a tool call, and how it is found again in later requests.
+
+import { randomBytes } from 'node:crypto';
+import type { Refusal } from '../../../core/refusal.ts';
+import { toCause } from '../../../core/signal/message.ts';
+import { toToolResultText } from '../../../core/signal/tool-result.ts';
+
+/** `id` is random: who knows it can have the call put into a request. */
+export type Notice = { readonly id: string; readonly text: string };
+
+/** Stands in every request that has a notice, or refers to one. */
+export const NOTICE_MARKER = 'flyball';
+
+const NOTICE = /\n{0,2}\[The tool [^[\]]{1,2000}\(flyball ([0-9a-f]{24})\)\]\n{0,2}/g;
+
+export function createNotice(tool: string, refusal: Refusal): Notice {
+  const id = randomBytes(12).toString('hex');
+  const cause = toCause(refusal).replaceAll(/[[\]]/g, '');
+  return { id, text: `\n\n[${notRun(tool)} ${cause} (${NOTICE_MARKER} ${id})]\n\n` };
+}
+
+/** What the model reads as the result of the call. */
+export function toErrorText(tool: string, refusal: Refusal): string {
+  return `${notRun(tool)} ${toToolResultText(refusal)}`;
+}
+
+/** A name that can stand in a text and in a header, whatever the model or the agent wrote. */
+export function toPlainName(tool: string): string {
+  return tool.slice(0, 128).replaceAll(/[^\w.:/-]/g, '?');
+}
+
+function notRun(tool: string): string {
+  return `The tool ${toPlainName(tool)} was not run:`;
+}
+
+export function hasNotice(text: string): boolean {
+  return text.search(NOTICE) >= 0;
+}
+
+/** The text in pieces, with what `find` knows in place of notices. Blank pieces are left out. Undefined where it knows none. */
+export function splitAtNotices<Found extends object>(
+  text: string,
+  find: (id: string) => Found | undefined,
+): (string | Found)[] | undefined {
+  const pieces: (string | Found)[] = [];
+  let from = 0;
+  for (const { 0: notice, 1: id = '', index } of text.matchAll(NOTICE)) {
+    const found = find(id);
+    if (found === undefined) continue;
+    pieces.push(text.slice(from, index), found);
+    from = index + notice.length;
+  }
+  if (from === 0) return undefined;
+  return [...pieces, text.slice(from)].filter((piece) => typeof piece !== 'string' || piece.trim() !== '');
+}
