@@ -12,6 +12,7 @@ export const SIDECAR = [
   'mcp',
   'grpc',
   'streams',
+  'model-tools',
   'large-prompts',
 ];
 const CONTROL = ['asks', 'shared-calls', 'policy-change', 'sidecars', 'tasks'];

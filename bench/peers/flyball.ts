@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { type PinnedProcess, SUBJECT_CORE, startPinned } from '../pinned-process.ts';
 
 /** Three limits that every call must pass and that no benchmark reaches. */
-const POLICIES = `apiVersion: flyball.dev/v1alpha1
+export const POLICIES = `apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
 metadata:
   name: bench
