@@ -28,6 +28,7 @@ import { readPrices } from './meter/price-file.ts';
 import { createPriceLookup } from './meter/price-lookup.ts';
 import { ToolMeter } from './meter/tool-meter.ts';
 import { createMetrics, type Metrics } from './metrics.ts';
+import { RecordStore } from './model-tools/record-store.ts';
 import type { Provider } from './protocol/providers.ts';
 import type { LimitedCall } from './records/call-recorder.ts';
 import { openCallRecords } from './records/call-records.ts';
@@ -129,9 +130,9 @@ async function start(
   const proxy = new HttpProxy({
     ...shared,
     meter: createModelMeter(kept.estimator, priceOf, settings.strictCaps),
-    ...{ userTokens, upstreams, providers: parts.providers, log: parts.log },
+    ...{ userTokens, upstreams, providers: parts.providers, log: parts.log, own: views },
     maxBodyBytes: settings.maxBody,
-    own: views,
+    withheld: new RecordStore(placeOfWithheld(settings, parts), clock, parts.log),
     ...openTasks(settings, control?.tasks, { clock, lifecycle, metrics, log: parts.log }),
     headersTimeoutMs: settings.headersTimeout,
     requestTimeoutMs: settings.requestTimeout,
@@ -170,6 +171,12 @@ function placeOfUse(
   { budgets }: SidecarParts,
 ): Parameters<typeof openKeptUse>[0] {
   return control === undefined ? (state ?? budgets) : undefined;
+}
+
+/** Under `flyball run` they are kept for a later run, which may resume the session. */
+function placeOfWithheld({ state }: SidecarSettings, { budgets }: SidecarParts): string | undefined {
+  const folder = state ?? budgets?.path;
+  return folder === undefined ? undefined : resolve(folder, 'withheld');
 }
 
 /** What calls share, however they come. */

@@ -15,6 +15,7 @@ import { identityInvalid, malformed, stopping } from '../call/refusals.ts';
 import type { RepeatableCall } from '../call/refused-callers.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
+import { ModelTurn } from '../model-tools/model-turn.ts';
 import type { Splice } from '../protocol/body-splice.ts';
 import { toMcpAnswer } from '../protocol/mcp/answer.ts';
 import type { McpBody } from '../protocol/mcp/message.ts';
@@ -37,10 +38,10 @@ import { CLIENT_LIMITS, restoreKey } from './client-limits.ts';
 import { EditedResponse } from './edited-response.ts';
 import { type CallMeters, ForwardedCall } from './forwarded-call.ts';
 import { Forwarding } from './forwarding.ts';
-import { CLIENT_HEADER, type RequestHeaders, readRequestHeaders } from './header-pass.ts';
+import { CLIENT_HEADER, forOtherBody, type RequestHeaders, readRequestHeaders } from './header-pass.ts';
 import type { ProxyContext } from './http-proxy.ts';
 import { bodyTooLarge } from './http-refusals.ts';
-import { readParsedBody } from './parsed-body.ts';
+import { type ParsedBody, readParsedBody } from './parsed-body.ts';
 import type { UpstreamTarget } from './target.ts';
 import { ToolRequestReader } from './tool-request.ts';
 import { askingForUsage, askUncompressed, toMcpTarget, toUpstreamRequest } from './upstream-request.ts';
@@ -81,12 +82,14 @@ export class Exchange implements OpenCall {
   #messages: Messages;
   #target: UpstreamTarget;
   readonly #upstream: Upstream;
-  readonly #headers: RequestHeaders;
+  #headers: RequestHeaders;
   #verifiedUser: string | undefined;
   /** Undefined unless the request is MCP. */
   #mcp: McpBody | undefined;
   #pending: PendingCalls | undefined;
   #forwarding: Forwarding | undefined;
+  /** Undefined unless the tool calls of a model's answer are decided. */
+  #turn: ModelTurn | undefined;
   /** Undefined once nothing of it is left open. */
   #ended: (() => void) | undefined;
 
@@ -108,7 +111,7 @@ export class Exchange implements OpenCall {
   }
 
   get isHeld(): boolean {
-    return this.#pending?.isHeld === true;
+    return this.#pending?.isHeld === true || this.#turn?.isHeld === true;
   }
 
   /** Begins. `ended` is called once, when nothing of the call is left open. */
@@ -123,10 +126,12 @@ export class Exchange implements OpenCall {
   /** See `Forwarding.topUp`. */
   topUp(): void {
     this.#forwarding?.topUp();
+    this.#turn?.response.tick();
   }
 
   /** The process is stopping: a call that is held is denied now, others may still end by themselves. */
   stopIfHeld(): void {
+    this.#turn?.stop(stopping(this.#messages.connection.id));
     const denial = this.#pending?.stop(stopping(this.#messages.connection.id));
     if (denial !== undefined) this.#answer(denial);
   }
@@ -142,6 +147,7 @@ export class Exchange implements OpenCall {
     this.#ended = undefined;
     if (ended === undefined) return;
     this.#pending?.abandon();
+    this.#turn?.close();
     if (this.#forwarding === undefined) ended();
     else this.#forwarding.end(outcome, ended);
   }
@@ -199,9 +205,66 @@ export class Exchange implements OpenCall {
     readParsedBody(this.#messages, endpoint, this.#context.maxBodyBytes, (parsed) => {
       if (this.#ended === undefined) return;
       if (parsed.kind === 'refused') this.#deny(parsed.refusal);
-      else if (parsed.kind === 'parsed') this.#decide({ facts: parsed.facts, endpoint });
-      else this.#decideUnread(parsed.body);
+      else if (parsed.kind === 'parsed') this.#prepare(parsed, endpoint);
+      else {
+        this.#guard(this.#toTurn(endpoint, NOTHING_SAID, false));
+        this.#decideUnread(parsed.body);
+      }
     });
+  }
+
+  #prepare({ facts, decoded }: Extract<ParsedBody, { kind: 'parsed' }>, endpoint: Endpoint): void {
+    const [said = NOTHING_SAID] = facts.calls;
+    const turn = this.#toTurn(endpoint, said, false);
+    const prepared = turn?.prepare(decoded, said, facts.background) ?? decoded;
+    this.#guard(turn);
+    if (prepared === decoded) this.#decide({ facts, endpoint });
+    else if (Buffer.isBuffer(prepared)) this.#decideChanged(prepared, endpoint);
+    else this.#deny(prepared);
+  }
+
+  /** Undefined where no rule looks at the tools of a model, and no call was ever withheld. */
+  #toTurn(endpoint: Endpoint, facts: CallFacts, isFetched: boolean): ModelTurn | undefined {
+    const { governor, withheld } = this.#context;
+    if (endpoint.tools === undefined || (!governor.seesModelTools && withheld.isEmpty)) return undefined;
+    const { response, connection } = this.#messages;
+    return new ModelTurn(this.#context, endpoint.tools, {
+      agent: this.agent,
+      response,
+      isFetched,
+      toCaller: () => ({
+        call: this.#identify({
+          facts,
+          isUnreadable: facts === NOTHING_SAID,
+          inputTokens: 0,
+          verifiedUser: this.#verifiedUser,
+        }),
+        hold: holdOf(this.#upstream.service, this.#headers.single),
+        connection,
+      }),
+      ask: (body) => this.#decideChanged(body, endpoint),
+      fail: (refusal) => {
+        const denial = deny(this.#context, { call: this.#identify(NO_CONTENT), refusal });
+        if (response.hasBegun) response.destroy();
+        else sendAnswer(response, this.#toAnswer(denial));
+      },
+    });
+  }
+
+  #guard(turn: ModelTurn | undefined): void {
+    if (!turn?.isGuarded) return;
+    this.#turn = turn;
+    this.#messages = { ...this.#messages, response: turn.response };
+    askUncompressed(this.#headers);
+  }
+
+  /** A model call with a body of ours. */
+  #decideChanged(body: Buffer, endpoint: Endpoint): void {
+    if (this.#ended === undefined) return;
+    this.#headers = forOtherBody(this.#headers);
+    const parsed = endpoint.parseRequest(body);
+    if (parsed.kind === 'parsed') this.#decide({ facts: parsed.facts, endpoint });
+    else this.#deny(malformed(parsed.problem));
   }
 
   /** A model call whose body is too large to be read. It passes where no limit needs to know what it costs. */
@@ -218,6 +281,7 @@ export class Exchange implements OpenCall {
   /** Asks about a call that may go on in the background. */
   #ask({ endpoint, id }: Extract<Route, { kind: 'report' }>): void {
     const job = { upstream: this.#upstream.name, agent: this.agent, id };
+    this.#guard(this.#toTurn(endpoint, NOTHING_SAID, true));
     this.#decide({ facts: NOT_READ, ...(this.#context.jobs.isOpen(job) && { endpoint, job }) });
   }
 

@@ -1,6 +1,6 @@
 // One pass over the headers of a message: what is forwarded, and what we need to know.
 
-import { type Fields, fieldValue } from '../http1/fields.ts';
+import { type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
 import { IN_BODY, type Service } from '../protocol/providers.ts';
 import { CLIENT_LIMITS } from './client-limits.ts';
 
@@ -77,6 +77,16 @@ export function readRequestHeaders(
   const pass = new RequestPass(namedByConnection(raw), roles, tokenHeader);
   for (let i = 0; i + 1 < raw.length; i += 2) pass.take(raw[i] as string, raw[i + 1] as string);
   return pass;
+}
+
+/** Say something of one body. */
+const OF_THE_BODY = ['content-encoding', 'content-md5', 'content-digest', 'digest', 'idempotency-key'];
+
+/** The headers of the same request with another body, which is not compressed. */
+export function forOtherBody(headers: RequestHeaders): RequestHeaders {
+  const forwarded = withoutFields(headers.forwarded, OF_THE_BODY);
+  const nameAt = forwarded.findIndex((name, at) => at % 2 === 0 && name.toLowerCase() === 'accept-encoding');
+  return { ...headers, forwarded, acceptEncodingAt: nameAt < 0 ? -1 : nameAt + 1 };
 }
 
 class RequestPass implements RequestHeaders {

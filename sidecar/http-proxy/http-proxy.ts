@@ -15,6 +15,7 @@ import type { Messages, RequestFault } from '../http1/request-handler.ts';
 import type { AgentRoster } from '../identity/agent-roster.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import type { Meter } from '../meter/meter.ts';
+import type { RecordStore } from '../model-tools/record-store.ts';
 import type { Answer } from '../protocol/protocol.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
 import { TASKS_PATH } from '../tasks/http/task-answers.ts';
@@ -40,6 +41,8 @@ export type ProxyContext = CallContext & {
   readonly own: OwnRoutes;
   readonly userTokens: UserTokens;
   readonly maxBodyBytes: number;
+  /** Tool calls that were taken out of the answers of models. */
+  readonly withheld: RecordStore;
   readonly headerRoles: HeaderRoles;
   readonly jobs: BackgroundJobs;
   readonly redirects: Redirects;

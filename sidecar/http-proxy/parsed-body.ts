@@ -8,7 +8,7 @@ import { decodeRequestBody, toCoding } from '../protocol/content-encoding.ts';
 import type { Endpoint, RequestFacts } from '../protocol/protocol.ts';
 
 export type ParsedBody =
-  | { readonly kind: 'parsed'; readonly facts: RequestFacts }
+  | { readonly kind: 'parsed'; readonly facts: RequestFacts; readonly decoded: Buffer }
   | { readonly kind: 'refused'; readonly refusal: Refusal }
   /** It is larger than is read. `body` is all of it where it came whole and is larger only when it is decoded; else it is still to be sent. */
   | { readonly kind: 'too-large'; readonly body: Buffer | undefined };
@@ -58,10 +58,11 @@ function parseBody(
 function toParsed(endpoint: Endpoint, decoded: Buffer, sent: Buffer): ParsedBody {
   const parsed = endpoint.parseRequest(decoded);
   if (parsed.kind === 'invalid') return refused(malformed(parsed.problem));
-  if (decoded === sent) return { kind: 'parsed', facts: parsed.facts };
+  if (decoded === sent) return { kind: 'parsed', facts: parsed.facts, decoded };
   return {
     kind: 'parsed',
     facts: { ...parsed.facts, body: sent, usageSplice: undefined, output: undefined },
+    decoded,
   };
 }
 

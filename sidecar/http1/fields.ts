@@ -51,6 +51,16 @@ export function fieldValue(fields: Fields, name: string): string | undefined {
   return value;
 }
 
+/** All but those of these names, which are in lower case. */
+export function withoutFields(fields: Fields, names: readonly string[]): string[] {
+  const kept: string[] = [];
+  for (let at = 0; at < fields.length; at += 2) {
+    const name = fields[at] ?? '';
+    if (!names.includes(name.toLowerCase())) kept.push(name, fields[at + 1] ?? '');
+  }
+  return kept;
+}
+
 /** One line for each field. A character that no value may hold becomes a space, so no value can begin a line. */
 export function toFieldLines(fields: Fields): string {
   let lines = '';

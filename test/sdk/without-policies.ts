@@ -17,6 +17,7 @@ import { readPrices } from '../../sidecar/meter/price-file.ts';
 import { createPriceLookup } from '../../sidecar/meter/price-lookup.ts';
 import { ToolMeter } from '../../sidecar/meter/tool-meter.ts';
 import { createMetrics } from '../../sidecar/metrics.ts';
+import { RecordStore } from '../../sidecar/model-tools/record-store.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { openTasks } from '../../sidecar/tasks/open-tasks.ts';
 import { createUpstream } from '../../sidecar/upstream/upstream.ts';
@@ -40,6 +41,7 @@ export async function startWithoutPolicies(dialect: Dialect): Promise<World> {
   const lifecycle = createLifecycle(clock);
   const metrics = createMetrics(createTelemetry(clock));
   const proxy = new HttpProxy({
+    withheld: new RecordStore(undefined, clock, SILENT),
     ...openTasks(defaultSettings(), undefined, { clock, lifecycle, metrics, log: SILENT }),
     governor,
     clock,

@@ -1,0 +1,208 @@
+// The response to a model call whose tool calls are decided on the way. It takes several responses of the provider, one after the
+// other, and makes one of them. What it cannot read does not pass.
+
+import { NO_BYTES } from '../http1/body-piece.ts';
+import { type Fields, fieldValue, NO_FIELDS, withoutFields } from '../http1/fields.ts';
+import type { ResponseWriter } from '../http1/request-handler.ts';
+import { type Coding, decodeAnswer, toCoding } from '../protocol/content-encoding.ts';
+import { type ToolDialect, UnreadableAnswer } from '../protocol/tool-calls/tool-dialect.ts';
+import { AnswerFilter, type ToolJudge } from './answer-filter.ts';
+
+/** Seconds for which a client gets nothing while something is kept back from it. */
+const KEEP_ALIVE_SECONDS = 5;
+
+export interface ResponseGuard extends ToolJudge {
+  readonly dialect: ToolDialect;
+  readonly maxBytes: number;
+  /** Added to the head. */
+  readonly fields: Fields;
+  /** An answer is over, and the agent cannot have gone on from it yet. True if another one is asked for; only where `isWhole`. */
+  answered(answer: Pick<AnswerFilter, 'assemble' | 'providerCalls'>, isWhole: boolean): boolean;
+  /** Ends the real response. */
+  fail(cause: string): void;
+}
+
+type Head = { readonly status: number; readonly fields: Fields; readonly reason: string | undefined };
+
+/**
+ * - waiting, asking: for the head of the first response, of a later one. - passing: an error of the provider, as it comes.
+ * - reading: an answer comes. - read: all of it has come, and a call is held.
+ */
+type State = 'waiting' | 'passing' | 'reading' | 'read' | 'asking' | 'done';
+
+export class GuardedResponse implements ResponseWriter {
+  readonly #out: ResponseWriter;
+  readonly #guard: ResponseGuard;
+  readonly #filter: AnswerFilter;
+  #state: State = 'waiting';
+  /** Until it is sent. */
+  #head: Head | undefined;
+  /** Of a server that compresses unasked: it is read at its end. */
+  #packed: { readonly coding: Coding; text: string } | undefined;
+  #trailers = NO_FIELDS;
+  #keepAlive = '\n';
+  #quietSeconds = 0;
+  #onDrain: (() => void) | undefined;
+
+  constructor(out: ResponseWriter, guard: ResponseGuard) {
+    this.#out = out;
+    this.#guard = guard;
+    // Not within the governor, which is waking other calls.
+    this.#filter = new AnswerFilter(guard.dialect, guard, guard.maxBytes, () =>
+      queueMicrotask(() => this.#goOn()),
+    );
+  }
+
+  get keepsAlive(): boolean {
+    return this.#out.keepsAlive;
+  }
+
+  set keepsAlive(keepsAlive: boolean) {
+    this.#out.keepsAlive = keepsAlive;
+  }
+
+  get hasBegun(): boolean {
+    return this.#state !== 'waiting' && this.#state !== 'asking';
+  }
+
+  get isBehind(): boolean {
+    return this.#out.isBehind || this.#filter.isFull;
+  }
+
+  on(event: 'close' | 'drain', listener: () => void): void {
+    if (event === 'drain') this.#onDrain = listener;
+    this.#out.on(event, listener);
+  }
+
+  inform(status: number, fields: Fields): void {
+    this.#out.inform(status, fields);
+  }
+
+  begin(status: number, fields: Fields, reason?: string): void {
+    const isAnswer = status < 300;
+    if (this.#state === 'waiting' && !isAnswer) {
+      this.#state = 'passing';
+      this.#out.begin(status, [...fields, ...this.#guard.fields], reason);
+    } else if (this.#state === 'waiting') {
+      this.#head = { status, fields, reason };
+      this.#beginAnswer(fields);
+    } else if (this.#state === 'asking' && isAnswer) {
+      this.#filter.goOn();
+      this.#beginAnswer(fields);
+    } else if (this.#state === 'asking') this.#finish(toBytes(this.#filter.end()));
+  }
+
+  flushHead(): void {
+    this.#sendHead(undefined);
+    this.#out.flushHead();
+  }
+
+  write(data: Buffer): void {
+    if (this.#state === 'passing') this.#out.write(data);
+    else if (this.#state === 'reading') this.#take(data);
+  }
+
+  end(data: Buffer, trailers = NO_FIELDS): void {
+    if (this.#state === 'passing') this.#out.end(data, trailers);
+    if (this.#state !== 'reading') return;
+    this.#state = 'read';
+    this.#trailers = trailers;
+    this.#take(data);
+  }
+
+  destroy(): void {
+    this.#out.destroy();
+    this.close();
+  }
+
+  /** Nothing more is written. */
+  close(): void {
+    const isInAnswer = this.#state === 'reading' || this.#state === 'read';
+    this.#state = 'done';
+    if (isInAnswer) this.#guard.answered(this.#filter, false);
+  }
+
+  /** To be called every second. */
+  tick(): void {
+    const isKeeping = this.#state !== 'done' && !this.#filter.isTransparent;
+    if (isKeeping && ++this.#quietSeconds >= KEEP_ALIVE_SECONDS) this.#send(toBytes(this.#keepAlive));
+  }
+
+  #beginAnswer(fields: Fields): void {
+    const coding = toCoding(fieldValue(fields, 'content-encoding') ?? '');
+    this.#packed = coding === 'identity' ? undefined : { coding, text: '' };
+    this.#state = 'reading';
+  }
+
+  #goOn(): void {
+    if (this.#state !== 'reading' && this.#state !== 'read') return;
+    this.#take(NO_BYTES);
+    this.#onDrain?.();
+  }
+
+  #take(given: Buffer): void {
+    try {
+      const filter = this.#filter;
+      const data = this.#unpack(given);
+      const wasTransparent = filter.isTransparent;
+      filter.push(data.toString('latin1'), this.#state === 'read');
+      this.#keepAlive = filter.keepAlive ?? this.#keepAlive;
+      const text = filter.take();
+      const output = wasTransparent && filter.isTransparent ? data : toBytes(text);
+      if (this.#state === 'read' && !filter.isHeld) this.#endAnswer(output);
+      else this.#send(output);
+    } catch (error) {
+      this.close();
+      // Such as JSON that nests too deeply to be written.
+      this.#guard.fail(error instanceof UnreadableAnswer ? error.message : 'it has an unexpected form');
+    }
+  }
+
+  #unpack(data: Buffer): Buffer {
+    const packed = this.#packed;
+    const { maxBytes } = this.#guard;
+    if (packed === undefined) return data;
+    packed.text += data.toString('latin1');
+    if (this.#state === 'reading' && packed.text.length <= maxBytes) return NO_BYTES;
+    const body = this.#state === 'read' && decodeAnswer(packed.coding, toBytes(packed.text), maxBytes);
+    if (!body) throw new UnreadableAnswer('it is compressed, and damaged or larger than --max-body');
+    this.#packed = undefined;
+    return body;
+  }
+
+  #endAnswer(output: Buffer): void {
+    this.#state = 'asking';
+    if (this.#guard.answered(this.#filter, true)) this.#send(output);
+    else if (this.#filter.isTransparent) this.#finish(output);
+    else this.#finish(Buffer.concat([output, toBytes(this.#filter.end())]));
+  }
+
+  #send(output: Buffer): void {
+    if (output.length === 0) return;
+    this.#quietSeconds = 0;
+    this.#sendHead(undefined);
+    this.#out.write(output);
+  }
+
+  #finish(output: Buffer): void {
+    this.#state = 'done';
+    this.#sendHead(this.#trailers.length === 0 ? output.length : undefined);
+    this.#out.end(output, this.#trailers);
+  }
+
+  #sendHead(bodyBytes: number | undefined): void {
+    const head = this.#head;
+    if (head === undefined) return;
+    this.#head = undefined;
+    const fields = withoutFields(head.fields, OF_THE_BODY);
+    fields.push(...this.#guard.fields);
+    if (bodyBytes !== undefined) fields.push('content-length', String(bodyBytes));
+    this.#out.begin(head.status, fields, head.reason);
+  }
+}
+
+const OF_THE_BODY = ['content-length', 'content-encoding'];
+
+function toBytes(text: string): Buffer {
+  return Buffer.from(text, 'latin1');
+}

@@ -1,0 +1,211 @@
+// One request of an agent to a model under rules on tools: its history restored, its tool calls decided, and the provider asked again
+// where none of them is left.
+
+import type { Refusal } from '../../core/refusal.ts';
+import type { CallContext } from '../call/call-context.ts';
+import { refusal } from '../call/refusals.ts';
+import type { ResponseWriter } from '../http1/request-handler.ts';
+import type { CallFacts } from '../protocol/protocol.ts';
+import { createNotice, NOTICE_MARKER, toErrorText, toPlainName } from '../protocol/tool-calls/notice.ts';
+import { RequestDocument } from '../protocol/tool-calls/request-document.ts';
+import type { ModelAnswer, ToolCall, ToolDialect } from '../protocol/tool-calls/tool-dialect.ts';
+import type { Withholding } from './answer-filter.ts';
+import { GuardedResponse, type ResponseGuard } from './guarded-response.ts';
+import type { RecordStore } from './record-store.ts';
+import { type ModelCaller, ToolDecisions } from './tool-decisions.ts';
+import { type DeniedCall, WithheldMemory } from './withheld-memory.ts';
+
+/** Requests of ours for one of the agent: a model that insists is not paid for without end. */
+const MAX_ASKED_AGAIN = 3;
+
+/** Tools that the header names. */
+const MAX_NAMED = 32;
+
+export type TurnContext = CallContext & { readonly withheld: RecordStore; readonly maxBodyBytes: number };
+
+/** The exchange that a turn belongs to. */
+export type TurnHost = {
+  readonly agent: string;
+  readonly response: ResponseWriter;
+  /** It fetches a response that the provider has stored, maybe again and again. */
+  readonly isFetched: boolean;
+  toCaller(): ModelCaller;
+  /** Decides and sends another model call, whose response is written to that of the turn. */
+  ask(body: Buffer): void;
+  /** Answers in place of the provider, or breaks the response that has begun. */
+  fail(refusal: Refusal): void;
+};
+
+export class ModelTurn implements ResponseGuard {
+  readonly dialect: ToolDialect;
+  readonly maxBytes: number;
+  readonly fields: string[] = [];
+  /** Where the responses of the provider are to be written. */
+  readonly response: GuardedResponse;
+  readonly #context: TurnContext;
+  readonly #host: TurnHost;
+  readonly #memory: WithheldMemory;
+  #decisions: ToolDecisions | undefined;
+  #body: Buffer | undefined;
+  #document: RequestDocument | undefined;
+  #conversation: string | undefined;
+  /** The request has results that the provider waited for. */
+  #settlesConversation = false;
+  #firstId: string | undefined;
+  #asksLeft = 0;
+  /** Of the latest answer. */
+  #calls = 0;
+  #denied: DeniedCall[] = [];
+
+  constructor(context: TurnContext, dialect: ToolDialect, host: TurnHost) {
+    this.#context = context;
+    this.#host = host;
+    this.#memory = new WithheldMemory(context.withheld, dialect, host.agent);
+    this.dialect = dialect;
+    this.maxBytes = context.maxBodyBytes;
+    this.response = new GuardedResponse(host.response, this);
+  }
+
+  /** A tool call waits for its limits. */
+  get isHeld(): boolean {
+    return this.#decisions?.isHeld === true;
+  }
+
+  /** Its answer must pass through `response`. */
+  get isGuarded(): boolean {
+    return this.#context.governor.seesModelTools || this.#settlesConversation;
+  }
+
+  /** The body to send, which is this one unless it must change; or why the request is denied. Without it nobody is asked again. */
+  prepare(body: Buffer, facts: CallFacts, isBackground: boolean): Buffer | Refusal {
+    this.#body = body;
+    this.#conversation = facts.conversation;
+    this.#asksLeft = isBackground ? 0 : MAX_ASKED_AGAIN;
+    this.#restore(body, facts.previousAnswer ?? facts.conversation);
+    return this.#filterOffers(body, facts) ?? this.#document?.toBytes() ?? body;
+  }
+
+  decide(call: ToolCall, decided: (withholding?: Withholding) => void): void {
+    const callsBefore = this.#calls++;
+    const { isFetched } = this.#host;
+    if (isFetched && this.#memory.wasAllowed(call.part)) {
+      decided();
+      return;
+    }
+    this.#decider.decide(call, (denial) => {
+      if (isFetched && denial === undefined) this.#memory.keepAllowed(call.part);
+      decided(denial && this.#withhold(call, callsBefore, denial));
+    });
+  }
+
+  answered(...[latest, isWhole]: Parameters<ResponseGuard['answered']>): boolean {
+    if (!this.#host.isFetched) for (const names of latest.providerCalls) this.#decider.charge(names);
+    const denied = this.#denied.splice(0);
+    const isNoneLeft = denied.length > 0 && denied.length === this.#calls;
+    this.#calls = 0;
+    if (denied.length === 0 && this.#firstId === undefined && !this.#settlesConversation) return false;
+    try {
+      const answer = latest.assemble();
+      const asksAgain = isWhole && isNoneLeft && answer.canGoOn && this.#asksLeft > 0;
+      this.#remember(answer, denied, asksAgain);
+      if (asksAgain) this.#askAgain(answer, denied);
+      return asksAgain;
+    } catch (error) {
+      // JSON that nests too deeply to be written: the notices stand.
+      if (error instanceof RangeError) return false;
+      throw error;
+    }
+  }
+
+  fail(cause: string): void {
+    this.#decisions?.abandon();
+    const detail = `The answer cannot be checked for tool calls: ${cause}.`;
+    this.#host.fail(refusal('UPSTREAM_FAILED', 'UPSTREAM_BROKEN', detail));
+  }
+
+  /** The process is stopping: a call that is held is withheld, and the turn ends with it. */
+  stop(denial: Refusal): void {
+    this.#asksLeft = 0;
+    this.#decisions?.stop(denial);
+  }
+
+  /** The response is over, or its caller has gone. */
+  close(): void {
+    this.#decisions?.abandon();
+    this.response.close();
+  }
+
+  get #decider(): ToolDecisions {
+    this.#decisions ??= new ToolDecisions(this.#context, this.#host.toCaller());
+    return this.#decisions;
+  }
+
+  /** Most requests are never looked into. One that was not read has no fields. */
+  get #request(): RequestDocument {
+    this.#document ??= new RequestDocument(this.#body ?? Buffer.from('{}'));
+    return this.#document;
+  }
+
+  #restore(body: Buffer, keptId: string | undefined): void {
+    if (body.includes(NOTICE_MARKER) || this.#memory.hasUnmarked)
+      this.dialect.restore(this.#request, this.#memory);
+    const continuation = keptId === undefined ? undefined : this.#memory.continuationOf(keptId);
+    if (continuation === undefined) return;
+    this.dialect.resume?.(this.#request, continuation);
+    this.#settlesConversation = keptId === this.#conversation && continuation.results.length > 0;
+  }
+
+  #filterOffers(body: Buffer, { isUnbounded }: CallFacts): Refusal | undefined {
+    const { seesModelTools, hidesTools } = this.#context.governor;
+    const { offerMarker } = this.dialect;
+    if (!seesModelTools || !(hidesTools || isUnbounded || (offerMarker && body.includes(offerMarker))))
+      return undefined;
+    const removed = new Set<string>();
+    let denial: Refusal | undefined;
+    this.dialect.filterOffers(this.#request, (offer, isForced) => {
+      const refused = this.#decider.refusalOf(offer);
+      if (refused === undefined) return true;
+      removed.add(toPlainName(offer.names[0] ?? ''));
+      if (isForced)
+        denial ??= {
+          ...refused,
+          detail: `${refused.detail} The request forces this tool: let the model choose.`.trim(),
+        };
+      return false;
+    });
+    if (removed.size > 0)
+      this.fields.push('flyball-tools-removed', [...removed].slice(0, MAX_NAMED).join(', '));
+    return denial;
+  }
+
+  #withhold({ part, names: [tool = ''] }: ToolCall, callsBefore: number, denial: Refusal): Withholding {
+    const notice = this.dialect.wantsJson(this.#request) ? undefined : createNotice(tool, denial);
+    this.#denied.push({
+      part,
+      callsBefore,
+      notice,
+      result: this.dialect.toResult(part, toErrorText(tool, denial)),
+    });
+    return { notice };
+  }
+
+  #remember(answer: ModelAnswer, denied: readonly DeniedCall[], asksAgain: boolean): void {
+    this.#firstId ??= answer.id;
+    this.#memory.keep(denied, answer, asksAgain);
+    if (this.dialect.resume === undefined) return;
+    const continuation = { answerId: answer.id, results: denied.map(({ result }) => result) };
+    this.#memory.keepContinuation(this.#conversation ?? this.#firstId, continuation);
+  }
+
+  #askAgain(answer: ModelAnswer, denied: readonly DeniedCall[]): void {
+    this.#asksLeft -= 1;
+    this.dialect.askAgain(
+      this.#request,
+      answer,
+      denied.map(({ result }) => result),
+    );
+    const body = this.#request.toBytes();
+    // The call that has ended is settled first: it may hold the only slot.
+    queueMicrotask(() => this.#host.ask(body));
+  }
+}

@@ -1,0 +1,155 @@
+// Small JSON records by key: in memory, and a file each where there is a folder, which several processes may share. Both are bounded,
+// and what was used longest ago goes first. A record that cannot be written or read is as good as forgotten.
+
+import { hash } from 'node:crypto';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Log } from '../../runtime/log.ts';
+import { mapOf, parseExactly } from '../protocol/tool-calls/json.ts';
+
+const FORMAT = 1;
+
+/** In memory, and again on disk: the state volume of a pod has 64 MiB. */
+const MAX_BYTES = 16 * 1_024 * 1_024;
+const MAX_RECORD_BYTES = 1_024 * 1_024;
+/** What a small file takes. */
+const BLOCK_BYTES = 4_096;
+const MAX_UNUSED_MS = 30 * 24 * 3_600_000;
+/** How often a file is marked as used. */
+const TOUCH_MS = 60_000;
+
+type Entry = { readonly text: string; touchedWallMs: number };
+
+export class RecordStore {
+  readonly #folder: string | undefined;
+  readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #log: Pick<Log, 'warn'>;
+  readonly #entries = new Map<string, Entry>();
+  #memoryBytes = 0;
+  #diskBytes = 0;
+  #hasWarned = false;
+
+  /** The folder is made with the first record. */
+  constructor(folder: string | undefined, clock: Pick<Clock, 'wallMs'>, log: Pick<Log, 'warn'>) {
+    this.#folder = folder;
+    this.#clock = clock;
+    this.#log = log;
+    if (folder !== undefined && existsSync(folder)) this.#try(() => this.#prune(folder));
+  }
+
+  /** As far as this process knows. */
+  get isEmpty(): boolean {
+    return this.#memoryBytes === 0 && this.#diskBytes === 0;
+  }
+
+  /** Undefined where there is none. */
+  get(key: string): unknown {
+    const entry = this.#entries.get(key) ?? this.#read(key);
+    if (entry === undefined) return undefined;
+    this.#keep(key, entry);
+    this.#touch(key, entry);
+    const { format, record } = mapOf(parseExactly(entry.text));
+    return format === FORMAT ? record : undefined;
+  }
+
+  /** `stored`: what is written to disk in its place, and kept where the record is too large. */
+  set(key: string, record: unknown, stored = record): void {
+    const whole = JSON.stringify({ format: FORMAT, record });
+    const text = JSON.stringify({ format: FORMAT, record: stored });
+    if (sizeOf(text) > MAX_RECORD_BYTES) return;
+    this.#keep(key, {
+      text: sizeOf(whole) > MAX_RECORD_BYTES ? text : whole,
+      touchedWallMs: this.#clock.wallMs(),
+    });
+    const folder = this.#folder;
+    if (folder === undefined) return;
+    this.#try(() => {
+      const file = fileOf(folder, key);
+      mkdirSync(folder, { recursive: true, mode: 0o700 });
+      writeFileSync(`${file}.${process.pid}`, text, { mode: 0o600 });
+      renameSync(`${file}.${process.pid}`, file);
+      this.#diskBytes += sizeOf(text);
+      if (this.#diskBytes > MAX_BYTES) this.#prune(folder);
+    });
+  }
+
+  #keep(key: string, entry: Entry): void {
+    this.#forget(key);
+    this.#entries.set(key, entry);
+    this.#memoryBytes += sizeOf(entry.text);
+    for (const oldest of this.#entries.keys()) {
+      if (this.#memoryBytes <= MAX_BYTES) break;
+      this.#forget(oldest);
+    }
+  }
+
+  #forget(key: string): void {
+    this.#memoryBytes -= sizeOf(this.#entries.get(key)?.text ?? '');
+    this.#entries.delete(key);
+  }
+
+  #read(key: string): Entry | undefined {
+    return this.#withFile(key, (file) => ({ text: readFileSync(file, 'utf8'), touchedWallMs: 0 }));
+  }
+
+  #touch(key: string, entry: Entry): void {
+    const wallMs = this.#clock.wallMs();
+    if (wallMs - entry.touchedWallMs < TOUCH_MS) return;
+    entry.touchedWallMs = wallMs;
+    this.#withFile(key, (file) => utimesSync(file, wallMs / 1_000, wallMs / 1_000));
+  }
+
+  #withFile<Result>(key: string, use: (file: string) => Result): Result | undefined {
+    const file = this.#folder && fileOf(this.#folder, key);
+    return file && existsSync(file) ? this.#try(() => use(file)) : undefined;
+  }
+
+  /** Leaves room, so that it is seldom needed. */
+  #prune(folder: string): void {
+    const files = readdirSync(folder).flatMap((name) => {
+      const stats = statSync(join(folder, name), { throwIfNoEntry: false });
+      return stats?.isFile() ? [{ name, bytes: toBlocks(stats.size), usedMs: stats.mtimeMs }] : [];
+    });
+    this.#diskBytes = 0;
+    for (const { name, bytes, usedMs } of files.sort((a, b) => b.usedMs - a.usedMs)) {
+      const isKept =
+        this.#diskBytes + bytes <= 0.9 * MAX_BYTES && this.#clock.wallMs() - usedMs < MAX_UNUSED_MS;
+      if (isKept) this.#diskBytes += bytes;
+      else rmSync(join(folder, name), { force: true });
+    }
+  }
+
+  #try<Result>(step: () => Result): Result | undefined {
+    try {
+      return step();
+    } catch (error) {
+      if (!this.#hasWarned)
+        this.#log.warn('withheld tool calls cannot be kept on disk: a restart forgets them', { error });
+      this.#hasWarned = true;
+      return undefined;
+    }
+  }
+}
+
+function fileOf(folder: string, key: string): string {
+  return join(folder, `${hash('sha256', key)}.json`);
+}
+
+function sizeOf(text: string): number {
+  return toBlocks(Buffer.byteLength(text));
+}
+
+function toBlocks(bytes: number): number {
+  return Math.ceil(bytes / BLOCK_BYTES) * BLOCK_BYTES;
+}

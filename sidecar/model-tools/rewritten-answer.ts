@@ -1,0 +1,58 @@
+// The body of a response from its first withheld call on.
+
+import { type Framing, parseEvent } from '../protocol/tool-calls/framing.ts';
+import type { Json } from '../protocol/tool-calls/json.ts';
+import type { AnswerRewriter, Notices } from '../protocol/tool-calls/tool-dialect.ts';
+import type { Passage } from './incoming-answer.ts';
+
+/** Text is latin1. Events that stay as they are keep their bytes. */
+export class RewrittenAnswer {
+  readonly #rewriter: AnswerRewriter;
+  readonly #framing: Framing;
+  readonly #frames = new WeakMap<Json, string>();
+  #isFirst: boolean;
+  #lastFrame = '';
+
+  /** `isFirst`: no event was sent before. */
+  constructor(rewriter: AnswerRewriter, framing: Framing, isFirst: boolean) {
+    this.#rewriter = rewriter;
+    this.#framing = framing;
+    this.#isFirst = isFirst;
+  }
+
+  rewrite({ text, calls, events: parsed }: Passage, notices: Notices): string {
+    const framing = this.#framing;
+    const known = new Map(parsed);
+    const events: Json[] = [];
+    let others = '';
+    for (const frame of framing.split(text)) {
+      const event = known.get(frame) ?? parseEvent(framing.dataOf(frame));
+      if (event !== undefined) {
+        this.#frames.set(event, frame);
+        events.push(event);
+      } else if (framing.isLast(frame)) this.#lastFrame = frame;
+      else others += frame;
+    }
+    return this.#write(this.#rewriter.rewrite(events, calls, notices)) + others;
+  }
+
+  /** See `AnswerRewriter.goOn`. */
+  goOn(): void {
+    this.#rewriter.goOn();
+    this.#lastFrame = '';
+  }
+
+  /** See `AnswerRewriter.end`. */
+  end(hasCalls: boolean): string {
+    return this.#write(this.#rewriter.end(hasCalls)) + this.#lastFrame;
+  }
+
+  #write(events: readonly Json[]): string {
+    let text = '';
+    for (const event of events) {
+      text += this.#framing.write(event, this.#frames.get(event), this.#isFirst);
+      this.#isFirst = false;
+    }
+    return text;
+  }
+}

@@ -1,0 +1,155 @@
+// The decisions about the tools of one model call: those that it offers, those that its answer asks for, those that the provider ran.
+
+import { type Call, UNKNOWN } from '../../core/call.ts';
+import { createToolCost } from '../../core/cost.ts';
+import type { DecideRequest } from '../../core/decide-request.ts';
+import { hashString } from '../../core/hash-string.ts';
+import type { Refusal } from '../../core/refusal.ts';
+import { actualOf } from '../../core/settlement.ts';
+import type { CallUse } from '../call/allowed-call.ts';
+import type { CallContext } from '../call/call-context.ts';
+import type { CallRequest } from '../call/pending-call.ts';
+import { PendingCalls } from '../call/pending-calls.ts';
+import type { Messages } from '../http1/request-handler.ts';
+import { cleanId } from '../identity/identity.ts';
+import type { Offer, ToolCall } from '../protocol/tool-calls/tool-dialect.ts';
+
+/** How long such a tool runs is not seen. */
+const COST = createToolCost({ learnedMs: 0, strictMs: 0 });
+
+const HANDED_OVER: CallUse = {
+  actual: actualOf({ kind: 'ran', ranMs: 0 }),
+  outcome: 'complete',
+  status: 200,
+  failure: undefined,
+  usage: undefined,
+  spendMicros: undefined,
+  estimated: false,
+  estimateError: undefined,
+};
+
+/** For a client that is not known and announces no deadline: all that were tried wait so long. */
+const USUAL_PATIENCE_MS = 20_000;
+
+/** Who calls the model. */
+export type ModelCaller = {
+  readonly call: Call;
+  readonly hold: Pick<CallRequest, 'maxHoldMs' | 'isPatient' | 'patienceMs'>;
+  readonly connection: Messages['connection'];
+};
+
+export class ToolDecisions {
+  readonly #context: CallContext;
+  readonly #caller: ModelCaller;
+  /** All calls of a response share the patience of its client. */
+  #heldMs = 0;
+  #pending: PendingCalls | undefined;
+  #decided: ((refusal?: Refusal) => void) | undefined;
+
+  constructor(context: CallContext, caller: ModelCaller) {
+    this.#context = context;
+    this.#caller = caller;
+  }
+
+  get isHeld(): boolean {
+    return this.#pending?.isHeld === true;
+  }
+
+  /** One call at a time. Calls `decided` once, at once or later: without a refusal where it is allowed and counted. */
+  decide(toolCall: ToolCall, decided: (refusal?: Refusal) => void): void {
+    const { clock } = this.#context;
+    const { inner = [] } = toolCall;
+    const startMs = clock.nowMs();
+    const requests = [toolCall, ...inner].map(({ names, args }) =>
+      this.#toHeldRequest(this.#toCall(names, args)),
+    );
+    this.#decided = decided;
+    this.#pending = new PendingCalls(this.#context, requests, (result) => {
+      this.#heldMs += clock.nowMs() - startMs;
+      if (result.kind === 'allowed') for (const allowed of result.allowed) allowed.settle(HANDED_OVER);
+      decided(result.kind === 'denied' ? withHint(result.denial.refusal, toolCall) : undefined);
+    });
+    this.#pending.start();
+  }
+
+  /** Why the model is not to be offered this tool; undefined where it may. One of the provider cannot be withheld later. */
+  refusalOf({ names, isRunByProvider }: Offer): Refusal | undefined {
+    const { governor } = this.#context;
+    if (!isRunByProvider) {
+      const restriction = governor.hidesTools
+        ? governor.restrictionOf(this.#toCall(names, undefined))
+        : undefined;
+      return restriction?.hides ? restriction.refusal : undefined;
+    }
+    const preview = governor.check(this.#toRequest(names));
+    return preview.kind === 'refuse' ? preview.refusal : undefined;
+  }
+
+  /** Counts a call that the provider has made. */
+  charge(names: readonly string[]): void {
+    this.#context.governor.charge(this.#toRequest(names));
+  }
+
+  /** Denies the call that is held. */
+  stop(refusal: Refusal): void {
+    if (this.#pending?.stop(refusal) !== undefined) this.#decided?.(refusal);
+  }
+
+  /** The caller has gone. */
+  abandon(): void {
+    this.#pending?.abandon();
+  }
+
+  #toHeldRequest(call: Call): CallRequest {
+    const { hold, connection } = this.#caller;
+    const patienceMs = hold.patienceMs ?? (hold.isPatient ? hold.maxHoldMs : USUAL_PATIENCE_MS);
+    return {
+      call,
+      cost: COST,
+      metering: 'complete',
+      isPatient: true,
+      isHeldFirst: true,
+      maxHoldMs: Math.max(0, hold.maxHoldMs - this.#heldMs),
+      patienceMs: Math.max(0, patienceMs - this.#heldMs),
+      toRepeatable: () => ({ digest: digestOf(call), connection, repeats: undefined }),
+    };
+  }
+
+  #toRequest(names: readonly string[]): DecideRequest {
+    return {
+      call: this.#toCall(names, undefined),
+      cost: COST,
+      metering: 'complete',
+      maxHoldMs: 0,
+      callerHash: () => 0,
+    };
+  }
+
+  #toCall(names: readonly string[], args: Call['args']): Call {
+    const toolNames = names.map(cleanId);
+    const tool = toolNames[0] ?? UNKNOWN;
+    return {
+      ...this.#caller.call,
+      kind: 'Tool',
+      isFromModel: true,
+      tool,
+      toolNames,
+      args,
+      method: '',
+      path: '',
+      maxOutputTokens: 0,
+    };
+  }
+}
+
+function withHint(refusal: Refusal, { inner = [] }: ToolCall): Refusal {
+  if (refusal.class !== 'FORBIDDEN' || inner.every(({ args }) => args !== undefined)) return refusal;
+  return {
+    ...refusal,
+    detail: `${refusal.detail} Computed arguments cannot be checked: write them as literals.`,
+  };
+}
+
+function digestOf({ agent, user, session, tool }: Call): number {
+  return hashString(`${agent}\n${user}\n${session}\n${tool}`);
+}

@@ -1,0 +1,111 @@
+// What later requests need of the calls that were withheld.
+
+import { hash } from 'node:crypto';
+import { isMap, type Json, listOf, mapsOf, textOf } from '../protocol/tool-calls/json.ts';
+import type { Notice } from '../protocol/tool-calls/notice.ts';
+import type {
+  Continuation,
+  ModelAnswer,
+  ToolDialect,
+  WithheldCall,
+  WithheldCalls,
+} from '../protocol/tool-calls/tool-dialect.ts';
+import type { RecordStore } from './record-store.ts';
+
+/** A call that is withheld now. */
+export type DeniedCall = WithheldCall & { readonly notice: Notice | undefined };
+
+/** Of one API: another one would not take the calls. */
+export class WithheldMemory implements WithheldCalls {
+  readonly #store: RecordStore;
+  readonly #dialect: ToolDialect;
+  readonly #agent: string;
+  readonly #given = new Set<string>();
+  #hasUnmarked: boolean | undefined;
+
+  /** One for each request. */
+  constructor(store: RecordStore, dialect: ToolDialect, agent: string) {
+    this.#store = store;
+    this.#dialect = dialect;
+    this.#agent = agent;
+  }
+
+  get hasUnmarked(): boolean {
+    this.#hasUnmarked ??=
+      !this.#store.isEmpty && this.#store.get(this.#keyOf('unmarked', this.#agent)) === true;
+    return this.#hasUnmarked;
+  }
+
+  ofNotice(id: string): WithheldCall | undefined {
+    return this.#takeCalls(this.#keyOf('notice', id))[0];
+  }
+
+  behind(signature: string): WithheldCall[] {
+    return signature !== '' && this.hasUnmarked ? this.#takeCalls(this.#keyOf('behind', signature)) : [];
+  }
+
+  /** `id`: of an answer or a conversation, as the agent knows it. */
+  continuationOf(id: string): Continuation | undefined {
+    const record = this.#store.get(this.#keyOf('after', id));
+    return isMap(record) ? { answerId: textOf(record.answerId), results: mapsOf(record.results) } : undefined;
+  }
+
+  keepContinuation(id: string, continuation: Continuation): void {
+    this.#store.set(this.#keyOf('after', id), continuation);
+  }
+
+  /** Of a call in a stored response: it counts once, however often that is fetched. */
+  wasAllowed(call: Json): boolean {
+    return this.#store.get(this.#keyOf('allowed', JSON.stringify(call))) === true;
+  }
+
+  keepAllowed(call: Json): void {
+    this.#store.set(this.#keyOf('allowed', JSON.stringify(call)), true);
+  }
+
+  /** Keeps the withheld calls of one answer. */
+  keep(denied: readonly DeniedCall[], answer: ModelAnswer, isAskedAgain: boolean): void {
+    const { parts } = answer;
+    const ids = new Set(denied.map(({ part }) => part.id));
+    const records = new Map<string, WithheldCall[]>();
+    for (const [at, { notice, ...call }] of denied.entries()) {
+      const place = placeOf(call.part, parts);
+      const before = parts.slice(0, place).findLast(({ id }) => id === undefined || !ids.has(id));
+      const key = notice === undefined ? this.#keyBehind(before) : this.#keyOf('notice', notice.id);
+      const partsAfter = isAskedAgain && at === denied.length - 1 ? parts.length - 1 - place : undefined;
+      if (key !== undefined) records.set(key, [...(records.get(key) ?? []), { ...call, partsAfter }]);
+    }
+    const toStored = (call: WithheldCall): WithheldCall => ({
+      ...call,
+      part: this.#dialect.toStored(call.part, answer),
+    });
+    for (const [key, calls] of records) this.#store.set(key, calls, calls.map(toStored));
+    if (denied.some(({ notice }) => notice === undefined))
+      this.#store.set(this.#keyOf('unmarked', this.#agent), true);
+  }
+
+  /** A call that follows no thinking is not missed. */
+  #keyBehind(part: Json = {}): string | undefined {
+    const signature = this.#dialect.signatureOf(part);
+    return signature === '' ? undefined : this.#keyOf('behind', signature);
+  }
+
+  #takeCalls(key: string): WithheldCall[] {
+    if (this.#given.has(key)) return [];
+    this.#given.add(key);
+    return listOf(this.#store.get(key)).filter(isWithheldCall);
+  }
+
+  #keyOf(kind: 'notice' | 'behind' | 'after' | 'allowed' | 'unmarked', id: string): string {
+    return `${this.#dialect.name} ${kind} ${hash('sha256', id)}`;
+  }
+}
+
+/** A call without an id counts as the last part. */
+function placeOf(call: Json, parts: readonly Json[]): number {
+  return parts.findLastIndex(({ id }) => call.id === undefined || id === call.id);
+}
+
+function isWithheldCall(value: unknown): value is WithheldCall {
+  return isMap(value) && isMap(value.part) && isMap(value.result) && typeof value.callsBefore === 'number';
+}

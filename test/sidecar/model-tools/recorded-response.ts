@@ -1,0 +1,28 @@
+// A guarded response that has its head, and records what it writes.
+
+import type { ResponseWriter } from '../../../sidecar/http1/request-handler.ts';
+import type { ToolJudge } from '../../../sidecar/model-tools/answer-filter.ts';
+import { GuardedResponse } from '../../../sidecar/model-tools/guarded-response.ts';
+import type { ToolDialect } from '../../../sidecar/protocol/tool-calls/tool-dialect.ts';
+
+export function openGuarded(dialect: ToolDialect, decide: ToolJudge['decide']) {
+  const writes: Buffer[] = [];
+  const failures: string[] = [];
+  const nothing = (): void => undefined;
+  const write = (data: Buffer): void => void writes.push(data);
+  const out: ResponseWriter = {
+    ...{ keepsAlive: true, hasBegun: true, isBehind: false, write, end: write },
+    ...{ on: nothing, inform: nothing, begin: nothing, flushHead: nothing, destroy: nothing },
+  };
+  const fail = (cause: string): void => void failures.push(cause);
+  const response = new GuardedResponse(out, {
+    dialect,
+    decide,
+    fail,
+    maxBytes: 100_000,
+    fields: [],
+    answered: () => false,
+  });
+  response.begin(200, []);
+  return { response, writes, failures };
+}
