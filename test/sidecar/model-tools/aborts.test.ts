@@ -21,7 +21,7 @@ const POLICIES = noDeletes([
 it.each(Object.values(STREAMED))(`${ABORTS} aborted streams leave every gauge at zero: $name`, {
   timeout: 240_000,
 }, async (form) => {
-  const script = inTurn([say('Hello.'), call('send_email', {})], [say('Hello.'), call('delete_file', {})]);
+  const script = inTurn([say('¶'), call('send_email', {})], [say('¶'), call('delete_file', {})]);
   const plain = await start({
     policies: policyOf(['{name: a, unit: Concurrency, max: 1}']),
     provider: { script },
@@ -54,7 +54,7 @@ it.each(Object.values(STREAMED))(`${ABORTS} aborted streams leave every gauge at
       socket.write(
         `POST ${form.path} HTTP/1.1\r\nhost: 127.0.0.1\r\nx-number: ${number}\r\ncontent-length: ${body.length}\r\n\r\n${body}`,
       );
-      socket.on('data', (data) => number % 3 > 0 && data.includes('Hello') && socket.resetAndDestroy());
+      socket.on('data', (data) => number % 3 > 0 && data.includes('¶') && socket.resetAndDestroy());
       await once(socket, 'close');
       agents.delete(number);
     }
