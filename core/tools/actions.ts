@@ -128,5 +128,5 @@ function isDryRun(args: readonly string[]): boolean {
 
 /** Is it among short options such as `-fdx`? Behind `-e` and `-o` stands a value. */
 function hasLetter(arg: string, letter: string): boolean {
-  return /^-[^-eo]*/.exec(arg)?.[0].includes(letter) === true;
+  return /^-[^-eo\s]*/.exec(arg)?.[0].includes(letter) === true;
 }

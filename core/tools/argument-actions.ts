@@ -49,10 +49,20 @@ export const ARGUMENT_READERS: readonly ArgumentReader[] = [
   },
 ];
 
-/** A list under `command` or `cmd` has the words of one command; one under `commands` has lines. */
-function actionsOfShell({ command, cmd, commands, script, input, chars }: Arguments): readonly Action[] {
+/** A list under `command`, `cmd` or `args` has the words of one command; one under `commands` has lines. */
+function actionsOfShell({
+  command,
+  cmd,
+  args,
+  commands,
+  script,
+  input,
+  chars,
+}: Arguments): readonly Action[] {
   const lines = textsOf([command, cmd, script, input, chars].concat(commands));
-  const words = textsOf([command, cmd].find(Array.isArray) ?? []);
+  const words = textsOf(
+    [command, cmd].find(Array.isArray) ?? (Array.isArray(args) ? [command, ...args] : []),
+  );
   const length = [...lines, ...words].reduce((sum, text) => sum + text.length + 1, 0);
   if (length > MAX_SHELL_LENGTH) return ACTIONS;
   return [...lines.flatMap((line) => actionsOfLine(line)), ...actionsOfCommand({ words, inputs: [] })];

@@ -14,6 +14,7 @@ const PRELUDE = /^(?:(?:[!{]|if|then|elif|else|while|until|do)$|\w+=)/;
 /** Programs that start the one behind their options, with the options whose value is the next word. Numbers are skipped anyway. */
 const STARTERS: ReadonlyMap<string, readonly string[]> = new Map(
   Object.entries({
+    bunx: [],
     busybox: [],
     command: [],
     doas: ['-u'],
@@ -32,6 +33,20 @@ const STARTERS: ReadonlyMap<string, readonly string[]> = new Map(
   }),
 );
 
+/** Programs that start the one behind such a word. */
+const RUNNERS: ReadonlyMap<string, RegExp> = new Map(
+  Object.entries({
+    fd: /^(-x|-X|--exec|--exec-batch)$/,
+    find: /^-(exec|ok)(dir)?$/,
+    function: /^\{$/,
+    npm: /^exec$/,
+    pnpm: /^(exec|dlx)$/,
+    poetry: /^run$/,
+    uv: /^run$/,
+    yarn: /^(exec|dlx)$/,
+  }),
+);
+
 /** Of all commands of a line, with repeats. */
 export function actionsOfLine(line: string, depth = 0): readonly Action[] {
   return readShellLine(line)?.flatMap((command) => actionsOfCommand(command, depth)) ?? ACTIONS;
@@ -43,6 +58,7 @@ export function actionsOfCommand({ words, inputs }: ShellCommand, depth = 0): re
   const [path = '', ...args] = from(words, (word) => !PRELUDE.test(word));
   const program = programOf(path);
   if (program === 'apply_patch') return [...args, ...inputs].flatMap(actionsOfPatch);
+  if (asksForHelp(program === 'git' ? args.slice(1) : args)) return [];
   const isDone = (action: Action): boolean =>
     ACTION_SETS[action].programs.includes(program) || ACTION_SETS[action].isDoneBy(program, args);
   return [
@@ -57,6 +73,10 @@ export function actionsOfPatch(patch: string): readonly Action[] {
   return /^[ \t]*\*\*\* Delete File:/m.test(patch) ? ['DeleteFiles'] : [];
 }
 
+function asksForHelp(args: readonly string[]): boolean {
+  return args.length === 1 && (args[0] === '--help' || args[0] === '--version');
+}
+
 function programOf(path: string): string {
   const name = path.slice(path.lastIndexOf('/') + 1).toLowerCase();
   return name.replace(/\.exe$/, '');
@@ -65,12 +85,15 @@ function programOf(path: string): string {
 function linesRunBy(program: string, args: readonly string[], inputs: readonly string[]): readonly string[] {
   if (program === 'eval') return [args.join(' ')];
   if (!SHELLS.includes(program)) return [];
-  const line = from(args, (arg) => /^-[a-z]{0,8}c/i.test(arg)).find((arg) => !arg.startsWith('-'));
+  const line = from(args, (arg) => /^-([a-z]{0,8}c[a-z]{0,4}|command)$/i.test(arg)).find(
+    (arg) => !arg.startsWith('-'),
+  );
   return line === undefined ? inputs : [line];
 }
 
 function commandsRunBy(program: string, args: readonly string[], inputs: string[]): ShellCommand[] {
-  if (program === 'find') return commandsOfFind(args);
+  const opener = RUNNERS.get(program);
+  if (opener !== undefined) return commandsBehind(opener, args);
   const valued = STARTERS.get(program);
   const isLookUp = program === 'command' && args[0]?.toLowerCase() === '-v';
   if (valued === undefined || isLookUp) return [];
@@ -78,13 +101,17 @@ function commandsRunBy(program: string, args: readonly string[], inputs: string[
   return [{ words, inputs }];
 }
 
-function commandsOfFind(args: readonly string[]): ShellCommand[] {
-  const commands: ShellCommand[] = [];
-  for (const arg of args) {
-    if (/^-(exec|ok)(dir)?$/.test(arg)) commands.push({ words: [], inputs: [] });
-    else commands.at(-1)?.words.push(arg);
+function commandsBehind(opener: RegExp, args: readonly string[]): ShellCommand[] {
+  const commands: string[][] = [];
+  let words: string[] = [];
+  for (const [at, arg] of args.entries()) {
+    if (opener.test(arg)) {
+      words = [];
+      commands.push(words);
+    } else if (arg === ';' || (arg === '+' && args[at - 1] === '{}')) words = [];
+    else words.push(arg);
   }
-  return commands;
+  return commands.map((each) => ({ words: from(each, (word) => !word.startsWith('-')), inputs: [] }));
 }
 
 /** The words from the first such one on; none without one. */

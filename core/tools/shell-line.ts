@@ -12,6 +12,8 @@ export type ShellCommand = {
 const MAX_DEPTH = 16;
 
 const REDIRECTION = /\d{0,2}(<<<|<<-?|[<>]&|>\||&?>>?|<)(?!\()[ \t]*/y;
+/** Plain patterns of a `case`, up to their parenthesis. */
+const PATTERNS = /\s*(?!esac\b)[\w*-][\w*| -]{0,200}\)/y;
 const WORD_ENDS = ' \t\r\n;&|()<>';
 
 type HereDocument = { readonly end: string; readonly command: ShellCommand };
@@ -75,11 +77,16 @@ class ShellReader {
       if (this.#skip(' ') || this.#skip('\t') || this.#skip('\\\n')) continue;
       if (this.#readRedirection(command, closer)) continue;
       if (this.#next === '#' || this.#isWordOver(closer)) break;
-      const word = this.#readWord(closer);
-      command.words.push(word);
-      if (word.endsWith('=')) this.#readArray();
+      this.#addWord(command, this.#readWord(closer));
     }
     if (command.words.length > 0) this.#commands.push(command);
+  }
+
+  #addWord({ words }: ShellCommand, word: string): void {
+    words.push(word);
+    if (word.endsWith('=')) this.#readArray();
+    // The first command of the branch follows.
+    if (word === 'in' && words[0] === 'case' && this.#skipPatterns()) words.length = 0;
   }
 
   /** The words of `tools=(rm ls)` are no command. */
@@ -92,8 +99,16 @@ class ShellReader {
     }
   }
 
+  #skipPatterns(): boolean {
+    PATTERNS.lastIndex = this.#at;
+    const isThere = this.#documents.length === 0 && PATTERNS.test(this.#line);
+    if (isThere) this.#at = PATTERNS.lastIndex;
+    return isThere;
+  }
+
   #readSeparator(): void {
     if (this.#skip('(')) this.#readParentheses();
+    else if (this.#skip(';;')) this.#skipPatterns();
     else if (this.#next === '#' || this.#next === '\n') {
       this.#readThrough('\n');
       for (const document of this.#documents.splice(0)) this.#readDocument(document);
@@ -147,8 +162,14 @@ class ShellReader {
   #readQuoted(quote: '"' | "'"): string {
     let text = '';
     while (this.#next !== '' && !this.#skip(quote))
-      text += (quote === '"' ? this.#readSubstitution() : undefined) ?? this.#readCharacter();
+      text += quote === '"' ? this.#readInDoubleQuotes() : this.#readCharacter();
     return text;
+  }
+
+  /** A backslash stays unless it stands before what is special there. */
+  #readInDoubleQuotes(): string {
+    if (!'$`"\\\n'.includes(this.#line.charAt(this.#at + 1)) && this.#skip('\\')) return '\\';
+    return this.#readSubstitution() ?? this.#readCharacter();
   }
 
   /** What it prints is not known, and stands as `$`. Undefined where none begins. */

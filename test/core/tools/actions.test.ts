@@ -47,6 +47,18 @@ const LINES: Readonly<Record<Action, readonly string[]>> = {
       `apply_patch <<'E'\n${PATCH}\nE`,
       'ls && \\\n rm a',
     ],
+    'bash -c "find . \\( -name a \\) -delete"',
+    'find . -execdir git clean -fd \\; -prune',
+    `rsync -a --delete -f '- node_modules' a b`,
+    ...[
+      '(case a in a) ls;; esac; rm a)',
+      '(case a in a) ls;; esac | xargs rm)',
+      'case a in\n(a) rm a;; esac',
+    ],
+    'for ((i=0;;i++)); do rm a; done',
+    'function tidy { rm a; }; tidy',
+    'powershell -ExecutionPolicy Bypass -Command "Remove-Item a"',
+    ...['pnpm exec rimraf a', 'uv run rm a', 'bunx rimraf a', 'fd -e log -x rm'],
   ],
   SendMail: ['echo hi | mail -s hi a@b', 'git send-email x', 'curl smtps://mail.test', 'aws ses send-email'],
   MakePayments: ['stripe refunds create', 'curl https://api.stripe.com/v1/charges -d amount=1'],
@@ -84,6 +96,8 @@ describe('restrictedActions', () => {
     ],
     ...['git push', 'git push --follow-tags && ls -f', 'git commit -m "push -f"', 'stripe charges list'],
     ...['cat > a.sh <<E\nrm a\nE', `git commit -m "$(cat <<'E'\nrm isn't \`rm\` :)\nE\n)"`, 'tools=(rm ls)'],
+    ...['rm --help', 'mail --version', 'git clean --help', 'pnpm rm a', 'npm run mail', 'fd rm'],
+    ...['bash -c "grep a\\|rm b"', 'case $1 in a) ls;; rm|mail) ls;; esac', 'case $1 in\n  rm) ls;;\nesac'],
   ])('allows %j', (command) => {
     expect(deniedAs(fromModel('Bash', { command }))).toEqual([]);
   });
@@ -96,6 +110,7 @@ describe('restrictedActions', () => {
     ['shell', { command: ['echo', 'rm'] }, []],
     ['shell', { commands: ['ls', 'git push -f'] }, ['ForcePush']],
     ['local_shell', { type: 'exec', command: ['rm', 'a'] }, ['DeleteFiles']],
+    ['execute_command', { command: 'git', args: ['push', '-f'] }, ['ForcePush']],
     ['shell_command', { command: 'rm a' }, ['DeleteFiles']],
     ['run_shell_command', { command: 'rm a' }, ['DeleteFiles']],
     ['bash', { command: 'ls', description: 'rm a' }, []],
