@@ -11,9 +11,14 @@ export const MATCH_MS = 600_000;
 /** Beyond it the oldest is forgotten, and counts again if it arrives. */
 export const MAX_COUNTED_CALLS = 10_000;
 
+/** Between the words of a name. */
+const SEPARATOR = /[-_.:/]/;
+
 type CountedCall = {
-  /** Agent and tool. */
+  /** The agent, and the last word of `name`. */
   readonly key: string;
+  /** Of the tool, in lower case. */
+  readonly name: string;
   readonly digest: string;
   /** Ids of the rules that have counted it. */
   readonly rules: readonly string[];
@@ -41,8 +46,10 @@ export class CountedCalls {
     // The bucket of the tool's own upstream has not been charged.
     const rules = charged.filter(({ per }) => !per.includes('upstream')).map(({ id }) => id);
     if (rules.length === 0) return undefined;
+    const name = (call.toolNames[0] ?? call.tool).toLowerCase();
     const counted = {
-      key: keyOf(call, call.toolNames[0] ?? call.tool),
+      key: keyOf(call, name),
+      name,
       digest: digestArguments(call.args),
       rules,
       untilMs: this.#clock.nowMs() + MATCH_MS,
@@ -73,12 +80,18 @@ export class CountedCalls {
   /** A call that comes without arguments is recognized by its name alone. */
   #find(call: Call): CountedCall | undefined {
     if (this.#all.size === 0 || call.isFromModel === true || call.args === UNREADABLE_ARGS) return undefined;
-    const named = call.toolNames.map((name) => this.#byKey.get(keyOf(call, name))).find(Boolean);
-    if (named === undefined) return undefined;
+    const names = call.toolNames.map((name) => name.toLowerCase());
+    const keys = new Set(names.map((name) => keyOf(call, name)).filter((key) => this.#byKey.has(key)));
+    if (keys.size === 0) return undefined;
     const digest = call.args && digestArguments(call.args);
     const nowMs = this.#clock.nowMs();
-    for (const counted of named)
-      if (counted.untilMs > nowMs && (digest === undefined || digest === counted.digest)) return counted;
+    const isSame = (counted: CountedCall): boolean =>
+      counted.untilMs > nowMs &&
+      (digest === undefined
+        ? names.includes(counted.name)
+        : digest === counted.digest && names.some((name) => endsWithWords(counted.name, name)));
+    for (const key of keys)
+      for (const counted of this.#byKey.get(key) ?? []) if (isSame(counted)) return counted;
     return undefined;
   }
 
@@ -98,5 +111,10 @@ export class CountedCalls {
 }
 
 function keyOf({ agent }: Call, name: string): string {
-  return `${agent}\n${name.toLowerCase()}`;
+  return `${agent}\n${name.split(SEPARATOR).at(-1)}`;
+}
+
+/** Clients put the name of a server before that of its tool, each in its own way. */
+function endsWithWords(name: string, end: string): boolean {
+  return name === end || (name.endsWith(end) && SEPARATOR.test(name.charAt(name.length - end.length - 1)));
 }

@@ -208,8 +208,8 @@ export class Governor {
    * Charges the cost of tool calls that have happened, into debt if need be. Where an owner does not answer,
    * only the limits and shares of this process are charged.
    */
-  charge(request: DecideRequest): void {
-    const actual = Array.from(request.cost).slice(LEARNED, LEARNED + VECTOR_LENGTH);
+  charge(request: DecideRequest, calls = 1): void {
+    const actual = Array.from(request.cost, (units) => units * calls).slice(LEARNED, LEARNED + VECTOR_LENGTH);
     // A call that reserves nothing is allowed at every level, and what it has used beyond that is debt.
     const free = { ...request, cost: NO_COST, maxHoldMs: 0 };
     const chargeHere = (terms?: SharedTerms): void => {
@@ -223,7 +223,11 @@ export class Governor {
       return;
     }
     this.#shared?.ask(free, rules, (answer) => {
-      if (answer.kind === 'granted') answer.grant.settle(actual);
+      if (answer.kind === 'granted') {
+        answer.grant.settle(actual);
+        // Such calls are never decided, so only here does `check` learn what is left.
+        this.#decider.noteShared(request.call, remainingAfter(answer.remaining, rules, actual), this.#now());
+      }
       chargeHere(answer.kind === 'granted' ? toTerms(undefined, rules, answer) : undefined);
     });
   }
@@ -436,6 +440,15 @@ export class Governor {
     const mostMs = this.#spending?.isOn ? LOOK_INTERVAL_MS : Number.POSITIVE_INFINITY;
     this.#waker = setTimeout(() => this.#wake(), Math.max(1, Math.min(waitMs, mostMs)));
   }
+}
+
+function remainingAfter(
+  before: ReadonlyMap<string, number>,
+  rules: readonly LimitRule[],
+  used: CostVector,
+): Map<string, number> {
+  const known = rules.filter(({ id }) => before.has(id));
+  return new Map(known.map(({ id, unitIndex }) => [id, (before.get(id) ?? 0) - (used[unitIndex] ?? 0)]));
 }
 
 function isFinal(decision: Decision): decision is FinalDecision {

@@ -14,6 +14,12 @@ import {
 /** Up to here an answer is kept as it came, and never parsed unless a call is withheld. Put together it takes far less room. */
 const MAX_UNREAD_BYTES = 256 * 1_024;
 
+/** Of one answer: each is a decision, and a file where it is withheld. */
+export const MAX_CALLS = 1_024;
+
+/** It would hide a marker from us, and not from the client. */
+const ESCAPED_LETTER = /\\u00[4-7]/;
+
 /** Frames in a row, and the calls that stand whole in them. */
 export type Passage = {
   text: string;
@@ -37,6 +43,7 @@ export class IncomingAnswer {
   /** What the assembler has not read. */
   #unread = '';
   #bytes = 0;
+  #calls = 0;
 
   /** `maxBytes`: of one event, of the events of one call, and of an answer that can be gone on from. */
   constructor(dialect: ToolDialect, maxBytes: number) {
@@ -69,7 +76,7 @@ export class IncomingAnswer {
   /** The rest. */
   end(): Passage[] {
     const passages = this.#take(this.#tail);
-    this.#open?.calls.push(...(this.#finder?.end() ?? []));
+    this.#open?.calls.push(...this.#count(this.#finder?.end() ?? []));
     if (this.#open !== undefined) passages.push(this.#open);
     this.#tail = '';
     this.#open = undefined;
@@ -104,8 +111,14 @@ export class IncomingAnswer {
     return passages;
   }
 
+  #count(calls: ToolCall[]): ToolCall[] {
+    this.#calls += calls.length;
+    if (this.#calls > MAX_CALLS) throw new UnreadableAnswer(`it has more than ${MAX_CALLS} of them`);
+    return calls;
+  }
+
   #mayHaveCall(text: string): boolean {
-    return this.#open !== undefined || this.#dialect.marker.test(text);
+    return this.#open !== undefined || this.#dialect.marker.test(text) || ESCAPED_LETTER.test(text);
   }
 
   #read(frame: string, framing: Framing, passages: Passage[]): void {
@@ -115,7 +128,7 @@ export class IncomingAnswer {
     if (event === undefined && data.trimStart().startsWith('{'))
       throw new UnreadableAnswer('it is not valid JSON');
     this.#finder ??= this.#dialect.createReader(this.providerCalls);
-    const calls = this.#finder.read(event ?? {});
+    const calls = this.#count(this.#finder.read(event ?? {}));
     passage.text += frame;
     passage.calls.push(...calls);
     if (event !== undefined && calls.length > 0) passage.events.push([frame, event]);

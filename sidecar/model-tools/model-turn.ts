@@ -3,7 +3,7 @@
 
 import type { Refusal } from '../../core/refusal.ts';
 import type { CallContext } from '../call/call-context.ts';
-import { refusal } from '../call/refusals.ts';
+import { malformed, refusal } from '../call/refusals.ts';
 import type { ResponseWriter } from '../http1/request-handler.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
 import { createNotice, NOTICE_MARKER, toErrorText, toPlainName } from '../protocol/tool-calls/notice.ts';
@@ -53,6 +53,8 @@ export class ModelTurn implements ResponseGuard {
   #settlesConversation = false;
   #firstId: string | undefined;
   #asksLeft = 0;
+  /** Its answer may be read again. */
+  #isPolled: boolean;
   /** Of the latest answer. */
   #calls = 0;
   #denied: DeniedCall[] = [];
@@ -60,6 +62,7 @@ export class ModelTurn implements ResponseGuard {
   constructor(context: TurnContext, dialect: ToolDialect, host: TurnHost) {
     this.#context = context;
     this.#host = host;
+    this.#isPolled = host.isFetched;
     this.#memory = new WithheldMemory(context.withheld, dialect, host.agent);
     this.dialect = dialect;
     this.maxBytes = context.maxBodyBytes;
@@ -81,25 +84,31 @@ export class ModelTurn implements ResponseGuard {
     this.#body = body;
     this.#conversation = facts.conversation;
     this.#asksLeft = isBackground ? 0 : MAX_ASKED_AGAIN;
-    this.#restore(body, facts.previousAnswer ?? facts.conversation);
-    return this.#filterOffers(body, facts) ?? this.#document?.toBytes() ?? body;
+    this.#isPolled = isBackground;
+    try {
+      this.#restore(body, facts.previousAnswer ?? facts.conversation);
+      return this.#filterOffers(body, facts) ?? this.#document?.toBytes() ?? body;
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+      return malformed('The history has too many parts to be checked for tool calls: shorten it.');
+    }
   }
 
   decide(call: ToolCall, decided: (withholding?: Withholding) => void): void {
     const callsBefore = this.#calls++;
-    const { isFetched } = this.#host;
-    if (isFetched && this.#memory.wasAllowed(call.part)) {
+    if (this.#host.isFetched && this.#memory.wasAllowed(call.part)) {
       decided();
       return;
     }
     this.#decider.decide(call, (denial) => {
-      if (isFetched && denial === undefined) this.#memory.keepAllowed(call.part);
+      if (this.#isPolled && denial === undefined) this.#memory.keepAllowed(call.part);
       decided(denial && this.#withhold(call, callsBefore, denial));
     });
   }
 
   answered(...[latest, isWhole]: Parameters<ResponseGuard['answered']>): boolean {
-    if (!this.#host.isFetched) for (const names of latest.providerCalls) this.#decider.charge(names);
+    const ran = this.#host.isFetched ? [] : [...latest.providerCalls];
+    if (ran.length > 0) this.#decider.charge(ran);
     const denied = this.#denied.splice(0);
     const isNoneLeft = denied.length > 0 && denied.length === this.#calls;
     this.#calls = 0;
@@ -123,10 +132,10 @@ export class ModelTurn implements ResponseGuard {
     this.#host.fail(refusal('UPSTREAM_FAILED', 'UPSTREAM_BROKEN', detail));
   }
 
-  /** The process is stopping: a call that is held is withheld, and the turn ends with it. */
+  /** The process is stopping: a call that is or would be held is withheld, and the turn ends with it. */
   stop(denial: Refusal): void {
     this.#asksLeft = 0;
-    this.#decisions?.stop(denial);
+    this.#decider.stop(denial);
   }
 
   /** The response is over, or its caller has gone. */
@@ -193,6 +202,9 @@ export class ModelTurn implements ResponseGuard {
     this.#firstId ??= answer.id;
     this.#memory.keep(denied, answer, asksAgain);
     if (this.dialect.resume === undefined) return;
+    // The agent has had the answers that followed the one which it fetches.
+    const kept = this.#host.isFetched ? this.#memory.continuationOf(answer.id) : undefined;
+    if (kept !== undefined && kept.answerId !== answer.id) return;
     const continuation = { answerId: answer.id, results: denied.map(({ result }) => result) };
     this.#memory.keepContinuation(this.#conversation ?? this.#firstId, continuation);
   }

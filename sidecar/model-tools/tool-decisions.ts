@@ -43,6 +43,7 @@ export class ToolDecisions {
   readonly #caller: ModelCaller;
   /** All calls of a response share the patience of its client. */
   #heldMs = 0;
+  #isStopping = false;
   #pending: PendingCalls | undefined;
   #decided: ((refusal?: Refusal) => void) | undefined;
 
@@ -85,13 +86,20 @@ export class ToolDecisions {
     return preview.kind === 'refuse' ? preview.refusal : undefined;
   }
 
-  /** Counts a call that the provider has made. */
-  charge(names: readonly string[]): void {
-    this.#context.governor.charge(this.#toRequest(names));
+  /** Counts calls that the provider has made, each given by the names of its tool. */
+  charge(calls: readonly (readonly string[])[]): void {
+    const byTool = new Map<string, [readonly string[], number]>();
+    for (const names of calls) {
+      const key = names.join('\n');
+      byTool.set(key, [names, 1 + (byTool.get(key)?.[1] ?? 0)]);
+    }
+    for (const [names, count] of byTool.values())
+      this.#context.governor.charge(this.#toRequest(names), count);
   }
 
-  /** Denies the call that is held. */
+  /** Denies the call that is held, and holds no later one. */
   stop(refusal: Refusal): void {
+    this.#isStopping = true;
     if (this.#pending?.stop(refusal) !== undefined) this.#decided?.(refusal);
   }
 
@@ -109,7 +117,7 @@ export class ToolDecisions {
       metering: 'complete',
       isPatient: true,
       isHeldFirst: true,
-      maxHoldMs: Math.max(0, hold.maxHoldMs - this.#heldMs),
+      maxHoldMs: this.#isStopping ? 0 : Math.max(0, hold.maxHoldMs - this.#heldMs),
       patienceMs: Math.max(0, patienceMs - this.#heldMs),
       toRepeatable: () => ({ digest: digestOf(call), connection, repeats: undefined }),
     };

@@ -12,6 +12,9 @@ import type {
 } from '../protocol/tool-calls/tool-dialect.ts';
 import type { RecordStore } from './record-store.ts';
 
+/** For one request, and more than the store holds: each may go to the disk, while no other call is served. */
+const MAX_LOOKUPS = 10_000;
+
 /** A call that is withheld now. */
 export type DeniedCall = WithheldCall & { readonly notice: Notice | undefined };
 
@@ -91,7 +94,7 @@ export class WithheldMemory implements WithheldCalls {
   }
 
   #takeCalls(key: string): WithheldCall[] {
-    if (this.#given.has(key)) return [];
+    if (this.#given.has(key) || this.#given.size >= MAX_LOOKUPS) return [];
     this.#given.add(key);
     return listOf(this.#store.get(key)).filter(isWithheldCall);
   }

@@ -71,6 +71,23 @@ describe('a call that was counted in the answer of a model', () => {
     expect([call, SAME].map(afterAsking().allows)).toEqual([false, true]);
   });
 
+  it.each([
+    'mail_send_email',
+    'mcp_my_mail_send_email',
+    'mail-send_email',
+  ])('is known by its arguments where the model called it %s', (name) => {
+    const { allows } = afterAsking([{ ...ONE, match: { tools: ['*_email'] } }]);
+    const same = arriving('send_email', { to: 'a' });
+    const calls = [
+      fromModel(name, same.args),
+      { ...same, args: undefined },
+      arriving('end_email', same.args),
+      same,
+      same,
+    ];
+    expect(calls.map(allows)).toEqual([true, false, false, true, false]);
+  });
+
   it('is forgotten after ten minutes', () => {
     const { clock, allows } = afterAsking();
     clock.advance(MATCH_MS);

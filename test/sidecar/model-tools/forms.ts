@@ -2,7 +2,9 @@
 
 import { onTestFinished } from 'vitest';
 import type { Api } from '../../../examples/provider/script/script.ts';
+import type { SidecarSettings } from '../../../sidecar/settings.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../governed.ts';
+import { createScriptedUpstream, everyUpstream } from '../http-proxy/scripted-upstream.ts';
 
 export type Form = { readonly name: string; readonly api: Api; readonly path: string; readonly body: object };
 
@@ -58,6 +60,27 @@ export async function start(options: Partial<GovernedOptions>): Promise<Governed
   const governed = await startGoverned({ policies: noDeletes(), ...options });
   onTestFinished(() => governed.close());
   return governed;
+}
+
+/** `answer` gives the next request this body, a list as events, and resolves to that request. */
+export async function startScripted(source: string | SidecarSettings['control'] = noDeletes()) {
+  const upstream = await createScriptedUpstream();
+  onTestFinished(() => upstream.close());
+  const [policies, control] = typeof source === 'string' ? [source, undefined] : [undefined, source];
+  const governed = await start({ policies, settings: { control, upstreams: everyUpstream(upstream) } });
+  const answer = async (given: object | string, status = 200) => {
+    const call = await upstream.next();
+    const request = String(await call.body);
+    const events =
+      Array.isArray(given) && given.map((event) => `data: ${JSON.stringify(event)}\n\n`).join('');
+    const body = events || (typeof given === 'string' ? given : JSON.stringify(given));
+    const type = events ? 'text/event-stream' : 'application/json';
+    await call.write(
+      `HTTP/1.1 ${status} X\r\ncontent-type: ${type}\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
+    );
+    return { text: request, ...JSON.parse(request || '{}') };
+  };
+  return { ...governed, upstream, answer };
 }
 
 /** The body has white space, so that one which was written again differs. */

@@ -219,10 +219,10 @@ describe('a withheld call', () => {
     expect(answer).not.toContain('§');
   });
 
-  it('is what a held one becomes when the sidecar stops', async () => {
+  it('is what a held one and those behind it become when the sidecar stops', async () => {
     const governed = await start({
       policies: mails('{limit: 1, window: 19s}'),
-      provider: { script: inTurn([MAIL, MAIL]) },
+      provider: { script: inTurn([MAIL, MAIL, MAIL]) },
     });
     const answer = ask(governed, STREAMED.anthropic);
     await untilHeld(governed, 1);

@@ -1,30 +1,9 @@
 // What the mock does not speak: tools that a provider runs, conversations that it keeps, and the habits of compatible servers.
 
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { policyOf } from '../governed.ts';
 import { readUsed, untilNothingOpen } from '../http-proxy/books.ts';
-import { createScriptedUpstream, everyUpstream } from '../http-proxy/scripted-upstream.ts';
-import { ask, type Form, noDeletes, PLAIN, post, STREAMED, start } from './forms.ts';
-
-/** `answer` gives the next request this body, a list as events, and resolves to that request. */
-async function startScripted(policies = noDeletes()) {
-  const upstream = await createScriptedUpstream();
-  onTestFinished(() => upstream.close());
-  const governed = await start({ policies, settings: { upstreams: everyUpstream(upstream) } });
-  const answer = async (given: object | string, status = 200) => {
-    const call = await upstream.next();
-    const request = String(await call.body);
-    const events =
-      Array.isArray(given) && given.map((event) => `data: ${JSON.stringify(event)}\n\n`).join('');
-    const body = events || (typeof given === 'string' ? given : JSON.stringify(given));
-    const type = events ? 'text/event-stream' : 'application/json';
-    await call.write(
-      `HTTP/1.1 ${status} X\r\ncontent-type: ${type}\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
-    );
-    return { text: request, ...JSON.parse(request || '{}') };
-  };
-  return { ...governed, upstream, answer };
-}
+import { ask, type Form, noDeletes, PLAIN, post, STREAMED, startScripted } from './forms.ts';
 
 const SEARCHES =
   '{name: searches, match: {tools: [web_search]}, unit: ToolCalls, budget: {limit: 3, period: Total}}';
@@ -167,6 +146,29 @@ describe('what the provider keeps', () => {
     ]);
   });
 
+  it('a call of a response in the background counts once where it is streamed and then fetched', async () => {
+    const governed = await startScripted(noDeletes([SEARCHES.replace('web_search', 'read')]));
+    await Promise.all([
+      ask(governed, STREAMED.responses, { background: true }),
+      governed.answer([{ type: 'response.completed', response: MIXED }]),
+    ]);
+    await Promise.all([fetch(`${governed.openaiBaseUrl}/responses/resp_1`), governed.answer(MIXED)]);
+    expect(await readUsed(governed)).toMatchObject({ searches: 1 });
+  });
+
+  it('the next request goes on from the last answer although the first was fetched', async () => {
+    const governed = await startScripted();
+    const first = { ...MIXED, output: [CALL] };
+    const second = { ...MIXED, id: 'resp_2', output: [READ] };
+    await Promise.all([ask(governed, PLAIN.responses), governed.answer(first), governed.answer(second)]);
+    await Promise.all([fetch(`${governed.openaiBaseUrl}/responses/resp_1`), governed.answer(first)]);
+    const [, next] = await Promise.all([
+      ask(governed, PLAIN.responses, { previous_response_id: 'resp_1' }),
+      governed.answer({}),
+    ]);
+    expect(next.previous_response_id).toBe('resp_2');
+  });
+
   it('a response that is fetched has no restricted call, and its others count once', async () => {
     const governed = await startScripted(noDeletes([SEARCHES.replace('web_search', 'read')]));
     for (let poll = 0; poll < 2; poll++) {
@@ -224,6 +226,12 @@ describe('a restricted call is withheld', () => {
     expect(answer).toContain('[The tool delete_file was not run');
     expect(answer).toContain('data: {"type":"new","x":1}\n\n');
     expect(answer).not.toContain('§');
+  });
+
+  it('where its type is written with an escape', async () => {
+    const governed = await startScripted();
+    void governed.answer(JSON.stringify({ content: [USE] }).replace('tool_use', 'tool\\u005fuse'));
+    expect(await ask(governed, PLAIN.anthropic)).not.toContain('§');
   });
 
   it('beside a call whose long number stays exact', async () => {
