@@ -1,9 +1,10 @@
-// `make demo`: the same three agents without and with flyball, and who spent what. Nothing leaves this machine: the
-// provider is a mock, and its own books are the judge.
+// `make demo`: the same three agents without and with flyball, and who spent what; then a forbidden tool. Nothing leaves
+// this machine: the provider is a mock, and its own books are the judge.
 
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { createProvider, type Provider } from '../provider/provider.ts';
+import { showForbiddenTool } from './forbidden-tool.ts';
 import { startLiveView } from './live-view.ts';
 import {
   AGENTS,
@@ -29,6 +30,8 @@ try {
 } finally {
   await provider.close();
 }
+say('\n3. A forbidden tool that runs inside the agent. The model is scripted, the file is real.');
+if (!(await showForbiddenTool((line) => say(`  ${line}`)))) process.exitCode = 1;
 
 async function compare(upstream: Provider): Promise<number> {
   say('Three agents on the official SDKs: a researcher (openai), a reviewer (@anthropic-ai/sdk),');
