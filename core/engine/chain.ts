@@ -41,11 +41,11 @@ export function createChain(rules: readonly LimitRule[], slots: ArrayLike<number
   return {
     whole: undefined,
     rules,
-    slots: Int32Array.from(slots),
-    unitAt: Uint8Array.from(rules, ({ unitIndex }) => unitIndex),
-    chargeAt: Uint8Array.from(rules, chargeAtOf),
-    knownAt: Uint8Array.from(rules, knownAtOf),
-    freedByEnds: Array.from(slots).filter((_, at) => isFreedByEnds(rules[at] as LimitRule)),
+    slots: new Int32Array(slots),
+    unitAt: new Uint8Array(rules.map(({ unitIndex }) => unitIndex)),
+    chargeAt: new Uint8Array(rules.map(chargeAtOf)),
+    knownAt: new Uint8Array(rules.map(knownAtOf)),
+    freedByEnds: positionsOf(rules, isFreedByEnds).map((at) => slots[at] as number),
     timed: positionsOf(rules, ({ unit }) => unit === 'ComputeSeconds'),
     sessions: positionsOf(rules, ({ unit }) => unit === 'Sessions'),
     shared: positionsOf(rules, ({ shared }) => shared),
@@ -82,7 +82,9 @@ export function knownAtOf(rule: LimitRule): number {
 }
 
 function positionsOf(rules: readonly LimitRule[], has: (rule: LimitRule) => boolean): number[] {
-  return rules.flatMap((rule, at) => (has(rule) ? [at] : []));
+  const positions: number[] = [];
+  for (const [at, rule] of rules.entries()) if (has(rule)) positions.push(at);
+  return positions;
 }
 
 /**

@@ -19,18 +19,26 @@ export function toSharedCall({
   return rest;
 }
 
-/** What an owner need not know of a call. */
-const ANY_CALL: Omit<Call, keyof SharedCall> = {
-  kind: 'HTTP',
-  toolNames: [],
-  method: '',
-  path: '',
-  inputTokens: 0,
-  maxOutputTokens: 0,
-  args: undefined,
-};
-
-/** What an owner was told of a call, as a call. */
+/** What an owner was told of a call, as a call. Field by field: it is made several times for each ask, and spreading is slow. */
 export function toWholeCall(call: SharedCall): Call {
-  return { ...ANY_CALL, ...call };
+  const { tenant, agent, agentListed, user, userVerified, session, tool, model, upstream, pod } = call;
+  return {
+    kind: 'HTTP',
+    tenant,
+    agent,
+    agentListed,
+    user,
+    userVerified,
+    session,
+    tool,
+    toolNames: [],
+    model,
+    upstream,
+    pod,
+    method: '',
+    path: '',
+    inputTokens: 0,
+    maxOutputTokens: 0,
+    args: undefined,
+  };
 }
