@@ -5,6 +5,9 @@ import { UNKNOWN } from '../../../core/call.ts';
 /** Longest name kept, in characters; a longer segment is cut, and so limited under the cut name. */
 const MAX_LENGTH = 128;
 
+/** Most paths: nothing in them is to be decoded or cut. */
+const ONE_PLAIN_NAME = /^\/[a-z0-9_-]{1,128}$/;
+
 /** Segments looked at. */
 const MAX_SEGMENTS = 64;
 
@@ -14,6 +17,7 @@ const MAX_SEGMENTS = 64;
  * Undefined when a segment cannot be decoded or there are too many.
  */
 export function toolNamesOf(path: string): string[] | undefined {
+  if (ONE_PLAIN_NAME.test(path)) return [path.slice(1)];
   const segments = path.split('/').filter((segment) => segment !== '');
   if (segments.length > MAX_SEGMENTS) return undefined;
   if (segments.length === 0) return [UNKNOWN];
