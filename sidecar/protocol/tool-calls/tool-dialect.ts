@@ -31,6 +31,8 @@ export type Notices = ReadonlyMap<ToolCall, Notice | undefined>;
 export type ModelAnswer = {
   readonly id: string;
   readonly parts: readonly Json[];
+  /** Where code of the model waits for the results. */
+  readonly container?: string;
   /** The model has stopped in order, with one answer: it can be asked to go on. */
   readonly canGoOn: boolean;
 };

@@ -129,6 +129,18 @@ describe('what the provider keeps', () => {
     expect(next.thread.previous_message_id).toBe('msg_2');
   });
 
+  it('code that waits in a container gets the error result there', async () => {
+    const governed = await startScripted();
+    const answer = ask(governed, PLAIN.anthropic);
+    await governed.answer({
+      content: [USE],
+      stop_reason: 'tool_use',
+      container: { id: 'c_1', expires_at: '' },
+    });
+    expect((await governed.answer({ content: [] })).container).toEqual({ id: 'c_1' });
+    await answer;
+  });
+
   it('a conversation gets the missing result until the provider has taken it', async () => {
     const governed = await startScripted();
     const send = async (answer: object, status = 200) =>

@@ -73,9 +73,10 @@ export function resume(request: RequestDocument, { answerId, results }: Continua
 
 export function askAgain(
   request: RequestDocument,
-  { id, parts }: ModelAnswer,
+  { id, parts, container }: ModelAnswer,
   results: readonly Json[],
 ): void {
+  if (container) request.set('container', { ...mapOf(request.get('container')), id: container });
   // A forced tool would be chosen again.
   const { type, disable_parallel_tool_use } = mapOf(request.get('tool_choice'));
   if (type === 'tool' || type === 'any')

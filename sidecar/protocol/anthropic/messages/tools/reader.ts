@@ -22,6 +22,7 @@ export class MessageReader implements ToolCallReader {
   readonly #openCalls = new Set<number>();
   #id = '';
   #stopReason: unknown;
+  #container: unknown;
 
   constructor(providerCalls: ProviderCalls | undefined) {
     this.#providerCalls = providerCalls;
@@ -36,6 +37,7 @@ export class MessageReader implements ToolCallReader {
     return {
       id: this.#id,
       parts,
+      container: textOf(mapOf(this.#container).id),
       canGoOn: this.#stopReason === 'tool_use' || this.#stopReason === 'end_turn',
     };
   }
@@ -64,9 +66,10 @@ export class MessageReader implements ToolCallReader {
   }
 
   /** Calls that code of the model makes stand whole in message_start. */
-  #readMessage({ id, stop_reason, usage, content }: Json): ToolCall[] {
+  #readMessage({ id, stop_reason, usage, content, container }: Json): ToolCall[] {
     this.#id ||= textOf(id);
     this.#stopReason = stop_reason ?? this.#stopReason;
+    this.#container = container ?? this.#container;
     const used = mapOf(mapOf(usage).server_tool_use);
     this.#providerCalls?.report('web_search', used.web_search_requests);
     this.#providerCalls?.report('web_fetch', used.web_fetch_requests);

@@ -30,7 +30,8 @@ export function restore(request: RequestDocument, withheld: WithheldCalls): void
   const addResults = (turn: readonly Json[]): void => {
     const own = turn.filter((content) => owed.length > 0 && mapsOf(content.parts).some(isResult));
     if (owed.length > 0) contents.push({ role: 'user', parts: withResults(partsOf(own), owed, isResult) });
-    contents.push(...turn.filter((content) => !own.includes(content)));
+    const taken = new Set(own);
+    for (const content of turn) if (!taken.has(content)) contents.push(content);
     owed = [];
   };
   for (const turn of toTurns(given)) {

@@ -42,13 +42,15 @@ export class ChatReader implements ToolCallReader {
     return { id: this.#id, parts: [this.#message, ...this.#calls], canGoOn };
   }
 
-  read({ id, choices }: Json): ToolCall[] {
+  read(event: Json): ToolCall[] {
+    const { id, choices } = event;
     this.#id ||= textOf(id);
     const calls: ToolCall[] = [];
     for (const { index, delta, message, finish_reason } of mapsOf(choices)) {
       const choice = numberOf(index);
       this.#hasChoices ||= choice > 0;
-      this.#add(choice, mapOf(delta ?? message), isMap(delta));
+      const isWhole = isPlain(event, { message, delta });
+      this.#add(choice, mapOf(isWhole ? message : delta), !isWhole);
       if (!finish_reason) continue;
       this.#finishReason = finish_reason;
       calls.push(...this.#open.filter((call) => call.choice === choice).map(toCall));
@@ -79,6 +81,17 @@ export class ChatReader implements ToolCallReader {
   }
 }
 
+/** Some servers put an empty delta beside the message of a plain answer, and the message so far beside a delta. */
+export function isPlain({ object }: Json, { message, delta }: Json): boolean {
+  if (!isMap(message) || !isMap(delta)) return isMap(message);
+  return (
+    object === 'chat.completion' &&
+    !delta.content &&
+    !delta.function_call &&
+    listOf(delta.tool_calls).length === 0
+  );
+}
+
 const NOT_OF_MESSAGE = ['tool_calls', 'function_call'];
 const NOT_OF_CALL = ['index'];
 
@@ -87,7 +100,9 @@ function beginsAnother(call: Json, delta: Json): boolean {
   const [known, given] = [mapOf(call.function), mapOf(delta.function)];
   if (!given.name || !known.name) return false;
   if (delta.id && call.id && delta.id !== call.id) return true;
-  return Boolean(known.arguments && given.arguments) && toArguments(known.arguments) !== undefined;
+  if (delta.index === undefined && delta.type !== LEGACY && given.name !== known.name) return true;
+  const beginsArguments = isMap(given.arguments) || textOf(given.arguments).trimStart().startsWith('{');
+  return beginsArguments && Boolean(known.arguments) && toArguments(known.arguments) !== undefined;
 }
 
 function merge(whole: Record<string, unknown>, delta: Json, except: readonly string[] = []): void {
@@ -99,11 +114,21 @@ function merge(whole: Record<string, unknown>, delta: Json, except: readonly str
 function joined(field: string, known: unknown, added: unknown): unknown {
   if (typeof added === 'string')
     return REPEATED.has(field) && known === added ? known : textOf(known) + added;
-  if (Array.isArray(added)) return [...listOf(known), ...added];
+  if (Array.isArray(added)) return appended(Array.isArray(known) ? known : [], added);
   if (!isMap(added) || !isMap(known)) return added ?? known;
   const whole = { ...known };
   merge(whole, added);
   return whole;
+}
+
+/** Lists that are ours, and not of an event: they grow in place. */
+const OWN_LISTS = new WeakSet<unknown[]>();
+
+function appended(known: unknown[], added: readonly unknown[]): unknown[] {
+  const list = OWN_LISTS.has(known) ? known : [...known];
+  OWN_LISTS.add(list);
+  for (const item of added) list.push(item);
+  return list;
 }
 
 function toCall({ choice, part }: OpenCall): ToolCall {

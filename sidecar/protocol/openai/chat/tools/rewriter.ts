@@ -3,6 +3,7 @@
 import { isMap, type Json, mapOf, mapsOf, numberOf, textOf } from '../../../tool-calls/json.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { toCallFields } from './history.ts';
+import { isPlain } from './reader.ts';
 
 export class ChatRewriter implements AnswerRewriter {
   readonly #id: string;
@@ -21,7 +22,7 @@ export class ChatRewriter implements AnswerRewriter {
   rewrite(events: readonly Json[], calls: readonly ToolCall[], notices: Notices): Json[] {
     const last = events.findLast(({ choices }) => mapsOf(choices).length > 0) ?? {};
     const choices = mapsOf(last.choices);
-    if (choices.some(({ message, delta }) => isMap(message) && !isMap(delta))) {
+    if (choices.some((choice) => isPlain(last, choice))) {
       this.#closing.push({
         ...last,
         choices: choices.map((choice) => this.#rewriteWhole(choice, calls, notices)),
