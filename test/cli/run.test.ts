@@ -259,9 +259,9 @@ describe('the agents of a run', () => {
 
 describe('a policy that selects nothing here', () => {
   it.each([
-    ['limits', 'limits: [{name: r, unit: Requests, rates: [{limit: 1, window: 1h}]}]', /^$/],
-    ['tools only', 'restrictedTools: [delete]', /^flyball: warning: .*spec\.restrictedTools covers .*\n$/],
-  ])('is named at the start, with the labels it wants (%s)', async (_name, spec, warning) => {
+    ['limits', 'limits: [{name: r, unit: Requests, rates: [{limit: 1, window: 1h}]}]'],
+    ['tools only', 'restrictedTools: [delete]'],
+  ])('is named at the start, with the labels it wants (%s)', async (_name, spec) => {
     folder.write(
       'selective.yaml',
       `apiVersion: flyball.dev/v1alpha1\nkind: RateLimitPolicy\nmetadata: {name: selective}\nspec:\n  selector: {matchLabels: {app: review}}\n  ${spec}\n`,
@@ -269,9 +269,9 @@ describe('a policy that selects nothing here', () => {
     const runTrue = (flags: readonly string[]): Promise<Finished> =>
       flyball(runWords(folder.pathOf('selective.yaml'), ['--summary', 'none', ...flags], ['true']));
     const [without, with_] = await Promise.all([runTrue([]), runTrue(['--label', 'app=review'])]);
-    expect(with_.err).toMatch(warning);
+    expect(with_.err).toBe('');
     expect(without.err).toBe(
-      `${with_.err}flyball: the policy default/selective selects nothing here: it is for agents with app=review (--label)\n`,
+      'flyball: the policy default/selective selects nothing here: it is for agents with app=review (--label)\n',
     );
   });
 });
