@@ -2,21 +2,31 @@
 // leaves its address in a file that is named after its process id.
 
 import { execFileSync } from 'node:child_process';
-import { existsSync, lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  lstatSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 
 /** No variable may choose it: the reader would not have that either. */
-const FOLDER = `/tmp/flyball-runs-${process.getuid?.()}`;
+const TEMP = '/tmp';
+
+/** The rest of a folder's name is random: another user could take a fixed name first. */
+const PREFIX = `flyball-runs-${process.getuid?.()}-`;
 
 /** `started` tells it from an earlier process of the same id, whose run was killed and left its file. */
 type ProcessFacts = { readonly parent: number; readonly started: string };
 
 /** Leaves the address of this run, where that is possible. Returns what removes it. */
-export function publishRunAddress(url: string): () => void {
+export function publishRunAddress(url: string, temp = TEMP): () => void {
   try {
-    mkdirSync(FOLDER, { recursive: true, mode: 0o700 });
-    if (!isPrivate()) return () => undefined;
-    const file = fileOf(process.pid, readProcess(process.pid));
+    const folder = ownFolders(temp)[0] ?? mkdtempSync(join(temp, PREFIX));
+    const file = join(folder, nameOf(process.pid, readProcess(process.pid)));
     writeFileSync(file, url);
     return () => rmSync(file, { force: true });
   } catch {
@@ -25,29 +35,38 @@ export function publishRunAddress(url: string): () => void {
   }
 }
 
-/** FLYBALL_URL of the nearest run above this process; undefined where there is none. */
-export function findRunAddress(): string | undefined {
+/** FLYBALL_URL of the nearest run, from the process `first` upwards; undefined where there is none. */
+export function findRunAddress(first = process.ppid, temp = TEMP): string | undefined {
   try {
-    for (let pid = process.ppid; pid > 0 && isPrivate(); ) {
+    const folders = ownFolders(temp);
+    for (let pid = first; pid > 0 && folders.length > 0; ) {
       const facts = readProcess(pid);
-      const file = fileOf(pid, facts);
-      if (existsSync(file)) return readFileSync(file, 'utf8');
+      const file = folders.map((folder) => join(folder, nameOf(pid, facts))).find(existsSync);
+      if (file !== undefined) return readFileSync(file, 'utf8');
       pid = facts.parent;
     }
   } catch {
-    // No run has made the folder, or a process above has ended.
+    // There is no /tmp, or a process above has ended.
   }
   return undefined;
 }
 
-/** Another user could have made the folder first, to receive the arguments of tools. */
-function isPrivate(): boolean {
-  const stat = lstatSync(FOLDER);
-  return stat.isDirectory() && stat.uid === process.getuid?.() && (stat.mode & 0o077) === 0;
+/** Runs that start at the same time may make one each. */
+function ownFolders(temp: string): string[] {
+  return readdirSync(temp)
+    .filter((name) => name.startsWith(PREFIX))
+    .map((name) => join(temp, name))
+    .filter(isPrivate);
 }
 
-function fileOf(pid: number, { started }: ProcessFacts): string {
-  return join(FOLDER, `${pid}-${started}`);
+/** Another user could have made the folder, to receive the arguments of tools. */
+function isPrivate(folder: string): boolean {
+  const stat = lstatSync(folder, { throwIfNoEntry: false });
+  return stat?.isDirectory() === true && stat.uid === process.getuid?.() && (stat.mode & 0o077) === 0;
+}
+
+function nameOf(pid: number, { started }: ProcessFacts): string {
+  return `${pid}-${started}`;
 }
 
 function readProcess(pid: number): ProcessFacts {
