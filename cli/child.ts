@@ -18,6 +18,9 @@ const FORWARDED: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SI
 /** Signals that a terminal sends to the whole foreground group: the command has its own already. */
 const FROM_TERMINAL: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT']);
 
+/** Time to read what a command wrote before it ended. */
+const LAST_OUTPUT_MS = 1_000;
+
 /** Starts the command and waits for its end. The terminal is shared with it, unless `attach` takes its input and output. */
 export function runChild(
   command: readonly string[],
@@ -33,7 +36,11 @@ export function runChild(
     // Before the command starts: one that comes at once must not end us and leave the command behind.
     for (const signal of FORWARDED) process.on(signal, forward);
     const child = spawn(file, args, { env, stdio: attach ? ['pipe', 'pipe', 'inherit'] : 'inherit' });
-    if (child.stdin && child.stdout) attach?.(child.stdin, child.stdout);
+    const { stdin, stdout } = child;
+    if (stdin && stdout) {
+      attach?.(stdin, stdout);
+      child.once('exit', () => closeWhenRead(stdout));
+    }
     const finish = (end: ChildEnd): void => {
       for (const signal of FORWARDED) process.off(signal, forward);
       resolve(end);
@@ -43,6 +50,12 @@ export function runChild(
       finish(signal === null ? { kind: 'exited', code: code ?? 0 } : { kind: 'killed', signal }),
     );
   });
+}
+
+/** A process that the command left behind may keep its output open for ever. */
+function closeWhenRead(output: Readable): void {
+  const check = (): unknown => (output.readableLength === 0 ? output.destroy() : closeWhenRead(output));
+  if (!output.destroyed) setTimeout(check, LAST_OUTPUT_MS).unref();
 }
 
 /** The exit code that a shell would report. */

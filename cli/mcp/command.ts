@@ -33,7 +33,8 @@ export const mcp: Command<typeof MCP_SETTINGS> = {
     ['flyball mcp unwrap .mcp.json', 'the file as it was'],
   ],
   table: MCP_SETTINGS,
-  run: async (invocation) => {
+  run: async (given) => {
+    const invocation = withOneSidecar(given);
     const problem = wordsProblem(invocation) ?? flagsProblem(invocation);
     if (problem === undefined)
       return invocation.words.length > 0 ? editConfigFiles(invocation) : runServer(invocation);
@@ -42,9 +43,17 @@ export const mcp: Command<typeof MCP_SETTINGS> = {
   },
 };
 
+/** Of `--join` and `--policies`, a flag overrides the variable of the other. Of two variables, that of `--join` counts. */
+function withOneSidecar(invocation: McpInvocation): McpInvocation {
+  const { settings, given } = invocation;
+  if (settings.join === undefined) return invocation;
+  const unused = given.get('policies')?.startsWith('--') ? 'join' : 'policies';
+  return { ...invocation, settings: { ...settings, [unused]: undefined } };
+}
+
 function wordsProblem({ words: [action, ...files], rest }: McpInvocation): string | undefined {
   if (action === undefined)
-    return rest.length > 0
+    return rest[0]
       ? undefined
       : 'missing argument COMMAND, for example: flyball mcp --policies p.yaml -- ./server';
   if (action !== 'wrap' && action !== 'unwrap')

@@ -59,7 +59,7 @@ function editFile(file: string, wrapper: Wrapper | undefined): EditedConfig['ser
   const bytes = readFileSync(file);
   if (!isUtf8(bytes)) throw new Problem('INVALID', 'it is not UTF-8');
   const before = bytes.toString();
-  const format = file.endsWith('.toml') ? 'toml' : 'json';
+  const format = file.toLowerCase().endsWith('.toml') ? 'toml' : 'json';
   const { text, servers } =
     wrapper === undefined ? unwrapConfig(before, format) : wrapConfig(before, format, wrapper);
   if (servers.length === 0)

@@ -23,7 +23,7 @@ export function findSidecar(invocation: McpInvocation): Promise<FoundSidecar> {
       terminal.err(`flyball mcp: the sidecar of the agent decides; not used: ${unused.join(', ')}\n`);
     return connect(ofAgent);
   }
-  if (settings.join === undefined && settings.policies !== undefined) return start(invocation);
+  if (settings.policies !== undefined) return start(invocation);
   const origin = settings.join?.origin ?? DEFAULT_ORIGIN;
   return connect(settings.agent === undefined ? origin : `${origin}/@${settings.agent}`);
 }

@@ -51,6 +51,21 @@ describe('flyball mcp wrap', () => {
     ]);
   });
 
+  it.each([
+    ['--join', 'http://127.0.0.1:1'],
+    ['--policies', '/'],
+  ])('writes %s alone where a variable names the other', async (...flag) => {
+    const file = folderOf({ 'a.json': '{"servers":{"a":{"command":"cat"}}}' }).pathOf('a.json');
+    const env = { FLYBALL_JOIN: 'http://127.0.0.1:2', FLYBALL_POLICIES: '.' };
+    await flyball(['mcp', 'wrap', ...flag, file], { env });
+    expect(JSON.parse(read(file)).servers.a.args).toEqual(['mcp', '--name', 'a', ...flag, '--', 'cat']);
+  });
+
+  it('knows TOML by its extension in any letter case', async () => {
+    const file = folderOf({ 'A.TOML': '\ufeff[mcp_servers.a]\ncommand = "cat"' }).pathOf('A.TOML');
+    expect((await flyball(['mcp', 'wrap', file])).out).toContain('a: wrapped');
+  });
+
   it('names the line of a broken file, shows nothing of it, and leaves it', async () => {
     const text = '{"mcpServers":{"a":{"command":"a"}},\n"key": secret}';
     const file = folderOf({ 'a.json': text }).pathOf('a.json');
@@ -74,8 +89,18 @@ describe('flyball mcp', () => {
     ]);
   });
 
+  it('ends with a joined server whose own child keeps the output open', async () => {
+    const governed = await startGoverned({ policies: MAIL_POLICY });
+    onTestFinished(() => governed.close());
+    const server = ['sh', '-c', 'sleep 100 2>&- & echo $!; exit 3'];
+    const { code, out } = await flyball(['mcp', '--join', governed.url, '--', ...server]);
+    expect(code).toBe(3);
+    process.kill(Number.parseInt(out, 10));
+  });
+
   it.each([
     [['npx'], 'stands behind --'],
+    [['--join', 'http://127.0.0.1:1', '--', ''], 'missing argument COMMAND'],
     [['wrap', '--user', 'a', 'a.json'], 'wrap does not take --user'],
   ])('says what is wrong with %j', async (words, problem) => {
     expect(await flyball(['mcp', ...words])).toMatchObject({
