@@ -3,7 +3,7 @@
 import type { Call } from '../call.ts';
 import type { LimitRule, PolicySet, ToolRule } from '../policy/plan.ts';
 import type { LongRunning } from '../policy/policy.ts';
-import { readsAttribute } from '../policy/when/when.ts';
+import { readsAttribute, toolsNamedBy } from '../policy/when/when.ts';
 import type { Refusal } from '../refusal.ts';
 import { refuseRestricted } from '../refuse.ts';
 import { countsAgentTools, matchesTool, namesTool, speaksOfTools } from './agent-tools.ts';
@@ -43,11 +43,12 @@ export class ToolPolicies {
     this.enforcesTools = enforced.length > 0 || rules.some((rule) => !rule.shadow && isAboutTools(rule));
     this.#named = [
       ...rules.flatMap(({ match }) => match.tools ?? []),
+      ...rules.flatMap(({ match }) => (match.when === undefined ? [] : toolsNamedBy(match.when))),
       ...tools.flatMap(({ restricted }) => restricted),
     ].filter(namesTool);
   }
 
-  /** Does a glob of `match.tools` or `restrictedTools` match this name, other than one for all tools? */
+  /** Does `match.tools`, `match.when` or `restrictedTools` name this tool, other than by a glob for all tools? */
   namesTool(name: string): boolean {
     return matchesTool(this.#named, [name]);
   }

@@ -64,11 +64,15 @@ export type Condition = (call: Call) => boolean;
 export function compileWhen(source: string): Condition {
   const expression = parseIfValid(source);
   if (expression === undefined) return () => true;
+  const named = toolsIn(expression.ast);
   let last: Call | undefined;
   let answer = false;
   return (call) => {
     if (call === last) return answer;
-    answer = evaluate(expression, call) !== false;
+    const { pathTool } = call;
+    // An expression that names the path of an MCP server as a tool means the whole server, as `match.tools` does.
+    const meant = pathTool !== undefined && named.includes(pathTool) ? { ...call, tool: pathTool } : call;
+    answer = evaluate(expression, meant) !== false;
     last = call;
     return answer;
   };
@@ -83,6 +87,22 @@ export function readsAttribute(source: string, name: keyof typeof ATTRIBUTES): b
     childrenOf(node).some(reads);
   const expression = parseIfValid(source);
   return expression !== undefined && reads(expression.ast);
+}
+
+/** The texts that the expression compares `call.tool` with. */
+export function toolsNamedBy(source: string): string[] {
+  const expression = parseIfValid(source);
+  return expression === undefined ? [] : toolsIn(expression.ast);
+}
+
+function toolsIn(node: ASTNode): string[] {
+  const children = childrenOf(node);
+  const isTool = ({ op, args }: ASTNode): boolean =>
+    op === '.' && args[0].args === 'call' && args[1] === 'tool';
+  if (!children.some(isTool)) return children.flatMap(toolsIn);
+  return children
+    .flatMap((child) => (child.op === 'list' ? child.args : [child]))
+    .flatMap(({ op, args }) => (op === 'value' && typeof args === 'string' ? [args] : []));
 }
 
 function parseIfValid(source: string): ParseResult | undefined {
