@@ -22,10 +22,16 @@ const RECORD_STREAM = /ndjson|jsonl|json-seq|stream\+json/i;
 /** In UTF-7, which some servers decode, plain ASCII spells other letters. */
 const OTHER_CHARSET = /charset\s*=(?!\s*"?(?:utf-?8|us-ascii|iso-8859-1)\b)/i;
 
-/** Calls `done` once, unless the caller leaves first. `maxBytes` bounds the body as sent and as decoded. */
+/** A caller that is silent for so long is taken to wait for an answer. */
+const DUPLEX_PAUSE_MS = 1_000;
+
+/**
+ * Calls `done` at most once, maybe after the caller has left. `maxBytes` bounds the body as sent and as decoded. `mayBeDuplex`: a body
+ * that pauses flows on unread.
+ */
 export function readToolBody(
   { request, body }: Messages,
-  maxBytes: number,
+  { maxBytes, mayBeDuplex }: { readonly maxBytes: number; readonly mayBeDuplex: boolean },
   done: (body: ToolBody) => void,
 ): void {
   const type = fieldValue(request.fields, 'content-type') ?? '';
@@ -41,15 +47,23 @@ export function readToolBody(
         parse(sent, decoded.kind === 'decoded' ? decoded.body : undefined),
       );
   };
+  const flowOn = (): void => {
+    body.unwatch();
+    done({
+      sent: undefined,
+      seen: isPlain && body.waitingBytes > 0 ? body.peek() : undefined,
+      json: undefined,
+    });
+  };
+  let pause: NodeJS.Timeout | undefined;
   body.watch(() => {
+    clearTimeout(pause);
     const flowsOn = isUnbounded || body.waitingBytes > maxBytes || (isPlain && !mayBeJson(body.peek()));
-    if (flowsOn && body.waitingBytes > 0) {
-      body.unwatch();
-      done({ sent: undefined, seen: isPlain ? body.peek() : undefined, json: undefined });
-    } else if (body.isComplete) {
+    if (flowsOn && body.waitingBytes > 0) flowOn();
+    else if (body.isComplete) {
       body.unwatch();
       parseWhole(body.take());
-    }
+    } else if (mayBeDuplex) pause = setTimeout(flowOn, DUPLEX_PAUSE_MS).unref();
   }, maxBytes);
 }
 

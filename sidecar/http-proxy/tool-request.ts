@@ -1,6 +1,6 @@
 // Which calls a request to a tool server makes: one of the tool that its path names, or those in its MCP messages (ADR 25).
 
-import { type Call, UNKNOWN } from '../../core/call.ts';
+import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../core/call.ts';
 import type { Refusal } from '../../core/refusal.ts';
 import { namesOfTool } from '../../core/tool-name.ts';
 import { malformed } from '../call/refusals.ts';
@@ -8,6 +8,7 @@ import { fieldValue } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { MAX_KEYS, mayBeJson } from '../protocol/http/json-body.ts';
 import { HEADERS_DIFFER } from '../protocol/mcp/answer.ts';
+import { isUsualMcpPath } from '../protocol/mcp/endpoints.ts';
 import { acceptsEvents, contradictsBody, hasMcpHeader } from '../protocol/mcp/headers.ts';
 import { toLimitsAnswer } from '../protocol/mcp/limits-resource.ts';
 import {
@@ -71,21 +72,44 @@ export class ToolRequestReader {
     this.#pathFacts = { ...NOTHING_SAID, tools: head.pathNames };
   }
 
-  /** Calls `done` once, unless the caller leaves first. Plain HTTP is read only where a policy limits tools. */
+  /** Calls `done` at most once, maybe after the caller has left. Plain HTTP is read only where a policy limits tools. */
   read(done: (request: ToolRequest) => void): void {
-    const { governor, maxBodyBytes } = this.#context;
+    const { governor, maxBodyBytes: maxBytes } = this.#context;
     const { messages } = this.#head;
     const { method, framing, fields } = messages.request;
     if (framing === 0) {
       const isOfSession = (method === 'GET' || method === 'DELETE') && this.#isEndpoint();
       done(isOfSession ? this.#toMcpRequest(NO_MESSAGES, undefined) : { calls: [this.#pathFacts] });
-    } else if (governor.limitsTools || this.#isEndpoint() || acceptsEvents(fields))
-      readToolBody(messages, maxBodyBytes, (body) => done(this.#toRequest(body)));
+    } else if (messages.body.isWithheld && this.#isDecidedByHead())
+      done({ calls: [{ ...this.#pathFacts, args: UNREADABLE_ARGS }] });
+    else if (governor.limitsTools || this.#isEndpoint() || acceptsEvents(fields))
+      readToolBody(messages, { maxBytes, mayBeDuplex: framing === 'chunked' && !this.#mayBeMcp() }, (body) =>
+        done(this.#toRequest(body)),
+      );
     else done({ calls: [this.#pathFacts] });
   }
 
   #isEndpoint(): boolean {
     return this.#head.upstream.mcpEndpoints.has(this.#head.target.path, this.#query);
+  }
+
+  #mayBeMcp(): boolean {
+    const { upstream, target, messages } = this.#head;
+    const { method, fields } = messages.request;
+    return (
+      this.#isEndpoint() ||
+      hasMcpHeader(fields) ||
+      (method === 'POST' && upstream.mcpEndpoints.mayHave(target.path))
+    );
+  }
+
+  /** Whether the body would change nothing, so that a caller who waits for 100 Continue need not send it to be denied. */
+  #isDecidedByHead(): boolean {
+    const { governor, maxBodyBytes } = this.#context;
+    const { framing, fields } = this.#head.messages.request;
+    if (this.#mayBeMcp() || acceptsEvents(fields)) return false;
+    if (framing !== 'chunked' && framing > maxBodyBytes) return true;
+    return governor.restrictionOf(this.#head.identify(this.#pathFacts)) !== undefined;
   }
 
   #toRequest(body: ToolBody): ToolRequest {
@@ -113,14 +137,10 @@ export class ToolRequestReader {
 
   /** Whether an MCP server might find the call of any tool in a body that we cannot read. */
   #mayHideCall({ seen, json }: ToolBody): boolean {
-    const { upstream, target, messages } = this.#head;
     if (this.#isEndpoint()) return true;
     if (seen !== undefined && !mayBeJson(seen)) return false;
     if (seen !== undefined && mentionsToolCall(seen)) return true;
-    return (
-      json === undefined &&
-      (upstream.mcpEndpoints.mayHave(target.path) || hasMcpHeader(messages.request.fields))
-    );
+    return json === undefined && this.#mayBeMcp();
   }
 
   #toPlainFacts(body: ToolBody): CallFacts {
@@ -155,7 +175,9 @@ export class ToolRequestReader {
     const { upstream, pathNames } = this.#head;
     const tools = namesOfTool(tool, upstream.name);
     if (upstream.isStdio) return { ...NOTHING_SAID, kind: 'Tool', tools, args };
-    return { ...NOTHING_SAID, tools: [...tools, ...pathNames], pathTool: pathNames[0], args };
+    // Many servers answer below their URL too, where a caller could append the name of an allowed tool.
+    const pathTool = isUsualMcpPath(upstream.path) ? UNKNOWN : pathNames[0];
+    return { ...NOTHING_SAID, tools: [...tools, ...pathNames], pathTool, args };
   }
 
   #mayGetList({ messages }: McpBody): boolean {

@@ -6,6 +6,11 @@ const MAX_CONFIRMED = 64;
 const USUAL_PATH = /^(?:\/api)?(?:\/v\d+)?\/mcp\/?$/;
 const WORD = /(?<![a-z])mcp(?![a-z])/i;
 
+/** Whether MCP is spoken at this path by convention. */
+export function isUsualMcpPath(path: string): boolean {
+  return USUAL_PATH.test(path);
+}
+
 /** Paths are those below the upstream's URL. A query is '' or begins with `?`; some servers route by it. */
 export class McpEndpoints {
   readonly #isNamed: boolean;
@@ -18,7 +23,7 @@ export class McpEndpoints {
 
   /** Whether MCP is spoken here: by convention, or because the server has answered in it. */
   has(path: string, query: string): boolean {
-    return (path === '/' ? this.#isNamed : USUAL_PATH.test(path)) || this.#confirmed.has(path + query);
+    return (path === '/' ? this.#isNamed : isUsualMcpPath(path)) || this.#confirmed.has(path + query);
   }
 
   /** Whether the path could be another spelling of an endpoint. */

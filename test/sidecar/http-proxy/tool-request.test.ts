@@ -232,6 +232,22 @@ describe('the names of an MCP call', () => {
     );
   });
 
+  it.each([
+    ['call.tool == "mcp"', 'LIMIT_IS_ZERO', 'LIMIT_IS_ZERO'],
+    ['!(call.tool in ["mcp", "search"])', 'allowed', 'allowed'],
+    ['call.tool == "delete_file" && call.user != "mcp"', 'allowed', 'LIMIT_IS_ZERO'],
+  ])('where %s is forbidden: discovery %s, a call %s', async (when, ...reasons) => {
+    await start(policyOf([REQUESTS.replace('100', '0').replace('unit', `match: {when: '${when}'}, unit`)]));
+    expect([await send('/mcp', rpc('initialize')), await send('/mcp', DELETE)].map(reasonOf)).toEqual(
+      reasons,
+    );
+  });
+
+  it('do not allow it by a path that its caller appends to the URL of the server', async () => {
+    await start(policyOf([REQUESTS], '  allowedTools: [search]\n'), '/mcp');
+    expect(reasonOf(await send('/search', DELETE))).toBe('TOOL_RESTRICTED');
+  });
+
   it('let a limit on the path count every request to it', async () => {
     await start(policyOf([REQUESTS.replace('unit', 'match: {tools: [mcp]}, unit')]));
     for (const body of [rpc('initialize'), DELETE]) await send('/mcp', body);
@@ -273,6 +289,13 @@ describe('a plain HTTP tool', () => {
     expect(received.map((each) => each.body)).toEqual([Buffer.from(body)]);
   });
 
+  it('is under its rule on arguments with a body that comes late', async () => {
+    await start();
+    const client = connect(governed.sidecar.port);
+    await client.send(requestHead('POST /upstream/office/send_email', ['Transfer-Encoding: chunked']));
+    expect(reasonOf(await client.answer())).toBe('LIMIT_IS_ZERO');
+  });
+
   it('is neither free nor allowed because its caller speaks MCP', async () => {
     await start(policyOf([REQUESTS], '  allowedTools: [search]\n'));
     respond = (response) => response.end(received.at(-1)?.body);
@@ -284,16 +307,35 @@ describe('a plain HTTP tool', () => {
     expect(await readUsed(governed)).toEqual({ requests: 2 });
   });
 
+  it('gets a file by PUT that has mcp in its name', async () => {
+    await start();
+    expect(reasonOf(await send('/files/mcp.json', '{ // ours\n}', [], 'PUT'))).toBe('allowed');
+  });
+
   it.each([
+    ['delete_file', 10],
+    ['send_email', MAX_BODY + 1],
+  ])('is denied before a body is asked for that would change nothing: %s', async (tool, bytes) => {
+    await start();
+    const client = connect(governed.sidecar.port);
+    await client.send(
+      requestHead(`POST /upstream/office/${tool}`, ['Expect: 100-continue', `Content-Length: ${bytes}`]),
+    );
+    expect((await client.answer()).status).toBe(403);
+  });
+
+  it.each([
+    ['application/octet-stream', ''],
+    ['application/json', '{}\n'],
     ['application/octet-stream', 'PK'],
     ['application/x-ndjson', '{}\n'],
-  ])('gets a stream of %s before its end', async (type, first) => {
+  ])('gets a stream of %s that began with %j before its end', async (type, first) => {
     const arrived = once(await start(), 'request');
     const head = requestHead('POST /upstream/office/upload', [
       'Transfer-Encoding: chunked',
       `Content-Type: ${type}`,
     ]);
-    await connect(governed.sidecar.port).send(head + chunk(first));
+    await connect(governed.sidecar.port).send(head + (first && chunk(first)));
     await arrived;
     expect(received).toHaveLength(1);
   });
