@@ -1,0 +1,88 @@
+// What an allowed request is forwarded with: its output cap, the question for usage, and the reader of its answer.
+
+import { METERED_UNITS } from '../../core/unit.ts';
+import type { AllowedCall } from '../call/allowed-call.ts';
+import type { Denial } from '../call/deny.ts';
+import type { CallsResult } from '../call/pending-calls.ts';
+import type { Splice } from '../protocol/body-splice.ts';
+import type { Answer } from '../protocol/protocol.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+import { silenceMs } from './caller.ts';
+import { CLIENT_LIMITS, restoreKey } from './client-limits.ts';
+import { ForwardedCall } from './forwarded-call.ts';
+import { Forwarding } from './forwarding.ts';
+import type { ProxyContext } from './http-proxy.ts';
+import type { KnownFacts, MeteredRequest, ProxiedRequest, ReadRequest } from './proxied-request.ts';
+import { askingForUsage, toUpstreamRequest } from './upstream-request.ts';
+
+export type AllowedRequest = {
+  readonly read: ReadRequest;
+  readonly calls: readonly MeteredRequest[];
+  readonly result: Extract<CallsResult, { kind: 'allowed' }>;
+  toAnswer(denial: Denial): Answer;
+};
+
+/** Nothing is sent before it is started. */
+export function createForwarding(
+  context: ProxyContext,
+  { messages, upstream, target, headers }: ProxiedRequest,
+  { read, calls, result, toAnswer }: AllowedRequest,
+): Forwarding {
+  const { facts, endpoint, job } = read;
+  const { allowed, decisionId } = result;
+  const cap = sentCapOf(facts, allowed);
+  const keyPlace = headers.single.get(CLIENT_LIMITS);
+  if (keyPlace !== undefined) restoreKey(headers.forwarded, keyPlace);
+  const sent = {
+    headers,
+    body: facts.body,
+    splices: cap?.splices ?? [],
+    silenceMs: silenceMs(upstream.service, headers.single),
+  };
+  const request = toUpstreamRequest(messages, upstream, target, sent);
+  const splice = needsUsage(context, upstream, allowed) ? facts.usageSplice : undefined;
+  return new Forwarding(context, {
+    messages,
+    upstream,
+    target,
+    request,
+    toAskingRequest: splice && (() => askingForUsage(request, sent, splice)),
+    decisionId,
+    // One for each, in their order.
+    calls: allowed.map(
+      (call, at) => new ForwardedCall(call, (calls[at] as MeteredRequest).meters, cap?.mostTokens),
+    ),
+    outputCap: cap?.tokens,
+    isBackground: facts.background,
+    showsLimits: keyPlace !== undefined,
+    createReader: (head, usageSpliced) => {
+      const reader = endpoint?.createUsageReader({ stream: facts.stream, usageSpliced }, head);
+      return reader === undefined || job === undefined ? reader : context.jobs.watch(job, reader);
+    },
+    toAnswer,
+  });
+}
+
+/** Whether a limit counts what only the usage of a stream tells, and the upstream is known to tell it or not known. */
+function needsUsage(context: ProxyContext, upstream: Upstream, allowed: readonly AllowedCall[]): boolean {
+  if (context.usageRefusers.has(upstream)) return false;
+  return allowed.some(({ chain }) =>
+    (chain.whole ?? chain).rules.some(({ unit }) => METERED_UNITS.has(unit)),
+  );
+}
+
+/** The cap that a strict limit left the model call of a request. */
+type SentOutputCap = {
+  /** As the body says it, for each answer. */
+  readonly tokens: number;
+  /** Of all answers. */
+  readonly mostTokens: number;
+  readonly splices: readonly Splice[];
+};
+
+function sentCapOf({ output }: KnownFacts, allowed: readonly AllowedCall[]): SentOutputCap | undefined {
+  const cap = allowed.find(({ outputCap }) => outputCap !== undefined)?.outputCap;
+  if (output === undefined || cap === undefined) return undefined;
+  const tokens = Math.floor(cap / output.answers);
+  return { tokens, mostTokens: tokens * output.answers, splices: output.toSplices(tokens) };
+}

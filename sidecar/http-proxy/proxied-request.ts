@@ -1,0 +1,183 @@
+// A request to an upstream as far as it is known: who calls, what its calls cost, and in which protocol it is denied.
+
+import type { Call } from '../../core/call.ts';
+import { createReportCost, createRequestCost, LEARNED } from '../../core/cost.ts';
+import { hashString } from '../../core/hash-string.ts';
+import { UNIT_INDEX } from '../../core/unit.ts';
+import { clientOfCall } from '../../wire/clients.ts';
+import type { Denial } from '../call/deny.ts';
+import type { CallRequest } from '../call/pending-call.ts';
+import type { RepeatableCall } from '../call/refused-callers.ts';
+import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
+import type { ModelCaller } from '../model-tools/tool-decisions.ts';
+import { toMcpAnswer } from '../protocol/mcp/answer.ts';
+import type { McpBody } from '../protocol/mcp/message.ts';
+import type { Answer, CallFacts, Endpoint, RequestFacts } from '../protocol/protocol.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+import type { JobKey } from './background-jobs.ts';
+import {
+  holdOf,
+  identify,
+  MCP_HOLD,
+  NO_CONTENT,
+  NOTHING_SAID,
+  type RequestContent,
+  repeatsOf,
+} from './caller.ts';
+import { EditedResponse } from './edited-response.ts';
+import type { CallMeters } from './forwarded-call.ts';
+import { CLIENT_HEADER, type RequestHeaders, readRequestHeaders } from './header-pass.ts';
+import type { ProxyContext } from './http-proxy.ts';
+import type { UpstreamTarget } from './target.ts';
+import { type ToolRequest, ToolRequestReader } from './tool-request.ts';
+import { askUncompressed, toMcpTarget } from './upstream-request.ts';
+
+const REQUEST_COST = createRequestCost();
+const REPORT_COST = createReportCost();
+
+/** What a request says. `body` is undefined where it is not read. */
+export type KnownFacts = Omit<RequestFacts, 'body'> & { readonly body: Buffer | undefined };
+
+/** Of a request whose body is not read. The answer says by itself what it is. */
+export const NOT_READ: KnownFacts = {
+  calls: [NOTHING_SAID],
+  stream: false,
+  background: false,
+  body: undefined,
+};
+
+/** What is known of a request when its calls are decided. */
+export type ReadRequest = {
+  readonly facts: KnownFacts;
+  /** True where it may cost what cannot be read. */
+  readonly isUnreadable?: boolean;
+  /** Undefined where the answer is not read. */
+  readonly endpoint?: Endpoint;
+  /** The call in the background that this one asks about. */
+  readonly job?: JobKey;
+};
+
+/** One call of a request, and who learns from its end. */
+export type MeteredRequest = { readonly request: CallRequest; readonly meters: CallMeters };
+
+export class ProxiedRequest {
+  messages: Messages;
+  target: UpstreamTarget;
+  readonly upstream: Upstream;
+  headers: RequestHeaders;
+  verifiedUser: string | undefined;
+  /** Undefined unless the request is MCP. */
+  #mcp: McpBody | undefined;
+  readonly #context: ProxyContext;
+
+  constructor(context: ProxyContext, messages: Messages, target: UpstreamTarget, upstream: Upstream) {
+    this.#context = context;
+    this.messages = messages;
+    this.target = target;
+    this.upstream = upstream;
+    this.headers = readRequestHeaders(
+      messages.request.fields,
+      context.headerRoles,
+      context.userTokens.header,
+    );
+  }
+
+  get agent(): string {
+    return this.target.agent ?? this.#context.workload.agent;
+  }
+
+  /** Leads the answer through this writer, uncompressed. */
+  editResponse(response: ResponseWriter): void {
+    this.messages = { ...this.messages, response };
+    askUncompressed(this.headers);
+  }
+
+  /** Reads it as a request to a tool server. See `ToolRequestReader.read`. */
+  readTool(pathNames: readonly string[], done: (read: ToolRequest) => void): void {
+    const { messages, upstream, target, verifiedUser } = this;
+    const identify = (facts: CallFacts): Call => this.identify({ ...NO_CONTENT, facts, verifiedUser });
+    new ToolRequestReader(this.#context, { messages, upstream, target, pathNames, identify }).read((read) => {
+      this.#mcp = read.mcp;
+      if (read.mcp !== undefined) this.target = toMcpTarget(messages, upstream, target);
+      if (read.edit !== undefined)
+        this.editResponse(new EditedResponse(messages.response, read.edit, this.#context.maxBodyBytes));
+      done(read);
+    });
+  }
+
+  /** Who makes the tool calls in the answer to this model call. */
+  toModelCaller(facts: CallFacts): ModelCaller {
+    return {
+      call: this.identify({
+        facts,
+        isUnreadable: facts === NOTHING_SAID,
+        inputTokens: 0,
+        verifiedUser: this.verifiedUser,
+      }),
+      hold: holdOf(this.upstream.service, this.headers.single),
+      connection: this.messages.connection,
+    };
+  }
+
+  /** One of its calls, ready to be decided. */
+  meter(facts: CallFacts, { facts: request, isUnreadable = false, job }: ReadRequest): MeteredRequest {
+    const { meter, tools } = this.#context;
+    const { service, isRegional } = this.upstream;
+    const headers = this.headers.single;
+    const [name] = facts.tools;
+    const metered =
+      facts.kind === 'LLM' ? meter.open(facts, { ...request, isRegional }, this.agent) : undefined;
+    const tool = name === undefined ? undefined : tools.open(this.target.upstream, name);
+    const cost = tool?.cost ?? metered?.cost ?? (job === undefined ? REQUEST_COST : REPORT_COST);
+    const inputTokens = cost[LEARNED + UNIT_INDEX.InputTokens] ?? 0;
+    const call = this.identify({ facts, isUnreadable, inputTokens, verifiedUser: this.verifiedUser });
+    const hold = this.#mcp ? MCP_HOLD : holdOf(service, headers);
+    return {
+      request: {
+        call,
+        cost,
+        metering: isUnreadable ? 'unreadable' : (metered?.metering ?? 'complete'),
+        maxHoldMs: hold.maxHoldMs,
+        isPatient: hold.isPatient,
+        isHeldFirst: hold.isHeldFirst,
+        patienceMs: hold.patienceMs,
+        output: metered?.output,
+        isUnbounded: metered?.isUnbounded,
+        toRepeatable: () => this.#toRepeatable(call, request.body),
+      },
+      meters: { metered, tool, isRefunded: facts.isRefunded },
+    };
+  }
+
+  identify(content: RequestContent): Call {
+    const { agent, upstream, path } = this.target;
+    const { service } = this.upstream;
+    const target = { agent, upstream, service, method: this.messages.request.method, path };
+    return identify(this.#context.workload, this.headers.single, target, content);
+  }
+
+  /** A denial in the protocol of its caller. */
+  toAnswer({ refusal, decisionId }: Denial): Answer {
+    const { service } = this.upstream;
+    const attempt = 1 + (repeatsOf(service, this.headers.single) ?? 0);
+    const wallClockMs = this.#context.clock.wallMs();
+    if (this.#mcp) return toMcpAnswer(this.#mcp, refusal, { decisionId, wallClockMs, attempt });
+    const form = clientOfCall(this.headers.single.get(CLIENT_HEADER))?.denials?.[refusal.class];
+    return service.protocol.toAnswer(refusal, { decisionId, wallClockMs, attempt, form });
+  }
+
+  /** The call as it names its caller. The beginning and the length of a body stand for all of it. */
+  #toRepeatable(call: Call, body: Buffer | undefined): RepeatableCall {
+    // A tool stands for its call: the repeat of an MCP request has another id.
+    const isByName = body === undefined || call.toolNames.length > 0;
+    const content = isByName ? call.tool + call.path : body.toString('latin1', 0, 1_024) + body.length;
+    const { service } = this.upstream;
+    // Nobody repeats a call with the key of another.
+    const keys = service.keyHeaders.map((name) => this.headers.single.get(name)).join('\n');
+    return {
+      digest: hashString(`${call.agent}\n${call.user}\n${call.session}\n${keys}\n${content}`),
+      connection: this.messages.connection,
+      repeats: repeatsOf(service, this.headers.single),
+    };
+  }
+}
