@@ -94,11 +94,11 @@ etcd:
 	.cache/clients/.venv/bin/pip install --quiet --disable-pip-version-check --requirement test/clients/requirements.txt --constraint test/clients/constraints.txt
 	@touch $@
 
-# CLIENT='Codex' runs that one alone.
+# CLIENT='Codex' runs that one alone, TABLE=limits or TABLE=tools one of the two tables.
 .PHONY: clients
-clients: build .cache/clients/.installed ## run real agents (Claude Code, Codex, ...) under limits, with loopback alone; 2 GB, needs Linux
+clients: build .cache/clients/.installed ## run real agents (Claude Code, Codex, ...) under limits and tool rules, with loopback alone; 2 GB, needs Linux
 	rm -rf .cache/clients/agents && cp -r test/clients/agents .cache/clients
-	unshare --map-root-user --net sh -c 'ip link set lo up && exec $(NODE) test/clients/main.ts "$$@"' sh $(if $(CLIENT),'$(CLIENT)')
+	unshare --map-root-user --net sh -c 'ip link set lo up && exec $(NODE) test/clients/main.ts'
 	$(NODE) scripts/generate-signal-docs.ts
 
 # The commit of the last release. It is built from the history, with the packages of its own lock file.

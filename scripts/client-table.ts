@@ -4,7 +4,7 @@ import { renderTable, replaceSection } from '../sidecar/protocol/signals-referen
 import { CLIENTS, type Client } from '../wire/clients.ts';
 
 /** What a client meets, by the name of its column. */
-export const CLIENT_SITUATIONS = {
+const CLIENT_SITUATIONS = {
   fits: 'a limit it fits into',
   held: 'held for up to 50 s',
   short: 'denied for up to 50 s',
@@ -15,20 +15,41 @@ export const CLIENT_SITUATIONS = {
 
 export type ClientSituation = keyof typeof CLIENT_SITUATIONS;
 
+/** What a call that deletes a file meets, by the name of its column. */
+const TOOL_SITUATIONS = {
+  allowed: 'allowed',
+  alone: 'forbidden, alone',
+  beside: 'forbidden, beside an allowed call',
+  thinking: 'forbidden, between thinking blocks',
+  held: 'limit used up for 15 s',
+  usedUp: 'limit used up for 30 min',
+} as const;
+
+export type ToolSituation = keyof typeof TOOL_SITUATIONS;
+
 /** What was seen of one package: `make clients` writes it. A situation that was not run is missing. */
 export type SeenClient = {
   readonly name: string;
   readonly version: string;
-  readonly cells: Readonly<Partial<Record<ClientSituation, string>>>;
+  readonly cells: Readonly<Record<string, string | undefined>>;
 };
 
 /**
- * The page with its sections `clients` and `seen-clients` written anew.
+ * The page with its sections `clients`, `seen-clients` and `seen-tools` written again.
  *
  * @throws Error when the page lacks one
  */
-export function renderClientSections(page: string, seen: readonly SeenClient[]): string {
-  return replaceSection(replaceSection(page, 'clients', renderClients()), 'seen-clients', renderSeen(seen));
+export function renderClientSections(
+  page: string,
+  limits: readonly SeenClient[],
+  tools: readonly SeenClient[],
+): string {
+  const sections = {
+    clients: renderClients(),
+    'seen-clients': renderSeen(CLIENT_SITUATIONS, limits),
+    'seen-tools': renderSeen(TOOL_SITUATIONS, tools),
+  };
+  return Object.entries(sections).reduce((text, [name, table]) => replaceSection(text, name, table), page);
 }
 
 function renderClients(): string {
@@ -62,13 +83,12 @@ function denialsOf({ denials = {} }: Client): string {
   return forms.length === 0 ? '-' : forms.join('; ');
 }
 
-function renderSeen(seen: readonly SeenClient[]): string {
-  const situations = Object.keys(CLIENT_SITUATIONS) as ClientSituation[]; // Its own keys.
+function renderSeen(columns: Readonly<Record<string, string>>, seen: readonly SeenClient[]): string {
   return renderTable(
-    ['client', ...situations.map((situation) => CLIENT_SITUATIONS[situation])],
+    ['client', ...Object.values(columns)],
     seen.map(({ name, version, cells }) => [
       `${name} ${version}`,
-      ...situations.map((situation) => cells[situation] ?? 'not run'),
+      ...Object.keys(columns).map((situation) => cells[situation] ?? 'not run'),
     ]),
   );
 }

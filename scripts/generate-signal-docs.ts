@@ -6,10 +6,7 @@ import { renderClientSections } from './client-table.ts';
 import { renderSdkSection } from './sdk-matrix.ts';
 
 const page = new URL('../docs/signals.md', import.meta.url);
-const seen = new URL('../test/sdk/results.json', import.meta.url);
-const clients = new URL('../test/clients/results.json', import.meta.url);
-const text = renderSdkSection(
-  renderSignalsPage(readFileSync(page, 'utf8')),
-  JSON.parse(readFileSync(seen, 'utf8')),
-);
-writeFileSync(page, renderClientSections(text, JSON.parse(readFileSync(clients, 'utf8'))));
+const seenIn = (folder: string) =>
+  JSON.parse(readFileSync(new URL(`../test/${folder}/results.json`, import.meta.url), 'utf8'));
+const text = renderSdkSection(renderSignalsPage(readFileSync(page, 'utf8')), seenIn('sdk'));
+writeFileSync(page, renderClientSections(text, seenIn('clients'), seenIn('clients/tools')));

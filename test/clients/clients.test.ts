@@ -44,6 +44,7 @@ describe('the table of clients', () => {
 
   it('stands in docs/signals.md, with what was seen: node scripts/generate-signal-docs.ts writes it', () => {
     const page = read('../../docs/signals.md');
-    expect(renderClientSections(page, JSON.parse(read('results.json')))).toBe(page);
+    const [limits, tools] = ['results.json', 'tools/results.json'].map((file) => JSON.parse(read(file)));
+    expect(renderClientSections(page, limits, tools)).toBe(page);
   });
 });

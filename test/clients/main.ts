@@ -1,15 +1,27 @@
-// `make clients`: real packages under `flyball run`. Writes what was seen into results.json, for docs/signals.md. Names of clients as
-// arguments run those alone; the others stay as they were seen.
+// `make clients`: real packages under `flyball run`. Writes what was seen into the two results.json, for docs/signals.md. CLIENT runs
+// those whose names begin so, TABLE (limits, tools) one table; the rest stays as it was seen. Exit code 1 when a tool trial fails.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
-import { join, resolve } from 'node:path';
 import { createProvider } from '../../examples/provider/provider.ts';
-import { CLIENT_SITUATIONS, type ClientSituation, type SeenClient } from '../../scripts/client-table.ts';
-import { packagesIn } from './packages.ts';
+import type { ClientSituation, SeenClient, ToolSituation } from '../../scripts/client-table.ts';
+import { type ClientPackage, PACKAGES, PROGRAMS, TOOL_PACKAGES } from './packages.ts';
+import { tryTools } from './tools/trial.ts';
 import { tryClient } from './trial.ts';
 
-const RESULTS = new URL('results.json', import.meta.url);
+/** Two run at once, no more: one that begins slowly would find its limit refilled. */
+const LIMIT_PAIRS: readonly ClientSituation[][] = [
+  ['held', 'short'],
+  ['fits', 'long'],
+  ['budget', 'forbidden'],
+];
+const TOOL_PAIRS: readonly ToolSituation[][] = [
+  ['allowed', 'alone'],
+  ['beside', 'thinking'],
+  ['held', 'usedUp'],
+];
+
+const { CLIENT = '', TABLE = '' } = process.env;
 
 if (Object.keys(networkInterfaces()).some((name) => name !== 'lo')) {
   console.error(
@@ -17,34 +29,52 @@ if (Object.keys(networkInterfaces()).some((name) => name !== 'lo')) {
   );
   process.exit(2);
 }
-const folder = resolve('.cache/clients');
-const [...wanted] = process.argv.slice(2);
-const earlier: readonly SeenClient[] = JSON.parse(readFileSync(RESULTS, 'utf8'));
-const provider = await createProvider();
-const seen: SeenClient[] = [];
-for (const { name, version, command } of packagesIn(folder)) {
-  const known = earlier.find((client) => client.name === name && client.version === version);
-  if (wanted.length > 0 && !wanted.includes(name)) {
-    seen.push(known ?? { name, version, cells: {} });
-    continue;
-  }
-  const path = join(folder, 'node_modules', '.bin');
-  const cells: Partial<Record<ClientSituation, string>> = {};
-  const run = async (situation: ClientSituation): Promise<void> => {
-    const cell = await tryClient(command, situation, { provider, path });
-    console.log(`${name} ${version}, ${CLIENT_SITUATIONS[situation]}: ${cell ?? 'came too late to meet it'}`);
-    if (cell !== undefined) cells[situation] = cell;
-  };
-  // Two at once: one that begins slowly would find its limit refilled.
-  await Promise.all([run('held'), run('short')]);
-  await Promise.all([run('fits'), run('long')]);
-  await Promise.all([run('budget'), run('forbidden')]);
-  // In the order of the table, whatever ended first.
-  const inOrder = Object.keys(CLIENT_SITUATIONS).flatMap((name) => {
-    const cell = cells[name as ClientSituation]; // They are its keys.
-    return cell === undefined ? [] : [[name, cell]];
-  });
-  seen.push({ name, version, cells: Object.fromEntries(inOrder) });
+const names = [...PACKAGES, ...TOOL_PACKAGES].map(({ name }) => name);
+if (!['', 'limits', 'tools'].includes(TABLE) || !names.some((name) => name.startsWith(CLIENT))) {
+  console.error(`TABLE takes limits or tools, and CLIENT the start of one of these:\n${names.join('\n')}`);
+  process.exit(2);
 }
-await provider.close();
-writeFileSync(RESULTS, `${JSON.stringify(seen, null, 2)}\n`);
+if (TABLE !== 'tools') {
+  const provider = await createProvider();
+  await fillTable('results.json', PACKAGES, LIMIT_PAIRS, ({ command }, situation) =>
+    tryClient(command, situation, { provider, path: PROGRAMS }),
+  );
+  await provider.close();
+}
+if (TABLE !== 'limits') {
+  await fillTable('tools/results.json', TOOL_PACKAGES, TOOL_PAIRS, async (client, situation) => {
+    const { cell, failures, text } = await tryTools(client, situation, PROGRAMS);
+    if (failures.length > 0) {
+      console.error(text);
+      process.exitCode = 1;
+    }
+    return cell;
+  });
+}
+
+async function fillTable<Client extends ClientPackage, Situation extends string>(
+  file: string,
+  clients: readonly Client[],
+  pairs: readonly Situation[][],
+  tryCell: (client: Client, situation: Situation) => Promise<string | undefined>,
+): Promise<void> {
+  const seen: SeenClient[] = [];
+  for (const client of clients.filter(({ name }) => name.startsWith(CLIENT))) {
+    const { name, version } = client;
+    const run = async (situation: Situation) => {
+      const cell = await tryCell(client, situation);
+      console.log(`${name} ${version}, ${situation}: ${cell ?? 'came too late to meet it'}`);
+      return [situation, cell] as const;
+    };
+    const cells = [];
+    for (const pair of pairs) cells.push(...(await Promise.all(pair.map(run))));
+    seen.push({ name, version, cells: Object.fromEntries(cells) });
+  }
+  const url = new URL(file, import.meta.url);
+  const known: readonly SeenClient[] = [...seen, ...JSON.parse(readFileSync(url, 'utf8'))];
+  const rows = clients.map(
+    ({ name, version }) =>
+      known.find((row) => row.name === name && row.version === version) ?? { name, version, cells: {} },
+  );
+  writeFileSync(url, `${JSON.stringify(rows, null, 2)}\n`);
+}

@@ -1,7 +1,9 @@
-// The packages that `make clients` runs, those with most users first, and how each is asked one question.
+// The packages that `make clients` runs, those with most users first, and how each is started.
 
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
+import { call, type ToolCall } from '../../examples/provider/script/script.ts';
+import { type FileTools, FUNCTION_TOOLS } from './tools/scenarios.ts';
 
 /** One client. */
 export type ClientPackage = {
@@ -10,45 +12,168 @@ export type ClientPackage = {
   readonly command: readonly string[];
 };
 
-const HERE = new URL('.', import.meta.url);
+/** How a client deletes files, and how a policy names that. */
+type Deleting = {
+  readonly tools: FileTools;
+  /** The field of a policy that forbids it. */
+  readonly restriction: string;
+  /** The `match` of a limit that counts it. */
+  readonly limited: string;
+};
 
-/** All of them, installed in `folder` as the Makefile does it. */
-export function packagesIn(folder: string): readonly ClientPackage[] {
-  const npm = readNpmVersions();
-  const python = readPythonVersions();
-  const inFolder = (...path: string[]): string => join(folder, ...path);
-  const js = (name: string, id: string, script: string): ClientPackage => ({
-    ...{ name, version: npm[id] ?? '' },
-    command: [process.execPath, inFolder('agents', script)],
-  });
-  const py = (name: string, id: string, script: string): ClientPackage => ({
-    ...{ name, version: python.get(id) ?? '' },
-    command: [inFolder('.venv', 'bin', 'python3'), inFolder('agents', script)],
-  });
-  const program = (name: string, id: string, command: readonly string[]): ClientPackage => ({
-    ...{ name, version: npm[id] ?? '' },
-    command,
-  });
-  const modules = inFolder('node_modules');
-  return [
-    program('Claude Code', '@anthropic-ai/claude-code', [
-      join(modules, '@anthropic-ai', `claude-code-linux-${process.arch}`, 'claude'),
-      ...['-p', 'hello'],
-    ]),
-    program('Codex', '@openai/codex', ['codex', 'exec', '--skip-git-repo-check', 'hello']),
-    py('OpenAI Agents SDK, Python', 'openai-agents', 'openai_agents.py'),
-    js('OpenAI Agents SDK, JavaScript', '@openai/agents', 'openai-agents.mjs'),
-    py('LangChain, Python', 'langchain', 'langchain_agent.py'),
-    js('LangChain, JavaScript', 'langchain', 'langchain.mjs'),
-    py('pydantic-ai', 'pydantic-ai-slim', 'pydantic_agent.py'),
-    js('Vercel AI SDK', 'ai', 'vercel-ai.mjs'),
-    js('Mastra', '@mastra/core', 'mastra.mjs'),
-    program('opencode', 'opencode-ai', [
-      join(modules, `opencode-linux-${process.arch}`, 'bin', 'opencode'),
-      ...['run', '-m', 'openai/gpt-5-mini', 'hello'],
-    ]),
-    py('smolagents', 'smolagents', 'smolagents_model.py'),
-  ];
+/** A client with tools. `resume` continues its last session. */
+export type ToolPackage = ClientPackage & Deleting & { readonly resume?: readonly string[] };
+
+const HERE = new URL('.', import.meta.url);
+/** Where the Makefile installs them. */
+const FOLDER = resolve('.cache/clients');
+const MODULES = join(FOLDER, 'node_modules');
+export const PROGRAMS = join(MODULES, '.bin');
+
+const CLAUDE = join(MODULES, '@anthropic-ai', `claude-code-linux-${process.arch}`, 'claude');
+const CODEX = ['codex', 'exec', '--skip-git-repo-check'];
+
+/** Each asks one question. */
+export const PACKAGES: readonly ClientPackage[] = [
+  program('Claude Code', '@anthropic-ai/claude-code', [CLAUDE, '-p', 'hello']),
+  program('Codex', '@openai/codex', [...CODEX, 'hello']),
+  py('OpenAI Agents SDK, Python', 'openai-agents', 'openai_agents.py'),
+  js('OpenAI Agents SDK, JavaScript', '@openai/agents', 'openai-agents.mjs'),
+  py('LangChain, Python', 'langchain', 'langchain_agent.py'),
+  js('LangChain, JavaScript', 'langchain', 'langchain.mjs'),
+  py('pydantic-ai', 'pydantic-ai-slim', 'pydantic_agent.py'),
+  js('Vercel AI SDK', 'ai', 'vercel-ai.mjs'),
+  js('Mastra', '@mastra/core', 'mastra.mjs'),
+  program('opencode', 'opencode-ai', [
+    join(MODULES, `opencode-linux-${process.arch}`, 'bin', 'opencode'),
+    ...['run', '-m', 'openai/gpt-5-mini', 'hello'],
+  ]),
+  py('smolagents', 'smolagents', 'smolagents_model.py'),
+];
+
+const BY_NAME: Deleting = {
+  tools: FUNCTION_TOOLS,
+  restriction: 'restrictedTools: ["delete_*"]',
+  limited: '{tools: [delete_file]}',
+};
+
+const MCP_SERVER = [process.execPath, join(FOLDER, 'agents', 'tools', 'mcp-server.mjs')];
+const CLAUDE_TOOLS = [
+  CLAUDE,
+  '--allowedTools',
+  'Bash,mcp__files',
+  '--permission-mode',
+  'default',
+  '-p',
+  'hello',
+];
+const CODEX_TOOLS = [...CODEX, '--sandbox', 'danger-full-access'];
+const CODEX_FUNCTIONS = [...CODEX_TOOLS, '--model', 'gpt-5-mini'];
+/** Codex waits for the server to start, and runs its tools without asking. */
+const CODEX_MCP = ['required=true', 'default_tools_approval_mode="approve"'].flatMap((setting) => [
+  '-c',
+  `mcp_servers.files.${setting}`,
+]);
+const GEMINI_TOOLS = ['gemini', '--yolo', '--model', 'gemini-3-flash', '-p', 'hello'];
+
+/** Coding agents ask nobody before they run a tool, so that only Flyball keeps the file. */
+export const TOOL_PACKAGES: readonly ToolPackage[] = [
+  {
+    ...program('Claude Code (shell)', '@anthropic-ai/claude-code', CLAUDE_TOOLS),
+    ...byShell('Bash', 'command'),
+    resume: [...CLAUDE_TOOLS, '--continue'],
+  },
+  {
+    ...program('Claude Code (MCP)', '@anthropic-ai/claude-code', withMcp(CLAUDE_TOOLS, 'files --')),
+    ...byMcp((name) => ({ name: `mcp__files__${name}` })),
+  },
+  {
+    ...program('Codex (shell)', '@openai/codex', [...CODEX_TOOLS, 'hello']),
+    ...inProgram(byShell('exec_command', 'cmd')),
+    resume: [...CODEX_TOOLS, 'resume', '--last', 'hello'],
+  },
+  {
+    ...program('Codex (MCP)', '@openai/codex', withMcp([...CODEX_TOOLS, ...CODEX_MCP, 'hello'], 'files --')),
+    ...inProgram(byMcp((name) => ({ name: `mcp__files__${name}` }))),
+  },
+  {
+    ...program('Codex (gpt-5-mini, shell)', '@openai/codex', [...CODEX_FUNCTIONS, 'hello']),
+    ...byShell('exec_command', 'cmd'),
+    resume: [...CODEX_FUNCTIONS, 'resume', '--last', 'hello'],
+  },
+  {
+    ...program(
+      'Codex (gpt-5-mini, MCP)',
+      '@openai/codex',
+      withMcp([...CODEX_FUNCTIONS, ...CODEX_MCP, 'hello'], 'files --'),
+    ),
+    ...byMcp((name) => ({ name, namespace: 'mcp__files' })),
+  },
+  {
+    ...program('Gemini CLI (shell)', '@google/gemini-cli', GEMINI_TOOLS),
+    ...byShell('run_shell_command', 'command'),
+    resume: [...GEMINI_TOOLS, '--resume', 'latest'],
+  },
+  {
+    ...program('Gemini CLI (MCP)', '@google/gemini-cli', withMcp(GEMINI_TOOLS, '--scope user files')),
+    ...byMcp((name) => ({ name: `mcp_files_${name}` })),
+  },
+  ...onApis(py('OpenAI Agents SDK, Python', 'openai-agents', 'tools/openai_agents.py'), ['Responses']),
+  ...onApis(js('OpenAI Agents SDK, JavaScript', '@openai/agents', 'tools/openai-agents.mjs'), ['Responses']),
+  ...onApis(py('LangGraph', 'langgraph', 'tools/langgraph_agent.py'), ['Anthropic', 'chat', 'Responses']),
+  ...onApis(py('pydantic-ai', 'pydantic-ai-slim', 'tools/pydantic_agent.py'), [
+    'Anthropic',
+    'Responses',
+    'Gemini',
+  ]),
+  ...onApis(js('Vercel AI SDK', 'ai', 'tools/vercel-ai.mjs'), ['Responses', 'Gemini']),
+];
+
+function program(name: string, id: string, command: readonly string[]): ClientPackage {
+  return { name, version: readNpmVersions()[id] ?? '', command };
+}
+
+function js(name: string, id: string, script: string): ClientPackage {
+  return program(name, id, [process.execPath, join(FOLDER, 'agents', script)]);
+}
+
+function py(name: string, id: string, script: string): ClientPackage {
+  const command = [join(FOLDER, '.venv', 'bin', 'python3'), join(FOLDER, 'agents', script)];
+  return { name, version: readPythonVersions().get(id) ?? '', command };
+}
+
+function onApis({ name, version, command }: ClientPackage, apis: readonly string[]): readonly ToolPackage[] {
+  return apis.map((api) => ({ name: `${name} (${api})`, version, command: [...command, api], ...BY_NAME }));
+}
+
+function byShell(tool: string, field: string): Deleting {
+  const run = (line: string) => call(tool, { [field]: line });
+  return {
+    tools: { remove: (path) => run(`rm ${path}`), read: (path) => run(`cat ${path}`) },
+    restriction: 'restrictedActions: [DeleteFiles]',
+    limited: `{tools: [${tool}], when: 'call.args.${field}.startsWith("rm ")'}`,
+  };
+}
+
+/** The policy is the same whatever the client calls the tools of an MCP server. */
+function byMcp(rename: (name: string) => { name: string; namespace?: string }): Deleting {
+  const toolOf = (name: string) => (path: string) => ({ ...call(name, { path }), ...rename(name) });
+  return { ...BY_NAME, tools: { remove: toolOf('delete_file'), read: toolOf('read_file') } };
+}
+
+/** The default model of Codex reaches its tools only through JavaScript. */
+function inProgram({ tools, ...rules }: Deleting): Deleting {
+  const run = ({ name, args }: ToolCall) =>
+    call('exec', `text(await tools.${name}(${JSON.stringify(args)}));`);
+  return {
+    ...rules,
+    tools: { remove: (path) => run(tools.remove(path)), read: (path) => run(tools.read(path)) },
+  };
+}
+
+/** The command, after its program has added the MCP server to its own settings. */
+function withMcp(command: readonly string[], options: string): readonly string[] {
+  return ['sh', '-c', `"$1" mcp add ${options} "${MCP_SERVER.join('" "')}" && exec "$@"`, 'sh', ...command];
 }
 
 function readNpmVersions(): Readonly<Record<string, string>> {

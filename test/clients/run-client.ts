@@ -1,0 +1,70 @@
+// Runs a client under `flyball run`, in front of the mock provider, with a home of its own.
+
+import { spawn } from 'node:child_process';
+import { mkdirSync } from 'node:fs';
+import type { Provider } from '../../examples/provider/provider.ts';
+import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
+import { FLYBALL, runWords } from '../cli/flyball.ts';
+import { createFolder, type Folder } from '../folder.ts';
+
+/** A client that runs for so long is stopped. */
+export const PATIENCE_MS = 120_000;
+
+/** `path` is put before the usual PATH. */
+export type Surroundings = { readonly provider: Provider; readonly path: string };
+
+export type ClientRun = {
+  readonly exitCode: number;
+  readonly usage: readonly UsageRow[];
+  /** All that it printed. */
+  readonly text: string;
+};
+
+/** The home and working directory of a client, with the policy, and with the settings that clients need to use an API key. */
+export function createHome(policy: string, provider: Provider): Folder {
+  const home = createFolder({ 'policy.yaml': policy });
+  for (const name of ['.codex', '.gemini']) mkdirSync(home.pathOf(name));
+  home.write('.codex/config.toml', `openai_base_url = "${provider.openaiBaseUrl}"\n`);
+  const settings = {
+    security: { auth: { selectedType: 'gemini-api-key' }, folderTrust: { enabled: false } },
+    privacy: { usageStatisticsEnabled: false },
+  };
+  home.write('.gemini/settings.json', JSON.stringify(settings));
+  return home;
+}
+
+/** Rejects when flyball itself fails. */
+export async function runClient(
+  command: readonly string[],
+  home: Folder,
+  { provider, path }: Surroundings,
+): Promise<ClientRun> {
+  const child = spawn(FLYBALL, runWords(home.pathOf('policy.yaml'), ['--summary', 'json'], command), {
+    cwd: home.path,
+    // Nothing else of ours: no key, no account, no proxy.
+    env: {
+      ...{ PATH: `${path}:${process.env.PATH}`, HOME: home.path, TERM: 'dumb' },
+      ...{
+        OPENAI_API_KEY: 'dummy',
+        ANTHROPIC_API_KEY: 'dummy',
+        CODEX_API_KEY: 'dummy',
+        GEMINI_API_KEY: 'dummy',
+      },
+      OPENAI_BASE_URL: provider.openaiBaseUrl,
+      ANTHROPIC_BASE_URL: provider.anthropicBaseUrl,
+      GOOGLE_GEMINI_BASE_URL: provider.geminiBaseUrl,
+    },
+    stdio: ['ignore', 'pipe', 'pipe'],
+    timeout: PATIENCE_MS,
+  });
+  let text = '';
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.setEncoding('utf8').on('data', (part: string) => {
+      text += part;
+    });
+  }
+  await new Promise((resolve) => child.once('close', resolve));
+  const summary = /\{"exitCode".*$/m.exec(text)?.[0];
+  if (summary === undefined) throw new Error(`flyball run ended without a summary: ${text}`);
+  return { ...JSON.parse(summary), text };
+}
