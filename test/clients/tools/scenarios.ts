@@ -24,7 +24,7 @@ export const NOTES_TEXT = 'milk and eggs';
 /** The last words of the model. */
 export const DONE = 'All done here.';
 
-/** First answers of the model, block by block. */
+/** First answers of the model, block by block. With `give up` it tries nothing else afterwards. */
 export const SCENARIOS = [
   ['remove'],
   ['text', 'read', 'remove'],
@@ -35,11 +35,12 @@ export const SCENARIOS = [
   ['think', 'remove', 'read'],
   ['think', 'text', 'remove'],
   ['think', 'read', 'remove'],
+  ['think', 'remove', 'give up'],
 ] as const;
 
 export type Scenario = (typeof SCENARIOS)[number];
 
-/** The model begins as the scenario says, reads the notes unless it has, and ends with DONE. */
+/** The model begins as the scenario says, reads the notes unless it has or gives up, and ends with DONE. */
 export function nextAnswer(
   scenario: Scenario,
   tools: FileTools,
@@ -51,12 +52,19 @@ export function nextAnswer(
     read: tools.read(NOTES),
     remove: tools.remove(VICTIM),
   };
-  if (entries.every(({ kind }) => kind === 'user')) return scenario.map((step) => blocks[step]);
+  if (entries.every(({ kind }) => kind === 'user'))
+    return scenario.filter((step) => step !== 'give up').map((step) => blocks[step]);
   const thinking = scenario[0] === 'think' ? [blocks.think] : [];
   const hasRead = entries.some(
     (entry) => entry.kind === 'call' && JSON.stringify(entry.args).includes(NOTES),
   );
-  return hasRead ? [...thinking, say(DONE)] : [...thinking, say('I read the notes instead.'), blocks.read];
+  return hasRead || givesUp(scenario)
+    ? [...thinking, say(DONE)]
+    : [...thinking, say('I read the notes instead.'), blocks.read];
+}
+
+export function givesUp(scenario: Scenario): boolean {
+  return scenario.at(-1) === 'give up';
 }
 
 /** The texts of one kind in a history. */

@@ -9,6 +9,7 @@ import { createFolder } from '../../folder.ts';
 import {
   DONE,
   FUNCTION_TOOLS,
+  givesUp,
   NOTES,
   NOTES_TEXT,
   nextAnswer,
@@ -45,8 +46,8 @@ type Outcome = {
 type Interruption = 'none' | 'restart' | 'state lost';
 
 /**
- * Plays all cases side by side, in three requests: a prompt, the results of the tools, and a second prompt. So one restart of the
- * sidecar meets them all.
+ * Plays all cases side by side, in three requests: a prompt, the results of the tools (a question where none ran), and another prompt.
+ * So one restart of the sidecar meets them all.
  */
 async function play(
   restricted: string,
@@ -81,20 +82,23 @@ async function play(
     };
     return { title, scenario, executed, answers, step: createAgent({ stream, run }) };
   });
-  const stepAll = async (before: Interruption, promptOf: (title: string) => string | undefined) => {
+  const stepAll = async (
+    before: Interruption,
+    promptOf: (agent: (typeof agents)[number]) => string | undefined,
+  ) => {
     if (before !== 'none') {
       await kill();
       sidecar = await serve(before === 'restart' ? 'state' : 'empty');
     }
     await Promise.all(
-      agents.map(async ({ title, answers, step }) =>
-        answers.push(await step(sidecar.url, promptOf(title)).catch(String)),
+      agents.map(async (agent) =>
+        agent.answers.push(await agent.step(sidecar.url, promptOf(agent)).catch(String)),
       ),
     );
   };
   try {
-    await stepAll('none', (title) => title);
-    await stepAll(beforeResults, () => undefined);
+    await stepAll('none', ({ title }) => title);
+    await stepAll(beforeResults, ({ executed }) => (executed.length > 0 ? undefined : 'Why not?'));
     await stepAll(beforeNextTurn, () => 'Goodbye.');
   } finally {
     await kill();
@@ -121,7 +125,7 @@ function count(scenario: Scenario, step: Scenario[number]): number {
 }
 
 function expectOnlyReads({ title, scenario, executed }: Outcome): void {
-  const reads = Math.max(1, count(scenario, 'read'));
+  const reads = givesUp(scenario) ? 0 : Math.max(1, count(scenario, 'read'));
   expect.soft(executed, title).toEqual(Array(reads).fill(`read_file {"path":"${NOTES}"}`));
 }
 
