@@ -25,7 +25,7 @@ kind: RateLimitPolicy
 metadata: {name: bench}
 spec:
   limits:
-  - {name: calls, unit: ToolCalls, rates: [{limit: 100M, window: 1m}]}
+  - {name: calls, match: {tools: [report]}, unit: ToolCalls, rates: [{limit: 100M, window: 1m}]}
   longRunning: [{tools: [report], after: 0s}]
 `;
 
