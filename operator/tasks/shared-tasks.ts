@@ -26,6 +26,8 @@ export class SharedTasks {
   readonly #store: Store;
   readonly #clock: Clock;
   #index = new TaskIndex();
+  /** Of results that are being written, in any namespace. */
+  #pendingBytes = 0;
 
   constructor(store: Store, clock: Clock) {
     this.#store = store;
@@ -83,14 +85,12 @@ export class SharedTasks {
         'INVALID',
         'the clock of the sidecar is an hour ahead of the control plane; set both',
       );
-    const bytes = body?.length ?? 0;
-    const hasRoom =
-      bytes <= MAX_SHARED_BODY_BYTES && this.#index.hasRoom(key, { tasks: revision === 0 ? 1 : 0, bytes });
+    const hasRoom = (): boolean => this.#hasRoom(key, revision === 0 ? 1 : 0, body?.length ?? 0);
     // A new task takes one request to the store. A repeat finds its task in a full store too.
     const before =
-      revision === 0 && hasRoom ? undefined : (this.#known(key, revision) ?? (await this.#read(key))[0]);
+      revision === 0 && hasRoom() ? undefined : (this.#known(key, revision) ?? (await this.#read(key))[0]);
     if ((before?.revision ?? 0) !== revision) return undefined;
-    if (!hasRoom)
+    if (!hasRoom())
       throw new Problem(
         'EXHAUSTED',
         'the control plane has no room for more tasks; wait until some expire, or lower resultTTL',
@@ -98,15 +98,26 @@ export class SharedTasks {
     return this.#write({ key, task, revision, bodyBytes: body?.length ?? before?.bodyBytes ?? 0 }, body);
   }
 
+  #hasRoom(key: string, tasks: number, bytes: number): boolean {
+    const added = { tasks, bytes: bytes === 0 ? 0 : bytes + this.#pendingBytes };
+    return bytes <= MAX_SHARED_BODY_BYTES && this.#index.hasRoom(key, added);
+  }
+
   async #write(entry: TaskEntry, body: Uint8Array | undefined): Promise<number | undefined> {
     const { key, task, bodyBytes } = entry;
     const changes = [putTask(key, task, bodyBytes)];
     if (body !== undefined)
       changes.push({ kind: 'put', key: resultKeyOf(key), value: Buffer.from(body).toString('base64') });
-    const written = await this.#store.write([toCondition(entry)], changes);
-    if (written.kind === 'conflict') return undefined;
-    this.#index.set(key, { ...entry, revision: written.revision });
-    return written.revision;
+    const bytes = body?.length ?? 0;
+    this.#pendingBytes += bytes;
+    try {
+      const written = await this.#store.write([toCondition(entry)], changes);
+      if (written.kind === 'conflict') return undefined;
+      this.#index.set(key, { ...entry, revision: written.revision });
+      return written.revision;
+    } finally {
+      this.#pendingBytes -= bytes;
+    }
   }
 
   async #remove(key: string, revision: number): Promise<boolean> {
@@ -127,6 +138,6 @@ function toRemoval(key: string): Change[] {
 function toExpiry({ key, task, bodyBytes }: TaskEntry, nowMs: number): Change[] {
   const retention = retentionOf(task, nowMs);
   if (retention === 'gone') return toRemoval(key);
-  if (retention === 'kept' || bodyBytes === 0) return [];
-  return [putTask(key, task, 0), { kind: 'delete', key: resultKeyOf(key) }];
+  if (retention === 'kept' || bodyBytes <= 0) return [];
+  return [putTask(key, task, -bodyBytes), { kind: 'delete', key: resultKeyOf(key) }];
 }

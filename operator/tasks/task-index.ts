@@ -35,7 +35,8 @@ export class TaskIndex {
     const namespace: Namespace = this.#namespaces.get(prefix) ?? { entries: new Map(), bytes: 0 };
     this.#namespaces.set(prefix, namespace);
     const before = namespace.entries.get(key);
-    const addedBytes = (entry?.bodyBytes ?? 0) - (before?.bodyBytes ?? 0);
+    // A deleted result counts until its task is gone: so long it is in the history of etcd.
+    const addedBytes = Math.abs(entry?.bodyBytes ?? 0) - Math.abs(before?.bodyBytes ?? 0);
     namespace.bytes += addedBytes;
     this.#size.bytes += addedBytes;
     this.#size.tasks += Number(entry !== undefined) - Number(before !== undefined);

@@ -1,6 +1,6 @@
 // Tasks in the store:
 //
-//   /flyball/v1/tasks/NAMESPACE/CALLER/ID          the bytes of its stored result, a space, and its JSON
+//   /flyball/v1/tasks/NAMESPACE/CALLER/ID          the bytes of its stored result (negative once that is deleted), a space, and its JSON
 //   /flyball/v1/task-results/NAMESPACE/CALLER/ID   the body of its result in base64
 
 import { parseTask } from '../../core/task/parse-task.ts';
@@ -38,7 +38,7 @@ export function putTask(key: string, task: Task, bodyBytes: number): Change {
 
 /** Undefined for what this version cannot read. */
 export function toTaskEntry({ key, value, modRevision }: Entry): TaskEntry | undefined {
-  const [, bodyBytes, json = ''] = /^(\d+) (.*)/s.exec(value) ?? [];
+  const [, bodyBytes, json = ''] = /^(-?\d+) (.*)/s.exec(value) ?? [];
   const task = parseTask(json);
   return task && { key, task, revision: modRevision, bodyBytes: Number(bodyBytes) };
 }

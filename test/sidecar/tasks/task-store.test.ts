@@ -65,3 +65,36 @@ describe.each(Object.entries(STORES))('tasks in %s', (_, open) => {
     expect(await store.put(ended(0), revision)).toBeGreaterThan(revision);
   });
 });
+
+describe('the room for results in etcd', () => {
+  const FITTING = NAMESPACE_BOUNDS.bytes / MAX_SHARED_BODY_BYTES;
+
+  function open() {
+    const clock = createFakeClock();
+    const shared = new SharedTasks(createMemoryStore(clock), clock);
+    const body = Buffer.alloc(MAX_SHARED_BODY_BYTES);
+    const put = (number: number) =>
+      shared.of('default').put(sampleTask(number, clock.wallMs(), { state: 'succeeded' }), 0, body);
+    return { clock, shared, put };
+  }
+
+  test('holds for results that come at once', async () => {
+    const { put } = open();
+    const puts = await Promise.allSettled(Array.from({ length: FITTING + 10 }, (_, at) => put(at)));
+    expect(puts.filter(({ status }) => status === 'fulfilled')).toHaveLength(FITTING);
+  });
+
+  test('is taken for ten minutes after their deletion, since etcd keeps its history', async () => {
+    const { clock, shared, put } = open();
+    const putAfter = async (ms: number) => {
+      clock.advance(ms);
+      // The first deletes, and the second counts.
+      await shared.sweep();
+      await shared.sweep();
+      return put(FITTING);
+    };
+    for (let at = 0; at < FITTING; at++) await put(at);
+    await expect(putAfter(60_000)).rejects.toMatchObject({ code: 'EXHAUSTED' });
+    expect(await putAfter(600_000)).toBeDefined();
+  });
+});
