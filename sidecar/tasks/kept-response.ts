@@ -6,6 +6,9 @@ import type { ResponseWriter } from '../http1/request-handler.ts';
 
 export const MAX_RESULT_BYTES = 8 * 2 ** 20;
 
+/** Kept whatever the budget says: a denial must not pass for a result that is too large. */
+const MIN_ROOM_BYTES = 32 * 1_024;
+
 /** What the requests and responses of all open tasks may still take. */
 export type MemoryBudget = { freeBytes: number };
 
@@ -101,7 +104,8 @@ export class KeptResponse implements ResponseWriter {
   #makeRoom(length: number): boolean {
     const before = this.#buffer.length;
     if (length <= before) return true;
-    const size = Math.min(Math.max(length, 2 * before), MAX_RESULT_BYTES, before + this.#budget.freeBytes);
+    const room = Math.max(before + this.#budget.freeBytes, MIN_ROOM_BYTES);
+    const size = Math.min(Math.max(length, 2 * before), MAX_RESULT_BYTES, room);
     if (size < length) return false;
     this.#budget.freeBytes -= size - before;
     this.#buffer = Buffer.concat([this.body], size);

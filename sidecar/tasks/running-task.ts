@@ -43,6 +43,7 @@ export class RunningTask {
     this.#call = new TaskCall(context, {
       overflowed: () => this.#takeCaller(),
       queued: (waitMs) => this.#queued(waitMs),
+      hasLease: () => context.clock.wallMs() < this.#stored.task.leaseEndMs,
       ended: (outcome, whole) => void this.#ended(outcome, whole),
     });
   }
@@ -54,10 +55,11 @@ export class RunningTask {
   }
 
   /** Makes the call. To be called once. */
-  start({ response, connection }: Messages): void {
-    const { waitMs } = this.#context.request;
+  start({ response, connection }: Pick<Messages, 'response' | 'connection'>): void {
+    const { waitMs, idempotency } = this.#context.request;
     if (!connection.isOpen) {
-      this.#call.abort({ state: 'cancelled' });
+      if (idempotency === undefined) this.#call.abort({ state: 'cancelled' });
+      else this.#call.start();
       return;
     }
     this.#caller = response;

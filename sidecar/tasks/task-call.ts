@@ -21,6 +21,8 @@ export type TaskCallContext = {
 export type CallListener = Pick<ResponseListener, 'overflowed'> & {
   /** It was denied, and is made again after this time. */
   queued(waitMs: number): void;
+  /** Without one, another sidecar may have said that the task is never run again. */
+  hasLease(): boolean;
   /** Once. `whole` is what a caller without a task would have got. */
   ended(outcome: Outcome, whole?: KeptResponse): void;
 };
@@ -29,6 +31,9 @@ const WITHOUT_RESULT: Readonly<Record<'too-large' | 'broken', Outcome>> = {
   'too-large': { state: 'failed', executed: true, reason: 'RESULT_TOO_LARGE' },
   broken: { state: 'failed', executed: null, reason: 'UPSTREAM_BROKEN' },
 };
+
+/** Between two looks at a lease that is over. */
+const LEASE_WAIT_MS = 1_000;
 
 const NO_CONNECTION = { askForBody: () => undefined, adjustFlow: () => undefined };
 const NO_LISTENER: ResponseListener = { overflowed: () => undefined, ended: () => undefined };
@@ -95,12 +100,19 @@ export class TaskCall {
     const refusal = this.#call?.refusal;
     if (refusal !== undefined && this.#waitsFor(refusal)) {
       this.#call = undefined;
-      this.#retry = setTimeout(() => this.start(), refusal.waitMs);
+      this.#startAfter(refusal.waitMs);
       this.#listener.queued(refusal.waitMs);
       return;
     }
     const outcome = this.#context.request.toOutcome(response);
     this.#end({ ...outcome, ...(refusal && toDenied(refusal)) }, response);
+  }
+
+  #startAfter(waitMs: number): void {
+    this.#retry = setTimeout(() => {
+      if (this.#listener.hasLease()) this.start();
+      else this.#startAfter(LEASE_WAIT_MS);
+    }, waitMs);
   }
 
   /** Only a call that reached no upstream is given a wait. */

@@ -13,7 +13,9 @@ export class Spool {
 
   keep(id: string, body: Buffer, ttlMs: number): void {
     this.#drop(id);
-    this.#kept.set(id, { body, expiry: setTimeout(() => this.#drop(id), ttlMs).unref() });
+    const expiry = setTimeout(() => this.#drop(id), ttlMs).unref();
+    // A copy: the body may be a small part of its buffer.
+    this.#kept.set(id, { body: Buffer.from(body), expiry });
     this.#bytes += body.length;
     for (const oldest of this.#kept.keys()) {
       if (this.#bytes <= MAX_BYTES) return;

@@ -118,7 +118,8 @@ describe('the handshake', () => {
 
   test('an expired task is answered with 410', async () => {
     const { submit, cancel, get } = await startWorld(onePer('1s', 'after: 0s, resultTTL: 1s'));
-    const { task } = await cancel((await submit()).task);
+    const { task } = await submit();
+    await cancel(task);
     expect(
       (
         await until(

@@ -1,0 +1,90 @@
+// Moments that a whole sidecar cannot be brought to: the test plays the exchange, and moves the time.
+
+import { expect, onTestFinished, test, vi } from 'vitest';
+import type { Refusal } from '../../../core/refusal.ts';
+import { LEASE_MS } from '../../../core/task/task.ts';
+import { createTelemetry } from '../../../runtime/telemetry.ts';
+import { stopping } from '../../../sidecar/call/refusals.ts';
+import { sendAnswer, toJsonAnswer } from '../../../sidecar/http-proxy/answer-sender.ts';
+import type { RequestHead } from '../../../sidecar/http1/head.ts';
+import type { Messages } from '../../../sidecar/http1/request-handler.ts';
+import { createMetrics } from '../../../sidecar/metrics.ts';
+import { KeptResponse } from '../../../sidecar/tasks/kept-response.ts';
+import { RunningTask } from '../../../sidecar/tasks/running-task.ts';
+import { Spool } from '../../../sidecar/tasks/store/spool.ts';
+import { SqliteTaskStore } from '../../../sidecar/tasks/store/sqlite-task-store.ts';
+import { TaskRecords } from '../../../sidecar/tasks/store/task-records.ts';
+import type { TaskRequest } from '../../../sidecar/tasks/task-request.ts';
+import { sampleTask, WORKER } from '../../core/task/sample-task.ts';
+import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { SILENT } from '../../silent-log.ts';
+
+const WAIT: Refusal = { ...stopping(1), waitMs: 500 };
+
+const REQUEST: TaskRequest = {
+  tool: 'report',
+  ttlMs: 3_600_000,
+  head: {} as RequestHead,
+  body: Buffer.from('{}'),
+  waitMs: 0,
+  idempotency: { key: 'k', content: '' },
+  toAccepted: () => toJsonAnswer(202, {}),
+  toOutcome: (response) => ({ state: 'succeeded', executed: true, response }),
+};
+
+/** `denials` answer the first attempts, and the tool the next. */
+async function run(denials: readonly Refusal[], { freeBytes = 1_000, isOpen = true } = {}) {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const clock = createFakeClock();
+  const store = new SqliteTaskStore(undefined, clock);
+  const metrics = createMetrics(createTelemetry(clock));
+  const records = new TaskRecords(
+    { store, worker: WORKER, isDurable: true },
+    { clock, log: SILENT, metrics },
+  );
+  let attempts = 0;
+  const startCall = ({ response }: Messages) => {
+    sendAnswer(response, toJsonAnswer(200, {}));
+    return { isHeld: false, refusal: denials[attempts++] };
+  };
+  const task = sampleTask(1, clock.wallMs());
+  const connection = { id: 1, isOpen };
+  const running = new RunningTask(
+    { request: REQUEST, startCall, connection, records, clock, budget: { freeBytes }, done: () => undefined },
+    { task, revision: (await store.put(task, 0)) ?? 0 },
+  );
+  const response = new KeptResponse({ freeBytes }, { overflowed: () => undefined, ended: () => undefined });
+  running.start({ response, connection });
+  await vi.advanceTimersByTimeAsync(0);
+  return { running, clock, store, attempts: () => attempts };
+}
+
+test('a queued call does not start while other sidecars may take its task for lost', async () => {
+  const { clock, store, attempts } = await run([WAIT]);
+  store.close();
+  clock.advance(LEASE_MS);
+  await vi.advanceTimersByTimeAsync(5_000);
+  expect(attempts()).toBe(1);
+});
+
+test('a queued call whose lease was over starts once that is renewed', async () => {
+  const { clock, running } = await run([WAIT]);
+  clock.suspend(LEASE_MS);
+  await vi.advanceTimersByTimeAsync(5_000);
+  expect(running.task.state).toBe('succeeded');
+});
+
+test('a throttled call is queued also where other tasks have taken all memory', async () => {
+  expect((await run([WAIT], { freeBytes: 0 })).running.task.state).toBe('queued');
+});
+
+test('a call with a key is made though its caller left while the task was stored', async () => {
+  expect((await run([], { isOpen: false })).running.task.state).toBe('succeeded');
+});
+
+test('a result in memory does not keep the larger response that it was part of', () => {
+  const spool = new Spool();
+  spool.keep('id', Buffer.alloc(8_000_000).subarray(0, 300_000), 1);
+  expect(spool.get('id')?.buffer.byteLength).toBe(300_000);
+});
