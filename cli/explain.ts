@@ -121,7 +121,10 @@ export function describeDecision(entry: LedgerEntry): string {
       `at most ${decision.outputCap} output tokens were free under a limit with reserve: Strict, and sent as its cap`,
     );
   if (decision.waitMs > 0) lines.push(`told to wait ${toDuration(decision.waitMs)}`);
-  if (decision.policy !== '') lines.push(`policy ${decision.policy} does not allow this tool`);
+  if (decision.policy !== '')
+    lines.push(
+      `policy ${decision.policy} does not allow this call: it restricts the tool, or some calls of it`,
+    );
   for (const limit of decision.limits) lines.push(describeLimit(limit));
   lines.push(describeEnd(entry));
   return `${lines.join('\n')}\n`;

@@ -1,11 +1,15 @@
-// What is said on the terminal when a limit holds or denies a call: one line for each limit and minute.
+// What is said on the terminal when a limit holds or denies a call: one line a minute for each limit and restricted tool.
 
 import { limitName } from '../core/signal/violation.ts';
+import { toPlainName } from '../sidecar/protocol/tool-calls/notice.ts';
 import type { LimitedCall } from '../sidecar/records/call-recorder.ts';
 import { toDuration } from './duration.ts';
 import type { KeptDecisions } from './kept-decisions.ts';
 
 const EVERY_MS = 60_000;
+
+/** Named within a minute: callers choose the names. */
+const MAX_TOOLS = 10;
 
 /** Clients are told not to wait longer. */
 const MOST_WAITED_MS = 60_000;
@@ -19,6 +23,8 @@ export class LimitNotes {
   readonly #kept: KeptDecisions;
   /** When each limit was named last. */
   readonly #namedAtMs = new Map<string, number>();
+  /** The same of restricted tools, for a minute. */
+  readonly #toolNamedAtMs = new Map<string, number>();
 
   constructor(say: (text: string) => void, kept: KeptDecisions) {
     this.#say = say;
@@ -27,12 +33,24 @@ export class LimitNotes {
 
   limited(call: LimitedCall): void {
     this.#kept.keep(call.id);
+    const what = call.reason === 'TOOL_RESTRICTED' ? this.#nameTool(call) : this.#nameLimit(call);
+    if (what !== undefined) this.#say(`flyball: ${call.agent} ${what}; flyball explain ${call.id}\n`);
+  }
+
+  #nameLimit(call: LimitedCall): string | undefined {
     const cause = causeOf(call);
-    if (call.wallMs - (this.#namedAtMs.get(cause) ?? 0) < EVERY_MS) return;
+    if (call.wallMs - (this.#namedAtMs.get(cause) ?? 0) < EVERY_MS) return undefined;
     const what = describe(call, cause);
-    if (what === undefined) return;
-    this.#namedAtMs.set(cause, call.wallMs);
-    this.#say(`flyball: ${call.agent} ${what}; flyball explain ${call.id}\n`);
+    if (what !== undefined) this.#namedAtMs.set(cause, call.wallMs);
+    return what;
+  }
+
+  #nameTool(call: LimitedCall): string | undefined {
+    const named = this.#toolNamedAtMs;
+    for (const [tool, atMs] of named) if (call.wallMs - atMs >= EVERY_MS) named.delete(tool);
+    if (named.has(call.tool) || named.size >= MAX_TOOLS) return undefined;
+    named.set(call.tool, call.wallMs);
+    return `was denied the tool ${toPlainName(call.tool)} by ${causeOf(call)} (${call.reason})`;
   }
 }
 

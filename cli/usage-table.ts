@@ -20,6 +20,8 @@ const WORDS = ['agent', 'upstream', 'model or tool'];
 /** Of the last call that was refused, or would have been. */
 const LAST_WORDS = ['last reason', 'flyball explain'];
 
+const TOTAL_NOTE = 'The total of calls leaves out tools "asked by model"; the other totals include them.\n';
+
 /**
  * The table, with a line of totals when there is more than one row. What Shadow policies would deny, and why the last call was denied,
  * have columns where there is any. Ends with a line break.
@@ -39,5 +41,6 @@ export function renderUsageTable(rows: readonly UsageRow[]): string {
   if (rows.length > 1)
     cells.push(['total', '', '', ...numbersOf(sumUsage(rows)), ...lastWords.map(() => '')]);
   const head = [...WORDS, ...numbers.map(({ title }) => title), ...lastWords];
-  return `${tableLines({ head, words: WORDS.length, lastWords: lastWords.length }, cells).join('\n')}\n`;
+  const note = rows.length > 1 && rows.some(({ fromModel }) => fromModel) ? TOTAL_NOTE : '';
+  return `${tableLines({ head, words: WORDS.length, lastWords: lastWords.length }, cells).join('\n')}\n${note}`;
 }

@@ -530,7 +530,7 @@ function refuseForGood(
   mode: Mode,
 ): Refusal | undefined {
   return (
-    refuseForbidden(chain, cost, mode) ??
+    refuseForbidden(chain, call, cost, mode) ??
     refuseUnmetered(chain, metering, mode, call.model) ??
     (isUnbounded ? refuseUnbounded(chain, mode) : undefined)
   );

@@ -1,5 +1,6 @@
 // Every refusal that a policy can cause, made in one place from what was short or forbidden.
 
+import { type Call, UNREADABLE_ARGS } from './call.ts';
 import type { CallCost, Metering } from './cost.ts';
 import { windowSecondsOf } from './engine/bucket-shape.ts';
 import type { Chain } from './engine/chain.ts';
@@ -71,10 +72,10 @@ export function refuseTooLarge(chain: Chain, shortages: readonly Demand[]): Refu
  * Refusals that no level can change: a restricted tool, or a limit of 0 on a unit that the call costs. For Shadow: what
  * the Shadow rules would refuse.
  */
-export function refuseForbidden(chain: Chain, cost: CallCost, mode: Mode): Refusal | undefined {
+export function refuseForbidden(chain: Chain, call: Call, cost: CallCost, mode: Mode): Refusal | undefined {
   const isShadow = mode === 'Shadow';
   const tools = isShadow ? chain.shadowForbiddenBy : chain.forbiddenBy;
-  if (tools !== undefined) return refuseRestricted(tools);
+  if (tools !== undefined) return refuseRestricted(tools, call);
   for (const at of isShadow ? chain.shadowZeros : chain.zeros) {
     const rule = chain.rules[at];
     if (rule !== undefined && (cost[chain.chargeAt[at] as number] as number) > 0) {
@@ -161,10 +162,14 @@ export function unavailable(reason: Reason, callerHash: number, detail: string):
 }
 
 /** A policy forbids the tool, or this call of it. */
-export function refuseRestricted({ rule, what }: Restriction): Refusal {
+export function refuseRestricted(
+  { rule, what, readsArgs }: Restriction,
+  { args = UNREADABLE_ARGS }: Call,
+): Refusal {
+  const denied = readsArgs && args === UNREADABLE_ARGS ? 'this tool without readable arguments' : what;
   const policy = policyOf(rule);
   return {
-    ...forbidden('TOOL_RESTRICTED', [], `The policy ${policyLabel(policy)} does not allow ${what}.`),
+    ...forbidden('TOOL_RESTRICTED', [], `The policy ${policyLabel(policy)} does not allow ${denied}.`),
     policy,
   };
 }

@@ -17,6 +17,8 @@ export type Restriction = {
   covers(call: Call): boolean;
   /** Left out: all that it covers. */
   readonly condition?: Condition;
+  /** Its condition looks at the arguments. */
+  readonly readsArgs?: boolean;
 };
 
 /** All that one policy forbids. */
@@ -48,6 +50,7 @@ function restrictAction(rule: ToolRule, action: Action): Restriction[] {
     (reader): Restriction => ({
       rule,
       what,
+      readsArgs: true,
       covers: ({ toolNames }) => matchesTool(reader.tools, toolNames),
       condition: ({ args = UNREADABLE_ARGS }) =>
         args === UNREADABLE_ARGS || reader.actionsOf(args).includes(action),
@@ -59,9 +62,11 @@ function restrictAction(rule: ToolRule, action: Action): Restriction[] {
 
 function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall): Restriction {
   const holds = compileWhen(when);
+  const readsArgs = readsAttribute(when, 'args');
   return {
     rule,
-    what: readsAttribute(when, 'args') ? 'this tool with these arguments' : 'this call of the tool',
+    readsArgs,
+    what: readsArgs ? 'this tool with these arguments' : 'this call of the tool',
     covers: (call) => coversTool(tools, rule.agentTools, call),
     // Else has() would allow whatever is sent where it is not read, as in a query.
     condition: (call) => holds(call.args === undefined ? { ...call, args: UNREADABLE_ARGS } : call),

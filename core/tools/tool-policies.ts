@@ -57,7 +57,7 @@ export class ToolPolicies {
   restrictionOf(call: Call): RestrictedTool | undefined {
     const all = this.#unconditional.filter(({ covers }) => covers(call));
     const [first] = all;
-    return first && { refusal: refuseRestricted(first), hides: all.some(({ rule }) => rule.hides) };
+    return first && { refusal: refuseRestricted(first, call), hides: all.some(({ rule }) => rule.hides) };
   }
 
   /** Of all enforced rules for this tool the shortest wait and the longest keeping; undefined without one. */

@@ -1,5 +1,6 @@
 # Nothing is deleted, and at most five mails an hour go out, only to our own domain: inside the agent, over MCP and over HTTP.
 # Written for send_email(to, cc, bcc) where `to` is one address. A call with a list there, or without `to`, is denied.
+# The rate starts again with each `flyball run`, unless you give it `--state DIR`.
 apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
 metadata:

@@ -3,6 +3,7 @@
 
 import type { Refusal } from '../../core/refusal.ts';
 import type { CallContext } from '../call/call-context.ts';
+import type { Denial } from '../call/deny.ts';
 import { malformed, refusal } from '../call/refusals.ts';
 import type { ResponseWriter } from '../http1/request-handler.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
@@ -187,13 +188,15 @@ export class ModelTurn implements ResponseGuard {
     return denial;
   }
 
-  #withhold({ part, names: [tool = ''] }: ToolCall, callsBefore: number, denial: Refusal): Withholding {
-    const notice = this.dialect.wantsJson(this.#request) ? undefined : createNotice(tool, denial);
+  #withhold({ part, names: [tool = ''] }: ToolCall, callsBefore: number, denial: Denial): Withholding {
+    const notice = this.dialect.wantsJson(this.#request)
+      ? undefined
+      : createNotice(tool, denial.refusal, denial.decisionId);
     this.#denied.push({
       part,
       callsBefore,
       notice,
-      result: this.dialect.toResult(part, toErrorText(tool, denial)),
+      result: this.dialect.toResult(part, toErrorText(tool, denial.refusal)),
     });
     return { notice };
   }

@@ -8,6 +8,7 @@ import type { Refusal } from '../../core/refusal.ts';
 import { actualOf } from '../../core/settlement.ts';
 import type { CallUse } from '../call/allowed-call.ts';
 import type { CallContext } from '../call/call-context.ts';
+import type { Denial } from '../call/deny.ts';
 import type { CallRequest } from '../call/pending-call.ts';
 import { PendingCalls } from '../call/pending-calls.ts';
 import type { Messages } from '../http1/request-handler.ts';
@@ -45,7 +46,7 @@ export class ToolDecisions {
   #heldMs = 0;
   #isStopping = false;
   #pending: PendingCalls | undefined;
-  #decided: ((refusal?: Refusal) => void) | undefined;
+  #decided: ((denial?: Denial) => void) | undefined;
 
   constructor(context: CallContext, caller: ModelCaller) {
     this.#context = context;
@@ -56,8 +57,8 @@ export class ToolDecisions {
     return this.#pending?.isHeld === true;
   }
 
-  /** One call at a time. Calls `decided` once, at once or later: without a refusal where it is allowed and counted. */
-  decide(toolCall: ToolCall, decided: (refusal?: Refusal) => void): void {
+  /** One call at a time. Calls `decided` once, at once or later: without a denial where it is allowed and counted. */
+  decide(toolCall: ToolCall, decided: (denial?: Denial) => void): void {
     const { clock } = this.#context;
     const { inner = [] } = toolCall;
     const startMs = clock.nowMs();
@@ -68,7 +69,11 @@ export class ToolDecisions {
     this.#pending = new PendingCalls(this.#context, requests, (result) => {
       this.#heldMs += clock.nowMs() - startMs;
       if (result.kind === 'allowed') for (const allowed of result.allowed) allowed.settle(HANDED_OVER);
-      decided(result.kind === 'denied' ? withHint(result.denial.refusal, toolCall) : undefined);
+      decided(
+        result.kind === 'denied'
+          ? { ...result.denial, refusal: withHint(result.denial.refusal, toolCall) }
+          : undefined,
+      );
     });
     this.#pending.start();
   }
@@ -100,7 +105,8 @@ export class ToolDecisions {
   /** Denies the call that is held, and holds no later one. */
   stop(refusal: Refusal): void {
     this.#isStopping = true;
-    if (this.#pending?.stop(refusal) !== undefined) this.#decided?.(refusal);
+    const denial = this.#pending?.stop(refusal);
+    if (denial !== undefined) this.#decided?.(denial);
   }
 
   /** The caller has gone. */

@@ -34,6 +34,7 @@ export type LimitedCall = {
   readonly id: string;
   readonly wallMs: number;
   readonly agent: string;
+  readonly tool: string;
   readonly outcome: DecisionOutcome;
   /** Undefined for one that was allowed. */
   readonly reason: Reason | undefined;
@@ -153,7 +154,8 @@ function recordDecision(records: Records, decided: DecidedCall, { wallMs, tighte
   if (outcome === 'allow') return;
   const { id } = decided;
   const { waitMs = 0, reason } = decided.refusal ?? {};
-  records.limited({ id, wallMs, agent: call.agent, outcome, reason, binding, waitMs, heldMs: waited.heldMs });
+  const { agent, tool } = call;
+  records.limited({ id, wallMs, agent, tool, outcome, reason, binding, waitMs, heldMs: waited.heldMs });
 }
 
 function recordAbandoned(records: Records, abandoned: AbandonedCall, wallMs: number): void {

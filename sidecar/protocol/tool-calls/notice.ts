@@ -11,12 +11,13 @@ export type Notice = { readonly id: string; readonly text: string };
 /** Stands in every request that has a notice, or refers to one. */
 export const NOTICE_MARKER = 'flyball';
 
-const NOTICE = /\n{0,2}\[The tool [^[\]]{1,2000}\(flyball ([0-9a-f]{24})\)\]\n{0,2}/g;
+const NOTICE = /\n{0,2}\[The tool [^[\]]{1,2000}\(flyball ([0-9a-f]{24})(?:, decision \w{26})?\)\]\n{0,2}/g;
 
-export function createNotice(tool: string, refusal: Refusal): Notice {
+/** `decisionId` is for `flyball explain`. It can be guessed, so it restores nothing. */
+export function createNotice(tool: string, refusal: Refusal, decisionId: string): Notice {
   const id = randomBytes(12).toString('hex');
   const cause = toCause(refusal).replaceAll(/[[\]]/g, '');
-  return { id, text: `\n\n[${notRun(tool)} ${cause} (${NOTICE_MARKER} ${id})]\n\n` };
+  return { id, text: `\n\n[${notRun(tool)} ${cause} (${NOTICE_MARKER} ${id}, decision ${decisionId})]\n\n` };
 }
 
 /** What the model reads as the result of the call. */

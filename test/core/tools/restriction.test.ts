@@ -33,6 +33,19 @@ describe('restrictedCalls', () => {
     );
   });
 
+  it.each([
+    ['refund', undefined, true],
+    ['Bash', UNREADABLE_ARGS, true],
+    ['refund', { n: 101 }, false],
+    ['delete_file', undefined, false],
+  ])('says where unreadable arguments are the cause: %s %j', (tool, args, isSaid) => {
+    const decider = deciderOf({ ...LARGE, restrictedActions: ['DeleteFiles'] });
+    const decision = decider.decide(requestOf({ ...arriving(tool), args }), 0);
+    expect(decision.kind === 'refuse' && decision.refusal.detail.includes('without readable arguments')).toBe(
+      isSaid,
+    );
+  });
+
   it('only says in Shadow what it would deny', () => {
     const decision = deciderOf({ ...LARGE, mode: 'Shadow' }).decide(
       requestOf(fromModel('refund', { n: 101 })),

@@ -46,6 +46,8 @@ describe.each(FORMS)('$name', (form) => {
     const governed = await start({ policies, provider: { script: deleteThenSay() } });
     const answer = await ask(governed, form);
     expect(answer).toContain(NOTICE);
+    const [, id = ''] = /, decision (\w+)\)]/.exec(answer) ?? [];
+    expect(governed.sidecar.decision(id)?.decision).toMatchObject({ tool: 'delete_file', outcome: 'deny' });
     expect(answer).toMatch(/Grü.*flyball.*Done/s);
     expect(answer).not.toContain('§');
     expect(lastEntries(governed).slice(-2)).toMatchObject([

@@ -21,13 +21,21 @@ describe('a tool call in the answer of a model', () => {
     expect(line).not.toContain('secret');
   });
 
+  it('is not explained as a forbidden tool, since its arguments may be the cause', () => {
+    expect(
+      describeDecision({ decision: { ...decision, policy: 'default/mail' }, settle: undefined }),
+    ).toContain('policy default/mail does not allow this call');
+  });
+
   it('is no use from which limits are suggested', async () => {
     expect((await observeLog(Readable.from([decision]))).profiles.size).toBe(0);
   });
 
-  it('has a row in the summary, and is not in its total of calls', () => {
+  it('has a row in the summary, and is not in its total of calls, as a note says', () => {
     const totals = new UsageTotals();
     for (const each of [CALL, call, call]) totals.decided(each, undefined, 0);
-    expect(renderUsageTable(totals.rows())).toMatch(/Bash \(asked by model\) +2 .*\ntotal +1 /s);
+    expect(renderUsageTable(totals.rows())).toMatch(
+      /Bash \(asked by model\) +2 .*\ntotal +1 .*total of calls leaves out/s,
+    );
   });
 });

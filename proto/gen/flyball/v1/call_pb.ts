@@ -121,8 +121,9 @@ export type Call = Message<"flyball.v1.Call"> & {
 
   /**
    * Arguments of a tool call, for policies that look at them: `when: 'call.args.amount > 100.0'`. Matched, never recorded. A
-   * limit whose expression reads an argument that is not there applies. At most 512 values, in a message of at most 16 KiB:
-   * leave out what no policy looks at.
+   * limit whose expression reads an argument that is not there applies. At most 512 values, in a message of at most 16 KiB.
+   * Send them unchanged: a call that a model asked for counts twice if it comes with only some of them. Without any it counts
+   * once, but a restriction on arguments denies it.
    *
    * @generated from field: google.protobuf.Struct args = 13;
    */

@@ -1,0 +1,35 @@
+import { expect, it } from 'vitest';
+import { KeptDecisions } from '../../cli/kept-decisions.ts';
+import { LimitNotes } from '../../cli/limit-notes.ts';
+
+const DENIED = {
+  id: 'ID',
+  agent: 'node',
+  outcome: 'deny',
+  reason: 'TOOL_RESTRICTED',
+  binding: { policy: { namespace: 'default', name: 'mail', revision: 1 } },
+  waitMs: 0,
+  heldMs: 0,
+} as const;
+
+/** The lines for the tools that are denied in each minute. */
+function linesOf(...minutes: readonly string[][]): string[] {
+  const lines: string[] = [];
+  const notes = new LimitNotes((line) => lines.push(line), new KeptDecisions(undefined, () => undefined));
+  for (const [minute, tools] of minutes.entries())
+    for (const tool of tools) notes.limited({ ...DENIED, tool, wallMs: (minute + 1) * 60_000 });
+  return lines;
+}
+
+it('each restricted tool is named once a minute', () => {
+  expect(linesOf(['a', 'b', 'a'], ['a'])).toEqual(
+    ['a', 'b', 'a'].map(
+      (tool) => `flyball: node was denied the tool ${tool} by mail (TOOL_RESTRICTED); flyball explain ID\n`,
+    ),
+  );
+});
+
+it('ever new names of tools do not flood the terminal', () => {
+  const tools = Array.from({ length: 100 }, (_, n) => `delete_${n}`);
+  expect(linesOf(tools, ['later'])).toHaveLength(11);
+});
