@@ -15,6 +15,8 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   p50_c1_vs_undici: { kind: 'at most', value: 1.15 },
   calls_per_second_c32_vs_undici: { kind: 'at least', value: 0.8 },
   cpu_per_stream_vs_undici: { kind: 'at most', value: 1.3 },
+  cpu_call_paced_vs_no_tool_rule: { kind: 'at most', value: 1.1 },
+  cpu_call_unpaced_vs_no_tool_rule: { kind: 'at most', value: 1.1 },
   mcp_cpu_per_call_vs_undici: { kind: 'at most', value: 1.25 },
   mcp_p50_c1_vs_undici: { kind: 'at most', value: 1.25 },
   grpc_check_per_second_vs_echo: { kind: 'at least', value: 0.85 },
