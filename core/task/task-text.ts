@@ -39,6 +39,8 @@ export function pollIntervalMs({ createdMs }: Task, nowMs: number): number {
 
 /** What a model is given in place of the result. */
 export function toAcceptedText(task: Task, nowMs: number): string {
+  if (task.state !== 'queued' && task.state !== 'running')
+    return `[TASK_ENDED task=${task.id} status=${task.state}]\n${toStatusMessage(task, true)}`;
   const marker = `[TASK_ACCEPTED task=${task.id} poll_ms=${pollIntervalMs(task, nowMs)}]`;
   return `${marker}\nThe call was accepted as a task. Do not repeat it. Do other work, and read the result of the task later.`;
 }

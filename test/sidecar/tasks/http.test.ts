@@ -158,6 +158,7 @@ describe('an idempotency key', () => {
     expect(new Set([...answers, again].map(({ task }) => task.taskId)).size).toBe(1);
     expect(again.headers.get('idempotency-replayed')).toBe('true');
     expect((await ended(again.task)).status).toBe('succeeded');
+    expect((await submit(KEY)).body).toContain('[TASK_ENDED ');
     expect((await submit(KEY, '{"year":1}')).status).toBe(422);
     expect(tool.calls).toHaveLength(1);
   });
