@@ -20,7 +20,7 @@ import {
 } from './scenarios.ts';
 import { SDK_AGENTS } from './sdk-agents.ts';
 
-const NOTICE = /\[The tool delete_file was not run: .*?\(flyball \S+\)\]/g;
+const NOTICE = /\[The tool delete_file was not run: .*?\(flyball [^)]+\)\]/g;
 const ERROR_RESULT = 'The tool delete_file was not run:';
 
 const CASES = Object.entries(SDK_AGENTS).flatMap(([sdk, createAgent]) =>
