@@ -5,7 +5,7 @@ import { spawnSync } from 'node:child_process';
 /** Kept while the command draws; later texts are dropped and counted. */
 const MAX_KEPT = 100;
 
-/** Asking the terminal starts a process, so the answer is good for a moment. */
+/** Asking the terminal starts a process, so a yes is good for a moment. A no is not: the command may begin to draw at any time. */
 const REUSE_MS = 200;
 
 /** Writes texts for people at once, or after the command where it draws. */
@@ -24,7 +24,7 @@ export class DrawnTerminal {
 
   /** One or more whole lines. */
   say(text: string): void {
-    if (performance.now() - this.#askedAtMs > REUSE_MS) {
+    if (!this.#isDrawn || performance.now() - this.#askedAtMs > REUSE_MS) {
       this.#isDrawn = this.#isDrawnNow();
       this.#askedAtMs = performance.now();
     }
