@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Labels } from '../../core/policy/selector.ts';
 import { injectSidecar } from '../../operator/inject/injection.ts';
 import type { Pod } from '../../operator/inject/pod.ts';
+import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
 import { ApiClient } from '../../operator/kube/api-client.ts';
 import { Certificates } from '../../operator/kube/certificates.ts';
 import { EtcdCertificates } from '../../operator/kube/etcd-certificates.ts';
@@ -108,8 +109,26 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('a namespace that enforces', () 
   });
 
   const other = { securityContext: { runAsUser: UID } };
+  const values: Record<string, string> = {
+    inject: 'true',
+    agent: 'coder',
+    upstreams: 'mail=http://mail.tools:9000',
+    taskWebhooks: 'http://agent.agents:8080/hooks',
+    cpuLimit: '1',
+  };
+  // An annotation that has no value here is not valid, so that none is forgotten.
+  const annotations = Object.fromEntries(
+    Object.entries(POD_KEYS).flatMap(([name, { key, kind }]) =>
+      kind === 'annotation' ? [[key, values[name] ?? '']] : [],
+    ),
+  );
   it.each<[string, Pod, string | undefined]>([
     ['a pod as it is injected', injected(podOf()), undefined],
+    [
+      'a pod with every annotation',
+      injected({ ...podOf(), metadata: { name: 'agent', annotations } }),
+      undefined,
+    ],
     [
       'a sidecar of another version',
       injected(podOf(), { image: 'flyball.dev/flyball@sha256:12' }),
