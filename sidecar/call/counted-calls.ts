@@ -1,6 +1,6 @@
 // Tool calls that were counted in the answer of a model. When one arrives over MCP, HTTP or gRPC, it is not counted again.
 
-import { type Call, UNREADABLE_ARGS } from '../../core/call.ts';
+import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../core/call.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { digestArguments } from './argument-digest.ts';
@@ -20,8 +20,9 @@ type CountedCall = {
   /** Of the tool, in lower case. */
   readonly name: string;
   readonly digest: string;
-  /** Ids of the rules that have counted it. */
-  readonly rules: readonly string[];
+  /** That have counted it, and for whom. */
+  readonly rules: readonly LimitRule[];
+  readonly caller: Pick<Call, 'user' | 'userVerified' | 'session'>;
   readonly untilMs: number;
 };
 
@@ -44,7 +45,7 @@ export class CountedCalls {
     if (call.isFromModel !== true || call.args === undefined || call.args === UNREADABLE_ARGS)
       return undefined;
     // The bucket of the tool's own upstream has not been charged.
-    const rules = charged.filter(({ per }) => !per.includes('upstream')).map(({ id }) => id);
+    const rules = charged.filter(({ per }) => !per.includes('upstream'));
     if (rules.length === 0) return undefined;
     const name = (call.toolNames[0] ?? call.tool).toLowerCase();
     const counted = {
@@ -52,23 +53,25 @@ export class CountedCalls {
       name,
       digest: digestArguments(call.args),
       rules,
+      caller: { user: call.user, userVerified: call.userVerified, session: call.session },
       untilMs: this.#clock.nowMs() + MATCH_MS,
     };
     this.#add(counted);
     return () => this.#remove(counted);
   }
 
-  /** The rules that have counted a call that arrives. No other call gets this match, unless it is undone. */
+  /** Ids of the rules that have counted a call that arrives. No other call gets this match, unless it is undone. */
   take(call: Call): { readonly rules: readonly string[]; readonly undo: Undo } | undefined {
     const counted = this.#find(call);
     if (counted === undefined) return undefined;
     this.#remove(counted);
-    return { rules: counted.rules, undo: () => this.#add(counted) };
+    return { rules: rulesThatCounted(counted, call), undo: () => this.#add(counted) };
   }
 
   /** The rules that `take` would give. */
   peek(call: Call): readonly string[] | undefined {
-    return this.#find(call)?.rules;
+    const counted = this.#find(call);
+    return counted && rulesThatCounted(counted, call);
   }
 
   /** Forgets what has not arrived in time. */
@@ -108,6 +111,18 @@ export class CountedCalls {
     named?.delete(counted);
     if (named?.size === 0) this.#byKey.delete(counted.key);
   }
+}
+
+/** A call that names another user or session than its model call did has not been counted for that one. */
+function rulesThatCounted({ rules, caller }: CountedCall, call: Call): string[] {
+  const isOtherUser =
+    call.user !== UNKNOWN && (call.user !== caller.user || call.userVerified !== caller.userVerified);
+  const isOtherSession = call.session !== call.pod && call.session !== caller.session;
+  return rules
+    .filter(
+      ({ per }) => !(isOtherUser && per.includes('user')) && !(isOtherSession && per.includes('session')),
+    )
+    .map(({ id }) => id);
 }
 
 function keyOf({ agent }: Call, name: string): string {

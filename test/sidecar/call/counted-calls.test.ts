@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { type Call, UNREADABLE_ARGS } from '../../../core/call.ts';
+import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call.ts';
 import { UNSENT } from '../../../core/settlement.ts';
 import type { AllowedCall } from '../../../sidecar/call/allowed-call.ts';
 import { digestArguments } from '../../../sidecar/call/argument-digest.ts';
@@ -19,7 +19,7 @@ const ONE = {
   rates: [{ limit: 1, window: '744h' }],
 };
 const ALONE = { name: 'alone', unit: 'Concurrency', max: 1 };
-const ASKED = fromModel('mcp__mail__Send', { to: 'a', body: { x: 1, y: [2] } });
+const ASKED = { ...fromModel('mcp__mail__Send', { to: 'a', body: { x: 1, y: [2] } }), user: 'bob' };
 const SAME = arriving('send', { body: { y: [2], x: 1 }, to: 'a' });
 
 /** A governor with these limits that has allowed ASKED. */
@@ -130,6 +130,25 @@ describe('a call that was counted in the answer of a model', () => {
   it('counts in the bucket of its own upstream', () => {
     const { allows } = afterAsking([{ ...ONE, per: ['upstream'] }]);
     expect([SAME, SAME].map(allows)).toEqual([true, false]);
+  });
+
+  it.each<[string, Partial<Call>]>([
+    ['user', { user: 'alice' }],
+    ['user', { user: 'bob', userVerified: true }],
+    ['session', { session: 'other' }],
+  ])('counts for another %s that it names when it arrives: %o', (part, caller) => {
+    const { allows } = afterAsking([{ ...ONE, per: [part] }]);
+    const named = { ...SAME, ...caller };
+    expect([named, named].map(allows)).toEqual([true, false]);
+  });
+
+  it.each<[string, Partial<Call>]>([
+    ['user', { user: UNKNOWN }],
+    ['session', { session: SAME.pod }],
+  ])('does not count again where it names no %s when it arrives', (part, caller) => {
+    const { allows } = afterAsking([{ ...ONE, per: [part] }]);
+    const nameless = { ...SAME, ...caller };
+    expect([nameless, nameless, nameless].map(allows)).toEqual([true, true, false]);
   });
 
   it.each([
