@@ -44,15 +44,26 @@ export function renderSettingsReference(table: SettingsTable): string {
     const form = code(row.parser.form) + (row.parser.secret ? ' (secret)' : '');
     return `| ${code(name)} | ${code(row.flag)} | ${code(row.env)} | ${form} | ${written} | ${cell(row.doc)} |`;
   });
-  const hints = new Map(Object.values(table).map((row) => [row.parser.form, row.parser.hint]));
   return [
     '| setting | flag | variable | form | default | what it does |',
     '|---|---|---|---|---|---|',
     ...rows,
     '',
-    ...[...hints].sort().map(([form, hint]) => `- ${code(form)}: ${hint}`),
+    ...hintLines(table),
     '',
   ].join('\n');
+}
+
+/** A line for each form, or for each of its settings where they take it differently. */
+function hintLines(table: SettingsTable): string[] {
+  const rows = Object.entries(table);
+  const lines = rows.map(([name, { parser }]) => {
+    const isAlike = rows.every(
+      ([, other]) => other.parser.form !== parser.form || other.parser.hint === parser.hint,
+    );
+    return `- ${code(parser.form)}${isAlike ? '' : ` of ${code(name)}`}: ${parser.hint}`;
+  });
+  return [...new Set(lines)].sort();
 }
 
 function code(text: string | undefined): string {

@@ -119,6 +119,16 @@ describe('what a person reads of settings', () => {
     expect(renderSettingsHelp(table)).toBe('  --once  Print once.');
   });
 
+  it('explains a form for each setting where they take it differently', () => {
+    const row = (flag: string, hint: string) => ({
+      flag,
+      parser: { ...boolean(), form: 'X', hint },
+      doc: '',
+    });
+    const page = renderSettingsReference({ a: row('--a', 'this'), b: row('--b', 'that') });
+    expect(page).toContain('- `X` of `a`: this\n- `X` of `b`: that');
+  });
+
   it('is a reference with every row, without the default of a secret', () => {
     const page = renderSettingsReference(TABLE);
     expect(page).toContain('| `port` | `--port` | `FLYBALL_PORT` | `PORT` | `15580` | Port for calls. |');
