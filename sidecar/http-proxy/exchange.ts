@@ -118,6 +118,8 @@ export class Exchange implements OpenCall {
   }
 
   #readTool(pathNames: readonly string[], isUnreadable: boolean): void {
+    if (isUnreadable && this.#context.governor.seesModelTools)
+      this.#context.warnOfUnreadModel(this.#request.upstream);
     this.#request.readTool(pathNames, ({ calls, body, refusal, answer }) => {
       if (this.#ended === undefined) return;
       if (refusal !== undefined) this.#deny(refusal);
@@ -160,9 +162,9 @@ export class Exchange implements OpenCall {
       toCaller: () => this.#request.toModelCaller(facts),
       ask: (body) => this.#decideChanged(body, endpoint),
       fail: (refusal) => {
-        const denial = deny(this.#context, { call: this.#request.identify(NO_CONTENT), refusal });
-        if (response.hasBegun) response.destroy();
-        else sendAnswer(response, this.#toAnswer(denial));
+        const answer = this.#forwarding?.reject(refusal);
+        if (answer === undefined || response.hasBegun) response.destroy();
+        else sendAnswer(response, answer);
       },
     });
   }

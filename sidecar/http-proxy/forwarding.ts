@@ -60,6 +60,8 @@ export class Forwarding implements ResponseHandler {
   #status = 0;
   #informational = 0;
   #isSettled = false;
+  /** Why its answer was not passed on. */
+  #rejection: Failure | undefined;
   /** Waits for it to be settled. */
   #ended: (() => void) | undefined;
   /** What we asked for stands in the answer: that is not as long as the upstream says. */
@@ -108,6 +110,14 @@ export class Forwarding implements ResponseHandler {
     this.#transfer?.abort();
     this.#reader?.end();
     this.#settle(outcome);
+  }
+
+  /** Its answer cannot be passed on, which is recorded with its end. Returns what its caller gets instead. */
+  reject(refusal: Refusal): Answer {
+    const { decisionId, toAnswer } = this.#forwarded;
+    const answer = toAnswer({ refusal, decisionId });
+    this.#rejection = { reason: refusal.reason, status: answer.status };
+    return answer;
   }
 
   onSent(): void {
@@ -223,7 +233,7 @@ export class Forwarding implements ResponseHandler {
       // Who leaves behind the last word has had a whole answer. Who runs the server itself leaves to say so.
       const isOver = this.#reader?.ending === 'whole' || this.#forwarded.upstream.isStdio;
       const isWhole = outcome === 'client-abort' && isOver;
-      this.#settleCalls(isWhole ? 'complete' : outcome, failure);
+      this.#settleCalls(isWhole ? 'complete' : outcome, failure ?? this.#rejection);
       this.#isSettled = true;
       this.#ended?.();
     });

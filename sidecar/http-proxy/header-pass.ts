@@ -62,7 +62,7 @@ export type RequestHeaders = {
   /** The first header that came twice although it must be single; undefined = none. */
   readonly repeated: { readonly name: string; readonly role: 'identity' | 'reading' } | undefined;
   /** Position of accept-encoding's value in `forwarded`; -1 when absent. */
-  readonly acceptEncodingAt: number;
+  acceptEncodingAt: number;
 };
 
 /**

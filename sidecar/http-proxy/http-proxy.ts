@@ -48,11 +48,13 @@ export type ProxyContext = CallContext & {
   readonly redirects: Redirects;
   /** Upstreams that refuse to be asked for the usage of a stream. */
   readonly usageRefusers: WeakSet<Upstream>;
+  /** A tool server gets what looks like a model call, while a rule needs the answers of models. */
+  warnOfUnreadModel(upstream: Upstream): void;
 };
 
 export type HttpProxyOptions = Omit<
   ProxyContext,
-  'refusedCallers' | 'jobs' | 'headerRoles' | 'redirects' | 'usageRefusers'
+  'refusedCallers' | 'jobs' | 'headerRoles' | 'redirects' | 'usageRefusers' | 'warnOfUnreadModel'
 > & {
   readonly log: Pick<Log, 'warn'>;
   readonly providers: readonly Provider[];
@@ -82,6 +84,7 @@ export class HttpProxy {
   readonly #taskRouter: TaskRouter;
   readonly #open = new OpenCalls<Exchange>();
   readonly #toppingUp: NodeJS.Timeout;
+  readonly #unreadModels = new Set<Upstream>();
   #onIdle: (() => void) | undefined;
 
   constructor(options: HttpProxyOptions) {
@@ -92,6 +95,7 @@ export class HttpProxy {
       jobs: new BackgroundJobs(options.clock),
       redirects: new Redirects(options.log),
       usageRefusers: new WeakSet(),
+      warnOfUnreadModel: (upstream) => this.#warnOfUnreadModel(upstream),
       headerRoles: createHeaderRoles([...options.providers, OTHER_SERVICE]),
     };
     this.#taskRouter = new TaskRouter(options);
@@ -222,6 +226,12 @@ export class HttpProxy {
     return exchange;
   }
 
+  #warnOfUnreadModel(upstream: Upstream): void {
+    if (this.#unreadModels.has(upstream)) return;
+    this.#unreadModels.add(upstream);
+    this.#options.log.warn(UNREAD_MODEL, { upstream: upstream.name });
+  }
+
   #ended(exchange: Exchange): void {
     this.#open.remove(exchange);
     if (this.#open.size === 0) this.#onIdle?.();
@@ -245,6 +255,9 @@ const NO_HEADERS: ReadonlyMap<string, string> = new Map();
 const NO_TARGET = { upstream: UNKNOWN, service: OTHER_SERVICE, method: '', path: '' };
 
 const UNKNOWN_UPSTREAM = 'There is no upstream of this name; add it with --upstream NAME=URL.';
+
+const UNREAD_MODEL =
+  'rules on tools do not hold for the answers of this upstream: if it serves models, name it openai, anthropic or gemini';
 
 const FAULTS: Readonly<Record<RequestFault, string>> = {
   malformed: 'The request is not well-formed HTTP/1.1.',

@@ -49,12 +49,9 @@ export function toMcpTarget(
 }
 
 /** Changes the headers so that the answer can be edited. */
-export function askUncompressed({
-  forwarded,
-  acceptEncodingAt,
-}: Pick<RequestHeaders, 'forwarded' | 'acceptEncodingAt'>): void {
-  if (acceptEncodingAt >= 0) forwarded[acceptEncodingAt] = 'identity';
-  else forwarded.push('accept-encoding', 'identity');
+export function askUncompressed(headers: Pick<RequestHeaders, 'forwarded' | 'acceptEncodingAt'>): void {
+  if (headers.acceptEncodingAt < 0) headers.acceptEncodingAt = headers.forwarded.push('accept-encoding');
+  headers.forwarded[headers.acceptEncodingAt] = 'identity';
 }
 
 /** A request that asks for usage in its stream. That must come back readable: the extra event is taken out on the way. */
