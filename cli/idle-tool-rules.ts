@@ -26,5 +26,10 @@ export async function describeIdleToolRules(settings: SidecarSettings): Promise<
 
 function hasToolServers({ upstreams, grpcPort, grpcSocket }: SidecarSettings): boolean {
   if (grpcPort !== undefined || grpcSocket !== undefined) return true;
+  return namesToolServer(upstreams);
+}
+
+/** Is one of these upstreams no provider of models? */
+export function namesToolServer(upstreams: SidecarSettings['upstreams']): boolean {
   return [...(upstreams?.keys() ?? [])].some((upstream) => PROVIDERS.every(({ name }) => name !== upstream));
 }

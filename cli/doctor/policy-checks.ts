@@ -5,8 +5,9 @@ import { listOf, mapOf } from '../../core/policy/finding.ts';
 import { warnAboutPartitions } from '../../core/policy/partition-warnings.ts';
 import { type Labels, type Selector, toSelectorText } from '../../core/policy/selector.ts';
 import { fieldsForToolServers, TOOLS_PAGE, warnAboutTools } from '../../core/policy/tool-warnings.ts';
-import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
+import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';
 import type { Resource } from '../../operator/kube/api-client.ts';
+import { namesToolServer } from '../idle-tool-rules.ts';
 import type { Check, Finding, Snapshot } from './check.ts';
 import { type SelectingPolicy, selectingPolicies } from './policy-pods.ts';
 import { whereOf, wordsOf } from './policy-words.ts';
@@ -90,11 +91,11 @@ export const POLICY_CHECKS: readonly Check[] = [refused, idle, partitioned, unco
 function findWithoutToolServers({ resource, policy, pods }: SelectingPolicy, cluster: Snapshot): Finding[] {
   const { key } = POD_KEYS.upstreams;
   const selected = new Set(pods.map(({ namespace, name }) => `${namespace}/${name}`));
-  const hasUpstreams = cluster.pods.some(
-    ({ metadata: { namespace, name, annotations } }) =>
-      annotations?.[key] !== undefined && selected.has(`${namespace}/${name}`),
-  );
-  if (pods.length === 0 || hasUpstreams) return [];
+  const hasToolServers = cluster.pods.some(({ metadata: { namespace, name, annotations } }) => {
+    const read = readPodKey(POD_KEYS.upstreams, annotations ?? {});
+    return read?.kind === 'valid' && namesToolServer(read.value) && selected.has(`${namespace}/${name}`);
+  });
+  if (pods.length === 0 || hasToolServers) return [];
   return fieldsForToolServers(policy).map((field) => ({
     where: whereOf(resource),
     problem: `${field} applies to nothing here, unless its agents use gRPC or flyball mcp: none of its pods has a tool server`,

@@ -116,6 +116,11 @@ it('calls that a Shadow policy would deny have a column, and no line', async () 
 describe('a rule that only tool servers are under', () => {
   it.each([
     ['is said to apply to nothing without one', [], true],
+    [
+      'is said to apply to nothing beside a provider alone',
+      ['--upstream', 'openai=http://127.0.0.1:1/v1'],
+      true,
+    ],
     ['is not said to apply to nothing beside one', ['--upstream', 'mail=http://127.0.0.1:1'], false],
   ])('%s', async (_name, settings, isSaid) => {
     const { err } = await flyball(runWords(folder.pathOf('tools.yaml'), settings, nodeCommand('')), { env });

@@ -243,6 +243,23 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<Snapshot>, sa
     policies(policyOf('review', { selector: SELECTOR, longRunning: [{ tools: ['report'] }] })),
     /spec\.longRunning applies to nothing here.*flyball\.dev\/upstreams/,
   ],
+  [
+    'tools-not-covered',
+    {
+      ...policies(policyOf('review', { selector: SELECTOR, longRunning: [{ tools: ['report'] }] })),
+      pods: [
+        ...[OPERATOR, ETCD],
+        {
+          ...AGENT,
+          metadata: {
+            ...AGENT.metadata,
+            annotations: { 'flyball.dev/upstreams': 'openai=http://llm:80/v1' },
+          },
+        },
+      ],
+    },
+    /spec\.longRunning applies to nothing here/,
+  ],
 ];
 
 function lines(cluster: Snapshot): string[] {
