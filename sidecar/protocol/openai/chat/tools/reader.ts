@@ -16,8 +16,8 @@ import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/
 /** The type that we give to a `function_call`, the form before `tool_calls`. */
 export const LEGACY = 'function_call';
 
-/** Some servers repeat these in each delta. */
-const REPEATED: ReadonlySet<string> = new Set(['role', 'id', 'type', 'name']);
+/** They come whole. Some servers repeat them in each delta, or give each another id. */
+const SAID_ONCE: ReadonlySet<string> = new Set(['role', 'id', 'type']);
 
 const WHOLE: ReadonlySet<unknown> = new Set(['tool_calls', 'function_call', 'stop']);
 
@@ -32,6 +32,8 @@ export class ChatReader implements ToolCallReader {
   #id = '';
   #hasChoices = false;
   #finishReason: unknown;
+  /** Some servers give a finish_reason before the arguments are whole. Then only the end of the answer tells. */
+  #finishesEarly = false;
 
   get isInCall(): boolean {
     return this.#open.length > 0;
@@ -53,14 +55,22 @@ export class ChatReader implements ToolCallReader {
       this.#add(choice, mapOf(isWhole ? message : delta), !isWhole);
       if (!finish_reason) continue;
       this.#finishReason = finish_reason;
-      calls.push(...this.#open.filter((call) => call.choice === choice).map(toCall));
-      this.#open = this.#open.filter((call) => call.choice !== choice);
+      calls.push(...this.#finish(choice));
     }
     return calls;
   }
 
   end(): ToolCall[] {
     return this.#open.splice(0).map(toCall);
+  }
+
+  #finish(choice: number): ToolCall[] {
+    if (this.#finishesEarly) return [];
+    const calls = this.#open.filter((call) => call.choice === choice).map(toCall);
+    this.#finishesEarly = calls.some(mayGoOn);
+    if (this.#finishesEarly) return [];
+    this.#open = this.#open.filter((call) => call.choice !== choice);
+    return calls;
   }
 
   #add(choice: number, delta: Json, isStream: boolean): void {
@@ -71,7 +81,8 @@ export class ChatReader implements ToolCallReader {
   }
 
   #addToCall(choice: number, key: unknown, delta: Json): void {
-    let call = this.#open.findLast((open) => open.choice === choice && open.key === key);
+    let call = this.#openCallOf(choice, key, delta);
+    if (call === undefined && isBlank(delta)) return;
     if (call === undefined || beginsAnother(call.part, delta)) {
       call = { choice, key, part: {} };
       this.#open.push(call);
@@ -79,6 +90,23 @@ export class ChatReader implements ToolCallReader {
     }
     merge(call.part, delta, NOT_OF_CALL);
   }
+
+  /** A delta without an index goes on with the call that has its id, else with the last. */
+  #openCallOf(choice: number, key: unknown, { id }: Json): OpenCall | undefined {
+    if (key !== undefined && key !== null)
+      return this.#open.findLast((open) => open.choice === choice && open.key === key);
+    const own = this.#open.filter((open) => open.choice === choice);
+    return own.findLast(({ part }) => id && part.id === id) ?? own.at(-1);
+  }
+}
+
+/** Some servers write all fields of a call into each delta, also where there is none. */
+function isBlank({ id, function: given, custom }: Json): boolean {
+  return !id && !Object.values({ ...mapOf(given), ...mapOf(custom) }).some(Boolean);
+}
+
+function mayGoOn({ part, args }: ToolCall): boolean {
+  return isMap(part.function) && (args === undefined || !part.function.arguments);
 }
 
 /** Some servers put an empty delta beside the message of a plain answer, and the message so far beside a delta. */
@@ -100,7 +128,7 @@ function beginsAnother(call: Json, delta: Json): boolean {
   const [known, given] = [mapOf(call.function), mapOf(delta.function)];
   if (!given.name || !known.name) return false;
   if (delta.id && call.id && delta.id !== call.id) return true;
-  if (delta.index === undefined && delta.type !== LEGACY && given.name !== known.name) return true;
+  if (typeof delta.index !== 'number' && delta.type !== LEGACY && given.name !== known.name) return true;
   const beginsArguments = isMap(given.arguments) || textOf(given.arguments).trimStart().startsWith('{');
   return beginsArguments && Boolean(known.arguments) && toArguments(known.arguments) !== undefined;
 }
@@ -112,8 +140,10 @@ function merge(whole: Record<string, unknown>, delta: Json, except: readonly str
 }
 
 function joined(field: string, known: unknown, added: unknown): unknown {
-  if (typeof added === 'string')
-    return REPEATED.has(field) && known === added ? known : textOf(known) + added;
+  if (typeof added === 'string') {
+    const isRepeated = SAID_ONCE.has(field) ? Boolean(known) : field === 'name' && known === added;
+    return isRepeated ? known : textOf(known) + added;
+  }
   if (Array.isArray(added)) return appended(Array.isArray(known) ? known : [], added);
   if (!isMap(added) || !isMap(known)) return added ?? known;
   const whole = { ...known };

@@ -69,13 +69,12 @@ export function toCall(part: Json, index: number): ToolCall {
   if (program.length > MAX_PROGRAM_LENGTH)
     throw new UnreadableAnswer(`a program has more than ${MAX_PROGRAM_LENGTH} characters`);
   const inner = callsOfProgram(program).map(({ name, args }) => ({ names: namesOfTool(name), args }));
-  return {
-    part,
-    index,
-    inner,
-    names: namesOf(part),
-    args: toArguments(CALL_ITEMS.get(part.type)?.argumentsOf(part)),
-  };
+  return { part, index, inner, names: namesOf(part), args: argumentsOf(part) };
+}
+
+/** See `ToolCall.args`. An item that is no call has none. */
+export function argumentsOf(item: Json): ToolCall['args'] {
+  return toArguments(CALL_ITEMS.get(item.type)?.argumentsOf(item));
 }
 
 /** Of a tool or its call. Codex puts the tools of an MCP server into a namespace `mcp__SERVER`. */

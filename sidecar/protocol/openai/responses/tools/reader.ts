@@ -5,15 +5,11 @@ import { type Json, mapOf, mapsOf, numberOf, textOf } from '../../../tool-calls/
 import { namesOfProviderTool, type ProviderCalls } from '../../../tool-calls/provider-calls.ts';
 import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
 import { isCall, isHosted, toCall } from './call-items.ts';
+import { keyOf, repeatedItems } from './same-items.ts';
 
 /** Whether a response may have more to come. */
-export function isRunning({ status }: Json): boolean {
+function isRunning({ status }: Json): boolean {
   return status === 'queued' || status === 'in_progress';
-}
-
-/** By what an item is known in the whole response that ends a stream. */
-export function keyOf(item: Json): unknown {
-  return item.call_id ?? item.id ?? item.name;
 }
 
 export class ResponseReader implements ToolCallReader {
@@ -21,6 +17,8 @@ export class ResponseReader implements ToolCallReader {
   readonly #items: Json[] = [];
   /** By their keys, with their numbers. */
   readonly #openCalls = new Map<unknown, [number, Json]>();
+  /** What the events of each function have said, by its number. */
+  readonly #arguments = new Map<number, string>();
   #id = '';
   #isCompleted = false;
 
@@ -37,9 +35,13 @@ export class ResponseReader implements ToolCallReader {
   }
 
   read(event: Json): ToolCall[] {
+    const index = numberOf(event.output_index);
+    if (event.type === 'response.function_call_arguments.delta')
+      this.#arguments.set(index, (this.#arguments.get(index) ?? '') + textOf(event.delta));
+    if (event.type === 'response.function_call_arguments.done' && event.arguments)
+      this.#arguments.set(index, textOf(event.arguments));
     if (event.item === undefined) return event.delta === undefined ? this.#readResponse(event) : [];
     const item = mapOf(event.item);
-    const index = numberOf(event.output_index);
     if (event.type === 'response.output_item.done') return this.#take(index, item);
     if (isCall(item)) this.#openCalls.set(keyOf(item), [index, item]);
     return [];
@@ -56,17 +58,30 @@ export class ResponseReader implements ToolCallReader {
     this.#id ||= textOf(response.id);
     this.#isCompleted ||= event.type === 'response.completed' || response.status === 'completed';
     this.#providerCalls?.report('web_search', mapOf(mapOf(response.tool_usage).web_search).num_requests);
-    const known = new Set(this.#items.map(keyOf));
+    const output = mapsOf(response.output);
+    if (output.length === 0) return [];
+    const repeated = repeatedItems(output, this.#items);
     // The arguments of an open call are not whole before its stream says so.
-    if (isRunning(response)) for (const key of this.#openCalls.keys()) known.add(key);
-    return mapsOf(response.output).flatMap((item, index) =>
-      known.has(keyOf(item)) ? [] : this.#take(index, item),
-    );
+    const isOpen = (item: Json): boolean => isRunning(response) && this.#openCalls.has(keyOf(item));
+    return output.flatMap((item, index) => (repeated[index] || isOpen(item) ? [] : this.#take(index, item)));
   }
 
-  #take(index: number, item: Json): ToolCall[] {
+  /** The item with the arguments of its events where it has none itself: some clients read only those. */
+  #close(index: number, item: Json): Json {
+    if (!this.#openCalls.delete(keyOf(item))) {
+      const begun = this.#openCalls.values().find(([at, { name }]) => at === index && name === item.name);
+      if (begun !== undefined && isCall(item)) this.#openCalls.delete(keyOf(begun[1]));
+    }
+    const streamed = this.#arguments.get(index);
+    this.#arguments.delete(index);
+    return item.type === 'function_call' && !item.arguments && streamed
+      ? { ...item, arguments: streamed }
+      : item;
+  }
+
+  #take(index: number, given: Json): ToolCall[] {
+    const item = this.#close(index, given);
     this.#items.push(item);
-    this.#openCalls.delete(keyOf(item));
     if (isCall(item)) return [toCall(item, index)];
     const type = textOf(item.type);
     if (type === 'mcp_call')

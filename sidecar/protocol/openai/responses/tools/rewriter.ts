@@ -6,15 +6,15 @@ import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { isCall } from './call-items.ts';
 import { NOTICE_ITEM } from './history.ts';
-import { keyOf } from './reader.ts';
+import { keyOf, repeatedItems } from './same-items.ts';
 
 const LAST_EVENT = /^response\.(completed|incomplete|failed)$/;
 
 export class ResponseRewriter implements AnswerRewriter {
   readonly #id: string;
   readonly #numbers = new PartNumbers();
-  /** Of this answer, by the keys of their calls. */
-  readonly #notices = new Map<unknown, Notice | undefined>();
+  /** Of this answer, by the items of their calls. */
+  readonly #notices = new Map<Json, Notice | undefined>();
   readonly #output: Json[] = [];
   #sequence: number | undefined;
   #last: Json | undefined;
@@ -23,14 +23,14 @@ export class ResponseRewriter implements AnswerRewriter {
     this.#id = id;
   }
 
-  rewrite(events: readonly Json[], _calls: readonly ToolCall[], notices: Notices): Json[] {
+  rewrite(events: readonly Json[], calls: readonly ToolCall[], notices: Notices): Json[] {
     this.#sequence ??= numberOf(events[0]?.sequence_number);
-    for (const [{ part }, notice] of notices) this.#notices.set(keyOf(part), notice);
-    const withheld = [...notices.keys()];
-    const unsaid = new Set(withheld);
+    for (const [{ part }, notice] of notices) this.#notices.set(part, notice);
+    const unsaid = new Set(notices.keys());
+    const withheldFirst = [...unsaid, ...calls];
     const rewritten = events.flatMap((event) => {
-      const call = withheld.find((each) => isOf(each, event));
-      if (call === undefined) return this.#pass(event);
+      const call = callOf(event, withheldFirst);
+      if (call === undefined || !notices.has(call)) return this.#pass(event);
       return unsaid.delete(call) ? this.#replace(call.index, notices.get(call)) : [];
     });
     return rewritten.map((event) => this.#numbered(event));
@@ -56,9 +56,7 @@ export class ResponseRewriter implements AnswerRewriter {
   #pass(event: Json): Json[] {
     if (LAST_EVENT.test(textOf(event.type)) || Array.isArray(event.output)) {
       this.#last = event;
-      this.#output.push(
-        ...mapsOf(mapOf(event.response ?? event).output).flatMap((item) => this.#itemsFor(item)),
-      );
+      this.#output.push(...this.#withNotices(mapsOf(mapOf(event.response ?? event).output)));
       return [];
     }
     if (isMap(event.response)) return [];
@@ -67,10 +65,14 @@ export class ResponseRewriter implements AnswerRewriter {
     return [output_index === event.output_index ? event : { ...event, output_index }];
   }
 
-  #itemsFor(item: Json): Json[] {
-    if (!isCall(item) || !this.#notices.has(keyOf(item))) return [item];
-    const notice = this.#notices.get(keyOf(item));
-    return notice === undefined ? [] : [toMessage(notice)];
+  #withNotices(output: readonly Json[]): Json[] {
+    const withheld = repeatedItems(output, [...this.#notices.keys()]);
+    return output.flatMap((item, at) => {
+      const call = withheld[at];
+      if (call === undefined || !isCall(item)) return [item];
+      const notice = this.#notices.get(call);
+      return notice === undefined ? [] : [toMessage(notice)];
+    });
   }
 
   #replace(index: number, notice: Notice | undefined): Json[] {
@@ -87,9 +89,13 @@ export class ResponseRewriter implements AnswerRewriter {
   }
 }
 
-function isOf({ part, index }: ToolCall, { item, item_id, output_index }: Json): boolean {
-  if (isMap(item)) return keyOf(item) === keyOf(part);
-  return output_index === index || (item_id !== undefined && item_id === part.id);
+/** The call that an event tells of: by its id, else by its number. */
+function callOf({ item, item_id, output_index }: Json, calls: readonly ToolCall[]): ToolCall | undefined {
+  const hasId = ({ part }: ToolCall): boolean =>
+    isMap(item) ? keyOf(item) === keyOf(part) : item_id !== undefined && item_id === part.id;
+  const hasNumber = ({ part, index }: ToolCall): boolean =>
+    output_index === index && (!isMap(item) || (isCall(item) && item.name === part.name));
+  return calls.find(hasId) ?? calls.find(hasNumber);
 }
 
 function toText(text: string): Json {
