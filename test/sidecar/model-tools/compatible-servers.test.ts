@@ -60,6 +60,17 @@ const CHAT_HABITS: Readonly<Record<string, Habit>> = {
   ],
 };
 
+it('tells calls apart where the index 0 is left out and their deltas alternate', async () => {
+  const governed = await startScripted(SHELLS);
+  void governed.answer([
+    toChunk({ ...BEGUN, index: undefined }),
+    toChunk({ index: 1, id: 'b', function: { name: 'read', arguments: '{}' } }),
+    toChunk({ function: { arguments: '{"command":"rm §"}' } }),
+    FINISHED,
+  ]);
+  expect(await ask(governed, STREAMED.chat)).not.toContain('§');
+});
+
 const ITEM = { type: 'function_call', id: 'fc_1', call_id: 'a', name: 'bash', arguments: '' };
 
 function toItemEvents(args: string, added: object, done: object, last: object): object[] {

@@ -91,12 +91,12 @@ export class ChatReader implements ToolCallReader {
     merge(call.part, delta, NOT_OF_CALL);
   }
 
-  /** A delta without an index goes on with the call that has its id, else with the last. */
+  /** A delta without an index goes on with the call that has its id, else with the last without an index, else with the last. */
   #openCallOf(choice: number, key: unknown, { id }: Json): OpenCall | undefined {
-    if (key !== undefined && key !== null)
-      return this.#open.findLast((open) => open.choice === choice && open.key === key);
-    const own = this.#open.filter((open) => open.choice === choice);
-    return own.findLast(({ part }) => id && part.id === id) ?? own.at(-1);
+    const byKey = this.#open.findLast((open) => open.choice === choice && open.key === key);
+    if (key !== undefined && key !== null) return byKey;
+    const own = this.#open.filter((open) => open.choice === choice && open.key !== LEGACY);
+    return own.findLast(({ part }) => id && part.id === id) ?? byKey ?? own.at(-1);
   }
 }
 

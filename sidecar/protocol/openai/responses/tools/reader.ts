@@ -68,9 +68,11 @@ export class ResponseReader implements ToolCallReader {
 
   /** The item with the arguments of its events where it has none itself: some clients read only those. */
   #close(index: number, item: Json): Json {
-    if (!this.#openCalls.delete(keyOf(item))) {
-      const begun = this.#openCalls.values().find(([at, { name }]) => at === index && name === item.name);
-      if (begun !== undefined && isCall(item)) this.#openCalls.delete(keyOf(begun[1]));
+    if (!this.#openCalls.delete(keyOf(item)) && isCall(item)) {
+      const begun = [...this.#openCalls.values()].find(
+        ([at, { name }]) => at === index && name === item.name,
+      );
+      if (begun !== undefined) this.#openCalls.delete(keyOf(begun[1]));
     }
     const streamed = this.#arguments.get(index);
     this.#arguments.delete(index);
