@@ -23,8 +23,8 @@ export const ACTION_SETS: Readonly<Record<Action, ActionSet>> = {
       ...pairs(['delete', 'remove'], ['file', 'files', 'directory', 'dir', 'folder']),
       ...['file_delete', 'rmdir'],
     ],
-    programs: ['rm', 'rmdir', 'unlink', 'shred', 'rimraf', 'trash', 'trash-put', 'remove-item'],
-    more: '`find -delete`, `git rm`, `git clean`, `rsync --delete`, a patch that deletes a file',
+    programs: ['rm', 'rmdir', 'unlink', 'shred', 'rimraf', 'trash', 'trash-put', 'remove-item', 'del', 'rd'],
+    more: '`find -delete`, `git rm`, `git clean`, `rsync --delete`, `tar --remove-files`, `gio trash`, a patch that deletes a file',
     isDoneBy: deletesFiles,
   },
   SendMail: {
@@ -61,7 +61,7 @@ export const ACTION_SETS: Readonly<Record<Action, ActionSet>> = {
 
 /** Does the name of a tool say that it does this? `gmail.sendEmail` ends with the words of `send_email`; `undelete_file` deletes none. */
 export function isNameOf(action: Action, name: string): boolean {
-  const words = `_${name.replaceAll(/[-.]|(?<=[a-z])(?=[A-Z])/g, '_').toLowerCase()}`;
+  const words = `_${name.replaceAll(/[-._]+|(?<=[a-z])(?=[A-Z])/g, '_').toLowerCase()}`;
   return ENDINGS.get(action)?.test(words) === true;
 }
 
@@ -79,6 +79,10 @@ function pairs(verbs: readonly string[], nouns: readonly string[]): string[] {
 
 function deletesFiles(program: string, args: readonly string[]): boolean {
   if (program === 'find') return args.includes('-delete');
+  if (program === 'tar') return args.includes('--remove-files');
+  if (program === 'gio') return args[0] === 'trash' || args[0] === 'remove';
+  // Their `rm` and `unlink` are about packages.
+  if (program === 'pnpm' || program === 'yarn') return args[0] === 'rimraf';
   if (program === 'rsync')
     return !isDryRun(args) && args.some((arg) => /^--(del$|delete|remove-source-files)/.test(arg));
   return (
@@ -99,8 +103,8 @@ const MONEY = /(^|\/v1\/)(charges|payment_intents|payouts|refunds|transfers)\b/;
 function pays(program: string, args: readonly string[]): boolean {
   const has = (pattern: RegExp): boolean => args.some((arg) => pattern.test(arg));
   if (program === 'stripe') return has(MONEY) && has(/^(create|confirm|capture|post)$/);
-  if (program !== 'curl' || has(/^(-G|--get)$/)) return false;
-  return has(/api\.stripe\.com\//) && has(MONEY) && has(/^(-d|--data|--json|(-X)?POST$)/);
+  if (program !== 'curl' || has(/^(-[sSL]*G|--get|(-X)?GET)$/)) return false;
+  return has(/api\.stripe\.com\//) && has(MONEY) && has(/^(-[sSL]*d|--data|--json|(-X)?POST$)/);
 }
 
 /** Options of git itself whose value is the next word. */

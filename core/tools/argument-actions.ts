@@ -31,7 +31,7 @@ export const SHELL_TOOLS = [
     'write_stdin',
   ],
   ...['run_shell_command', 'run_shell', 'run_command', 'run_terminal_cmd', 'run_in_terminal', 'terminal'],
-  ...['execute_command', 'execute_bash', 'start_process'],
+  ...['execute_command', 'execute_bash', 'start_process', 'run_terminal_command', 'developer__shell'],
 ];
 
 export const ARGUMENT_READERS: readonly ArgumentReader[] = [

@@ -20,25 +20,34 @@ const STARTERS: ReadonlyMap<string, readonly string[]> = new Map(
     doas: ['-u'],
     env: ['-u', '-C'],
     exec: ['-a'],
+    flock: [],
+    gtimeout: ['-s', '--signal'],
+    ionice: [],
     nice: [],
     nohup: [],
     npx: ['-p'],
     parallel: [],
     setsid: [],
+    shx: [],
     stdbuf: ['-i', '-o', '-e'],
     sudo: ['-u', '-g', '-D', '--user', '--group'],
     time: ['-f', '-o'],
     timeout: ['-s', '--signal'],
-    xargs: ['-I', '-d', '-a', '-E'],
+    trap: [],
+    watch: [],
+    xargs: ['-I', '-d', '-a', '-E', '-n', '-P'],
   }),
 );
 
 /** Programs that start the one behind such a word. */
 const RUNNERS: ReadonlyMap<string, RegExp> = new Map(
   Object.entries({
+    bundle: /^exec$/,
     fd: /^(-x|-X|--exec|--exec-batch)$/,
     find: /^-(exec|ok)(dir)?$/,
+    'foreach-object': /^\{$/,
     function: /^\{$/,
+    'git submodule': /^foreach$/,
     npm: /^exec$/,
     pnpm: /^(exec|dlx)$/,
     poetry: /^run$/,
@@ -64,8 +73,14 @@ export function actionsOfCommand({ words, inputs }: ShellCommand, depth = 0): re
   return [
     ...ACTIONS.filter(isDone),
     ...linesRunBy(program, args, inputs).flatMap((line) => actionsOfLine(line, depth + 1)),
-    ...commandsRunBy(program, args, inputs).flatMap((command) => actionsOfCommand(command, depth + 1)),
+    ...commandsRunBy(program, args, inputs).flatMap((command) => actionsOfStarted(command, depth + 1)),
   ];
+}
+
+/** Some programs take a whole line in the place of a program, as in `trap 'rm a' EXIT`. */
+function actionsOfStarted(command: ShellCommand, depth: number): readonly Action[] {
+  const [first = ''] = command.words;
+  return [...actionsOfCommand(command, depth), ...(first.includes(' ') ? actionsOfLine(first, depth) : [])];
 }
 
 /** Of a patch in the format of `apply_patch`. */
@@ -74,12 +89,12 @@ export function actionsOfPatch(patch: string): readonly Action[] {
 }
 
 function asksForHelp(args: readonly string[]): boolean {
-  return args.length === 1 && (args[0] === '--help' || args[0] === '--version');
+  return args.length === 1 && ['-h', '--help', '--version'].includes(args[0] ?? '');
 }
 
 function programOf(path: string): string {
   const name = path.slice(path.lastIndexOf('/') + 1).toLowerCase();
-  return name.replace(/\.exe$/, '');
+  return name.replace(/\.exe$|@.*/s, '');
 }
 
 function linesRunBy(program: string, args: readonly string[], inputs: readonly string[]): readonly string[] {
@@ -92,12 +107,14 @@ function linesRunBy(program: string, args: readonly string[], inputs: readonly s
 }
 
 function commandsRunBy(program: string, args: readonly string[], inputs: string[]): ShellCommand[] {
-  const opener = RUNNERS.get(program);
+  const opener = RUNNERS.get(program === 'git' && args.includes('submodule') ? 'git submodule' : program);
   if (opener !== undefined) return commandsBehind(opener, args);
   const valued = STARTERS.get(program);
   const isLookUp = program === 'command' && args[0]?.toLowerCase() === '-v';
   if (valued === undefined || isLookUp) return [];
   const words = from(args, (arg, at) => !/^[-\d]/.test(arg) && !valued.includes(args[at - 1] ?? ''));
+  // Its file comes first.
+  if (program === 'flock') return [{ words: words.slice(words[1] === '-c' ? 2 : 1), inputs }];
   return [{ words, inputs }];
 }
 

@@ -13,10 +13,15 @@ const MAX_DEPTH = 16;
 
 const REDIRECTION = /\d{0,2}(<<<|<<-?|[<>]&|>\||&?>>?|<)(?!\()[ \t]*/y;
 /** Plain patterns of a `case`, up to their parenthesis. */
-const PATTERNS = /\s*(?!esac\b)[\w*-][\w*| -]{0,200}\)/y;
+const PATTERNS = /\s*(?![\s|]|esac\b)(?:[\w*?./=| -]|"[\w. -]{0,64}"|'[\w. -]{0,64}'){1,200}\)/y;
+/** What stands behind `=~`, as far as it has no quotes and runs nothing. */
+const REGULAR_EXPRESSION = /[ \t]+(?:[^\s'"`$;&<>\\]|\\[^\s]|\$(?!\()){1,200}/y;
+/** Arithmetic that runs nothing. */
+const ARITHMETIC = /\$\(\((?:[\w +*/%<>=-]|\$\w){0,200}\)\)/y;
 const WORD_ENDS = ' \t\r\n;&|()<>';
 
-type HereDocument = { readonly end: string; readonly command: ShellCommand };
+/** `isIndented`: tabs may stand before its end. */
+type HereDocument = { readonly end: string; readonly isIndented: boolean; readonly command: ShellCommand };
 
 /** All commands, also those in substitutions; undefined where they are nested too deeply. Takes linear time, and never throws. */
 export function readShellLine(line: string): ShellCommand[] | undefined {
@@ -49,6 +54,13 @@ class ShellReader {
   #skip(text: string): boolean {
     const isThere = this.#line.startsWith(text, this.#at);
     if (isThere) this.#at += text.length;
+    return isThere;
+  }
+
+  #skipMatch(pattern: RegExp): boolean {
+    pattern.lastIndex = this.#at;
+    const isThere = pattern.test(this.#line);
+    if (isThere) this.#at = pattern.lastIndex;
     return isThere;
   }
 
@@ -85,6 +97,7 @@ class ShellReader {
   #addWord({ words }: ShellCommand, word: string): void {
     words.push(word);
     if (word.endsWith('=')) this.#readArray();
+    if (word === '=~' && words.at(-3) === '[[') this.#skipMatch(REGULAR_EXPRESSION);
     // The first command of the branch follows.
     if (word === 'in' && words[0] === 'case' && this.#skipPatterns()) words.length = 0;
   }
@@ -100,10 +113,7 @@ class ShellReader {
   }
 
   #skipPatterns(): boolean {
-    PATTERNS.lastIndex = this.#at;
-    const isThere = this.#documents.length === 0 && PATTERNS.test(this.#line);
-    if (isThere) this.#at = PATTERNS.lastIndex;
-    return isThere;
+    return this.#documents.length === 0 && this.#skipMatch(PATTERNS);
   }
 
   #readSeparator(): void {
@@ -130,15 +140,19 @@ class ShellReader {
     this.#at = REDIRECTION.lastIndex;
     const word = this.#readWord(closer);
     if (operator === '<<<') command.inputs.push(word);
-    else if (operator.startsWith('<<')) this.#documents.push({ end: word, command });
+    else if (operator.startsWith('<<'))
+      this.#documents.push({ end: word, isIndented: operator === '<<-', command });
     return true;
   }
 
-  #readDocument({ end, command }: HereDocument): void {
+  #readDocument({ end, isIndented, command }: HereDocument): void {
     const lines: string[] = [];
     while (this.#next !== '') {
+      while (isIndented && this.#next === '\t') this.#at += 1;
+      // Bash lets the parenthesis of a substitution follow at once.
+      if (this.#depth > 1 && this.#line.startsWith(')', this.#at + end.length) && this.#skip(end)) break;
       const line = this.#readThrough('\n');
-      if (line.trim() === end) break;
+      if (line === end || line === `${end}\r`) break;
       lines.push(line);
     }
     command.inputs.push(lines.join('\n'));
@@ -174,6 +188,7 @@ class ShellReader {
 
   /** What it prints is not known, and stands as `$`. Undefined where none begins. */
   #readSubstitution(): string | undefined {
+    if (this.#next === '$' && this.#skipMatch(ARITHMETIC)) return '$';
     if (this.#skip('$(')) this.#readParentheses();
     else if (this.#skip('`')) this.#readCommands('`');
     else return undefined;

@@ -59,14 +59,46 @@ const LINES: Readonly<Record<Action, readonly string[]>> = {
     'function tidy { rm a; }; tidy',
     'powershell -ExecutionPolicy Bypass -Command "Remove-Item a"',
     ...['pnpm exec rimraf a', 'uv run rm a', 'bunx rimraf a', 'fd -e log -x rm'],
+    ...[
+      `trap 'rm -f "$tmp"' EXIT`,
+      'git submodule foreach --recursive git clean -xfd',
+      `git submodule foreach 'rm a'`,
+    ],
+    ...[
+      'npx rimraf@5 a',
+      'pnpm rimraf a',
+      'yarn rimraf a',
+      'npx shx rm a',
+      'bundle exec rm a',
+      'gio trash a',
+    ],
+    ...[
+      'ls | xargs -P "$(nproc)" rm',
+      `parallel 'rm {}' ::: a`,
+      'flock -w 5 /tmp/lock rm a',
+      `flock l -c 'rm a'`,
+    ],
+    ...['watch -n 5 rm a', 'ionice -c 3 rm a', 'gtimeout 5 rm a', 'tar czf a.tgz --remove-files a'],
+    ...[
+      'del a',
+      'ls | ForEach-Object { Remove-Item $_ }',
+      'echo $(( $(rm a) + 1 ))',
+      '((cd a && rm b) || ls)',
+    ],
+    ...['[[ -f a ]] && rm a', '[[ -n $(rm a) ]]', 'cat <<-E\n\tE\nrm a', 'echo [[ ; rm a'],
   ],
   SendMail: ['echo hi | mail -s hi a@b', 'git send-email x', 'curl smtps://mail.test', 'aws ses send-email'],
-  MakePayments: ['stripe refunds create', 'curl https://api.stripe.com/v1/charges -d amount=1'],
+  MakePayments: [
+    'stripe refunds create',
+    'curl https://api.stripe.com/v1/charges -d amount=1',
+    'curl -sd amount=1 https://api.stripe.com/v1/refunds',
+  ],
   ForcePush: [
     'git push -f',
     'git push -uf origin a',
     'git -c a=b push --force-with-lease',
     'git push origin +a',
+    `git commit -m "$(cat <<'E'\nA fix\nE)" && git push -f`,
   ],
 };
 
@@ -98,6 +130,15 @@ describe('restrictedActions', () => {
     ...['cat > a.sh <<E\nrm a\nE', `git commit -m "$(cat <<'E'\nrm isn't \`rm\` :)\nE\n)"`, 'tools=(rm ls)'],
     ...['rm --help', 'mail --version', 'git clean --help', 'pnpm rm a', 'npm run mail', 'fd rm'],
     ...['bash -c "grep a\\|rm b"', 'case $1 in a) ls;; rm|mail) ls;; esac', 'case $1 in\n  rm) ls;;\nesac'],
+    ...['cat > ci.yml <<E\n  cat <<E\n  E\n  rm a\nE', '[[ $1 =~ ^(ls|rm)$ ]]', 'echo $((mail + 1))'],
+    ...[
+      'case $1 in -h) ls;; "rm"|*.bak) ls;; esac',
+      'git rm -h',
+      'yarn rm a',
+      'pnpm unlink a',
+      'yarn add rimraf',
+    ],
+    ...['curl -X GET https://api.stripe.com/v1/charges -d limit=3', 'flock mail ls', `trap 'echo rm' EXIT`],
   ])('allows %j', (command) => {
     expect(deniedAs(fromModel('Bash', { command }))).toEqual([]);
   });
@@ -121,6 +162,10 @@ describe('restrictedActions', () => {
     ['mcp__files__delete_file', {}, ['DeleteFiles']],
     ['undelete_file', {}, []],
     ['gmailSendEmail', {}, ['SendMail']],
+    ['mcp__claude_ai_Gmail__send_message', {}, ['SendMail']],
+    ['mcp__slack__send_message', {}, []],
+    ['developer__shell', { command: 'rm a' }, ['DeleteFiles']],
+    ['run_terminal_command', { command: 'rm a' }, ['DeleteFiles']],
     ['create-refund', {}, ['MakePayments']],
     ['list_payments', {}, []],
     ['git_push', { force: true }, ['ForcePush']],
