@@ -2,6 +2,7 @@
 
 import { countsAgentTools, matchesAgentTools, namesTool, speaksOfTools } from '../tools/agent-tools.ts';
 import type { Limit, Policy } from './policy.ts';
+import { readsAttribute } from './when/when.ts';
 
 /** Says what to do about tools that are not covered. */
 export const TOOLS_PAGE = 'docs/tools.md#which-tools-are-covered';
@@ -10,11 +11,12 @@ export const TOOLS_PAGE = 'docs/tools.md#which-tools-are-covered';
 export function warnAboutTools(policy: Policy): string[] {
   return [
     ...(policy.agentTools === undefined ? warnAboutAllTools(policy) : []),
-    ...policy.limits.flatMap((limit, at) =>
-      isBlind(limit, policy)
-        ? [`spec.limits[${at}] does not hold for tools inside the agent: ${limit.unit} cannot see them`]
-        : [],
-    ),
+    ...policy.limits.flatMap((limit, at) => {
+      const cause = whyBlind(limit, policy);
+      return cause === undefined
+        ? []
+        : [`spec.limits[${at}] does not hold for tools inside the agent: ${cause}`];
+    }),
     ...warnAboutIdleFields(policy),
   ];
 }
@@ -68,10 +70,18 @@ function warnAboutAllTools({ restrictedTools, restrictedCalls, allowedTools, lim
   ];
 }
 
-/** It seems to hold for tools inside the agent, and its unit needs a call that passes the sidecar. */
-function isBlind(limit: Limit, { agentTools = 'Named' }: Policy): boolean {
-  const isUnseen = ['ComputeSeconds', 'Concurrency', 'Sessions'].includes(limit.unit);
-  return isUnseen && limit.match.upstreams === undefined && matchesAgentTools(limit, agentTools);
+/** Undefined unless it seems to hold for tools inside the agent, and does not. */
+function whyBlind(limit: Limit, { agentTools }: Policy): string | undefined {
+  const { unit, match } = limit;
+  if (match.upstreams !== undefined) return undefined;
+  if (['ComputeSeconds', 'Concurrency', 'Sessions'].includes(unit))
+    return matchesAgentTools(limit, agentTools ?? 'Named') ? `${unit} cannot see them` : undefined;
+  const { when, kinds } = match;
+  if (unit !== 'Requests' || when === undefined || kinds !== undefined || agentTools === 'Named')
+    return undefined;
+  return !speaksOfTools(limit) && (readsAttribute(when, 'tool') || readsAttribute(when, 'args'))
+    ? 'name them in match.tools, beside match.when (governAgentTools: Named keeps it as it is)'
+    : undefined;
 }
 
 function warnAboutIdleFields(policy: Policy): string[] {

@@ -56,6 +56,13 @@ describe('a tool inside the agent', () => {
     expect(fieldsForToolServers(policyWith(AT_ONCE))).toEqual(['spec.limits[0]']);
   });
 
+  it.each(['call.tool == "Bash"', 'has(call.args.to)'])('is said to be out of reach of %s alone', (when) => {
+    const spec = { ...none({ match: { when } }), governAgentTools: 'All' };
+    expect(allowsUnder(spec)(fromModel('Bash', { to: 'a' }))).toBe(true);
+    expect(warnAboutTools(policyWith(spec))).toEqual([expect.stringContaining('name them in match.tools')]);
+    expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
+  });
+
   it('is not under * because of a name beside it, or because another policy says All', () => {
     const allows = allowsUnder(
       { restrictedTools: ['*', 'a'] },
