@@ -75,10 +75,8 @@ export class RecordStore {
     const folder = this.#folder;
     if (folder === undefined) return;
     this.#try(() => {
-      const file = fileOf(folder, key);
       mkdirSync(folder, { recursive: true, mode: 0o700 });
-      writeFileSync(`${file}.${process.pid}`, text, { mode: 0o600 });
-      renameSync(`${file}.${process.pid}`, file);
+      writeWhole(fileOf(folder, key), text);
       this.#diskBytes += sizeOf(text);
       if (this.#diskBytes > MAX_BYTES) this.#prune(folder);
     });
@@ -139,6 +137,18 @@ export class RecordStore {
       this.#hasWarned = true;
       return undefined;
     }
+  }
+}
+
+/** Or not at all: a full disk takes an empty file for each attempt. */
+function writeWhole(file: string, text: string): void {
+  const draft = `${file}.${process.pid}`;
+  try {
+    writeFileSync(draft, text, { mode: 0o600 });
+    renameSync(draft, file);
+  } catch (error) {
+    rmSync(draft, { force: true });
+    throw error;
   }
 }
 

@@ -1,4 +1,4 @@
-import { readdirSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { createClock } from '../../../runtime/clock.ts';
@@ -47,6 +47,18 @@ describe('a record', () => {
     open(folder).set('a', 1);
     for (const file of filesOf(folder)) writeFileSync(file, '{"format":1,"rec');
     expect(open(folder).get('a')).toBeUndefined();
+  });
+
+  it('leaves no file behind where it cannot be written', () => {
+    const folder = temporaryFolder();
+    open(folder).set('a', 1);
+    const files = filesOf(folder);
+    for (const file of files) {
+      rmSync(file);
+      mkdirSync(file);
+    }
+    open(folder).set('a', 2);
+    expect(filesOf(folder)).toEqual(files);
   });
 
   it('stays in memory, with one warning, where the folder cannot be written', () => {
