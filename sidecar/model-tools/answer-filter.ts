@@ -49,6 +49,10 @@ export class AnswerFilter {
     return this.#waitingBytes > this.#maxBytes;
   }
 
+  get hasWithheld(): boolean {
+    return this.#rewritten !== undefined || this.#verdicts.some((verdict) => verdict !== undefined);
+  }
+
   /** Nothing was withheld or is kept back. */
   get isTransparent(): boolean {
     return this.#passages.length === 0 && !this.#incoming.isKeeping && this.#rewritten === undefined;

@@ -1,5 +1,5 @@
 // The response to a model call whose tool calls are decided on the way. It takes several responses of the provider, one after the
-// other, and makes one of them. What it cannot read does not pass.
+// other, and makes one of them. What it cannot read does not pass, unless it only watches.
 
 import { NO_BYTES } from '../http1/body-piece.ts';
 import { type Fields, fieldValue, NO_FIELDS, withoutFields } from '../http1/fields.ts';
@@ -14,6 +14,8 @@ const KEEP_ALIVE_SECONDS = 5;
 export interface ResponseGuard extends ToolJudge {
   readonly dialect: ToolDialect;
   readonly maxBytes: number;
+  /** No rule on tools is enforced, as in Shadow. */
+  readonly isWatching: boolean;
   /** Added to the head. */
   readonly fields: Fields;
   /** An answer is over, and the agent cannot have gone on from it yet. True if another one is asked for; only where `isWhole`. */
@@ -25,7 +27,8 @@ export interface ResponseGuard extends ToolJudge {
 type Head = { readonly status: number; readonly fields: Fields; readonly reason: string | undefined };
 
 /**
- * - waiting, asking: for the head of the first response, of a later one. - passing: an error of the provider, as it comes.
+ * - waiting, asking: for the head of the first response, of a later one. - passing: an error of the provider, or an answer that is
+ *   given up, as it comes.
  * - reading: an answer comes. - read: all of it has come, and a call is held.
  */
 type State = 'waiting' | 'passing' | 'reading' | 'read' | 'asking' | 'done';
@@ -39,6 +42,8 @@ export class GuardedResponse implements ResponseWriter {
   #head: Head | undefined;
   /** Of a server that compresses unasked: it is read at its end. */
   #packed: { readonly coding: Coding; text: string } | undefined;
+  /** What has come and is not sent, while the answer may still pass unread. */
+  #unsent: string | undefined;
   #trailers = NO_FIELDS;
   #keepAlive = '\n';
   #quietSeconds = 0;
@@ -47,6 +52,7 @@ export class GuardedResponse implements ResponseWriter {
   constructor(out: ResponseWriter, guard: ResponseGuard) {
     this.#out = out;
     this.#guard = guard;
+    this.#unsent = guard.isWatching ? '' : undefined;
     // Not within the governor, which is waking other calls.
     this.#filter = new AnswerFilter(guard.dialect, guard, guard.maxBytes, () =>
       queueMicrotask(() => this.#goOn()),
@@ -66,7 +72,7 @@ export class GuardedResponse implements ResponseWriter {
   }
 
   get isBehind(): boolean {
-    return this.#out.isBehind || this.#filter.isFull;
+    return this.#out.isBehind || (this.#state !== 'passing' && this.#filter.isFull);
   }
 
   on(event: 'close' | 'drain', listener: () => void): void {
@@ -124,7 +130,7 @@ export class GuardedResponse implements ResponseWriter {
 
   /** To be called every second. */
   tick(): void {
-    const isKeeping = this.#state !== 'done' && !this.#filter.isTransparent;
+    const isKeeping = this.#state !== 'done' && this.#state !== 'passing' && !this.#filter.isTransparent;
     if (isKeeping && ++this.#quietSeconds >= KEEP_ALIVE_SECONDS) this.#send(toBytes(this.#keepAlive));
   }
 
@@ -145,16 +151,31 @@ export class GuardedResponse implements ResponseWriter {
       const filter = this.#filter;
       const data = this.#unpack(given);
       const wasTransparent = filter.isTransparent;
-      filter.push(data.toString('latin1'), this.#state === 'read');
+      const piece = data.toString('latin1');
+      if (this.#unsent !== undefined) this.#unsent += piece;
+      filter.push(piece, this.#state === 'read');
       this.#keepAlive = filter.keepAlive ?? this.#keepAlive;
       const text = filter.take();
+      if (text !== '') this.#unsent = this.#unsent?.slice(text.length);
       const output = wasTransparent && filter.isTransparent ? data : toBytes(text);
       if (this.#state === 'read' && !filter.isHeld) this.#endAnswer(output);
       else this.#send(output);
     } catch (error) {
-      this.close();
       // Such as JSON that nests too deeply to be written.
-      this.#guard.fail(error instanceof UnreadableAnswer ? error.message : 'it has an unexpected form');
+      this.#giveUp(error instanceof UnreadableAnswer ? error.message : 'it has an unexpected form');
+    }
+  }
+
+  #giveUp(cause: string): void {
+    const [state, unsent] = [this.#state, this.#unsent];
+    const isAsItCame = state !== 'asking' && this.#packed === undefined && !this.#filter.hasWithheld;
+    this.close();
+    if (unsent === undefined || !isAsItCame) this.#guard.fail(cause);
+    else if (state === 'read') this.#finish(toBytes(unsent));
+    else {
+      this.#state = 'passing';
+      this.#sendHead(undefined);
+      this.#send(toBytes(unsent));
     }
   }
 

@@ -41,11 +41,14 @@ export class ModelTurn implements ResponseGuard {
   readonly dialect: ToolDialect;
   readonly maxBytes: number;
   readonly fields: string[] = [];
+  readonly isWatching: boolean;
   /** Where the responses of the provider are to be written. */
   readonly response: GuardedResponse;
   readonly #context: TurnContext;
   readonly #host: TurnHost;
   readonly #memory: WithheldMemory;
+  /** The names of each tool that the provider runs for every answer. */
+  readonly #alwaysRun: (readonly string[])[] = [];
   #decisions: ToolDecisions | undefined;
   #body: Buffer | undefined;
   #document: RequestDocument | undefined;
@@ -67,6 +70,7 @@ export class ModelTurn implements ResponseGuard {
     this.#memory = new WithheldMemory(context.withheld, dialect, host.agent);
     this.dialect = dialect;
     this.maxBytes = context.maxBodyBytes;
+    this.isWatching = !context.governor.enforcesTools;
     this.response = new GuardedResponse(host.response, this);
   }
 
@@ -108,7 +112,7 @@ export class ModelTurn implements ResponseGuard {
   }
 
   answered(...[latest, isWhole]: Parameters<ResponseGuard['answered']>): boolean {
-    const ran = this.#host.isFetched ? [] : [...latest.providerCalls];
+    const ran = this.#host.isFetched ? [] : [...latest.providerCalls, ...this.#alwaysRun];
     if (ran.length > 0) this.#decider.charge(ran);
     const denied = this.#denied.splice(0);
     const isNoneLeft = denied.length > 0 && denied.length === this.#calls;
@@ -171,21 +175,22 @@ export class ModelTurn implements ResponseGuard {
     if (!seesModelTools || !(hidesTools || isUnbounded || (offerMarker && body.includes(offerMarker))))
       return undefined;
     const removed = new Set<string>();
-    let denial: Refusal | undefined;
-    this.dialect.filterOffers(this.#request, (offer, isForced) => {
+    let ofFirst: Refusal | undefined;
+    let ofForced: Refusal | undefined;
+    const isNoChoiceLeft = this.dialect.filterOffers(this.#request, (offer, isForced) => {
+      if (offer.isAlwaysRun) this.#alwaysRun.push(offer.names);
       const refused = this.#decider.refusalOf(offer);
       if (refused === undefined) return true;
       removed.add(toPlainName(offer.names[0] ?? ''));
-      if (isForced)
-        denial ??= {
-          ...refused,
-          detail: `${refused.detail} The request forces this tool: let the model choose.`.trim(),
-        };
+      ofFirst ??= refused;
+      if (isForced) ofForced ??= refused;
       return false;
     });
     if (removed.size > 0)
       this.fields.push('flyball-tools-removed', [...removed].slice(0, MAX_NAMED).join(', '));
-    return denial;
+    const denial = ofForced ?? (isNoChoiceLeft ? ofFirst : undefined);
+    const advice = 'The request forces this tool: let the model choose.';
+    return denial && { ...denial, detail: `${denial.detail} ${advice}`.trim() };
   }
 
   #withhold({ part, names: [tool = ''] }: ToolCall, callsBefore: number, denial: Denial): Withholding {

@@ -87,7 +87,12 @@ export interface WithheldCalls {
 }
 
 /** A tool that a request offers to the model. */
-export type Offer = { readonly names: readonly string[]; readonly isRunByProvider: boolean };
+export type Offer = {
+  readonly names: readonly string[];
+  readonly isRunByProvider: boolean;
+  /** It runs for every answer, and no answer says so. */
+  readonly isAlwaysRun?: boolean;
+};
 
 /** Says which offers stay. A forced one that may not stay denies the request. */
 export type OfferFilter = (offer: Offer, isForced: boolean) => boolean;
@@ -119,5 +124,6 @@ export interface ToolDialect {
   resume?(request: RequestDocument, continuation: Continuation): void;
   /** Makes it the request that follows this answer and these results. */
   askAgain(request: RequestDocument, answer: ModelAnswer, results: readonly Json[]): void;
-  filterOffers(request: RequestDocument, keeps: OfferFilter): void;
+  /** True where the request demands a call of some tool, and all that it may choose from were taken out. */
+  filterOffers(request: RequestDocument, keeps: OfferFilter): boolean;
 }

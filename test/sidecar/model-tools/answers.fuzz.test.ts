@@ -34,9 +34,17 @@ beforeAll(async () => {
   await governed.close();
 });
 
-function filter({ api }: Form, body: string, cuts: readonly number[], isRestricted: boolean) {
-  const { response, writes, failures } = openGuarded(DIALECTS[api], ({ names }, decided) =>
-    decided(isRestricted && names[0] !== 'read' ? { notice: NOTICE } : undefined),
+function filter(
+  { api }: Form,
+  body: string,
+  cuts: readonly number[],
+  rule: 'restricts' | 'allows' | 'watches',
+) {
+  const { response, writes, failures } = openGuarded(
+    DIALECTS[api],
+    ({ names }, decided) =>
+      decided(rule === 'restricts' && names[0] !== 'read' ? { notice: NOTICE } : undefined),
+    rule === 'watches',
   );
   const bytes = Buffer.from(body);
   let from = 0;
@@ -93,8 +101,8 @@ describe('an answer', () => {
     fc.assert(
       fc.property(forms, cuts, fc.constantFrom('\n', '\r\n', '\r'), (form, sizes, lineEnd) => {
         const body = (bodies.get(form) ?? '').replaceAll(/\r?\n/g, lineEnd);
-        const { output } = filter(form, body, sizes, true);
-        expect(output).toBe(filter(form, body, [], true).output);
+        const { output } = filter(form, body, sizes, 'restricts');
+        expect(output).toBe(filter(form, body, [], 'restricts').output);
         expect([output.includes('§'), output.includes('¶')]).toEqual([false, true]);
       }),
     );
@@ -104,9 +112,10 @@ describe('an answer', () => {
     fc.assert(
       fc.property(forms, cuts, edits, fc.boolean(), (form, sizes, damages, isRestricted) => {
         const body = damages.reduce(damage, bodies.get(form) ?? '');
-        const { output, failures } = filter(form, body, sizes, isRestricted);
+        const { output, failures } = filter(form, body, sizes, isRestricted ? 'restricts' : 'allows');
         if (failures.length > 0) expect(failures).toEqual(['it is not valid JSON']);
         else if (!isRestricted) expect(output).toBe(body);
+        expect(filter(form, body, sizes, 'watches')).toEqual({ output: body, failures: [] });
       }),
     );
   });

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { MAX_CALLS } from '../../../sidecar/model-tools/incoming-answer.ts';
-import { ask, PLAIN, post, start, startScripted } from './forms.ts';
+import { ask, noDeletes, PLAIN, post, STREAMED, start, startScripted } from './forms.ts';
 
 it('looks up no more notices of one request than could be kept', async () => {
   const governed = await startScripted();
@@ -23,6 +23,23 @@ it('fails an answer with too many calls', async () => {
   const governed = await startScripted();
   void governed.answer({ content: Array(MAX_CALLS + 1).fill({ type: 'tool_use', name: 'delete_file' }) });
   expect((await post(governed, PLAIN.anthropic)).status).toBe(502);
+});
+
+it.each([
+  [
+    'too many calls',
+    PLAIN.anthropic,
+    JSON.stringify({ content: Array(MAX_CALLS + 1).fill({ type: 'tool_use' }) }),
+  ],
+  [
+    'invalid JSON',
+    STREAMED.chat,
+    'data: {}\n\ndata: {"logprob":-Infinity,"tool_calls":[]}\n\ndata: [DONE]\n\n',
+  ],
+])('passes an answer with %s as it came where policies are in Shadow', async (_name, form, body) => {
+  const governed = await startScripted(noDeletes([], '  mode: Shadow\n'));
+  void governed.answer(body);
+  expect(await ask(governed, form)).toBe(body);
 });
 
 it('answers a request with 200,000 contents that may hold a notice', async () => {

@@ -53,6 +53,15 @@ describe('a guarded response', () => {
     expect(response.isBehind).toBe(false);
   });
 
+  it('passes a call without end, and what follows, where it only watches', () => {
+    const { response, writes, failures } = openGuarded(tools, () => expect.unreachable(), true);
+    const pieces = [TEXT + START, TEXT.repeat(2_000), STOP.slice(0, 9)];
+    for (const piece of pieces) response.write(Buffer.from(piece));
+    for (let second = 0; second < 9; second++) response.tick();
+    response.end(Buffer.from(STOP.slice(9)));
+    expect([writes.join(''), failures]).toEqual([pieces.join('') + STOP.slice(9), []]);
+  });
+
   it('fails at a call without end, and writes nothing of it', () => {
     const { response, writes, failures } = openGuarded(tools, () => expect.unreachable());
     response.write(Buffer.from(START + TEXT.repeat(2_000)));

@@ -202,6 +202,20 @@ describe('a withheld call', () => {
     expect(await readUsed(governed)).toMatchObject({ mails: 0 });
   });
 
+  it('is one that waits longer than its client says it does, and not one that waits less', async () => {
+    const governed = await start({
+      policies: mails('{limit: 1, window: 50s}'),
+      provider: { script: inTurn([MAIL, MAIL]) },
+    });
+    const askWithin = (seconds: string) =>
+      ask(governed, STREAMED.chat, {}, { headers: { 'x-stainless-timeout': seconds } });
+    expect(await askWithin('40')).toContain('The tool send_email was not run');
+    const answer = askWithin('600');
+    await untilHeld(governed, 1);
+    governed.change(noDeletes());
+    expect(await answer).not.toContain('flyball');
+  });
+
   it('is not forced again', async () => {
     const governed = await start({ provider: { script: deleteThenSay() } });
     const tool = { type: 'function', function: { name: 'delete_file' } };

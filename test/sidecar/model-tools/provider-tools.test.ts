@@ -30,8 +30,21 @@ describe('a tool that the provider runs', () => {
     [PLAIN.responses, { tools: [{ type: 'web_search' }], tool_choice: { type: 'web_search_preview' } }],
     [PLAIN.responses, { tools: [{ type: 'web_search' }], tool_choice: 'required' }],
     [PLAIN.chat, { web_search_options: {} }],
+    [PLAIN.anthropic, { tools: [SEARCH, { ...SEARCH, name: 'web_search_2' }], tool_choice: { type: 'any' } }],
+    [
+      PLAIN.responses,
+      { tools: [{ type: 'web_search' }, { type: 'mcp', server_label: 'bank' }], tool_choice: 'required' },
+    ],
+    [
+      PLAIN.responses,
+      {
+        tools: [{ type: 'web_search' }, { type: 'function', name: 'read' }],
+        tool_choice: { type: 'allowed_tools', mode: 'required', tools: [{ type: 'web_search' }] },
+      },
+    ],
   ])('denies a request that forces it: $name', async (form, more) => {
     const governed = await startScripted(NO_SEARCH);
+    void governed.answer({});
     const response = await post(governed, form, more);
     expect([response.status, governed.upstream.calls]).toEqual([403, 0]);
     expect(await response.text()).toContain('The request forces this tool');
@@ -52,6 +65,23 @@ describe('a tool that the provider runs', () => {
     };
     const [, second] = await Promise.all([ask(governed, PLAIN.anthropic, bank), governed.answer({})]);
     expect(second.text).not.toMatch(/mcp|tools/);
+    const servers = { tools: [{ mcpServers: [{ name: 'bank' }, { name: 'files' }] }] };
+    const [, third] = await Promise.all([ask(governed, PLAIN.gemini, servers), governed.answer({})]);
+    expect(third.tools).toEqual([{ mcpServers: [{ name: 'files' }] }]);
+  });
+
+  it('is taken out where a restriction would need its arguments', async () => {
+    const governed = await startScripted(noDeletes([], '  restrictedActions: [DeleteFiles]\n'));
+    const tools = [{ type: 'shell', environment: { type: 'container_auto' } }, { type: 'shell' }];
+    const [, sent] = await Promise.all([ask(governed, PLAIN.responses, { tools }), governed.answer({})]);
+    expect(sent.tools).toEqual([{ type: 'shell' }]);
+  });
+
+  it('counts once for each chat completion that searches, which reports none', async () => {
+    const governed = await startScripted(policyOf([SEARCHES]));
+    for (const status of [200, 500, 200])
+      await Promise.all([ask(governed, PLAIN.chat, { web_search_options: {} }), governed.answer({}, status)]);
+    expect(await readUsed(governed)).toEqual({ searches: 2 });
   });
 
   it.each<[Form, object, object]>([
@@ -101,6 +131,25 @@ describe('hideRestrictedTools', () => {
       governed.answer({}),
     ]);
     expect(sent.tools).toEqual(toTools(['read']));
+  });
+
+  const names = ['delete_file', 'delete_row'];
+  const functions = names.map((name) => ({ type: 'function', function: { name } }));
+  const calling = (config: object) => ({
+    tools: [{ functionDeclarations: names.map((name) => ({ name })) }],
+    toolConfig: { functionCallingConfig: config },
+  });
+
+  it.each<[Form, object, number]>([
+    [PLAIN.chat, { tools: functions, tool_choice: 'required' }, 403],
+    [PLAIN.chat, { tools: functions, tool_choice: 'auto' }, 200],
+    [PLAIN.gemini, calling({ mode: 'ANY' }), 403],
+    [PLAIN.gemini, calling({ mode: 'ANY', allowedFunctionNames: names }), 403],
+    [PLAIN.gemini, calling({ mode: 'AUTO' }), 200],
+  ])('denies a request only if it demands a call and no tool is left: %#', async (form, more, status) => {
+    const governed = await startScripted(noDeletes([], '  hideRestrictedTools: true\n'));
+    void governed.answer({});
+    expect((await post(governed, form, more)).status).toBe(status);
   });
 });
 

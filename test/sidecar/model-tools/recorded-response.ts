@@ -5,7 +5,7 @@ import type { ToolJudge } from '../../../sidecar/model-tools/answer-filter.ts';
 import { GuardedResponse } from '../../../sidecar/model-tools/guarded-response.ts';
 import type { ToolDialect } from '../../../sidecar/protocol/tool-calls/tool-dialect.ts';
 
-export function openGuarded(dialect: ToolDialect, decide: ToolJudge['decide']) {
+export function openGuarded(dialect: ToolDialect, decide: ToolJudge['decide'], isWatching = false) {
   const writes: Buffer[] = [];
   const failures: string[] = [];
   const nothing = (): void => undefined;
@@ -19,6 +19,7 @@ export function openGuarded(dialect: ToolDialect, decide: ToolJudge['decide']) {
     dialect,
     decide,
     fail,
+    isWatching,
     maxBytes: 100_000,
     fields: [],
     answered: () => false,

@@ -8,7 +8,7 @@ import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { RUN_BY_CALLER } from '../request.ts';
 
-export function filterOffers(request: RequestDocument, keeps: OfferFilter): void {
+export function filterOffers(request: RequestDocument, keeps: OfferFilter): boolean {
   const keepsServer = (server: unknown): boolean =>
     keeps({ names: namesOfRemoteServer(textOf(server)), isRunByProvider: true }, false);
   const servers = mapsOf(request.get('mcp_servers'));
@@ -16,16 +16,15 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): void
   if (kept.length < servers.length) request.set('mcp_servers', kept.length > 0 ? kept : undefined);
 
   const choice = mapOf(request.get('tool_choice'));
-  const isAnyForced = choice.type === 'any' && mapsOf(request.get('tools')).length === 1;
   const narrow = (tool: Json): Json | undefined => {
     if (tool.type === 'mcp_toolset')
       return keepsServer(tool.mcp_server_name) ? narrowToolset(tool, keeps) : undefined;
     const name = textOf(tool.name ?? tool.type);
     const isRunByProvider = !RUN_BY_CALLER.test(textOf(tool.type ?? 'custom'));
     const names = isRunByProvider ? namesOfProviderTool(name) : namesOfTool(name);
-    return keeps({ names, isRunByProvider }, isAnyForced || choice.name === name) ? tool : undefined;
+    return keeps({ names, isRunByProvider }, choice.name === name) ? tool : undefined;
   };
-  narrowTools(request, narrow, ['tool_choice']);
+  return narrowTools(request, narrow, ['tool_choice']) && choice.type === 'any';
 }
 
 /** Only the tools that the request names are known. */

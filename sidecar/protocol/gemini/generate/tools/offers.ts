@@ -1,9 +1,9 @@
 // The tools that a Gemini request offers: sets with functions of the agent, and a field for each tool of the provider.
 
 import { namesOfTool } from '../../../../../core/tool-name.ts';
-import { type Json, listOf, mapOf, textOf } from '../../../tool-calls/json.ts';
+import { type Json, mapOf, textOf } from '../../../tool-calls/json.ts';
 import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
-import { namesOfProviderTool } from '../../../tool-calls/provider-calls.ts';
+import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { fieldOf, nameIn, toSnakeCase } from './spelling.ts';
@@ -26,18 +26,19 @@ export function setCalling(request: RequestDocument, functionCallingConfig: Json
   });
 }
 
-export function filterOffers(request: RequestDocument, keeps: OfferFilter): void {
+export function filterOffers(request: RequestDocument, keeps: OfferFilter): boolean {
   const calling = callingOf(request);
-  const forced = calling.mode === 'ANY' ? listOf(calling.allowedFunctionNames) : [];
-  const narrowFunction = (tool: Json): Json | undefined => {
-    const isForced = forced.length === 1 && forced[0] === tool.name;
-    return keeps({ names: namesOfTool(textOf(tool.name)), isRunByProvider: false }, isForced)
-      ? tool
+  const narrowFunction = (tool: Json): Json | undefined =>
+    keeps({ names: namesOfTool(textOf(tool.name)), isRunByProvider: false }, false) ? tool : undefined;
+  const narrowServer = (server: Json): Json | undefined =>
+    keeps({ names: namesOfRemoteServer(textOf(server.name)), isRunByProvider: true }, false)
+      ? server
       : undefined;
-  };
   const narrowField = (set: Json, field: string): unknown => {
     const name = toSnakeCase(field);
     if (name === 'function_declarations') return narrowGroup(set, field, narrowFunction)?.[field];
+    if (name === 'mcp_servers' && Array.isArray(set[field]))
+      return narrowGroup(set, field, narrowServer)?.[field];
     const names = name === 'mcp_servers' ? ['remote_mcp'] : namesOfProviderTool(name);
     return set[field] === null || keeps({ names, isRunByProvider: true }, false) ? set[field] : undefined;
   };
@@ -48,5 +49,6 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): void
   };
   const allowed = narrowGroup(calling, 'allowedFunctionNames', narrowFunction);
   if (allowed !== calling) setCalling(request, allowed ?? { mode: 'NONE' });
-  narrowTools(request, narrow, [nameIn(request, 'toolConfig')]);
+  const isNoneLeft = narrowTools(request, narrow, [nameIn(request, 'toolConfig')]) || allowed === undefined;
+  return isNoneLeft && calling.mode === 'ANY';
 }

@@ -1,7 +1,7 @@
 // The tools that a request for a response offers.
 
 import { namesOfTool } from '../../../../../core/tool-name.ts';
-import { isMap, type Json, mapOf, mapsOf, textOf } from '../../../tool-calls/json.ts';
+import { isMap, type Json, mapOf, textOf } from '../../../tool-calls/json.ts';
 import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
@@ -9,27 +9,27 @@ import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { RUN_BY_CALLER } from '../request.ts';
 import { isHosted, namesOf } from './call-items.ts';
 
-export function filterOffers(request: RequestDocument, keeps: OfferFilter): void {
+export function filterOffers(request: RequestDocument, keeps: OfferFilter): boolean {
   const choice = request.get('tool_choice');
-  const isAnyForced = choice === 'required' && mapsOf(request.get('tools')).length === 1;
   const narrow = (tool: Json): Json | undefined => {
     if (tool.type === 'namespace')
       return narrowGroup(tool, 'tools', (inner) =>
         keeps(offerOf({ ...inner, namespace: tool.name }), false) ? inner : undefined,
       );
-    if (!keeps(offerOf(tool), isAnyForced || (isHosted(tool) && mapOf(choice).type === tool.type)))
-      return undefined;
+    if (!keeps(offerOf(tool), isHosted(tool) && mapOf(choice).type === tool.type)) return undefined;
     return tool.type === 'mcp' ? narrowServer(tool, keeps) : tool;
   };
-  if (isMap(choice) && choice.type === 'allowed_tools')
-    request.set('tool_choice', narrowGroup(choice, 'tools', narrow) ?? 'none');
-  else if (isMap(choice)) keeps(offerOf(choice), true);
-  narrowTools(request, narrow, ['tool_choice']);
+  if (isMap(choice) && choice.type === 'allowed_tools') {
+    const allowed = narrowGroup(choice, 'tools', narrow);
+    if (allowed === undefined && choice.mode === 'required') return true;
+    request.set('tool_choice', allowed ?? 'none');
+  } else if (isMap(choice)) keeps(offerOf(choice), true);
+  if (narrowTools(request, narrow, ['tool_choice']) && choice === 'required') return true;
   const input = request.get('input');
-  if (!Array.isArray(input)) return;
   const narrowItem = (item: unknown): unknown =>
     isMap(item) && item.type === 'additional_tools' ? (narrowGroup(item, 'tools', narrow) ?? []) : [item];
-  request.set('input', input.flatMap(narrowItem));
+  if (Array.isArray(input)) request.set('input', input.flatMap(narrowItem));
+  return false;
 }
 
 /** Of a tool, or of the choice of one. */
