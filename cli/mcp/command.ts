@@ -2,7 +2,6 @@
 
 import { exitCodeOf, runChild } from '../child.ts';
 import { type Command, EXIT } from '../command.ts';
-import { editConfigFiles } from './config-files.ts';
 import { findSidecar } from './find-sidecar.ts';
 import { Relay } from './relay.ts';
 import { MCP_SETTINGS, type McpInvocation } from './settings.ts';
@@ -36,10 +35,14 @@ export const mcp: Command<typeof MCP_SETTINGS> = {
   run: async (given) => {
     const invocation = withOneSidecar(given);
     const problem = wordsProblem(invocation) ?? flagsProblem(invocation);
-    if (problem === undefined)
-      return invocation.words.length > 0 ? editConfigFiles(invocation) : runServer(invocation);
-    invocation.terminal.err(`flyball mcp: ${problem}\n`);
-    return EXIT.usage;
+    if (problem !== undefined) {
+      invocation.terminal.err(`flyball mcp: ${problem}\n`);
+      return EXIT.usage;
+    }
+    if (invocation.words.length === 0) return runServer(invocation);
+    // It reads policies, which a server that joins a sidecar has no need to load.
+    const { editConfigFiles } = await import('./config-files.ts');
+    return editConfigFiles(invocation);
   },
 };
 

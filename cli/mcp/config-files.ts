@@ -5,7 +5,6 @@ import { randomUUID } from 'node:crypto';
 import {
   chmodSync,
   chownSync,
-  existsSync,
   readFileSync,
   realpathSync,
   renameSync,
@@ -17,7 +16,9 @@ import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { describeProblems } from '../check.ts';
 import { EXIT } from '../command.ts';
+import { createPolicyDirectory } from '../policy-directory.ts';
 import { type EditedConfig, unwrapConfig, type Wrapper, wrapConfig } from './config-wrap.ts';
 import type { McpInvocation } from './settings.ts';
 
@@ -25,10 +26,18 @@ import type { McpInvocation } from './settings.ts';
 const FLYBALL = fileURLToPath(new URL('../../../bin/flyball', import.meta.url));
 
 /** Edits each file whole or not at all, and says what became of each server. Returns the exit code. */
-export function editConfigFiles({ words: [action, ...files], settings, terminal }: McpInvocation): number {
+export async function editConfigFiles({
+  words: [action, ...files],
+  settings,
+  terminal,
+}: McpInvocation): Promise<number> {
   const wrapper = action === 'wrap' ? toWrapper(settings) : undefined;
-  if (wrapper !== undefined && settings.policies !== undefined && !existsSync(settings.policies)) {
-    terminal.err(`flyball mcp: --policies "${settings.policies}" does not exist; no file was changed\n`);
+  const policies = wrapper && settings.policies;
+  const load = policies === undefined ? undefined : await createPolicyDirectory(policies).load();
+  if (load?.kind === 'broken') {
+    terminal.err(
+      `flyball mcp: no file was changed: the policies are not valid:\n${describeProblems(load.problems)}`,
+    );
     return EXIT.problems;
   }
   const isEdited = files.map((file) => {

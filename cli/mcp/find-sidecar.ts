@@ -48,7 +48,10 @@ async function start({ settings: given, terminal, version }: McpInvocation): Pro
   const defaults = readSettings(SIDECAR_SETTINGS, { flag: new Map(), env: new Map() });
   if (defaults.kind === 'invalid') return none(...defaults.problems);
   const settings = { ...defaults.settings, ...given, port: 0, healthPort: 0, summary: 'text' } as const;
-  const governor = await findGovernor({ settings, terminal, version }, given.agent ?? 'mcp');
+  // The base URLs of providers are those of the server, which does not call them through this sidecar.
+  const { HOME, XDG_STATE_HOME } = terminal.env;
+  const wish = { settings, terminal: { ...terminal, env: { HOME, XDG_STATE_HOME } }, version };
+  const governor = await findGovernor(wish, given.agent ?? 'mcp');
   return governor.kind === 'none' ? governor : { ...governor, base: new URL(governor.origin) };
 }
 

@@ -2,6 +2,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { chmodSync, lstatSync, readFileSync, statSync, symlinkSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createFolder, type Folder } from '../../folder.ts';
 import { MAIL_POLICY, toolCall } from '../../mcp/messages.ts';
@@ -14,6 +15,8 @@ function folderOf(files: Readonly<Record<string, string>>): Folder {
   onTestFinished(() => folder.remove());
   return folder;
 }
+
+const CAT = '{"servers":{"a":{"command":"cat"}}}';
 
 const read = (path: string): string => readFileSync(path, 'utf8');
 
@@ -51,11 +54,23 @@ describe('flyball mcp wrap', () => {
     ]);
   });
 
+  it('changes no file where the policies would keep its servers from starting', async () => {
+    const { pathOf } = folderOf({ 'p.yaml': MAIL_POLICY.replace('ToolCalls', 'Mails'), 'a.json': CAT });
+    for (const [policies, problem] of [
+      ['p.yaml', 'Mails'],
+      ['missing', 'cannot be read'],
+    ] as const) {
+      const end = await flyball(['mcp', 'wrap', '--policies', pathOf(policies), pathOf('a.json')]);
+      expect(end).toMatchObject({ code: 1, err: expect.stringContaining(problem) });
+    }
+    expect(read(pathOf('a.json'))).toBe(CAT);
+  });
+
   it.each([
     ['--join', 'http://127.0.0.1:1'],
-    ['--policies', '/'],
+    ['--policies', fileURLToPath(new URL('../../../examples/policies/mail.yaml', import.meta.url))],
   ])('writes %s alone where a variable names the other', async (...flag) => {
-    const file = folderOf({ 'a.json': '{"servers":{"a":{"command":"cat"}}}' }).pathOf('a.json');
+    const file = folderOf({ 'a.json': CAT }).pathOf('a.json');
     const env = { FLYBALL_JOIN: 'http://127.0.0.1:2', FLYBALL_POLICIES: '.' };
     await flyball(['mcp', 'wrap', ...flag, file], { env });
     expect(JSON.parse(read(file)).servers.a.args).toEqual(['mcp', '--name', 'a', ...flag, '--', 'cat']);
@@ -87,6 +102,13 @@ describe('flyball mcp', () => {
       { code: 127, out: '' },
       { code: 125, out: '', err: expect.stringContaining('--policies PATH') },
     ]);
+  });
+
+  it('leaves the base URLs of providers to the server, whatever they are', async () => {
+    const { path } = folderOf({ 'p.yaml': MAIL_POLICY });
+    const words = ['mcp', '--policies', path, '--', 'printenv', 'OPENAI_BASE_URL'];
+    const end = await flyball(words, { env: { OPENAI_BASE_URL: '<optional>' } });
+    expect(end).toMatchObject({ code: 0, out: '<optional>\n' });
   });
 
   it('ends with a joined server whose own child keeps the output open', async () => {
