@@ -27,6 +27,9 @@ type Change = { readonly outcome: string; readonly replacements?: readonly Repla
 const SERVER_FIELD =
   /^(?:(?:projects\n.*\n)?mcpServers|mcp_servers|(?:(?:settings\n|customizations\nvscode\n)?mcp[\n.])?servers)\n.*\n.*$/;
 
+/** In a line that somebody wrote by hand, behind npx or a shell. Wrapped again, each of its calls would count twice. */
+const WRAPPER_IN_LINE = /(?:^|[\s/"'])flyball(?:@\S+)?["']? mcp(?: .*)? -- /;
+
 /** How `args` begins where we added it. Without the space it was there before, and stays when it is empty again. */
 const ADDED_LIST = '[ ';
 
@@ -76,7 +79,7 @@ function removeWords(text: string, list: ConfigValue, last: ConfigValue): Replac
 function editServers(text: string, format: ConfigFormat, edit: (server: Server) => Change): EditedConfig {
   const changes = findServers(readConfigValues(text, format)).map(({ name, command, ...rest }) => {
     const change: Change =
-      command?.text === undefined
+      command === undefined
         ? { outcome: 'skipped: no stdio server; govern it with --upstream (docs/mcp.md)' }
         : edit({ name, command, ...rest });
     return { name, ...change };
@@ -110,10 +113,13 @@ function findServers(
 
 function obstacleOf(text: string, server: Server): string | undefined {
   const { command, args, words } = server;
+  if (command.text === undefined) return 'skipped: command must be a string';
   if (originalOf(server) !== undefined) return 'already wrapped; unwrap it first to change its settings';
+  if (WRAPPER_IN_LINE.test([command, ...words].map((word) => word.text).join(' ')))
+    return 'already wrapped, by hand';
   if (args !== undefined && text[args.start] !== '[') return 'skipped: args must be a list';
   // Some clients split such a line themselves.
-  const isLine = words.length === 0 && /^[^/\s]*\s|\s[-/]/.test(command.text ?? '');
+  const isLine = (words.length === 0 ? /^[^/\s]*\s|\s[-/]/ : /^[^/\s]*\s/).test(command.text);
   return isLine ? 'skipped: move the arguments from command to args' : undefined;
 }
 

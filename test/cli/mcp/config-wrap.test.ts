@@ -1,0 +1,28 @@
+import { expect, it } from 'vitest';
+import { wrapConfig } from '../../../cli/mcp/config-wrap.ts';
+
+function wrap(server: object): { isChanged: boolean; outcome: string | undefined } {
+  const before = JSON.stringify({ mcpServers: { a: server } });
+  const { text, servers } = wrapConfig(before, 'json', { command: '/bin/flyball', flags: [] });
+  return { isChanged: text !== before, outcome: servers[0]?.outcome };
+}
+
+it.each([
+  [{ command: '/old/flyball', args: ['mcp', '--', 'cat'] }, 'already wrapped'],
+  [{ command: 'npx', args: ['-y', 'flyball@1.0.0', 'mcp', '--', 'cat'] }, 'already wrapped'],
+  [{ command: 'sh', args: ['-c', 'exec "/opt/flyball" mcp --name a -- cat'] }, 'already wrapped'],
+  [{ command: 'npx files' }, 'move the arguments'],
+  [{ command: '/bin/npx -y files' }, 'move the arguments'],
+  [{ command: 'npx -y', args: ['files'] }, 'move the arguments'],
+  [{ command: ['npx', 'files'] }, 'command must be a string'],
+  [{ command: 'npx', args: 'files' }, 'args must be a list'],
+])('leaves %j as it is, and says why', (server, reason) => {
+  expect(wrap(server)).toEqual({ isChanged: false, outcome: expect.stringContaining(reason) });
+});
+
+it.each([
+  { command: '/opt/A - B/files', args: ['a'] },
+  { command: 'files', args: ['/home/ada/flyball', 'mcp'] },
+])('wraps %j', (server) => {
+  expect(wrap(server)).toEqual({ isChanged: true, outcome: 'wrapped' });
+});
