@@ -4,8 +4,8 @@ import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../../core/policy/finding.ts';
 import { parseJson, readJson } from '../../sidecar/protocol/http/json-body.ts';
-import { DENIED, toErrorResult } from '../../sidecar/protocol/mcp/answer.ts';
-import { idOf, isFree, type McpId, readMcp } from '../../sidecar/protocol/mcp/message.ts';
+import { DENIED, takesToolResult, toErrorResult } from '../../sidecar/protocol/mcp/answer.ts';
+import { idOf, isFree, readMcp } from '../../sidecar/protocol/mcp/message.ts';
 import { readLines, withoutInnerReturns } from './lines.ts';
 import type { SidecarClient } from './sidecar-client.ts';
 
@@ -14,7 +14,10 @@ const MAX_LINE_BYTES = 128 * 1_024 * 1_024;
 /** Each has a connection to the sidecar. */
 const MAX_OPEN = 512;
 
-/** Messages keep their order, but for a call that is held: after this time later ones pass it. */
+/**
+ * Messages keep their order, but for a call that is held: after this time later ones pass it. It is divided by the number of calls
+ * that wait, so that all of MAX_OPEN keep a cancellation back for less than two seconds.
+ */
 const IN_ORDER_MS = 250;
 
 /** The client or the server. */
@@ -28,7 +31,7 @@ export type RelayParts = {
 };
 
 /** A line that is being decided or runs, with its requests that have no response yet. */
-type OpenLine = { readonly ids: Set<McpId | undefined>; readonly ending: AbortController };
+type OpenLine = { readonly ids: Set<string | undefined>; readonly ending: AbortController };
 
 export class Relay {
   readonly #parts: RelayParts;
@@ -69,7 +72,7 @@ export class Relay {
     const read = readMcp(json);
     const messages = read.kind === 'mcp' ? read.body.messages : [];
     for (const { method, params } of messages)
-      if (method === 'notifications/cancelled') this.#end(idOf({ id: params.requestId }));
+      if (method === 'notifications/cancelled') this.#end(keyOf({ id: params.requestId }));
     const isCounted =
       read.kind === 'unreadable' ? /\S/.test(line.toString('latin1')) : !messages.every(isFree);
     if (!isCounted) return send(this.#parts.server, line);
@@ -81,12 +84,12 @@ export class Relay {
       );
     const deciding = this.#decide(line, value).finally(() => this.#deciding.delete(deciding));
     this.#deciding.add(deciding);
-    await Promise.race([deciding, pause(IN_ORDER_MS, undefined, { ref: false })]);
+    await Promise.race([deciding, pause(IN_ORDER_MS / this.#deciding.size, undefined, { ref: false })]);
   }
 
   async #decide(line: Buffer, value: unknown): Promise<void> {
     const { client, server, sidecar } = this.#parts;
-    const open = { ids: new Set(requestsIn(value).map(idOf)), ending: new AbortController() };
+    const open = { ids: new Set(requestsIn(value).map(keyOf)), ending: new AbortController() };
     this.#open.add(open);
     const decision = await sidecar.decide(line, open.ending.signal);
     if (open.ending.signal.aborted) return;
@@ -98,8 +101,8 @@ export class Relay {
 
   async #fail(value: unknown, problem: string): Promise<void> {
     this.#parts.warn(problem);
-    const responses = requestsIn(value).map(({ id, method }) =>
-      method === 'tools/call'
+    const responses = requestsIn(value).map(({ id, method, params }) =>
+      method === 'tools/call' && takesToolResult(params)
         ? { jsonrpc: '2.0', id, result: toErrorResult(problem) }
         : { jsonrpc: '2.0', id, error: { code: DENIED, message: problem } },
     );
@@ -119,7 +122,7 @@ export class Relay {
     const { client, sidecar } = this.#parts;
     // The server numbers its own requests, so their ids say nothing of the client's.
     const responses = messagesIn(parseJson(line)).filter(({ method }) => method === undefined);
-    for (const response of responses) this.#end(idOf(response));
+    for (const response of responses) this.#end(keyOf(response));
     const hasList = responses.some(
       ({ result }) => isMap(result) && ('tools' in result || 'resources' in result),
     );
@@ -127,7 +130,7 @@ export class Relay {
   }
 
   /** The oldest request of this id is answered or cancelled. */
-  #end(id: McpId | undefined): void {
+  #end(id: string | undefined): void {
     for (const open of this.#open) {
       if (!open.ids.delete(id)) continue;
       if (open.ids.size === 0) this.#close(open);
@@ -139,6 +142,11 @@ export class Relay {
     this.#open.delete(open);
     open.ending.abort();
   }
+}
+
+/** Some servers answer the id 1 with "1", and the TypeScript SDK accepts that. */
+function keyOf(message: unknown): string | undefined {
+  return idOf(message)?.toString();
 }
 
 function messagesIn(value: unknown): Readonly<Record<string, unknown>>[] {

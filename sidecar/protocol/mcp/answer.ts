@@ -1,5 +1,6 @@
 // Our own answers to MCP clients. They throw on any status but 2xx, and show the model only what is a result.
 
+import { isMap } from '../../../core/policy/finding.ts';
 import type { Refusal } from '../../../core/refusal.ts';
 import { toBackpressure } from '../../../core/signal/backpressure.ts';
 import { toMessage } from '../../../core/signal/message.ts';
@@ -40,14 +41,24 @@ export function toMcpAnswer(
   const text = toToolResultText(refusal) + (messages.length > 1 ? `\n${IN_BATCH}` : '');
   // Not in `structuredContent`: clients check that against the tool's schema, on errors too.
   const result = { ...toErrorResult(text), _meta: { 'flyball.dev/backpressure': data } };
-  const responses = requests.map(({ id, tool }) =>
-    tool === undefined || isMismatch ? { jsonrpc: '2.0', id, error } : { jsonrpc: '2.0', id, result },
-  );
+  const responses = requests.map(({ id, tool, params }) => {
+    if (tool === undefined || isMismatch) return { jsonrpc: '2.0', id, error };
+    return {
+      jsonrpc: '2.0',
+      id,
+      ...(takesToolResult(params) ? { result } : { error: { ...error, message: text } }),
+    };
+  });
   return {
     status: isMismatch ? 400 : 200,
     headers: [JSON_TYPE, ...plain.headers.filter(([name]) => name !== JSON_TYPE[0])],
     body: JSON.stringify(isBatch ? responses : responses[0]),
   };
+}
+
+/** False for a tool call that asks for a task (revision 2025-11-25): its client takes a task or an error, and nothing else. */
+export function takesToolResult(params: unknown): boolean {
+  return !(isMap(params) && isMap(params.task));
 }
 
 /** The result of a tool call that failed. Revision 2026-07-28 requires `resultType`; earlier ones ignore it. */

@@ -4,9 +4,17 @@ import { PassThrough } from 'node:stream';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Relay } from '../../../cli/mcp/relay.ts';
 import { SidecarClient } from '../../../cli/mcp/sidecar-client.ts';
-import { MAIL_POLICY, rpc, rpcResult, toolCall } from '../../mcp/messages.ts';
-import { policyOf, startGoverned } from '../../sidecar/governed.ts';
-import { readGauges, readMetric, untilHeld, untilNothingOpen } from '../../sidecar/http-proxy/books.ts';
+import { call, inTurn } from '../../../examples/provider/script/script.ts';
+import { MAIL_POLICY, OURS, rpc, rpcResult, toolCall } from '../../mcp/messages.ts';
+import { type GovernedOptions, policyOf, startGoverned } from '../../sidecar/governed.ts';
+import {
+  readGauges,
+  readMetric,
+  readUsed,
+  untilHeld,
+  untilNothingOpen,
+} from '../../sidecar/http-proxy/books.ts';
+import { ask, STREAMED } from '../../sidecar/model-tools/forms.ts';
 import { until } from '../../sidecar/until.ts';
 
 const ONE_SLOT = policyOf(['{name: slots, match: {upstreams: [office]}, unit: Concurrency, max: 1}']);
@@ -31,8 +39,8 @@ class RecordingPeer {
   }
 }
 
-async function start(policies: string) {
-  const governed = await startGoverned({ policies });
+async function start(policies: string, options: Pick<GovernedOptions, 'provider'> = {}) {
+  const governed = await startGoverned({ policies, ...options });
   const [client, server] = [new RecordingPeer(), new RecordingPeer()];
   const sidecar = new SidecarClient(new URL(governed.url), 'office');
   const ended = new Relay({ client, server, sidecar, warn: () => undefined }).run();
@@ -78,6 +86,14 @@ describe('the stdio relay', () => {
     expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBe(0);
   });
 
+  it('frees a slot where the server repeats the id as a string, as clients accept it', async () => {
+    const { governed, client, server } = await start(ONE_SLOT);
+    client.say(toolCall('first'));
+    await server.until('first');
+    server.say(rpcResult({ content: [] }, '1'));
+    await untilNothingOpen(governed);
+  });
+
   it('never sends a call that was cancelled while it was held', async () => {
     const { governed, client, server } = await start(ONE_SLOT);
     client.say(toolCall('first'));
@@ -85,6 +101,14 @@ describe('the stdio relay', () => {
     client.say(toolCall('second', {}, 2), cancel(2), cancel(1), toolCall('third', {}, 3));
     expect(await server.until('third')).not.toContain('second');
     expect(await readGauges(governed)).toEqual([1, 0, 1]);
+  });
+
+  it('lets no row of held calls keep back what follows it', async () => {
+    const { governed, client, server } = await start(ONE_SLOT.replace('max: 1', 'max: 20'));
+    client.say(...Array.from({ length: 90 }, (_, id) => toolCall('search', {}, id)), rpc('ping'));
+    await server.until('ping');
+    // At a quarter of a second each, the first holds would be over before the last began.
+    await untilHeld(governed, 70);
   });
 
   it('lets no call through inside of another line', async () => {
@@ -107,6 +131,24 @@ describe('the stdio relay', () => {
     client.say(toolCall('search'), rpc('ping'));
     expect(JSON.parse(await client.until('unavailable'))).toMatchObject({ id: 1, result: { isError: true } });
     expect(await server.until('ping')).not.toContain('search');
+  });
+
+  it('denies a call that asks for a task by an error once the sidecar has gone', async () => {
+    const { governed, client } = await start(MAIL_POLICY);
+    await governed.sidecar.close();
+    client.say(rpc('tools/call', { name: 'search', task: {} }));
+    expect(JSON.parse(await client.until('unavailable'))).toMatchObject({ id: 1, error: { code: 42_901 } });
+  });
+
+  it('counts a call once that the model asked for', async () => {
+    const script = inTurn([call('mcp__office__send_email', OURS)]);
+    const { governed, client, server } = await start(MAIL_POLICY, { provider: { script } });
+    await ask(governed, STREAMED.anthropic);
+    for (const mails of [1, 2]) {
+      client.say(toolCall('send_email', OURS, `mail ${mails}`));
+      await server.until(`mail ${mails}`);
+      expect(await readUsed(governed)).toMatchObject({ mails });
+    }
   });
 
   it('leaves every gauge at zero after 500 cancelled calls', async () => {

@@ -5,8 +5,10 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { call, inTurn } from '../../../examples/provider/script/script.ts';
 import { FOREIGN, MAIL_POLICY, OURS, rpc, rpcResult, toolCall } from '../../mcp/messages.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
+import { ask, STREAMED } from '../model-tools/forms.ts';
 import { readGauges, readMetric, readUsed, untilHeld, untilOpen } from './books.ts';
 import {
   chunk,
@@ -46,6 +48,7 @@ async function start(policies = MAIL_POLICY, path = ''): Promise<ReturnType<type
   const url = new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`);
   governed = await startGoverned({
     policies,
+    provider: { script: inTurn([call('mcp__office__send_email', OURS)]) },
     settings: { upstreams: new Map([['office', url]]), maxBody: MAX_BODY },
   });
   onTestFinished(async () => {
@@ -136,6 +139,13 @@ describe('MCP over HTTP', () => {
     expect(await readUsed(governed)).toMatchObject({ mails: 2, calls: 2 });
   });
 
+  it('denies a call that asks for a task by an error, with the text for the model', async () => {
+    await start();
+    expect(jsonOf(await send('/mcp', rpc('tools/call', { name: 'delete_file', task: {} })))).toMatchObject({
+      error: { code: 42_901, message: expect.stringMatching(/^\[FORBIDDEN /), data: { executed: false } },
+    });
+  });
+
   it('denies headers that contradict the body', async () => {
     await start();
     for (const [body, line] of [
@@ -216,6 +226,18 @@ describe('MCP over HTTP', () => {
     );
     expect(await readGauges(governed)).toEqual([0, 0, 0]);
   });
+});
+
+it.each([
+  ['over MCP', '/mcp', toolCall('send_email', OURS)],
+  ['over plain HTTP', '/send_email', JSON.stringify(OURS)],
+])('counts a call once that the model asked for and that arrives %s', async (_, path, body) => {
+  await start();
+  await ask(governed, STREAMED.anthropic);
+  for (const mails of [1, 2]) {
+    expect(reasonOf(await send(path, body))).toBe('allowed');
+    expect(await readUsed(governed)).toMatchObject({ mails, calls: mails });
+  }
 });
 
 describe('the names of an MCP call', () => {
