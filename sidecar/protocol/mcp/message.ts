@@ -41,11 +41,12 @@ const EMPTY: JsonMap = {};
 const FREE_METHOD =
   /^(?:|initialize|ping|server\/discover|logging\/setLevel|(?:tools|prompts|resources|resources\/templates)\/list|resources\/(?:un)?subscribe|subscriptions\/listen|(?:notifications|tasks)\/.+)$/;
 
-/** The string `tools/call` in any letter case, JSON escape and Unicode encoding, seen as latin1. */
+/** The string `tools/call` in any letter case and JSON escape. */
 const CALL_METHOD = new RegExp(
-  [...'"tools/call"']
-    .map((letter) => `(?:\\\\?${letter}|\\\\u00${letter.charCodeAt(0).toString(16)})`)
-    .join('\\0{0,3}'),
+  Array.from('"tools/call"', (letter) => {
+    const codes = [letter, letter.toUpperCase()].map((each) => each.charCodeAt(0).toString(16));
+    return `(?:\\\\?${letter}|\\\\u00(?:${codes.join('|')}))`;
+  }).join(''),
   'i',
 );
 
@@ -71,13 +72,22 @@ export function isFree({ method }: McpMessage): boolean {
 
 /** Whether bytes that cannot be read as messages name the method that calls a tool. */
 export function mentionsToolCall(bytes: Buffer): boolean {
-  return CALL_METHOD.test(bytes.toString('latin1'));
+  // Without its zeros, ASCII is the same in every Unicode encoding.
+  return CALL_METHOD.test(withoutZeros(bytes).toString('latin1'));
 }
 
 /** The id of a request or response; undefined for anything else. */
 export function idOf(message: unknown): McpId | undefined {
   const id = isMap(message) ? message.id : undefined;
   return typeof id === 'string' || typeof id === 'number' ? id : undefined;
+}
+
+function withoutZeros(bytes: Buffer): Buffer {
+  if (!bytes.includes(0)) return bytes;
+  const kept = Buffer.allocUnsafe(bytes.length);
+  let length = 0;
+  for (let at = 0; at < bytes.length; at++) if (bytes[at] !== 0) kept[length++] = bytes[at] ?? 0;
+  return kept.subarray(0, length);
 }
 
 function mayBeMessage(item: unknown): boolean {

@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { unwrapConfig, wrapConfig } from '../../../cli/mcp/config-wrap.ts';
-import { readLines } from '../../../cli/mcp/lines.ts';
+import { readLines, withoutInnerReturns } from '../../../cli/mcp/lines.ts';
 import { Problem } from '../../../runtime/problem.ts';
 import { damaged } from '../../damaged-text.ts';
 import { inPieces } from '../../sidecar/protocol/cuts.ts';
@@ -53,6 +53,19 @@ describe('readLines', () => {
           lines.push(line?.toString());
         const expected = text.match(/[^\n]*\n|[^\n]+/g) ?? [];
         expect(lines).toEqual(expected.map((line) => (Buffer.byteLength(line) > bound ? undefined : line)));
+      }),
+    );
+  });
+});
+
+describe('withoutInnerReturns', () => {
+  it('leaves one line to every reader, and changes nothing but carriage returns', () => {
+    const bytes = fc.array(fc.constantFrom(0x0d, 0x20, 0x61, 0x85, 0xc3, 0xff));
+    fc.assert(
+      fc.property(bytes, fc.constantFrom('a\n', '\r\n', ''), (inner, end) => {
+        const toLine = (start: number[]): Buffer => Buffer.concat([Buffer.from(start), Buffer.from(end)]);
+        const expected = toLine(inner.map((byte) => (byte === 0x0d ? 0x20 : byte)));
+        expect(withoutInnerReturns(toLine(inner))).toEqual(expected);
       }),
     );
   });

@@ -3,7 +3,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MAX_KEYS, parseJson, readJson } from '../../../../sidecar/protocol/http/json-body.ts';
-import { readMcp } from '../../../../sidecar/protocol/mcp/message.ts';
+import { contradictsBody } from '../../../../sidecar/protocol/mcp/headers.ts';
+import { mentionsToolCall, readMcp } from '../../../../sidecar/protocol/mcp/message.ts';
 import { MessageStream } from '../../../../sidecar/protocol/mcp/message-stream.ts';
 import { editLists } from '../../../../sidecar/protocol/mcp/results.ts';
 import { damaged } from '../../../damaged-text.ts';
@@ -65,6 +66,37 @@ describe('readMcp', () => {
   });
 });
 
+describe('mentionsToolCall', () => {
+  it('finds the method in any letter case, escape and encoding', () => {
+    const spellingsOf = (letter: string) =>
+      fc.constantFrom(
+        ...[letter, letter.toUpperCase()].flatMap((each) => [
+          each,
+          `\\u00${each.charCodeAt(0).toString(16)}`,
+        ]),
+      );
+    const methods = fc.tuple(...[...'tools/call'].map(spellingsOf)).map((letters) => letters.join(''));
+    fc.assert(
+      fc.property(methods, fc.constantFrom('utf8', 'utf16le'), fc.string(), (method, encoding, before) => {
+        expect(mentionsToolCall(Buffer.from(`${before}"${method}"`, encoding))).toBe(true);
+      }),
+    );
+  });
+});
+
+describe('contradictsBody', () => {
+  it('reads any name of a tool from base64', () => {
+    const names = fc.oneof(fc.string({ unit: 'binary' }), fc.constantFrom('a', '$&', '=?base64?YQ==?='));
+    fc.assert(
+      fc.property(names, names, (inHeader, tool) => {
+        const fields = ['mcp-name', `=?base64?${Buffer.from(inHeader).toString('base64')}?=`];
+        const message = { id: 1, method: 'tools/call', params: {}, tool, args: {} };
+        expect(contradictsBody(fields, { isBatch: false, messages: [message] })).toBe(inHeader !== tool);
+      }),
+    );
+  });
+});
+
 describe('editLists', () => {
   it('leaves JSON valid', () => {
     const lists = fc
@@ -74,6 +106,21 @@ describe('editLists', () => {
       fc.property(damaged(lists), (text) => {
         const edited = hide(Buffer.from(text));
         if (parseJson(Buffer.from(text)) !== undefined) expect(parseJson(edited)).toBeDefined();
+      }),
+    );
+  });
+
+  it('hides the tools in each message of a batch', () => {
+    fc.assert(
+      fc.property(fc.array(toolLists), fc.nat(1), (lists, indent) => {
+        const toText = (all: typeof lists): string =>
+          JSON.stringify(
+            all.map((tools) => ({ result: { tools } })),
+            null,
+            indent,
+          );
+        const shown = lists.map((tools) => tools.filter(({ name }) => name === 'shown'));
+        expect(parseJson(hide(Buffer.from(toText(lists))))).toEqual(JSON.parse(toText(shown)));
       }),
     );
   });
