@@ -1,6 +1,6 @@
 // Runs the governed command: its output is untouched, its exit code and signals pass through.
 
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
 import { EXIT } from './command.ts';
@@ -40,6 +40,7 @@ export function runChild(
     if (stdin && stdout) {
       attach?.(stdin, stdout);
       child.once('exit', () => closeWhenRead(stdout));
+      killWithUs(child);
     }
     const finish = (end: ChildEnd): void => {
       for (const signal of FORWARDED) process.off(signal, forward);
@@ -50,6 +51,19 @@ export function runChild(
       finish(signal === null ? { kind: 'exited', code: code ?? 0 } : { kind: 'killed', signal }),
     );
   });
+}
+
+/** Clients end a server that hangs with SIGKILL, which we cannot pass on. A shell sends it when its input, which is ours, ends. */
+function killWithUs(child: ChildProcess): void {
+  if (child.pid === undefined) return;
+  const watcher = spawn('/bin/sh', ['-c', `read _; kill -9 ${child.pid}`], {
+    env: {},
+    detached: true,
+    stdio: ['pipe', 'ignore', 'ignore'],
+  });
+  // Without a shell the server runs all the same.
+  watcher.on('error', () => undefined);
+  child.once('exit', () => watcher.kill('SIGKILL'));
 }
 
 /** A process that the command left behind may keep its output open for ever. */

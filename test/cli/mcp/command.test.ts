@@ -7,7 +7,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { createFolder, type Folder } from '../../folder.ts';
 import { MAIL_POLICY, toolCall } from '../../mcp/messages.ts';
 import { startGoverned } from '../../sidecar/governed.ts';
-import { FLYBALL, flyball } from '../flyball.ts';
+import { FLYBALL, flyball, startFlyball } from '../flyball.ts';
 import { CONFIGS } from './configs.ts';
 
 function folderOf(files: Readonly<Record<string, string>>): Folder {
@@ -109,6 +109,17 @@ describe('flyball mcp', () => {
     const words = ['mcp', '--policies', path, '--', 'printenv', 'OPENAI_BASE_URL'];
     const end = await flyball(words, { env: { OPENAI_BASE_URL: '<optional>' } });
     expect(end).toMatchObject({ code: 0, out: '<optional>\n' });
+  });
+
+  it('takes a server with it that its client has to kill', async () => {
+    const governed = await startGoverned({ policies: MAIL_POLICY });
+    onTestFinished(() => governed.close());
+    const server = ['sh', '-c', 'echo started; exec sleep 100'];
+    const running = startFlyball(['mcp', '--join', governed.url, '--', ...server]);
+    await running.printed('started');
+    running.process.kill('SIGKILL');
+    // It is finished when the server, too, has let go of standard error.
+    expect((await running.finished).code).toBeNull();
   });
 
   it('ends with a joined server whose own child keeps the output open', async () => {
