@@ -5,6 +5,7 @@ import { type Denial, deny } from '../call/deny.ts';
 import type { OpenCall } from '../call/open-calls.ts';
 import { PendingCalls } from '../call/pending-calls.ts';
 import { identityInvalid, malformed, stopping } from '../call/refusals.ts';
+import { NO_BYTES } from '../http1/body-piece.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import { ModelTurn } from '../model-tools/model-turn.ts';
@@ -18,6 +19,7 @@ import type { Forwarding } from './forwarding.ts';
 import { forOtherBody, type RequestHeaders } from './header-pass.ts';
 import type { ProxyContext } from './http-proxy.ts';
 import { bodyTooLarge } from './http-refusals.ts';
+import { cancelledBy, isListening, NO_EVENTS } from './mcp-ending.ts';
 import { type ParsedBody, readParsedBody } from './parsed-body.ts';
 import { NOT_READ, ProxiedRequest, type ReadRequest } from './proxied-request.ts';
 import type { UpstreamTarget } from './target.ts';
@@ -64,11 +66,26 @@ export class Exchange implements OpenCall {
     this.#turn?.response.tick();
   }
 
-  /** The process is stopping: a call that is held is denied now, others may still end by themselves. */
+  /** The process is stopping: a call that is held is denied now, a stream that only listens ends, others may still end by themselves. */
   stopIfHeld(): void {
     this.#turn?.stop(stopping(this.#request.messages.connection.id));
     const denial = this.#pending?.stop(stopping(this.#request.messages.connection.id));
     if (denial !== undefined) this.#answer(denial);
+    else if (isListening(this.#request)) this.#endEarly('shutdown');
+  }
+
+  /** Ends it as if its caller had left, where its request is one of these. */
+  cancelIf(isCancelled: (request: ProxiedRequest) => boolean): void {
+    if (isCancelled(this.#request)) this.#endEarly('client-abort');
+  }
+
+  /** Ends the response without the answer, unless that is on its way. */
+  #endEarly(outcome: 'client-abort' | 'shutdown'): void {
+    if (!(this.#forwarding?.mayEndEarly ?? this.isHeld)) return;
+    const { response } = this.#request.messages;
+    this.#end(outcome);
+    if (response.hasBegun) response.end(NO_BYTES);
+    else sendAnswer(response, NO_EVENTS);
   }
 
   /** Ends the call at once and settles what it used. */
@@ -122,6 +139,8 @@ export class Exchange implements OpenCall {
       this.#context.warnOfUnreadModel(this.#request.upstream);
     this.#request.readTool(pathNames, ({ calls, body, refusal, answer }) => {
       if (this.#ended === undefined) return;
+      const isCancelled = cancelledBy(this.#request);
+      if (isCancelled !== undefined) this.#context.cancel(isCancelled);
       if (refusal !== undefined) this.#deny(refusal);
       else if (answer !== undefined) sendAnswer(this.#request.messages.response, answer);
       else this.#decide({ facts: { ...NOT_READ, calls, body }, isUnreadable });

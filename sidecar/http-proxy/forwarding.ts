@@ -62,6 +62,7 @@ export class Forwarding implements ResponseHandler {
   #isSettled = false;
   /** Why its answer was not passed on. */
   #rejection: Failure | undefined;
+  #isOpenStream = false;
   /** Waits for it to be settled. */
   #ended: (() => void) | undefined;
   /** What we asked for stands in the answer: that is not as long as the upstream says. */
@@ -72,6 +73,11 @@ export class Forwarding implements ResponseHandler {
     this.#forwarded = forwarded;
     this.#response = forwarded.messages.response;
     this.#isAsking = forwarded.toAskingRequest !== undefined;
+  }
+
+  /** No answer has begun, or one of events that may end after any of them. */
+  get mayEndEarly(): boolean {
+    return this.#state === 'sent' || (this.#state === 'answering' && this.#isOpenStream);
   }
 
   /** Sends the request. */
@@ -145,7 +151,9 @@ export class Forwarding implements ResponseHandler {
     if (!messages.body.isComplete) this.#response.keepsAlive = false;
     this.#response.begin(status, out, reason);
     // The head of a stream goes out at once; that of a plain answer travels with its first bytes.
-    if (contentType.startsWith('text/event-stream')) this.#response.flushHead();
+    if (!contentType.startsWith('text/event-stream')) return;
+    this.#isOpenStream = contentLength === undefined;
+    this.#response.flushHead();
   }
 
   /** What we say of the call, beside what the provider says. */

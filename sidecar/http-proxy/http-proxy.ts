@@ -31,6 +31,7 @@ import { Exchange } from './exchange.ts';
 import { createHeaderRoles, type HeaderRoles } from './header-pass.ts';
 import { unknownRoute, upgradeNotForwarded } from './http-refusals.ts';
 import { answerOwn, type OwnRoutes } from './own-routes.ts';
+import type { ProxiedRequest } from './proxied-request.ts';
 import { Redirects } from './redirects.ts';
 import { stdioRouteOf } from './stdio-route.ts';
 import { type OwnTarget, parseTarget, type UpstreamTarget } from './target.ts';
@@ -50,11 +51,13 @@ export type ProxyContext = CallContext & {
   readonly usageRefusers: WeakSet<Upstream>;
   /** A tool server gets what looks like a model call, while a rule needs the answers of models. */
   warnOfUnreadModel(upstream: Upstream): void;
+  /** Ends these open requests as if their callers had left. */
+  cancel(isCancelled: (request: ProxiedRequest) => boolean): void;
 };
 
 export type HttpProxyOptions = Omit<
   ProxyContext,
-  'refusedCallers' | 'jobs' | 'headerRoles' | 'redirects' | 'usageRefusers' | 'warnOfUnreadModel'
+  'refusedCallers' | 'jobs' | 'headerRoles' | 'redirects' | 'usageRefusers' | 'warnOfUnreadModel' | 'cancel'
 > & {
   readonly log: Pick<Log, 'warn'>;
   readonly providers: readonly Provider[];
@@ -96,6 +99,7 @@ export class HttpProxy {
       redirects: new Redirects(options.log),
       usageRefusers: new WeakSet(),
       warnOfUnreadModel: (upstream) => this.#warnOfUnreadModel(upstream),
+      cancel: (isCancelled) => this.#cancel(isCancelled),
       headerRoles: createHeaderRoles([...options.providers, OTHER_SERVICE]),
     };
     this.#taskRouter = new TaskRouter(options);
@@ -230,6 +234,12 @@ export class HttpProxy {
     if (this.#unreadModels.has(upstream)) return;
     this.#unreadModels.add(upstream);
     this.#options.log.warn(UNREAD_MODEL, { upstream: upstream.name });
+  }
+
+  #cancel(isCancelled: (request: ProxiedRequest) => boolean): void {
+    // Held calls first: the end of another would give them its slot.
+    const open = this.#open.all();
+    for (const exchange of [...open.filter(({ isHeld }) => isHeld), ...open]) exchange.cancelIf(isCancelled);
   }
 
   #ended(exchange: Exchange): void {

@@ -67,7 +67,7 @@ export class ProxiedRequest {
   headers: RequestHeaders;
   verifiedUser: string | undefined;
   /** Undefined unless the request is MCP. */
-  #mcp: McpBody | undefined;
+  mcp: McpBody | undefined;
   readonly #context: ProxyContext;
 
   constructor(context: ProxyContext, messages: Messages, target: UpstreamTarget, upstream: Upstream) {
@@ -97,7 +97,7 @@ export class ProxiedRequest {
     const { messages, upstream, target, verifiedUser } = this;
     const identify = (facts: CallFacts): Call => this.identify({ ...NO_CONTENT, facts, verifiedUser });
     new ToolRequestReader(this.#context, { messages, upstream, target, pathNames, identify }).read((read) => {
-      this.#mcp = read.mcp;
+      this.mcp = read.mcp;
       if (read.mcp !== undefined) this.target = toMcpTarget(messages, upstream, target);
       if (read.edit !== undefined)
         this.editResponse(new EditedResponse(messages.response, read.edit, this.#context.maxBodyBytes));
@@ -131,7 +131,7 @@ export class ProxiedRequest {
     const cost = tool?.cost ?? metered?.cost ?? (job === undefined ? REQUEST_COST : REPORT_COST);
     const inputTokens = cost[LEARNED + UNIT_INDEX.InputTokens] ?? 0;
     const call = this.identify({ facts, isUnreadable, inputTokens, verifiedUser: this.verifiedUser });
-    const hold = this.#mcp ? MCP_HOLD : holdOf(service, headers);
+    const hold = this.mcp ? MCP_HOLD : holdOf(service, headers);
     return {
       request: {
         call,
@@ -161,7 +161,7 @@ export class ProxiedRequest {
     const { service } = this.upstream;
     const attempt = 1 + (repeatsOf(service, this.headers.single) ?? 0);
     const wallClockMs = this.#context.clock.wallMs();
-    if (this.#mcp) return toMcpAnswer(this.#mcp, refusal, { decisionId, wallClockMs, attempt });
+    if (this.mcp) return toMcpAnswer(this.mcp, refusal, { decisionId, wallClockMs, attempt });
     const form = clientOfCall(this.headers.single.get(CLIENT_HEADER))?.denials?.[refusal.class];
     return service.protocol.toAnswer(refusal, { decisionId, wallClockMs, attempt, form });
   }

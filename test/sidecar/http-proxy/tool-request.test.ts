@@ -228,6 +228,79 @@ describe('MCP over HTTP', () => {
   });
 });
 
+describe('an MCP request that its client cancels, and whose connection stays', () => {
+  const ONE_SLOT = policyOf(['{name: slots, unit: Concurrency, max: 1}']);
+  const SESSION = ['Mcp-Session-Id: s'];
+  const cancel = (requestId: number): string =>
+    JSON.stringify({ jsonrpc: '2.0', method: 'notifications/cancelled', params: { requestId } });
+  const EMPTY = { status: 200, body: Buffer.alloc(0) };
+
+  /** Its server answers only what comes later. */
+  async function startCall(lines = SESSION) {
+    await start(ONE_SLOT);
+    const arrived = new Promise<ServerResponse>((resolve) => {
+      respond = resolve;
+    });
+    const client = connect(governed.sidecar.port);
+    await client.send(requestOf('POST /upstream/office/mcp', toolCall('first'), lines));
+    const response = await arrived;
+    respond = (later) => later.writeHead(202).end();
+    return { client, response };
+  }
+
+  it('is never sent where it was held', async () => {
+    const { client } = await startCall();
+    const held = send('/mcp', toolCall('second', {}, 2), SESSION);
+    await untilHeld(governed, 1);
+    const both = `[${cancel(1)},${cancel(2)}]`;
+    await send('/mcp', both, SESSION);
+    expect(await readGauges(governed)).toEqual([0, 0, 0]);
+    expect([await client.answer(), await held]).toMatchObject([EMPTY, EMPTY]);
+    expect(received.map(({ body }) => String(body))).toEqual([toolCall('first'), both]);
+  });
+
+  it('frees its slot, and its stream ends well', async () => {
+    const { client, response } = await startCall();
+    response.writeHead(200, EVENTS).write(': hi\n\n');
+    await client.until(': hi');
+    await send('/mcp', cancel(1), SESSION);
+    expect(await readGauges(governed)).toEqual([0, 0, 0]);
+    expect(String((await client.answer()).body)).toBe(': hi\n\n');
+  });
+
+  it('gets the whole of an answer that is on its way', async () => {
+    const { client, response } = await startCall();
+    response.writeHead(200, { 'content-length': DONE.length }).write(DONE.slice(0, 10));
+    await client.until('jsonrpc');
+    await send('/mcp', cancel(1), SESSION);
+    response.end(DONE.slice(10));
+    expect(String((await client.answer()).body)).toBe(DONE);
+  });
+
+  it.each([
+    ['another id', SESSION, 2, SESSION],
+    ['another session', SESSION, 1, ['Mcp-Session-Id: t']],
+    ['no session, where ids say nothing', [], 1, []],
+  ])('is not one with %s', async (_, ofCall, id, ofCancel) => {
+    await startCall(ofCall);
+    await send('/mcp', cancel(id), ofCancel);
+    expect(await readGauges(governed)).toEqual([1, 0, 1]);
+  });
+});
+
+it.each([
+  ['GET', ''],
+  ['POST', rpc('subscriptions/listen')],
+])('ends an MCP stream that only listens (%s) as soon as the sidecar stops', async (method, body) => {
+  await start();
+  respond = (response) => response.writeHead(200, EVENTS).write(': hi\n\n');
+  const client = connect(governed.sidecar.port);
+  await client.send(requestOf(`${method} /upstream/office/mcp`, body));
+  await client.until(': hi');
+  await governed.sidecar.close();
+  expect(String((await client.answer()).body)).toBe(': hi\n\n');
+});
+
 it.each([
   ['over MCP', '/mcp', toolCall('send_email', OURS)],
   ['over plain HTTP', '/send_email', JSON.stringify(OURS)],

@@ -1,0 +1,37 @@
+// MCP requests that nobody waits for, although their connections stay open.
+
+import { fieldValue } from '../http1/fields.ts';
+import { idOf } from '../protocol/mcp/message.ts';
+import type { Answer } from '../protocol/protocol.ts';
+import type { ProxiedRequest } from './proxied-request.ts';
+
+/** For such a request. A broken connection would end the whole session of some clients. */
+export const NO_EVENTS: Answer = { status: 200, headers: [['content-type', 'text/event-stream']], body: '' };
+
+/**
+ * Which requests this one cancels; undefined where it names none. Outside a session every client counts from the same id, and a
+ * request in a batch shares its response with others: neither is cancelled.
+ */
+export function cancelledBy(notice: ProxiedRequest): ((request: ProxiedRequest) => boolean) | undefined {
+  const notices = notice.mcp?.messages.filter(({ method }) => method === 'notifications/cancelled');
+  if (!notices?.length || sessionOf(notice) === undefined) return undefined;
+  const ids = notices.flatMap(({ params }) => idOf({ id: params.requestId }) ?? []);
+  return (request) =>
+    request.mcp?.isBatch === false &&
+    ids.some((id) => id === request.mcp?.messages[0]?.id) &&
+    request.upstream === notice.upstream &&
+    request.agent === notice.agent &&
+    sessionOf(request) === sessionOf(notice);
+}
+
+/** Whether it only waits for what the server may have to say one day. A resumed stream may bring the result of a call. */
+export function isListening({ mcp, messages: { request } }: ProxiedRequest): boolean {
+  if (mcp === undefined || mcp.isBatch) return false;
+  return request.method === 'GET'
+    ? fieldValue(request.fields, 'last-event-id') === undefined
+    : mcp.messages[0]?.method === 'subscriptions/listen';
+}
+
+function sessionOf({ messages }: ProxiedRequest): string | undefined {
+  return fieldValue(messages.request.fields, 'mcp-session-id');
+}
