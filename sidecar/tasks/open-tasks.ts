@@ -17,7 +17,7 @@ export type OpenedTasks = {
 };
 
 /** Time for the last writes and webhooks. */
-const CLOSE_GRACE_MS = 1_000;
+const CLOSE_GRACE_MS = 2_000;
 
 /** It is stored with each task. */
 const MAX_URL_LENGTH = 512;
@@ -48,7 +48,7 @@ export function openTasks(
   const close = async (): Promise<void> => {
     clearInterval(sweeper);
     await tasks.stop();
-    await webhooks?.idle();
+    await webhooks?.close();
   };
   lifecycle.onStop('tasks', close, CLOSE_GRACE_MS);
   return { tasks, callbacks };

@@ -19,13 +19,18 @@ export type WebhookOptions = RecordsContext & {
 /** Over before the next attempt may begin. */
 const TIMEOUT_MS = MIN_NOTIFY_GAP_MS - 5_000;
 
-/** The others are found by a later sweep. */
 const MAX_SENDING = 64;
+
+/** For the last attempts of a process that stops. */
+const CLOSE_MS = 1_000;
 
 export class Webhooks {
   readonly #tasks: Tasks;
   readonly #options: WebhookOptions;
   readonly #sending = new Set<Promise<void>>();
+  /** For their turn, by id. */
+  readonly #waiting = new Map<string, StoredTask>();
+  readonly #closed = new AbortController();
 
   constructor(tasks: Tasks, options: WebhookOptions) {
     this.#tasks = tasks;
@@ -42,37 +47,50 @@ export class Webhooks {
     await Promise.allSettled(due.filter(({ task }) => isOpen(task)).map(({ task }) => this.#tasks.get(task)));
   }
 
-  /** Resolves when the attempts that are under way have ended. */
-  async idle(): Promise<void> {
-    await Promise.all(this.#sending);
+  /** Gives the attempts that are under way or wait a moment, and ends them. */
+  async close(): Promise<void> {
+    const timer = setTimeout(() => this.#closed.abort(), CLOSE_MS);
+    while (this.#sending.size > 0) await Promise.all(this.#sending);
+    clearTimeout(timer);
   }
 
-  #notify({ task, revision }: StoredTask): void {
-    const { records, clock } = this.#tasks;
-    const url = this.#options.callbacks.find((allowed) => allowed === task.callback);
-    const claimed = claim(task, records.storage.worker, clock.wallMs());
-    if (url === undefined || claimed === undefined || this.#sending.size >= MAX_SENDING) return;
-    const sending = this.#attempt(url, { task: claimed, revision })
-      .catch((error: unknown) => records.warn(error))
-      .finally(() => this.#sending.delete(sending));
-    this.#sending.add(sending);
+  #notify(stored: StoredTask): void {
+    if (stored.task.callback !== undefined) this.#waiting.set(stored.task.id, stored);
+    this.#sendWaiting();
   }
 
-  async #attempt(url: string, next: StoredTask): Promise<void> {
+  #sendWaiting(): void {
+    for (const [id, stored] of this.#waiting) {
+      if (this.#sending.size >= MAX_SENDING || this.#closed.signal.aborted) return;
+      this.#waiting.delete(id);
+      const sending = this.#attempt(stored)
+        .catch((error: unknown) => this.#tasks.records.warn(error))
+        .finally(() => {
+          this.#sending.delete(sending);
+          this.#sendWaiting();
+        });
+      this.#sending.add(sending);
+    }
+  }
+
+  async #attempt({ task, revision }: StoredTask): Promise<void> {
     const { records } = this.#tasks;
-    const { metrics, log } = this.#options;
-    const claimed = await records.write('claim', next);
+    const { callbacks, clock, metrics, log } = this.#options;
+    const url = callbacks.find((allowed) => allowed === task.callback);
+    const next = claim(task, records.storage.worker, clock.wallMs());
+    if (url === undefined || next === undefined) return;
+    const claimed = await records.write('claim', { task: next, revision });
     if (claimed === undefined) return;
-    const status = await this.#post(url, claimed.task).catch(() => 0);
+    const { status, error } = await this.#post(url, next).catch((error: unknown) => ({ status: 0, error }));
     const isDelivered = status >= 200 && status < 300;
     metrics.taskWebhooks.at({ outcome: isDelivered ? 'delivered' : 'failed' }).add(1);
     if (!isDelivered)
-      log.warn('a webhook of a task was not delivered', { address: new URL(url).host, status });
+      log.warn('a webhook of a task was not delivered', { address: new URL(url).host, status, error });
     // 410: the receiver wants no more.
     if (isDelivered || status === 410) await records.change('notified', claimed, notified);
   }
 
-  async #post(url: string, task: Task): Promise<number> {
+  async #post(url: string, task: Task): Promise<{ status: number; error?: unknown }> {
     const { keys, clock, namespace } = this.#options;
     const event = toEvent(task, namespace);
     const body = JSON.stringify(event);
@@ -85,10 +103,10 @@ export class Webhooks {
       'webhook-timestamp': String(seconds),
       'webhook-signature': keys.reveal().map(sign).join(' '),
     };
-    const signal = AbortSignal.timeout(TIMEOUT_MS);
+    const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), this.#closed.signal]);
     const response = await fetch(url, { method: 'POST', headers, body, redirect: 'manual', signal });
     await response.body?.cancel();
-    return response.status;
+    return { status: response.status };
   }
 }
 

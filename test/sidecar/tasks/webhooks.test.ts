@@ -1,7 +1,8 @@
 import { createHmac } from 'node:crypto';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { Secret } from '../../../runtime/secret.ts';
 import { webhookKeys } from '../../../sidecar/tasks/webhook-keys.ts';
+import { SILENT } from '../../silent-log.ts';
 import { until } from '../until.ts';
 import { createState, startRecorder, startWorld, WEBHOOK_KEY } from './world.ts';
 
@@ -47,6 +48,29 @@ test('a redirect is not followed, and the same event is sent again later', async
   await startWorld({ settings });
   expect((await receiver.call(1)).body).toBe((await receiver.call()).body);
   expect(other.calls).toHaveLength(0);
+});
+
+test('of more ends than are sent at once, none waits for a later sweep', async () => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const receiver = await startRecorder();
+  const { submit, cancel } = await startWorld({ settings: allowing(receiver.url) });
+  for (let at = 0; at < 65; at++)
+    await cancel((await submit({ 'flyball-callback': receiver.url.href })).task);
+  await receiver.call(63);
+  (await receiver.call()).response.end();
+  expect(JSON.parse((await receiver.call(64)).body).data.status).toBe('cancelled');
+});
+
+test('a receiver that does not answer does not keep a sidecar from stopping', async () => {
+  const receiver = await startRecorder();
+  const failures: string[] = [];
+  const log = { ...SILENT, error: (message: string) => failures.push(message) };
+  const { submit, sidecar } = await startWorld({ settings: allowing(receiver.url), log });
+  await submit({ 'flyball-callback': receiver.url.href });
+  await sidecar.close();
+  expect(JSON.parse((await receiver.call()).body).data.reason).toBe('WORKER_LOST');
+  expect(failures).toEqual([]);
 });
 
 test('webhooks need a key of at least 24 bytes', async () => {
