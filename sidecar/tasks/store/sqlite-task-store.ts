@@ -20,7 +20,7 @@ import { Problem } from '../../../runtime/problem.ts';
 
 const FORMAT = 1;
 
-/** A row that is replaced gets a revision that no row ever had. */
+/** A row that is replaced gets a revision that no row ever had. One that is no JSON would fail every sweep. */
 const SCHEMA = `
   PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA secure_delete = ON;
   CREATE TABLE IF NOT EXISTS task (
@@ -32,6 +32,7 @@ const SCHEMA = `
     UNIQUE (caller, id)
   ) STRICT;
   CREATE INDEX IF NOT EXISTS task_bytes ON task (length(body));
+  DELETE FROM task WHERE NOT json_valid(json);
   PRAGMA user_version = ${FORMAT};
 `;
 

@@ -1,9 +1,11 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { DEAD_UPSTREAM } from '../governed.ts';
 import { until } from '../until.ts';
-import { createState, startTaskSidecar, startWorld, taskPolicy } from './world.ts';
+import { createState, startRecorder, startTaskSidecar, startWorld, taskPolicy } from './world.ts';
 
 const KEY = { 'idempotency-key': '"k1"' };
 const PATIENT = { prefer: 'respond-async, wait=50' };
@@ -256,6 +258,17 @@ describe('with --state', () => {
     const stored = files.map((file) => readFileSync(file, 'latin1')).join();
     expect([stored.includes('the result'), stored.includes('canary')]).toEqual([true, false]);
     for (const file of files) expect(statSync(file).mode & 0o077).toBe(0);
+  });
+
+  test('a damaged task is dropped, and its key is free', async () => {
+    const settings = { state: createState() };
+    const first = await startWorld({ settings });
+    await first.submit(KEY);
+    await first.sidecar.close();
+    const database = new DatabaseSync(join(settings.state, 'tasks.db'));
+    database.exec('UPDATE task SET json = substr(json, 2)');
+    database.close();
+    expect((await (await startWorld({ settings })).submit(KEY)).status).toBe(202);
   });
 
   test('where nothing can be stored, a call with a key is denied and one without is made as ever', async () => {
