@@ -38,7 +38,7 @@ export function openTasks(
   lifecycle.onStop('task store', () => store.close(), 0);
   const own = { store, worker: { place: 'local', instance: randomUUID() }, isDurable: state !== undefined };
   const records = new TaskRecords(shared ?? own, context);
-  const tasks = new Tasks(records, clock);
+  const tasks = new Tasks(records, context);
   metrics.openTasks.observe((set) => set({}, tasks.open));
   const webhooks = keys && new Webhooks(tasks, { ...context, callbacks, keys, namespace });
   const sweep = (): void =>

@@ -27,7 +27,7 @@ const MAX_FIELD_LENGTH = 512;
 export class RunningTask {
   readonly #context: RunningContext;
   readonly #call: TaskCall;
-  readonly #saver = setInterval(() => void this.save(), SAVE_MS).unref();
+  readonly #saver = setInterval(() => void this.#save(), SAVE_MS).unref();
   #stored: StoredTask;
   /** Until it is answered, or has left. */
   #caller: ResponseWriter | undefined;
@@ -75,11 +75,16 @@ export class RunningTask {
   abort(ending: Pick<Outcome, 'state' | 'reason'>): Promise<void> {
     this.#acknowledge();
     this.#call.abort(ending);
-    return this.save();
+    return this.#save();
+  }
+
+  /** See `TaskCall.drain`. */
+  drain(): void {
+    this.#call.drain();
   }
 
   /** Stores what has changed. Never rejects: what fails is logged by the records, and tried again. */
-  save(): Promise<void> {
+  #save(): Promise<void> {
     this.#saving ??= this.#write()
       .catch(() => undefined)
       .finally(() => {
@@ -117,10 +122,10 @@ export class RunningTask {
     this.#outcome = outcome;
     const caller = this.#takeCaller();
     // Stored first: a repeat that follows the response must find the end.
-    if (this.#context.request.idempotency !== undefined) await this.save();
+    if (this.#context.request.idempotency !== undefined) await this.#save();
     if (whole === undefined) caller?.destroy();
     else if (caller !== undefined) whole.sendTo(caller);
-    await this.save();
+    await this.#save();
   }
 
   async #write(): Promise<void> {

@@ -32,6 +32,8 @@ const WITHOUT_RESULT: Readonly<Record<'too-large' | 'broken', Outcome>> = {
   broken: { state: 'failed', executed: null, reason: 'UPSTREAM_BROKEN' },
 };
 
+export const SHUTTING_DOWN: Outcome = { state: 'rejected', executed: false, reason: 'SHUTTING_DOWN' };
+
 /** Between two looks at a lease that is over. */
 const LEASE_WAIT_MS = 1_000;
 
@@ -41,7 +43,7 @@ const NO_LISTENER: ResponseListener = { overflowed: () => undefined, ended: () =
 export class TaskCall {
   readonly #context: TaskCallContext;
   readonly #listener: CallListener;
-  readonly #lastStartMs: number;
+  #lastStartMs: number;
   #response: KeptResponse | undefined;
   /** Undefined between attempts. */
   #call: StartedCall | undefined;
@@ -66,6 +68,14 @@ export class TaskCall {
     });
     this.#response = response;
     this.#call = this.#send(this.#context.request.body, response);
+  }
+
+  /** The process is stopping: no further attempt is made. One that waits for its next attempt ends with its last denial. */
+  drain(): void {
+    this.#lastStartMs = Number.NEGATIVE_INFINITY;
+    if (this.#call !== undefined || this.#response === undefined) return;
+    clearTimeout(this.#retry);
+    this.#end({ ...this.#context.request.toOutcome(this.#response), ...SHUTTING_DOWN }, this.#response);
   }
 
   /** Ends it now, unless it has ended. */

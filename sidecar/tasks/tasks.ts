@@ -15,12 +15,14 @@ import {
 } from '../../core/task/task.ts';
 import type { StoredTask } from '../../core/task/task-store.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { sendAnswer } from '../http-proxy/answer-sender.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import type { MemoryBudget } from './kept-response.ts';
 import { RunningTask } from './running-task.ts';
-import type { TaskRecords } from './store/task-records.ts';
+import type { RecordsContext, TaskRecords } from './store/task-records.ts';
+import { SHUTTING_DOWN } from './task-call.ts';
 import { TaskProblem } from './task-problem.ts';
 import type { StartCall, TaskRequest } from './task-request.ts';
 
@@ -44,6 +46,7 @@ const LOOK_MS = 1_000;
 export class Tasks {
   readonly records: TaskRecords;
   readonly clock: Clock;
+  readonly #log: Log;
   readonly #running = new Map<string, RunningTask>();
   readonly #budget: MemoryBudget = { freeBytes: MEMORY_BYTES };
   /** With those whose first write is under way. */
@@ -52,7 +55,8 @@ export class Tasks {
   #watchers = 0;
   #isStopping = false;
 
-  constructor(records: TaskRecords, clock: Clock) {
+  constructor(records: TaskRecords, { clock, log }: RecordsContext) {
+    this.#log = log;
     this.records = records;
     this.clock = clock;
   }
@@ -121,11 +125,13 @@ export class Tasks {
     }
   }
 
-  /** The process is stopping: no call starts any more. */
+  /** The process is stopping: no call starts any more. Those that are held are the proxy's to deny, as any other. */
   drain(): void {
     this.#isStopping = true;
-    for (const running of this.#running.values())
-      if (running.task.state === 'queued') void running.abort({ state: 'rejected', reason: 'SHUTTING_DOWN' });
+    for (const running of this.#running.values()) running.drain();
+    const count = [...this.#running.values()].filter(({ task }) => task.state === 'running').length;
+    if (count > 0)
+      this.#log.warn('tasks are running; those that outlast --grace fail, and may have run', { count });
   }
 
   /** Ends every task of this process, and tries once to store that. Never rejects. */
@@ -158,7 +164,7 @@ export class Tasks {
       running.start(messages);
       return true;
     }
-    await running.abort({ state: 'rejected', reason: 'SHUTTING_DOWN' });
+    await running.abort(SHUTTING_DOWN);
     throw new Problem('UNAVAILABLE', 'the sidecar is stopping; repeat the call');
   }
 

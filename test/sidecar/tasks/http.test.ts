@@ -223,6 +223,24 @@ describe('a throttled call', () => {
     });
   });
 
+  test.each([
+    ['Deny', 429],
+    ['Hold, maxWait: 60s', 503],
+  ])('is denied to a caller who still waits when the sidecar stops (%s)', async (action, status) => {
+    const limits = [
+      `{name: few, unit: ToolCalls, rates: [{limit: 1, window: 55s}], onLimit: {action: ${action}}}`,
+    ];
+    const { submit, get, sidecar } = await startWorld({ policies: taskPolicy({ limits }) });
+    await submit();
+    const answer = submit({ prefer: 'wait=100' });
+    await until(
+      () => get('/v1/tasks'),
+      ({ tasks }) => tasks.some((task) => task.status === 'queued'),
+    );
+    await sidecar.close();
+    expect((await answer).status).toBe(status);
+  });
+
   test('is denied where the wait is longer than resultTTL', async () => {
     const { submit } = await startWorld(onePer('1h', 'after: 0s, resultTTL: 1m'));
     await submit();
