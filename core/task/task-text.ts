@@ -1,6 +1,6 @@
 // How a task stands, in words for a person or a model. They hold no text of the caller's.
 
-import type { Task } from './task.ts';
+import { isOpen, type Task } from './task.ts';
 
 const STATE_TEXTS: Readonly<Record<Task['state'], string>> = {
   queued: 'The call waits for its limits, and starts by itself.',
@@ -19,6 +19,11 @@ const REASON_TEXTS: ReadonlyMap<string | undefined, string> = new Map([
     'The tool ran, but its answer is too large to be kept: ask for less, or call it without a task.',
   ],
   ['INPUT_REQUIRED', 'The tool asked for input, which a task cannot give: call it without a task.'],
+  [
+    'UPSTREAM_REDIRECTED',
+    'The server redirects the call, and a task cannot follow: use the URL that it leads to.',
+  ],
+  ['UPSTREAM_DENIED', 'The server did not accept the credentials or the session of the call: renew them.'],
 ]);
 
 const NOT_RUN = 'The tool was NOT run.';
@@ -28,7 +33,7 @@ const NOT_DURABLE = 'A restart of flyball loses this task; --state DIR or a cont
 
 export function toStatusMessage({ state, reason, executed }: Task, isDurable: boolean): string {
   const text = REASON_TEXTS.get(reason) ?? STATE_TEXTS[state];
-  if (state === 'queued' || state === 'running') return isDurable ? text : `${text} ${NOT_DURABLE}`;
+  if (isOpen({ state })) return isDurable ? text : `${text} ${NOT_DURABLE}`;
   return executed === true ? text : `${text} ${executed === false ? NOT_RUN : MAY_HAVE_RUN}`;
 }
 
@@ -39,7 +44,7 @@ export function pollIntervalMs({ createdMs }: Task, nowMs: number): number {
 
 /** What a model is given in place of the result. */
 export function toAcceptedText(task: Task, nowMs: number): string {
-  if (task.state !== 'queued' && task.state !== 'running')
+  if (!isOpen(task))
     return `[TASK_ENDED task=${task.id} status=${task.state}]\n${toStatusMessage(task, true)}`;
   const marker = `[TASK_ACCEPTED task=${task.id} poll_ms=${pollIntervalMs(task, nowMs)}]`;
   return `${marker}\nThe call was accepted as a task. Do not repeat it. Do other work, and read the result of the task later.`;

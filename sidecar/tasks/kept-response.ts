@@ -47,6 +47,11 @@ export class KeptResponse implements ResponseWriter {
     return this.#relay?.isBehind === true;
   }
 
+  /** What is written now is added to `body`. */
+  get isKeeping(): boolean {
+    return this.#state === 'keeping';
+  }
+
   get body(): Buffer {
     return this.#buffer.subarray(0, this.#length);
   }
@@ -116,7 +121,7 @@ export class KeptResponse implements ResponseWriter {
     this.#state = 'too-large';
     this.#relay = this.#listener.overflowed();
     this.#relay?.on('drain', () => this.#listeners.get('drain')?.());
-    this.#relay?.on('close', () => this.#end('broken'));
+    this.#relay?.on('close', () => this.#end('too-large'));
     this.#relay?.begin(this.status, this.fields, this.#reason);
     this.#relay?.write(this.body);
   }

@@ -5,9 +5,9 @@ import { executedOf } from '../../core/signal/deny-class.ts';
 import type { OpenState } from '../../core/task/task.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { IncomingBody } from '../http1/incoming-body.ts';
-import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
+import type { Messages } from '../http1/request-handler.ts';
 import { KeptResponse, type MemoryBudget, type ResponseListener } from './kept-response.ts';
-import type { Outcome, StartCall, StartedCall, TaskRequest } from './task-request.ts';
+import type { Outcome, Send, StartCall, StartedCall, TaskRequest } from './task-request.ts';
 
 export type TaskCallContext = {
   readonly request: TaskRequest;
@@ -67,7 +67,8 @@ export class TaskCall {
       ended: (how) => (how === 'whole' ? this.#answered(response) : this.#end(WITHOUT_RESULT[how])),
     });
     this.#response = response;
-    this.#call = this.#send(this.#context.request.body, response);
+    const { request } = this.#context;
+    this.#call = this.#send(request.head, request.body, request.follow?.(response, this.#send) ?? response);
   }
 
   /** The process is stopping: no further attempt is made. One that waits for its next attempt ends with its last denial. */
@@ -81,14 +82,13 @@ export class TaskCall {
   /** Ends it now, unless it has ended. */
   abort(ending: Pick<Outcome, 'state' | 'reason'>): void {
     if (this.#hasEnded) return;
-    const { cancellation } = this.#context.request;
+    const { head, cancellation } = this.#context.request;
     const wasSent = this.state === 'running';
     clearTimeout(this.#retry);
     this.#response?.destroy();
     // At once: a held call could still be allowed in this turn, and is said not to have run.
     if (!wasSent) this.#response?.close();
-    if (wasSent && ending.state === 'cancelled' && cancellation !== undefined)
-      this.#send(cancellation, new KeptResponse({ freeBytes: 0 }, NO_LISTENER));
+    if (wasSent && ending.state === 'cancelled' && cancellation !== undefined) this.#send(head, cancellation);
     this.#end({ ...ending, executed: wasSent ? null : false });
   }
 
@@ -97,13 +97,13 @@ export class TaskCall {
     this.#response?.release();
   }
 
-  #send(bytes: Buffer, response: ResponseWriter): StartedCall {
-    const { request, startCall, connection } = this.#context;
-    const head = { ...request.head, framing: bytes.length, expectation: undefined };
-    const body = new IncomingBody(head, NO_CONNECTION);
+  readonly #send: Send = (head, bytes, response = new KeptResponse({ freeBytes: 0 }, NO_LISTENER)) => {
+    const { startCall, connection } = this.#context;
+    const request = { ...head, framing: bytes.length, expectation: undefined };
+    const body = new IncomingBody(request, NO_CONNECTION);
     body.push(bytes, true);
-    return startCall({ request: head, body, response, connection });
-  }
+    return startCall({ request, body, response, connection });
+  };
 
   #answered(response: KeptResponse): void {
     if (this.#hasEnded) return;

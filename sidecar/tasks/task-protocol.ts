@@ -3,12 +3,12 @@
 import { Problem } from '../../runtime/problem.ts';
 import type { Governor } from '../call/governor.ts';
 import type { UpstreamTarget } from '../http-proxy/target.ts';
-import { fieldValue } from '../http1/fields.ts';
+import { fieldValue, withoutFields } from '../http1/fields.ts';
 import type { RequestHead } from '../http1/head.ts';
-import type { Messages } from '../http1/request-handler.ts';
+import type { Messages, WholeResponse } from '../http1/request-handler.ts';
 import type { MessageEdit } from '../protocol/mcp/message-stream.ts';
 import type { Answer } from '../protocol/protocol.ts';
-import type { TaskRequest } from './task-request.ts';
+import type { Outcome, TaskRequest } from './task-request.ts';
 import type { Tasks } from './tasks.ts';
 
 export type IncomingCall = {
@@ -39,23 +39,38 @@ export const MAX_REQUEST_BYTES = 4 * 2 ** 20;
 
 const KEY = /^[\x20-\x7e]{1,255}$/;
 
+/** The same request is to be sent elsewhere (RFC 9110, 15.4.8 and 15.4.9). */
+const REDIRECTING = [307, 308];
+
 /** Throws a Problem (INVALID) for what is no key. */
-export function toIdempotency(key: unknown, toContent: () => string): TaskRequest['idempotency'] {
+export function toIdempotency(
+  key: unknown,
+  { below, pathAndQuery }: UpstreamTarget,
+  toContent: () => string,
+): TaskRequest['idempotency'] {
   if (key === undefined) return undefined;
-  if (typeof key === 'string' && KEY.test(key)) return { key, content: toContent() };
-  throw new Problem(
-    'INVALID',
-    'an idempotency key must be 1 to 255 printable ASCII characters, such as a UUID',
-  );
+  if (typeof key !== 'string' || !KEY.test(key))
+    throw new Problem(
+      'INVALID',
+      'an idempotency key must be 1 to 255 printable ASCII characters, such as a UUID',
+    );
+  // A client that follows a redirect sends its key again, with another request.
+  return { key: below === 'origin' ? `${key}\n${pathAndQuery}` : key, content: toContent() };
+}
+
+/** Undefined unless the server says that it did not take the call: it redirects it, or answers with one of `denying`. */
+export function toNotTaken(response: WholeResponse, denying: readonly number[]): Outcome | undefined {
+  const ending = { state: 'failed', executed: false, response } as const;
+  if (REDIRECTING.includes(response.status)) return { ...ending, reason: 'UPSTREAM_REDIRECTED' };
+  return denying.includes(response.status) ? { ...ending, reason: 'UPSTREAM_DENIED' } : undefined;
 }
 
 /** The head for the upstream: it asks for a response that is not compressed, with `prefer` in place of the caller's preferences. */
 export function toCallHead(head: RequestHead, prefer = fieldValue(head.fields, 'prefer') ?? ''): RequestHead {
-  const isReplaced = (at: number): boolean =>
-    /^(?:prefer|accept-encoding)$/i.test(head.fields[at - (at % 2)] ?? '');
-  const kept = head.fields.filter((_, at) => !isReplaced(at));
-  return {
-    ...head,
-    fields: [...kept, 'accept-encoding', 'identity', ...(prefer === '' ? [] : ['prefer', prefer])],
-  };
+  const fields = [
+    ...withoutFields(head.fields, ['prefer', 'accept-encoding']),
+    'accept-encoding',
+    'identity',
+  ];
+  return { ...head, fields: prefer === '' ? fields : [...fields, 'prefer', prefer] };
 }

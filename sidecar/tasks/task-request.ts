@@ -3,8 +3,9 @@
 import type { Refusal } from '../../core/refusal.ts';
 import type { Ending, Task, TaskPlan } from '../../core/task/task.ts';
 import type { RequestHead } from '../http1/head.ts';
-import type { Messages, WholeResponse } from '../http1/request-handler.ts';
+import type { Messages, ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
 import type { Answer } from '../protocol/protocol.ts';
+import type { KeptResponse } from './kept-response.ts';
 
 /** What a response makes of a task. Without `response` there is no result. */
 export type Outcome = Omit<Ending, 'result'> & { readonly response?: WholeResponse };
@@ -14,6 +15,9 @@ export type StartedCall = { readonly isHeld: boolean; readonly refusal: Refusal 
 
 /** Decides and forwards a request to the upstream that its caller named. */
 export type StartCall = (messages: Messages) => StartedCall;
+
+/** The same for a request that is at hand. Without `response`, its response is dropped. */
+export type Send = (head: RequestHead, body: Buffer, response?: ResponseWriter) => StartedCall;
 
 /** What the protocol says of it. */
 export type TaskRequest = Pick<TaskPlan, 'tool' | 'ttlMs'> & {
@@ -26,6 +30,8 @@ export type TaskRequest = Pick<TaskPlan, 'tool' | 'ttlMs'> & {
   readonly idempotency: { readonly key: string; readonly content: string } | undefined;
   /** The body of a request that cancels the call, where closing its connection does not. */
   readonly cancellation?: Buffer | undefined;
+  /** Where the response is written on its way to `kept`, in a protocol that needs further requests to get all of it. */
+  follow?(kept: KeptResponse, send: Send): ResponseWriter;
   /** The answer that names the task. */
   toAccepted(task: Task): Answer;
   toOutcome(response: WholeResponse): Outcome;

@@ -6,12 +6,19 @@ import { toAcceptedText } from '../../../core/task/task-text.ts';
 import { Problem } from '../../../runtime/problem.ts';
 import { toJsonAnswer } from '../../http-proxy/answer-sender.ts';
 import { fieldValue } from '../../http1/fields.ts';
+import type { WholeResponse } from '../../http1/request-handler.ts';
 import { cleanId } from '../../identity/identity.ts';
 import { toolNamesOf } from '../../protocol/http/tool-names.ts';
 import { hasMcpHeader } from '../../protocol/mcp/headers.ts';
 import type { Answer } from '../../protocol/protocol.ts';
-import { MAX_REQUEST_BYTES, type TaskProtocol, toCallHead, toIdempotency } from '../task-protocol.ts';
-import type { TaskRequest } from '../task-request.ts';
+import {
+  MAX_REQUEST_BYTES,
+  type TaskProtocol,
+  toCallHead,
+  toIdempotency,
+  toNotTaken,
+} from '../task-protocol.ts';
+import type { Outcome, TaskRequest } from '../task-request.ts';
 import { parsePrefer } from './prefer.ts';
 import { toPollHeaders, toProblemAnswer, toView, type ViewContext } from './task-answers.ts';
 
@@ -35,18 +42,21 @@ export const httpTasks: TaskProtocol = ({ tasks, governor, messages: { request }
       body,
       idempotency: toIdempotency(
         key,
+        target,
         () => `${request.method} ${target.pathAndQuery} ${hash('sha256', body)}`,
       ),
       toAccepted: (task) => toAccepted({ tasks, agent: target.agent }, task),
-      toOutcome: (response) => ({
-        state: response.status < 400 ? 'succeeded' : 'tool_failed',
-        executed: true,
-        response,
-      }),
+      toOutcome,
     };
   };
   return (body) => ({ kind: 'submit', toRequest: () => toRequest(body), toProblemAnswer });
 };
+
+/** A request that gets 401 "has not been applied" (RFC 9110, 15.5.2). */
+function toOutcome(response: WholeResponse): Outcome {
+  const state = response.status < 400 ? 'succeeded' : 'tool_failed';
+  return toNotTaken(response, [401]) ?? { state, executed: true, response };
+}
 
 function toAccepted(context: ViewContext, task: Task): Answer {
   const view = toView(context, task);

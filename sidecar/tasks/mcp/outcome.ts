@@ -2,38 +2,40 @@
 
 import { fieldValue } from '../../http1/fields.ts';
 import type { WholeResponse } from '../../http1/request-handler.ts';
-import { parseJson, readJson } from '../../protocol/http/json-body.ts';
+import { decodeAnswer, toCoding } from '../../protocol/content-encoding.ts';
+import { readJson } from '../../protocol/http/json-body.ts';
 import type { McpId } from '../../protocol/mcp/message.ts';
-import { MessageStream } from '../../protocol/mcp/message-stream.ts';
+import { MAX_RESULT_BYTES } from '../kept-response.ts';
+import { toNotTaken } from '../task-protocol.ts';
 import type { Outcome } from '../task-request.ts';
-import { mapAt } from './exact-json.ts';
+import { isEventStream, isResponseTo, readMessages } from './event-cursor.ts';
+import { type JsonMap, mapAt } from './exact-json.ts';
+
+/** After these a client renews its token, its scopes or its session, and sends the call again. */
+const DENYING = [401, 403, 404];
 
 /** Never throws. */
 export function toOutcome(id: McpId, { status, fields, body }: WholeResponse): Outcome {
-  const isEvents = /^text\/event-stream/i.test(fieldValue(fields, 'content-type') ?? '');
   const kept = [
     'content-type',
     'application/json',
     'flyball-decision',
     fieldValue(fields, 'flyball-decision') ?? '',
   ];
+  // Some gateways compress whatever they are asked for.
+  const plain = decodeAnswer(toCoding(fieldValue(fields, 'content-encoding') ?? ''), body, MAX_RESULT_BYTES);
   let outcome: Outcome | undefined;
-  const read = (message: Buffer): Buffer => {
-    outcome ??= ofMessage(id, { status, fields: kept, body: message });
-    return message;
-  };
-  const messages = new MessageStream(isEvents ? 'events' : 'json', read, body.length);
-  messages.push(body);
-  messages.flush();
+  readMessages(isEventStream(fields) ? 'events' : 'json', plain ?? body, (message, bytes) => {
+    if (isResponseTo(id, message)) outcome ??= ofMessage(message, { status, fields: kept, body: bytes });
+  });
   if (outcome !== undefined) return outcome;
   if (status < 300) return { state: 'failed', executed: null, reason: 'UPSTREAM_BROKEN' };
-  return { state: 'tool_failed', executed: null, response: { status, fields, body } };
+  const response = { status, fields, body };
+  return toNotTaken(response, DENYING) ?? { state: 'tool_failed', executed: null, response };
 }
 
-function ofMessage(id: McpId, response: WholeResponse): Outcome | undefined {
-  const message = mapAt(parseJson(response.body));
+function ofMessage(message: JsonMap, response: WholeResponse): Outcome {
   const result = mapAt(message, 'result');
-  if (message?.id !== id || (result ?? message.error) === undefined) return undefined;
   if (readJson(response.body) === undefined)
     return { state: 'failed', executed: true, reason: 'RESULT_TOO_LARGE' };
   // The client is to send the call again with that input, under the same idempotency key.

@@ -27,6 +27,7 @@ import {
   withoutTask,
 } from './capabilities.ts';
 import { mapAt, parseExact } from './exact-json.ts';
+import { FollowedResponse } from './followed-response.ts';
 import { toOutcome } from './outcome.ts';
 import { callMethod, type MethodContext, type Reply, toCreated, toErrorReply } from './task-methods.ts';
 
@@ -92,6 +93,7 @@ function toTaskRequest(
   { afterMs, resultTtlMs }: NonNullable<ReturnType<typeof termsOf>>,
 ): TaskRequest {
   const isCore = context.dialect === 'core';
+  const head = toCallHead(messages.request);
   const cancelled = { jsonrpc: '2.0', method: 'notifications/cancelled', params: { requestId: id } };
   // A repeat has another id, and may have another progress token.
   const toContent = (): string =>
@@ -100,10 +102,11 @@ function toTaskRequest(
     tool: cleanId(tool),
     ttlMs: resultTtlMs,
     waitMs: isCore ? 'never' : Math.min(afterMs, MAX_WAIT_MS),
-    head: toCallHead(messages.request),
+    head,
     body: withoutTask(body),
-    idempotency: toIdempotency(mapAt(params._meta)?.['flyball.dev/idempotencyKey'], toContent),
+    idempotency: toIdempotency(mapAt(params._meta)?.['flyball.dev/idempotencyKey'], target, toContent),
     cancellation: isCore ? Buffer.from(JSON.stringify(cancelled)) : undefined,
+    follow: (kept, send) => new FollowedResponse({ id, head, send }, kept),
     toAccepted: (task) => toAnswer(id, toCreated(context, task)),
     toOutcome: (response) => toOutcome(id, response),
   };

@@ -109,6 +109,20 @@ describe('the handshake', () => {
     });
   });
 
+  test('a result that is no text is sent as it came, under its link', async () => {
+    const { tool, submit, ended, url } = await startWorld();
+    const { task } = await submit();
+    const bytes = Buffer.from([0xff, 0, 1]);
+    const headers = { 'content-type': 'image/png', 'content-encoding': 'gzip' };
+    (await tool.call()).response.writeHead(200, headers).end(gzipSync(bytes));
+    expect((await ended(task)).result).not.toHaveProperty('body');
+    const result = await fetch(url + task.links.result);
+    expect([result.headers.get('content-type'), Buffer.from(await result.arrayBuffer())]).toEqual([
+      'image/png',
+      bytes,
+    ]);
+  });
+
   test('a failed task says whether the tool may have run', async () => {
     const { tool, submit, ended } = await startWorld();
     const { task } = await submit();
@@ -138,6 +152,23 @@ describe('the handshake', () => {
     expect((await submit({}, 'x'.repeat(4 * 2 ** 20 + 1))).status).toBe(413);
     expect((await send('/v1/tasks/x', { method: 'DELETE' })).body).toContain('ID:cancel');
     expect(tool.calls).toHaveLength(0);
+  });
+
+  test('callers who leave their calls and subscriptions leave nothing open', async () => {
+    const tool = await startRecorder((response) => response.write('begun'));
+    const { url, submit, cancel, get, idle } = await startTaskSidecar(tool.url);
+    const { task } = await submit();
+    const leaving = new AbortController();
+    const { signal } = leaving;
+    for (let at = 0; at < 20; at++) {
+      fetch(`${url}/upstream/tools/report`, { headers: PATIENT, signal }).catch(() => undefined);
+      await fetch(url + task.links.events, { signal });
+    }
+    await tool.call(20);
+    leaving.abort();
+    await cancel(task);
+    await idle();
+    expect((await get('/v1/tasks')).tasks).toHaveLength(1);
   });
 
   test('open tasks take bounded memory, and give it back', async () => {
@@ -199,6 +230,43 @@ describe('an idempotency key', () => {
     expect((await submit(KEY, '{}', 'delete_all')).status).toBe(403);
     expect(tool.calls).toHaveLength(0);
     expect((await submit(KEY)).status).toBe(202);
+  });
+
+  test('is free again where the server did not accept the credentials', async () => {
+    const tool = await startRecorder((response) =>
+      response.writeHead(response.req.headers.authorization === 'new' ? 200 : 401).end(),
+    );
+    const { submit, ended } = await startTaskSidecar(tool.url);
+    expect((await submit({ ...KEY, ...PATIENT })).status).toBe(401);
+    expect((await submit({ ...KEY, ...PATIENT, authorization: 'new' })).status).toBe(200);
+    expect(await ended((await submit()).task)).toMatchObject({
+      status: 'failed',
+      reason: 'UPSTREAM_DENIED',
+      executed: false,
+    });
+  });
+
+  test.each([303, 307])('goes through a redirect with %i, and its call still runs once', async (status) => {
+    const tool = await startRecorder((response) =>
+      response.req.url === '/report'
+        ? response.writeHead(status, { location: '/new' }).end()
+        : response.end('done'),
+    );
+    const { submit } = await startTaskSidecar(tool.url);
+    expect(await submit({ ...KEY, ...PATIENT })).toMatchObject({ status: 200, body: 'done' });
+    expect((await submit({ ...KEY, ...PATIENT })).task.status).toBe('succeeded');
+    expect(tool.calls.filter(({ response }) => response.req.url === '/new')).toHaveLength(1);
+  });
+
+  test('says that the tool ran where its caller leaves a response that is too large to be kept', async () => {
+    const { tool, url, submit, ended } = await startWorld();
+    const answer = fetch(`${url}/upstream/tools/report`, { method: 'POST', headers: { ...KEY, ...PATIENT } });
+    (await tool.call()).response.write(Buffer.alloc(9_000_000));
+    await (await answer).body?.cancel();
+    expect(await ended((await submit(KEY, '')).task)).toMatchObject({
+      reason: 'RESULT_TOO_LARGE',
+      executed: true,
+    });
   });
 });
 

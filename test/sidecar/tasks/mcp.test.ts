@@ -1,21 +1,28 @@
 // The official clients, in front of official servers that know nothing of tasks.
 
 import { randomUUID } from 'node:crypto';
+import type { ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
+import { gzipSync } from 'node:zlib';
 import { Client, StreamableHTTPClientTransport } from '@modelcontextprotocol/client';
 import { TasksClientExtension } from '@modelcontextprotocol/client/ext/tasks';
 import { Client as CoreClient } from '@modelcontextprotocol/sdk/client/index.js';
 import { StreamableHTTPClientTransport as CoreClientTransport } from '@modelcontextprotocol/sdk/client/streamableHttp.js';
+import { InMemoryEventStore } from '@modelcontextprotocol/sdk/examples/shared/inMemoryEventStore.js';
 import { McpServer as CoreServer } from '@modelcontextprotocol/sdk/server/mcp.js';
 import { StreamableHTTPServerTransport } from '@modelcontextprotocol/sdk/server/streamableHttp.js';
 import type { Transport } from '@modelcontextprotocol/sdk/shared/transport.js';
-import { CallToolResultSchema, CreateTaskResultSchema } from '@modelcontextprotocol/sdk/types.js';
+import {
+  CallToolResultSchema,
+  CreateTaskResultSchema,
+  EmptyResultSchema,
+} from '@modelcontextprotocol/sdk/types.js';
 import { createMcpHandler, McpServer } from '@modelcontextprotocol/server';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { GovernedOptions } from '../governed.ts';
 import { until } from '../until.ts';
-import { createState, serve, startTaskSidecar, taskPolicy } from './world.ts';
+import { createState, serve, startTaskSidecar, startWorld, taskPolicy } from './world.ts';
 
 const INFO = { name: 'test', version: '1' };
 const DONE = { content: [{ type: 'text' as const, text: 'done' }] };
@@ -38,10 +45,24 @@ describe('revision 2025-11-25', () => {
     const server = new CoreServer(INFO);
     for (const name of ['report', 'search', 'delete_all'])
       server.registerTool(name, {}, ({ signal }) => tool.run(signal));
-    const transport = new StreamableHTTPServerTransport({ sessionIdGenerator: randomUUID });
+    server.registerTool('report_polled', {}, ({ closeSSEStream }) => {
+      closeSSEStream?.();
+      return tool.run();
+    });
+    server.registerTool('report_asking', {}, async ({ sendRequest }) => {
+      await sendRequest({ method: 'ping' }, EmptyResultSchema);
+      await sendRequest({ method: 'roots/list' }, EmptyResultSchema);
+      return DONE;
+    });
+    const transport = new StreamableHTTPServerTransport({
+      sessionIdGenerator: randomUUID,
+      eventStore: new InMemoryEventStore(),
+      retryInterval: 0,
+    });
     await server.connect(transport as Transport);
     const { url } = await startTaskSidecar(
       await serve((request, response) => transport.handleRequest(request, response)),
+      { policies: taskPolicy().replace('[report,', '["report*",') },
     );
     const client = new CoreClient(INFO, { enforceStrictCapabilities: true });
     await client.connect(new CoreClientTransport(new URL(`${url}/upstream/tools/mcp`)) as Transport);
@@ -57,6 +78,8 @@ describe('revision 2025-11-25', () => {
     const { tools } = await client.listTools();
     expect(tools.filter(({ execution }) => execution?.taskSupport === 'optional')).toMatchObject([
       { name: 'report' },
+      { name: 'report_polled' },
+      { name: 'report_asking' },
     ]);
     const messages = [];
     for await (const message of tasks.callToolStream(REPORT)) {
@@ -78,6 +101,21 @@ describe('revision 2025-11-25', () => {
     expect((await tasks.cancelTask(id)).status).toBe('cancelled');
     await until(() => tool.runs[0]?.signal?.aborted, Boolean);
     await expect(tasks.cancelTask(id)).rejects.toMatchObject({ code: -32_602 });
+  });
+
+  test('a task gets the result from a server that closes its stream to be polled', async () => {
+    const { tool, submit, tasks } = await connect();
+    const result = tasks.getTaskResult(await submit('report_polled'), CallToolResultSchema);
+    await tool.finish();
+    expect(await result).toMatchObject(DONE);
+  });
+
+  test('a tool gets an answer to its ping, and an error where it asks its client', async () => {
+    const { submit, tasks } = await connect();
+    expect(await tasks.getTaskResult(await submit('report_asking'), CallToolResultSchema)).toMatchObject({
+      isError: true,
+      content: [{ text: expect.stringContaining('runs as a task') }],
+    });
   });
 
   test('a denial is a result that the model gets', async () => {
@@ -151,5 +189,79 @@ describe('the tasks extension', () => {
     await sidecar.close();
     const error = { message: expect.stringContaining('may have run') };
     expect(await (await connect({ settings })).tasks.get(id)).toMatchObject({ status: 'failed', error });
+  });
+});
+
+describe('the response of a server', () => {
+  const EVENTS = { 'content-type': 'text/event-stream' };
+  const ANSWER = JSON.stringify({ jsonrpc: '2.0', id: 1, result: DONE });
+
+  /** A task, and the response to its call, which has not begun. */
+  async function start() {
+    const { tool, send, idle } = await startWorld();
+    const ask = async (method: string, params: object) => {
+      const body = JSON.stringify({ jsonrpc: '2.0', id: 1, method, params });
+      const headers = { 'mcp-protocol-version': '2025-11-25', 'mcp-session-id': 's' };
+      return JSON.parse((await send('/upstream/tools/mcp', { method: 'POST', headers, body })).body);
+    };
+    const { taskId } = (await ask('tools/call', { ...REPORT, task: {} })).result.task;
+    const { response } = await tool.call();
+    return { tool, idle, response, ask: (method = 'tasks/result') => ask(method, { taskId }) };
+  }
+
+  test.each<[string, (response: ServerResponse) => void]>([
+    ['stays open', (response) => response.writeHead(200, EVENTS).write(`data: ${ANSWER}\r\n\r\n`)],
+    [
+      'breaks',
+      (response) => response.writeHead(200, EVENTS).write(`data: ${ANSWER}\n\n`, () => response.destroy()),
+    ],
+    [
+      'is compressed unasked',
+      (response) => response.writeHead(200, { 'content-encoding': 'gzip' }).end(gzipSync(ANSWER)),
+    ],
+  ])('gives its result though it %s', async (_, respond) => {
+    const { response, ask, idle } = await start();
+    respond(response);
+    expect(await ask()).toMatchObject({ result: DONE });
+    await idle();
+  });
+
+  test('is resumed in its session, behind its last whole event', async () => {
+    const { tool, response, ask, idle } = await start();
+    response
+      .writeHead(200, EVENTS)
+      .write('id: 1\nretry: 0\ndata:\n\nid: 2\ndata: {"js', () => response.destroy());
+    const resumed = await tool.call(1);
+    expect(resumed.headers).toMatchObject({ 'last-event-id': '1', 'mcp-session-id': 's' });
+    resumed.response.writeHead(200, EVENTS).end(`id: 2\ndata: ${ANSWER}\n\n`);
+    expect(await ask()).toMatchObject({ result: DONE });
+    await idle();
+  });
+
+  test('that cannot be resumed fails the task, which may have run', async () => {
+    const { tool, response, ask, idle } = await start();
+    response.writeHead(200, EVENTS).end('id: 1\nretry: 0\ndata:\n\n');
+    (await tool.call(1)).response.writeHead(404).end();
+    expect((await ask()).error.data).toEqual({ reason: 'UPSTREAM_BROKEN', executed: null });
+    await idle();
+  });
+
+  test('that was resumed is closed when its task is cancelled', async () => {
+    const { tool, response, ask } = await start();
+    response.writeHead(200, EVENTS).end('id: 1\nretry: 0\ndata:\n\n');
+    const resumed = await tool.call(1);
+    await ask('tasks/cancel');
+    await until(() => resumed.response.destroyed, Boolean);
+    expect((await tool.call(2)).body).toContain('notifications/cancelled');
+  });
+
+  test.each([
+    [307, 'UPSTREAM_REDIRECTED'],
+    [401, 'UPSTREAM_DENIED'],
+    [404, 'UPSTREAM_DENIED'],
+  ])('with the status %i says that the tool did not run', async (status, reason) => {
+    const { response, ask } = await start();
+    response.writeHead(status).end();
+    expect((await ask()).error.data).toEqual({ reason, executed: false, status });
   });
 });

@@ -4,6 +4,7 @@ import { parseTask } from '../../../core/task/parse-task.ts';
 import { toStatusMessage } from '../../../core/task/task-text.ts';
 import { parsePrefer } from '../../../sidecar/tasks/http/prefer.ts';
 import { markLongTools, offerTasks, withoutTask } from '../../../sidecar/tasks/mcp/capabilities.ts';
+import { EventCursor } from '../../../sidecar/tasks/mcp/event-cursor.ts';
 import { toOutcome } from '../../../sidecar/tasks/mcp/outcome.ts';
 import { sampleTask } from '../../core/task/sample-task.ts';
 
@@ -71,12 +72,34 @@ test('the result of a call is found behind any other events', () => {
   );
 });
 
+test('however a stream is cut into pieces, its whole events are read once, and a partial one is not', () => {
+  const kinds = fc.array(fc.constantFrom('"method":"ping"', '"result":{}', '"other":1'));
+  const cuts = fc.array(fc.nat(300));
+  fc.assert(
+    fc.property(kinds, fc.constantFrom('\n', '\r\n', '\r'), cuts, (fields, end, lengths) => {
+      const events = fields.map((field, at) => `id: ${at}${end}data: {"id":${at},${field}}${end}${end}`);
+      const body = Buffer.from(`${events.join('')}id: partial${end}data: {"id":0,"result":{}}${end}`);
+      const asked: unknown[] = [];
+      const cursor = new EventCursor(0, (id) => asked.push(id));
+      for (const length of lengths.toSorted((a, b) => a - b)) cursor.advance(body.subarray(0, length));
+      expect([cursor.advance(body), cursor.lastId, asked]).toEqual([
+        fields[0] === '"result":{}',
+        fields.length === 0 ? '' : String(fields.length - 1),
+        fields.flatMap((field, at) => (field.includes('ping') ? at : [])),
+      ]);
+    }),
+  );
+});
+
 test('no response of a server makes its readers throw', () => {
   const key = fc.constantFrom('result', 'error', 'capabilities', 'extensions', 'tools', 'name', 'execution');
   const message = fc.object({ key }).map((result) => JSON.stringify({ id: 1, result }));
   fc.assert(
     fc.property(fc.oneof(message, fc.json(), fc.uint8Array()), (text) => {
       const body = Buffer.from(text);
+      new EventCursor(1, () => undefined).advance(
+        Buffer.concat([Buffer.from('data: '), body, Buffer.from('\n\n')]),
+      );
       toOutcome(1, { status: 200, fields: [], body });
       markLongTools(offerTasks(body), () => true);
     }),

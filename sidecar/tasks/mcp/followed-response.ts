@@ -1,0 +1,123 @@
+// In a task Flyball is the client of the MCP server, and owes it what a client does with a stream of events (Streamable HTTP,
+// revision 2025-11-25): it resumes one that ends before the result, replies to the requests in it, and leaves one that stays open.
+
+import { NO_BYTES } from '../../http1/body-piece.ts';
+import { type Fields, withoutFields } from '../../http1/fields.ts';
+import type { RequestHead } from '../../http1/head.ts';
+import type { ResponseWriter } from '../../http1/request-handler.ts';
+import type { McpId } from '../../protocol/mcp/message.ts';
+import type { KeptResponse } from '../kept-response.ts';
+import type { Send } from '../task-request.ts';
+import { EventCursor, isEventStream } from './event-cursor.ts';
+
+/** The call that is followed. */
+export type FollowedCall = { readonly id: McpId; readonly head: RequestHead; readonly send: Send };
+
+/** Behind its result a server has so long to end the stream, which keeps the connection. */
+const LINGER_MS = 500;
+
+const MIN_RETRY_MS = 100;
+
+/** Each is a request of ours. */
+const MAX_REPLIES = 1_000;
+
+const NO_CLIENT = { code: -32_601, message: 'the tool runs as a task, which cannot ask its client' };
+
+/** Ends an event that was cut off. */
+const EVENT_END = Buffer.from('\n\n');
+
+/** Takes the response to a call, and then those that resume it, one at a time. `kept` gets them as one. */
+export class FollowedResponse implements ResponseWriter {
+  keepsAlive = true;
+  hasBegun = false;
+  readonly #call: FollowedCall;
+  readonly #kept: KeptResponse;
+  /** Undefined unless the response is a stream of events. */
+  #cursor: EventCursor | undefined;
+  #onClose: (() => void) | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  #replies = 0;
+
+  constructor(call: FollowedCall, kept: KeptResponse) {
+    this.#call = call;
+    this.#kept = kept;
+    kept.on('close', () => {
+      clearTimeout(this.#timer);
+      this.#close();
+    });
+  }
+
+  get isBehind(): boolean {
+    return this.#kept.isBehind;
+  }
+
+  on(event: 'close' | 'drain', listener: () => void): void {
+    if (event === 'close') this.#onClose = listener;
+    else this.#kept.on(event, listener);
+  }
+
+  inform(): void {}
+
+  flushHead(): void {}
+
+  begin(status: number, fields: Fields, reason?: string): void {
+    const isEvents = status === 200 && isEventStream(fields);
+    this.hasBegun = true;
+    if (this.#kept.hasBegun) {
+      if (!isEvents) this.#kept.destroy();
+      return;
+    }
+    if (isEvents) this.#cursor = new EventCursor(this.#call.id, (id, method) => this.#reply(id, method));
+    this.#kept.begin(status, isEvents ? withoutFields(fields, ['content-length']) : fields, reason);
+  }
+
+  write(data: Buffer): void {
+    this.#kept.write(data);
+    if (this.#cursor?.hasResult !== false || !this.#kept.isKeeping) return;
+    if (this.#cursor.advance(this.#kept.body))
+      this.#timer = setTimeout(() => this.#kept.end(NO_BYTES), LINGER_MS);
+  }
+
+  end(data: Buffer, trailers?: Fields): void {
+    this.write(data);
+    if (!this.#resume()) this.#kept.end(NO_BYTES, trailers);
+  }
+
+  destroy(): void {
+    if (this.#cursor?.hasResult) this.#kept.end(NO_BYTES);
+    else if (!this.#resume()) this.#kept.destroy();
+  }
+
+  /** Whether the rest will be asked for. */
+  #resume(): boolean {
+    const cursor = this.#cursor;
+    if (cursor === undefined || cursor.hasResult || cursor.lastId === '' || !this.#kept.isKeeping)
+      return false;
+    const { head, send } = this.#call;
+    const fields = [...withoutFields(head.fields, ['content-type']), 'last-event-id', cursor.lastId];
+    this.#kept.write(EVENT_END);
+    cursor.skip(this.#kept.body);
+    queueMicrotask(() => this.#close());
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(
+      () => {
+        this.hasBegun = false;
+        send({ ...head, method: 'GET', fields }, NO_BYTES, this);
+      },
+      Math.max(cursor.retryMs, MIN_RETRY_MS),
+    );
+    return true;
+  }
+
+  #reply(id: McpId, method: string): void {
+    if (++this.#replies > MAX_REPLIES) return;
+    const reply = { jsonrpc: '2.0', id, ...(method === 'ping' ? { result: {} } : { error: NO_CLIENT }) };
+    this.#call.send(this.#call.head, Buffer.from(JSON.stringify(reply)));
+  }
+
+  #close(): void {
+    const onClose = this.#onClose;
+    this.#onClose = undefined;
+    onClose?.();
+  }
+}
