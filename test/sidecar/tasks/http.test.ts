@@ -282,7 +282,23 @@ describe('a throttled call', () => {
     expect((await ended(task)).result?.body).toBe('second');
   });
 
-  test('gets its task at once where the wait is long, and never runs once it is cancelled', async () => {
+  test('that is cancelled while it is held is neither run nor charged', async () => {
+    const limits = [
+      '{name: one, unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}',
+      '{name: two, unit: ToolCalls, budget: {limit: 2, period: Total}}',
+    ];
+    const { tool, submit, cancel } = await startWorld({ policies: taskPolicy({ limits }) });
+    await submit();
+    expect((await cancel((await submit()).task)).task).toMatchObject({
+      status: 'cancelled',
+      executed: false,
+    });
+    (await tool.call()).response.end();
+    await submit({}, 'third');
+    expect((await tool.call(1)).body).toBe('third');
+  });
+
+  test('gets its task at once where the wait is long, and can be cancelled before it runs', async () => {
     const { submit, cancel } = await startWorld(onePer('30m', 'after: 10m'));
     await submit({ prefer: 'wait=0' });
     expect((await cancel((await submit()).task)).task).toMatchObject({

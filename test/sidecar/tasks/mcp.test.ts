@@ -226,6 +226,31 @@ describe('the response of a server', () => {
     await idle();
   });
 
+  test('that asks for input fails the task, which says to call without one', async () => {
+    const { response, ask } = await start();
+    response.end(JSON.stringify({ id: 1, result: { resultType: 'input_required' } }));
+    expect((await ask()).error).toMatchObject({
+      message: expect.stringContaining('without a task'),
+      data: { reason: 'INPUT_REQUIRED' },
+    });
+  });
+
+  test('that comes in time reaches its caller with all its events, as it was sent', async () => {
+    const { tool, send } = await startWorld({ policies: taskPolicy({ terms: 'after: 30s' }) });
+    const _meta = {
+      'io.modelcontextprotocol/clientCapabilities': { extensions: { 'io.modelcontextprotocol/tasks': {} } },
+    };
+    const answer = send('/upstream/tools/mcp', {
+      method: 'POST',
+      headers: { 'mcp-protocol-version': '2026-07-28' },
+      body: JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'tools/call', params: { ...REPORT, _meta } }),
+    });
+    const events = `: hi\r\nevent: new\r\ndata: ?\r\n\r\ndata: ${ANSWER}\n\n: bye`;
+    const { body, response } = await tool.call();
+    response.writeHead(200, EVENTS).end(events);
+    expect([body.includes('/tasks'), (await answer).body]).toEqual([false, events]);
+  });
+
   test('is resumed in its session, behind its last whole event', async () => {
     const { tool, response, ask, idle } = await start();
     response
