@@ -1,9 +1,11 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { DEAD_UPSTREAM } from '../governed.ts';
 import { until } from '../until.ts';
-import { createState, startTaskSidecar, startWorld, taskPolicy } from './world.ts';
+import { createState, startRecorder, startTaskSidecar, startWorld, taskPolicy } from './world.ts';
 
 const KEY = { 'idempotency-key': '"k1"' };
 const PATIENT = { prefer: 'respond-async, wait=50' };
@@ -107,6 +109,20 @@ describe('the handshake', () => {
     });
   });
 
+  test('a result that is no text is sent as it came, under its link', async () => {
+    const { tool, submit, ended, url } = await startWorld();
+    const { task } = await submit();
+    const bytes = Buffer.from([0xff, 0, 1]);
+    const headers = { 'content-type': 'image/png', 'content-encoding': 'gzip' };
+    (await tool.call()).response.writeHead(200, headers).end(gzipSync(bytes));
+    expect((await ended(task)).result).not.toHaveProperty('body');
+    const result = await fetch(url + task.links.result);
+    expect([result.headers.get('content-type'), Buffer.from(await result.arrayBuffer())]).toEqual([
+      'image/png',
+      bytes,
+    ]);
+  });
+
   test('a failed task says whether the tool may have run', async () => {
     const { tool, submit, ended } = await startWorld();
     const { task } = await submit();
@@ -136,6 +152,23 @@ describe('the handshake', () => {
     expect((await submit({}, 'x'.repeat(4 * 2 ** 20 + 1))).status).toBe(413);
     expect((await send('/v1/tasks/x', { method: 'DELETE' })).body).toContain('ID:cancel');
     expect(tool.calls).toHaveLength(0);
+  });
+
+  test('callers who leave their calls and subscriptions leave nothing open', async () => {
+    const tool = await startRecorder((response) => response.write('begun'));
+    const { url, submit, cancel, get, idle } = await startTaskSidecar(tool.url);
+    const { task } = await submit();
+    const leaving = new AbortController();
+    const { signal } = leaving;
+    for (let at = 0; at < 20; at++) {
+      fetch(`${url}/upstream/tools/report`, { headers: PATIENT, signal }).catch(() => undefined);
+      await fetch(url + task.links.events, { signal });
+    }
+    await tool.call(20);
+    leaving.abort();
+    await cancel(task);
+    await idle();
+    expect((await get('/v1/tasks')).tasks).toHaveLength(1);
   });
 
   test('open tasks take bounded memory, and give it back', async () => {
@@ -198,6 +231,43 @@ describe('an idempotency key', () => {
     expect(tool.calls).toHaveLength(0);
     expect((await submit(KEY)).status).toBe(202);
   });
+
+  test('is free again where the server did not accept the credentials', async () => {
+    const tool = await startRecorder((response) =>
+      response.writeHead(response.req.headers.authorization === 'new' ? 200 : 401).end(),
+    );
+    const { submit, ended } = await startTaskSidecar(tool.url);
+    expect((await submit({ ...KEY, ...PATIENT })).status).toBe(401);
+    expect((await submit({ ...KEY, ...PATIENT, authorization: 'new' })).status).toBe(200);
+    expect(await ended((await submit()).task)).toMatchObject({
+      status: 'failed',
+      reason: 'UPSTREAM_DENIED',
+      executed: false,
+    });
+  });
+
+  test.each([303, 307])('goes through a redirect with %i, and its call still runs once', async (status) => {
+    const tool = await startRecorder((response) =>
+      response.req.url === '/report'
+        ? response.writeHead(status, { location: '/new' }).end()
+        : response.end('done'),
+    );
+    const { submit } = await startTaskSidecar(tool.url);
+    expect(await submit({ ...KEY, ...PATIENT })).toMatchObject({ status: 200, body: 'done' });
+    expect((await submit({ ...KEY, ...PATIENT })).task.status).toBe('succeeded');
+    expect(tool.calls.filter(({ response }) => response.req.url === '/new')).toHaveLength(1);
+  });
+
+  test('says that the tool ran where its caller leaves a response that is too large to be kept', async () => {
+    const { tool, url, submit, ended } = await startWorld();
+    const answer = fetch(`${url}/upstream/tools/report`, { method: 'POST', headers: { ...KEY, ...PATIENT } });
+    (await tool.call()).response.write(Buffer.alloc(9_000_000));
+    await (await answer).body?.cancel();
+    expect(await ended((await submit(KEY, '')).task)).toMatchObject({
+      reason: 'RESULT_TOO_LARGE',
+      executed: true,
+    });
+  });
 });
 
 describe('a throttled call', () => {
@@ -212,13 +282,47 @@ describe('a throttled call', () => {
     expect((await ended(task)).result?.body).toBe('second');
   });
 
-  test('gets its task at once where the wait is long, and never runs once it is cancelled', async () => {
+  test('that is cancelled while it is held is neither run nor charged', async () => {
+    const limits = [
+      '{name: one, unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}',
+      '{name: two, unit: ToolCalls, budget: {limit: 2, period: Total}}',
+    ];
+    const { tool, submit, cancel } = await startWorld({ policies: taskPolicy({ limits }) });
+    await submit();
+    expect((await cancel((await submit()).task)).task).toMatchObject({
+      status: 'cancelled',
+      executed: false,
+    });
+    (await tool.call()).response.end();
+    await submit({}, 'third');
+    expect((await tool.call(1)).body).toBe('third');
+  });
+
+  test('gets its task at once where the wait is long, and can be cancelled before it runs', async () => {
     const { submit, cancel } = await startWorld(onePer('30m', 'after: 10m'));
     await submit({ prefer: 'wait=0' });
     expect((await cancel((await submit()).task)).task).toMatchObject({
       status: 'cancelled',
       executed: false,
     });
+  });
+
+  test.each([
+    ['Deny', 429],
+    ['Hold, maxWait: 60s', 503],
+  ])('is denied to a caller who still waits when the sidecar stops (%s)', async (action, status) => {
+    const limits = [
+      `{name: few, unit: ToolCalls, rates: [{limit: 1, window: 55s}], onLimit: {action: ${action}}}`,
+    ];
+    const { submit, get, sidecar } = await startWorld({ policies: taskPolicy({ limits }) });
+    await submit();
+    const answer = submit({ prefer: 'wait=100' });
+    await until(
+      () => get('/v1/tasks'),
+      ({ tasks }) => tasks.some((task) => task.status === 'queued'),
+    );
+    await sidecar.close();
+    expect((await answer).status).toBe(status);
   });
 
   test('is denied where the wait is longer than resultTTL', async () => {
@@ -256,6 +360,17 @@ describe('with --state', () => {
     const stored = files.map((file) => readFileSync(file, 'latin1')).join();
     expect([stored.includes('the result'), stored.includes('canary')]).toEqual([true, false]);
     for (const file of files) expect(statSync(file).mode & 0o077).toBe(0);
+  });
+
+  test('a damaged task is dropped, and its key is free', async () => {
+    const settings = { state: createState() };
+    const first = await startWorld({ settings });
+    await first.submit(KEY);
+    await first.sidecar.close();
+    const database = new DatabaseSync(join(settings.state, 'tasks.db'));
+    database.exec('UPDATE task SET json = substr(json, 2)');
+    database.close();
+    expect((await (await startWorld({ settings })).submit(KEY)).status).toBe(202);
   });
 
   test('where nothing can be stored, a call with a key is denied and one without is made as ever', async () => {
