@@ -1,12 +1,12 @@
 // Decodes a large answer off the event loop, piece by piece.
 
 import { finished, type Transform } from 'node:stream';
-import { maxOutputBytes } from './content-encoding.ts';
+import { maxAnswerBytes } from './content-encoding.ts';
 
 /** So many encoded bytes may wait before the answer should come more slowly. */
 const MAX_WAITING_BYTES = 1_048_576;
 
-/** One answer. What cannot be decoded, or is over 100 times denser than plain, ends it early. */
+/** One answer. What cannot be decoded, or grows beyond `maxAnswerBytes`, ends it early. */
 export class AnswerDecoder {
   /** It ended early. */
   isBroken = false;
@@ -23,7 +23,7 @@ export class AnswerDecoder {
     this.stream = stream;
     stream.on('data', (decoded: Buffer) => {
       this.decodedBytes += decoded.length;
-      if (this.decodedBytes > maxOutputBytes(this.encodedBytes)) stream.destroy();
+      if (this.decodedBytes > maxAnswerBytes(this.encodedBytes)) stream.destroy();
       else read(decoded);
     });
     finished(stream, (error) => {

@@ -36,7 +36,9 @@ export type DecodedBody =
 
 /** Text shrinks 3 to 20 times. What grows over 100 times was made to hurt, except where it stays small anyway. */
 const MAX_RATIO = 100;
-const ALWAYS_ALLOWED_BYTES = 65_536;
+const SMALL_REQUEST_BYTES = 65_536;
+/** A model that repeats itself up to its cap shrinks a thousand times, and that is its dearest answer. */
+const SMALL_ANSWER_BYTES = 32 * 1_048_576;
 
 /** The coding that a Content-Encoding header names; '' and `identity` are the same. */
 export function toCoding(header: string): Coding {
@@ -74,8 +76,9 @@ export async function decodeRequestBody(
       problem: 'content-encoding must be one of gzip, deflate, br and zstd, used once',
     };
   }
+  const allowedBytes = Math.min(maxBytes, Math.max(SMALL_REQUEST_BYTES, MAX_RATIO * body.length));
   try {
-    return { kind: 'decoded', body: await decode(coding, body, maxOutputBytes(body.length, maxBytes)) };
+    return { kind: 'decoded', body: await decode(coding, body, allowedBytes) };
   } catch (error) {
     if (isTooLarge(error)) return { kind: 'too-large' };
     return { kind: 'invalid', problem: `the body must be valid ${coding}, as its content-encoding says` };
@@ -89,10 +92,10 @@ const CUT_ZSTD: ZstdOptions = { finishFlush: constants.ZSTD_e_flush };
 
 /**
  * Decodes as much of an answer as arrived, at once: for small copies only. Undefined when it is not what its coding says,
- * or larger than `maxBytes`, or over 100 times denser than plain.
+ * or larger than `maxBytes` or `maxAnswerBytes`.
  */
 export function decodeAnswer(coding: Coding, body: Buffer, maxBytes: number): Buffer | undefined {
-  const maxOutputLength = maxOutputBytes(body.length, maxBytes);
+  const maxOutputLength = Math.min(maxBytes, maxAnswerBytes(body.length));
   try {
     switch (coding) {
       case 'gzip':
@@ -145,9 +148,9 @@ function decode(coding: ReadableCoding, body: Buffer, maxOutputLength: number): 
   return DECODERS[coding](body, { maxOutputLength });
 }
 
-/** How much `encodedBytes` may become, and never more than `maxBytes`. */
-export function maxOutputBytes(encodedBytes: number, maxBytes = Number.POSITIVE_INFINITY): number {
-  return Math.min(maxBytes, Math.max(ALWAYS_ALLOWED_BYTES, MAX_RATIO * encodedBytes));
+/** How much `encodedBytes` of an answer may become. */
+export function maxAnswerBytes(encodedBytes: number): number {
+  return Math.max(SMALL_ANSWER_BYTES, MAX_RATIO * encodedBytes);
 }
 
 /** `deflate` means the zlib format, but bare deflate data is sent under this name too. RFC 1950, section 2.2. */

@@ -55,13 +55,14 @@ describe.each(CODINGS)('an answer in %s', (coding, encode) => {
     }
   });
 
-  it('that is a bomb costs no memory and reports nothing', () => {
+  it('that is a bomb costs no memory and reports nothing', async () => {
     const bomb = encode(Buffer.alloc(64 * 1_048_576));
     const reader = createReader(chat, PLAIN, coding);
     const before = process.memoryUsage().arrayBuffers;
     expect(reader.push(bomb)).toBe(bomb);
     reader.end();
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(8 * 1_048_576);
+    await untilRead(reader);
     expect([reader.usage(), reader.outputBytes]).toEqual([undefined, bomb.length]);
   });
 
@@ -90,6 +91,8 @@ describe.each(CODINGS)('an answer in %s', (coding, encode) => {
 
   it.each([
     ['dense', Array.from({ length: 25_000 }, () => randomBytes(8).toString('hex') + SENTENCE).join('')],
+    ['a model that repeats itself', SENTENCE.repeat(8_000)],
+    ['the same without end', SENTENCE.repeat(30_000)],
     ['hardly smaller than plain', randomBytes(600_000).toString('base64')],
   ])('that is large, encoded or decoded, is read to its end, and passes as it came: %s', async (_how, content) => {
     const usage = { prompt_tokens: 7, completion_tokens: 900_000 };
