@@ -11,6 +11,7 @@ import {
   MAX_WORD_BYTES,
   type Part,
   readAnswer,
+  type SearchCount,
   type Word,
 } from './answer-shape.ts';
 import { ChunkSpan } from './chunk-span.ts';
@@ -54,6 +55,7 @@ export class AnswerReader implements UsageReader {
   outputBytes = 0;
   words = createWords();
   hasError = false;
+  webSearches = 0;
   private hasResult = false;
   private readonly shape: AnswerShape;
   private readonly report: UsageReport;
@@ -82,7 +84,8 @@ export class AnswerReader implements UsageReader {
   }
 
   usage(): Usage | undefined {
-    return servedUsage(this.report.usage, this.words);
+    const { id, model, tier } = this.words;
+    return servedUsage(this.report.usage, { id, model, tier, webSearches: this.webSearches });
   }
 
   /** In the middle of a document usage may still come, whatever its status says; one without status is about no job. */
@@ -134,6 +137,7 @@ export class AnswerReader implements UsageReader {
     this.hasError = found.hasError;
     this.hasResult = found.hasResult;
     this.outputBytes = found.textBytes;
+    this.webSearches = found.webSearches;
     return true;
   }
 
@@ -188,12 +192,13 @@ export class AnswerReader implements UsageReader {
     this.hasResult ||= isResult(this.part);
   }
 
-  private closeWord(word: Word, chunk: Buffer, end: number): void {
+  private closeWord(word: Word | SearchCount, chunk: Buffer, end: number): void {
     const { span } = this;
     this.isKeeping = false;
     const isKept = span.finish(chunk, end) && span.end - span.start <= MAX_WORD_BYTES;
     const text = isKept ? decodeString(span.bytes, span.start, span.end) : undefined;
-    this.words[word] = text;
+    if (typeof word === 'function') this.webSearches += word(text);
+    else this.words[word] = text;
   }
 
   private closeKey(chunk: Buffer, end: number): void {
@@ -277,8 +282,8 @@ export class AnswerReader implements UsageReader {
   }
 }
 
-function isWord(part: Part | undefined): part is Word {
-  return part !== undefined && typeof part === 'string' && WORDS.has(part);
+function isWord(part: Part | undefined): part is Word | SearchCount {
+  return typeof part === 'function' || (typeof part === 'string' && WORDS.has(part));
 }
 
 /** The offset of the next quote, bracket, colon or comma; the length of the chunk when there is none. */

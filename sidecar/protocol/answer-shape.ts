@@ -16,9 +16,11 @@ export const MAX_WORD_BYTES = 256;
 /**
  * What a member is.
  * - usage, tools: an object for the report. - error: an error, unless it is null. - text: what the model wrote.
- * - result: what was asked for, and no text. - a word: a string. - a shape: an object of that shape, or a list.
+ * - result: what was asked for, and no text. - a word, a count: a string. - a shape: an object of that shape, or a list.
  */
-export type Part = ReportPart | 'error' | 'text' | 'result' | Word | AnswerShape;
+export type Part = ReportPart | 'error' | 'text' | 'result' | Word | SearchCount | AnswerShape;
+/** A string that tells of web searches: how many it adds to those of the document. */
+export type SearchCount = (word: string | undefined) => number;
 /** Who served the call (`model`) and how (`tier`) decides its price. `finish`: why it ended, which is said with its last words. */
 export type Word = 'id' | 'status' | 'type' | 'model' | 'tier' | 'finish';
 
@@ -70,6 +72,8 @@ export type Found = {
   readonly hasResult: boolean;
   /** Of all strings that are text of the model, escapes as written. */
   readonly textBytes: number;
+  /** By the counts of its shape. */
+  readonly webSearches: number;
 };
 
 /** Reads a document at once. Undefined, and nothing is reported, when it is not a whole JSON object. */
@@ -83,6 +87,7 @@ class Reading implements Found, JsonVisitor {
   hasError = false;
   hasResult = false;
   textBytes = 0;
+  webSearches = 0;
   private readonly scan: JsonScan;
   private readonly report: UsageReport;
   /** The last of each part, which counts once the document is whole. */
@@ -130,6 +135,7 @@ class Reading implements Found, JsonVisitor {
     this.hasResult ||= isResult(part) && isSomething(scan.peek());
     if (part === 'text') scan.walk(this);
     else if (typeof part === 'object') this.readShape(part);
+    else if (typeof part === 'function') this.webSearches += part(scan.readString(MAX_WORD_BYTES));
     else if (part === 'result') scan.skip();
     else if (part === 'error') {
       this.hasError ||= isSomething(scan.peek());

@@ -2,10 +2,12 @@
 
 import type { Usage } from '../../core/usage.ts';
 
-/** Who served a call and how, and the id of the answer; undefined where the answer does not say it. */
-export type Served = Pick<Usage, 'id' | 'model' | 'tier'>;
+/** Who served a call and how, the id of the answer and the searches that it shows; undefined where the answer does not say it. */
+export type Served = Pick<Usage, 'id' | 'model' | 'tier' | 'webSearches'>;
 
 /** The usage with what is said of it elsewhere in the answer. What the usage says itself stays. */
-export function servedUsage(usage: Usage | undefined, { id, model, tier }: Served): Usage | undefined {
-  return usage && { ...usage, id, model: usage.model ?? model, tier: usage.tier ?? tier };
+export function servedUsage(usage: Usage | undefined, served: Served): Usage | undefined {
+  const { id, model, tier, webSearches = 0 } = served;
+  const whole = usage && { ...usage, id, model: usage.model ?? model, tier: usage.tier ?? tier };
+  return whole && webSearches > 0 ? { ...whole, webSearches: whole.webSearches ?? webSearches } : whole;
 }

@@ -20,6 +20,8 @@ const EMPTY = Buffer.alloc(0);
 /** How an API writes its streams. Each event has its text in a `delta`, or where the shape says. */
 export type StreamShape = {
   readonly event: AnswerShape;
+  /** The same with the text of its delta, for an event that is too long to be searched. */
+  readonly longEvent: AnswerShape;
   /** The key of an object that stands in every event with a report. */
   readonly report: KeySearch;
   /** Events with a report repeat text that came before. */
@@ -47,7 +49,7 @@ const LAST_TYPE = 'message_stop';
 
 /**
  * A reader of the events of one stream; without a filter every byte passes as it came. An event that brings text and no
- * report is only searched, not parsed.
+ * report is only searched, not parsed, unless it is the first: some servers name the model only beside text.
  */
 export class StreamReader implements UsageReader {
   ending: AnswerEnd = 'open';
@@ -63,6 +65,7 @@ export class StreamReader implements UsageReader {
   /** Of the event that the position is in, when it is too long to be kept. */
   private long: AnswerReader | undefined = undefined;
   private hasEvents = false;
+  private hadText = false;
   /** What was reported last is only of the beginning. */
   private hasBegun = false;
 
@@ -99,7 +102,7 @@ export class StreamReader implements UsageReader {
   }
 
   private readPiece(piece: Buffer): void {
-    this.long ??= new AnswerReader(this.shape.event, this.report);
+    this.long ??= new AnswerReader(this.shape.longEvent, this.report);
     this.long.push(piece);
   }
 
@@ -126,9 +129,11 @@ export class StreamReader implements UsageReader {
   private readObject(bytes: Buffer, start: number, end: number): boolean {
     const { report, repeatsText, event } = this.shape;
     const at = report.findLast(bytes, start, end);
-    const hasReport = at >= 0 && bytes[report.valueOfFound(bytes, at, end)] === OPEN_OBJECT;
+    // What is repeated holds the caller's tools and metadata, where the key may stand again.
+    const hasReport = at >= 0 && (repeatsText || bytes[report.valueOfFound(bytes, at, end)] === OPEN_OBJECT);
     const hasText = !(hasReport && repeatsText) && this.output.addEvent(bytes, start, end);
-    if (hasText && !hasReport) return false;
+    if (hasText && !hasReport && this.hadText) return false;
+    this.hadText ||= hasText;
     const found = readAnswer(new JsonScan(bytes, start, end), event, this.report);
     if (found !== undefined) {
       this.textBytes += found.textBytes;
@@ -138,10 +143,16 @@ export class StreamReader implements UsageReader {
     return hasReport;
   }
 
-  private take(found: Pick<Found, 'words' | 'hasError'>): void {
+  private take(found: Pick<Found, 'words' | 'hasError' | 'webSearches'>): void {
     const { id, status, type, model, tier, finish } = found.words;
     const { served } = this;
-    this.served = { id: id ?? served.id, model: model ?? served.model, tier: tier ?? served.tier };
+    this.served = {
+      id: id ?? served.id,
+      // Azure leaves it empty in chunks of its own.
+      model: model || served.model,
+      tier: tier ?? served.tier,
+      webSearches: Math.max(found.webSearches, served.webSearches ?? 0),
+    };
     if (status !== undefined) this.job = toJobState(id, status) ?? this.job;
     if (hasFailed(found)) this.close('failed');
     else if (this.job?.isOver || type === LAST_TYPE || finish !== undefined) this.close('whole');

@@ -1,5 +1,6 @@
 // What a provider reports of the use of one call, gathered while its answer passes.
 
+import { wholeInputTokens } from '../../core/estimate/counted-tokens.ts';
 import type { Usage } from '../../core/usage.ts';
 import type { JsonScan } from './json-scan.ts';
 
@@ -15,4 +16,11 @@ export interface UsageReport {
    * the document may turn out to be broken. Undefined for what is none of this API.
    */
   read(scan: JsonScan, part: ReportPart): (() => void) | undefined;
+}
+
+/** Of two reports that each count the whole answer. Some servers fill what they do not repeat with 0, which takes nothing back. */
+export function laterUsage(known: Usage | undefined, said: Usage): Usage {
+  if (known === undefined) return said;
+  const outputTokens = said.outputTokens === 0 ? known.outputTokens : said.outputTokens;
+  return { ...(wholeInputTokens(said) === 0 ? known : said), outputTokens };
 }

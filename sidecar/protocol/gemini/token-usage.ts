@@ -6,7 +6,7 @@ import { readFieldsIfObject } from '../json-fields.ts';
 import { KeyTable } from '../json-keys.ts';
 import type { JsonScan } from '../json-scan.ts';
 import { readTokens } from '../token-count.ts';
-import type { ReportPart, UsageReport } from '../usage-report.ts';
+import { laterUsage, type ReportPart, type UsageReport } from '../usage-report.ts';
 import { toTier } from './tier.ts';
 
 const OPEN_ARRAY = 0x5b;
@@ -56,7 +56,7 @@ export class TokenUsage implements UsageReport {
     const isEmpty = COUNTS.every((name) => counts[name] === undefined);
     if (scan.problem !== undefined || isEmpty) return undefined;
     return () => {
-      this.tokens = { ...toUsage(counts), tier };
+      this.tokens = { ...laterUsage(this.tokens, toUsage(counts)), tier: tier ?? this.tokens?.tier };
     };
   }
 

@@ -5,9 +5,11 @@ import { readFieldsIfObject } from '../json-fields.ts';
 import { KeyTable } from '../json-keys.ts';
 import type { JsonScan } from '../json-scan.ts';
 import { readTokens } from '../token-count.ts';
-import type { UsageReport } from '../usage-report.ts';
+import { laterUsage, type UsageReport } from '../usage-report.ts';
 
 const DETAIL_KEYS = new KeyTable(['cached_tokens', 'cache_write_tokens', 'reasoning_tokens']);
+/** Where Moonshot and DeepSeek say how much of the input was read from the cache. */
+const CACHED_BESIDE: readonly string[] = ['cached_tokens', 'prompt_cache_hit_tokens'];
 
 /** How an endpoint calls the parts of its usage. */
 export type UsageNames = {
@@ -34,7 +36,7 @@ type Counts = {
   reasoning: number;
 };
 
-/** The reports of one answer: the last one that counts anything wins. */
+/** The reports of one answer: the last one wins, as far as it counts anything. */
 export class LastUsage implements UsageReport {
   usage: Usage | undefined = undefined;
   private readonly readUsage: ReadUsage;
@@ -48,7 +50,7 @@ export class LastUsage implements UsageReport {
     return (
       usage &&
       (() => {
-        this.usage = usage;
+        this.usage = laterUsage(this.usage, usage);
       })
     );
   }
@@ -56,7 +58,7 @@ export class LastUsage implements UsageReport {
 
 /** A reader of usage objects under these names. */
 export function createReadUsage(names: UsageNames): ReadUsage {
-  const keys = new KeyTable(['total_tokens', 'reasoning_tokens', ...Object.values(names)]);
+  const keys = new KeyTable(['total_tokens', 'reasoning_tokens', ...CACHED_BESIDE, ...Object.values(names)]);
   return (scan) => {
     const counts: Counts = { input: -1, output: -1, total: -1, cached: 0, written: 0, reasoning: 0 };
     readFieldsIfObject(scan, keys, (field) => readField(scan, counts, field, names));
@@ -70,6 +72,7 @@ function readField(scan: JsonScan, counts: Counts, field: string, { input, outpu
   else if (field === output) counts.output = readCount(scan);
   else if (field === 'total_tokens') counts.total = readCount(scan);
   else if (field === 'reasoning_tokens') counts.reasoning = readCount(scan);
+  else if (CACHED_BESIDE.includes(field)) counts.cached = Math.max(counts.cached, readCount(scan));
   else readDetails(scan, counts);
 }
 
@@ -80,7 +83,7 @@ function readCount(scan: JsonScan): number {
 function readDetails(scan: JsonScan, counts: Counts): void {
   readFieldsIfObject(scan, DETAIL_KEYS, (field) => {
     const tokens = readTokens(scan) ?? 0;
-    if (field === 'cached_tokens') counts.cached = tokens;
+    if (field === 'cached_tokens') counts.cached = Math.max(counts.cached, tokens);
     else if (field === 'cache_write_tokens') counts.written = tokens;
     else counts.reasoning = tokens;
   });

@@ -49,8 +49,8 @@ export class MessageUsage implements UsageReport {
       if (name === 'iterations') beside = readIterations(scan);
       else readMember(scan, said, name);
     });
-    const hasTokens = TOKENS.some((name) => said[name] !== undefined);
-    if (scan.problem !== undefined || (!hasTokens && beside === undefined)) return undefined;
+    const isReport = this.usage !== undefined || TOKENS.some((name) => said[name] !== undefined);
+    if (scan.problem !== undefined || (!isReport && beside === undefined)) return undefined;
     return () => this.add(said, beside ?? this.beside);
   }
 

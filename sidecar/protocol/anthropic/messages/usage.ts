@@ -2,8 +2,7 @@
 
 import { AnswerReader } from '../../answer-reader.ts';
 import { shapeOf } from '../../answer-shape.ts';
-import { readerFor } from '../../encoded-reader.ts';
-import { isEventStream } from '../../event-stream.ts';
+import { createEitherReader } from '../../either-reader.ts';
 import { KeySearch } from '../../key-search.ts';
 import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { StreamReader, type StreamShape } from '../../stream-reader.ts';
@@ -11,27 +10,29 @@ import { MessageUsage } from './message-usage.ts';
 
 const ANSWER = shapeOf({ id: 'id', usage: 'usage', model: 'model', content: 'text', error: 'error' });
 
+const EVENT = {
+  type: 'type',
+  message: shapeOf({ id: 'id', usage: 'usage', model: 'model' }),
+  usage: 'usage',
+  error: 'error',
+} as const;
+
 /**
  * `message_start` brings the input and one token of output, each `message_delta` what there was in all up to then. So
  * `usage` of a stream that was cut before its `message_delta` has the true input and an output that is far too small:
  * whoever settles a cut stream takes the larger of that and what `outputBytes` says.
  */
 const STREAM: StreamShape = {
-  event: shapeOf({
-    type: 'type',
-    message: shapeOf({ id: 'id', usage: 'usage', model: 'model' }),
-    usage: 'usage',
-    error: 'error',
-  }),
+  event: shapeOf(EVENT),
+  longEvent: shapeOf({ ...EVENT, delta: shapeOf({ text: 'text', thinking: 'text', partial_json: 'text' }) }),
   report: new KeySearch('usage'),
   repeatsText: false,
 };
 
-/** A reader for one answer, plain or streamed, as its head says. */
+/** A reader for one answer, plain or streamed. */
 export function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
   const report = new MessageUsage();
-  return readerFor(
-    head,
-    isEventStream(asked, head) ? new StreamReader(STREAM, report) : new AnswerReader(ANSWER, report),
+  return createEitherReader(asked, head, (isStream) =>
+    isStream ? new StreamReader(STREAM, report) : new AnswerReader(ANSWER, report),
   );
 }

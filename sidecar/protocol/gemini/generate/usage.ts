@@ -2,8 +2,7 @@
 
 import { AnswerReader } from '../../answer-reader.ts';
 import { shapeOf } from '../../answer-shape.ts';
-import { readerFor } from '../../encoded-reader.ts';
-import { isEventStream } from '../../event-stream.ts';
+import { createEitherReader } from '../../either-reader.ts';
 import { KeySearch } from '../../key-search.ts';
 import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { StreamReader, type StreamShape } from '../../stream-reader.ts';
@@ -27,17 +26,15 @@ const ANSWER = shapeOf({
 
 const STREAM: StreamShape = {
   event: ANSWER,
+  longEvent: ANSWER,
   report: new KeySearch('usageMetadata'),
   repeatsText: false,
 };
 
-/** A reader for one answer of this model, plain or streamed, as its head says. */
+/** A reader for one answer of this model, plain or streamed. */
 export function createUsageReader(model: string, asked: Asked, head: AnswerHead): UsageReader {
   const report = new TokenUsage(model);
-  return readerFor(
-    head,
-    isEventStream(asked, head)
-      ? new StreamReader(STREAM, report)
-      : new AnswerReader({ ...ANSWER, mayBeList: true }, report),
+  return createEitherReader(asked, head, (isStream) =>
+    isStream ? new StreamReader(STREAM, report) : new AnswerReader({ ...ANSWER, mayBeList: true }, report),
   );
 }

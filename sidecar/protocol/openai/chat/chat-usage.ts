@@ -5,7 +5,7 @@ import { KeySearch } from '../../key-search.ts';
 import type { StreamShape } from '../../stream-reader.ts';
 import { createReadUsage } from '../token-usage.ts';
 
-/** Of chat completions, and of embeddings, which have no output. */
+/** Of completions, with messages or with prompts. */
 export const readChatUsage = createReadUsage({
   input: 'prompt_tokens',
   output: 'completion_tokens',
@@ -23,9 +23,15 @@ export const CHAT_ANSWER: AnswerShape = {
   usual: shapeOf({ ...OUTERMOST, choices: 'text' }),
 };
 
+const CHUNK = { ...OUTERMOST, choices: shapeOf(REPORT), x_groq: shapeOf(REPORT) } as const;
+
+/** Images and audio stand beside these. */
+const DELTA = shapeOf({ content: 'text', reasoning: 'text', reasoning_content: 'text', tool_calls: 'text' });
+
 /** A stream of chunks. Once asked for, `usage` is in every chunk, with null in all but one, and stands near the end. */
 export const CHAT_STREAM: StreamShape = {
-  event: shapeOf({ ...OUTERMOST, choices: shapeOf(REPORT), x_groq: shapeOf(REPORT) }),
+  event: shapeOf(CHUNK),
+  longEvent: shapeOf({ ...CHUNK, choices: shapeOf({ ...REPORT, delta: DELTA, text: 'text' }) }),
   report: new KeySearch('usage'),
   repeatsText: false,
 };

@@ -1,8 +1,7 @@
 // The answers of POST /chat/completions: where their usage is.
 
 import { AnswerReader } from '../../answer-reader.ts';
-import { readerFor } from '../../encoded-reader.ts';
-import { isEventStream } from '../../event-stream.ts';
+import { createEitherReader } from '../../either-reader.ts';
 import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { StreamReader } from '../../stream-reader.ts';
 import { LastUsage } from '../token-usage.ts';
@@ -10,12 +9,13 @@ import { CHAT_ANSWER, CHAT_STREAM, readChatUsage } from './chat-usage.ts';
 import { ExtraEventFilter } from './extra-event.ts';
 
 /**
- * A reader for one answer, plain or streamed, as its head says. Where we asked for the usage event ourselves it is taken
+ * A reader for one answer, plain or streamed. Where we asked for the usage event ourselves it is taken
  * out of the stream, unless the answer is encoded (see EncodedReader: the proxy must ask for `identity` then).
  */
 export function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
   const report = new LastUsage(readChatUsage);
-  if (!isEventStream(asked, head)) return readerFor(head, new AnswerReader(CHAT_ANSWER, report));
   const filter = asked.usageSpliced ? new ExtraEventFilter() : undefined;
-  return readerFor(head, new StreamReader(CHAT_STREAM, report, filter));
+  return createEitherReader(asked, head, (isStream) =>
+    isStream ? new StreamReader(CHAT_STREAM, report, filter) : new AnswerReader(CHAT_ANSWER, report),
+  );
 }

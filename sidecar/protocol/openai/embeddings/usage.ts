@@ -1,16 +1,32 @@
 // The answers of POST /embeddings: where their usage is.
 
+import type { Usage } from '../../../../core/usage.ts';
 import { AnswerReader } from '../../answer-reader.ts';
 import { shapeOf } from '../../answer-shape.ts';
 import { readerFor } from '../../encoded-reader.ts';
+import { readFieldsIfObject } from '../../json-fields.ts';
+import { KeyTable } from '../../json-keys.ts';
+import type { JsonScan } from '../../json-scan.ts';
 import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
-import { readChatUsage } from '../chat/chat-usage.ts';
+import { readTokens } from '../../token-count.ts';
 import { LastUsage } from '../token-usage.ts';
 
 /** The vectors are no output: nothing in the answer is text that the model wrote. */
 const ANSWER = shapeOf({ data: 'result', usage: 'usage', error: 'error' });
 
+const COUNTS = new KeyTable(['prompt_tokens', 'total_tokens']);
+
 /** A reader for one answer, which is never a stream. */
 export function createUsageReader(_asked: Asked, head: AnswerHead): UsageReader {
-  return readerFor(head, new AnswerReader(ANSWER, new LastUsage(readChatUsage)), false);
+  return readerFor(head, new AnswerReader(ANSWER, new LastUsage(readUsage)), false);
+}
+
+/** All tokens are input, and some servers report only their total. */
+function readUsage(scan: JsonScan): Usage | undefined {
+  let inputTokens = -1;
+  readFieldsIfObject(scan, COUNTS, () => {
+    inputTokens = Math.max(inputTokens, readTokens(scan) ?? -1);
+  });
+  if (inputTokens < 0 || scan.problem !== undefined) return undefined;
+  return { inputTokens, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 0 };
 }

@@ -1,14 +1,14 @@
 // Usage as responses report it: in a plain answer, and in the events of a stream that bring the whole response.
 
 import type { Usage } from '../../../../core/usage.ts';
-import { shapeOf } from '../../answer-shape.ts';
+import { type SearchCount, shapeOf } from '../../answer-shape.ts';
 import { readFieldsIfObject } from '../../json-fields.ts';
 import { KeyTable } from '../../json-keys.ts';
 import type { JsonScan } from '../../json-scan.ts';
 import { KeySearch } from '../../key-search.ts';
 import type { StreamShape } from '../../stream-reader.ts';
 import { readTokens } from '../../token-count.ts';
-import type { ReportPart, UsageReport } from '../../usage-report.ts';
+import { laterUsage, type ReportPart, type UsageReport } from '../../usage-report.ts';
 import { createReadUsage } from '../token-usage.ts';
 
 const TOOLS = new KeyTable(['web_search']);
@@ -38,7 +38,7 @@ export class ResponseUsage implements UsageReport {
     const tokens = readResponseUsage(scan);
     if (tokens === undefined) return undefined;
     return () => {
-      this.tokens = tokens;
+      this.tokens = laterUsage(this.tokens, tokens);
     };
   }
 
@@ -66,15 +66,26 @@ const STATE = {
   error: 'error',
 } as const;
 
+/** `tool_usage` may be left out. Then each call of the web search is billed, but for those that only read a page. */
+const countItem: SearchCount = (type) => (type === 'web_search_call' ? 1 : 0);
+const countAction: SearchCount = (type) => (type === 'open_page' || type === 'find_in_page' ? -1 : 0);
+const ITEM = { type: countItem, action: shapeOf({ type: countAction }) };
+
 /** A plain answer. */
-export const RESPONSE_ANSWER = shapeOf({ ...STATE, output: 'text' });
+export const RESPONSE_ANSWER = shapeOf({
+  ...STATE,
+  output: shapeOf({ ...ITEM, action: { ...ITEM.action, isText: true } }, 'text'),
+});
+
+const EVENT = { type: 'type', response: shapeOf({ ...STATE, output: shapeOf(ITEM) }) } as const;
 
 /**
  * A stream. Its first and its last events repeat the whole response: its instructions, its tools, and all of its output.
  * Usage comes with `response.completed`, `response.incomplete` or `response.failed`.
  */
 export const RESPONSE_STREAM: StreamShape = {
-  event: shapeOf({ type: 'type', response: shapeOf(STATE) }),
+  event: shapeOf(EVENT),
+  longEvent: shapeOf({ ...EVENT, delta: 'text' }),
   report: new KeySearch('response'),
   repeatsText: true,
 };

@@ -1,19 +1,15 @@
 // The answers of POST /responses, and of asking for a response later: where their usage is, and whether it is final.
 
 import { AnswerReader } from '../../answer-reader.ts';
-import { readerFor } from '../../encoded-reader.ts';
-import { isEventStream } from '../../event-stream.ts';
+import { createEitherReader } from '../../either-reader.ts';
 import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { StreamReader } from '../../stream-reader.ts';
 import { RESPONSE_ANSWER, RESPONSE_STREAM, ResponseUsage } from './response-usage.ts';
 
-/** A reader for one answer, plain or streamed, as its head says. */
+/** A reader for one answer, plain or streamed. */
 export function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
   const report = new ResponseUsage();
-  return readerFor(
-    head,
-    isEventStream(asked, head)
-      ? new StreamReader(RESPONSE_STREAM, report)
-      : new AnswerReader(RESPONSE_ANSWER, report),
+  return createEitherReader(asked, head, (isStream) =>
+    isStream ? new StreamReader(RESPONSE_STREAM, report) : new AnswerReader(RESPONSE_ANSWER, report),
   );
 }

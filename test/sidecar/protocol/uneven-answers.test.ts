@@ -1,0 +1,165 @@
+// Servers that speak like a provider, and are not it, put usage and its price where the provider does not.
+
+import { describe, expect, it } from 'vitest';
+import { messages } from '../../../sidecar/protocol/anthropic/messages/endpoint.ts';
+import { generate } from '../../../sidecar/protocol/gemini/generate/endpoint.ts';
+import { chat } from '../../../sidecar/protocol/openai/chat/endpoint.ts';
+import { embeddings } from '../../../sidecar/protocol/openai/embeddings/endpoint.ts';
+import { responses } from '../../../sidecar/protocol/openai/responses/endpoint.ts';
+import type { Endpoint } from '../../../sidecar/protocol/protocol.ts';
+import { coarseAndFine } from './cuts.ts';
+import { factsWith, PLAIN, type Reading, readFixture, readThrough, STREAM } from './transcript.ts';
+
+const gemini = generate('gemini-2.5-pro', true);
+
+function readEvents(endpoint: Endpoint, events: readonly object[]): Reading {
+  const stream = events.map((event) => `data: ${JSON.stringify(event)}\n\n`).join('');
+  return readThrough(endpoint.createUsageReader(factsWith({ stream: true }), STREAM), [Buffer.from(stream)]);
+}
+
+function readPlain(endpoint: Endpoint, answer: object): Reading {
+  return readThrough(endpoint.createUsageReader(factsWith(), PLAIN), [Buffer.from(JSON.stringify(answer))]);
+}
+
+describe('a later report takes nothing back with a count that is 0 or left out', () => {
+  const COUNTED = { inputTokens: 40, cacheReadTokens: 10, outputTokens: 7 };
+
+  it.each<[string, Endpoint, (input?: number, cached?: number, output?: number) => object]>([
+    [
+      'chat',
+      chat,
+      (prompt_tokens, cached_tokens, completion_tokens) => ({
+        usage: { prompt_tokens, completion_tokens, prompt_tokens_details: { cached_tokens } },
+      }),
+    ],
+    [
+      'responses',
+      responses,
+      (input_tokens, cached_tokens, output_tokens) => ({
+        response: { usage: { input_tokens, output_tokens, input_tokens_details: { cached_tokens } } },
+      }),
+    ],
+    [
+      'Gemini',
+      gemini,
+      (promptTokenCount, cachedContentTokenCount, candidatesTokenCount) => ({
+        usageMetadata: { promptTokenCount, cachedContentTokenCount, candidatesTokenCount },
+      }),
+    ],
+  ])('in %s', (_api, endpoint, report) => {
+    for (const reports of [
+      [report(50, 10, 7), report(0, 0, 0)],
+      [report(50, 10, 1), report(0, 0, 7)],
+      [report(50, 10), report(undefined, undefined, 7)],
+      [report(60, 0, 9), report(50, 10, 7)],
+    ])
+      expect(readEvents(endpoint, reports).usage).toMatchObject(COUNTED);
+  });
+});
+
+describe('usage is read', () => {
+  it('of web searches that a message reports by themselves', () => {
+    const { usage } = readEvents(messages, [
+      { usage: { input_tokens: 50, output_tokens: 7 } },
+      { usage: { server_tool_use: { web_search_requests: 2 } } },
+    ]);
+    expect(usage).toMatchObject({ inputTokens: 50, outputTokens: 7, webSearches: 2 });
+  });
+
+  it.each([
+    'cached_tokens',
+    'prompt_cache_hit_tokens',
+  ])('of a cache that is counted as %s beside the prompt', (name) => {
+    const { usage } = readPlain(chat, { usage: { prompt_tokens: 50, completion_tokens: 7, [name]: 10 } });
+    expect(usage).toMatchObject({ inputTokens: 40, cacheReadTokens: 10 });
+  });
+
+  it.each([
+    { total_tokens: 50 },
+    { prompt_tokens: 0, total_tokens: 50 },
+  ])('as input from embeddings that say %j', (usage) => {
+    expect(readPlain(embeddings, { data: [], usage }).usage).toMatchObject({
+      inputTokens: 50,
+      outputTokens: 0,
+    });
+  });
+
+  it('from a response whose tools and metadata have the names of our fields', () => {
+    const response = {
+      tools: [{ parameters: { properties: { delta: { description: 'how far' } } } }],
+      metadata: { response: 'short' },
+      usage: { input_tokens: 50, output_tokens: 7 },
+    };
+    expect(readEvents(responses, [{ response }])).toMatchObject({
+      usage: { inputTokens: 50 },
+      outputBytes: 0,
+    });
+  });
+
+  it('with the model and the tier that only the chunks with text name', () => {
+    const { usage } = readEvents(chat, [
+      { model: '', choices: [] },
+      { model: 'gpt-5-mini', service_tier: 'flex', choices: [{ delta: { content: 'Yes' } }] },
+      { model: '', choices: [], usage: { prompt_tokens: 50, completion_tokens: 7 } },
+    ]);
+    expect(usage).toMatchObject({ model: 'gpt-5-mini', tier: 'flex' });
+  });
+});
+
+describe('the web searches of a response', () => {
+  const search = (type: string): object => ({ type: 'web_search_call', action: { type } });
+  const output = [search('search'), search('open_page'), search('find_in_page'), { type: 'web_search_call' }];
+  const response = { output, usage: { input_tokens: 50, output_tokens: 7 } };
+
+  it.each([
+    ['those of its items that search, where it does not count them', response, 2],
+    ['the same behind a long text', { instructions: 'a'.repeat(70_000), ...response }, 2],
+    ['what it counts itself', { ...response, tool_usage: { web_search: { num_requests: 0 } } }, 0],
+  ])('are %s', (_rule, answer, webSearches) => {
+    for (const chunks of coarseAndFine(Buffer.from(JSON.stringify(answer))))
+      expect(readThrough(responses.createUsageReader(factsWith(), PLAIN), chunks).usage).toMatchObject({
+        webSearches,
+      });
+    expect(readEvents(responses, [{ response: answer }, { response: answer }]).usage).toMatchObject({
+      webSearches,
+    });
+  });
+});
+
+describe('the text of an event that is too long to be kept counts as output', () => {
+  const text = 'a'.repeat(100_000);
+
+  it.each<[string, Endpoint, object]>([
+    ['chat', chat, { choices: [{ delta: { role: 'assistant', content: text, images: [text] } }] }],
+    ['a tool call', chat, { choices: [{ delta: { tool_calls: [{ function: { arguments: text } }] } }] }],
+    ['completions', chat, { choices: [{ text }] }],
+    ['responses', responses, { type: 'response.output_text.delta', delta: text }],
+    ['messages', messages, { type: 'content_block_delta', delta: { type: 'text_delta', text } }],
+  ])('in %s', (_api, endpoint, event) => {
+    expect(readEvents(endpoint, [event]).outputBytes).toBe(text.length);
+  });
+});
+
+describe.each([
+  ['openai-text.sse', chat, STREAM],
+  ['openai-plain.json', chat, PLAIN],
+  ['anthropic-text.sse', messages, STREAM],
+  ['anthropic-plain.json', messages, PLAIN],
+])('the answer %s', (fixture, endpoint, head) => {
+  const body = Buffer.concat([Buffer.from('\n'), readFixture(fixture)]);
+  const labelled = readThrough(endpoint.createUsageReader(factsWith({ stream: head === STREAM }), head), [
+    body,
+  ]);
+
+  it.each([
+    [true, 'application/json'],
+    [true, 'text/plain'],
+    [false, 'text/event-stream'],
+  ])('is read as what it is, where a stream is asked for (%s) and its type is %s', (stream, contentType) => {
+    expect(labelled.usage).toBeDefined();
+    for (const chunks of coarseAndFine(body)) {
+      const reader = endpoint.createUsageReader(factsWith({ stream }), { ...head, contentType });
+      expect(readThrough(reader, chunks)).toEqual(labelled);
+    }
+  });
+});
