@@ -78,7 +78,9 @@ export function useOf(ended: EndedCall): CallUse {
 /** No later report could say more. */
 function isFinal({ outcome, reader }: EndedCall): boolean {
   if (reader?.job?.isOver || reader?.ending === 'whole') return true;
-  return outcome === 'complete' && reader?.ending !== 'failed';
+  // Gemini reports the input with each chunk, and the output with the last: that may never have come.
+  const lacksOutput = reader !== undefined && reader.outputBytes > 0 && reader.usage()?.outputTokens === 0;
+  return outcome === 'complete' && reader?.ending !== 'failed' && !lacksOutput;
 }
 
 /** The upstream did not do what was asked. */

@@ -1,7 +1,7 @@
 // The meter for model calls: the estimator before, the provider's report after, prices for both.
 
 import { createModelCost } from '../../core/cost.ts';
-import { countedTokens } from '../../core/estimate/counted-tokens.ts';
+import { countedTokens, wholeInputTokens } from '../../core/estimate/counted-tokens.ts';
 import type { TokenEstimate } from '../../core/estimate/estimate.ts';
 import type { EstimateInput, Estimator } from '../../core/estimate/estimator.ts';
 import type { InputFeatures } from '../../core/estimate/features.ts';
@@ -111,20 +111,23 @@ function openCall(
         held: toLearnedUse(estimator.heldOutput(input, silentTokens + seen)),
       };
     },
-    guessed: (outputBytes, cut) =>
-      toUse({
+    guessed: (outputBytes, cut) => {
+      // Gateways report an input of 0 until the end.
+      const counted = cut !== undefined && wholeInputTokens(cut) > 0 ? cut : undefined;
+      return toUse({
         ...cut,
         parts: undefined,
         tier: cut === undefined ? service.tier : cut.tier,
-        inputTokens: cut?.inputTokens ?? estimate.typical.input,
-        cacheReadTokens: cut?.cacheReadTokens ?? estimate.typical.cacheReads,
+        inputTokens: counted?.inputTokens ?? estimate.typical.input,
+        cacheReadTokens: counted?.cacheReadTokens ?? estimate.typical.cacheReads,
         cacheWriteTokens: cut?.cacheWriteTokens ?? 0,
         outputTokens: Math.max(
           cut?.outputTokens ?? 0,
           seenOutputTokens(outputBytes),
           showsOutput ? 0 : estimator.expectedOutput(input),
         ),
-      }),
+      });
+    },
   };
 }
 

@@ -119,6 +119,13 @@ describe('what a call is charged when it ends', () => {
       false,
     ],
     [
+      'what was seen where a stream stops before it has reported any output',
+      { ...SENT, outcome: 'complete', reader: reader({ ...REPORT, outputTokens: 0 }, 9) },
+      'used',
+      [10, 9],
+      true,
+    ],
+    [
       'no tokens for an error behind a good status',
       { ...SENT, outcome: 'complete', reader: { ...reader(undefined, 0), ending: 'failed' } },
       'failed',

@@ -245,6 +245,18 @@ describe('a call by developers.openai.com/api/docs/guides/data-residency', () =>
   });
 });
 
+test('a stream that is cut while it reports an input of 0 costs the estimated input', () => {
+  const body = { model: 'claude-sonnet-4-5', stream: true, messages: [{ role: 'user', content: 'hi' }] };
+  const facts = factsOf(messages.parseRequest(Buffer.from(JSON.stringify(body))));
+  const call = meter.open(facts, { ...facts, isRegional: false }, 'a');
+  const zeros = { inputTokens: 0, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 0 };
+  expect(call.guessed(100, zeros).tokens).toEqual(call.guessed(100, undefined).tokens);
+  expect(call.guessed(100, { ...zeros, cacheReadTokens: 5 }).tokens).toMatchObject({
+    input: 0,
+    cacheReads: 5,
+  });
+});
+
 test.each([
   [responses, { service_tier: 'priority' }, 'gpt-6.2-sol'],
   [chat, { service_tier: 'priority' }, 'gpt-6.2-sol'],
