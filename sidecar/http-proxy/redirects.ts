@@ -1,12 +1,12 @@
 // Where an upstream sends a client on to, the client would go past the limits, and without its key. So it is led back here, and what it
 // asks then is the call that it made before, sent to the new place.
 
-import { randomUUID } from 'node:crypto';
+import { createHmac, randomBytes } from 'node:crypto';
 import type { Log } from '../../runtime/log.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { UpstreamTarget } from './target.ts';
 
-/** Redirects remembered; of more the oldest is forgotten. Clients follow at once. */
+/** Places remembered; of more the one that was named longest ago is forgotten. Clients follow at once. */
 const MAX_REDIRECTS = 1_000;
 
 const PREFIX = '/v1/redirects/';
@@ -23,6 +23,7 @@ export function isRedirect(status: number): boolean {
 export class Redirects {
   readonly #log: Pick<Log, 'warn'>;
   readonly #targets = new Map<string, UpstreamTarget>();
+  readonly #secret = randomBytes(32);
   readonly #warned = new Set<string>();
 
   constructor(log: Pick<Log, 'warn'>) {
@@ -50,9 +51,12 @@ export class Redirects {
       this.#warned.add(name);
       return location;
     }
-    const path = PREFIX + randomUUID();
+    const led: UpstreamTarget = { ...target, below: 'origin', pathAndQuery: url.pathname + url.search };
+    // Equal redirects share a path, so that a burst of them does not push its own first ones out.
+    const path = PREFIX + createHmac('sha256', this.#secret).update(JSON.stringify(led)).digest('hex');
+    this.#targets.delete(path);
     if (this.#targets.size >= MAX_REDIRECTS) this.#targets.delete(this.#targets.keys().next().value ?? '');
-    this.#targets.set(path, { ...target, below: 'origin', pathAndQuery: url.pathname + url.search });
+    this.#targets.set(path, led);
     return path;
   }
 }

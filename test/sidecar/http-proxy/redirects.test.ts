@@ -52,9 +52,16 @@ describe('a redirect', () => {
     );
   });
 
-  it('is forgotten after a thousand others', () => {
+  it('is found however many calls of its agent are sent to the same place at once', () => {
     const { redirects } = createRedirects();
-    const paths = Array.from({ length: 1_001 }, () => redirects.lead('/x', UPSTREAM, TARGET));
+    const first = redirects.lead('/x', UPSTREAM, TARGET);
+    for (let call = 0; call < 2_000; call++) redirects.lead('/x', UPSTREAM, { ...TARGET, agent: 'other' });
+    expect(redirects.find(first)).toMatchObject({ agent: 'bot', pathAndQuery: '/x' });
+  });
+
+  it('is forgotten after a thousand to other places', () => {
+    const { redirects } = createRedirects();
+    const paths = Array.from({ length: 1_001 }, (_, at) => redirects.lead(`/${at}`, UPSTREAM, TARGET));
     expect(paths.map((path) => redirects.find(path) !== undefined).indexOf(true)).toBe(1);
   });
 });
