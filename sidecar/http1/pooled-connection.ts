@@ -4,6 +4,10 @@ import type { Socket } from 'node:net';
 import { type TimedConnection, uptimeMs } from './connection-set.ts';
 import type { Connector } from './connector.ts';
 
+const RESETS: ReadonlySet<unknown> = new Set(['ECONNRESET', 'EPIPE']);
+
+type Written = (error?: Error | null) => void;
+
 /** Who uses a connection. */
 export interface ConnectionUser {
   /** A request may be written. */
@@ -23,20 +27,46 @@ export class PooledConnection implements TimedConnection {
   deadlineMs: number;
   /** Undefined while it is idle. */
   user: ConnectionUser | undefined;
+  #writeError: Error | undefined;
 
   /** Begins to connect. */
   constructor(connector: Connector, connectMs: number) {
     const socket = connector.open(() => this.user?.onReady());
     socket.on('data', (bytes: Buffer) => this.#userOrClose()?.onBytes(bytes));
-    socket.on('end', () => this.#userOrClose()?.onEnd());
+    socket.on('end', () => this.#onEnd());
     socket.on('error', (error) => this.#onError(error));
     socket.on('drain', () => this.user?.onDrain());
     this.socket = socket;
     this.deadlineMs = this.openedMs + connectMs;
+    this.#readPastResets();
   }
 
   onDeadline(): void {
     this.#userOrClose()?.onDeadline();
+  }
+
+  /**
+   * An upstream may answer (401, 413) and close while the body is written. Node destroys a socket whose write fails, with that answer
+   * unread: so such a failure waits until all is read.
+   */
+  #readPastResets(): void {
+    const { socket } = this;
+    const { _write: write, _writev: writev } = socket;
+    const deferring =
+      (done: Written): Written =>
+      (error) => {
+        const isReset = error instanceof Error && 'code' in error && RESETS.has(error.code);
+        if (isReset) this.#writeError ??= error;
+        done(isReset ? undefined : error);
+      };
+    socket._write = (data, encoding, done) => write.call(socket, data, encoding, deferring(done));
+    socket._writev = (pieces, done) => writev?.call(socket, pieces, deferring(done));
+  }
+
+  #onEnd(): void {
+    const user = this.#userOrClose();
+    if (this.#writeError === undefined) user?.onEnd();
+    else user?.onError(this.#writeError);
   }
 
   /** A paused socket has read ahead, maybe to the end of the response, and emits none of it after an error. */

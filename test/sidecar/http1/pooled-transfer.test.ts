@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ConnectionPool } from '../../../sidecar/http1/connection-pool.ts';
+import { IncomingBody } from '../../../sidecar/http1/incoming-body.ts';
 import type { PooledConnection } from '../../../sidecar/http1/pooled-connection.ts';
 import { createScriptedUpstream, type ScriptedUpstream } from '../http-proxy/scripted-upstream.ts';
 import { until } from '../until.ts';
@@ -51,6 +52,22 @@ describe('a transfer', () => {
     call.socket.resetAndDestroy();
     await ended;
     expect(events.join('')).toBe(`sent200abc${last}`);
+  });
+
+  it.each([
+    ['HTTP/1.1 413 Too Large\r\ncontent-length: 2\r\n\r\nno', /^sent 413 no end$/],
+    ['HTTP/1.1 413 Too Large\r\n\r\nno', /^sent 413 no E[A-Z]+$/],
+    ['', /^sent E[A-Z]+$/],
+  ])('whose upstream closes while the body is written reports what had come: %j', async (response, events) => {
+    const source = { askForBody: () => undefined, adjustFlow: () => undefined };
+    const body = new IncomingBody({ framing: 100, expectation: undefined }, source);
+    const { ended } = send(pool, { body });
+    const { socket } = await upstream.next();
+    // In one turn of the event loop: the write fails before anything is read.
+    socket.write(response);
+    socket.resetAndDestroy();
+    body.push(Buffer.from('more'), false);
+    expect(await ended).toMatch(events);
   });
 
   it.each([
