@@ -1,6 +1,7 @@
 // The way to an upstream where the environment names a proxy. undici knows tunnels, passwords and NO_PROXY; it takes much memory, and is
 // loaded only here.
 
+import { BlockList, isIP } from 'node:net';
 import { Problem } from '../../runtime/problem.ts';
 import type { PoolOptions } from '../http1/connection-pool.ts';
 import type { Dispatcher } from '../http1/dispatcher.ts';
@@ -17,19 +18,15 @@ const PROXY_SCHEME = /^(?:https?|socks5?):$/;
 
 /** Throws a Problem (INVALID) where a proxy is no URL; that is not quoted, since it may hold a password. */
 export function createProxyDispatcher(
-  { origin }: URL,
-  proxy: UpstreamProxy,
+  { origin, hostname }: URL,
+  given: UpstreamProxy,
   { connectMs, maxHeadBytes, ca }: Omit<PoolOptions, 'maxAgeMs'>,
 ): Dispatcher {
-  if (
-    [proxy.httpProxy, proxy.httpsProxy].some(
-      (url) => url !== '' && !PROXY_SCHEME.test(URL.parse(url)?.protocol ?? ''),
-    )
-  )
-    throw new Problem(
-      'INVALID',
-      'HTTPS_PROXY or HTTP_PROXY is not the URL of a proxy: write http://HOST:PORT',
-    );
+  const proxy = {
+    httpProxy: toProxyUrl(given.httpProxy),
+    httpsProxy: toProxyUrl(given.httpsProxy),
+    noProxy: isInNetworks(hostname, given.noProxy) ? '*' : given.noProxy,
+  };
   const tls = ca === undefined ? {} : { ca };
   const settings = { maxHeaderSize: maxHeadBytes, pipelining: 1, connect: { timeout: connectMs, ...tls } };
   const loading = import('undici').then(
@@ -47,4 +44,27 @@ export function createProxyDispatcher(
     },
     destroy: async () => (await loaded)?.destroy(),
   };
+}
+
+/** HTTP where it has no scheme, as Python reads it. undici always lets a SOCKS proxy resolve names, as `socks5h` asks. */
+function toProxyUrl(text: string): string {
+  if (text === '') return text;
+  const url = text.includes('://') ? text.replace(/^socks5h:/i, 'socks5:') : `http://${text}`;
+  if (PROXY_SCHEME.test(URL.parse(url)?.protocol ?? '')) return url;
+  throw new Problem('INVALID', 'HTTPS_PROXY or HTTP_PROXY is not the URL of a proxy: write http://HOST:PORT');
+}
+
+/** Whether the host is an address in a network of the list, such as 10.0.0.0/8. undici knows only names and single addresses. */
+function isInNetworks(hostname: string, noProxy: string): boolean {
+  const address = hostname.replace(/^\[|\]$/g, '');
+  const version = isIP(address);
+  if (version === 0) return false;
+  const [family, maxBits] = version === 4 ? (['ipv4', 32] as const) : (['ipv6', 128] as const);
+  const networks = new BlockList();
+  for (const entry of noProxy.split(/[,\s]/)) {
+    const [, network = '', bits] = /^(.+)\/(\d+)$/.exec(entry) ?? [];
+    if (isIP(network) === version && Number(bits) <= maxBits)
+      networks.addSubnet(network, Number(bits), family);
+  }
+  return networks.check(address, family);
 }

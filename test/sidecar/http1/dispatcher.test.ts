@@ -116,8 +116,8 @@ describe.each([
 
 describe('a proxy that is no URL', () => {
   it.each([
-    'user:secret@localhost:3128',
-    '127.0.0.1',
+    'user:secret@two words',
+    'ftp://user:secret@localhost',
   ])('is reported at the start, and not quoted: %s', (proxy) => {
     expect(() => throughProxy(new URL('http://localhost'), proxy)).toThrow(/^HTTPS_PROXY[^@\d]*$/);
   });

@@ -1,0 +1,39 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { createProxyDispatcher, type UpstreamProxy } from '../../../sidecar/upstream/proxy-dispatcher.ts';
+import { createScriptedUpstream, type ScriptedUpstream } from '../http-proxy/scripted-upstream.ts';
+import { OK, POOL_OPTIONS, send } from '../http1/transfers.ts';
+
+/** It is the upstream and the proxy: the request line tells as which it was asked. */
+let server: ScriptedUpstream;
+beforeEach(async () => {
+  server = await createScriptedUpstream();
+});
+afterEach(() => server.close());
+
+async function isAskedAsProxy(proxy: Partial<UpstreamProxy>): Promise<boolean> {
+  const given = { httpProxy: server.url, httpsProxy: '', noProxy: '', ...proxy };
+  const dispatcher = createProxyDispatcher(new URL(server.url), given, POOL_OPTIONS);
+  const { ended } = send(dispatcher);
+  const call = await server.next();
+  await call.write(OK);
+  await ended;
+  await dispatcher.destroy();
+  return call.requestLine.startsWith('POST http://');
+}
+
+describe('a proxy is read as the clients of Python read it', () => {
+  it.each(['', 'user:secret@'])('without a scheme it speaks HTTP: %sHOST:PORT', async (login) => {
+    expect(await isAskedAsProxy({ httpProxy: login + new URL(server.url).host })).toBe(true);
+  });
+
+  it('socks5h is a scheme', async () => {
+    expect(await isAskedAsProxy({ httpsProxy: server.url.replace('http', 'socks5h') })).toBe(true);
+  });
+
+  it.each([
+    ['localhost, 127.0.0.0/8', false],
+    ['10.0.0.0/8,::1/128,127.0.0.0/99,a/b,127.0.0.0/', true],
+  ])('NO_PROXY may name networks: %s', async (noProxy, isProxied) => {
+    expect(await isAskedAsProxy({ noProxy })).toBe(isProxied);
+  });
+});
