@@ -72,6 +72,9 @@ export type HttpProxyOptions = Omit<
 /** Time for the last large answers to be read to their end, so that they are settled: they take milliseconds. */
 const READING_MS = 2_000;
 
+/** Time for the ends of tasks to be stored and sent. */
+const LAST_RESPONSES_MS = 1_000;
+
 /** Idle connections of the agent are cheap, and closing one under a request in flight is not. */
 const KEEP_ALIVE_MS = 65_000;
 const MAX_HEADER_BYTES = 16 * 1_024;
@@ -160,8 +163,11 @@ export class HttpProxy {
     if (this.#open.size > 0) await this.#idle(READING_MS);
     clearInterval(this.#toppingUp);
     this.#context.jobs.close();
-    this.#server.destroyConnections();
+    // Who waits for a task is answered after its call has ended.
+    this.#server.finishConnections();
+    const breaking = setTimeout(() => this.#server.destroyConnections(), LAST_RESPONSES_MS);
     await closed;
+    clearTimeout(breaking);
   }
 
   #idle(graceMs: number): Promise<void> {

@@ -33,6 +33,11 @@ export class HttpServer {
     return new Promise((resolve) => this.#server.close(() => resolve()));
   }
 
+  /** Ends every connection behind its current response. */
+  finishConnections(): void {
+    for (const connection of this.#connections.all()) connection.finish();
+  }
+
   /** Breaks every connection. */
   destroyConnections(): void {
     for (const { socket } of this.#connections.all()) socket.destroy();

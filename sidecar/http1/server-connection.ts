@@ -56,6 +56,12 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     return this.#current === undefined && !this.#heads.hasBegun;
   }
 
+  /** Ends it behind the response that is under way, or now where there is none. */
+  finish(): void {
+    if (this.#current === undefined) this.socket.destroy();
+    else this.#current.response.keepsAlive = false;
+  }
+
   onDeadline(): void {
     if (this.isIdle || !this.socket.writable) this.socket.destroy();
     else this.#fail('too-slow');

@@ -332,6 +332,19 @@ describe('a throttled call', () => {
   });
 });
 
+test('who waits for a task that ends within --grace gets all of its result', async () => {
+  const { tool, submit, get, sidecar } = await startWorld({ settings: { grace: 50_000 } });
+  const answer = submit({ ...KEY, ...PATIENT });
+  const { response } = await tool.call();
+  const [task] = (await get('/v1/tasks')).tasks;
+  const events = await fetch(`http://127.0.0.1:${sidecar.port}${task?.links.events}`);
+  const closed = sidecar.close();
+  response.end('x'.repeat(7_000_000));
+  expect((await answer).body).toHaveLength(7_000_000);
+  expect(await events.text()).toContain('"succeeded"');
+  await closed;
+});
+
 describe('with --state', () => {
   test('a sidecar that stops stores which tasks ran', async () => {
     const options = { ...onePer('30m'), settings: { state: createState() } };
