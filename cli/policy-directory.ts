@@ -128,6 +128,11 @@ function readAll(files: readonly PolicyFile[], age: PolicyAge): PolicyLoad {
   const warnings: string[] = [];
   parsePolicies(plain, age).forEach((parsed, i) => {
     const source = documents[i] as ReadDocument; // One result for each document, in their order.
+    const tagged = tagProblems(source);
+    if (tagged.length > 0 && (age === 'new' || parsed.kind === 'invalid')) {
+      problems.push(...tagged);
+      return;
+    }
     if (parsed.kind === 'invalid') {
       problems.push(
         ...parsed.problems.map((problem) => ({
@@ -139,6 +144,7 @@ function readAll(files: readonly PolicyFile[], age: PolicyAge): PolicyLoad {
       return;
     }
     policies.push(parsed.policy);
+    warnings.push(...tagged.map(({ where }) => `${where}: ${TAG_HINT}; ${TAG_MEANWHILE}`));
     warnings.push(...parsed.warnings.map((warning) => `${source.file.name}: ${warning}`));
   });
   if (problems.length > 0) return { kind: 'broken', problems };
@@ -163,6 +169,9 @@ function toPlain(document: Document.Parsed): unknown {
 
 function syntaxProblems(source: ReadDocument): SourceProblem[] {
   const { document } = source;
+  // What the parser says of the rest of a text with a tag only misleads.
+  const tagged = document.errors.length > 0 ? tagProblems(source) : [];
+  if (tagged.length > 0) return tagged;
   const errors = document.errors.map((error) => {
     const hint = error.code === 'BAD_ALIAS' ? `: ${QUOTE_HINT} "*"` : '';
     return syntaxProblem(source, error.pos[0], `${error.message.split(/:?\n/, 1)[0] ?? ''}${hint}`);
@@ -170,6 +179,25 @@ function syntaxProblems(source: ReadDocument): SourceProblem[] {
   if (errors.length > 0) return errors;
   const repeated = keyProblems(source);
   return repeated.length > 0 ? repeated : aliasProblems(source);
+}
+
+const TAG_HINT = `a text that begins with "!" must be quoted, as in '!has(call.args.to)'`;
+const TAG_MEANWHILE =
+  'until then it is read without the "!" and what is joined to it, so a condition may mean its opposite';
+
+/** The tags that name types of YAML: `!!str` and the like. */
+const TYPE_TAG = /^tag:yaml\.org,2002:(?:str|int|float|bool|null|map|seq)$/;
+
+/** `!a && b` without quotes is YAML for the text `b` with a tag, and `! a` for `a`: a condition would lose its negation. */
+function tagProblems(source: ReadDocument): SourceProblem[] {
+  const problems: SourceProblem[] = [];
+  visit(source.document, {
+    Value: (_, { tag, range }) => {
+      if (tag !== undefined && !TYPE_TAG.test(tag))
+        problems.push(syntaxProblem(source, range?.[0] ?? 0, TAG_HINT));
+    },
+  });
+  return problems;
 }
 
 /** Of two values under one key a reader would see one, and the parser take the other. */

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { readPolicyFiles } from '../../cli/policy-directory.ts';
+import { createPolicyDirectory, readPolicyFiles } from '../../cli/policy-directory.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { policyOf } from '../sidecar/governed.ts';
@@ -39,6 +39,37 @@ describe('a problem of policy files', () => {
     expect(others).toEqual([]);
     expect(problem?.startsWith('tools.yaml:7 ')).toBe(true);
     expect(problem).toContain(message);
+  });
+
+  it.each([
+    '!call.args.to.endsWith("@example.com")',
+    '!has(call.args.x) || true',
+    '! has(call.args.x)',
+    '!has(call.args.x) && has(call.args.y)',
+    '!has(call.args.x)',
+    '!!has(call.args.x)',
+  ])('says of when: %s to quote it, for YAML would drop the negation', async (when) => {
+    const rest = `  restrictedCalls:\n  - tools: [send]\n    when: ${when}\n`;
+    expect(await problemsOf({ 'tools.yaml': policyOf([LIMIT], rest) })).toEqual([
+      expect.stringMatching(/^tools\.yaml:9 .*a text that begins with "!" must be quoted, as in '!/),
+    ]);
+  });
+
+  it.each([
+    [
+      '! has(call.args.x)',
+      { warnings: [expect.stringMatching(/a\.yaml:7: .* must be quoted.* without the "!"/)] },
+    ],
+    ['!has(call.args.x)', { problems: [{ message: expect.stringContaining('must be quoted') }] }],
+  ])('in use, when: %s is a warning if an earlier version took it', async (when, expected) => {
+    const rest = `  restrictedCalls: [{tools: [send], when: ${when} }]\n`;
+    folder = createFolder({ 'a.yaml': policyOf([LIMIT], rest) });
+    expect(await createPolicyDirectory(folder.path).load()).toMatchObject(expected);
+  });
+
+  it('is none where a tag names a type of YAML', async () => {
+    const policy = policyOf([LIMIT.replace('10', '!!int "10"')], '  restrictedTools: !!seq [!!str 5]\n');
+    expect(await problemsOf({ 'a.yaml': policy })).toEqual([]);
   });
 
   it('names the file and line of the other policy of the same name', async () => {
