@@ -3,8 +3,9 @@
 import { readFileSync } from 'node:fs';
 import { isGiven, readSettings } from '../runtime/settings.ts';
 import { parseArguments, suggestion } from './arguments.ts';
-import { type Command, EXIT, type Program, type Terminal } from './command.ts';
+import { type Command, EXIT, type Program } from './command.ts';
 import { renderHelp, renderOverview } from './help.ts';
+import { createProcessTerminal } from './process-terminal.ts';
 
 /** In the order of the help. Each is loaded when it is needed: the others would take memory for as long as a sidecar runs. */
 const COMMANDS = {
@@ -35,13 +36,7 @@ const FLYBALL: Omit<Program, 'commands'> = {
 /** The first word when we were started as kubectl-flyball. */
 const KUBE = 'kube';
 
-const terminal: Terminal = {
-  env: process.env,
-  out: (text) => process.stdout.write(text),
-  err: (text) => process.stderr.write(text),
-  size: () =>
-    process.stdout.isTTY ? { columns: process.stdout.columns, rows: process.stdout.rows } : undefined,
-};
+const terminal = createProcessTerminal();
 
 async function main(args: readonly string[]): Promise<number> {
   if (args[0] !== KUBE) return runProgram({ ...FLYBALL, commands: await loadCommands(args[0]) }, args);

@@ -87,7 +87,7 @@ export async function showTop(
     await pause(REFRESH_MS);
     const second = await watch();
     terminal.out(`${(second.kind === 'seen' ? second : first).lines.join('\n')}\n`);
-  } else if (json) await repeat(watch, (lines) => terminal.out(`${lines.join('\n')}\n`));
+  } else if (json) await repeat(watch, terminal, (lines) => terminal.out(`${lines.join('\n')}\n`));
   else await showLive(watch, terminal);
   return true;
 }
@@ -131,7 +131,7 @@ function noSidecar({ origin }: URL): string {
 
 function noReplica(addresses: readonly URL[]): string {
   const origins = addresses.map(({ origin }) => origin).join(', ');
-  return `no control replica answers at ${origins}; give the address of its --health, not that for sidecars`;
+  return `no control replica answers at ${origins}; is it running? Give the address of its --health, not that for sidecars`;
 }
 
 /** Only a sidecar answers so; of its version the rest follows. */
@@ -147,17 +147,21 @@ function isTopView(body: unknown): body is TopView {
 async function showLive(watch: () => Promise<Seen>, terminal: Terminal): Promise<void> {
   const screen = takeScreen(terminal);
   try {
-    await repeat(watch, (lines) => screen.show(lines));
+    await repeat(watch, terminal, (lines) => screen.show(lines));
   } finally {
     screen.leave();
   }
 }
 
-/** Shows what is seen each second until we are told to stop. Who is away may come back. */
-async function repeat(watch: () => Promise<Seen>, show: (lines: readonly string[]) => void): Promise<void> {
+/** Shows what is seen each second until we are told to stop, or the screen is gone. Who is away may come back. */
+async function repeat(
+  watch: () => Promise<Seen>,
+  terminal: Terminal,
+  show: (lines: readonly string[]) => void,
+): Promise<void> {
   const stop = new AbortController();
   const stopped = untilStopped().then(() => stop.abort());
-  while (!stop.signal.aborted) {
+  while (!stop.signal.aborted && terminal.size() !== undefined) {
     const seen = await watch();
     if (stop.signal.aborted) return;
     show(seen.kind === 'seen' ? seen.lines : [AWAY]);

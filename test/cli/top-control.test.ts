@@ -54,9 +54,11 @@ it('shows the limits of all replicas and who is lent what; a sidecar tells the l
   expect(limits.limits[0]?.remaining).toBeGreaterThan(500);
 });
 
-it('says which address it needs when nobody answers', async () => {
+it('asks whether the replica runs, and says which address it needs, when nobody answers', async () => {
   const [{ address }] = replicas as [WorldReplica];
   const { code, out, err } = await flyball(['top', '--control', `http://${address}`, '--once']);
   expect([code, out]).toEqual([125, '']);
-  expect(err).toContain(`no control replica answers at http://${address}; give the address of its --health`);
+  expect(err).toContain(
+    `no control replica answers at http://${address}; is it running? Give the address of its --health`,
+  );
 });
