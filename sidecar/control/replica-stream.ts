@@ -144,9 +144,16 @@ export class ReplicaStream {
   }
 }
 
+/** What Node says of a server that answers, but not in HTTP/2. */
+const NOT_HTTP2 = 'Protocol error';
+
+const WRONG_PORT =
+  "what answers there does not speak gRPC: give --control the address of a replica's --listen (port 15590 by default), not that of its --health";
+
 /** The details are those of the library or of the replica, and hold nothing of the calls of agents. */
 function toProblemOf({ code, details }: StatusObject): Problem {
   const reason = toReason(details);
+  if (reason === NOT_HTTP2) return new Problem('UNAVAILABLE', WRONG_PORT);
   const message = reason === details ? `the stream ended with gRPC status ${code}: ${details}` : reason;
   return new Problem('UNAVAILABLE', message);
 }
