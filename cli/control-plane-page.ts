@@ -25,14 +25,34 @@ const CUT_OFF_MS = { calls: 3_000, share: 12_000 };
 
 /** The page. `control`: where `flyball forget` can be told who is dead; undefined in Kubernetes. */
 export function controlPlanePage(view: ControlPlaneView, control?: URL): string[] {
-  const { revision, replicas, limits, omittedKeys } = view;
-  const holders = holderRows(view);
-  const omittedHolders = view.omittedShares + view.omittedLeases;
+  const { revision, replicas, ownerless } = view;
   return [
+    ...etcdLines(view),
     `flyball control plane, revision ${revision}`,
     ...troublesOf(view, control),
     '',
     ...table(REPLICAS, replicas.map(replicaCells), 0, 'replicas'),
+    ...(ownerless === SHARDS ? [] : limitLines(view)),
+  ];
+}
+
+/** One line where etcd does not answer, for that explains all else. */
+function etcdLines({ withoutEtcd, ownerless }: ControlPlaneView): string[] {
+  if (withoutEtcd.length === 0) return [];
+  const silentMs = Math.min(...withoutEtcd.map((each) => each.silentMs ?? 0));
+  const time = silentMs === 0 ? '' : ` for ${toSeconds(silentMs)}`;
+  if (ownerless === SHARDS)
+    return [`etcd has not answered${time}: shared limits have no owner until it does`];
+  const names = withoutEtcd.map(({ replica }) => replica).join(', ');
+  return [`etcd has not answered ${names}${time}: a replica owns no shared limit without it`];
+}
+
+/** What owners say of their limits, and who has what of them. */
+function limitLines(view: ControlPlaneView): string[] {
+  const { limits, omittedKeys } = view;
+  const holders = holderRows(view);
+  const omittedHolders = view.omittedShares + view.omittedLeases;
+  return [
     '',
     ...(limits.length === 0
       ? ['No shared limit is in force here.']

@@ -34,6 +34,8 @@ export type ControlPlaneView = {
   /** Of the policies in force; 0 before the first. */
   readonly revision: number;
   readonly replicas: readonly ReplicaRow[];
+  /** Replicas that etcd does not answer, and for how long, where they tell. */
+  readonly withoutEtcd: readonly { readonly replica: string; readonly silentMs: number | undefined }[];
   /** Shards that nobody serves. */
   readonly ownerless: number;
   readonly missing: readonly MissingRow[];
@@ -62,17 +64,22 @@ export async function askControlPlane(given: readonly URL[]): Promise<ControlPla
 /** Puts the answers of different replicas together. */
 export function toControlPlaneView(answers: readonly Answer[]): ControlPlaneView {
   const replicas = membersOf(answers).map((member) => toReplica(member, answers));
-  const views = answers.map(({ shares }) => shares);
+  // One that serves nothing takes no reports: what it remembers is old, and every sidecar would seem silent.
+  const owners = answers.filter(({ control }) => control.shards.some(({ state }) => state === 'serving'));
+  const views = owners.map(({ shares }) => shares);
   const controls = answers.map(({ control }) => control);
   const sum = (count: (view: SharesView) => number): number =>
     views.reduce((total, view) => total + count(view), 0);
   return {
     revision: Math.max(...answers.map(({ control }) => control.policies?.revision ?? 0)),
     replicas,
+    withoutEtcd: controls
+      .filter(({ store }) => store === 'silent')
+      .map(({ replica, storeSilentMs }) => ({ replica, silentMs: storeSilentMs })),
     ownerless: Math.max(0, SHARDS - replicas.reduce((total, { shards }) => total + shards, 0)),
     // An owner sets a part aside also for a sidecar that it has never seen.
     missing: missingAt(controls, new Set([...views.flatMap(silentHolders), ...longMissing(controls).keys()])),
-    limits: answers
+    limits: owners
       .flatMap(({ control, shares }) => shares.limits.map((limit) => ({ ...limit, owner: control.replica })))
       .sort((a, b) => b.usedPercent - a.usedPercent),
     omittedKeys: sum(({ omittedKeys }) => omittedKeys),

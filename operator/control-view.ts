@@ -1,7 +1,7 @@
 // The answer to `GET /v1/control`: replicas, owners, sidecars.
 
 import type { DirectoryState } from './registry/publisher.ts';
-import type { ReplicaState } from './replica-state.ts';
+import { keptShards, type ReplicaState, storeSilentMs } from './replica-state.ts';
 import type { Member } from './shards/cluster-layout.ts';
 import type { ShardState } from './shards/owned-shard.ts';
 import type { RegisteredSidecar } from './sidecars/register-layout.ts';
@@ -16,10 +16,12 @@ export type ControlView = {
     | undefined;
   /** Does etcd answer, and take what is written? */
   readonly store: StoreHealth['kind'];
+  /** For how long it has not answered; undefined while it does, and from earlier versions. */
+  readonly storeSilentMs: number | undefined;
   readonly directory: DirectoryState;
   readonly publisher: string | undefined;
   readonly replicas: readonly ({ readonly name: string } & Pick<Member, 'address' | 'healthPort'>)[];
-  /** Those that are owned. `state`: of those that are this replica's. */
+  /** Those that are owned, as etcd said last. `state`: of those that are this replica's, while its lease is good. */
   readonly shards: readonly {
     readonly shard: number;
     readonly owner: string;
@@ -34,21 +36,15 @@ export type ControlView = {
   readonly missing: readonly Omit<MissingSidecar, Hidden>[];
 };
 
-export function toControlView({
-  replica,
-  registry,
-  store,
-  directory,
-  cluster,
-  shards,
-  sidecars,
-  missing,
-}: ReplicaState): ControlView {
+export function toControlView(state: ReplicaState): ControlView {
+  const { replica, registry, store, directory, cluster, sidecars, missing } = state;
+  const shards = keptShards(state);
   const policies = registry?.kind === 'current' ? registry.policies : undefined;
   return {
     replica,
     policies: policies && { revision: policies.revision, digest: policies.digest, lineage: policies.lineage },
     store: store.kind,
+    storeSilentMs: storeSilentMs(state),
     directory,
     publisher: cluster?.holders.get('publisher')?.replica,
     replicas: [...(cluster?.members ?? [])].map(([name, { address, healthPort }]) => ({

@@ -22,7 +22,7 @@ export type ReplicaState = {
   readonly registry: RegistryState | undefined;
   readonly directory: DirectoryState;
   readonly cluster: Cluster | undefined;
-  /** Shards that it owns. */
+  /** Shards that it has won, and not heard to be lost: see `keptShards`. */
   readonly shards: ReadonlyMap<number, ShardState>;
   /** Those that are connected. */
   readonly sidecars: readonly RegisteredSidecar[];
@@ -38,9 +38,20 @@ const DIRECTORY: Readonly<Record<DirectoryState, string>> = {
   broken: 'those of the directory are not valid: `flyball check` says why',
 };
 
+/** The shards that it owns. Once its lease has run out it answers for none, though only etcd can tell it that they are lost. */
+export function keptShards({ isMember, shards }: ReplicaState): ReplicaState['shards'] {
+  return isMember ? shards : new Map();
+}
+
+/** For how long etcd has not answered; undefined while it does. */
+export function storeSilentMs({ store, nowMs }: ReplicaState): number | undefined {
+  return store.kind === 'silent' ? nowMs - store.sinceMs : undefined;
+}
+
 /** What `/readyz` says. A directory that differs or is broken needs a person, and makes nobody wait. */
 export function toReadiness(state: ReplicaState): readonly ReadinessCheck[] {
-  const { store, isMember, registry, directory, shards } = state;
+  const { store, isMember, registry, directory } = state;
+  const shards = keptShards(state);
   const broken = [...shards].filter(([, shard]) => shard === 'broken').map(([shard]) => shard);
   return [
     { name: 'etcd', ok: store.kind !== 'silent', detail: describeStore(state) },
@@ -101,17 +112,14 @@ export function observeReplica(metrics: ControlMetrics, read: () => ReplicaState
       set({ policies }, standings.filter((each) => each === policies).length);
   });
   metrics.shards.observe((set) => {
-    const states = [...read().shards.values()];
+    const states = [...keptShards(read()).values()];
     for (const state of ['loading', 'serving', 'broken'] as const)
       set({ state }, states.filter((each) => each === state).length);
   });
   metrics.isPublisher.observe((set) => set({}, read().isPublisher ? 1 : 0));
   metrics.directory.observe((set) => set({ state: read().directory }, 1));
   metrics.policyRevision.observe((set) => set({}, revisionOf(read().registry)));
-  metrics.storeSilence.observe((set) => {
-    const { store, nowMs } = read();
-    set({}, store.kind === 'silent' ? (nowMs - store.sinceMs) / 1_000 : 0);
-  });
+  metrics.storeSilence.observe((set) => set({}, (storeSilentMs(read()) ?? 0) / 1_000));
 }
 
 function revisionOf(registry: RegistryState | undefined): number {

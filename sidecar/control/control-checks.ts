@@ -67,7 +67,12 @@ export function checkOwners(revision: number, ownerless: readonly OwnerlessLimit
     const rules = ownerless.filter((limit) => limit.effect === effect).map(({ rule }) => rule);
     if (rules.length > 0) return report(name, false, `No owner answers for ${namesOf(rules)}: ${words}.`);
   }
-  return report(name, true, 'Every shared limit has an owner.');
+  // A replica without etcd stays connected, and says nothing.
+  return report(
+    name,
+    true,
+    'No shared limit is known to lack an owner: one that falls silent is noticed only when a call waits for it in vain.',
+  );
 }
 
 /** None of this makes a pod unready: its agent may do much without the control plane. */

@@ -19,7 +19,7 @@ const NOTHING: SharesView = {
 function answer(replica: string, given: Partial<ControlView>, shares: Partial<SharesView> = {}) {
   const control: ControlView = {
     ...{ replica, policies: { revision: 4, digest: '', lineage: '' }, directory: 'in-force', publisher: 'a' },
-    store: 'well',
+    ...{ store: 'well', storeSilentMs: undefined },
     replicas: ['a', 'b'].map((name, at) => ({ name, address: `${name}:15590`, healthPort: 15_592 + at })),
     shards: Array.from({ length: 64 }, (_, shard) => {
       const owner = shard % 2 === 0 ? 'a' : 'b';
@@ -87,6 +87,50 @@ describe('the page of the control plane', () => {
       'default/three is cut off from a for 9 s',
     ]);
     expect(lines).toContain('b        b:15590      31         ?');
+  });
+
+  describe('of replicas without etcd', () => {
+    const STALE = {
+      limits: [LIMIT],
+      shares: [{ sidecar: 'default/one', ...NAMED, running: 1, waiting: 0, silentMs: 36_000 }],
+    };
+    const withoutEtcd = (replica: string, storeSilentMs: number | undefined) => {
+      const shards = answer(replica, {}).control.shards.map((shard) => ({ ...shard, state: undefined }));
+      return answer(replica, { store: 'silent', storeSilentMs, shards }, STALE);
+    };
+
+    it('says that first, and shows no owner and no silent sidecar', () => {
+      const view = toControlPlaneView([withoutEtcd('a', 41_000), withoutEtcd('b', 40_000)]);
+      expect(controlPlanePage(view)).toEqual([
+        'etcd has not answered for 40 s: shared limits have no owner until it does',
+        'flyball control plane, revision 4',
+        '64 of 64 shards have no owner: sidecars live on their parts of these limits',
+        '',
+        'replica  address  shards  sidecars',
+        '-------  -------  ------  --------',
+        'a        a:15590       0         0',
+        'b        b:15590       0         0',
+      ]);
+    });
+
+    it('names them where others own the limits', () => {
+      const shards = answer('b', {}).control.shards.map(
+        (shard) => ({ ...shard, owner: 'b', state: 'serving' }) as const,
+      );
+      const view = toControlPlaneView([
+        withoutEtcd('a', 40_000),
+        answer('b', { shards }, { limits: [LIMIT] }),
+      ]);
+      expect(controlPlanePage(view)[0]).toBe(
+        'etcd has not answered a for 40 s: a replica owns no shared limit without it',
+      );
+      expect([view.ownerless, view.limits.map(({ owner }) => owner), view.shares]).toEqual([0, ['b'], []]);
+    });
+
+    it('leaves out for how long where an earlier version does not tell', () => {
+      const view = toControlPlaneView([withoutEtcd('a', undefined), withoutEtcd('b', 40_000)]);
+      expect(controlPlanePage(view)[0]).toMatch(/^etcd has not answered: /);
+    });
   });
 
   it('says how to free what a sidecar holds that is silent for a minute', () => {

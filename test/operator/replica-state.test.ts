@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { toControlView } from '../../operator/control-view.ts';
 import { type ReplicaState, toReadiness } from '../../operator/replica-state.ts';
 
 const STATE: ReplicaState = {
@@ -30,4 +31,18 @@ it.each([
       ? 'it has not answered for 12 s: sidecars live on their parts of shared limits until it does'
       : 'it answers',
   });
+});
+
+it.each([
+  [{}, 1, ['serving'], undefined],
+  [{ store: { kind: 'silent', sinceMs: 2_000 }, isMember: false }, 0, [undefined], 10_000],
+] as const)('a replica keeps its shards only as long as its lease is good: %j', (given, kept, states, silentMs) => {
+  const holders = new Map([[7, { replica: 'a', lease: '1', epoch: 1 }]]);
+  const cluster = { revision: 1, members: new Map(), holders };
+  const state: ReplicaState = { ...STATE, cluster, shards: new Map([[7, 'serving']]), ...given };
+  expect(toReadiness(state).find(({ name }) => name === 'shards')?.detail).toBe(
+    `${kept} of 64 shards of shared limits are kept here`,
+  );
+  const { shards, storeSilentMs } = toControlView(state);
+  expect([shards.map((shard) => shard.state), storeSilentMs]).toEqual([states, silentMs]);
 });

@@ -118,7 +118,8 @@ describe('an owner that comes back', () => {
     control.isFrozen = false;
     await until(
       () => readiness(sidecar),
-      ({ details }) => details['shared limits'] === 'Every shared limit has an owner.',
+      ({ details }) =>
+        details['shared limits']?.startsWith('No shared limit is known to lack an owner') === true,
     );
     expect(await callMany(sidecar, 2)).toEqual([200, 429]);
   });
