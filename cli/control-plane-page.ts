@@ -5,7 +5,7 @@ import { SHARDS } from '../core/quota/shard.ts';
 import type { ControlPlaneView, ReplicaRow } from './control-plane-view.ts';
 import { forgetCommand } from './missing-sidecars.ts';
 import { type TableShape, tableLines } from './table.ts';
-import { keyOf, limitCells } from './top-page.ts';
+import { boundOf, keyOf, limitCells } from './top-page.ts';
 
 const REPLICAS: TableShape = { head: ['replica', 'address', 'shards', 'sidecars'], words: 2 };
 const LIMITS: TableShape = {
@@ -13,8 +13,20 @@ const LIMITS: TableShape = {
   words: 5,
 };
 const HOLDERS: TableShape = {
-  head: ['sidecar', 'policy', 'limit', 'key', 'open', 'waiting', 'lent/s', 'burst', 'wanted/s', 'silent'],
-  words: 4,
+  head: [
+    'sidecar',
+    'policy',
+    'limit',
+    'unit',
+    'key',
+    'open',
+    'waiting',
+    'lent/s',
+    'burst',
+    'wanted/s',
+    'silent',
+  ],
+  words: 5,
 };
 
 /** Rows of a table: each is to be seen on one screen. */
@@ -113,12 +125,12 @@ function rateOf({ windowSeconds, period, usedPerSecond = 0 }: KeyView): string {
 /** Leases first: they are what others go without. */
 function holderRows({ shares, leases }: ControlPlaneView): string[][] {
   return [
-    ...leases.map(({ sidecar, policy, limit, key, perSecond, burst, wantedPerSecond, silentMs }) => [
-      ...[sidecar, policy, limit, keyOf({ key }), '', ''],
+    ...leases.map(({ sidecar, policy, limit, bound, key, perSecond, burst, wantedPerSecond, silentMs }) => [
+      ...[sidecar, policy, limit, bound ? boundOf(bound) : '', keyOf({ key }), '', ''],
       ...[perSecond.toFixed(1), String(burst), wantedPerSecond.toFixed(1), toSilence(silentMs, 'share')],
     ]),
-    ...shares.map(({ sidecar, policy, limit, running, waiting, silentMs }) => [
-      ...[sidecar, policy, limit, '', String(running), String(waiting)],
+    ...shares.map(({ sidecar, policy, limit, bound, running, waiting, silentMs }) => [
+      ...[sidecar, policy, limit, bound ? boundOf(bound) : '', '', String(running), String(waiting)],
       ...['', '', '', toSilence(silentMs, 'calls')],
     ]),
   ];

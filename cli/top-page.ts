@@ -2,6 +2,7 @@
 
 import type { KeyView, LimitView } from '../core/limit-view.ts';
 import { toUsd } from '../core/policy/usd.ts';
+import type { Bound } from '../operator/shares-view.ts';
 import { toPrintable } from '../runtime/printable.ts';
 import type { AgentView, TopView } from '../sidecar/views/top-view.ts';
 import { type TableShape, tableLines } from './table.ts';
@@ -77,7 +78,7 @@ export function keyOf({ key, verifiedUser }: Pick<KeyView, 'key' | 'verifiedUser
 }
 
 /** What is counted, and in which time: a window, a calendar period, or at once. */
-function boundOf({ unit, windowSeconds, period }: LimitView): string {
+export function boundOf({ unit, windowSeconds, period }: Bound): string {
   if (period !== undefined) return `${unit}/${period}`;
   return windowSeconds === 0 ? unit : `${unit}/${windowOf(windowSeconds)}`;
 }

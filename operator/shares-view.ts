@@ -1,11 +1,13 @@
 // The answer to `GET /v1/shares`: how the limits stand that this replica owns, and who holds what of them.
 
-import { type LimitsSource, type MostUsed, toAllLimits } from '../core/limit-view.ts';
-import { type LimitRule, policyOf } from '../core/policy/plan.ts';
+import { type LimitsSource, type LimitView, type MostUsed, toAllLimits, toView } from '../core/limit-view.ts';
+import type { LimitRule } from '../core/policy/plan.ts';
 import type { Holder } from '../core/quota/shard-owner.ts';
-import { policyLabel } from '../core/refusal.ts';
 import type { LentPart } from '../core/share/owner/share-desk.ts';
 import { toKeyByPart } from '../core/standing.ts';
+
+/** What is counted, and in which time: the rates of one limit differ in that. */
+export type Bound = Pick<LimitView, 'unit' | 'windowSeconds' | 'period'>;
 
 /** What one sidecar has under one limit. */
 export type ShareView = {
@@ -13,6 +15,8 @@ export type ShareView = {
   readonly sidecar: string;
   readonly policy: string;
   readonly limit: string;
+  /** Earlier versions do not tell it. */
+  readonly bound?: Bound;
   /** Calls that go on with what they were granted. */
   readonly running: number;
   /** Calls that wait for an answer. */
@@ -26,6 +30,8 @@ export type LeaseView = {
   readonly sidecar: string;
   readonly policy: string;
   readonly limit: string;
+  /** Earlier versions do not tell it. */
+  readonly bound?: Bound;
   readonly key: Readonly<Record<string, string>>;
   /** What the lease earns, and the most that it holds; all 0 for a sidecar that asks for each call. */
   readonly perSecond: number;
@@ -77,8 +83,7 @@ export function toSharesView(source: SharesSource): SharesView {
 function toLease({ rule, key, part, demandMilliPerS, silentMs }: LentPart, sidecar: string): LeaseView {
   return {
     sidecar,
-    policy: policyLabel(policyOf(rule)),
-    limit: rule.limit,
+    ...namesOf(rule),
     key: toKeyByPart(rule, key),
     perSecond: part.milliPerS / 1_000,
     burst: part.burst,
@@ -95,6 +100,11 @@ function toShares(
   return [...counts].flatMap(([id, count]) => {
     const rule = rules.get(id);
     if (rule === undefined) return [];
-    return [{ sidecar, policy: policyLabel(policyOf(rule)), limit: rule.limit, ...count, silentMs }];
+    return [{ sidecar, ...namesOf(rule), ...count, silentMs }];
   });
+}
+
+function namesOf(rule: LimitRule): Pick<ShareView, 'policy' | 'limit' | 'bound'> {
+  const { policy, limit, unit, windowSeconds, period } = toView(rule, undefined, undefined);
+  return { policy, limit, bound: { unit, windowSeconds, ...(period !== undefined && { period }) } };
 }

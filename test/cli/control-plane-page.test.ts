@@ -68,11 +68,31 @@ describe('the page of the control plane', () => {
       'default/p  slow   Requests/1s  -         a       1 %    40     1 s    87.5',
       'and 2 less used keys',
       '',
-      'sidecar      policy     limit  key       open  waiting  lent/s  burst  wanted/s  silent',
-      '-----------  ---------  -----  --------  ----  -------  ------  -----  --------  ------',
-      'default/two  default/p  calls  user=ann                   50.0     40      80.3    12 s',
-      'default/one  default/p  calls               3        1                                -',
+      'sidecar      policy     limit  unit  key       open  waiting  lent/s  burst  wanted/s  silent',
+      '-----------  ---------  -----  ----  --------  ----  -------  ------  -----  --------  ------',
+      'default/two  default/p  calls        user=ann                   50.0     40      80.3    12 s',
+      'default/one  default/p  calls                     3        1                                -',
     ]);
+  });
+
+  it('tells the rates of one limit apart by their windows', () => {
+    const of = (windowSeconds: number) =>
+      ({
+        sidecar: 'default/one',
+        ...NAMED,
+        bound: { unit: 'Requests', windowSeconds },
+        silentMs: 0,
+      }) as const;
+    const leases = [60, 86_400].map((seconds) => ({
+      ...of(seconds),
+      key: {},
+      perSecond: 1,
+      burst: 1,
+      wantedPerSecond: 1,
+    }));
+    const shares = [{ ...of(60), running: 1, waiting: 0 }];
+    const rows = controlPlanePage(toControlPlaneView([answer('a', {}, { leases, shares })])).slice(-3);
+    expect(rows.map((row) => row.split(/ {2,}/)[3])).toEqual(['Requests/1m', 'Requests/24h', 'Requests/1m']);
   });
 
   it('says what is missing: replicas, owners, sidecars', () => {

@@ -47,7 +47,9 @@ it('shows the limits of all replicas and who is lent what; a sidecar tells the l
     [second.name, true],
   ]);
   expect(view.limits).toMatchObject([{ policy: 'default/test', limit: 'hot', quota: 1_000 }]);
-  expect(view.leases).toMatchObject([{ sidecar: 'default/one', limit: 'hot', key: {} }]);
+  expect(view.leases).toMatchObject([
+    { sidecar: 'default/one', limit: 'hot', bound: { unit: 'Requests', windowSeconds: 1 }, key: {} },
+  ]);
   const limits = (await (await fetch(`${sidecar.url}/v1/limits`)).json()) as {
     readonly limits: readonly { readonly burst: number; readonly remaining: number }[];
   };

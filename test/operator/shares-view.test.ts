@@ -35,7 +35,16 @@ it('people see how a shared limit stands, and who has how many calls under it', 
       { policy: 'default/test', limit: 'calls', quota: 10, remaining: 8, usedPercent: 20 },
       { limit: 'idle', quota: 3, remaining: 3, usedPercent: 0 },
     ],
-    shares: [{ sidecar: 'default/pod-1', policy: 'default/test', limit: 'calls', running: 2, waiting: 0 }],
+    shares: [
+      {
+        sidecar: 'default/pod-1',
+        policy: 'default/test',
+        limit: 'calls',
+        bound: { windowSeconds: 3_600 },
+        running: 2,
+        waiting: 0,
+      },
+    ],
     omittedShares: 0,
   });
   // Use counts once it is known.
