@@ -1,5 +1,6 @@
 // Which path of the Gemini API is what. Callers choose its version, and the path names the model.
 
+import { hostedChat } from '../openai/chat/hosted-chat.ts';
 import type { Endpoint, Route } from '../protocol.ts';
 import { embedContent, embedContents } from './embeddings/endpoint.ts';
 import { FREE_PATCHES } from './free-posts.ts';
@@ -22,8 +23,13 @@ const ENDPOINTS: ReadonlyMap<string, (model: string) => Endpoint> = new Map([
 /** They count, and run no model. */
 const COUNTS: ReadonlySet<string> = new Set(['countTokens', 'countMessageTokens', 'countTextTokens']);
 
+/** Where it serves clients of OpenAI. They may write a model with its folder. */
+const CHAT_PATH = /^\/v1(?:alpha|beta\d?)?(?:\/openai)?\/chat\/completions$/;
+const CHAT: Route = { kind: 'metered', endpoint: hostedChat((model) => model.replace(/^models\//, '')) };
+
 export function route(method: string, path: string): Route | undefined {
   if (method === 'PATCH') return FREE_PATCHES.some((free) => free.test(path)) ? FREE : undefined;
+  if (method === 'POST' && CHAT_PATH.test(path)) return CHAT;
   const [, model = '', call = ''] = (method === 'POST' && MODEL_CALL.exec(path)) || [];
   const endpoint = ENDPOINTS.get(call)?.(model);
   if (endpoint !== undefined) return { kind: 'metered', endpoint };

@@ -3,6 +3,7 @@
 import type { Endpoint, Route } from '../protocol.ts';
 import { FREE_METHODS, PAID } from '../route.ts';
 import { chat } from './chat/endpoint.ts';
+import { hostedChat } from './chat/hosted-chat.ts';
 import { embeddings } from './embeddings/endpoint.ts';
 import { responses } from './responses/endpoint.ts';
 
@@ -16,6 +17,9 @@ const ENDPOINTS: ReadonlyMap<string, Endpoint> = new Map([
   ['/embeddings', embeddings],
 ]);
 
+/** A chat completion at Azure. The deployment chooses the model, whatever the body says. */
+const DEPLOYMENT = /^(?:\/openai)?\/deployments\/([\w.-]{1,256})\/chat\/completions$/;
+
 /** Asking for a response, or for its end. */
 const RESPONSE = /^(?:GET \/responses\/([A-Za-z0-9_-]+)|POST \/responses\/([A-Za-z0-9_-]+)\/cancel)$/;
 
@@ -28,6 +32,11 @@ export function route(method: string, path: string): Route | undefined {
   const id = read ?? cancelled;
   if (id !== undefined) return { kind: 'report', endpoint: responses, id };
   if (FREE_METHODS.has(method)) return SESSIONS.test(path) ? PAID : undefined;
-  const endpoint = method === 'POST' ? ENDPOINTS.get(path) : undefined;
+  const endpoint = method === 'POST' ? (ENDPOINTS.get(path) ?? deploymentAt(path)) : undefined;
   return endpoint && { kind: 'metered', endpoint };
+}
+
+function deploymentAt(path: string): Endpoint | undefined {
+  const [, deployment] = DEPLOYMENT.exec(path) ?? [];
+  return deployment === undefined ? undefined : hostedChat(() => deployment);
 }

@@ -77,6 +77,7 @@ const OPENAI: readonly (readonly [method: string, path: string, route: Route])[]
 const ANTHROPIC: typeof OPENAI = [
   ['POST', '/v1/messages', MESSAGES],
   ['POST', '/messages', MESSAGES],
+  ['POST', '/v1/chat/completions', CHAT],
   ['POST', '/v1/messages/count_tokens', FREE],
   ['POST', '/messages/count_tokens', FREE],
   ['POST', '/v1/messages/batches/msgbatch_1/cancel', FREE],
@@ -110,7 +111,7 @@ const GEMINI: typeof OPENAI = [
   ['POST', '/v1beta/models/imagen-5:predict', PAID],
   ['POST', '/v1beta/models/veo-5:predictLongRunning', PAID],
   ['POST', '/v1beta/interactions', PAID],
-  ['POST', '/v1beta/openai/chat/completions', PAID],
+  ['POST', '/v1beta/openai/images/generations', PAID],
   ['POST', '/v1beta/models/gemini-4-neon%3AgenerateContent', PAID],
   ['POST', '/v1beta/models/gemini-4-neon;a:generateContent', PAID],
   ['PUT', '/v1beta/models/gemini-4-neon:generateContent', PAID],
