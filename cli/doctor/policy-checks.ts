@@ -4,10 +4,10 @@ import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import { listOf, mapOf } from '../../core/policy/finding.ts';
 import { warnAboutPartitions } from '../../core/policy/partition-warnings.ts';
 import { type Labels, type Selector, toSelectorText } from '../../core/policy/selector.ts';
-import { fieldsForToolServers, TOOLS_PAGE, warnAboutTools } from '../../core/policy/tool-warnings.ts';
+import { TOOLS_PAGE, warnAboutTools } from '../../core/policy/tool-warnings.ts';
 import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';
 import type { Resource } from '../../operator/kube/api-client.ts';
-import { namesToolServer } from '../idle-tool-rules.ts';
+import { findIdleFields, findUnknownUpstreams } from '../idle-tool-rules.ts';
 import type { Check, Finding, Snapshot } from './check.ts';
 import { type SelectingPolicy, selectingPolicies } from './policy-pods.ts';
 import { whereOf, wordsOf } from './policy-words.ts';
@@ -82,23 +82,27 @@ const uncoveredTools: Check = {
         problem,
         fix: `see ${TOOLS_PAGE}`,
       })),
-      ...findWithoutToolServers(selecting, cluster),
+      ...findIdleRules(selecting, cluster),
     ]),
 };
 
 export const POLICY_CHECKS: readonly Check[] = [refused, idle, partitioned, uncoveredTools];
 
-function findWithoutToolServers({ resource, policy, pods }: SelectingPolicy, cluster: Snapshot): Finding[] {
+function findIdleRules({ resource, policy, pods }: SelectingPolicy, cluster: Snapshot): Finding[] {
+  if (pods.length === 0) return [];
   const { key } = POD_KEYS.upstreams;
   const selected = new Set(pods.map(({ namespace, name }) => `${namespace}/${name}`));
-  const hasToolServers = cluster.pods.some(({ metadata: { namespace, name, annotations } }) => {
+  const given = cluster.pods.flatMap(({ metadata: { namespace, name, annotations } }) => {
     const read = readPodKey(POD_KEYS.upstreams, annotations ?? {});
-    return read?.kind === 'valid' && namesToolServer(read.value) && selected.has(`${namespace}/${name}`);
+    return read?.kind === 'valid' && selected.has(`${namespace}/${name}`) ? [...read.value.keys()] : [];
   });
-  if (pods.length === 0 || hasToolServers) return [];
-  return fieldsForToolServers(policy).map((field) => ({
+  const idleFields = findIdleFields(policy, given, 'its agents use gRPC or flyball mcp');
+  return [
+    ...idleFields.map((sentence) => `${sentence}: none of its pods has a tool server`),
+    ...findUnknownUpstreams(policy, given),
+  ].map((problem) => ({
     where: whereOf(resource),
-    problem: `${field} applies to nothing here, unless its agents use gRPC or flyball mcp: none of its pods has a tool server`,
+    problem,
     fix: `name tool servers in the annotation ${key}; see ${TOOLS_PAGE}`,
   }));
 }

@@ -1,6 +1,7 @@
 // Rules on tools that hold for less than they seem to.
 
 import { countsAgentTools, matchesAgentTools, namesTool, speaksOfTools } from '../tools/agent-tools.ts';
+import { warnAboutToolGlobs } from './glob-warnings.ts';
 import type { Limit, Policy } from './policy.ts';
 import { readsAttribute } from './when/when.ts';
 
@@ -10,6 +11,7 @@ export const TOOLS_PAGE = 'docs/tools.md#which-tools-are-covered';
 /** One sentence for each rule that leaves out tools inside the agent, or does nothing. */
 export function warnAboutTools(policy: Policy): string[] {
   return [
+    ...warnAboutToolGlobs(policy),
     ...(policy.agentTools === undefined ? warnAboutAllTools(policy) : []),
     ...policy.limits.flatMap((limit, at) => {
       const cause = whyBlind(limit, policy);
@@ -17,20 +19,14 @@ export function warnAboutTools(policy: Policy): string[] {
         ? []
         : [`spec.limits[${at}] does not hold for tools inside the agent: ${cause}`];
     }),
+    ...(policy.agentTools === 'Named' ? [] : warnAboutUpstreamLimits(policy)),
     ...warnAboutIdleFields(policy),
   ];
 }
 
-/** The fields that apply to nothing where all tools are inside the agent. */
+/** The restrictions and limits that apply to nothing where all tools are inside the agent. */
 export function fieldsForToolServers(policy: Policy): string[] {
-  const {
-    restrictedTools,
-    restrictedCalls,
-    allowedTools,
-    longRunning,
-    limits,
-    agentTools = 'Named',
-  } = policy;
+  const { restrictedTools, restrictedCalls, allowedTools, limits, agentTools = 'Named' } = policy;
   const namesNone = (globs: readonly string[]): boolean =>
     agentTools === 'Named' && globs.length > 0 && !globs.some(namesTool);
   return [
@@ -40,7 +36,6 @@ export function fieldsForToolServers(policy: Policy): string[] {
     ...limits.flatMap((limit, at) =>
       isForToolsAlone(limit) && !countsAgentTools(limit, agentTools) ? [`spec.limits[${at}]`] : [],
     ),
-    ...(longRunning.length > 0 ? ['spec.longRunning'] : []),
   ];
 }
 
@@ -75,13 +70,27 @@ function whyBlind(limit: Limit, { agentTools }: Policy): string | undefined {
   const { unit, match } = limit;
   if (match.upstreams !== undefined) return undefined;
   if (['ComputeSeconds', 'Concurrency', 'Sessions'].includes(unit))
-    return matchesAgentTools(limit, agentTools ?? 'Named') ? `${unit} cannot see them` : undefined;
+    return matchesAgentTools(limit, agentTools ?? 'Named')
+      ? `${unit} cannot see them (where tool servers are meant, name them in match.upstreams)`
+      : undefined;
   const { when, kinds } = match;
   if (unit !== 'Requests' || when === undefined || kinds !== undefined || agentTools === 'Named')
     return undefined;
   return !speaksOfTools(limit) && (readsAttribute(when, 'tool') || readsAttribute(when, 'args'))
     ? 'name them in match.tools, beside match.when (governAgentTools: Named keeps it as it is)'
     : undefined;
+}
+
+/** The upstream of a call inside the agent is that of its model. Which upstreams serve models is not known here. */
+function warnAboutUpstreamLimits({ limits }: Policy): string[] {
+  return limits.flatMap((limit, at) =>
+    countsAgentTools(limit, 'Named') && limit.match.upstreams?.includes('*') === false
+      ? [
+          `spec.limits[${at}] counts tools inside the agent only where match.upstreams names the upstream of their model: ` +
+            'leave it out to count them everywhere (governAgentTools: Named keeps it as it is)',
+        ]
+      : [],
+  );
 }
 
 function warnAboutIdleFields(policy: Policy): string[] {

@@ -241,7 +241,17 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<Snapshot>, sa
   [
     'tools-not-covered',
     policies(policyOf('review', { selector: SELECTOR, longRunning: [{ tools: ['report'] }] })),
-    /spec\.longRunning applies to nothing here.*flyball\.dev\/upstreams/,
+    /spec\.longRunning applies to nothing here: none.*flyball\.dev\/upstreams/,
+  ],
+  [
+    'tools-not-covered',
+    policies(
+      policyOf('review', {
+        selector: SELECTOR,
+        limits: [limitOf('calls', 600, { match: { upstreams: ['opneai'] } })],
+      }),
+    ),
+    /match\.upstreams has "opneai".*did you mean "openai"/,
   ],
   [
     'tools-not-covered',

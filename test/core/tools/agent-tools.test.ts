@@ -17,6 +17,7 @@ function holds(spec: object): boolean {
 }
 
 const when = 'call.agent == "a"';
+const AT_MAIL = { tools: ['Bash'], upstreams: ['mail'] };
 const AT_ONCE = none({ unit: 'Concurrency', rates: undefined, max: 0, match: { tools: ['Bash'] } });
 
 describe('a tool inside the agent', () => {
@@ -52,7 +53,11 @@ describe('a tool inside the agent', () => {
   });
 
   it('is said to be out of reach of a concurrency limit that names it', () => {
-    expect(warnAboutTools(policyWith(AT_ONCE))).toEqual([expect.stringContaining('Concurrency cannot see')]);
+    expect(warnAboutTools(policyWith(AT_ONCE))).toEqual([
+      expect.stringMatching(/Concurrency cannot see.*match\.upstreams/),
+    ]);
+    const meant = none({ unit: 'Concurrency', rates: undefined, max: 0, match: AT_MAIL });
+    expect(warnAboutTools(policyWith(meant))).toEqual([]);
     expect(fieldsForToolServers(policyWith(AT_ONCE))).toEqual(['spec.limits[0]']);
   });
 
@@ -63,11 +68,43 @@ describe('a tool inside the agent', () => {
     expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
   });
 
+  it.each([
+    'ToolCalls',
+    'Requests',
+  ])('is said to be out of reach of %s at the upstream of a server', (unit) => {
+    const spec = none({ unit, match: AT_MAIL });
+    expect([arriving('Bash'), fromModel('Bash')].map(allowsUnder(spec))).toEqual([false, true]);
+    expect(warnAboutTools(policyWith(spec))).toEqual([
+      expect.stringContaining('the upstream of their model'),
+    ]);
+    expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
+  });
+
   it('is not under * because of a name beside it, or because another policy says All', () => {
     const allows = allowsUnder(
       { restrictedTools: ['*', 'a'] },
       { restrictedTools: ['b'], governAgentTools: 'All' },
     );
     expect([fromModel('a'), fromModel('Bash')].map(allows)).toEqual([false, true]);
+  });
+});
+
+describe('a glob that is written as another kind of pattern', () => {
+  it.each([
+    ['restrictedTools', { restrictedTools: ['a', 'delete_.*'] }, '"delete_*"'],
+    ['allowedTools', { allowedTools: ['.*read.+'] }, '"*read*"'],
+    ['restrictedCalls[0].tools', { restrictedCalls: [{ tools: ['a,b'], when }] }, '"a", "b"'],
+    ['limits[0].match.tools', none({ match: { tools: ['a.*,b,'] } }), '"a*", "b"'],
+    ['longRunning[0].tools', { longRunning: [{ tools: ['build.*'] }] }, '"build*"'],
+  ])('is warned of in %s, with what to write', (field, spec, meant) => {
+    const warnings = warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }));
+    expect(warnings).toEqual([expect.stringContaining(`spec.${field} has`)]);
+    expect(warnings[0]).toContain(`write ${meant}`);
+  });
+
+  it('is none with a dot that is meant', () => {
+    const spec = { restrictedTools: ['files.delete', 'github.?*'] };
+    expect(warnAboutTools(policyWith(spec))).toEqual([]);
+    expect(allowsUnder(spec)(arriving('github.merge'))).toBe(false);
   });
 });
