@@ -207,6 +207,8 @@ export class ModelTurn implements ResponseGuard {
   }
 
   #remember(answer: ModelAnswer, denied: readonly DeniedCall[], asksAgain: boolean): void {
+    // After an empty answer the provider still waits for the results of the one before.
+    if (this.#firstId !== undefined && answer.id === '' && denied.length === 0) return;
     this.#firstId ??= answer.id;
     this.#memory.keep(denied, answer, asksAgain);
     if (this.dialect.resume === undefined) return;

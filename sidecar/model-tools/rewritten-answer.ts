@@ -12,6 +12,8 @@ export class RewrittenAnswer {
   readonly #frames = new WeakMap<Json, string>();
   #isFirst: boolean;
   #lastFrame = '';
+  /** Another answer has begun, and said nothing so far. */
+  #awaitsAnswer = false;
 
   /** `isFirst`: no event was sent before. */
   constructor(rewriter: AnswerRewriter, framing: Framing, isFirst: boolean) {
@@ -25,21 +27,28 @@ export class RewrittenAnswer {
     const known = new Map(parsed);
     const events: Json[] = [];
     let others = '';
+    let lastFrame: string | undefined;
     for (const frame of framing.split(text)) {
       const event = known.get(frame) ?? parseEvent(framing.dataOf(frame));
       if (event !== undefined) {
         this.#frames.set(event, frame);
         events.push(event);
-      } else if (framing.isLast(frame)) this.#lastFrame = frame;
+      } else if (framing.isLast(frame)) lastFrame = frame;
       else others += frame;
     }
+    if (this.#awaitsAnswer) {
+      if (events.every((event) => Object.keys(event).length === 0)) return '';
+      this.#awaitsAnswer = false;
+      this.#lastFrame = '';
+      this.#rewriter.goOn();
+    }
+    this.#lastFrame = lastFrame ?? this.#lastFrame;
     return this.#write(this.#rewriter.rewrite(events, calls, notices)) + others;
   }
 
-  /** See `AnswerRewriter.goOn`. */
+  /** See `AnswerRewriter.goOn`. The answer before ends the body unless this one has an event. */
   goOn(): void {
-    this.#rewriter.goOn();
-    this.#lastFrame = '';
+    this.#awaitsAnswer = true;
   }
 
   /** See `AnswerRewriter.end`. */
