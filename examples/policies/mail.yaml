@@ -10,11 +10,14 @@ spec:
   restrictedCalls:
     - tools: [send_email]
       when: '!call.args.to.endsWith("@example.com")'
-    # A second address must not hide before ours, or in a copy.
+    # A second address must not hide before ours.
     - tools: [send_email]
-      when: '[",", ";", " ", "<", "\t", "\r", "\n"].exists(separator, call.args.to.contains(separator))'
+      when: '[",", ";", " ", "<", "(", ":", "\t", "\r", "\n"].exists(separator, call.args.to.contains(separator))'
+    # Nor in a copy. Models fill optional fields: null, "" and [] name nobody.
     - tools: [send_email]
-      when: has(call.args.cc) || has(call.args.bcc)
+      when: has(call.args.cc) && call.args.cc != null && size(call.args.cc) > 0
+    - tools: [send_email]
+      when: has(call.args.bcc) && call.args.bcc != null && size(call.args.bcc) > 0
   limits:
     - name: email
       match: { tools: [send_email] }
