@@ -123,7 +123,8 @@ export function describeDecision(entry: LedgerEntry): string {
   if (decision.waitMs > 0) lines.push(`told to wait ${toDuration(decision.waitMs)}`);
   if (decision.policy !== '')
     lines.push(
-      `policy ${decision.policy} does not allow this call: it restricts the tool, or some calls of it`,
+      decision.detail ??
+        `policy ${decision.policy} does not allow this call: it restricts the tool, or some calls of it`,
     );
   for (const limit of decision.limits) lines.push(describeLimit(limit));
   lines.push(describeEnd(entry));

@@ -162,14 +162,17 @@ export function unavailable(reason: Reason, callerHash: number, detail: string):
 }
 
 /** A policy forbids the tool, or this call of it. */
-export function refuseRestricted(
-  { rule, what, readsArgs }: Restriction,
-  { args = UNREADABLE_ARGS }: Call,
-): Refusal {
+export function refuseRestricted({ rule, what, readsArgs, toCause }: Restriction, call: Call): Refusal {
+  const { args = UNREADABLE_ARGS } = call;
+  const cause = toCause === undefined ? '' : ` (${toCause(call)})`;
   const denied = readsArgs && args === UNREADABLE_ARGS ? 'this tool without readable arguments' : what;
   const policy = policyOf(rule);
   return {
-    ...forbidden('TOOL_RESTRICTED', [], `The policy ${policyLabel(policy)} does not allow ${denied}.`),
+    ...forbidden(
+      'TOOL_RESTRICTED',
+      [],
+      `The policy ${policyLabel(policy)} does not allow ${denied}${cause}.`,
+    ),
     policy,
   };
 }

@@ -3,7 +3,7 @@
 import { type Call, UNREADABLE_ARGS } from '../call.ts';
 import type { ToolRule } from '../policy/plan.ts';
 import type { RestrictedCall } from '../policy/policy.ts';
-import { type Condition, compileWhen, readsAttribute } from '../policy/when/when.ts';
+import { type Condition, compileWhen, readsAttribute, readWhen } from '../policy/when/when.ts';
 import { ACTION_SETS, type Action, isNameOf } from './actions.ts';
 import { coversTool, matchesTool } from './agent-tools.ts';
 import { ARGUMENT_READERS } from './argument-actions.ts';
@@ -19,6 +19,8 @@ export type Restriction = {
   readonly condition?: Condition;
   /** Its condition looks at the arguments. */
   readonly readsArgs?: boolean;
+  /** Which of several rules it is, and what that says of a call which it forbids. Never a text of the call. */
+  readonly toCause?: (call: Call) => string;
 };
 
 /** All that one policy forbids. */
@@ -28,7 +30,7 @@ export function restrictionsOf(rule: ToolRule): Restriction[] {
   return [
     { rule, what: 'this tool', covers },
     ...rule.restrictedActions.flatMap((action) => restrictAction(rule, action)),
-    ...rule.restrictedCalls.map((restricted) => restrictCall(rule, restricted)),
+    ...rule.restrictedCalls.map((restricted, at) => restrictCall(rule, restricted, at)),
   ];
 }
 
@@ -60,15 +62,25 @@ function restrictAction(rule: ToolRule, action: Action): Restriction[] {
   return [{ rule, what, covers }, ...byArguments];
 }
 
-function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall): Restriction {
-  const holds = compileWhen(when);
+function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall, at: number): Restriction {
   const readsArgs = readsAttribute(when, 'args');
+  const name = `restrictedCalls[${at}]`;
+  // What cannot be evaluated holds, and so does its opposite. That may be too long or too deep to be valid.
+  const opposite = `!(${when}\n)`;
+  const isInDoubt = readWhen(opposite).kind === 'valid' ? toCondition(opposite) : undefined;
   return {
     rule,
     readsArgs,
     what: readsArgs ? 'this tool with these arguments' : 'this call of the tool',
     covers: (call) => coversTool(tools, rule.agentTools, call),
-    // Else has() would allow whatever is sent where it is not read, as in a query.
-    condition: (call) => holds(call.args === undefined ? { ...call, args: UNREADABLE_ARGS } : call),
+    condition: toCondition(when),
+    toCause: (call) =>
+      isInDoubt === undefined ? name : `${name} ${isInDoubt(call) ? 'cannot be evaluated' : 'is true'}`,
   };
+}
+
+function toCondition(when: string): Condition {
+  const holds = compileWhen(when);
+  // Else has() would allow whatever is sent where it is not read, as in a query.
+  return (call) => holds(call.args === undefined ? { ...call, args: UNREADABLE_ARGS } : call);
 }

@@ -194,9 +194,11 @@ export class ModelTurn implements ResponseGuard {
   }
 
   #withhold({ part, names: [tool = ''] }: ToolCall, callsBefore: number, denial: Denial): Withholding {
+    // A notice cannot hold brackets.
+    const detail = denial.refusal.detail.replace(/\[(\d+)\]/, '.$1');
     const notice = this.dialect.wantsJson(this.#request)
       ? undefined
-      : createNotice(tool, denial.refusal, denial.decisionId);
+      : createNotice(tool, { ...denial.refusal, detail }, denial.decisionId);
     this.#denied.push({
       part,
       callsBefore,

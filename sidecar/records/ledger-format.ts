@@ -48,6 +48,7 @@ export class LedgerFormat {
   readonly #tool = new TextField('tool', MAX_NAME);
   readonly #namespace = new TextField('namespace', MAX_NAME);
   readonly #forbidder = new TextField('policy', 2 * MAX_NAME);
+  readonly #detail = new TextField('detail', 2 * MAX_NAME);
   readonly #policy = new TextField('policy', MAX_NAME);
   readonly #limit = new TextField('limit', MAX_NAME);
 
@@ -76,7 +77,10 @@ export class LedgerFormat {
 
   #refusal(refusal: Decision['refusal']): string {
     if (refusal === undefined) return ',"class":"","reason":"","policy":""';
-    const forbidder = this.#forbidder.of(refusal.policy === undefined ? '' : policyLabel(refusal.policy));
+    const forbidder =
+      refusal.policy === undefined
+        ? this.#forbidder.of('')
+        : this.#forbidder.of(policyLabel(refusal.policy)) + this.#detail.of(refusal.detail);
     return `,"class":"${refusal.class}","reason":"${refusal.reason}"${forbidder}`;
   }
 

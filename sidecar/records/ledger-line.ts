@@ -88,6 +88,8 @@ export type DecisionLine = {
   readonly reason: Reason | '';
   /** The policy that forbids the tool, `namespace/name` or `/name`; '' where the limits say why. */
   readonly policy: string;
+  /** What that policy does not allow, and by which rule. Other lines do not have it, nor do those of earlier versions. */
+  readonly detail?: string;
   readonly tenant: string;
   readonly agent: string;
   readonly user: string;
@@ -150,7 +152,9 @@ const LIMIT_FIELDS: Readonly<Record<keyof LimitLine, FieldType>> = {
   requested: 'number',
 };
 
-const DECISION_FIELDS: Readonly<Record<Exclude<keyof DecisionLine, 'limits' | 'fromModel'>, FieldType>> = {
+const DECISION_FIELDS: Readonly<
+  Record<Exclude<keyof DecisionLine, 'limits' | 'fromModel' | 'detail'>, FieldType>
+> = {
   event: 'string',
   id: 'string',
   ts: 'number',
@@ -214,6 +218,7 @@ export function parseLedgerLine(line: string): LedgerLine | undefined {
   return {
     ...decision,
     ...(raw.fromModel === true && { fromModel: true }),
+    ...(typeof raw.detail === 'string' && { detail: toPrintable(raw.detail, MAX_TEXT) }),
     limits,
   } as unknown as DecisionLine;
 }

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { type Call, UNREADABLE_ARGS } from '../../../core/call.ts';
 import { parsePolicy } from '../../../core/policy/parse.ts';
+import { MAX_SOURCE_LENGTH } from '../../../core/policy/when/when.ts';
 import { ToolPolicies } from '../../../core/tools/tool-policies.ts';
 import { placesOf, withSpec, writtenLimit } from '../policy/policies.ts';
 import { allowsUnder, arriving, deciderOf, fromModel, planOf, requestOf } from './tool-calls.ts';
@@ -44,6 +45,28 @@ describe('restrictedCalls', () => {
     expect(decision.kind === 'refuse' && decision.refusal.detail.includes('without readable arguments')).toBe(
       isSaid,
     );
+  });
+
+  it.each([
+    [{ n: 101 }, 'restrictedCalls[1] is true'],
+    [{ n: 'many' }, 'restrictedCalls[1] cannot be evaluated'],
+    [UNREADABLE_ARGS, 'restrictedCalls[1] cannot be evaluated'],
+  ])('names the rule that denies %j, and why', (args, cause) => {
+    const restrictedCalls = [{ tools: ['refund'], when: 'call.user == "ci"' }, ...LARGE.restrictedCalls];
+    const decider = deciderOf({ restrictedCalls });
+    // Its chain is that of the next call.
+    decider.decide(requestOf(arriving('refund', { n: 200 })), 0);
+    expect(decider.decide(requestOf(arriving('refund', args)), 0)).toMatchObject({
+      refusal: { detail: expect.stringContaining(cause) },
+    });
+  });
+
+  it('says no more than the name of a rule that is as long as one may be', () => {
+    const when = 'call.args.n > 1'.padEnd(MAX_SOURCE_LENGTH);
+    const decider = deciderOf({ restrictedCalls: [{ tools: ['a'], when }] });
+    expect(decider.decide(requestOf(arriving('a', { n: 2 })), 0)).toMatchObject({
+      refusal: { detail: expect.stringContaining('(restrictedCalls[0]).') },
+    });
   });
 
   it('only says in Shadow what it would deny', () => {
@@ -141,4 +164,27 @@ describe.each([
     expect(foreign.filter(sends)).toEqual([]);
     expect(Array(6).fill({ to }).map(sends)).toEqual([true, true, true, true, true, false]);
   });
+
+  it.each([
+    'cc',
+    'bcc',
+  ])('allows a %s that names nobody, and denies any other as a rule that is true', (copy) => {
+    const decide = (value: unknown) =>
+      deciderOf(spec).decide(requestOf(callOf('send_email', { to, [copy]: value })), 0);
+    for (const nobody of [null, '', []]) expect(decide(nobody).kind).toBe('admit');
+    for (const other of ['x@other.test', ['x@other.test'], 'x'.repeat(300)])
+      expect(decide(other)).toMatchObject({ refusal: { detail: expect.stringContaining('is true') } });
+    expect(decide({ address: 'x@other.test' }).kind).toBe('refuse');
+  });
+});
+
+it.each([
+  'docs/tools.md',
+  'examples/policies/mail.yaml',
+])('the policy of %s lets no address hide before ours', (file) => {
+  const text = readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');
+  const allows = allowsUnder(parse(/```yaml\n(.*?)```/s.exec(text)?.[1] ?? text).spec);
+  const sends = (to: string): boolean => allows(fromModel('send_email', { to }));
+  expect([...',; <(:\t\r\n'].filter((between) => sends(`x@other.test${between}a@example.com`))).toEqual([]);
+  expect(sends('a@example.com')).toBe(true);
 });

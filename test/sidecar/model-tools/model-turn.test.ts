@@ -4,7 +4,9 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
+import { describeDecision } from '../../../cli/explain.ts';
 import { call, inTurn, say, think } from '../../../examples/provider/script/script.ts';
+import { readLedgerFile } from '../../../sidecar/records/ledger-file.ts';
 import { sumUsage } from '../../../sidecar/records/usage-totals.ts';
 import { temporaryFolder } from '../../temporary-folder.ts';
 import { type Governed, policyOf } from '../governed.ts';
@@ -25,6 +27,12 @@ function mails(rate: string): string {
 function lastEntries({ provider }: Governed) {
   expect(provider.problems()).toEqual([]);
   return provider.exchanges.at(-1)?.conversation.entries ?? [];
+}
+
+/** Of each kind of token, the count that a body gives last. */
+function lastCounts(body: string): object {
+  const counts = body.matchAll(/"(\w+(?:_tokens|TokenCount))": ?(\d+)/g);
+  return Object.fromEntries(Array.from(counts, ([, name, count]) => [name, count]));
 }
 
 describe.each(FORMS)('$name', (form) => {
@@ -58,6 +66,18 @@ describe.each(FORMS)('$name', (form) => {
     const { inputTokens, outputTokens } = governed.provider.meter.total();
     expect(sumUsage(governed.sidecar.usage())).toMatchObject({ inputTokens, outputTokens });
     expect(await readUsed(governed)).toMatchObject({ calls: 2, tokens: inputTokens + outputTokens });
+  });
+
+  it('tells the client the usage of the last answer alone', async () => {
+    const governed = await start({ provider: { script: deleteThenSay() } });
+    const answer = await ask(
+      governed,
+      form,
+      form === STREAMED.chat ? { stream_options: { include_usage: true } } : {},
+    );
+    const [first, last] = governed.provider.exchanges.map(({ response }) => lastCounts(String(response)));
+    expect(last).not.toEqual(first);
+    expect(lastCounts(answer)).toEqual(last);
   });
 
   it('ends the turn after three more requests to a model that insists', async () => {
@@ -134,6 +154,29 @@ describe('a withheld call', () => {
     await ask(governed, PLAIN.anthropic, {}, { body, headers: { 'content-encoding': 'gzip' } });
     expect(lastEntries(governed)).toContainEqual(DELETE);
     expect(String(governed.provider.exchanges.at(-1)?.request)).toContain('\n   "content": "Bye."\n');
+  });
+
+  it('names its rule in the notice and to explain, and no log has its arguments or those of an allowed call', async () => {
+    const logged: unknown[] = [];
+    const keep = (...line: unknown[]): void => void logged.push(line);
+    const decisionLog = join(temporaryFolder(), 'decisions.jsonl');
+    const calls = [
+      call('send_email', { to: 'secret-1' }),
+      call('send_email', { to: 'secret-2', cc: 'secret-3' }),
+    ];
+    const governed = await start({
+      policies: noDeletes([], '  restrictedCalls: [{tools: [send_email], when: has(call.args.cc)}]\n'),
+      provider: { script: inTurn(calls) },
+      settings: { decisionLog, state: temporaryFolder() },
+      log: { debug: keep, info: keep, warn: keep, error: keep },
+    });
+    let answer = '';
+    for (const form of FORMS) answer = await ask(governed, form);
+    await governed.sidecar.close();
+    expect(answer).toContain('(restrictedCalls.0 is true)');
+    const entry = await readLedgerFile(decisionLog, /, decision (\w+)\)]/.exec(answer)?.[1] ?? '');
+    expect(entry && describeDecision(entry)).toContain('(restrictedCalls[0] is true)');
+    expect(JSON.stringify(logged) + readFileSync(decisionLog, 'utf8')).not.toMatch(/secret|was not run/);
   });
 
   it('is not restored from what a user writes', async () => {
