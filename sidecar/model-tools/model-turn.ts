@@ -194,9 +194,11 @@ export class ModelTurn implements ResponseGuard {
   }
 
   #withhold({ part, names: [tool = ''] }: ToolCall, callsBefore: number, denial: Denial): Withholding {
+    // A notice cannot hold brackets.
+    const detail = denial.refusal.detail.replace(/\[(\d+)\]/, '.$1');
     const notice = this.dialect.wantsJson(this.#request)
       ? undefined
-      : createNotice(tool, denial.refusal, denial.decisionId);
+      : createNotice(tool, { ...denial.refusal, detail }, denial.decisionId);
     this.#denied.push({
       part,
       callsBefore,
@@ -207,6 +209,8 @@ export class ModelTurn implements ResponseGuard {
   }
 
   #remember(answer: ModelAnswer, denied: readonly DeniedCall[], asksAgain: boolean): void {
+    // After an empty answer the provider still waits for the results of the one before.
+    if (this.#firstId !== undefined && answer.id === '' && denied.length === 0) return;
     this.#firstId ??= answer.id;
     this.#memory.keep(denied, answer, asksAgain);
     if (this.dialect.resume === undefined) return;
