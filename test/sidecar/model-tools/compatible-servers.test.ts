@@ -1,6 +1,7 @@
 // Habits of servers that speak the APIs of OpenAI.
 
 import { describe, expect, it } from 'vitest';
+import { toStored } from '../../../sidecar/protocol/openai/chat/tools/history.ts';
 import { readUsed } from '../http-proxy/books.ts';
 import { ask, type Form, noDeletes, PLAIN, STREAMED, startScripted } from './forms.ts';
 
@@ -128,4 +129,9 @@ it('decides a call again that the last event of a response has with another id a
   const events = toItemEvents('{"command":"ls"}', {}, {}, {});
   void governed.answer(events.with(-1, { type: 'response.completed', response: { output } }));
   expect(await ask(governed, STREAMED.responses)).not.toContain('§');
+});
+
+it('keeps the arguments of a withheld call only where a signature may cover them', () => {
+  const signed = { ...DELETE, extra_content: { google: { thought_signature: 'c2ln' } } };
+  expect([DELETE, signed].map((call) => JSON.stringify(toStored(call)).includes('§'))).toEqual([false, true]);
 });

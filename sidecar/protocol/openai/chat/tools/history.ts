@@ -23,6 +23,8 @@ export function toResult(call: Json, content: string): Json {
 }
 
 export function toStored(call: Json): Json {
+  // Gemini's signature stands there, and may cover the arguments.
+  if (call.extra_content !== undefined) return call;
   if (isMap(call.custom)) return { ...call, custom: { ...call.custom, input: '' } };
   return { ...call, function: { ...mapOf(call.function), arguments: '{}' } };
 }
