@@ -98,6 +98,7 @@ function detailsOf(model: string, price: Price): string {
   if (price.regionalSurchargePercent > 0)
     rows.push(['surcharge for one region', `${price.regionalSurchargePercent} %`]);
   if (price.webSearchMicros > 0) rows.push(['a web search', toUsd(price.webSearchMicros)]);
+  if (price.fileSearchMicros > 0) rows.push(['a file search', toUsd(price.fileSearchMicros)]);
   if (maxOutputTokens !== undefined) rows.push(['longest answer, in tokens', String(maxOutputTokens)]);
   return lines([model, 'USD'], rows);
 }

@@ -15,6 +15,8 @@ export type Usage = {
   readonly hourCacheWriteTokens?: number | undefined;
   /** Web searches that the provider ran and bills by use. */
   readonly webSearches?: number | undefined;
+  /** The same of searches in files that the provider stores. */
+  readonly fileSearches?: number | undefined;
   /** The id of the answer, by which a later call can go on with it. */
   readonly id?: string | undefined;
   /** The model that served the call, as the answer names it. */

@@ -40,6 +40,8 @@ PRICES = {
     "hourCacheWritePerMTok": "cache_write_1h_mtok",
     "outputPerMTok": "output_mtok",
 }
+# Published for a thousand.
+SEARCHES = {"perWebSearch": "web_searches_kcount", "perFileSearch": "storage_searches_kcount"}
 
 
 def fetch(folder):
@@ -87,8 +89,7 @@ def to_entry(model, facts, today):
             tiers[tier] = usd(base(price.input_mtok))
     if tiers:
         entry["tierInputPerMTok"] = tiers
-    if prices.web_searches_kcount is not None:
-        entry["perWebSearch"] = usd(prices.web_searches_kcount / 1000)
+    entry |= {name: usd(getattr(prices, key) / 1000) for name, key in SEARCHES.items() if getattr(prices, key) is not None}
     surcharge = facts.get("regional_processing_uplift_multiplier_us") or facts.get("provider_specific_entry", {}).get("us")
     if surcharge:
         entry["regionalSurchargePercent"] = round((surcharge - 1) * 100)

@@ -31,10 +31,14 @@ export function costMicros(price: Price, usage: Usage): number {
     (usage.cacheWriteTokens - hourWrites) * rates.cacheWriteMicrosPerMTok +
     hourWrites * rates.hourCacheWriteMicrosPerMTok +
     usage.outputTokens * rates.outputMicrosPerMTok;
-  const searches = (usage.webSearches ?? 0) * price.webSearchMicros;
+  const searches = searchMicros(price, usage);
   if (sum > MOST) return Math.min(exactMicros(rates, usage, hourWrites) + searches, MOST);
   const rest = sum % TOKENS_PER_MTOK;
   return Math.min((sum - rest) / TOKENS_PER_MTOK + (rest > 0 ? 1 : 0) + searches, MOST);
+}
+
+function searchMicros(price: Price, { webSearches = 0, fileSearches = 0 }: Usage): number {
+  return webSearches * price.webSearchMicros + fileSearches * price.fileSearchMicros;
 }
 
 /** The tokens alone beyond the whole numbers that a double holds: 9e9 tokens at a dollar per million. */
@@ -59,7 +63,7 @@ export function billMicros(
 ): number | undefined {
   const price = priceOf(usage.model);
   if (price === undefined || usage.parts === undefined) return price && costMicros(price, usage);
-  let sum = (usage.webSearches ?? 0) * price.webSearchMicros;
+  let sum = searchMicros(price, usage);
   for (const part of usage.parts) {
     const served = priceOf(part.model ?? usage.model);
     if (served === undefined) return undefined;

@@ -37,6 +37,7 @@ const PRICE_FIELDS = [
   'tierInputPerMTok',
   'regionalSurchargePercent',
   'perWebSearch',
+  'perFileSearch',
   'maxOutputTokens',
 ];
 const LONG_CONTEXT_FIELDS = ['aboveInputTokens', 'inputPerMTok', 'outputPerMTok'];
@@ -139,6 +140,7 @@ class PriceReader {
       tierInputMicrosPerMTok: this.#tiers(`${path}.tierInputPerMTok`, raw.tierInputPerMTok),
       regionalSurchargePercent: this.#count(path, raw, 'regionalSurchargePercent', MOST_PERCENT) ?? 0,
       webSearchMicros: this.#priceOr(0, path, raw, 'perWebSearch') ?? 0,
+      fileSearchMicros: this.#priceOr(0, path, raw, 'perFileSearch') ?? 0,
       maxOutputTokens: this.#count(path, raw, 'maxOutputTokens', MOST_OUTPUT_TOKENS),
     };
     if (input === 0 && (price.longContext !== undefined || price.tierInputMicrosPerMTok.size > 0))

@@ -17,8 +17,9 @@ export type Price = {
   readonly tierInputMicrosPerMTok: ReadonlyMap<string, number>;
   /** What is added to the price of tokens that are processed in one region. */
   readonly regionalSurchargePercent: number;
-  /** Whole micro-dollars. */
+  /** Whole micro-dollars for one search. */
   readonly webSearchMicros: number;
+  readonly fileSearchMicros: number;
   /** The most that one answer can have; undefined when not stated. */
   readonly maxOutputTokens: number | undefined;
 };

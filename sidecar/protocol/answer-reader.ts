@@ -56,6 +56,7 @@ export class AnswerReader implements UsageReader {
   words = createWords();
   hasError = false;
   webSearches = 0;
+  fileSearches = 0;
   private hasResult = false;
   private readonly shape: AnswerShape;
   private readonly report: UsageReport;
@@ -85,7 +86,8 @@ export class AnswerReader implements UsageReader {
 
   usage(): Usage | undefined {
     const { id, model, tier } = this.words;
-    return servedUsage(this.report.usage, { id, model, tier, webSearches: this.webSearches });
+    const { webSearches, fileSearches } = this;
+    return servedUsage(this.report.usage, { id, model, tier, webSearches, fileSearches });
   }
 
   /** In the middle of a document usage may still come, whatever its status says; one without status is about no job. */
@@ -138,6 +140,7 @@ export class AnswerReader implements UsageReader {
     this.hasResult = found.hasResult;
     this.outputBytes = found.textBytes;
     this.webSearches = found.webSearches;
+    this.fileSearches = found.fileSearches;
     return true;
   }
 
@@ -197,7 +200,7 @@ export class AnswerReader implements UsageReader {
     this.isKeeping = false;
     const isKept = span.finish(chunk, end) && span.end - span.start <= MAX_WORD_BYTES;
     const text = isKept ? decodeString(span.bytes, span.start, span.end) : undefined;
-    if (typeof word === 'function') this.webSearches += word(text);
+    if (typeof word === 'function') word(text, this);
     else this.words[word] = text;
   }
 

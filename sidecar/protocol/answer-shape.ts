@@ -19,8 +19,10 @@ export const MAX_WORD_BYTES = 256;
  * - result: what was asked for, and no text. - a word, a count: a string. - a shape: an object of that shape, or a list.
  */
 export type Part = ReportPart | 'error' | 'text' | 'result' | Word | SearchCount | AnswerShape;
-/** A string that tells of web searches: how many it adds to those of the document. */
-export type SearchCount = (word: string | undefined) => number;
+/** The searches that a document tells of. */
+export type Searches = { webSearches: number; fileSearches: number };
+/** A string that tells of searches: adds them to those of the document. */
+export type SearchCount = (word: string | undefined, searches: Searches) => void;
 /** Who served the call (`model`) and how (`tier`) decides its price. `finish`: why it ended, which is said with its last words. */
 export type Word = 'id' | 'status' | 'type' | 'model' | 'tier' | 'finish';
 
@@ -65,15 +67,13 @@ export function createWords(): { -readonly [Each in Word]: Words[Each] } {
 }
 
 /** What a whole document says. */
-export type Found = {
+export type Found = Readonly<Searches> & {
   readonly words: Words;
   readonly hasError: boolean;
   /** There was a member for text or for a result, whatever is in it. */
   readonly hasResult: boolean;
   /** Of all strings that are text of the model, escapes as written. */
   readonly textBytes: number;
-  /** By the counts of its shape. */
-  readonly webSearches: number;
 };
 
 /** Reads a document at once. Undefined, and nothing is reported, when it is not a whole JSON object. */
@@ -88,6 +88,7 @@ class Reading implements Found, JsonVisitor {
   hasResult = false;
   textBytes = 0;
   webSearches = 0;
+  fileSearches = 0;
   private readonly scan: JsonScan;
   private readonly report: UsageReport;
   /** The last of each part, which counts once the document is whole. */
@@ -135,7 +136,7 @@ class Reading implements Found, JsonVisitor {
     this.hasResult ||= isResult(part) && isSomething(scan.peek());
     if (part === 'text') scan.walk(this);
     else if (typeof part === 'object') this.readShape(part);
-    else if (typeof part === 'function') this.webSearches += part(scan.readString(MAX_WORD_BYTES));
+    else if (typeof part === 'function') part(scan.readString(MAX_WORD_BYTES), this);
     else if (part === 'result') scan.skip();
     else if (part === 'error') {
       this.hasError ||= isSomething(scan.peek());

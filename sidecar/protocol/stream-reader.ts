@@ -2,7 +2,7 @@
 
 import type { Usage } from '../../core/usage.ts';
 import { AnswerReader, toJobState } from './answer-reader.ts';
-import { type AnswerShape, type Found, hasFailed, readAnswer } from './answer-shape.ts';
+import { type AnswerShape, type Found, hasFailed, readAnswer, type Searches } from './answer-shape.ts';
 import { JsonScan } from './json-scan.ts';
 import { spaceEnd, startsWith } from './json-tokens.ts';
 import type { KeySearch } from './key-search.ts';
@@ -143,7 +143,7 @@ export class StreamReader implements UsageReader {
     return hasReport;
   }
 
-  private take(found: Pick<Found, 'words' | 'hasError' | 'webSearches'>): void {
+  private take(found: Pick<Found, 'words' | 'hasError' | keyof Searches>): void {
     const { id, status, type, model, tier, finish } = found.words;
     const { served } = this;
     this.served = {
@@ -152,6 +152,7 @@ export class StreamReader implements UsageReader {
       model: model || served.model,
       tier: tier ?? served.tier,
       webSearches: Math.max(found.webSearches, served.webSearches ?? 0),
+      fileSearches: Math.max(found.fileSearches, served.fileSearches ?? 0),
     };
     if (status !== undefined) this.job = toJobState(id, status) ?? this.job;
     if (hasFailed(found)) this.close('failed');

@@ -44,6 +44,7 @@ describe('flyball prices', () => {
     expect(out).toMatch(/^not in the table: counts as gpt-[\d.]+-sol, the dearest of its family\n/);
     expect(out).toMatch(/^input of calls with more than 272000 +\d/m);
     expect(out).toMatch(/^a web search +0\.01$/m);
+    expect(out).toMatch(/^a file search +0\.0025$/m);
   });
 
   it('ends with 1 for a model without a price, and for a file that is no table, with what is wrong', async () => {

@@ -17,6 +17,7 @@ const price: fc.Arbitrary<Price> = fc.record({
   tierInputMicrosPerMTok: fc.constant(new Map()),
   regionalSurchargePercent: fc.constant(0),
   webSearchMicros: fc.nat(100_000),
+  fileSearchMicros: fc.nat(100_000),
   maxOutputTokens: fc.constant(undefined),
 });
 
@@ -32,6 +33,7 @@ const usage: fc.Arbitrary<Usage> = fc.record({
   outputTokens: tokens,
   hourCacheWriteTokens: tokens,
   webSearches: fc.nat(100),
+  fileSearches: fc.nat(100),
 });
 
 /** The dumb twin: BigInt throughout. */
@@ -43,7 +45,9 @@ function exactMicros(rates: Price, used: Usage): bigint {
     BigInt(used.cacheWriteTokens - hour) * BigInt(rates.cacheWriteMicrosPerMTok) +
     BigInt(hour) * BigInt(rates.hourCacheWriteMicrosPerMTok) +
     BigInt(used.outputTokens) * BigInt(rates.outputMicrosPerMTok);
-  const searches = BigInt(used.webSearches ?? 0) * BigInt(rates.webSearchMicros);
+  const searches =
+    BigInt(used.webSearches ?? 0) * BigInt(rates.webSearchMicros) +
+    BigInt(used.fileSearches ?? 0) * BigInt(rates.fileSearchMicros);
   return searches + sum / 1_000_000n + (sum % 1_000_000n > 0n ? 1n : 0n);
 }
 

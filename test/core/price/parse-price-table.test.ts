@@ -24,6 +24,7 @@ describe('a valid price table', () => {
       tierInputPerMTok: { flex: '1.25' },
       regionalSurchargePercent: 10,
       perWebSearch: '0.01',
+      perFileSearch: '0.0025',
       outputPerMTok: '10.123456',
       maxOutputTokens: 16_384,
     });
@@ -48,6 +49,7 @@ describe('a valid price table', () => {
               tierInputMicrosPerMTok: new Map([['flex', 1_250_000]]),
               regionalSurchargePercent: 10,
               webSearchMicros: 10_000,
+              fileSearchMicros: 2_500,
               maxOutputTokens: 16_384,
             },
           ],
@@ -70,6 +72,7 @@ describe('a valid price table', () => {
       tierInputMicrosPerMTok: new Map(),
       regionalSurchargePercent: 0,
       webSearchMicros: 0,
+      fileSearchMicros: 0,
       maxOutputTokens: undefined,
     });
   });

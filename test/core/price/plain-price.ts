@@ -11,5 +11,6 @@ export const PLAIN_PRICE: Price = {
   tierInputMicrosPerMTok: new Map(),
   regionalSurchargePercent: 0,
   webSearchMicros: 0,
+  fileSearchMicros: 0,
   maxOutputTokens: undefined,
 };

@@ -201,6 +201,25 @@ const BILLS: Readonly<Record<string, readonly Bill[]>> = {
       },
       dollars: 0.023,
     },
+    {
+      of: 'two file searches beside a web search: $2.50 a thousand',
+      endpoint: responses,
+      asked: 'gpt-6.2-sol',
+      answer: {
+        id: 'resp_1',
+        status: 'completed',
+        model: 'gpt-6.2-sol',
+        tools: [{ type: 'file_search' }],
+        output: [
+          { type: 'file_search_call', queries: ['a', 'b'] },
+          { type: 'web_search_call' },
+          { type: 'file_search_call', queries: ['c'] },
+        ],
+        tool_usage: { web_search: { num_requests: 1 } },
+        usage: { input_tokens: 1_000, output_tokens: 100 },
+      },
+      dollars: 0.018,
+    },
   ],
 };
 

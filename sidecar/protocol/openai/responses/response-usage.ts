@@ -66,9 +66,17 @@ const STATE = {
   error: 'error',
 } as const;
 
-/** `tool_usage` may be left out. Then each call of the web search is billed, but for those that only read a page. */
-const countItem: SearchCount = (type) => (type === 'web_search_call' ? 1 : 0);
-const countAction: SearchCount = (type) => (type === 'open_page' || type === 'find_in_page' ? -1 : 0);
+/**
+ * `tool_usage` has no file searches, and may be left out. Then each call of the web search is billed, but for those that only read
+ * a page.
+ */
+const countItem: SearchCount = (type, searches) => {
+  if (type === 'web_search_call') searches.webSearches += 1;
+  else if (type === 'file_search_call') searches.fileSearches += 1;
+};
+const countAction: SearchCount = (type, searches) => {
+  if (type === 'open_page' || type === 'find_in_page') searches.webSearches -= 1;
+};
 const ITEM = { type: countItem, action: shapeOf({ type: countAction }) };
 
 /** A plain answer. */
