@@ -9,7 +9,7 @@ import { NO_BYTES } from '../http1/body-piece.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import { ModelTurn } from '../model-tools/model-turn.ts';
-import type { Answer, CallFacts, Endpoint, Route } from '../protocol/protocol.ts';
+import type { Answer, CallFacts, Endpoint, RequestFacts, Route } from '../protocol/protocol.ts';
 import { routeOf } from '../protocol/route.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { type AllowedRequest, createForwarding } from './allowed-request.ts';
@@ -20,7 +20,7 @@ import { forOtherBody, type RequestHeaders } from './header-pass.ts';
 import type { ProxyContext } from './http-proxy.ts';
 import { bodyTooLarge } from './http-refusals.ts';
 import { cancelledBy, isListening, NO_EVENTS } from './mcp-ending.ts';
-import { type ParsedBody, readParsedBody } from './parsed-body.ts';
+import { needsUsage, type ParsedBody, readParsedBody } from './parsed-body.ts';
 import { NOT_READ, ProxiedRequest, type ReadRequest } from './proxied-request.ts';
 import type { UpstreamTarget } from './target.ts';
 
@@ -159,12 +159,12 @@ export class Exchange implements OpenCall {
     });
   }
 
-  #prepare({ facts, decoded }: Extract<ParsedBody, { kind: 'parsed' }>, endpoint: Endpoint): void {
+  #prepare({ facts, decoded, asking }: Extract<ParsedBody, { kind: 'parsed' }>, endpoint: Endpoint): void {
     const [said = NOTHING_SAID] = facts.calls;
     const turn = this.#toTurn(endpoint, said, false);
     const prepared = turn?.prepare(decoded, said, facts.background) ?? decoded;
     this.#guard(turn);
-    if (prepared === decoded) this.#decide({ facts, endpoint });
+    if (prepared === decoded) this.#decide({ facts, endpoint }, asking);
     else if (Buffer.isBuffer(prepared)) this.#decideChanged(prepared, endpoint);
     else this.#deny(prepared);
   }
@@ -221,21 +221,28 @@ export class Exchange implements OpenCall {
     this.#decide({ facts: NOT_READ, ...(this.#context.jobs.isOpen(job) && { endpoint, job }) });
   }
 
-  #decide(read: ReadRequest): void {
+  /** `asking`: see `ParsedBody`. */
+  #decide(read: ReadRequest, asking?: RequestFacts): void {
     const calls = read.facts.calls.map((facts) => this.#request.meter(facts, read));
     this.#pending = new PendingCalls(
       this.#context,
       calls.map(({ request }) => request),
       (result) => {
         if (result.kind === 'denied') this.#answer(result.denial);
-        else this.#forward({ read, calls, result, toAnswer: (denial) => this.#toAnswer(denial) });
+        else this.#forward({ read, calls, result, toAnswer: (denial) => this.#toAnswer(denial) }, asking);
       },
     );
     this.#pending.start();
   }
 
-  #forward(allowed: AllowedRequest): void {
-    this.#forwarding = createForwarding(this.#context, this.#request, allowed);
+  #forward(allowed: AllowedRequest, asking?: RequestFacts): void {
+    const request = this.#request;
+    if (asking !== undefined && needsUsage(this.#context, request.upstream, allowed.result.allowed)) {
+      request.headers = forOtherBody(request.headers);
+      this.#forward({ ...allowed, read: { ...allowed.read, facts: asking } });
+      return;
+    }
+    this.#forwarding = createForwarding(this.#context, request, allowed);
     this.#forwarding.start();
   }
 

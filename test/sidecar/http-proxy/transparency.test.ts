@@ -2,6 +2,7 @@
 
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { gzipSync } from 'node:zlib';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../governed.ts';
 import { until } from '../until.ts';
@@ -15,6 +16,7 @@ const STREAMED = { model: 'local', stream: true, messages: [{ role: 'user', cont
 const DELTA = 'data: {"choices":[{"index":0,"delta":{"content":"ok"}}]}\n\n';
 const MINUTE_MS = 60_000;
 const DONE = 'data: [DONE]\n\n';
+const USAGE = 'data: {"choices":[],"usage":{"prompt_tokens":500,"completion_tokens":2}}\n\n';
 
 type Seen = { readonly line: string; readonly headers: IncomingMessage['headers']; readonly body: Buffer };
 
@@ -79,6 +81,41 @@ describe('the usage of a stream', () => {
     );
     expect((await askChat(governed, STREAMED)).text).toBe(DELTA + DONE);
     expect(seen.map(asksForUsage)).toEqual([isAsked]);
+  });
+
+  describe('of a compressed request', () => {
+    const body = gzipSync(JSON.stringify(STREAMED));
+    const ask = async ({ openaiBaseUrl }: Governed): Promise<string> => {
+      const init = { method: 'POST', headers: { 'content-encoding': 'gzip' }, body };
+      return (await fetch(`${openaiBaseUrl}/chat/completions`, init)).text();
+    };
+    const codingOf = ({ headers }: Seen) => headers['content-encoding'];
+
+    it('is asked for in the decoded body where a limit counts tokens', async () => {
+      const { governed, seen } = await startWith([TOKENS], (call, response) =>
+        sendEvents(response, DELTA + (asksForUsage(call) ? USAGE : '') + DONE),
+      );
+      expect(await ask(governed)).toBe(DELTA + DONE);
+      expect(await readUsed(governed)).toEqual({ tokens: 502 });
+      expect(seen.map((call) => [codingOf(call), JSON.parse(String(call.body))])).toEqual([
+        [undefined, { ...STREAMED, stream_options: { include_usage: true } }],
+      ]);
+    });
+
+    it('leaves it as it came where nothing needs it', async () => {
+      const { governed, seen } = await startWith([REQUESTS], (_call, response) => sendEvents(response, DONE));
+      await ask(governed);
+      expect(seen.map((call) => [codingOf(call), call.body])).toEqual([['gzip', body]]);
+    });
+
+    it('leaves it as it came once the upstream has refused the question', async () => {
+      const { governed, seen } = await startWith([TOKENS], (call, response) => {
+        if (asksForUsage(call)) sendJson(response, 400, { error: { message: 'unknown field' } });
+        else sendEvents(response, DONE);
+      });
+      expect([await ask(governed), await ask(governed)]).toEqual([DONE, DONE]);
+      expect(seen.map(codingOf)).toEqual([undefined, undefined, 'gzip']);
+    });
   });
 
   it.each([400, 422])('is not asked for again where the upstream refused that with %s', async (status) => {
