@@ -22,6 +22,7 @@ import { bodyTooLarge } from './http-refusals.ts';
 import { cancelledBy, isListening, NO_EVENTS } from './mcp-ending.ts';
 import { needsUsage, type ParsedBody, readParsedBody } from './parsed-body.ts';
 import { NOT_READ, ProxiedRequest, type ReadRequest } from './proxied-request.ts';
+import type { FollowedCall, RedirectTarget } from './redirects.ts';
 import type { UpstreamTarget } from './target.ts';
 
 export class Exchange implements OpenCall {
@@ -114,6 +115,11 @@ export class Exchange implements OpenCall {
     }
     if (proof.kind === 'verified') this.#request.verifiedUser = proof.user;
     const { upstream, messages, target } = this.#request;
+    const { followed }: RedirectTarget = target;
+    if (followed !== undefined && messages.request.method === 'GET') {
+      this.#follow(followed);
+      return;
+    }
     const route = routeOf(upstream.service, messages.request.method, target.path);
     switch (route.kind) {
       case 'invalid':
@@ -214,6 +220,12 @@ export class Exchange implements OpenCall {
     else this.#decide(read);
   }
 
+  /** Fetches the answer of a model call from where its provider has sent the caller. */
+  #follow(call: FollowedCall): void {
+    this.#guard(this.#toTurn(call.endpoint, call.facts.calls[0] ?? NOTHING_SAID, false));
+    this.#decide(call);
+  }
+
   /** Asks about a call that may go on in the background. */
   #ask({ endpoint, id }: Extract<Route, { kind: 'report' }>): void {
     const job = { upstream: this.#request.upstream.name, agent: this.agent, id };
@@ -241,6 +253,10 @@ export class Exchange implements OpenCall {
       request.headers = forOtherBody(request.headers);
       this.#forward({ ...allowed, read: { ...allowed.read, facts: asking } });
       return;
+    }
+    if (allowed.read.endpoint !== undefined && allowed.read.job === undefined) {
+      const target: RedirectTarget = { ...request.target, sent: allowed };
+      request.target = target;
     }
     this.#forwarding = createForwarding(this.#context, request, allowed);
     this.#forwarding.start();

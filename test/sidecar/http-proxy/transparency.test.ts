@@ -261,6 +261,66 @@ describe('a redirect', () => {
     expect(await readUsed(governed)).toEqual({ requests: 1, tokens: 10 });
   });
 
+  /** A server that answers a POST with this status, and has the answer at another place. */
+  const answerElsewhere =
+    (status: number, answer: (response: ServerResponse) => void) =>
+    ({ line }: Seen, response: ServerResponse): void => {
+      if (line.startsWith('GET')) answer(response);
+      else response.writeHead(status, { location: '/results/1' }).end();
+    };
+
+  it.each([
+    [301, '/chat/completions', { choices: [], usage }],
+    [302, '/embeddings', { data: [], usage }],
+    [303, '/responses', { output: [], usage: { input_tokens: 8, output_tokens: 2 } }],
+  ])('that is followed with GET (%s) is the model call of before: %s', async (status, path, answer) => {
+    const { governed, seen } = await startWith(
+      [REQUESTS, TOKENS.replace('unit', 'match: {models: [local]}, unit')],
+      answerElsewhere(status, (response) => sendJson(response, 200, answer)),
+    );
+    const body = JSON.stringify({ model: 'local', input: 'hi', messages: [] });
+    const response = await fetch(governed.openaiBaseUrl + path, { method: 'POST', body });
+    expect([response.status, await response.json()]).toEqual([200, answer]);
+    expect(seen.map(({ line, body }) => [line, body.length])).toEqual([
+      [`POST /v1${path}`, body.length],
+      ['GET /results/1', 0],
+    ]);
+    expect(await readUsed(governed)).toEqual({ requests: 1, tokens: 10 });
+  });
+
+  it('to a stream, in two steps, keeps the usage that we asked for from the caller', async () => {
+    const { governed } = await startWith([TOKENS], ({ line }, response) => {
+      if (line === 'GET /second') sendEvents(response, DELTA + USAGE + DONE);
+      else response.writeHead(303, { location: line === 'GET /first' ? '/second' : '/first' }).end();
+    });
+    expect((await askChat(governed, STREAMED)).text).toBe(DELTA + DONE);
+    expect(await readUsed(governed)).toEqual({ tokens: 502 });
+  });
+
+  it('of a call whose cap was lowered is followed under the same strict limit', async () => {
+    const { governed } = await startWith(
+      ['{name: output, unit: OutputTokens, reserve: Strict, budget: {limit: 1000, period: Total}}'],
+      answerElsewhere(303, (response) => sendJson(response, 200, { choices: [], usage })),
+    );
+    expect((await askChat(governed, { ...STREAMED, stream: false, max_tokens: 4_000 })).status).toBe(200);
+    expect(await readUsed(governed)).toEqual({ output: 2 });
+  });
+
+  it('does not lead past the rules on tools', async () => {
+    const tool_calls = [{ id: 'c', type: 'function', function: { name: 'delete_file', arguments: '{}' } }];
+    const choices = [{ index: 0, message: { role: 'assistant', tool_calls }, finish_reason: 'tool_calls' }];
+    const { governed } = await startWith(
+      [TOKENS],
+      answerElsewhere(303, (response) => sendJson(response, 200, { choices, usage })),
+    );
+    governed.change(policyOf([TOKENS], '  restrictedTools: [delete_file]\n'));
+    const { text } = await askChat(governed, { ...STREAMED, stream: false });
+    expect(JSON.parse(text).choices[0].message).toEqual({
+      role: 'assistant',
+      content: expect.stringContaining('delete_file'),
+    });
+  });
+
   it('to another host is left as it is, and costs nothing', async () => {
     const location = 'http://elsewhere.invalid/v1/chat/completions';
     const { governed } = await startWith([REQUESTS, TOKENS], (_call, response) =>
