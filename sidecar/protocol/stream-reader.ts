@@ -12,6 +12,8 @@ import { type Served, servedUsage } from './served-usage.ts';
 import { SseEvents } from './sse-events.ts';
 import type { UsageReport } from './usage-report.ts';
 
+const LOWER_H = 0x68;
+const LOWER_L = 0x6c;
 const OPEN_OBJECT = 0x7b;
 /** With this OpenAI, and all who speak like it, end a stream. */
 const DONE = Buffer.from('[DONE]');
@@ -41,6 +43,23 @@ export interface EventFilter {
 /** Google writes an error between the events as it is, without `data:`. */
 function isBareError(chunk: Buffer): boolean {
   return chunk[0] === OPEN_OBJECT && /^\{\s*"error"/.test(chunk.toString('latin1', 0, 64));
+}
+
+/** True where the key has an object as its value, also in front of a null of the same name. */
+function hasObject(key: KeySearch, bytes: Buffer, start: number, end: number): boolean {
+  for (let at = key.findLast(bytes, start, end); at >= 0; at = key.findLast(bytes, start, at)) {
+    if (bytes[key.valueOfFound(bytes, at, end)] === OPEN_OBJECT) return true;
+    if (isBehindOpenChoice(bytes, at)) return false;
+  }
+  return false;
+}
+
+/**
+ * Nearly every chunk of a chat has its `"usage":null` behind `"finish_reason":null}],`, and such a choice has no last report. Two
+ * letters tell that, the h and the last l: searching on would take 150 ns for each chunk.
+ */
+function isBehindOpenChoice(bytes: Buffer, at: number): boolean {
+  return bytes[at - 'l}],'.length] === LOWER_L && bytes[at - 'h_reason":null}],'.length] === LOWER_H;
 }
 
 /** A type of event whose report is only of the beginning, and one behind which nothing comes. */
@@ -128,9 +147,10 @@ export class StreamReader implements UsageReader {
 
   private readObject(bytes: Buffer, start: number, end: number): boolean {
     const { report, repeatsText, event } = this.shape;
-    const at = report.findLast(bytes, start, end);
     // What is repeated holds the caller's tools and metadata, where the key may stand again.
-    const hasReport = at >= 0 && (repeatsText || bytes[report.valueOfFound(bytes, at, end)] === OPEN_OBJECT);
+    const hasReport = repeatsText
+      ? report.findLast(bytes, start, end) >= 0
+      : hasObject(report, bytes, start, end);
     const hasText = !(hasReport && repeatsText) && this.output.addEvent(bytes, start, end);
     if (hasText && !hasReport && this.hadText) return false;
     this.hadText ||= hasText;

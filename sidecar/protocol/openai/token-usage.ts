@@ -1,4 +1,4 @@
-// Usage as this API reports it. Every endpoint means the same by it, under names of its own.
+// Usage as this API reports it. Chats and responses mean the same by it under names of their own, which gateways mix.
 
 import type { Usage } from '../../../core/usage.ts';
 import { readFieldsIfObject } from '../json-fields.ts';
@@ -8,20 +8,25 @@ import { readTokens } from '../token-count.ts';
 import { laterUsage, type UsageReport } from '../usage-report.ts';
 
 const DETAIL_KEYS = new KeyTable(['cached_tokens', 'cache_write_tokens', 'reasoning_tokens']);
-/** Where Moonshot and DeepSeek say how much of the input was read from the cache. */
-const CACHED_BESIDE: readonly string[] = ['cached_tokens', 'prompt_cache_hit_tokens'];
+const USAGE_KEYS = new KeyTable([
+  // All input: what was read from the cache and what was written to it included.
+  'prompt_tokens',
+  'input_tokens',
+  // Reasoning included; some who speak like this API count it beside.
+  'completion_tokens',
+  'output_tokens',
+  'total_tokens',
+  'reasoning_tokens',
+  // Where Moonshot and DeepSeek say how much of the input was read from the cache.
+  'cached_tokens',
+  'prompt_cache_hit_tokens',
+  'prompt_tokens_details',
+  'input_tokens_details',
+  'completion_tokens_details',
+  'output_tokens_details',
+]);
 
-/** How an endpoint calls the parts of its usage. */
-export type UsageNames = {
-  /** All input: what was read from the cache and what was written to it included. */
-  readonly input: string;
-  /** Reasoning included; some who speak like this API count it beside. */
-  readonly output: string;
-  /** The object that says how much of the input was read from the cache and written to it. */
-  readonly inputDetails: string;
-  /** The object that says how much of the output was reasoning. */
-  readonly outputDetails: string;
-};
+type Field = (typeof USAGE_KEYS | typeof DETAIL_KEYS)['names'][number];
 
 /** Takes a usage object; undefined for anything else, and when neither input nor output is counted. */
 export type ReadUsage = (scan: JsonScan) => Usage | undefined;
@@ -56,37 +61,44 @@ export class LastUsage implements UsageReport {
   }
 }
 
-/** A reader of usage objects under these names. */
-export function createReadUsage(names: UsageNames): ReadUsage {
-  const keys = new KeyTable(['total_tokens', 'reasoning_tokens', ...CACHED_BESIDE, ...Object.values(names)]);
-  return (scan) => {
-    const counts: Counts = { input: -1, output: -1, total: -1, cached: 0, written: 0, reasoning: 0 };
-    readFieldsIfObject(scan, keys, (field) => readField(scan, counts, field, names));
-    const isEmpty = counts.input < 0 && counts.output < 0;
-    return isEmpty || scan.problem !== undefined ? undefined : toUsage(counts);
-  };
+/** See `ReadUsage`. Of a count under two names the larger one holds: gateways fill the other with 0. */
+export function readTokenUsage(scan: JsonScan): Usage | undefined {
+  const counts: Counts = { input: -1, output: -1, total: -1, cached: 0, written: 0, reasoning: 0 };
+  readFieldsIfObject(scan, USAGE_KEYS, (field) => readField(scan, counts, field));
+  const isEmpty = counts.input < 0 && counts.output < 0;
+  return isEmpty || scan.problem !== undefined ? undefined : toUsage(counts);
 }
 
-function readField(scan: JsonScan, counts: Counts, field: string, { input, output }: UsageNames): void {
-  if (field === input) counts.input = readCount(scan);
-  else if (field === output) counts.output = readCount(scan);
-  else if (field === 'total_tokens') counts.total = readCount(scan);
-  else if (field === 'reasoning_tokens') counts.reasoning = readCount(scan);
-  else if (CACHED_BESIDE.includes(field)) counts.cached = Math.max(counts.cached, readCount(scan));
-  else readDetails(scan, counts);
+function readField(scan: JsonScan, counts: Counts, field: Field): void {
+  switch (field) {
+    case 'prompt_tokens':
+    case 'input_tokens':
+      counts.input = readAbove(scan, counts.input);
+      return;
+    case 'completion_tokens':
+    case 'output_tokens':
+      counts.output = readAbove(scan, counts.output);
+      return;
+    case 'total_tokens':
+      counts.total = readAbove(scan, counts.total);
+      return;
+    case 'reasoning_tokens':
+      counts.reasoning = readAbove(scan, counts.reasoning);
+      return;
+    case 'cached_tokens':
+    case 'prompt_cache_hit_tokens':
+      counts.cached = readAbove(scan, counts.cached);
+      return;
+    case 'cache_write_tokens':
+      counts.written = readAbove(scan, counts.written);
+      return;
+    default:
+      readFieldsIfObject(scan, DETAIL_KEYS, (detail) => readField(scan, counts, detail));
+  }
 }
 
-function readCount(scan: JsonScan): number {
-  return readTokens(scan) ?? -1;
-}
-
-function readDetails(scan: JsonScan, counts: Counts): void {
-  readFieldsIfObject(scan, DETAIL_KEYS, (field) => {
-    const tokens = readTokens(scan) ?? 0;
-    if (field === 'cached_tokens') counts.cached = Math.max(counts.cached, tokens);
-    else if (field === 'cache_write_tokens') counts.written = tokens;
-    else counts.reasoning = tokens;
-  });
+function readAbove(scan: JsonScan, known: number): number {
+  return Math.max(known, readTokens(scan) ?? known);
 }
 
 /** The parts never add up to more than the whole input, whatever the details say. */

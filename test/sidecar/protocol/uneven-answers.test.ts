@@ -84,6 +84,39 @@ describe('usage is read', () => {
     });
   });
 
+  it.each([
+    { prompt_tokens: '50', completion_tokens: '7', prompt_tokens_details: { cached_tokens: '10' } },
+    { input_tokens: 50, output_tokens: 7, input_tokens_details: { cached_tokens: 10 } },
+    { prompt_tokens: 50, completion_tokens: 7, cached_tokens: 10, input_tokens: 0, output_tokens: 0 },
+    { prompt_tokens: 50, completion_tokens: 7, cached_tokens: 10, input_tokens: 50, output_tokens: 7 },
+  ])('from a chat or a response that says %j', (usage) => {
+    for (const reading of [
+      readPlain(chat, { usage }),
+      readEvents(chat, [{ usage }]),
+      readPlain(responses, { usage }),
+    ])
+      expect(reading.usage).toMatchObject({ inputTokens: 40, cacheReadTokens: 10, outputTokens: 7 });
+  });
+
+  it.each([
+    (usage: object) => ({ choices: [{ delta: { content: 'b' }, usage }], usage: null }),
+    (usage: object) => ({
+      choices: [{ usage, delta: { content: 'b' }, finish_reason: 'stop' }],
+      usage: null,
+    }),
+    (usage: object) => ({ choices: [{ delta: { content: 'b' }, finish_reason: null, usage }], usage: null }),
+    (usage: object) => ({ usage, choices: [{ delta: { content: 'b' }, usage: null }] }),
+    (usage: object) => ({
+      choices: [{ delta: { content: 'b' }, usage: null }],
+      x_groq: { usage },
+      usage: null,
+    }),
+  ])('beside text, where a null of the same name follows (%#)', (toChunk) => {
+    const first = { choices: [{ delta: { content: 'a' } }], usage: null };
+    const { usage } = readEvents(chat, [first, toChunk({ prompt_tokens: 50, completion_tokens: 7 })]);
+    expect(usage).toMatchObject({ inputTokens: 50, outputTokens: 7 });
+  });
+
   it('from a response whose tools and metadata have the names of our fields', () => {
     const response = {
       tools: [{ parameters: { properties: { delta: { description: 'how far' } } } }],

@@ -3,15 +3,6 @@
 import { type AnswerShape, shapeOf } from '../../answer-shape.ts';
 import { KeySearch } from '../../key-search.ts';
 import type { StreamShape } from '../../stream-reader.ts';
-import { createReadUsage } from '../token-usage.ts';
-
-/** Of completions, with messages or with prompts. */
-export const readChatUsage = createReadUsage({
-  input: 'prompt_tokens',
-  output: 'completion_tokens',
-  inputDetails: 'prompt_tokens_details',
-  outputDetails: 'completion_tokens_details',
-});
 
 /** Some report, or fail, within a choice (Moonshot, OpenRouter) or in a field of their own (Groq). */
 const REPORT = { usage: 'usage', error: 'error' } as const;

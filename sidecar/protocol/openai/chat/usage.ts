@@ -4,8 +4,8 @@ import { AnswerReader } from '../../answer-reader.ts';
 import { createEitherReader } from '../../either-reader.ts';
 import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { StreamReader } from '../../stream-reader.ts';
-import { LastUsage } from '../token-usage.ts';
-import { CHAT_ANSWER, CHAT_STREAM, readChatUsage } from './chat-usage.ts';
+import { LastUsage, readTokenUsage } from '../token-usage.ts';
+import { CHAT_ANSWER, CHAT_STREAM } from './chat-usage.ts';
 import { ExtraEventFilter } from './extra-event.ts';
 
 /**
@@ -13,7 +13,7 @@ import { ExtraEventFilter } from './extra-event.ts';
  * out of the stream, unless the answer is encoded (see EncodedReader: the proxy must ask for `identity` then).
  */
 export function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
-  const report = new LastUsage(readChatUsage);
+  const report = new LastUsage(readTokenUsage);
   const filter = asked.usageSpliced ? new ExtraEventFilter() : undefined;
   return createEitherReader(asked, head, (isStream) =>
     isStream ? new StreamReader(CHAT_STREAM, report, filter) : new AnswerReader(CHAT_ANSWER, report),

@@ -9,17 +9,10 @@ import { KeySearch } from '../../key-search.ts';
 import type { StreamShape } from '../../stream-reader.ts';
 import { readTokens } from '../../token-count.ts';
 import { laterUsage, type ReportPart, type UsageReport } from '../../usage-report.ts';
-import { createReadUsage } from '../token-usage.ts';
+import { readTokenUsage } from '../token-usage.ts';
 
 const TOOLS = new KeyTable(['web_search']);
 const SEARCHES = new KeyTable(['num_requests']);
-
-const readResponseUsage = createReadUsage({
-  input: 'input_tokens',
-  output: 'output_tokens',
-  inputDetails: 'input_tokens_details',
-  outputDetails: 'output_tokens_details',
-});
 
 /** The last report of tokens, and of the web searches that are billed beside them. */
 export class ResponseUsage implements UsageReport {
@@ -35,7 +28,7 @@ export class ResponseUsage implements UsageReport {
   }
 
   private readTokens(scan: JsonScan): (() => void) | undefined {
-    const tokens = readResponseUsage(scan);
+    const tokens = readTokenUsage(scan);
     if (tokens === undefined) return undefined;
     return () => {
       this.tokens = laterUsage(this.tokens, tokens);

@@ -155,7 +155,7 @@ describe('usage in a stream', () => {
       'ignores what is no count',
       [
         start({ input_tokens: 9, output_tokens: 1 }),
-        delta({ output_tokens: -4, input_tokens: 1e99, cache_read_input_tokens: '7' }),
+        delta({ output_tokens: -4, input_tokens: 1e99, cache_read_input_tokens: '7.5' }),
       ],
       [9, 0, 0, 1],
     ],
