@@ -25,7 +25,7 @@ const MAX_WAITING = 4_096;
 const TIMEOUT_MS = 5_000;
 
 const NO_REPLICA =
-  'no control replica that stores tasks is connected; see /readyz, and upgrade older replicas';
+  'the control plane is away, and tasks are stored there; try again later. If /readyz shows it connected, upgrade older replicas';
 const NO_ANSWER = 'the control plane does not answer in time about tasks; try again';
 
 export class ControlTaskStore implements TaskStore {

@@ -17,6 +17,9 @@ export type RunningContext = TaskCallContext & {
   done(): void;
 };
 
+/** answered: with a result of the tool. ended: in any other way. */
+export type UnstoredEnd = 'answered' | 'ended';
+
 /** Between two looks at what is to be stored. */
 const SAVE_MS = 1_000;
 
@@ -52,6 +55,12 @@ export class RunningTask {
   get task(): Task {
     const { task } = this.#stored;
     return isOpen(task) ? { ...task, state: this.#call.state } : task;
+  }
+
+  /** What is known here of an end that is not stored yet; undefined while the call goes on. */
+  get unstoredEnd(): UnstoredEnd | undefined {
+    if (this.#outcome === undefined) return undefined;
+    return this.#outcome.executed === true && this.#outcome.response !== undefined ? 'answered' : 'ended';
   }
 
   /** Makes the call. To be called once. */

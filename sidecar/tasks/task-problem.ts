@@ -5,6 +5,18 @@ import { Problem, type ProblemMeaning } from '../../runtime/problem.ts';
 const KINDS = {
   unknown: [404, 'there is no such task of this agent and user; ask as the one who made the call'],
   expired: [410, 'the task has expired; a higher resultTTL keeps tasks for longer'],
+  open: [
+    404,
+    'the task is still running or queued; to wait for its end, send "Prefer: wait=N" (seconds) with a GET of the task',
+  ],
+  answered: [
+    404,
+    'the tool has answered, but that is not stored yet; the result can be read when the store of tasks is back',
+  ],
+  ended: [
+    404,
+    'the call has ended, but that is not stored yet; the task says how when the store of tasks is back',
+  ],
   'no-result': [404, 'the task has no result; its state says why'],
   'result-lost': [
     410,

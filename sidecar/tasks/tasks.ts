@@ -14,13 +14,14 @@ import {
   WORKER_LOST,
 } from '../../core/task/task.ts';
 import type { StoredTask } from '../../core/task/task-store.ts';
+import { toStatusMessage } from '../../core/task/task-text.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { sendAnswer } from '../http-proxy/answer-sender.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import type { MemoryBudget } from './kept-response.ts';
-import { RunningTask } from './running-task.ts';
+import { RunningTask, type UnstoredEnd } from './running-task.ts';
 import type { RecordsContext, TaskRecords } from './store/task-records.ts';
 import { SHUTTING_DOWN } from './task-call.ts';
 import { TaskProblem } from './task-problem.ts';
@@ -41,6 +42,12 @@ const MEMORY_BYTES = 64 * 2 ** 20;
 
 /** Between two looks at a task that is watched: what other sidecars write is not announced. */
 const LOOK_MS = 1_000;
+
+const UNSTORED_TEXTS: Readonly<Record<UnstoredEnd, string>> = {
+  answered:
+    'The tool has answered, but that is not stored yet. The result can be read when the store of tasks is back.',
+  ended: 'The call has ended, but that is not stored yet. The task says how when the store of tasks is back.',
+};
 
 /** Methods reject with a Problem that can be shown to the caller. */
 export class Tasks {
@@ -83,6 +90,19 @@ export class Tasks {
 
   async get(key: TaskKey): Promise<Task> {
     return this.#runningOf(key)?.task ?? this.#kept(await this.#current(await this.#stored(key)));
+  }
+
+  /** How a task stands, in words. Its state changes only once an end is stored; the words tell of one that this process knows. */
+  statusMessageOf(task: Task): string {
+    const unstored = isOpen(task) ? this.#runningOf(task)?.unstoredEnd : undefined;
+    return unstored === undefined
+      ? toStatusMessage(task, this.records.storage.isDurable)
+      : UNSTORED_TEXTS[unstored];
+  }
+
+  /** Why a task has no result. */
+  toNoResult(task: Task): TaskProblem {
+    return new TaskProblem(isOpen(task) ? (this.#runningOf(task)?.unstoredEnd ?? 'open') : 'no-result');
   }
 
   /** The newest first. */

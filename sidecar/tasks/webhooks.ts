@@ -85,7 +85,12 @@ export class Webhooks {
     const isDelivered = status >= 200 && status < 300;
     metrics.taskWebhooks.at({ outcome: isDelivered ? 'delivered' : 'failed' }).add(1);
     if (!isDelivered)
-      log.warn('a webhook of a task was not delivered', { address: new URL(url).host, status, error });
+      log.warn('a webhook of a task was not delivered', {
+        name: task.id,
+        address: new URL(url).host,
+        status,
+        error,
+      });
     // 410: the receiver wants no more.
     if (isDelivered || status === 410) await records.change('notified', claimed, notified);
   }

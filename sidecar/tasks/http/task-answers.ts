@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { isOpen, type ResultHead, type Task } from '../../../core/task/task.ts';
-import { pollIntervalMs, toStatusMessage } from '../../../core/task/task-text.ts';
+import { pollIntervalMs } from '../../../core/task/task-text.ts';
 import { STATUS_CODES } from '../../../runtime/node-http.ts';
 import type { Problem } from '../../../runtime/problem.ts';
 import type { Answer } from '../../protocol/protocol.ts';
@@ -20,7 +20,7 @@ export function toView({ tasks, agent }: ViewContext, task: Task, body?: Buffer)
   return {
     taskId: task.id,
     status: task.state,
-    statusMessage: toStatusMessage(task, isDurable),
+    statusMessage: tasks.statusMessageOf(task),
     upstream: task.upstream,
     tool: task.tool,
     durable: isDurable,

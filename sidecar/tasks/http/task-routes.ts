@@ -57,7 +57,7 @@ async function poll(context: ViewContext, messages: Messages, key: TaskKey): Pro
 
 async function sendResult(context: ViewContext, messages: Messages, key: TaskKey): Promise<void> {
   const task = await read(context, messages, key);
-  if (task.result === undefined) throw new TaskProblem('no-result');
+  if (task.result === undefined) throw context.tasks.toNoResult(task);
   const body = await context.tasks.records.body(task);
   if (body === undefined) throw new TaskProblem('result-lost');
   const { fields } = task.result;

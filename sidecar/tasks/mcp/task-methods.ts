@@ -98,7 +98,7 @@ function toView({ tasks, dialect }: MethodContext, task: Task, reply: Reply | un
   return {
     taskId: task.id,
     status: statusOf(task, reply),
-    statusMessage: toStatusMessage(task, tasks.records.storage.isDurable),
+    statusMessage: tasks.statusMessageOf(task),
     createdAt: new Date(task.createdMs).toISOString(),
     lastUpdatedAt: new Date(task.updatedMs).toISOString(),
     ...(dialect === 'core' ? { ttl, pollInterval } : { ttlMs: ttl, pollIntervalMs: pollInterval }),

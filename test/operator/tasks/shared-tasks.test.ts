@@ -109,6 +109,43 @@ test('a running task is stored through another replica when its own has gone', a
   expect((await ended(task)).result?.body).toBe('done');
 });
 
+test('while the control plane is away, the sidecar that ran a tool says that it has answered', async () => {
+  const { replica, tool, startPod } = await startCluster();
+  const { submit, get, sidecar } = await startPod('a');
+  const { task } = await submit();
+  const { response } = await tool.call();
+  await replica.close();
+  expect((await get(task.links.self)).task.statusMessage).toBe('The tool is running.');
+  response.end('done');
+  await until(
+    () => sidecar.openCalls,
+    (open) => open === 0,
+  );
+  expect((await get(task.links.self)).task).toMatchObject({
+    status: 'running',
+    statusMessage: expect.stringMatching(/^The tool has answered.*when the store .*is back/),
+  });
+  expect(await get(task.links.result)).toMatchObject({
+    status: 404,
+    detail: expect.stringMatching(/^the tool has answered.*when the store .*is back/),
+  });
+  expect(await get('/v1/tasks')).toMatchObject({
+    status: 503,
+    detail: expect.stringMatching(/^the control plane is away/),
+  });
+});
+
+test('a task whose call was cancelled while the control plane is away claims no answer', async () => {
+  const { replica, tool, startPod } = await startCluster();
+  const { submit, get, cancel } = await startPod('a');
+  const { task } = await submit();
+  await tool.call();
+  await replica.close();
+  expect((await cancel(task)).status).toBe(503);
+  expect((await get(task.links.self)).task.statusMessage).toMatch(/^The call has ended/);
+  expect((await get(task.links.result)).body).toContain('the call has ended');
+});
+
 test('a replica of an earlier version is not asked for tasks', async () => {
   const { address } = await startScripted(POLICIES);
   const { submit } = await startWorld({

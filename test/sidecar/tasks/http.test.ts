@@ -94,6 +94,15 @@ describe('the handshake', () => {
     expect((await get('/v1/tasks')).tasks).toMatchObject([{ taskId: task.taskId, status: 'running' }]);
   });
 
+  test('the result of a running task says how to wait, and that of a cancelled one that there is none', async () => {
+    const { submit, get, cancel } = await startWorld();
+    const { task } = await submit();
+    const running = { status: 404, detail: expect.stringMatching(/still running.*Prefer: wait=N/) };
+    expect(await get(task.links.result)).toMatchObject(running);
+    await cancel(task);
+    expect((await get(task.links.result)).body).toContain('has no result');
+  });
+
   test('a large result has a link, and one beyond 8 MiB fails the task', async () => {
     const { tool, submit, get, ended } = await startWorld();
     const { task } = await submit();

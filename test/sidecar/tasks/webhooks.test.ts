@@ -50,6 +50,16 @@ test('a redirect is not followed, and the same event is sent again later', async
   expect(other.calls).toHaveLength(0);
 });
 
+test('the warning of a failed delivery names its task', async () => {
+  const receiver = await startRecorder((response) => response.writeHead(500).end());
+  const warnings: unknown[] = [];
+  const log = { ...SILENT, warn: (_message: string, fields?: object) => warnings.push(fields) };
+  const { submit, cancel, metrics } = await startWorld({ settings: allowing(receiver.url), log });
+  const { task } = await cancel((await submit({ 'flyball-callback': receiver.url.href })).task);
+  await until(metrics, (text) => text.includes('flyball_task_webhooks_total{outcome="failed"} 1'));
+  expect(warnings).toContainEqual(expect.objectContaining({ name: task.taskId, status: 500 }));
+});
+
 test('of more ends than are sent at once, none waits for a later sweep', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   onTestFinished(() => void vi.useRealTimers());
