@@ -9,17 +9,10 @@ import { KeySearch } from '../../key-search.ts';
 import type { StreamShape } from '../../stream-reader.ts';
 import { readTokens } from '../../token-count.ts';
 import { laterUsage, type ReportPart, type UsageReport } from '../../usage-report.ts';
-import { createReadUsage } from '../token-usage.ts';
+import { readTokenUsage } from '../token-usage.ts';
 
 const TOOLS = new KeyTable(['web_search']);
 const SEARCHES = new KeyTable(['num_requests']);
-
-const readResponseUsage = createReadUsage({
-  input: 'input_tokens',
-  output: 'output_tokens',
-  inputDetails: 'input_tokens_details',
-  outputDetails: 'output_tokens_details',
-});
 
 /** The last report of tokens, and of the web searches that are billed beside them. */
 export class ResponseUsage implements UsageReport {
@@ -35,7 +28,7 @@ export class ResponseUsage implements UsageReport {
   }
 
   private readTokens(scan: JsonScan): (() => void) | undefined {
-    const tokens = readResponseUsage(scan);
+    const tokens = readTokenUsage(scan);
     if (tokens === undefined) return undefined;
     return () => {
       this.tokens = laterUsage(this.tokens, tokens);
@@ -66,9 +59,17 @@ const STATE = {
   error: 'error',
 } as const;
 
-/** `tool_usage` may be left out. Then each call of the web search is billed, but for those that only read a page. */
-const countItem: SearchCount = (type) => (type === 'web_search_call' ? 1 : 0);
-const countAction: SearchCount = (type) => (type === 'open_page' || type === 'find_in_page' ? -1 : 0);
+/**
+ * `tool_usage` has no file searches, and may be left out. Then each call of the web search is billed, but for those that only read
+ * a page.
+ */
+const countItem: SearchCount = (type, searches) => {
+  if (type === 'web_search_call') searches.webSearches += 1;
+  else if (type === 'file_search_call') searches.fileSearches += 1;
+};
+const countAction: SearchCount = (type, searches) => {
+  if (type === 'open_page' || type === 'find_in_page') searches.webSearches -= 1;
+};
 const ITEM = { type: countItem, action: shapeOf({ type: countAction }) };
 
 /** A plain answer. */
