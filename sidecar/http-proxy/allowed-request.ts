@@ -52,6 +52,7 @@ export function createForwarding(
     calls: allowed.map(
       (call, at) => new ForwardedCall(call, (calls[at] as MeteredRequest).meters, cap?.mostTokens),
     ),
+    modelCall: endpoint === undefined || job !== undefined ? undefined : { read, result },
     outputCap: cap?.tokens,
     isBackground: facts.background,
     showsLimits: keyPlace !== undefined,
@@ -64,7 +65,11 @@ export function createForwarding(
 }
 
 /** Whether a limit counts what only the usage of a stream tells, and the upstream is known to tell it or not known. */
-function needsUsage(context: ProxyContext, upstream: Upstream, allowed: readonly AllowedCall[]): boolean {
+export function needsUsage(
+  context: ProxyContext,
+  upstream: Upstream,
+  allowed: readonly AllowedCall[],
+): boolean {
   if (context.usageRefusers.has(upstream)) return false;
   return allowed.some(({ chain }) =>
     (chain.whole ?? chain).rules.some(({ unit }) => METERED_UNITS.has(unit)),

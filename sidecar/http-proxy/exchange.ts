@@ -12,7 +12,7 @@ import { ModelTurn } from '../model-tools/model-turn.ts';
 import type { Answer, CallFacts, Endpoint, RequestFacts, Route } from '../protocol/protocol.ts';
 import { routeOf } from '../protocol/route.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import { type AllowedRequest, createForwarding } from './allowed-request.ts';
+import { type AllowedRequest, createForwarding, needsUsage } from './allowed-request.ts';
 import { sendAnswer } from './answer-sender.ts';
 import { NO_CONTENT, NOTHING_SAID } from './caller.ts';
 import type { Forwarding } from './forwarding.ts';
@@ -20,7 +20,7 @@ import { forOtherBody, type RequestHeaders } from './header-pass.ts';
 import type { ProxyContext } from './http-proxy.ts';
 import { bodyTooLarge } from './http-refusals.ts';
 import { cancelledBy, isListening, NO_EVENTS } from './mcp-ending.ts';
-import { needsUsage, type ParsedBody, readParsedBody } from './parsed-body.ts';
+import { type ParsedBody, readParsedBody } from './parsed-body.ts';
 import { NOT_READ, ProxiedRequest, type ReadRequest } from './proxied-request.ts';
 import type { FollowedCall, RedirectTarget } from './redirects.ts';
 import type { UpstreamTarget } from './target.ts';
@@ -253,10 +253,6 @@ export class Exchange implements OpenCall {
       request.headers = forOtherBody(request.headers);
       this.#forward({ ...allowed, read: { ...allowed.read, facts: asking } });
       return;
-    }
-    if (allowed.read.endpoint !== undefined && allowed.read.job === undefined) {
-      const target: RedirectTarget = { ...request.target, sent: allowed };
-      request.target = target;
     }
     this.#forwarding = createForwarding(this.#context, request, allowed);
     this.#forwarding.start();

@@ -19,7 +19,7 @@ import type { ForwardedCall } from './forwarded-call.ts';
 import { readAnswerHeaders } from './header-pass.ts';
 import type { ProxyContext } from './http-proxy.ts';
 import { appendLimitHeaders } from './limit-headers.ts';
-import { isRedirect } from './redirects.ts';
+import { isRedirect, type SentModelCall } from './redirects.ts';
 import type { UpstreamTarget } from './target.ts';
 
 /** Informational answers forwarded; an upstream that sends more would fill our memory before its head. */
@@ -38,6 +38,8 @@ export type ForwardedRequest = {
   readonly toAskingRequest: (() => OutgoingRequest) | undefined;
   readonly decisionId: string;
   readonly calls: readonly ForwardedCall[];
+  /** Undefined for other requests. */
+  readonly modelCall: SentModelCall | undefined;
   /** The cap on output tokens that we wrote into the body; undefined where it is the caller's. */
   readonly outputCap: number | undefined;
   /** The provider goes on by itself, whatever becomes of the connection. */
@@ -175,8 +177,8 @@ export class Forwarding implements ResponseHandler {
 
   #leadBack(headers: string[]): void {
     const at = headers.findIndex((name, index) => index % 2 === 0 && name === 'location') + 1;
-    const { upstream, target } = this.#forwarded;
-    if (at > 0) headers[at] = this.#context.redirects.lead(headers[at] ?? '', upstream, target);
+    const { upstream, target, modelCall } = this.#forwarded;
+    if (at > 0) headers[at] = this.#context.redirects.lead(headers[at] ?? '', upstream, target, modelCall);
   }
 
   /** Forwards an informational answer. Switching protocols is not forwarded, nor is a flood. */

@@ -1,15 +1,11 @@
 // The body of a model call: read whole, decoded for reading, parsed; forwarded as it came, unless it must ask for usage.
 
 import type { Refusal } from '../../core/refusal.ts';
-import { METERED_UNITS } from '../../core/unit.ts';
-import type { AllowedCall } from '../call/allowed-call.ts';
 import { malformed } from '../call/refusals.ts';
 import { fieldValue } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { decodeRequestBody, toCoding } from '../protocol/content-encoding.ts';
 import type { Endpoint, RequestFacts } from '../protocol/protocol.ts';
-import type { Upstream } from '../upstream/upstream.ts';
-import type { ProxyContext } from './http-proxy.ts';
 
 export type ParsedBody =
   /** `asking`: of a compressed request whose stream has no usage unless it is asked for, the same with the decoded body. */
@@ -76,18 +72,6 @@ function toParsed(endpoint: Endpoint, decoded: Buffer, sent: Buffer): ParsedBody
     decoded,
     asking: facts.usageSplice && facts,
   };
-}
-
-/** Whether a limit counts what only the usage of a stream tells, and the upstream is known to tell it or not known. */
-export function needsUsage(
-  { usageRefusers }: Pick<ProxyContext, 'usageRefusers'>,
-  upstream: Upstream,
-  allowed: readonly AllowedCall[],
-): boolean {
-  if (usageRefusers.has(upstream)) return false;
-  return allowed.some(({ chain }) =>
-    (chain.whole ?? chain).rules.some(({ unit }) => METERED_UNITS.has(unit)),
-  );
 }
 
 function refused(refusal: Refusal): ParsedBody {

@@ -19,11 +19,11 @@ const PREFIX = '/v1/redirects/';
 
 type RedirectingUpstream = Pick<Upstream, 'name' | 'origin' | 'paths'>;
 
-/** A target, and the model call that goes there. */
+/** A model call as it was allowed. */
+export type SentModelCall = Pick<AllowedRequest, 'read' | 'result'>;
+
 export type RedirectTarget = UpstreamTarget & {
-  /** While it is being sent. */
-  readonly sent?: Pick<AllowedRequest, 'read' | 'result'>;
-  /** Once it was redirected. After 301 to 303 a client asks for its answer with GET, and does not send the body again. */
+  /** The model call that was redirected there. After 301 to 303 a client asks for its answer with GET, and does not send the body again. */
   readonly followed?: FollowedCall | undefined;
 };
 
@@ -59,7 +59,8 @@ export class Redirects {
   lead(
     location: string,
     { name, origin, paths }: RedirectingUpstream,
-    { sent, followed: _, ...target }: RedirectTarget,
+    { followed: _, ...target }: RedirectTarget,
+    sent?: SentModelCall,
   ): string {
     const from = origin + paths[target.below] + target.pathAndQuery;
     const url = URL.canParse(location, from) ? new URL(location, from) : undefined;
@@ -84,7 +85,7 @@ export class Redirects {
 }
 
 /** The call as it went out, with the cap that it was given. */
-function toFollowed({ read, result }: NonNullable<RedirectTarget['sent']>): FollowedCall | undefined {
+function toFollowed({ read, result }: SentModelCall): FollowedCall | undefined {
   const { facts, endpoint } = read;
   const { stream, background, usageSplice, body } = facts;
   const calls = facts.calls.map((call, at) => ({
