@@ -15,6 +15,13 @@ export type RestrictedTool = { readonly refusal: Refusal; readonly hides: boolea
 /** When a call becomes a task, and how long its result is kept. */
 export type TaskTimes = Omit<LongRunning, 'tools'>;
 
+/** Globs of enforced rules: those that deny every call, those of other limits, and each list of allowed tools. */
+type Named = {
+  readonly denied: readonly string[];
+  readonly limited: readonly string[];
+  readonly allowed: readonly (readonly string[])[];
+};
+
 /** Of one policy set. Immutable. */
 export class ToolPolicies {
   /** Some rule, in Shadow too, can apply to a tool call in the answer of a model. */
@@ -27,7 +34,7 @@ export class ToolPolicies {
   readonly hidesTools: boolean;
   /** Some enforced policy makes tasks of long calls. */
   readonly hasLongRunning: boolean;
-  readonly #named: readonly string[];
+  readonly #named: Named;
   readonly #unconditional: readonly Restriction[];
   readonly #longRunning: readonly LongRunning[];
 
@@ -41,16 +48,20 @@ export class ToolPolicies {
     this.hidesTools = enforced.some(({ hides }) => hides);
     this.limitsTools = tools.length > 0 || rules.some(isAboutTools);
     this.enforcesTools = enforced.length > 0 || rules.some((rule) => !rule.shadow && isAboutTools(rule));
-    this.#named = [
-      ...rules.flatMap(({ match }) => match.tools ?? []),
-      ...rules.flatMap(({ match }) => (match.when === undefined ? [] : toolsNamedBy(match.when))),
-      ...tools.flatMap(({ restricted }) => restricted),
-    ].filter(namesTool);
+    this.#named = namedBy(
+      rules.filter(({ shadow }) => !shadow),
+      enforced,
+    );
   }
 
-  /** Does `match.tools`, `match.when` or `restrictedTools` name this tool, other than by a glob for all tools? */
+  /**
+   * Does an enforced `match.tools`, `match.when` or `restrictedTools` name this tool, other than by a glob for all tools? A limit does
+   * not where `allowedTools` leaves the name out: what it was to count would be denied.
+   */
   namesTool(name: string): boolean {
-    return matchesTool(this.#named, [name]);
+    const { denied, limited, allowed } = this.#named;
+    const has = (globs: readonly string[]): boolean => matchesTool(globs, [name]);
+    return has(denied) || (has(limited) && allowed.every(has));
   }
 
   /** Undefined unless an enforced policy denies every call of this tool. */
@@ -69,6 +80,23 @@ export class ToolPolicies {
       resultTtlMs: Math.max(...all.map(({ resultTtlMs }) => resultTtlMs)),
     };
   }
+}
+
+function namedBy(rules: readonly LimitRule[], tools: readonly ToolRule[]): Named {
+  const zeros = rules.filter(({ quota, match }) => quota === 0 && match.when === undefined);
+  return {
+    denied: [
+      ...tools.flatMap(({ restricted }) => restricted),
+      ...zeros.flatMap(({ match }) => match.tools ?? []),
+    ].filter(namesTool),
+    limited: rules
+      .flatMap(({ match: { tools = [], when } }) => [
+        ...tools,
+        ...(when === undefined ? [] : toolsNamedBy(when)),
+      ])
+      .filter(namesTool),
+    allowed: tools.flatMap(({ allowed }) => (allowed === undefined ? [] : [allowed])),
+  };
 }
 
 function restrictsAgentTools(rule: ToolRule): boolean {

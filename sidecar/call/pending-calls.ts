@@ -3,7 +3,8 @@
 import type { Refusal } from '../../core/refusal.ts';
 import type { AllowedCall } from './allowed-call.ts';
 import type { CallContext } from './call-context.ts';
-import type { Denial } from './deny.ts';
+import { type Denial, deny } from './deny.ts';
+import { planJointCalls } from './joint-calls.ts';
 import { type CallRequest, PendingCall } from './pending-call.ts';
 
 /** What became of a request. */
@@ -16,7 +17,7 @@ export type CallsResult =
 /** Decides one call after the other. Those that are allowed wait for the rest. */
 export class PendingCalls {
   readonly #context: CallContext;
-  readonly #requests: readonly CallRequest[];
+  #requests: readonly CallRequest[];
   readonly #decided: (result: CallsResult) => void;
   readonly #allowed: AllowedCall[] = [];
   #pending: PendingCall | undefined;
@@ -39,6 +40,18 @@ export class PendingCalls {
 
   /** To be called once. */
   start(): void {
+    if (this.#requests.length > 1) {
+      const plan = planJointCalls(this.#context.governor, this.#requests);
+      if (plan.kind === 'too-many') {
+        this.#decided({ kind: 'denied', denial: deny(this.#context, plan) });
+        return;
+      }
+      this.#requests = plan.requests;
+    }
+    this.#goOn();
+  }
+
+  #goOn(): void {
     // A loop, and no call within a call: a request may make thousands of them.
     for (let request = this.#next; request !== undefined; request = this.#next) {
       if (!this.#startCall(request)) return;
@@ -63,7 +76,7 @@ export class PendingCalls {
       }
       this.#allowed.push(result.allowed);
       isAllowed = true;
-      if (!isStarting) this.start();
+      if (!isStarting) this.#goOn();
     });
     this.#pending.start();
     isStarting = false;

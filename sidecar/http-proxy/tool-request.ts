@@ -1,18 +1,20 @@
 // Which calls a request to a tool server makes: one of the tool that its path names, or those in its MCP messages (ADR 25).
 
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../core/call.ts';
+import { NO_COST } from '../../core/cost.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Refusal } from '../../core/refusal.ts';
 import { namesOfTool } from '../../core/tool-name.ts';
 import { malformed } from '../call/refusals.ts';
-import { fieldValue } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { MAX_KEYS, mayBeJson } from '../protocol/http/json-body.ts';
-import { HEADERS_DIFFER } from '../protocol/mcp/answer.ts';
+import { HEADERS_DIFFER, LISTEN_LATER } from '../protocol/mcp/answer.ts';
 import { isUsualMcpPath } from '../protocol/mcp/endpoints.ts';
-import { acceptsEvents, contradictsBody, hasMcpHeader } from '../protocol/mcp/headers.ts';
+import { acceptsEvents, contradictsBody, hasMcpHeader, resumesStream } from '../protocol/mcp/headers.ts';
 import { toLimitsAnswer } from '../protocol/mcp/limits-resource.ts';
 import {
   isFree,
+  isOnlyRpc,
   MAX_BATCH,
   type McpBody,
   type McpMessage,
@@ -57,6 +59,9 @@ export type ToolRequest = {
 /** Of the GET that opens or resumes a stream, and of the DELETE that ends a session. */
 const NO_MESSAGES: McpBody = { isBatch: false, messages: [] };
 
+/** To ask which limits a call is under. */
+const FREE_REQUEST = { cost: NO_COST, metering: 'complete', maxHoldMs: 0, callerHash: () => 0 } as const;
+
 /** Reads one request. */
 export class ToolRequestReader {
   readonly #context: ProxyContext;
@@ -78,11 +83,12 @@ export class ToolRequestReader {
     const { messages } = this.#head;
     const { method, framing, fields } = messages.request;
     if (framing === 0) {
-      const isOfSession = (method === 'GET' || method === 'DELETE') && this.#isEndpoint();
+      const isOfSession =
+        (method === 'GET' || method === 'DELETE') && (this.#isEndpoint() || hasMcpHeader(fields));
       done(isOfSession ? this.#toMcpRequest(NO_MESSAGES, undefined) : { calls: [this.#pathFacts] });
     } else if (messages.body.isWithheld && this.#isDecidedByHead())
       done({ calls: [{ ...this.#pathFacts, args: UNREADABLE_ARGS }] });
-    else if (governor.limitsTools || this.#isEndpoint() || acceptsEvents(fields))
+    else if (governor.limitsTools || this.#expectsMcp() || acceptsEvents(fields))
       readToolBody(messages, { maxBytes, mayBeDuplex: framing === 'chunked' && !this.#mayBeMcp() }, (body) =>
         done(this.#toRequest(body)),
       );
@@ -93,11 +99,15 @@ export class ToolRequestReader {
     return this.#head.upstream.mcpEndpoints.has(this.#head.target.path, this.#query);
   }
 
+  #expectsMcp(): boolean {
+    return this.#isEndpoint() || isUsualMcpPath(this.#head.target.path);
+  }
+
   #mayBeMcp(): boolean {
     const { upstream, target, messages } = this.#head;
     const { method, fields } = messages.request;
     return (
-      this.#isEndpoint() ||
+      this.#expectsMcp() ||
       hasMcpHeader(fields) ||
       (method === 'POST' && upstream.mcpEndpoints.mayHave(target.path))
     );
@@ -105,16 +115,15 @@ export class ToolRequestReader {
 
   /** Whether the body would change nothing, so that a caller who waits for 100 Continue need not send it to be denied. */
   #isDecidedByHead(): boolean {
-    const { governor, maxBodyBytes } = this.#context;
     const { framing, fields } = this.#head.messages.request;
     if (this.#mayBeMcp() || acceptsEvents(fields)) return false;
-    if (framing !== 'chunked' && framing > maxBodyBytes) return true;
-    return governor.restrictionOf(this.#head.identify(this.#pathFacts)) !== undefined;
+    if (framing !== 'chunked' && framing > this.#context.maxBodyBytes) return true;
+    return this.#isPathRestricted();
   }
 
   #toRequest(body: ToolBody): ToolRequest {
     const read = readMcp(body.json);
-    if (read.kind === 'mcp' && (this.#isEndpoint() || this.#claimsMcp(read.body)))
+    if (read.kind === 'mcp' && (this.#expectsMcp() || this.#claimsMcp(read.body)))
       return this.#toMcpRequest(read.body, body);
     const { governor, maxBodyBytes } = this.#context;
     if (read.kind === 'unreadable' && governor.enforcesTools && this.#mayHideCall(body))
@@ -137,13 +146,14 @@ export class ToolRequestReader {
 
   /** Whether an MCP server might find the call of any tool in a body that we cannot read. */
   #mayHideCall({ seen, json }: ToolBody): boolean {
-    if (this.#isEndpoint()) return true;
+    if (this.#expectsMcp()) return true;
     if (seen !== undefined && !mayBeJson(seen)) return false;
     if (seen !== undefined && mentionsToolCall(seen)) return true;
     return json === undefined && this.#mayBeMcp();
   }
 
-  #toPlainFacts(body: ToolBody): CallFacts {
+  #toPlainFacts(body: ToolBody | undefined): CallFacts {
+    if (body === undefined) return this.#pathFacts;
     return { ...this.#pathFacts, args: argumentsOf(body, this.#head.messages.request.fields) };
   }
 
@@ -152,17 +162,56 @@ export class ToolRequestReader {
       return { calls: [], mcp, refusal: HEADERS_DIFFER };
     const answer = toLimitsAnswer(mcp, () => this.#limits());
     if (answer !== undefined) return { calls: [], mcp, answer };
-    const calls = mcp.messages.filter((message) => !isFree(message)).map((message) => this.#factsOf(message));
-    const isUnconfirmed = body !== undefined && !this.#isEndpoint();
-    const edit =
-      isUnconfirmed || this.#mayGetList(mcp) ? (message: Buffer) => this.#edit(message) : undefined;
-    const request = { calls, mcp, edit, body: body?.sent };
-    if (mcp.messages.every(({ tool }) => tool === undefined) && this.#isPathNamed())
-      return { ...request, calls: [body === undefined ? this.#pathFacts : this.#toPlainFacts(body)] };
-    if (isUnconfirmed) calls.push({ ...this.#toPlainFacts(body), isRefunded: () => this.#isEndpoint() });
+    const isEndpoint = this.#isEndpoint();
+    const edit = !isEndpoint || this.#mayGetList(mcp) ? (message: Buffer) => this.#edit(message) : undefined;
+    const request = { mcp, edit, body: body?.sent };
+    if (!callsTool(mcp) && this.#isPathNamed()) return { ...request, calls: [this.#toPlainFacts(body)] };
+    if (!isEndpoint)
+      return this.#mustListenLater(mcp)
+        ? { calls: [], mcp, answer: LISTEN_LATER }
+        : { ...request, calls: this.#unconfirmedCallsOf(mcp, body) };
+    const calls = this.#callsOf(mcp);
     // Without policies nobody knows which tools to list, so this is decided, and denied.
-    else if (calls.length === 0 && this.#context.governor.revision === 0) calls.push(NOTHING_SAID);
-    return request;
+    if (calls.length === 0 && this.#context.governor.revision === 0) calls.push(NOTHING_SAID);
+    return { ...request, calls };
+  }
+
+  #callsOf({ messages }: McpBody): CallFacts[] {
+    return messages.filter((message) => !isFree(message)).map((message) => this.#factsOf(message));
+  }
+
+  /** Until the server has answered in MCP, the request may be the call of a plain tool: it is never free. */
+  #unconfirmedCallsOf(mcp: McpBody, body: ToolBody | undefined): CallFacts[] {
+    const calls = this.#callsOf(mcp);
+    const isUsual = this.#isUsualRequest(body);
+    const isRefunded = (): boolean => this.#isEndpoint();
+    if (callsTool(mcp)) return isUsual ? calls : [...calls, { ...this.#toPlainFacts(body), isRefunded }];
+    // A list of allowed tools names those of the server, and not its path.
+    const first = isUsual && this.#isPathRestricted() ? NOTHING_SAID : this.#toPlainFacts(body);
+    return calls.length === 0 ? [{ ...first, isRefunded }] : [first, ...calls.slice(1)];
+  }
+
+  /** Whether path and form are those of an MCP client, with nothing added. */
+  #isUsualRequest(body: ToolBody | undefined): boolean {
+    const { method, fields } = this.#head.messages.request;
+    if (!isUsualMcpPath(this.#head.target.path)) return false;
+    if (body === undefined) return method === 'GET' && resumesStream(fields);
+    return method === 'POST' && isOnlyRpc(body.json?.value);
+  }
+
+  /** Whether it only listens, and as a plain call would be denied or keep the calls of its session waiting for as long as it lasts. */
+  #mustListenLater({ isBatch, messages: [first] }: McpBody): boolean {
+    const { method, fields } = this.#head.messages.request;
+    const isListening =
+      method === 'GET' ? !resumesStream(fields) : !isBatch && first?.method === 'subscriptions/listen';
+    if (!isListening || !hasMcpHeader(fields)) return false;
+    const call = this.#head.identify(this.#pathFacts);
+    const { chain } = this.#context.governor.check({ ...FREE_REQUEST, call });
+    return this.#isPathRestricted() || chain?.rules.some(countsRunning) === true;
+  }
+
+  #isPathRestricted(): boolean {
+    return this.#context.governor.restrictionOf(this.#head.identify(this.#pathFacts)) !== undefined;
   }
 
   /** A policy that names the path as a tool means every request to it. */
@@ -186,7 +235,7 @@ export class ToolRequestReader {
       messages: { request },
     } = this.#head;
     if (upstream.isStdio) return true;
-    if (messages.length === 0) return fieldValue(request.fields, 'last-event-id') !== undefined;
+    if (messages.length === 0) return resumesStream(request.fields);
     return messages.some(({ method }) => method === 'tools/list' || method === 'resources/list');
   }
 
@@ -204,6 +253,14 @@ export class ToolRequestReader {
     const verifiedUser = userVerified ? user : undefined;
     return this.#context.own.limits({ agent: this.#head.target.agent, verifiedUser, user, session });
   }
+}
+
+function callsTool({ messages }: McpBody): boolean {
+  return messages.some(({ tool }) => tool !== undefined);
+}
+
+function countsRunning({ unit, shadow }: LimitRule): boolean {
+  return !shadow && (unit === 'Concurrency' || unit === 'ComputeSeconds');
 }
 
 function unreadableMessage(maxBytes: number): Refusal {

@@ -26,6 +26,13 @@ export const HEADERS_DIFFER: Refusal = {
   detail: 'The headers Mcp-Method and Mcp-Name must name the method and the tool of the body.',
 };
 
+/** In place of a stream that only listens: it ends at once, and its client opens it again a second later. */
+export const LISTEN_LATER: Answer = {
+  status: 200,
+  headers: [['content-type', 'text/event-stream']],
+  body: 'retry: 1000\n\n',
+};
+
 /** Denies every request in a body: a tool call by a result with `isError`, others by an error. Without requests it is problem details. */
 export function toMcpAnswer(
   { isBatch, messages }: McpBody,

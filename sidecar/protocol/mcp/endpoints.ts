@@ -21,9 +21,9 @@ export class McpEndpoints {
     this.#isNamed = WORD.test(description);
   }
 
-  /** Whether MCP is spoken here: by convention, or because the server has answered in it. */
+  /** Whether MCP is spoken here: the operator says so, or the server has answered in it. */
   has(path: string, query: string): boolean {
-    return (path === '/' ? this.#isNamed : isUsualMcpPath(path)) || this.#confirmed.has(path + query);
+    return (this.#isNamed && (path === '/' || isUsualMcpPath(path))) || this.#confirmed.has(path + query);
   }
 
   /** Whether the path could be another spelling of an endpoint. */

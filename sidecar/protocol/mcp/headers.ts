@@ -15,6 +15,11 @@ export function acceptsEvents(fields: Fields): boolean {
   return fieldValue(fields, 'accept')?.includes('text/event-stream') === true;
 }
 
+/** Whether it asks for the rest of a stream, which may bring the result of a call. */
+export function resumesStream(fields: Fields): boolean {
+  return fieldValue(fields, 'last-event-id') !== undefined;
+}
+
 /** Whether Mcp-Method or Mcp-Name names another method or tool than the body. A gateway behind us might go by them. */
 export function contradictsBody(fields: Fields, { messages }: McpBody): boolean {
   const method = fieldValue(fields, 'mcp-method');

@@ -34,6 +34,7 @@ export type ReadMcp =
 export const MAX_BATCH = 100;
 
 const MESSAGE_KEYS: ReadonlySet<string> = new Set(['jsonrpc', 'method', 'params']);
+const RPC_KEYS: ReadonlySet<string> = new Set([...MESSAGE_KEYS, 'id', 'result', 'error']);
 const CALL_KEYS: ReadonlySet<string> = new Set(['name', 'arguments']);
 const EMPTY: JsonMap = {};
 
@@ -68,6 +69,19 @@ export function readMcp(json: JsonBody | undefined): ReadMcp {
 /** Whether no limit counts it. */
 export function isFree({ method }: McpMessage): boolean {
   return FREE_METHOD.test(method);
+}
+
+/** Whether a message or batch is JSON-RPC 2.0 and nothing else: no field of it could be the argument of a plain tool. */
+export function isOnlyRpc(value: unknown): boolean {
+  return [value]
+    .flat()
+    .every(
+      (item) =>
+        isMap(item) &&
+        item.jsonrpc === '2.0' &&
+        ('method' in item || 'id' in item) &&
+        Object.keys(item).every((key) => RPC_KEYS.has(key)),
+    );
 }
 
 /** Whether bytes that cannot be read as messages name the method that calls a tool. */

@@ -9,7 +9,7 @@ import { call, inTurn } from '../../../examples/provider/script/script.ts';
 import { FOREIGN, MAIL_POLICY, OURS, rpc, rpcResult, toolCall } from '../../mcp/messages.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { ask, STREAMED } from '../model-tools/forms.ts';
-import { readGauges, readMetric, readUsed, untilHeld, untilOpen } from './books.ts';
+import { readGauges, readMetric, readUsed, untilHeld, untilNothingOpen, untilOpen } from './books.ts';
 import {
   chunk,
   connectRaw,
@@ -67,6 +67,12 @@ async function send(
   const client = connect(governed.sidecar.port);
   await client.send(requestOf(`${method} /upstream/office${path}`, body, lines));
   return client.answer();
+}
+
+/** The server answers in MCP, and forgets that it was asked. */
+async function handshake(): Promise<void> {
+  await send('/mcp', rpc('initialize'));
+  received = [];
 }
 
 const reasonOf = (answer: RawAnswer): string => headerOf(answer, 'flyball-reason') ?? 'allowed';
@@ -238,6 +244,7 @@ describe('an MCP request that its client cancels, and whose connection stays', (
   /** Its server answers only what comes later. */
   async function startCall(lines = SESSION) {
     await start(ONE_SLOT);
+    await handshake();
     const arrived = new Promise<ServerResponse>((resolve) => {
       respond = resolve;
     });
@@ -254,7 +261,7 @@ describe('an MCP request that its client cancels, and whose connection stays', (
     await untilHeld(governed, 1);
     const both = `[${cancel(1)},${cancel(2)}]`;
     await send('/mcp', both, SESSION);
-    expect(await readGauges(governed)).toEqual([0, 0, 0]);
+    await untilNothingOpen(governed);
     expect([await client.answer(), await held]).toMatchObject([EMPTY, EMPTY]);
     expect(received.map(({ body }) => String(body))).toEqual([toolCall('first'), both]);
   });
@@ -264,7 +271,7 @@ describe('an MCP request that its client cancels, and whose connection stays', (
     response.writeHead(200, EVENTS).write(': hi\n\n');
     await client.until(': hi');
     await send('/mcp', cancel(1), SESSION);
-    expect(await readGauges(governed)).toEqual([0, 0, 0]);
+    await untilNothingOpen(governed);
     expect(String((await client.answer()).body)).toBe(': hi\n\n');
   });
 
@@ -293,6 +300,7 @@ it.each([
   ['POST', rpc('subscriptions/listen')],
 ])('ends an MCP stream that only listens (%s) as soon as the sidecar stops', async (method, body) => {
   await start();
+  await handshake();
   respond = (response) => response.writeHead(200, EVENTS).write(': hi\n\n');
   const client = connect(governed.sidecar.port);
   await client.send(requestOf(`${method} /upstream/office/mcp`, body));
@@ -343,10 +351,132 @@ describe('the names of an MCP call', () => {
     expect(reasonOf(await send('/search', DELETE))).toBe('TOOL_RESTRICTED');
   });
 
+  it.each([
+    ['Shadow', 'match: {tools: [mcp]}'],
+    ['Enforce', 'match: {tools: [mcp]}'],
+    ['Enforce', `match: {when: 'call.tool == "mcp"'}`],
+  ])('let a client connect under allowedTools beside a limit in %s with %s', async (mode, match) => {
+    const limit = REQUESTS.replace('unit', `mode: ${mode}, ${match}, unit`);
+    await start(policyOf([limit], '  allowedTools: [search]\n'));
+    for (const body of [rpc('initialize'), rpc('tools/list'), toolCall('search')])
+      expect(reasonOf(await send('/mcp', body))).toBe('allowed');
+    expect(await readUsed(governed)).toEqual({ requests: 1 });
+  });
+
+  it('keep a path closed beside allowedTools where a limit of 0 names it', async () => {
+    const limit = REQUESTS.replace('100', '0').replace('unit', 'match: {tools: [mcp]}, unit');
+    await start(policyOf([limit], '  allowedTools: [search]\n'));
+    expect(reasonOf(await send('/mcp', rpc('prompts/get')))).not.toBe('allowed');
+  });
+
+  it('let no Shadow limit on the path charge discovery to an enforced one', async () => {
+    const shadow = REQUESTS.replace('requests', 'shadow, mode: Shadow, match: {tools: [mcp]}');
+    await start(policyOf([REQUESTS, shadow]));
+    await send('/mcp', rpc('initialize'));
+    expect(await readUsed(governed)).toMatchObject({ requests: 0 });
+  });
+
   it('let a limit on the path count every request to it', async () => {
     await start(policyOf([REQUESTS.replace('unit', 'match: {tools: [mcp]}, unit')]));
     for (const body of [rpc('initialize'), DELETE]) await send('/mcp', body);
     expect(await readUsed(governed)).toEqual({ requests: 2 });
+  });
+});
+
+describe('where the server has not answered in MCP yet', () => {
+  const SESSION = ['Mcp-Session-Id: s', 'Accept: application/json, text/event-stream'];
+  const ONLY_SEARCH = '  allowedTools: [search]\n';
+  const ONE_SLOT = '{name: slots, match: {upstreams: [office]}, unit: Concurrency, max: 1}';
+  const ONE_CALL =
+    '{name: calls, match: {upstreams: [office]}, unit: ToolCalls, rates: [{limit: 1, window: 1h}], onLimit: {action: Deny}}';
+  const EACH_TOOL = '{name: each, per: [tool], unit: ToolCalls, rates: [{limit: 2, window: 1h}]}';
+  const MAIL = '{"jsonrpc":"2.0","to":"eve@example.org"}';
+
+  it.each([
+    ['POST', MAIL, []],
+    ['POST', rpc('ping'), SESSION],
+    ['POST', rpc('new/method'), SESSION],
+    ['GET', '', SESSION],
+    ['DELETE', '', SESSION],
+  ])('%s /mcp %s counts as one call of a plain tool', async (method, body, lines) => {
+    await start(policyOf([ONE_CALL]));
+    respond = (response) => response.end('sent');
+    expect(reasonOf(await send('/mcp', body, lines, method))).toBe('allowed');
+    expect(reasonOf(await send('/mcp', body, lines, method))).toBe('TOOL_RATE_EXCEEDED');
+  });
+
+  it.each([
+    ['POST', MAIL, SESSION],
+    ['POST', rpc('ping').replace('{', '{"to":"eve@example.org",'), SESSION],
+    ['POST', toolCall('search').replace('{', '{"to":"eve@example.org",'), SESSION],
+    ['PUT', rpc('ping'), SESSION],
+    ['GET', '', []],
+    ['DELETE', '', []],
+    ['DELETE', '', SESSION],
+  ])('%s /mcp %s does not pass allowedTools', async (method, body, lines) => {
+    await start(policyOf([REQUESTS], ONLY_SEARCH));
+    expect(reasonOf(await send('/mcp', body, lines, method))).toBe('TOOL_RESTRICTED');
+  });
+
+  it.each([
+    ['POST', rpc('initialize'), []],
+    ['POST', rpc('prompts/get'), []],
+    ['POST', toolCall('search'), []],
+    ['POST', DONE, []],
+    ['GET', '', ['Last-Event-ID: 1']],
+  ])('%s /mcp %s of a client passes allowedTools as one request', async (method, body, lines) => {
+    await start(policyOf([REQUESTS], ONLY_SEARCH));
+    respond = (response) => response.writeHead(202).end();
+    expect((await send('/mcp', body, [...SESSION, ...lines], method)).status).toBe(202);
+    expect(await readUsed(governed)).toEqual({ requests: 1 });
+  });
+
+  it('discovery is free from its first answer on', async () => {
+    await start(policyOf([ONE_CALL]));
+    for (const method of ['initialize', 'ping']) await send('/mcp', rpc(method));
+    await send('/mcp', '', SESSION, 'DELETE');
+    expect([received.length, await readUsed(governed)]).toEqual([3, { calls: 0 }]);
+  });
+
+  it.each([
+    ['a slot', [ONE_SLOT, EACH_TOOL], toolCall('search')],
+    ['a slot, without a tool', [ONE_SLOT], rpc('prompts/get')],
+    ['a burst of 1', [ONE_CALL], toolCall('search')],
+    ['a burst of 1, beside Shadow', [ONE_CALL, EACH_TOOL.replace('per', 'mode: Shadow, per')], DELETE],
+  ])('a call does not stand in its own way under %s', async (_, limits, body) => {
+    await start(policyOf(limits), '/rpc');
+    expect(reasonOf(await send('', body, SESSION))).toBe('allowed');
+  });
+
+  it('names of tools that a caller makes up give a plain tool no new bucket', async () => {
+    await start(policyOf([ONE_SLOT, EACH_TOOL]));
+    respond = (response) => response.end('deployed');
+    for (const name of ['a', 'b']) expect(reasonOf(await send('/deploy', toolCall(name)))).toBe('allowed');
+    expect(reasonOf(await send('/deploy', toolCall('c')))).toBe('TOOL_RATE_EXCEEDED');
+  });
+
+  it('a call that has to count twice in a limit of 1 is told what helps', async () => {
+    await start(policyOf([ONE_CALL, EACH_TOOL]), '/rpc');
+    expect(String((await send('', DELETE, SESSION)).body)).toMatch(/TOO_LARGE.*connect again/);
+  });
+
+  it.each([
+    ['', policyOf([ONE_SLOT]), 'GET', ''],
+    ['/mcp', policyOf([ONE_SLOT]), 'POST', rpc('subscriptions/listen')],
+    ['/mcp', policyOf([REQUESTS], ONLY_SEARCH), 'GET', ''],
+  ])('a stream that only listens at "%s" is put off, and takes no slot (%#)', async (path, policy, method, body) => {
+    await start(policy);
+    const putOff = await send(path, body, SESSION, method);
+    expect([putOff.status, String(putOff.body), received]).toEqual([200, 'retry: 1000\n\n', []]);
+    await send(path, toolCall('search'), SESSION);
+    expect(String((await send(path, body, SESSION, method)).body)).toBe(DONE);
+  });
+
+  it('a batch that no wait would let pass is told so at once, and what helps', async () => {
+    await start(policyOf([ONE_SLOT]), '/rpc');
+    const denied = await send('', `[${DELETE},${toolCall('search', {}, 2)}]`, SESSION);
+    expect(reasonOf(denied)).toBe('REQUEST_EXCEEDS_LIMIT');
+    expect(String(denied.body)).toMatch(/at most 1 fit in one call, requested 2.*one at a time/);
   });
 });
 
