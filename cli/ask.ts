@@ -1,9 +1,14 @@
 // Asks a running sidecar, or a control replica, for one of its views. Whoever has taken its port answers in its place, so what comes is printable.
 
+import { request as httpRequest, type IncomingMessage } from 'node:http';
+import { request as httpsRequest } from 'node:https';
+import { text } from 'node:stream/consumers';
 import { isMap } from '../core/policy/finding.ts';
 import { toPrintable } from '../runtime/printable.ts';
 
 const TIMEOUT_MS = 5_000;
+
+const THIS_MACHINE = /^(?:localhost|127(?:\.\d+){3}|\[::1])$/;
 
 /** Longest text of an answer. */
 const MAX_TEXT = 1_024;
@@ -37,16 +42,25 @@ async function askFor(
   method: 'GET' | 'POST' = 'GET',
 ): Promise<Asked> {
   try {
-    const response = await fetch(new URL(base.pathname.replace(/\/+$/, '') + path, base), {
-      method,
-      redirect: 'error',
-      signal: AbortSignal.timeout(TIMEOUT_MS),
-    });
-    if (response.status !== 200) return { kind: 'refused', status: response.status };
-    return { kind: 'answered', body: JSON.parse(await response.text(), revive) };
+    const response = await send(new URL(base.pathname.replace(/\/+$/, '') + path, base), method);
+    const { statusCode: status = 0 } = response;
+    if (status === 200) return { kind: 'answered', body: JSON.parse(await text(response), revive) };
+    response.destroy();
+    return { kind: 'refused', status };
   } catch {
     return { kind: 'silent' };
   }
+}
+
+function send(url: URL, method: string): Promise<IncomingMessage> {
+  const request = url.protocol === 'https:' ? httpsRequest : httpRequest;
+  // The global agent may use the proxy of the environment, to which this address is another machine.
+  const agent = THIS_MACHINE.test(url.hostname) ? false : undefined;
+  return new Promise((resolve, reject) => {
+    request(url, { method, agent, signal: AbortSignal.timeout(TIMEOUT_MS) }, resolve)
+      .on('error', reject)
+      .end();
+  });
 }
 
 /** For JSON.parse. */
