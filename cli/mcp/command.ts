@@ -2,9 +2,9 @@
 
 import { exitCodeOf, runChild } from '../child.ts';
 import { type Command, EXIT } from '../command.ts';
-import { findSidecar } from './find-sidecar.ts';
+import { findSidecars } from './find-sidecar.ts';
 import { Relay } from './relay.ts';
-import { MCP_SETTINGS, type McpInvocation } from './settings.ts';
+import { MCP_SETTINGS, type McpInvocation, OWN_STATE } from './settings.ts';
 import { SidecarClient } from './sidecar-client.ts';
 
 /** Settings that only a sidecar of its own obeys. */
@@ -22,8 +22,8 @@ export const mcp: Command<typeof MCP_SETTINGS> = {
   ],
   description:
     'Runs the MCP server COMMAND and has each tool call decided before the server gets it. Restricted tools are not listed.\n' +
-    'Under flyball run that sidecar decides; else that of --join, one of its own with --policies, or the one at the usual\n' +
-    'port, as in a pod. Without any the server is not started.\n' +
+    'The sidecar of --join decides, or one of its own with --policies; under flyball run that one must allow the call too.\n' +
+    'Without any of them it is the one at the usual port, as in a pod; without that the server is not started.\n' +
     'wrap puts this command before every stdio server in the configuration of a client (Claude Code, Claude Desktop, Cursor,\n' +
     'VS Code, gemini-cli, Codex), and unwrap takes it out. Servers over HTTP need only --upstream: docs/mcp.md.',
   examples: [
@@ -72,7 +72,8 @@ function flagsProblem({ words: [action], given }: McpInvocation): string | undef
     return 'with --join the policies are those of that sidecar; give --join or --policies';
   if (action !== undefined) {
     const unused = [...flags.values()].find((flag) => action === 'unwrap' || !OF_WRAP.has(flag));
-    return unused && `${action} does not take ${unused}`;
+    const hint = action === 'wrap' && unused === '--state' ? `: ${OWN_STATE}` : '';
+    return unused && `${action} does not take ${unused}${hint}`;
   }
   const unused = given.has('policies') ? undefined : WITH_POLICIES.find((name) => flags.has(name));
   return unused && `${flags.get(unused)} needs --policies; or give it to the sidecar that decides`;
@@ -81,16 +82,16 @@ function flagsProblem({ words: [action], given }: McpInvocation): string | undef
 async function runServer(invocation: McpInvocation): Promise<number> {
   const { settings, rest, terminal } = invocation;
   const warn = (problem: string): void => terminal.err(`flyball mcp: ${problem}\n`);
-  const found = await findSidecar(invocation);
+  const found = await findSidecars(invocation);
   if (found.kind === 'none') {
     found.problems.forEach(warn);
     return EXIT.failed;
   }
-  const sidecar = new SidecarClient(found.base, settings.name);
+  const sidecars = found.bases.map((base) => new SidecarClient(base, settings.name));
   const client = { from: process.stdin, to: process.stdout };
   let relayed: Promise<void> | undefined;
   const end = await runChild(rest, terminal.env, (to, from) => {
-    relayed = new Relay({ client, server: { from, to }, sidecar, warn }).run();
+    relayed = new Relay({ client, server: { from, to }, sidecars, warn }).run();
   });
   if (end.kind === 'not-started') warn(end.problem);
   await relayed;

@@ -20,7 +20,7 @@ import { describeProblems } from '../check.ts';
 import { EXIT } from '../command.ts';
 import { createPolicyDirectory } from '../policy-directory.ts';
 import { type EditedConfig, unwrapConfig, type Wrapper, wrapConfig } from './config-wrap.ts';
-import type { McpInvocation } from './settings.ts';
+import { type McpInvocation, OWN_STATE } from './settings.ts';
 
 /** By its whole path, as seen from the compiled file: clients with a window do not have the PATH of a shell. */
 const FLYBALL = fileURLToPath(new URL('../../../bin/flyball', import.meta.url));
@@ -52,9 +52,16 @@ export async function editConfigFiles({
       return false;
     }
   });
-  if (wrapper !== undefined && settings.policies === undefined && isEdited.includes(true))
-    terminal.err('Without --policies these servers start only under flyball run or beside flyball serve.\n');
+  if (wrapper !== undefined && isEdited.includes(true)) terminal.err(describeSidecar(settings));
   return isEdited.includes(false) ? EXIT.problems : EXIT.ok;
+}
+
+function describeSidecar({ policies, join }: McpInvocation['settings']): string {
+  if (join !== undefined)
+    return `These servers start only while flyball serve at ${join.origin} is running.\n`;
+  return policies === undefined
+    ? 'Without --policies these servers start only under flyball run or beside flyball serve.\n'
+    : `Rates start again with each start of a server. To keep them, ${OWN_STATE}.\n`;
 }
 
 function toWrapper({ policies, join, agent }: McpInvocation['settings']): Wrapper {

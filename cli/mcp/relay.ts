@@ -1,4 +1,4 @@
-// Stands between an MCP client and a stdio server. Lines pass as they are, once the sidecar has allowed those that count.
+// Stands between an MCP client and a stdio server. Lines pass as they are, once every sidecar has allowed those that count.
 
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -7,7 +7,7 @@ import { parseJson, readJson } from '../../sidecar/protocol/http/json-body.ts';
 import { DENIED, takesToolResult, toErrorResult } from '../../sidecar/protocol/mcp/answer.ts';
 import { idOf, isFree, readMcp } from '../../sidecar/protocol/mcp/message.ts';
 import { readLines, withoutInnerReturns } from './lines.ts';
-import type { SidecarClient } from './sidecar-client.ts';
+import type { MessageDecision, SidecarClient } from './sidecar-client.ts';
 
 const MAX_LINE_BYTES = 128 * 1_024 * 1_024;
 
@@ -26,7 +26,8 @@ export type Peer = { readonly from: Readable; readonly to: Writable };
 export type RelayParts = {
   readonly client: Peer;
   readonly server: Peer;
-  readonly sidecar: SidecarClient;
+  /** They decide in this order, until one does not allow. */
+  readonly sidecars: readonly SidecarClient[];
   warn(problem: string): void;
 };
 
@@ -88,15 +89,23 @@ export class Relay {
   }
 
   async #decide(line: Buffer, value: unknown): Promise<void> {
-    const { client, server, sidecar } = this.#parts;
+    const { client, server } = this.#parts;
     const open = { ids: new Set(requestsIn(value).map(keyOf)), ending: new AbortController() };
     this.#open.add(open);
-    const decision = await sidecar.decide(line, open.ending.signal);
+    const decision = await this.#askAll(line, open.ending.signal);
     if (open.ending.signal.aborted) return;
     if (decision.kind === 'allowed') await send(server, line);
     else if (decision.kind === 'answered') await send(client, `${decision.response}\n`);
     else await this.#fail(value, decision.problem);
     if (decision.kind !== 'allowed' || open.ids.size === 0) this.#close(open);
+  }
+
+  async #askAll(line: Buffer, ended: AbortSignal): Promise<MessageDecision> {
+    for (const sidecar of this.#parts.sidecars) {
+      const decision = await sidecar.decide(line, ended);
+      if (decision.kind !== 'allowed') return decision;
+    }
+    return { kind: 'allowed' };
   }
 
   async #fail(value: unknown, problem: string): Promise<void> {
@@ -119,14 +128,16 @@ export class Relay {
   }
 
   async #fromServer(line: Buffer): Promise<void> {
-    const { client, sidecar } = this.#parts;
+    const { client, sidecars } = this.#parts;
     // The server numbers its own requests, so their ids say nothing of the client's.
     const responses = messagesIn(parseJson(line)).filter(({ method }) => method === undefined);
     for (const response of responses) this.#end(keyOf(response));
     const hasList = responses.some(
       ({ result }) => isMap(result) && ('tools' in result || 'resources' in result),
     );
-    await send(client, hasList ? await sidecar.edit(line) : line);
+    let edited = line;
+    if (hasList) for (const sidecar of sidecars) edited = await sidecar.edit(edited);
+    await send(client, edited);
   }
 
   /** The oldest request of this id is answered or cancelled. */

@@ -28,4 +28,8 @@ export const MCP_SETTINGS = {
   state,
 } as const;
 
+/** How the rates of wrapped servers outlive the client. */
+export const OWN_STATE =
+  'add "--state", "DIR" to the args of each wrapped server, before "--" and with a directory of its own; or wrap with --join URL';
+
 export type McpInvocation = Invocation<typeof MCP_SETTINGS>;

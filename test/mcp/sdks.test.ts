@@ -21,7 +21,7 @@ import {
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { FLYBALL, flyball, runWords } from '../cli/flyball.ts';
 import { createFolder } from '../folder.ts';
-import { startGoverned } from '../sidecar/governed.ts';
+import { policyOf, startGoverned } from '../sidecar/governed.ts';
 import { readUsed } from '../sidecar/http-proxy/books.ts';
 import { FOREIGN, MAIL_POLICY, OURS } from './messages.ts';
 import { createOffice } from './office.ts';
@@ -190,6 +190,31 @@ describe.each(['/mcp', '/rpc'])('a policy holds for the TypeScript SDK over HTTP
   });
 });
 
+it.each([
+  ['below the URL of its upstream', '', '/mcp', '  allowedTools: [history]\n'],
+  ['at an unusual path', '/rpc', '', ''],
+])('a session %s goes on under one slot after a restart of the sidecar', async (_, base, path, fields) => {
+  const policies = policyOf(
+    ['{name: slots, match: {upstreams: [office]}, unit: Concurrency, max: 1}'],
+    fields,
+  );
+  const port = await listen(await withSession({}));
+  const upstreams = new Map([['office', new URL(`http://127.0.0.1:${port}${base}`)]]);
+  let governed = await startGoverned({ policies, settings: { upstreams } });
+  onTestFinished(() => governed.close());
+  const transport = new StreamableHTTPClientTransport(new URL(`${governed.url}/upstream/office${path}`), {
+    // The next sidecar has closed no connection that a pool could still hold.
+    requestInit: { headers: { connection: 'close' } },
+  });
+  const client = await connect('2025-11-25', transport);
+  onTestFinished(() => client.close());
+  await governed.close();
+  governed = await startGoverned({ policies, settings: { upstreams, port: governed.sidecar.port } });
+  await client.ping();
+  expect(await client.callTool({ name: 'history', arguments: {} })).not.toHaveProperty('isError', true);
+  await transport.terminateSession();
+});
+
 describe('a policy holds', () => {
   const visitor = (mode: string): string[] => [pathOf('visit.py'), mode, JSON.stringify(CALLS)];
 
@@ -229,7 +254,7 @@ describe('a policy holds', () => {
       '--name',
       'office',
       '--policies',
-      folder.pathOf('missing'),
+      folder.path,
       '--',
       PYTHON,
       pathOf('office.py'),
@@ -239,7 +264,6 @@ describe('a policy holds', () => {
     );
     expect(code, err).toBe(0);
     expect(JSON.parse(out)).toMatchObject(VISIT);
-    expect(err).toContain('not used: --policies');
     expect(err).toMatch(/office.*send_email/);
   });
 });

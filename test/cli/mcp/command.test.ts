@@ -5,9 +5,9 @@ import { chmodSync, lstatSync, readFileSync, statSync, symlinkSync } from 'node:
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createFolder, type Folder } from '../../folder.ts';
-import { MAIL_POLICY, toolCall } from '../../mcp/messages.ts';
-import { startGoverned } from '../../sidecar/governed.ts';
-import { FLYBALL, flyball, startFlyball } from '../flyball.ts';
+import { MAIL_POLICY, rpcResult, toolCall } from '../../mcp/messages.ts';
+import { policyOf, startGoverned } from '../../sidecar/governed.ts';
+import { FLYBALL, flyball, runWords, startFlyball } from '../flyball.ts';
 import { CONFIGS } from './configs.ts';
 
 function folderOf(files: Readonly<Record<string, string>>): Folder {
@@ -72,7 +72,8 @@ describe('flyball mcp wrap', () => {
   ])('writes %s alone where a variable names the other', async (...flag) => {
     const file = folderOf({ 'a.json': CAT }).pathOf('a.json');
     const env = { FLYBALL_JOIN: 'http://127.0.0.1:2', FLYBALL_POLICIES: '.' };
-    await flyball(['mcp', 'wrap', ...flag, file], { env });
+    const { err } = await flyball(['mcp', 'wrap', ...flag, file], { env });
+    expect(err).toMatch(flag[0] === '--join' ? 'flyball serve at http://127.0.0.1:1 ' : 'start again');
     expect(JSON.parse(read(file)).servers.a.args).toEqual(['mcp', '--name', 'a', ...flag, '--', 'cat']);
   });
 
@@ -90,7 +91,79 @@ describe('flyball mcp wrap', () => {
   });
 });
 
+describe('flyball mcp with policies of its own, under a run', () => {
+  const NO_DEPLOY = policyOf([], '  restrictedTools: [deploy]\n').replace('  limits:\n', '');
+  const budget = (name: string, limit: number): string =>
+    `{name: ${name}, unit: ToolCalls, budget: {limit: ${limit}, period: Total}}`;
+
+  /** The server repeats the lines that it gets. */
+  function runWith(ofRun: string, own: string, lines: readonly string[], words = '--policies "$1"') {
+    const { pathOf } = folderOf({ 'run.yaml': ofRun, 'own.yaml': own, lines: `${lines.join('\n')}\n` });
+    const agent = [
+      'sh',
+      '-c',
+      `"$0" mcp ${words} -- cat <"$2"`,
+      FLYBALL,
+      pathOf('own.yaml'),
+      pathOf('lines'),
+    ];
+    return flyball(runWords(pathOf('run.yaml'), [], agent));
+  }
+
+  it('allows and lists only what both allow', async () => {
+    const tools = ['deploy', 'delete_file', 'search'];
+    const list = (names: readonly string[]): string =>
+      rpcResult({ tools: names.map((name) => ({ name })) }, 9);
+    const { out } = await runWith(NO_DEPLOY, MAIL_POLICY, [
+      ...tools.map((name) => toolCall(name)),
+      list(tools),
+    ]);
+    const denied = expect.stringContaining('TOOL_RESTRICTED');
+    expect(out.split('\n').sort()).toEqual(['', toolCall('search'), denied, denied, list(['search'])]);
+  });
+
+  it('obeys the sidecar of --join too', async () => {
+    const joined = await startGoverned({ policies: MAIL_POLICY });
+    onTestFinished(() => joined.close());
+    const { out } = await runWith(NO_DEPLOY, '', [toolCall('delete_file')], `--join ${joined.url}`);
+    expect(out).toContain('TOOL_RESTRICTED');
+  });
+
+  it.each([
+    '--policies "$1"',
+    '--join "$(dirname "$FLYBALL_URL")"',
+  ])('counts a call once in the same budget: %s', async (words) => {
+    const policy = policyOf([budget('calls', 2)]);
+    const lines = [1, 2, 3].map((id) => toolCall('search', {}, id));
+    const { out } = await runWith(policy, policy, lines, words);
+    expect(out.match(/tools\/call|\[EXHAUSTED/g)?.sort()).toEqual(['[EXHAUSTED', 'tools/call', 'tools/call']);
+  });
+
+  it('starts no server whose budget has the name of another one', async () => {
+    const end = await runWith(policyOf([budget('calls', 9)]), policyOf([budget('calls', 2)]), [
+      toolCall('a'),
+    ]);
+    expect(end).toMatchObject({ code: 125, out: '', err: expect.stringMatching(/test calls.*--state DIR/) });
+  });
+});
+
 describe('flyball mcp', () => {
+  it('says that longRunning makes no tasks here, and needs no PATH', async () => {
+    const { path } = folderOf({ 'p.yaml': `${MAIL_POLICY}  longRunning: [{tools: [build]}]\n` });
+    const end = await flyball(['mcp', '--policies', path, '--', '/bin/sh', '-c', ':'], {
+      env: { PATH: path },
+    });
+    expect(end).toMatchObject({ code: 0, err: expect.stringMatching(/longRunning.*no tasks/) });
+  });
+
+  it('asks its sidecar past the proxy of the environment', async () => {
+    const governed = await startGoverned({ policies: MAIL_POLICY });
+    onTestFinished(() => governed.close());
+    const proxy = governed.provider.url;
+    const env = { NODE_USE_ENV_PROXY: '1', HTTP_PROXY: proxy, NO_PROXY: '', no_proxy: '' };
+    expect(await flyball(['mcp', '--join', governed.url, '--', 'true'], { env })).toMatchObject({ code: 0 });
+  });
+
   it('ends as its server does, and starts none without a sidecar', async () => {
     const governed = await startGoverned({ policies: MAIL_POLICY });
     const options = { env: { FLYBALL_URL: governed.url } };
@@ -135,6 +208,7 @@ describe('flyball mcp', () => {
     [['npx'], 'stands behind --'],
     [['--join', 'http://127.0.0.1:1', '--', ''], 'missing argument COMMAND'],
     [['wrap', '--user', 'a', 'a.json'], 'wrap does not take --user'],
+    [['wrap', '--state', 'a', 'a.json'], 'add "--state", "DIR" to the args of each'],
   ])('says what is wrong with %j', async (words, problem) => {
     expect(await flyball(['mcp', ...words])).toMatchObject({
       code: 2,

@@ -42,8 +42,8 @@ class RecordingPeer {
 async function start(policies: string, options: Pick<GovernedOptions, 'provider'> = {}) {
   const governed = await startGoverned({ policies, ...options });
   const [client, server] = [new RecordingPeer(), new RecordingPeer()];
-  const sidecar = new SidecarClient(new URL(governed.url), 'office');
-  const ended = new Relay({ client, server, sidecar, warn: () => undefined }).run();
+  const sidecars = [new SidecarClient(new URL(governed.url), 'office')];
+  const ended = new Relay({ client, server, sidecars, warn: () => undefined }).run();
   onTestFinished(async () => {
     server.from.end();
     await ended;

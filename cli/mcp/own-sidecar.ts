@@ -1,0 +1,94 @@
+// The sidecar that `flyball mcp --policies` starts for one server.
+
+import { isDeepStrictEqual } from 'node:util';
+import { type LimitView, toView } from '../../core/limit-view.ts';
+import { isMap } from '../../core/policy/finding.ts';
+import { type LimitRule, type PolicySet, planPolicySet, policyOf } from '../../core/policy/plan.ts';
+import { policyLabel } from '../../core/refusal.ts';
+import { readSettings } from '../../runtime/settings.ts';
+import { agentLabels } from '../../sidecar/identity/agent-labels.ts';
+import { SIDECAR_SETTINGS, type SidecarSettings } from '../../sidecar/settings.ts';
+import { askRaw } from '../ask.ts';
+import { type CommandGovernor, findGovernor } from '../command-governor.ts';
+import { createPolicyDirectory } from '../policy-directory.ts';
+import { NO_STATE } from '../state-folder.ts';
+import type { McpInvocation } from './settings.ts';
+
+/** Where budgets are kept: as `--state` says it. */
+type BudgetPlace =
+  | { readonly kind: 'chosen'; readonly state: string | undefined }
+  | Extract<CommandGovernor, { kind: 'none' }>;
+
+/** `ofAgent`: the sidecar that decides each call before this one. */
+export async function startOwnSidecar(
+  { settings: given, terminal, version }: McpInvocation,
+  ofAgent: URL | undefined,
+): Promise<CommandGovernor> {
+  const defaults = readSettings(SIDECAR_SETTINGS, { flag: new Map(), env: new Map() });
+  if (defaults.kind === 'invalid') return { kind: 'none', problems: defaults.problems };
+  const settings = { ...defaults.settings, ...given, port: 0, healthPort: 0, summary: 'text' } as const;
+  const { rules, tools } = await readRules(settings);
+  for (const rule of tools.filter(({ longRunning }) => longRunning.length > 0))
+    terminal.err(
+      `flyball mcp: warning: ${policyLabel(policyOf(rule))}: longRunning makes no tasks over stdio; ` +
+        'serve the tool over HTTP: docs/tasks.md\n',
+    );
+  const place: BudgetPlace =
+    ofAgent === undefined || given.state !== undefined
+      ? { kind: 'chosen', state: given.state }
+      : await placeBudgets(rules, ofAgent);
+  if (place.kind === 'none') return place;
+  // The base URLs of providers are those of the server, which does not call them through this sidecar.
+  const { HOME, XDG_STATE_HOME } = terminal.env;
+  return findGovernor(
+    {
+      settings: { ...settings, state: place.state },
+      terminal: { ...terminal, env: { HOME, XDG_STATE_HOME } },
+      version,
+    },
+    given.agent ?? 'mcp',
+  );
+}
+
+/** None where the policies are not valid: the sidecar says why. */
+async function readRules(settings: SidecarSettings): Promise<PolicySet> {
+  const load = await createPolicyDirectory(settings.policies ?? '').load();
+  return planPolicySet(load.kind === 'loaded' ? load.policies : [], agentLabels(settings), 1);
+}
+
+/** All runs of a user keep budgets in one folder, by name. One that both sidecars kept there would be charged twice for each call. */
+async function placeBudgets(rules: readonly LimitRule[], ofAgent: URL): Promise<BudgetPlace> {
+  const budgets = rules.flatMap((rule) =>
+    rule.shape.calendar === undefined ? [] : [toView(rule, rule.per, undefined)],
+  );
+  const asked = await askRaw(ofAgent, '/v1/limits');
+  if (asked.kind !== 'answered' || !isMap(asked.body) || !Array.isArray(asked.body.limits))
+    return {
+      kind: 'none',
+      problems: [`the sidecar at ${ofAgent.origin} does not say its limits; try again`],
+    };
+  const there: readonly Partial<LimitView>[] = asked.body.limits.filter(isMap);
+  if (budgets.every((own) => there.some((other) => isSameBudget(own, other))))
+    return { kind: 'chosen', state: NO_STATE };
+  const twice = budgets.find((own) => there.some((other) => hasSameName(own, other)));
+  if (twice === undefined) return { kind: 'chosen', state: undefined };
+  const problem =
+    `the budget ${twice.policy} ${twice.limit} would count each call twice: the sidecar of the agent has one of that name, and ` +
+    'not all budgets of --policies are the same there. Rename it, or give this server --state DIR';
+  return { kind: 'none', problems: [problem] };
+}
+
+function hasSameName(own: LimitView, other: Partial<LimitView>): boolean {
+  return own.policy === other.policy && own.limit === other.limit;
+}
+
+function isSameBudget(own: LimitView, other: Partial<LimitView>): boolean {
+  const fields = ['unit', 'mode', 'quota', 'period', 'timeZone'] as const;
+  return (
+    hasSameName(own, other) &&
+    fields.every((field) => own[field] === other[field]) &&
+    isDeepStrictEqual(Object.keys(own.key), Object.keys(other.key ?? {})) &&
+    // As it came over the wire: without fields that are undefined.
+    isDeepStrictEqual(JSON.parse(JSON.stringify(own.match)), other.match)
+  );
+}
