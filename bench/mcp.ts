@@ -61,11 +61,11 @@ const relay = await startPinned(
   [process.execPath, compiled('peers/undici-proxy.js'), server.firstLine],
   env,
 );
-const flyball = await startToolFlyball(server.firstLine, env, POLICIES);
+const flyball = await startToolFlyball(`${server.firstLine}/mcp`, env, POLICIES);
 try {
   const peers = [
     { name: 'undici', url: new URL(`${relay.firstLine}/mcp`), subject: relay },
-    { name: 'flyball', url: new URL(`${flyball.firstLine}/upstream/tools/mcp`), subject: flyball },
+    { name: 'flyball', url: new URL(`${flyball.firstLine}/upstream/tools`), subject: flyball },
   ];
   for (const { url } of peers) await load({ url, body }, MANY, WARM_UP_SECONDS);
   const one = await alternate(peers, ROUNDS, ({ url }) => load({ url, body }, 1, 1));
