@@ -159,7 +159,7 @@ export class ShareBook {
       share: isRecalled ? 0 : this.#shareOf(holder, nowMs),
       isCalm: this.isCalm(nowMs),
       periodEndMs: this.#period.endMs,
-      elsewhere: this.#left - holder.leased,
+      elsewhere: Math.max(0, this.#left - holder.leased),
       deniedUnits: denied.deniedUnits,
       denyMs: denied.denyMs,
     };
@@ -259,9 +259,9 @@ export class ShareBook {
     return this.of.limit;
   }
 
-  /** All that is not known to be spent. */
+  /** All that is not known to be spent. Sidecars may hold more: of a limit that was lowered, or that calls have overrun. */
   get #left(): number {
-    return Math.max(0, this.free.level + this.free.aside) + this.#leased;
+    return Math.max(0, Math.min(this.#limit.burst, this.free.level + this.free.aside + this.#leased));
   }
 
   get #unheardPart(): number {

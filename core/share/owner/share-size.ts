@@ -15,7 +15,7 @@ const MOST_DENIED_MS = 15_000;
 
 /** Units that all sidecars together should hold, when so many are not spent. */
 export function leasable(limit: SharedLimit, left: number): number {
-  if (limit.isBudget) return LEAST_LEASED * Math.min(left, limit.burst);
+  if (limit.isBudget) return LEAST_LEASED * left;
   const quarter = LEAST_LEASED * limit.burst;
   if (!limit.isSlow) return Math.max(LEASED * left, quarter);
   return Math.min(quarter, Math.max(limit.burst * UNREPORTED_PART, refilledIn(limit, LEASED_REFILL_MS)));

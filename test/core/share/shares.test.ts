@@ -116,3 +116,39 @@ describe.each([
     expect(allowedOf(calls).length).toBeGreaterThanOrEqual(most - 1);
   });
 });
+
+it.each([
+  1_000,
+  MINUTE_MS,
+])('1.5 s after a rate of %i ms is lowered, ten sidecars together allow no more than the lower one', (windowMs) => {
+  const world = new SharedWorld({ seed: 1, rule: createRate(1_000, windowMs), sidecars: 10 });
+  const all = [...world.sidecars.keys()];
+  world.run(1_000);
+  for (const at of all) world.call(at);
+  world.run(20_000);
+  const lowered = createRate(100, windowMs);
+  world.edit(lowered, all);
+  world.run(1_500);
+  for (const at of all) world.keepCalling(at, 200);
+  const calls = world.run(1_000);
+  expect(excessOf(lowered, calls)).toBe(0);
+  expect(allowedOf(calls).length).toBeGreaterThan(80);
+});
+
+it.each([
+  ['was lowered', (world: SharedWorld) => world.edit(createBudget(4_000), [1, 2])],
+  ['was overrun by a call', (world: SharedWorld) => world.call(2, { used: 20_000 })],
+])('what a silent sidecar holds of a budget that %s is no share for others', (_, useUp) => {
+  const world = new SharedWorld({ seed: 1, rule: createBudget(10_000), sidecars: 3 });
+  world.run(1_000);
+  for (const at of [0, 1, 2]) world.call(at, { used: 1_500 });
+  world.run(10_000);
+  world.cutOff(0);
+  world.run(15_000);
+  useUp(world);
+  world.run(5_000);
+  world.keepCalling(1, 0.5);
+  const calls = world.run(MINUTE_MS);
+  expect(calls.length).toBeGreaterThan(10);
+  expect(allowedOf(calls)).toEqual([]);
+});
