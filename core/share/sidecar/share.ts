@@ -68,6 +68,7 @@ export class Share {
   /** The bucket holds this share. Before, it is only a picture of that of the owner. */
   #hasBucket = false;
   #answer: ShareAnswer | undefined;
+  #answeredMs = Number.NEGATIVE_INFINITY;
   #cutOff: CutOff | undefined;
   readonly #totals = new ShareTotals();
   #periodEndMs = 0;
@@ -142,11 +143,11 @@ export class Share {
   }
 
   /**
-   * A call that was allowed at `sinceMs` has given so many units back to the bucket. Those of a rate go to the owner, who knows how much of
-   * them the limit would still have.
+   * A call that was allowed at `sinceMs` has given so many units back to the bucket. They go to the owner, who knows how much of them the
+   * limit would still have. They stay where nothing was said to it or by it since: then the call might as well have cost less at once.
    */
   refund(units: number, sinceMs: number): void {
-    if (this.#cutOff !== undefined) return;
+    if (this.#cutOff !== undefined || sinceMs > Math.max(this.held.reportedMs, this.#answeredMs)) return;
     this.#add(-units);
     this.#totals.refund(units, sinceMs);
   }
@@ -195,6 +196,7 @@ export class Share {
 
   /** An owner has answered: the bucket refills by itself no longer. */
   reconnect(nowMs: number): void {
+    this.#answeredMs = nowMs;
     if (this.#cutOff === undefined) return;
     const { sinceMs, part, burst, level } = this.#cutOff;
     this.#cutOff = undefined;

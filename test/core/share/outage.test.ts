@@ -48,6 +48,16 @@ describe('without an owner', () => {
     expect(calls.filter(({ cameMs, atMs }) => cameMs > 20_000 && atMs > cameMs)).toEqual([]);
   });
 
+  it('the first calls of a sidecar pass that set aside much more than they use', () => {
+    const world = connect(createRate(100_000, MINUTE_MS));
+    world.killOwner();
+    for (let i = 0; i < 10; i++) {
+      world.call(0, { units: 4_000, used: 25, lastsMs: 500 });
+      world.run(3_000);
+    }
+    expect(allowedOf(world.calls)).toHaveLength(10);
+  });
+
   it('a sidecar has its share of a limit an hour at once, also after an hour without a call', () => {
     const world = connect(createRate(1_000, HOUR_MS));
     for (const at of [0, 1]) useOnce(world, at);
