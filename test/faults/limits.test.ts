@@ -93,7 +93,7 @@ it('a limit that is lowered under load is kept soon, and the old one until then'
   expect(excessOf(since(changedMs, calls), lowered)).toBe(0);
 });
 
-it('without a control plane Closed refuses, and Open admits at most the limit at each sidecar', async () => {
+it('without a control plane Closed denies what no part has saved, and Open admits at most the limit at each sidecar', async () => {
   const { sidecars, replicas } = cluster;
   const tools = sidecars.map(({ name }) => `open-${name}`);
   await Promise.all(replicas.map(kill));
