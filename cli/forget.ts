@@ -72,7 +72,7 @@ async function tell(control: URL, sidecar: string, instance: string | undefined)
     throw new Problem('UNAVAILABLE', 'the replica could not tell the others: does etcd answer? Try again');
   throw new Problem(
     'UNAVAILABLE',
-    `no control replica that knows this command answers at ${control.origin}; give the address of its --health, not that for sidecars`,
+    `no control replica that knows this command answers at ${control.origin}; is it running? Give the address of its --health, not that for sidecars`,
   );
 }
 

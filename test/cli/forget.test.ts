@@ -88,6 +88,8 @@ describe('flyball forget', () => {
   it('says which address it needs when no replica answers there', async () => {
     const { code, err } = await flyball(['forget', 'default/a', '--control', `http://${replica.address}`]);
     expect(code).toBe(125);
-    expect(err).toContain(`answers at http://${replica.address}; give the address of its --health`);
+    expect(err).toContain(
+      `answers at http://${replica.address}; is it running? Give the address of its --health`,
+    );
   });
 });
