@@ -9,7 +9,8 @@ import { Problem } from '../../runtime/problem.ts';
 import { digestOf } from '../../wire/digest.ts';
 import { readWhole } from '../../wire/field.ts';
 import type { PolicyRevision } from '../../wire/policies-message.ts';
-import { isMissing, replaceFile } from './replace-file.ts';
+import { KeptFile } from './kept-file.ts';
+import { isMissing } from './replace-file.ts';
 
 /** Policies that were in force, and the registry that they are of. */
 export type KeptRevision = PolicyRevision & { readonly lineage: string };
@@ -21,14 +22,12 @@ const FORMAT = 1;
 export class KeptPolicies {
   readonly path: string;
   readonly #log: Log;
-  /** The newest that is not written yet. */
-  #due: KeptRevision | undefined;
-  #writing: Promise<void> | undefined;
-  #isFailing = false;
+  readonly #file: KeptFile;
 
   constructor(folder: string, log: Log) {
     this.path = join(folder, FILE);
     this.#log = log;
+    this.#file = new KeptFile(this.path, 'policies', log);
   }
 
   /** What was kept last; undefined where there is nothing, or nothing that can be used: then the log says why. Never rejects. */
@@ -48,28 +47,12 @@ export class KeptPolicies {
 
   /** Keeps these in place of all others, in a moment. Where that fails the log says it once, and what was kept before stays. */
   keep(policies: KeptRevision): void {
-    this.#due = policies;
-    this.#writing ??= this.#write();
+    this.#file.keep(format(policies));
   }
 
   /** Resolves once nothing is left to write. Never rejects. */
-  async close(): Promise<void> {
-    await this.#writing;
-  }
-
-  async #write(): Promise<void> {
-    for (let due = this.#due; due !== undefined; due = this.#due) {
-      this.#due = undefined;
-      try {
-        await replaceFile(this.path, format(due));
-        this.#isFailing = false;
-      } catch (error) {
-        if (!this.#isFailing)
-          this.#log.warn('policies cannot be kept for the next start', { file: this.path, error });
-        this.#isFailing = true;
-      }
-    }
-    this.#writing = undefined;
+  close(): Promise<void> {
+    return this.#file.close();
   }
 }
 
