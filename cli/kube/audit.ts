@@ -3,11 +3,9 @@
 import { Problem } from '../../runtime/problem.ts';
 import { askRaw } from '../ask.ts';
 import { RECORD_SETTINGS, readExport, showRecord } from '../audit.ts';
-import { OPERATOR_PORTS } from '../doctor/parts.ts';
 import { clusterCommand } from './cluster-command.ts';
-import { findInstallation } from './installation.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
-import { withPortForward } from './port-forward.ts';
+import { withReadyOperator } from './ready-operator.ts';
 
 export const clusterAudit = clusterCommand({
   name: 'audit',
@@ -34,15 +32,10 @@ export const clusterAudit = clusterCommand({
   },
 });
 
-async function readRecord(kubectl: Kubectl): Promise<readonly string[]> {
-  const { pods } = await findInstallation(kubectl);
-  const pod = pods.find(({ status }) => status?.containerStatuses?.every(({ ready }) => ready));
-  if (pod === undefined)
-    throw new Problem('UNAVAILABLE', 'no operator is ready: kubectl flyball doctor says why');
-  const { namespace, name } = pod.metadata;
-  return withPortForward(kubectl, { namespace, name, ports: [OPERATOR_PORTS.health] }, async (forward) => {
-    const asked = await askRaw(forward.addressOf(OPERATOR_PORTS.health), '/v1/audit');
+function readRecord(kubectl: Kubectl): Promise<readonly string[]> {
+  return withReadyOperator(kubectl, async (health, pod) => {
+    const asked = await askRaw(health, '/v1/audit');
     if (asked.kind === 'answered' && Array.isArray(asked.body)) return asked.body.map(String);
-    throw new Problem('UNAVAILABLE', `${namespace}/${name} does not tell the record: its log says why`);
+    throw new Problem('UNAVAILABLE', `${pod} does not tell the record: its log says why`);
   });
 }
