@@ -95,6 +95,7 @@ const RULES: readonly LimitRule[] = planPolicySet(
       allowedTools: undefined,
       agentTools: undefined,
       hideRestrictedTools: false,
+      stops: [],
       longRunning: [],
       limits: LEVELS.flatMap((per) => METERED.map((unit) => toLimit(per, unit))),
     },

@@ -56,6 +56,8 @@ export function planPolicies(load: PolicyLoad, revision: number): PolicySet {
 export class FleetSidecar {
   /** Calls so far. `alone`: decided without waiting for an owner, denials included. */
   readonly counts = { made: 0, allowed: 0, alone: 0 };
+  /** When it took its stops; undefined while it has none. */
+  stoppedAtMs: number | undefined;
   readonly #name: string;
   readonly #plane: ControlPlane;
   readonly #governor: Governor;
@@ -68,6 +70,10 @@ export class FleetSidecar {
       workload: { tenant: 'default', agent: name, agents: undefined, user: undefined, pod: name },
       ...{ settings, version: '0.0.0', clock, log: SILENT },
       metrics: createMetrics(createTelemetry(clock)),
+      stopsChanged: (stops) => {
+        this.#governor.applyStops('control', stops);
+        this.stoppedAtMs = stops.length > 0 ? performance.now() : undefined;
+      },
     });
     this.#governor = new Governor(BOUNDS, clock, { shared: this.#plane.limits });
   }

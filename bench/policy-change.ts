@@ -86,6 +86,7 @@ function connect(address: string, i: number, arrivals: Arrivals): ControlLink {
         revision = received.revision;
         return { revision, problem: '' };
       },
+      stops: () => undefined,
       asked: () => [],
       reply: () => undefined,
       taskReply: () => undefined,

@@ -27,6 +27,7 @@ const POLICY: Policy = {
   allowedTools: undefined,
   agentTools: undefined,
   hideRestrictedTools: false,
+  stops: [],
   longRunning: [],
   limits: [
     {

@@ -121,7 +121,13 @@ export function describeDecision(entry: LedgerEntry): string {
       `at most ${decision.outputCap} output tokens were free under a limit with reserve: Strict, and sent as its cap`,
     );
   if (decision.waitMs > 0) lines.push(`told to wait ${toDuration(decision.waitMs)}`);
-  if (decision.policy !== '')
+  if (decision.reason === 'STOPPED')
+    lines.push(
+      decision.policy === ''
+        ? 'stopped by a command: flyball stops --history says by whom and why'
+        : `stopped by policy ${decision.policy}, in its field stops`,
+    );
+  else if (decision.policy !== '')
     lines.push(
       decision.detail ??
         `policy ${decision.policy} does not allow this call: it restricts the tool, or some calls of it`,

@@ -16,7 +16,8 @@ import type { Terminal } from './command.ts';
 import { allUpstreams } from './environment.ts';
 import { createPolicyDirectory } from './policy-directory.ts';
 import { announcePolicies } from './policy-notes.ts';
-import { NO_STATE } from './state-folder.ts';
+import { NO_STATE, userStateFolder } from './state-folder.ts';
+import { describeStop, describeTarget } from './stop/stop-words.ts';
 
 /** What a sidecar of our own is started with. */
 export type Standalone = {
@@ -84,6 +85,12 @@ function toParts(
       terminal.err(`flyball: ${usedPercent} % of the limit ${name} is used\n`);
     },
     ...(callLimited && { callLimited }),
+    // Nobody types commands in the container of a sidecar.
+    stopFolder: settings.podState === undefined ? userStateFolder(terminal.env) : undefined,
+    stopChanged: (stop, isLifted) =>
+      terminal.err(
+        `flyball: ${isLifted ? `the stop of ${describeTarget(stop.target)} is lifted` : describeStop(stop)}\n`,
+      ),
     policiesChanged,
   };
 }

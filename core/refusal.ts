@@ -41,6 +41,8 @@ export const REASONS = [
   'BODY_TOO_LARGE',
   'LIMIT_IS_ZERO',
   'TOOL_RESTRICTED',
+  'STOPPED',
+  'INTERRUPTED',
   'ROUTE_NOT_METERED',
   'MODEL_WITHOUT_PRICE',
   'COST_NOT_BOUNDED',
@@ -101,7 +103,7 @@ export type Refusal = {
   readonly waitMs: number;
   /** All violated limits, the binding one first; empty where no limit was the cause. */
   readonly violations: readonly Violation[];
-  /** The policy that was the cause where none of its limits was: it forbids the tool. */
+  /** The policy that was the cause where none of its limits was: it forbids the tool, or has the stop. */
   readonly policy?: PolicyName;
   /** What the caller should know beyond the reason: one plain sentence, without any text of the caller's. */
   readonly detail: string;

@@ -40,7 +40,7 @@ export const CONTROL_SETTINGS = {
     env: 'FLYBALL_HEALTH',
     parser: hostPort(),
     default: '127.0.0.1:15592',
-    doc: 'Where to serve /healthz, /readyz and /metrics, and to this machine alone /v1/control, /v1/shares, /v1/audit and /v1/forget; port 0 = any.',
+    doc: 'Where to serve /healthz, /readyz and /metrics, and to this machine alone /v1/control, /v1/shares, /v1/audit, /v1/forget, /v1/stop and /v1/stops; port 0 = any.',
   },
   tlsCert: {
     flag: '--tls-cert',

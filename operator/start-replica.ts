@@ -3,7 +3,7 @@
 import { hostname } from 'node:os';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import { createClock } from '../runtime/clock.ts';
-import { createHealthServer, type ReadinessCheck } from '../runtime/health-server.ts';
+import { createHealthServer, type PrivateRoutes, type ReadinessCheck } from '../runtime/health-server.ts';
 import { createInstruments, observeProcess } from '../runtime/instruments.ts';
 import { createLifecycle, type Lifecycle } from '../runtime/lifecycle.ts';
 import type { Log } from '../runtime/log.ts';
@@ -18,6 +18,8 @@ import { Registry } from './registry/registry.ts';
 import { observeReplica, type ReplicaState, toReadiness } from './replica-state.ts';
 import { ControlServer } from './sidecars/control-server.ts';
 import type { SidecarAccess } from './sidecars/sidecar-access.ts';
+import { StopRegister } from './stops/stop-register.ts';
+import { stopRoutes } from './stops/stop-routes.ts';
 import type { Store } from './store/store.ts';
 
 /** What a replica is made of beside its settings. */
@@ -91,22 +93,12 @@ async function start(
   const registry = new Registry(store, clock);
   const replica = new ControlReplica({ ...settings, store, source, registry, clock, log, metrics });
   observeReplica(metrics, () => replica.state);
+  const stops = new StopRegister(store, clock);
   const health = await createHealthServer({
     ...settings.health,
     readiness: () => [...toReadiness(replica.state), ...checks()],
     scrape: () => telemetry.scrape(),
-    views: {
-      '/v1/control': () => toControlView(replica.state),
-      '/v1/shares': () => replica.shares,
-      '/v1/audit': () => readAuditLog(store),
-    },
-    actions: {
-      '/v1/forget': (query) =>
-        replica.forget({
-          sidecar: query.get('sidecar') ?? '',
-          instance: query.get('instance') ?? undefined,
-        }),
-    },
+    ...toRoutes(replica, store, stopRoutes(stops, log)),
     clock,
     onError: (error) => log.warn('the health port failed', { error }),
   });
@@ -123,6 +115,11 @@ async function start(
     registry.follow((state) => replica.setRegistry(state)),
     0,
   );
+  lifecycle.onStop(
+    'stops',
+    stops.follow((list) => replica.hub.setStops(list)),
+    0,
+  );
   const server = new ControlServer(replica.hub, access);
   const port = await server.listen(settings.listen);
   // Sidecars are served until others own what this replica had.
@@ -137,6 +134,26 @@ async function start(
       return replica.state;
     },
     bury: (instance) => replica.hub.bury(instance, 'for good'),
+  };
+}
+
+/** What the health port offers to programs of this machine, beside `others`. */
+function toRoutes(replica: ControlReplica, store: Store, others: PrivateRoutes): PrivateRoutes {
+  return {
+    views: {
+      ...others.views,
+      '/v1/control': () => toControlView(replica.state),
+      '/v1/shares': () => replica.shares,
+      '/v1/audit': () => readAuditLog(store),
+    },
+    actions: {
+      ...others.actions,
+      '/v1/forget': (query) =>
+        replica.forget({
+          sidecar: query.get('sidecar') ?? '',
+          instance: query.get('instance') ?? undefined,
+        }),
+    },
   };
 }
 

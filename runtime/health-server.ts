@@ -37,6 +37,8 @@ export type HealthServerOptions = {
   readonly onError: (error: unknown) => void;
 };
 
+export type PrivateRoutes = Pick<HealthServerOptions, 'views' | 'actions'>;
+
 export interface HealthServer {
   /** The port it listens on. */
   readonly port: number;

@@ -139,6 +139,13 @@ export const METRICS = {
     labels: {},
     doc: 'Writes of used amounts to the state directory that failed; calls that spend from a budget are refused meanwhile',
   },
+  stops: {
+    name: 'flyball_stops',
+    type: 'gauge',
+    unit: '',
+    labels: {},
+    doc: 'Active stops that can hold for calls of this sidecar',
+  },
   heldCalls: {
     name: 'flyball_held_calls',
     type: 'gauge',

@@ -1,9 +1,10 @@
 // One sidecar, put together: policies in, calls through, records out.
 
 import { resolve } from 'node:path';
-import { planPolicySet } from '../core/policy/plan.ts';
+import { planPolicySet, planStops } from '../core/policy/plan.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import type { Warning } from '../core/standing.ts';
+import type { StopAct } from '../core/stop/stop-act.ts';
 import { type Clock, createClock } from '../runtime/clock.ts';
 import { createHealthServer } from '../runtime/health-server.ts';
 import { observeProcess } from '../runtime/instruments.ts';
@@ -15,7 +16,7 @@ import { DECIDER_BOUNDS } from './bounds.ts';
 import { createDecisionIds } from './call/decision-id.ts';
 import { Governor } from './call/governor.ts';
 import { observeGovernor } from './call/governor-metrics.ts';
-import type { ControlPlane } from './control/control-plane.ts';
+import type { ControlPlane, ControlPlaneOptions } from './control/control-plane.ts';
 import { lockState } from './control/state-lock.ts';
 import type { GrpcContext } from './grpc-api/grpc-context.ts';
 import { HttpProxy } from './http-proxy/http-proxy.ts';
@@ -35,6 +36,7 @@ import { openCallRecords } from './records/call-records.ts';
 import type { LedgerEntry } from './records/ledger.ts';
 import type { UsageRow } from './records/usage-totals.ts';
 import type { SidecarSettings } from './settings.ts';
+import { StopSources } from './stops/stop-sources.ts';
 import { openTasks } from './tasks/open-tasks.ts';
 import { openUpstreams } from './upstream/upstream-table.ts';
 import { type BudgetFolder, type KeptUse, openKeptUse } from './usage-store/kept-use.ts';
@@ -58,6 +60,10 @@ export type SidecarParts = {
   limitWarned(warning: Warning): void;
   /** Told of each call that was not allowed at once, or by a Shadow policy would not have been. */
   callLimited?(call: LimitedCall): void;
+  /** The state folder of this user, where `flyball stop` writes; undefined = none is read. */
+  readonly stopFolder?: string | undefined;
+  /** Told of each stop that a command has made or lifted, and at the start of those that are active. */
+  stopChanged?(stop: StopAct, isLifted: boolean): void;
   /** Told after every change of policies, and when one was refused. */
   policiesChanged(load: PolicyLoad, revision: number): void;
 };
@@ -106,17 +112,15 @@ async function start(
 ): Promise<Sidecar> {
   const { metrics, telemetry } = createMetricsFor(clock);
   const kept = openKeptUse(placeOfUse(settings, parts), { clock, lifecycle, log: parts.log, metrics });
-  const control = await openControl(settings, parts, { clock, lifecycle }, metrics);
-  const governor = new Governor(DECIDER_BOUNDS, clock, { ...kept, shared: control?.limits });
-  lifecycle.onStop('governor', () => governor.close(), 0);
-  observeGovernor(metrics, governor);
+  const governed = await openGovernor(settings, parts, { clock, lifecycle, metrics, kept });
+  const { governor, control, stops } = governed;
   const prices = await readPrices(settings.prices);
   const userTokens = await openUserTokens(settings, clock);
   const records = openCallRecords({
     ...{ clock, lifecycle, governor, metrics, closeGraceMs: CLOSE_GRACE_MS },
     ...{ decisionLog: settings.decisionLog, told: parts },
   });
-  await followPolicies(settings, parts, { governor, metrics, lifecycle, control, kept });
+  await followPolicies(settings, parts, { ...governed, metrics, lifecycle, kept });
   const { upstreams, close: closeUpstreams } = openUpstreams(settings, parts.providers, parts.upstreams);
   lifecycle.onStop('upstreams', closeUpstreams, CLOSE_GRACE_MS);
   const priceOf = createPriceLookup(prices, settings.unpricedModels, parts.log);
@@ -137,13 +141,10 @@ async function start(
     headersTimeoutMs: settings.headersTimeout,
     requestTimeoutMs: settings.requestTimeout,
   });
+  stops.onChange(() => proxy.interruptStopped());
   // Started first and so stopped last: while calls drain, probes and scrapes are still answered.
-  const healthPort = await serveHealth(
-    settings,
-    parts,
-    { clock, lifecycle },
-    { proxy, governor, kept, telemetry, control },
-  );
+  const watched = { ...governed, proxy, kept, telemetry };
+  const healthPort = await serveHealth(settings, parts, { clock, lifecycle }, watched);
   const port = await proxy.listen('127.0.0.1', settings.port);
   lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
   const grpc = await serveGrpc(settings, lifecycle, { ...shared, priceOf, standings: views.standings });
@@ -163,6 +164,22 @@ async function start(
       }
     },
   };
+}
+
+/** The governor with the stops of this machine, and the control plane that it follows. It has no policies yet. */
+async function openGovernor(
+  settings: SidecarSettings,
+  parts: SidecarParts,
+  { clock, lifecycle, metrics, kept }: Foundation & { readonly metrics: Metrics; readonly kept: KeptUse },
+) {
+  const stopsChanged = (all: readonly StopAct[]): void => stops.setActs('control', all);
+  const control = await openControl(settings, parts, { clock, lifecycle }, { metrics, stopsChanged });
+  const governor = new Governor(DECIDER_BOUNDS, clock, { ...kept, shared: control?.limits });
+  lifecycle.onStop('governor', () => governor.close(), 0);
+  observeGovernor(metrics, governor);
+  const stops = new StopSources(governor, clock, parts);
+  await stops.followMachine(lifecycle);
+  return { governor, control, stops };
 }
 
 /** A control plane keeps the use of its limits itself. */
@@ -261,14 +278,14 @@ async function openControl(
   settings: SidecarSettings,
   { workload, version, log }: SidecarParts,
   { clock, lifecycle }: Foundation,
-  metrics: Metrics,
+  told: Pick<ControlPlaneOptions, 'metrics' | 'stopsChanged'>,
 ): Promise<ControlPlane | undefined> {
   const { control, state } = settings;
   if (control === undefined) return undefined;
   if (state !== undefined) lifecycle.onStop('state lock', lockState(state), 0);
   // The library of gRPC takes memory, so only who wants it loads it.
   const { ControlPlane } = await import('./control/control-plane.ts');
-  const plane = new ControlPlane({ control, settings, workload, version, clock, log, metrics });
+  const plane = new ControlPlane({ control, settings, workload, version, clock, log, ...told });
   lifecycle.onStop('control plane', () => plane.close(), CLOSE_GRACE_MS);
   return plane;
 }
@@ -290,15 +307,18 @@ async function followPolicies(
     readonly lifecycle: Lifecycle;
     readonly control: ControlPlane | undefined;
     readonly kept: KeptUse;
+    readonly stops: StopSources;
   },
 ): Promise<void> {
-  const { governor, metrics, lifecycle, control, kept } = followers;
+  const { governor, metrics, lifecycle, control, kept, stops } = followers;
   const agent = agentLabels(settings);
   const take = (load: PolicyLoad, revision: number): void => {
     const reach = control === undefined ? 'process' : 'cluster';
     if (load.kind === 'loaded') {
       const planned = planPolicySet(load.policies, agent, revision, reach);
       kept.prepare(planned.rules, governor.revision === 0);
+      // First: new limits may let in a held call.
+      stops.set('policies', planStops(load.policies, agent, revision, reach));
       governor.apply(planned);
     } else metrics.policyLoadFailures.at({}).add(1);
     policiesChanged(load, governor.revision);

@@ -5,6 +5,7 @@ import { clusterAudit } from './audit.ts';
 import { clusterDoctor } from './doctor.ts';
 import { clusterExplain } from './explain.ts';
 import { clusterInject } from './inject.ts';
+import { clusterResume, clusterStop, clusterStops } from './stop.ts';
 import { clusterTop } from './top.ts';
 import { clusterUpgrade } from './upgrade.ts';
 
@@ -14,6 +15,7 @@ export const KUBECTL_FLYBALL: Program = {
   start: 'kubectl flyball doctor',
   commands: [
     ...[clusterDoctor, clusterTop, clusterExplain],
+    ...[clusterStop, clusterResume, clusterStops],
     ...[clusterInject, clusterUpgrade, clusterAudit],
   ] as unknown as readonly Command[],
 };

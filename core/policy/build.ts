@@ -2,6 +2,7 @@
 // that passed the checks; if it does, a check is missing, and that is thrown.
 
 import { KEY_PARTS } from '../call.ts';
+import { parseTimestamp } from '../stop/stop.ts';
 import type { Unit } from '../unit.ts';
 import { parseAmount } from './amount.ts';
 import { isTimeZone } from './calendar.ts';
@@ -33,6 +34,11 @@ export function buildPolicy(filled: FilledPolicy): Policy {
       tools,
       afterMs: milliseconds(after),
       resultTtlMs: milliseconds(resultTTL),
+    })),
+    stops: (spec.stops ?? []).map(({ allCalls: _, until, reason = '', ...target }) => ({
+      target,
+      untilMs: parseTimestamp(until) ?? Number.POSITIVE_INFINITY,
+      reason,
     })),
   };
 }

@@ -4,6 +4,7 @@
 
 import * as z from 'zod/mini';
 import { CALL_KINDS, KEY_PARTS } from '../call.ts';
+import { MAX_REASON_LENGTH } from '../stop/stop.ts';
 import { ACTIONS } from '../tools/actions.ts';
 import { UNITS } from '../unit.ts';
 import { PERIODS } from './calendar.ts';
@@ -218,6 +219,36 @@ const longRunning = z.strictObject({
   ),
 });
 
+const stop = z.strictObject({
+  agent: optional(glob, 'The name of the agent.'),
+  user: optional(glob, 'The user, verified or only named by the caller; `unknown` for calls that name none.'),
+  session: optional(glob, 'The session, as the caller names it, whoever its user is.'),
+  tool: optional(
+    glob,
+    'Only calls of this tool are stopped, wherever it runs; model calls go on. Names match as in `restrictedTools`, and `*` is every ' +
+      'tool, inside the agent too. One that already runs inside the agent is not ended.',
+  ),
+  allCalls: optional(
+    z.boolean({ error: 'true' }),
+    'Write true to stop all calls of the agents that this policy selects. A stop has either this, or one or more of the four fields ' +
+      'above, which must all match.',
+  ),
+  until: optional(
+    text(
+      'a time with its zone, such as 2027-01-31T18:00:00Z',
+      35,
+      /^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2})$/,
+    ).check(z.meta({ title: 'time' })),
+    'When the stop ends by itself, in RFC 3339, by the clock of each sidecar. From then on the entry does nothing, and may stay.',
+    'no end',
+  ),
+  reason: optional(
+    // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what it excludes.
+    text('one line of text', MAX_REASON_LENGTH, /^[^\x00-\x1f\x7f]+$/).check(z.meta({ title: 'text' })),
+    `Told to the agent with each denial; at most ${MAX_REASON_LENGTH} characters.`,
+  ),
+});
+
 const anomaly = z.strictObject({
   action: defaulted(
     z.enum(['Off', 'Alert', 'Throttle', 'Quarantine']),
@@ -268,7 +299,7 @@ const spec = z.strictObject({
   ),
   limits: optional(
     list(limit, 'limits', 1),
-    'The limits. Each one that matches a call must pass. A policy has limits or rules on tools.',
+    'The limits. Each one that matches a call must pass. A policy has one or more of limits, rules on tools and stops.',
   ),
   restrictedTools: defaulted(
     globs(0),
@@ -307,6 +338,11 @@ const spec = z.strictObject({
     false,
     'Takes the tools that this policy denies by name, by `allowedTools` too, out of the `tools` of model requests, so that the model does not ask for them. ' +
       'Tools that are denied only under a condition stay. When the list changes, prompts miss the cache of the provider once. Calls are denied with and without it.',
+  ),
+  stops: optional(
+    list(stop, 'stops', 0),
+    'Calls of the selected agents that are denied, whatever limits say; those on their way through the sidecar are ended. One entry ' +
+      'that matches is enough. Remove it to resume, and write `[]` where none is left. An entry is not valid in mode Shadow. Example: [Stops](#stops).',
   ),
   adaptive: optional(adaptive, 'Shrink the limits of a target that is hurting, and grow them back.'),
   longRunning: optional(

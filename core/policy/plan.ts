@@ -3,6 +3,7 @@
 import type { KeyPart } from '../call.ts';
 import { BUDGET_WINDOW_MS, type BucketShape } from '../engine/bucket-shape.ts';
 import type { PolicyName } from '../refusal.ts';
+import type { Stop } from '../stop/stop.ts';
 import { UNIT_INDEX, type Unit, WITH_CACHE_READS } from '../unit.ts';
 import type { AgentTools, Bound, FailureMode, Limit, Match, OnLimit, Policy, Rate } from './policy.ts';
 import { holdsFor, type Labels, NAMESPACE_NAME_LABEL } from './selector.ts';
@@ -94,6 +95,20 @@ export function planPolicySet(
     ),
     tools: selected.flatMap((policy) => toToolRules(policy, revision)),
   };
+}
+
+/** The stops of all policies that select this agent. */
+export function planStops(
+  policies: readonly Policy[],
+  agent: Selectable,
+  revision: number,
+  reach: Reach,
+): Stop[] {
+  return policies
+    .filter((policy) => selects(policy, agent, reach))
+    .flatMap(({ namespace, name, stops }) =>
+      stops.map((stop) => ({ ...stop, by: { namespace, name, revision } })),
+    );
 }
 
 /**

@@ -2,6 +2,7 @@
 // After parsing no code meets the raw form.
 
 import type { CallKind, KeyPart } from '../call.ts';
+import type { Stop } from '../stop/stop.ts';
 import type { Action } from '../tools/actions.ts';
 import type { Unit } from '../unit.ts';
 import type { Calendar } from './calendar.ts';
@@ -99,6 +100,7 @@ export type Policy = {
   readonly agentTools: AgentTools | undefined;
   readonly hideRestrictedTools: boolean;
   readonly longRunning: readonly LongRunning[];
+  readonly stops: readonly Omit<Stop, 'by'>[];
 };
 
 /** One thing that is wrong with a policy. */

@@ -70,6 +70,23 @@ of them up: a limit per user needs one beside it that counts all users together,
 [threat model](threat-model.md#who-controls-a-key) says how their number is bounded.
 `;
 
+const STOPS = `## Stops
+
+\`\`\`yaml
+apiVersion: ${API_VERSION}
+kind: RateLimitPolicy
+metadata: {name: incident, namespace: team-a}
+spec:
+  stops:
+  - {agent: researcher, reason: "It loops, see INC-412."}
+  - {agent: "support-*", tool: send_email, until: "2027-01-31T18:00:00Z"}
+\`\`\`
+
+The agent \`researcher\` can call no model and no tool until its entry is removed, and its open answers end. The support agents go on, but
+cannot use \`send_email\` before 18:00 UTC on that day. On a cluster this holds in \`team-a\` alone. To stop a whole namespace, write
+\`stops: [{allCalls: true}]\`; in a ClusterRateLimitPolicy that stops every namespace which it selects. More: [Stops](stops.md).
+`;
+
 const CLUSTER = `## Only in ClusterRateLimitPolicy
 
 It governs the agents of every namespace that its \`namespaceSelector\` selects. It has no \`metadata.namespace\`;
@@ -107,6 +124,7 @@ export function renderReference(): string {
     '## Fields\n',
     table(['field', 'type', 'default', 'description'], rows.map(fieldCells)),
     renderTools(),
+    STOPS,
     renderExpressions(MAX_POLICY_PARTS),
     KEYS,
     table(

@@ -6,6 +6,7 @@ import { type Finding, invalid, isMap, listOf, mapOf } from './finding.ts';
 import { checkLimit } from './limit-rules.ts';
 import { checkSelector } from './selector-rules.ts';
 import { hintFor, oneOf } from './shape.ts';
+import { checkStops } from './stop-rules.ts';
 import { checkTools } from './tool-rules.ts';
 import { checkWhens } from './when-rules.ts';
 
@@ -23,6 +24,7 @@ export function checkRules(document: Readonly<Record<string, unknown>>): Finding
     ),
     ...checkNames(limits),
     ...checkTools(spec),
+    ...checkStops(spec),
     ...checkWhens(spec),
   ];
 }
@@ -44,6 +46,7 @@ const IDLE: Readonly<Record<string, (value: unknown) => boolean>> = {
   restrictedCalls: (value) => value === undefined,
   restrictedActions: (value) => value === undefined,
   allowedTools: (value) => value === undefined || listOf(value).includes('*'),
+  stops: (value) => value === undefined,
   adaptive: (value) => value === undefined,
   longRunning: (value) => value === undefined,
   anomaly: (value) =>

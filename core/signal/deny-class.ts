@@ -188,6 +188,16 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
     byNumbers: false,
     meaning: 'A policy does not let this agent call the tool.',
   },
+  STOPPED: {
+    classes: ['FORBIDDEN'],
+    byNumbers: false,
+    meaning: 'A person or a policy has stopped the agent, its user, session or namespace, or the tool.',
+  },
+  INTERRUPTED: {
+    classes: ['FORBIDDEN'],
+    byNumbers: false,
+    meaning: 'A stop has ended the call while it was on its way.',
+  },
   ROUTE_NOT_METERED: {
     classes: ['FORBIDDEN'],
     byNumbers: false,
@@ -268,8 +278,10 @@ export function httpStatusOf(refusal: Pick<Refusal, 'class' | 'reason'>): number
 
 /**
  * False where the call certainly reached no upstream; null where that is not known: the bytes had been sent when the
- * upstream fell silent or broke. Never true: what was executed is not refused.
+ * upstream fell silent or broke, or a stop ended the call. Never true: what was executed is not refused.
  */
 export function executedOf(reason: Reason): false | null {
-  return reason === 'UPSTREAM_TIMEOUT' || reason === 'UPSTREAM_BROKEN' ? null : false;
+  return reason === 'UPSTREAM_TIMEOUT' || reason === 'UPSTREAM_BROKEN' || reason === 'INTERRUPTED'
+    ? null
+    : false;
 }

@@ -89,7 +89,9 @@ function adviceOf(refusal: Refusal): string {
     case 'TOO_LARGE':
       return toReduceAdvice(countedViolations(refusal)[0]);
     case 'FORBIDDEN':
-      return `Do not repeat it: do without it, or ask ${ownerOf(refusal)} to allow it.`;
+      return refusal.reason === 'STOPPED' || refusal.reason === 'INTERRUPTED'
+        ? 'Do not repeat it while the stop lasts: report it.'
+        : `Do not repeat it: do without it, or ask ${ownerOf(refusal)} to allow it.`;
     case 'INVALID':
       return 'Correct the request before sending it again.';
     case 'UNAUTHENTICATED':

@@ -14,6 +14,7 @@ const STATE_TEXTS: Readonly<Record<Task['state'], string>> = {
 
 const REASON_TEXTS: ReadonlyMap<string | undefined, string> = new Map([
   ['WORKER_LOST', 'The process that ran the task has stopped.'],
+  ['INTERRUPTED', 'A stop has ended the call: report it.'],
   [
     'RESULT_TOO_LARGE',
     'The tool ran, but its answer is too large to be kept: ask for less, or call it without a task.',

@@ -2,6 +2,7 @@
 
 import type { Reply, Report } from '../../core/quota/messages.ts';
 import type { Death } from '../../core/share/owner/share-book.ts';
+import { formatStopList, type StopList } from '../../core/stop/stop-list.ts';
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v1/task_store_pb.ts';
 import type { Log } from '../../runtime/log.ts';
@@ -77,6 +78,9 @@ export class SidecarHub implements StreamListener {
   readonly #guests = new Map<string, Guest>();
   readonly #complaints = new Set<string>();
   #policies: PolicySet | undefined;
+  #stops: ConnectResponse | undefined;
+  /** Streams that did not read when stops changed. */
+  readonly #behindOnStops = new WeakSet<SidecarStream>();
   #cluster: Cluster | undefined;
   #owners: ConnectResponse | undefined;
   #ownersTimer: NodeJS.Timeout | undefined;
@@ -95,9 +99,15 @@ export class SidecarHub implements StreamListener {
     const isFirst = this.#policies === undefined;
     this.#policies = policies;
     this.#push.set(policies);
-    if (!isFirst) return;
-    for (const { sidecar, streams } of this.#guests.values())
-      for (const stream of streams) this.#welcome(stream, sidecar, policies);
+    if (isFirst) this.#welcomeAll();
+  }
+
+  /** Tells everybody what is stopped. */
+  setStops(list: StopList): void {
+    const isFirst = this.#stops === undefined;
+    this.#stops = toSharedResponse({ case: 'stops', value: { list: formatStopList(list) } });
+    if (isFirst) this.#welcomeAll();
+    else for (const stream of this.#streams()) this.#tellStops(stream);
   }
 
   /** Tells everybody who owns what. */
@@ -140,7 +150,7 @@ export class SidecarHub implements StreamListener {
     // Who does not read holds up what is sent to others.
     for (const old of [...streams].slice(0, -MAX_STREAMS)) old.end('the sidecar has newer streams');
     if (register.namesakesOf(sidecar).some((other) => this.#guests.has(other))) this.#logNamesakes(sidecar);
-    if (this.#policies !== undefined) this.#welcome(stream, sidecar, this.#policies);
+    this.#welcome(stream, sidecar);
     register.add(sidecar);
   }
 
@@ -167,6 +177,7 @@ export class SidecarHub implements StreamListener {
   }
 
   drained(stream: SidecarStream): void {
+    if (this.#behindOnStops.delete(stream)) this.#tellStops(stream);
     this.#tellOwners(stream);
   }
 
@@ -225,18 +236,34 @@ export class SidecarHub implements StreamListener {
     for (const { streams } of this.#guests.values()) yield* streams;
   }
 
-  #welcome(stream: SidecarStream, sidecar: SidecarIdentity, { lineage, revision }: PolicySet): void {
+  #welcomeAll(): void {
+    for (const { sidecar, streams } of this.#guests.values())
+      for (const stream of streams) this.#welcome(stream, sidecar);
+  }
+
+  /** Nobody is welcomed before policies and stops are known: with policies alone a new sidecar would allow what is stopped. */
+  #welcome(stream: SidecarStream, sidecar: SidecarIdentity): void {
+    if (this.#policies === undefined || this.#stops === undefined) return;
+    const { lineage, revision } = this.#policies;
     stream.tell(
       toResponse({ case: 'welcome', value: { replica: this.#options.replica, lineage, storesTasks: true } }),
     );
+    stream.tell(this.#stops);
     this.#push.add(stream, sidecar.lineage === lineage && sidecar.revision === revision);
     this.#tellOwners(stream);
   }
 
   /** Whole each time: what a sidecar does not read is not kept for it. */
   #tellOwners(stream: SidecarStream): void {
-    if (this.#policies === undefined || this.#owners === undefined || stream.isFull) return;
-    stream.tell(this.#owners);
+    const isWelcome = this.#policies !== undefined && this.#stops !== undefined;
+    if (isWelcome && this.#owners !== undefined && !stream.isFull) stream.tell(this.#owners);
+  }
+
+  /** A sidecar that does not read gets the newest when it does. */
+  #tellStops(stream: SidecarStream): void {
+    if (this.#policies === undefined || this.#stops === undefined) return;
+    if (stream.isFull) this.#behindOnStops.add(stream);
+    else stream.tell(this.#stops);
   }
 
   #complain(sidecar: SidecarIdentity | undefined, problem: Problem): void {

@@ -37,7 +37,7 @@ export type CallOutcome =
   | 'upstream-broken'
   /** Dead or broken before its first byte. */
   | 'upstream-failed'
-  /** Ended by us: shutdown. */
+  /** Ended by us: by a shutdown, or by a stop. */
   | 'shutdown';
 
 /** The end of an admitted call, told once. */

@@ -16,6 +16,7 @@ export function observeGovernor(metrics: Metrics, governor: Governor): void {
     for (const trust of TRUSTS) set({ trust }, governor.counts.overflow[trust]);
   });
   metrics.heldCalls.observe((set) => set({}, governor.counts.held));
+  metrics.stops.observe((set) => set({}, governor.stops.active.length));
   metrics.policyRevision.observe((set) => {
     for (const [policy, revision] of governor.policies) set({ policy }, revision);
   });

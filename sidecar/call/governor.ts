@@ -11,14 +11,16 @@ import type { ReservationId } from '../../core/engine/engine.ts';
 import type { HeldCall } from '../../core/engine/hold-queue.ts';
 import { sentCapOf } from '../../core/output-cap.ts';
 import { type LimitRule, type PolicySet, policyOf } from '../../core/policy/plan.ts';
-import { policyLabel } from '../../core/refusal.ts';
+import { policyLabel, type Refusal } from '../../core/refusal.ts';
 import { refuseUnsaved } from '../../core/refuse.ts';
 import { UNSENT } from '../../core/settlement.ts';
 import type { ShareHolder } from '../../core/share/sidecar/share-holder.ts';
 import type { Standing, Warning } from '../../core/standing.ts';
+import { refuseStopped, type Stop } from '../../core/stop/stop.ts';
 import { type RestrictedTool, type TaskTimes, ToolPolicies } from '../../core/tools/tool-policies.ts';
 import { type CostVector, VECTOR_LENGTH } from '../../core/unit.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import { ActiveStops, type StopSource } from './active-stops.ts';
 import { CountedCalls } from './counted-calls.ts';
 import type { Grant, SharedLimits } from './shared-limits.ts';
 import type { Waited } from './waited.ts';
@@ -69,18 +71,24 @@ const LOOK_INTERVAL_MS = 250;
 export class Governor {
   /** Tool calls that were counted in the answer of a model, and may still arrive. */
   readonly countedCalls: CountedCalls;
+  /** Changed by `applyStops`. */
+  readonly stops: Omit<ActiveStops, 'set'>;
+  readonly #stops: ActiveStops;
   readonly #clock: Clock;
   readonly #saving: Saving | undefined;
   readonly #spending: SharedSpending | undefined;
   readonly #decider: Decider;
   readonly #shared: SharedLimits | undefined;
   readonly #held = new Map<HeldCall, WaitingCall>();
+  /** Those that are held, and those for which owners are asked. */
+  readonly #waiting = new Set<WaitingCall>();
   /** What owners have set aside for open calls. */
   readonly #grants = new Map<ReservationId, readonly Grant[]>();
   readonly #sweeper: NodeJS.Timeout;
   readonly #charger: NodeJS.Timeout;
   #tools = new ToolPolicies({ rules: [], tools: [] });
   #waker: NodeJS.Timeout | undefined;
+  #isWakePaused = false;
 
   /**
    * Without `saving` everything starts full, but for budgets with `spending`. `shared` is needed where policies hold for more than this
@@ -100,6 +108,8 @@ export class Governor {
     } = {},
   ) {
     this.countedCalls = new CountedCalls(clock);
+    this.#stops = new ActiveStops(clock);
+    this.stops = this.#stops;
     this.#clock = clock;
     this.#saving = saving;
     this.#spending = spending;
@@ -133,19 +143,19 @@ export class Governor {
     return this.#decider.counts;
   }
 
-  /** Some active rule, in Shadow too, can apply to a tool call in the answer of a model. */
+  /** Some active rule, in Shadow too, or a stop can apply to a tool call in the answer of a model. */
   get seesModelTools(): boolean {
-    return this.#tools.seesModelTools;
+    return this.#tools.seesModelTools || this.#stops.stopsTools;
   }
 
   /** Some active rule tells tools from each other or from other calls. */
   get limitsTools(): boolean {
-    return this.#tools.limitsTools;
+    return this.#tools.limitsTools || this.#stops.stopsTools;
   }
 
   /** The same without Shadow. */
   get enforcesTools(): boolean {
-    return this.#tools.enforcesTools;
+    return this.#tools.enforcesTools || this.#stops.stopsTools;
   }
 
   /** Some enforced policy takes what it denies out of model requests. */
@@ -181,6 +191,21 @@ export class Governor {
     this.#wake();
   }
 
+  /** Replaces the stops of one source. Calls that wait and are stopped now are denied; open ones are for their front ends to end. */
+  applyStops(source: StopSource, stops: readonly Stop[]): void {
+    this.#stops.set(source, stops);
+    // A call that leaves its place must not let in one that is stopped too.
+    this.#isWakePaused = true;
+    const denials = [...this.#waiting].flatMap((waiting) => {
+      const refusal = this.#refuseStopped(waiting.request.call);
+      const waited = refusal && this.#giveUp(waiting);
+      return refusal && waited ? [() => waiting.decided({ kind: 'refuse', refusal }, waited)] : [];
+    });
+    this.#isWakePaused = false;
+    for (const deny of denials) deny();
+    if (this.#held.size > 0) this.#wake();
+  }
+
   /** What the owner of this shard lends to this process. */
   sharesOf(shard: number): ShareHolder | undefined {
     return this.#decider.sharesOf(shard);
@@ -191,17 +216,25 @@ export class Governor {
     request: DecideRequest,
     decided: (decision: FinalDecision, waited: Waited) => void,
   ): FinalDecision | Hold {
+    const refusal = this.#refuseStopped(request.call);
+    if (refusal !== undefined) return { kind: 'refuse', refusal };
     const nowMs = this.#now();
     const decision = this.#alone(() => this.#decider.decide(request, nowMs));
     if (isFinal(decision)) return this.#onceSaved(decision, request.callerHash);
     const waiting = new WaitingCall(request, decided, nowMs);
+    this.#waiting.add(waiting);
     this.#wait(waiting, decision, nowMs);
-    return { giveUp: () => waiting.giveUp(this.#clock.nowMs()) };
+    return { giveUp: () => this.#giveUp(waiting) };
   }
 
   /** What `decide` would say now. Charges nothing, holds nobody, and promises no place in a line. */
   check(request: DecideRequest): Preview {
-    return this.#decider.check({ ...request, countedBy: this.countedCalls.peek(request.call) }, this.#now());
+    const preview = this.#decider.check(
+      { ...request, countedBy: this.countedCalls.peek(request.call) },
+      this.#now(),
+    );
+    const refusal = this.#refuseStopped(request.call);
+    return refusal === undefined ? preview : { kind: 'refuse', chain: preview.chain, refusal };
   }
 
   /**
@@ -282,6 +315,16 @@ export class Governor {
     clearTimeout(this.#waker);
   }
 
+  #refuseStopped(call: Call): Refusal | undefined {
+    const stop = this.#stops.find(call);
+    return stop && refuseStopped(stop, 'STOPPED');
+  }
+
+  #giveUp(waiting: WaitingCall): Waited | undefined {
+    this.#waiting.delete(waiting);
+    return waiting.giveUp(this.#clock.nowMs());
+  }
+
   /** Monotonic time; budgets whose period has ended have begun their next one. */
   #now(): number {
     const nowMs = this.#clock.nowMs();
@@ -345,6 +388,7 @@ export class Governor {
   }
 
   #wake(): void {
+    if (this.#isWakePaused) return;
     const nowMs = this.#now();
     for (const { held, decision } of this.#alone(() => this.#decider.wake(nowMs))) {
       const waiting = this.#held.get(held);
@@ -370,6 +414,7 @@ export class Governor {
       }
     }
     waiting.waitsFor(() => false);
+    this.#waiting.delete(waiting);
     const final = this.#onceSaved(decision, waiting.request.callerHash);
     if (final.kind === 'refuse') waiting.release();
     else if (waiting.grants.length > 0) this.#grants.set(final.reservation, waiting.grants);

@@ -1,6 +1,7 @@
 // The calls of one request: all of them are allowed, or none.
 
 import type { Refusal } from '../../core/refusal.ts';
+import { refuseStopped } from '../../core/stop/stop.ts';
 import type { AllowedCall } from './allowed-call.ts';
 import type { CallContext } from './call-context.ts';
 import { type Denial, deny } from './deny.ts';
@@ -76,11 +77,24 @@ export class PendingCalls {
       }
       this.#allowed.push(result.allowed);
       isAllowed = true;
-      if (!isStarting) this.#goOn();
+      if (!isStarting) this.#goOnAfterHold();
     });
     this.#pending.start();
     isStarting = false;
     return isAllowed;
+  }
+
+  /** While one was held, a stop may have come for one that was allowed before it. */
+  #goOnAfterHold(): void {
+    for (const { call } of this.#allowed) {
+      const stop = this.#context.governor.stops.find(call);
+      if (stop === undefined) continue;
+      this.#release();
+      const denial = deny(this.#context, { call, refusal: refuseStopped(stop, 'STOPPED') });
+      this.#decided({ kind: 'denied', denial });
+      return;
+    }
+    this.#goOn();
   }
 
   /** The caller has gone. Nothing happens unless one is held. */

@@ -18,6 +18,8 @@ import type { ControlMessage, Hello, ReplicaStream } from './replica-stream.ts';
 export type ControlListener = {
   /** `lineage`: of the registry that they are of. */
   policies(received: PolicyRevision, lineage: string): AppliedPolicies;
+  /** As `Stops.list` of the contract. A Problem that it throws ends the stream. */
+  stops(list: string): void;
   reply(reply: Reply): void;
   taskReply(reply: TaskStoreReply): void;
   /** Owners have changed, or the streams to them. */
@@ -145,6 +147,9 @@ export class ControlLink {
         stream.send({ message: { case: 'ownersTaken', value } });
         return;
       }
+      case 'stops':
+        listener.stops(message.value.list);
+        return;
       case 'taskReply':
         listener.taskReply(message.value);
         return;

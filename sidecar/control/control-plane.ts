@@ -5,6 +5,7 @@ import { policyOf } from '../../core/policy/plan.ts';
 import { shardOf } from '../../core/quota/shard.ts';
 import { policyLabel } from '../../core/refusal.ts';
 import type { ShareHolder } from '../../core/share/sidecar/share-holder.ts';
+import type { StopAct } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ReadinessCheck } from '../../runtime/health-server.ts';
 import type { Log } from '../../runtime/log.ts';
@@ -24,6 +25,7 @@ import type { ControlAddresses } from './control-addresses.ts';
 import { checkNewest, checkOwners, checkReplicas, type OwnerlessLimit } from './control-checks.ts';
 import { ControlLink, type ReplicaCounts } from './control-link.ts';
 import { type AppliedPolicies, ControlPolicies, type PolicyListener } from './control-policies.ts';
+import { ControlStops } from './control-stops.ts';
 import { ControlTaskStore } from './control-task-store.ts';
 import { KeptParts } from './kept-parts.ts';
 import { KeptPolicies, type KeptRevision } from './kept-policies.ts';
@@ -40,6 +42,8 @@ export type ControlPlaneOptions = {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;
+  /** Told of all stops whenever they have changed; the first time before any policies. */
+  stopsChanged(stops: readonly StopAct[]): void;
 };
 
 /** Whom policies are given to. */
@@ -60,6 +64,7 @@ export class ControlPlane {
   /** Undefined where nothing outlives this process. */
   readonly #kept: KeptPolicies | undefined;
   readonly #keptParts: KeptParts | undefined;
+  readonly #stops: ControlStops;
   /** Of the policies with which it has begun; 0 for none. */
   #keptRevision = 0;
   #link: ControlLink | undefined;
@@ -74,6 +79,7 @@ export class ControlPlane {
     const folder = podState ?? state;
     this.#kept = folder === undefined ? undefined : new KeptPolicies(folder, options.log);
     this.#keptParts = folder === undefined ? undefined : new KeptParts(folder, options.log);
+    this.#stops = new ControlStops(folder, options.log, options.stopsChanged);
     this.#asks = new SharedAsks({
       clock: options.clock,
       revision: () => this.#revision,
@@ -117,6 +123,8 @@ export class ControlPlane {
       this.#kept?.read(),
     ]);
     this.#place = place;
+    // Without kept policies it may follow another registry, and allows nothing before it has heard the stops of that one.
+    if (kept !== undefined) await this.#stops.resume();
     await new Promise<void>((resolve) => {
       const policies = new ControlPolicies((load, revision) => {
         changed(load, revision);
@@ -138,7 +146,7 @@ export class ControlPlane {
   async close(): Promise<void> {
     clearTimeout(this.#patience);
     this.#asks.leave();
-    await Promise.all([this.#link?.close(), this.#kept?.close()]);
+    await Promise.all([this.#link?.close(), this.#kept?.close(), this.#stops.close()]);
     this.#place?.close();
   }
 
@@ -204,6 +212,7 @@ export class ControlPlane {
       keptIn: this.#kept?.path,
       listener: {
         policies: (received, of) => this.#take(policies, received, of),
+        stops: (list) => this.#stops.take(list),
         reply: (reply) => this.#asks.take(reply),
         taskReply: (reply) => this.#tasks.take(reply),
         changed: () => {

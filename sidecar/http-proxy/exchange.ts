@@ -1,6 +1,7 @@
 // One request through the sidecar: read, decided, and then forwarded or answered by us.
 
 import type { Refusal } from '../../core/refusal.ts';
+import { refuseStopped, type Stop } from '../../core/stop/stop.ts';
 import { type Denial, deny } from '../call/deny.ts';
 import type { OpenCall } from '../call/open-calls.ts';
 import { PendingCalls } from '../call/pending-calls.ts';
@@ -19,6 +20,7 @@ import type { Forwarding } from './forwarding.ts';
 import { forOtherBody, type RequestHeaders } from './header-pass.ts';
 import type { ProxyContext } from './http-proxy.ts';
 import { bodyTooLarge } from './http-refusals.ts';
+import { InterruptibleResponse } from './interruptible-response.ts';
 import { cancelledBy, isListening, NO_EVENTS } from './mcp-ending.ts';
 import { type ParsedBody, readParsedBody } from './parsed-body.ts';
 import { NOT_READ, ProxiedRequest, type ReadRequest } from './proxied-request.ts';
@@ -31,6 +33,8 @@ export class Exchange implements OpenCall {
   refusal: Refusal | undefined;
   readonly #context: ProxyContext;
   readonly #request: ProxiedRequest;
+  /** What its caller gets, whatever changes it on the way. */
+  readonly #response: InterruptibleResponse;
   #pending: PendingCalls | undefined;
   #forwarding: Forwarding | undefined;
   /** Undefined unless the tool calls of a model's answer are decided. */
@@ -40,7 +44,10 @@ export class Exchange implements OpenCall {
 
   constructor(context: ProxyContext, messages: Messages, target: UpstreamTarget, upstream: Upstream) {
     this.#context = context;
-    this.#request = new ProxiedRequest(context, messages, target, upstream);
+    const response = new InterruptibleResponse(messages.response);
+    const { request, body, connection } = messages;
+    this.#response = response;
+    this.#request = new ProxiedRequest(context, { request, body, response, connection }, target, upstream);
   }
 
   /** Who calls. */
@@ -50,6 +57,13 @@ export class Exchange implements OpenCall {
 
   get isHeld(): boolean {
     return this.#pending?.isHeld === true || this.#turn?.isHeld === true;
+  }
+
+  /** A stop that holds for one of the calls that it has sent, also after its end. */
+  get stoppedBy(): Stop | undefined {
+    return this.#forwarding?.calls.flatMap(
+      ({ allowed }) => this.#context.governor.stops.find(allowed.call) ?? [],
+    )[0];
   }
 
   /** Begins. `ended` is called once, when nothing of the call is left open. */
@@ -87,6 +101,18 @@ export class Exchange implements OpenCall {
     this.#end(outcome);
     if (response.hasBegun) response.end(NO_BYTES);
     else sendAnswer(response, NO_EVENTS);
+  }
+
+  /** Ends a call that is on its way, where a stop holds for it. A stdio server is out of reach. */
+  interruptIfStopped(): void {
+    const forwarding = this.#forwarding;
+    if (forwarding === undefined || !this.#response.isOpen || this.#request.upstream.isStdio) return;
+    const stop = this.stoppedBy;
+    if (stop === undefined) return;
+    const answer = forwarding.reject(refuseStopped(stop, 'INTERRUPTED'), this.#response.hasBegun);
+    this.#response.interrupt({ answer, event: this.#request.toErrorEvent(answer) }, () =>
+      this.#end('shutdown'),
+    );
   }
 
   /** Ends the call at once and settles what it used. */
@@ -187,7 +213,7 @@ export class Exchange implements OpenCall {
       toCaller: () => this.#request.toModelCaller(facts),
       ask: (body) => this.#decideChanged(body, endpoint),
       fail: (refusal) => {
-        const answer = this.#forwarding?.reject(refusal);
+        const answer = this.#forwarding?.reject(refusal, response.hasBegun);
         if (answer === undefined || response.hasBegun) response.destroy();
         else sendAnswer(response, answer);
       },
@@ -215,7 +241,11 @@ export class Exchange implements OpenCall {
     const { request } = this.#request.meter(NOTHING_SAID, read);
     const preview = this.#context.governor.check({ ...request, callerHash: () => 0 });
     // What forbids it may hold only for what the body says, such as another model.
-    if (preview.kind === 'refuse' && preview.refusal.class === 'FORBIDDEN')
+    if (
+      preview.kind === 'refuse' &&
+      preview.refusal.class === 'FORBIDDEN' &&
+      preview.refusal.reason !== 'STOPPED'
+    )
       this.#deny(bodyTooLarge(this.#context.maxBodyBytes));
     else this.#decide(read);
   }

@@ -120,11 +120,15 @@ export class Forwarding implements ResponseHandler {
     this.#settle(outcome);
   }
 
-  /** Its answer cannot be passed on, which is recorded with its end. Returns what its caller gets instead. */
-  reject(refusal: Refusal): Answer {
+  get calls(): readonly ForwardedCall[] {
+    return this.#forwarded.calls;
+  }
+
+  /** Its answer is not passed on, or not to its end, which is recorded. Returns what its caller is told. `hasBegun`: that has a status. */
+  reject(refusal: Refusal, hasBegun: boolean): Answer {
     const { decisionId, toAnswer } = this.#forwarded;
     const answer = toAnswer({ refusal, decisionId });
-    this.#rejection = { reason: refusal.reason, status: answer.status };
+    this.#rejection = { reason: refusal.reason, status: hasBegun ? this.#status : answer.status };
     return answer;
   }
 

@@ -138,6 +138,12 @@ export class HttpProxy {
     return counts;
   }
 
+  /** Ends the calls on their way for which a stop holds. */
+  interruptStopped(): void {
+    for (const exchange of this.#open.all()) exchange.interruptIfStopped();
+    this.#options.tasks.interruptStopped();
+  }
+
   /** From `listen` to `close`. */
   get isTakingCalls(): boolean {
     return this.#server.isListening;

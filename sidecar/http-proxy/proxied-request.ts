@@ -166,6 +166,15 @@ export class ProxiedRequest {
     return service.protocol.toAnswer(refusal, { decisionId, wallClockMs, attempt, form });
   }
 
+  /** An answer of `toAnswer` as the last event of a stream. */
+  toErrorEvent({ body }: Answer): string {
+    if (this.mcp) return `event: message\ndata: ${body}\n\n`;
+    return (
+      this.upstream.service.protocol.toErrorEvent?.(body, this.target.path) ??
+      `event: error\ndata: ${body}\n\n`
+    );
+  }
+
   /** The call as it names its caller. The beginning and the length of a body stand for all of it. */
   #toRepeatable(call: Call, body: Buffer | undefined): RepeatableCall {
     // A tool stands for its call: the repeat of an MCP request has another id.

@@ -167,4 +167,6 @@ export interface Protocol {
    */
   route(method: string, path: string): Route | undefined;
   toAnswer(refusal: Refusal, context: AnswerContext): Answer;
+  /** The body of an answer of `toAnswer` as the last event of a stream from this path. Left out: an event `error` with the body. */
+  toErrorEvent?(body: string, path: string): string;
 }

@@ -33,6 +33,7 @@ export class KeptResponse implements ResponseWriter {
   #length = 0;
   #relay: ResponseWriter | undefined;
   #state: 'keeping' | 'too-large' | 'ended' = 'keeping';
+  #isWhole = false;
 
   constructor(budget: MemoryBudget, listener: ResponseListener) {
     this.#budget = budget;
@@ -50,6 +51,11 @@ export class KeptResponse implements ResponseWriter {
   /** What is written now is added to `body`. */
   get isKeeping(): boolean {
     return this.#state === 'keeping';
+  }
+
+  /** It has ended, and was not broken off. */
+  get isWhole(): boolean {
+    return this.#isWhole;
   }
 
   get body(): Buffer {
@@ -129,6 +135,7 @@ export class KeptResponse implements ResponseWriter {
   #end(how: 'whole' | 'too-large' | 'broken'): void {
     if (this.#state === 'ended') return;
     this.#state = 'ended';
+    this.#isWhole = how !== 'broken';
     this.#relay = undefined;
     // A response never closes from within one of its methods.
     queueMicrotask(() => {

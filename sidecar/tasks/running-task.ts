@@ -87,6 +87,11 @@ export class RunningTask {
     return this.#save();
   }
 
+  /** Fails where a stop has left its call without a response. */
+  interruptIfStopped(): void {
+    if (this.#call.isInterrupted) void this.abort({ state: 'failed', reason: 'INTERRUPTED' });
+  }
+
   /** See `TaskCall.drain`. */
   drain(): void {
     this.#call.drain();

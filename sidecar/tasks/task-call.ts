@@ -60,6 +60,11 @@ export class TaskCall {
     return this.#call === undefined || this.#call.isHeld ? 'queued' : 'running';
   }
 
+  /** A stop holds for it, and it has no whole response: that broke off, or is being resumed by requests that are no calls. */
+  get isInterrupted(): boolean {
+    return !this.#hasEnded && this.#response?.isWhole === false && this.#call?.stoppedBy !== undefined;
+  }
+
   start(): void {
     this.release();
     const response: KeptResponse = new KeptResponse(this.#context.budget, {
@@ -139,7 +144,7 @@ export class TaskCall {
 
 function toDenied({ class: denyClass, reason }: Refusal): Outcome {
   return {
-    state: denyClass === 'UPSTREAM_FAILED' ? 'failed' : 'rejected',
+    state: denyClass === 'UPSTREAM_FAILED' || reason === 'INTERRUPTED' ? 'failed' : 'rejected',
     executed: executedOf(reason),
     reason,
   };

@@ -1,6 +1,7 @@
 // A call whose caller understands tasks, whichever protocol it speaks.
 
 import type { Refusal } from '../../core/refusal.ts';
+import type { Stop } from '../../core/stop/stop.ts';
 import type { Ending, Task, TaskPlan } from '../../core/task/task.ts';
 import type { RequestHead } from '../http1/head.ts';
 import type { Messages, ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
@@ -11,7 +12,11 @@ import type { KeptResponse } from './kept-response.ts';
 export type Outcome = Omit<Ending, 'result'> & { readonly response?: WholeResponse };
 
 /** An ordinary call on its way through the sidecar. */
-export type StartedCall = { readonly isHeld: boolean; readonly refusal: Refusal | undefined };
+export type StartedCall = {
+  readonly isHeld: boolean;
+  readonly refusal: Refusal | undefined;
+  readonly stoppedBy: Stop | undefined;
+};
 
 /** Decides and forwards a request to the upstream that its caller named. */
 export type StartCall = (messages: Messages) => StartedCall;

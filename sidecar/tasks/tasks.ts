@@ -154,6 +154,11 @@ export class Tasks {
       this.#log.warn('tasks are running; those that outlast --grace fail, and may have run', { count });
   }
 
+  /** Ends the running tasks for which a stop holds. To be called after the proxy has answered or broken off their open calls. */
+  interruptStopped(): void {
+    for (const running of this.#running.values()) running.interruptIfStopped();
+  }
+
   /** Ends every task of this process, and tries once to store that. Never rejects. */
   async stop(): Promise<void> {
     await Promise.all([...this.#running.values()].map((running) => running.abort(WORKER_LOST)));

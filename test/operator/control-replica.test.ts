@@ -29,14 +29,15 @@ function connect(address: string): ControlClient {
 const POLICY = policyOf(['{name: calls, unit: Requests, rates: [{limit: 100, window: 1s}]}']);
 
 describe('a replica', () => {
-  it('tells a sidecar who it is, which policies are in force, and who owns what', async () => {
+  it('tells a sidecar who it is, what is stopped, which policies are in force, and who owns what', async () => {
     const { address, name } = await world.start(POLICY);
     const sidecar = connect(address);
     sidecar.hello();
     const owners = await sidecar.hear('owners', ({ shards }) => shards.length === 64);
     expect(owners.replicas).toMatchObject([{ name, address }]);
-    expect(sidecar.heard.map(({ case: kind }) => kind).slice(0, 3)).toEqual([
+    expect(sidecar.heard.map(({ case: kind }) => kind).slice(0, 4)).toEqual([
       'welcome',
+      'stops',
       'policies',
       'owners',
     ]);

@@ -65,6 +65,7 @@ describe('the metrics of a process', () => {
     metrics.concurrencyInUse.observe((set) => set({ policy: 'agents/code-review', limit: 'at-once' }, 2));
     metrics.buckets.observe((set) => set({ trust: 'trusted' }, 17));
     metrics.overflowBuckets.observe((set) => set({ trust: 'claimed' }, 0));
+    metrics.stops.observe((set) => set({}, 1));
     metrics.heldCalls.observe((set) => set({}, 1));
     metrics.policyRevision.observe((set) => set({ policy: 'agents/code-review' }, 12));
     metrics.controlReplicas.observe((set) => set({ state: 'connected' }, 2));

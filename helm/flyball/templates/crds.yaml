@@ -138,7 +138,8 @@ spec:
                     - Share
                     - Open
                 limits:
-                  description: The limits. Each one that matches a call must pass. A policy has limits or rules on tools.
+                  description: The limits. Each one that matches a call must pass. A policy has one or more of limits, rules on tools and
+                    stops.
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -489,6 +490,59 @@ spec:
                     stay. When the list changes, prompts miss the cache of the provider once. Calls are denied with and
                     without it. Default: false."
                   type: boolean
+                stops:
+                  description: 'Calls of the selected agents that are denied, whatever limits say; those on their way through the sidecar
+                    are ended. One entry that matches is enough. Remove it to resume, and write `[]` where none is left.
+                    An entry is not valid in mode Shadow. Example: "Stops" in docs/policy-reference.md.'
+                  type: array
+                  minItems: 0
+                  maxItems: 32
+                  items:
+                    type: object
+                    properties:
+                      agent:
+                        description: The name of the agent.
+                        type: string
+                        pattern: ^[^\s()[\]{}|^$\\]+$
+                        minLength: 1
+                        maxLength: 128
+                      user:
+                        description: The user, verified or only named by the caller; `unknown` for calls that name none.
+                        type: string
+                        pattern: ^[^\s()[\]{}|^$\\]+$
+                        minLength: 1
+                        maxLength: 128
+                      session:
+                        description: The session, as the caller names it, whoever its user is.
+                        type: string
+                        pattern: ^[^\s()[\]{}|^$\\]+$
+                        minLength: 1
+                        maxLength: 128
+                      tool:
+                        description: Only calls of this tool are stopped, wherever it runs; model calls go on. Names match as in
+                          `restrictedTools`, and `*` is every tool, inside the agent too. One that already runs inside
+                          the agent is not ended.
+                        type: string
+                        pattern: ^[^\s()[\]{}|^$\\]+$
+                        minLength: 1
+                        maxLength: 128
+                      allCalls:
+                        description: Write true to stop all calls of the agents that this policy selects. A stop has either this, or one or more
+                          of the four fields above, which must all match.
+                        type: boolean
+                      until:
+                        description: "When the stop ends by itself, in RFC 3339, by the clock of each sidecar. From then on the entry does
+                          nothing, and may stay. Default: no end."
+                        type: string
+                        pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2})$
+                        minLength: 1
+                        maxLength: 35
+                      reason:
+                        description: Told to the agent with each denial; at most 120 characters.
+                        type: string
+                        pattern: ^[^\x00-\x1f\x7f]+$
+                        minLength: 1
+                        maxLength: 120
                 adaptive:
                   description: Shrink the limits of a target that is hurting, and grow them back.
                   type: object
@@ -815,7 +869,8 @@ spec:
                     - Share
                     - Open
                 limits:
-                  description: The limits. Each one that matches a call must pass. A policy has limits or rules on tools.
+                  description: The limits. Each one that matches a call must pass. A policy has one or more of limits, rules on tools and
+                    stops.
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -1166,6 +1221,59 @@ spec:
                     stay. When the list changes, prompts miss the cache of the provider once. Calls are denied with and
                     without it. Default: false."
                   type: boolean
+                stops:
+                  description: 'Calls of the selected agents that are denied, whatever limits say; those on their way through the sidecar
+                    are ended. One entry that matches is enough. Remove it to resume, and write `[]` where none is left.
+                    An entry is not valid in mode Shadow. Example: "Stops" in docs/policy-reference.md.'
+                  type: array
+                  minItems: 0
+                  maxItems: 32
+                  items:
+                    type: object
+                    properties:
+                      agent:
+                        description: The name of the agent.
+                        type: string
+                        pattern: ^[^\s()[\]{}|^$\\]+$
+                        minLength: 1
+                        maxLength: 128
+                      user:
+                        description: The user, verified or only named by the caller; `unknown` for calls that name none.
+                        type: string
+                        pattern: ^[^\s()[\]{}|^$\\]+$
+                        minLength: 1
+                        maxLength: 128
+                      session:
+                        description: The session, as the caller names it, whoever its user is.
+                        type: string
+                        pattern: ^[^\s()[\]{}|^$\\]+$
+                        minLength: 1
+                        maxLength: 128
+                      tool:
+                        description: Only calls of this tool are stopped, wherever it runs; model calls go on. Names match as in
+                          `restrictedTools`, and `*` is every tool, inside the agent too. One that already runs inside
+                          the agent is not ended.
+                        type: string
+                        pattern: ^[^\s()[\]{}|^$\\]+$
+                        minLength: 1
+                        maxLength: 128
+                      allCalls:
+                        description: Write true to stop all calls of the agents that this policy selects. A stop has either this, or one or more
+                          of the four fields above, which must all match.
+                        type: boolean
+                      until:
+                        description: "When the stop ends by itself, in RFC 3339, by the clock of each sidecar. From then on the entry does
+                          nothing, and may stay. Default: no end."
+                        type: string
+                        pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2})$
+                        minLength: 1
+                        maxLength: 35
+                      reason:
+                        description: Told to the agent with each denial; at most 120 characters.
+                        type: string
+                        pattern: ^[^\x00-\x1f\x7f]+$
+                        minLength: 1
+                        maxLength: 120
                 adaptive:
                   description: Shrink the limits of a target that is hurting, and grow them back.
                   type: object

@@ -34,6 +34,11 @@ export function toAnswer(refusal: Refusal, context: AnswerContext): Answer {
   });
 }
 
+/** Google writes an error between the events as it is. Behind `data:` its client for JavaScript takes it for an empty answer. */
+export function toErrorEvent(body: string): string {
+  return `${body}\n`;
+}
+
 function toDetails(refusal: Refusal): readonly object[] {
   const details: object[] = [{ '@type': `${TYPE}ErrorInfo`, reason: refusal.reason, domain: 'flyball.dev' }];
   const wait = announcedWait(refusal);

@@ -1,7 +1,7 @@
 // The Gemini API behind the port that all protocols share.
 
 import type { Protocol } from '../protocol.ts';
-import { toAnswer } from './answer.ts';
+import { toAnswer, toErrorEvent } from './answer.ts';
 import { route } from './route.ts';
 
-export const gemini: Protocol = { route, toAnswer };
+export const gemini: Protocol = { route, toAnswer, toErrorEvent };

@@ -53,6 +53,15 @@ export function toAnswer(refusal: Refusal, context: AnswerContext): Answer {
   });
 }
 
+/** Events of responses have a type and a rising number, and their errors stand beside these too. */
+export function toErrorEvent(body: string, path: string): string {
+  if (!/\/responses(?:\/|$)/.test(path)) return `data: ${body}\n\n`;
+  const { error } = JSON.parse(body);
+  const { code, message, param } = error;
+  const event = { type: 'error', sequence_number: 2 ** 31 - 1, code, message, param, error };
+  return `event: error\ndata: ${JSON.stringify(event)}\n\n`;
+}
+
 function toFamilyHeaders({ family, limit, remaining, resetMs }: FamilyReading): readonly Header[] {
   const headers: Header[] = [
     [`x-ratelimit-limit-${family}`, String(limit)],

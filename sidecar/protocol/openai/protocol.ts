@@ -1,7 +1,7 @@
 // The openai protocol behind the port that all protocols share.
 
 import type { Protocol } from '../protocol.ts';
-import { toAnswer } from './answer.ts';
+import { toAnswer, toErrorEvent } from './answer.ts';
 import { route } from './route.ts';
 
-export const openai: Protocol = { route, toAnswer };
+export const openai: Protocol = { route, toAnswer, toErrorEvent };

@@ -174,6 +174,7 @@ describe('parsePolicy accepts', () => {
         allowedTools: undefined,
         agentTools: undefined,
         hideRestrictedTools: false,
+        stops: [],
         longRunning: [],
         limits: [
           {

@@ -33,6 +33,7 @@ function warningsOf(limits: readonly Limit[]): string[] {
     allowedTools: undefined,
     agentTools: undefined,
     hideRestrictedTools: false,
+    stops: [],
     longRunning: [],
   };
   return warnAboutPartitions(policy);

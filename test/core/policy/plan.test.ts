@@ -36,6 +36,7 @@ const POLICY: Policy = {
   allowedTools: undefined,
   agentTools: undefined,
   hideRestrictedTools: false,
+  stops: [],
   longRunning: [],
 };
 

@@ -343,6 +343,7 @@ function meantPolicy(written: Fields): Policy {
     allowedTools: written.allowedTools,
     agentTools: undefined,
     hideRestrictedTools: false,
+    stops: [],
     longRunning: [],
   };
 }

@@ -60,6 +60,6 @@ describe('httpStatusOf', () => {
 describe('executedOf', () => {
   it('promises "not executed" for every reason but those where the upstream had the call', () => {
     const unknown = REASONS.filter((reason) => executedOf(reason) !== false);
-    expect(unknown).toEqual(['UPSTREAM_TIMEOUT', 'UPSTREAM_BROKEN']);
+    expect(unknown).toEqual(['INTERRUPTED', 'UPSTREAM_TIMEOUT', 'UPSTREAM_BROKEN']);
   });
 });

@@ -29,6 +29,7 @@ const LIMIT = {
 async function follow(address: string, pod: string): Promise<Governor> {
   const [clock, settings] = [createClock(), defaultSettings()];
   const plane = new ControlPlane({
+    stopsChanged: () => undefined,
     ...{ clock, settings, version: '0.0.0', log: SILENT, workload: { ...WORKLOAD, pod } },
     control: { addresses: [address], isEncrypted: false },
     metrics: createMetrics(createTelemetry(clock)),

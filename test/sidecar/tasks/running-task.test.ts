@@ -46,7 +46,7 @@ async function run(denials: readonly Refusal[], { freeBytes = 1_000, isOpen = tr
   let attempts = 0;
   const startCall = ({ response }: Messages) => {
     sendAnswer(response, toJsonAnswer(200, {}));
-    return { isHeld: false, refusal: denials[attempts++] };
+    return { isHeld: false, refusal: denials[attempts++], stoppedBy: undefined };
   };
   const task = sampleTask(1, clock.wallMs());
   const connection = { id: 1, isOpen };

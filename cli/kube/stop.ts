@@ -1,0 +1,109 @@
+// `kubectl flyball stop`, `resume` and `stops`.
+
+import type { StopTarget } from '../../core/stop/stop.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { boolean } from '../../runtime/setting-parsers.ts';
+import type { Invocation } from '../command.ts';
+import { type Actor, LIST_FLAGS, liftStop, listStops, makeStop, systemUser } from '../stop/stop-actions.ts';
+import { END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from '../stop/stop-flags.ts';
+import { controlKeeper } from '../stop/stop-keeper.ts';
+import { toTargetFlags } from '../stop/stop-words.ts';
+import { clusterCommand } from './cluster-command.ts';
+import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
+import { withReadyOperator } from './ready-operator.ts';
+
+const TARGET = {
+  ...TARGET_FLAGS,
+  namespace: {
+    ...TARGET_FLAGS.namespace,
+    doc: 'The namespace; by default that of the context. Alone: all of its agents.',
+  },
+  allNamespaces: {
+    flag: '--all-namespaces',
+    short: '-A',
+    parser: boolean(),
+    default: 'false',
+    doc: 'In every namespace.',
+  },
+  ...KUBECTL_SETTINGS,
+} as const;
+
+/** Does something to the target that the flags name, as the user whom the cluster knows. */
+async function actOn(
+  {
+    settings,
+    words,
+    rest,
+    terminal,
+  }: Pick<Invocation<typeof TARGET>, 'settings' | 'words' | 'rest' | 'terminal'>,
+  act: (actor: Actor, target: StopTarget) => Promise<number>,
+): Promise<number> {
+  const named = readTarget(settings, [...words, ...rest]);
+  if (settings.allNamespaces && named.namespace !== undefined)
+    throw new Problem('INVALID', '--all-namespaces does not go with --namespace: give one of them');
+  const kubectl = new Kubectl(settings);
+  const isPlaced = settings.everything || settings.allNamespaces || named.namespace !== undefined;
+  const [target, by] = await Promise.all([
+    isPlaced ? named : kubectl.currentNamespace().then((namespace) => ({ ...named, namespace })),
+    kubectl.run('auth', 'whoami', '-o', 'jsonpath={.status.userInfo.username}').catch(systemUser),
+  ]);
+  return withReadyOperator(kubectl, (health) =>
+    act({ by, keeper: controlKeeper(health), terminal, toResume }, target),
+  );
+}
+
+function toResume(target: StopTarget): string {
+  const isEverywhere = target.namespace === undefined && Object.keys(target).length > 0;
+  return `kubectl flyball resume ${toTargetFlags(target)}${isEverywhere ? ' -A' : ''}`;
+}
+
+export const clusterStop = clusterCommand({
+  name: 'stop',
+  summary: 'stop an agent, user, session, tool or namespace now',
+  usage: ['stop TARGET [-n NAMESPACE | -A] [--for DURATION | --until TIME] [--reason TEXT]'],
+  description:
+    'Within a second of the operator hearing of it, open answers end, and held and new calls are denied with the reason. TARGET is\n' +
+    '--everything, or one or more of --agent, --user, --session, --tool and -n. It needs the right to forward ports to an operator;\n' +
+    'others write the field `stops` of a policy. More: docs/stops.md.',
+  examples: [
+    ['kubectl flyball stop --agent researcher -n team-a --reason "it loops"', 'until it is resumed'],
+    [
+      'kubectl flyball stop --tool send_email -A --for 30m',
+      'agents of every namespace go on without this tool',
+    ],
+  ],
+  table: { ...TARGET, ...END_FLAGS },
+  run: async (invocation) => {
+    const end = readEnd(invocation.settings, Date.now());
+    return actOn(invocation, (actor, target) => makeStop(actor, { target, ...end }));
+  },
+});
+
+export const clusterResume = clusterCommand({
+  name: 'resume',
+  summary: 'lift a stop',
+  usage: ['resume TARGET [-n NAMESPACE | -A]'],
+  description:
+    'Lifts the stop that was made with the same TARGET, and no other. The exit code is 1 where there is no such stop. A stop in a\n' +
+    'policy is lifted by editing the policy.',
+  examples: [['kubectl flyball resume --agent researcher -n team-a', 'its next call passes']],
+  table: TARGET,
+  run: (invocation) => actOn(invocation, liftStop),
+});
+
+export const clusterStops = clusterCommand({
+  name: 'stops',
+  summary: 'what is stopped, and who stopped or resumed what',
+  usage: ['stops [--history] [--json]'],
+  description:
+    'Lists the stops that commands have made, in all namespaces. Those of policies stand in their field `stops`.',
+  examples: [['kubectl flyball stops --history', 'every act, newest last']],
+  table: { ...LIST_FLAGS, ...KUBECTL_SETTINGS },
+  run: async ({ settings, words, terminal }) => {
+    if (words.length > 0)
+      throw new Problem('INVALID', `what is "${words[0]}"? To stop an agent: kubectl flyball stop`);
+    return withReadyOperator(new Kubectl(settings), (health) =>
+      listStops(controlKeeper(health), settings, terminal),
+    );
+  },
+});

@@ -1,0 +1,98 @@
+// What `stop`, `resume` and `stops` do and print, for a machine, a control plane and a cluster alike.
+
+import { userInfo } from 'node:os';
+import { type Stop, type StopTarget, toTimestamp } from '../../core/stop/stop.ts';
+import { activeAt, type StopAct, toActData } from '../../core/stop/stop-act.ts';
+import { boolean } from '../../runtime/setting-parsers.ts';
+import type { SettingsOf } from '../../runtime/settings.ts';
+import { EXIT, type Terminal } from '../command.ts';
+import { tableLines } from '../table.ts';
+import type { StopKeeper } from './stop-keeper.ts';
+import { describeStop, describeTarget } from './stop-words.ts';
+
+export const LIST_FLAGS = {
+  history: {
+    flag: '--history',
+    parser: boolean(),
+    default: 'false',
+    doc: 'Every stop and resume so far, instead of the active stops.',
+  },
+  json: { flag: '--json', parser: boolean(), default: 'false', doc: 'A line of JSON for each.' },
+} as const;
+
+/** Who acts, where, and who is told. */
+export type Actor = {
+  readonly by: string;
+  readonly keeper: StopKeeper;
+  readonly terminal: Terminal;
+  /** The command line that lifts the stop of a target. */
+  toResume(target: StopTarget): string;
+};
+
+/** Resolves to the exit code; rejects with the Problems of the keeper. */
+export async function makeStop(
+  { by, keeper, terminal, toResume }: Actor,
+  stop: Omit<Stop, 'by'>,
+): Promise<number> {
+  const act: StopAct = { ...stop, kind: 'stop', by, atMs: Date.now() };
+  await keeper.act(act);
+  terminal.out(`${describeStop(act)}\nThis holds ${keeper.reach}. To undo it: ${toResume(stop.target)}\n`);
+  return EXIT.ok;
+}
+
+/** Resolves to the exit code; rejects with the Problems of the keeper. */
+export async function liftStop(
+  { by, keeper, terminal, toResume }: Actor,
+  target: StopTarget,
+): Promise<number> {
+  const atMs = Date.now();
+  const isLifted = await keeper.act({
+    kind: 'resume',
+    target,
+    by,
+    atMs,
+    untilMs: Number.POSITIVE_INFINITY,
+    reason: '',
+  });
+  if (isLifted) terminal.out(`the stop of ${describeTarget(target)} is lifted\n`);
+  else
+    terminal.err(
+      `there is no stop of ${describeTarget(target)} ${keeper.place}; one in a policy is lifted by editing the policy\n`,
+    );
+  for (const other of activeAt(await keeper.stops(), atMs))
+    terminal.err(`${describeStop(other)}; to lift that: ${toResume(other.target)}\n`);
+  return isLifted ? EXIT.ok : EXIT.problems;
+}
+
+/** Resolves to the exit code; rejects with the Problems of the keeper. */
+export async function listStops(
+  keeper: StopKeeper,
+  { history, json }: SettingsOf<typeof LIST_FLAGS>,
+  terminal: Terminal,
+): Promise<number> {
+  const acts = history ? await keeper.history() : activeAt(await keeper.stops(), Date.now());
+  if (acts.length === 0)
+    terminal.err(`no command has ${history ? 'made a' : 'left an active'} stop ${keeper.place}\n`);
+  else {
+    const head = ['at', 'by', 'act', 'target', 'until', 'reason'];
+    const lines = json
+      ? acts.map((act) => JSON.stringify(toActData(act)))
+      : tableLines({ head, words: head.length }, acts.map(toRow));
+    terminal.out(`${lines.join('\n')}\n`);
+  }
+  return EXIT.ok;
+}
+
+function toRow({ atMs, by, kind, target, untilMs, reason }: StopAct): string[] {
+  const until = Number.isFinite(untilMs) ? toTimestamp(untilMs) : '-';
+  return [toTimestamp(atMs), by, kind, describeTarget(target), until, reason];
+}
+
+/** The name of this user at the system, which a container may not know. */
+export function systemUser(): string {
+  try {
+    return userInfo().username;
+  } catch {
+    return `uid ${process.getuid?.() ?? 'unknown'}`;
+  }
+}

@@ -1,0 +1,68 @@
+// What `flyball stop` and `flyball resume` do, as it is stored and sent. A stop is known by its target.
+
+import { isMap } from '../policy/finding.ts';
+import { parseTimestamp, type Stop, type StopTarget, TARGET_PARTS, toTimestamp } from './stop.ts';
+
+/** A resume has neither an end nor a reason. */
+export type StopAct = Stop & {
+  readonly kind: 'stop' | 'resume';
+  readonly by: string;
+  /** By the wall clock. */
+  readonly atMs: number;
+};
+
+/** The stops that are active after an act, the oldest first. It replaces or lifts the stop with its target, and no other. */
+export function applyAct(stops: readonly StopAct[], act: StopAct): StopAct[] {
+  const others = activeAt(stops, act.atMs).filter(({ target }) => !isSameTarget(target, act.target));
+  return act.kind === 'stop' ? [...others, act] : others;
+}
+
+/** Those that have not ended. */
+export function activeAt<Each extends Stop>(stops: readonly Each[], wallMs: number): Each[] {
+  return stops.filter(({ untilMs }) => untilMs > wallMs);
+}
+
+/** False for a resume that finds no stop to lift. */
+export function hasEffect(stops: readonly StopAct[], act: StopAct): boolean {
+  return (
+    act.kind === 'stop' || activeAt(stops, act.atMs).some(({ target }) => isSameTarget(target, act.target))
+  );
+}
+
+/** Then they are the same stop. */
+export function isSameTarget(a: StopTarget, b: StopTarget): boolean {
+  return TARGET_PARTS.every((part) => a[part] === b[part]);
+}
+
+/** As JSON data, in format 1 of docs/compatibility.md. Times are whole seconds, rounded so that no stop ends early. */
+export function toActData({ kind, atMs, by, target, untilMs, reason }: StopAct): object {
+  return {
+    ...{ act: kind, at: toTimestamp(atMs - (atMs % 1_000)), by, target },
+    ...(Number.isFinite(untilMs) && { until: toTimestamp(untilMs) }),
+    ...(reason !== '' && { reason }),
+  };
+}
+
+/** Reads what `toActData` wrote. Undefined for anything else: also where a target names what is not known here, as it would stop too much. */
+export function parseAct(data: unknown): StopAct | undefined {
+  if (!isMap(data)) return undefined;
+  const { act: kind, by, target, until, reason = '' } = data;
+  const atMs = parseTimestamp(data.at);
+  const untilMs = until === undefined ? Number.POSITIVE_INFINITY : parseTimestamp(until);
+  if (kind !== 'stop' && kind !== 'resume') return undefined;
+  if (typeof by !== 'string' || typeof reason !== 'string' || !isTarget(target)) return undefined;
+  return atMs === undefined || untilMs === undefined
+    ? undefined
+    : { kind, atMs, by, target, untilMs, reason };
+}
+
+/** Those of a list that can be read; none of anything else. */
+export function parseActs(list: unknown): StopAct[] {
+  return Array.isArray(list) ? list.flatMap((data) => parseAct(data) ?? []) : [];
+}
+
+function isTarget(data: unknown): data is StopTarget {
+  const isPart = ([name, value]: [string, unknown]): boolean =>
+    TARGET_PARTS.some((part) => part === name) && typeof value === 'string';
+  return isMap(data) && Object.entries(data).every(isPart);
+}

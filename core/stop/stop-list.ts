@@ -1,0 +1,28 @@
+// The stops of a control plane, as etcd has them, as sidecars get them, and as they keep them.
+
+import { isMap } from '../policy/finding.ts';
+import { parseActs, type StopAct, toActData } from './stop-act.ts';
+
+export type StopList = {
+  /** Ascending; 0 before the first act. */
+  readonly revision: number;
+  readonly stops: readonly StopAct[];
+};
+
+export const NO_STOPS: StopList = { revision: 0, stops: [] };
+
+/** As JSON, in format 1 of docs/compatibility.md. */
+export function formatStopList({ revision, stops }: StopList): string {
+  return JSON.stringify({ revision, stops: stops.map(toActData) });
+}
+
+/** Reads what `formatStopList` wrote; undefined for anything else. */
+export function parseStopList(text: string): StopList | undefined {
+  try {
+    const data: unknown = JSON.parse(text);
+    if (!isMap(data) || !Number.isSafeInteger(data.revision) || !Array.isArray(data.stops)) return undefined;
+    return { revision: Number(data.revision), stops: parseActs(data.stops) };
+  } catch {
+    return undefined;
+  }
+}

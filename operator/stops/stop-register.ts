@@ -1,0 +1,87 @@
+// The stops of a control plane, in etcd below /flyball/v1/stops/:
+//
+//   active                   the stops that the last act left
+//   acts/001798222092000     one act, by its revision. Written once, together with `active`.
+//
+// They are apart from the registry, so that policies that are broken or in doubt keep nobody from stopping an agent.
+
+import {
+  applyAct,
+  hasEffect,
+  isSameTarget,
+  parseAct,
+  type StopAct,
+  toActData,
+} from '../../core/stop/stop-act.ts';
+import { formatStopList, NO_STOPS, parseStopList, type StopList } from '../../core/stop/stop-list.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { parseJsonMap } from '../store/json-map.ts';
+import { type Condition, KEY_PREFIX, type Reading, type Store } from '../store/store.ts';
+
+const ACTIVE_KEY = `${KEY_PREFIX}v1/stops/active`;
+const ACTS_PREFIX = `${KEY_PREFIX}v1/stops/acts/`;
+
+/** Each call is compared with each stop, and every sidecar gets all of them. That of everything always has room. */
+export const MAX_STOPS = 256;
+
+/** unchanged: a resume found no stop with its target. full: there are MAX_STOPS others. */
+export type ActOutcome = 'done' | 'unchanged' | 'full';
+
+export class StopRegister {
+  readonly #store: Store;
+  readonly #clock: Pick<Clock, 'wallMs'>;
+
+  constructor(store: Store, clock: Pick<Clock, 'wallMs'>) {
+    this.#store = store;
+    this.#clock = clock;
+  }
+
+  /** Calls `changed` as soon as the stops are known, and after each act. Returns how to end that. */
+  follow(changed: (list: StopList) => void): () => void {
+    return this.#store.follow(ACTIVE_KEY, (reading) => changed(toList(reading)));
+  }
+
+  /** Every act, the oldest first. Rejects with the Problems of the store. */
+  async history(): Promise<StopAct[]> {
+    const { entries } = await this.#store.read(ACTS_PREFIX);
+    return entries.flatMap(({ value }) => parseAct(parseJsonMap(value)) ?? []);
+  }
+
+  /** The stops that the last act left. Rejects with the Problems of the store. */
+  async stops(): Promise<readonly StopAct[]> {
+    return toList(await this.#store.read(ACTIVE_KEY)).stops;
+  }
+
+  /** Does it now, by this clock. Rejects with the Problems of the store; then it may have happened. */
+  async act(given: StopAct): Promise<ActOutcome> {
+    for (;;) {
+      const reading = await this.#store.read(ACTIVE_KEY);
+      const before = toList(reading);
+      const act = { ...given, atMs: Math.floor(this.#clock.wallMs()) };
+      if (!hasEffect(before.stops, act)) return 'unchanged';
+      // By the clock, so that sidecars also take what is done after etcd was restored.
+      const after = { revision: Math.max(before.revision + 1, act.atMs), stops: applyAct(before.stops, act) };
+      if (after.stops.filter(({ target }) => !isSameTarget(target, {})).length > MAX_STOPS) return 'full';
+      const actKey = ACTS_PREFIX + String(after.revision).padStart(15, '0');
+      const { kind } = await this.#store.write(
+        [isAsRead(reading)],
+        [
+          { kind: 'put', key: ACTIVE_KEY, value: formatStopList(after) },
+          { kind: 'put', key: actKey, value: JSON.stringify(toActData(act)) },
+        ],
+      );
+      if (kind === 'written') return 'done';
+    }
+  }
+}
+
+/** A list that cannot be read has revision 0, which lifts nothing at any sidecar. */
+function toList({ entries: [entry] }: Reading): StopList {
+  return parseStopList(entry?.value ?? '') ?? NO_STOPS;
+}
+
+function isAsRead({ entries: [entry] }: Reading): Condition {
+  return entry === undefined
+    ? { kind: 'absent', key: ACTIVE_KEY }
+    : { kind: 'unchanged', key: ACTIVE_KEY, modRevision: entry.modRevision };
+}

@@ -1,0 +1,40 @@
+// The stops that hold for the calls of this process.
+
+import type { Call } from '../../core/call.ts';
+import { findStop, type Stop } from '../../core/stop/stop.ts';
+import { activeAt } from '../../core/stop/stop-act.ts';
+import type { Clock } from '../../runtime/clock.ts';
+
+/** policies: their field `stops`. machine: `flyball stop` of this user. control: that command at the control plane. */
+export type StopSource = 'policies' | 'machine' | 'control';
+
+export class ActiveStops {
+  readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #bySource = new Map<StopSource, readonly Stop[]>();
+  #all: readonly Stop[] = [];
+
+  constructor(clock: Pick<Clock, 'wallMs'>) {
+    this.#clock = clock;
+  }
+
+  /** Those that have not ended. */
+  get active(): readonly Stop[] {
+    return this.#all.length === 0 ? this.#all : activeAt(this.#all, this.#clock.wallMs());
+  }
+
+  /** One of them is of a tool. */
+  get stopsTools(): boolean {
+    return this.#all.length > 0 && this.active.some(({ target }) => target.tool !== undefined);
+  }
+
+  /** Replaces all of one source. */
+  set(source: StopSource, stops: readonly Stop[]): void {
+    this.#bySource.set(source, stops);
+    this.#all = [...this.#bySource.values()].flat();
+  }
+
+  /** Undefined where none holds for this call now. */
+  find(call: Call): Stop | undefined {
+    return this.#all.length === 0 ? undefined : findStop(this.#all, call, this.#clock.wallMs());
+  }
+}

@@ -1,0 +1,156 @@
+// A response that can be ended before its upstream has ended it, in a way that its client can read.
+
+import { type Fields, fieldValue } from '../http1/fields.ts';
+import type { ResponseWriter } from '../http1/request-handler.ts';
+import { toCoding } from '../protocol/content-encoding.ts';
+import type { Answer } from '../protocol/protocol.ts';
+import { sendAnswer } from './answer-sender.ts';
+
+const LINE_FEED = 0x0a;
+const CARRIAGE_RETURN = 0x0d;
+
+/** Line feeds that end an event. */
+const EVENT_END = 2;
+
+/** Time for the rest of an event that has begun. */
+const REST_OF_EVENT_MS = 250;
+
+/** What a caller is told: `answer` in place of a response, `event` at the end of an event stream. */
+export type Interruption = { readonly answer: Answer; readonly event: string };
+
+type Closing = { readonly event: string; readonly timer: NodeJS.Timeout; ended(): void };
+
+/** Until `interrupt` everything passes as it is. Names of fields are in lower case. */
+export class InterruptibleResponse implements ResponseWriter {
+  readonly #out: ResponseWriter;
+  /** Undefined before the head. */
+  #fields: Fields | undefined;
+  /** At the end of what was written, carriage returns aside. */
+  #lineFeeds = EVENT_END;
+  #closing: Closing | undefined;
+  #isOver = false;
+
+  constructor(out: ResponseWriter) {
+    this.#out = out;
+  }
+
+  get keepsAlive(): boolean {
+    return this.#out.keepsAlive;
+  }
+
+  set keepsAlive(keepsAlive: boolean) {
+    this.#out.keepsAlive = keepsAlive;
+  }
+
+  get hasBegun(): boolean {
+    return this.#out.hasBegun;
+  }
+
+  get isBehind(): boolean {
+    return this.#out.isBehind;
+  }
+
+  /** It has not ended, and is not being interrupted. */
+  get isOpen(): boolean {
+    return !this.#isOver && this.#closing === undefined;
+  }
+
+  /**
+   * Ends an open response: with the answer where none has begun, an event stream with the event behind its last whole one. Anything
+   * else is broken off, as is a stream whose event is not whole in time. Calls `ended` once, and not from within a write.
+   */
+  interrupt({ answer, event }: Interruption, ended: () => void): void {
+    if (this.#fields !== undefined && isEventStream(this.#fields)) {
+      const timer = setTimeout(() => this.destroy(), REST_OF_EVENT_MS);
+      this.#closing = { event, timer, ended };
+      this.#closeBehind(Buffer.alloc(0));
+      return;
+    }
+    this.#isOver = true;
+    if (this.#fields === undefined) sendAnswer(this.#out, answer);
+    else this.#out.destroy();
+    ended();
+  }
+
+  begin(status: number, fields: Fields, reason?: string): void {
+    if (this.#isOver) return;
+    this.#fields = fields;
+    this.#out.begin(status, fields, reason);
+  }
+
+  write(data: Buffer): void {
+    if (this.#isOver) return;
+    if (this.#closing !== undefined) {
+      this.#closeBehind(data);
+      return;
+    }
+    this.#lineFeeds = lineFeedsBehind(this.#lineFeeds, data);
+    this.#out.write(data);
+  }
+
+  end(data: Buffer, trailers?: Fields): void {
+    if (this.#closing !== undefined) {
+      this.write(data);
+      if (!this.#isOver) this.destroy();
+    } else if (!this.#isOver) {
+      this.#isOver = true;
+      this.#out.end(data, trailers);
+    }
+  }
+
+  destroy(): void {
+    this.#out.destroy();
+    this.#finish();
+  }
+
+  on(...listening: Parameters<ResponseWriter['on']>): void {
+    this.#out.on(...listening);
+  }
+
+  inform(status: number, fields: Fields): void {
+    this.#out.inform(status, fields);
+  }
+
+  flushHead(): void {
+    this.#out.flushHead();
+  }
+
+  /** Writes these bytes as far as they belong to the event that has begun, and ours once that is whole. */
+  #closeBehind(data: Buffer): void {
+    let end = 0;
+    for (; end < data.length && this.#lineFeeds < EVENT_END; end++)
+      this.#lineFeeds = lineFeedsBehind(this.#lineFeeds, data.subarray(end, end + 1));
+    if (end > 0) this.#out.write(data.subarray(0, end));
+    if (this.#lineFeeds < EVENT_END) return;
+    // In a chunk of its own: Google's client for JavaScript finds an error nowhere else.
+    this.#out.end(Buffer.from(this.#closing?.event ?? ''));
+    this.#finish();
+  }
+
+  #finish(): void {
+    const closing = this.#isOver ? undefined : this.#closing;
+    this.#isOver = true;
+    if (closing === undefined) return;
+    clearTimeout(closing.timer);
+    queueMicrotask(closing.ended);
+  }
+}
+
+/** One that more can be added to. */
+function isEventStream(fields: Fields): boolean {
+  return (
+    /^text\/event-stream/i.test(fieldValue(fields, 'content-type') ?? '') &&
+    toCoding(fieldValue(fields, 'content-encoding') ?? '') === 'identity' &&
+    fieldValue(fields, 'content-length') === undefined
+  );
+}
+
+/** Line feeds at the end once these bytes follow, up to those that end an event. */
+function lineFeedsBehind(before: number, data: Buffer): number {
+  let count = 0;
+  for (let at = data.length - 1; at >= 0 && count < EVENT_END; at--) {
+    if (data[at] === LINE_FEED) count += 1;
+    else if (data[at] !== CARRIAGE_RETURN) return count;
+  }
+  return Math.min(EVENT_END, count + before);
+}

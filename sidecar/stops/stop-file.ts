@@ -1,0 +1,78 @@
+// The stops of one user on one machine: a file with a line for each act, which every flyball of that user follows. Lines are only added, each
+// by one write, so writers need no lock and the file is its own record.
+
+import { appendFile, mkdir, readFile, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { applyAct, parseAct, type StopAct, toActData } from '../../core/stop/stop-act.ts';
+import type { Log } from '../../runtime/log.ts';
+import { isMissing } from '../control/replace-file.ts';
+import { parseJson } from '../protocol/http/json-body.ts';
+
+/** Time between two looks at the file. */
+const POLL_MS = 200;
+
+export class StopFile {
+  readonly path: string;
+
+  /** `folder`: the user's state folder. */
+  constructor(folder: string) {
+    this.path = join(folder, 'stops.jsonl');
+  }
+
+  /** Every act, the oldest first; none without a file. A damaged line is left out. Rejects with the system's error. */
+  async read(): Promise<StopAct[]> {
+    return (await this.#text()).split('\n').flatMap((line) => parseAct(parseJson(Buffer.from(line))) ?? []);
+  }
+
+  /** Durable when it resolves. Rejects with the system's error. */
+  async append(act: StopAct): Promise<void> {
+    await mkdir(dirname(this.path), { recursive: true, mode: 0o700 });
+    // A crash or an editor may have left a line open.
+    const start = /[^\n]/.test((await this.#text()).slice(-1)) ? '\n' : '';
+    await appendFile(this.path, `${start}${JSON.stringify(toActData(act))}\n`, { mode: 0o600, flush: true });
+  }
+
+  /**
+   * Calls `changed` with the stops before it resolves, and whenever the file has changed. While the file cannot be read they stay as they
+   * are, which is logged once. Resolves to how to end that.
+   */
+  async follow(changed: (stops: readonly StopAct[]) => void, log: Pick<Log, 'warn'>): Promise<() => void> {
+    let version = 'missing';
+    let isFailing = false;
+    let isFollowing = true;
+    const look = async (): Promise<void> => {
+      if (!isFollowing) return;
+      try {
+        const found = await stat(this.path).catch(orWhenMissing(undefined));
+        const now = found === undefined ? 'missing' : `${found.ino} ${found.size} ${found.mtimeMs}`;
+        if (now !== version) changed(replay(await this.read()));
+        version = now;
+        isFailing = false;
+      } catch (error) {
+        if (!isFailing) log.warn('stops cannot be read: they stay as they are', { file: this.path, error });
+        isFailing = true;
+      }
+      setTimeout(look, POLL_MS).unref();
+    };
+    await look();
+    return () => {
+      isFollowing = false;
+    };
+  }
+
+  #text(): Promise<string> {
+    return readFile(this.path, 'utf8').catch(orWhenMissing(''));
+  }
+}
+
+/** The stops that these acts leave. Some may have ended since the last one. */
+export function replay(acts: readonly StopAct[]): StopAct[] {
+  return acts.reduce(applyAct, []);
+}
+
+function orWhenMissing<T>(value: T): (error: unknown) => T {
+  return (error) => {
+    if (isMissing(error)) return value;
+    throw error;
+  };
+}

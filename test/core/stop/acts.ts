@@ -1,0 +1,15 @@
+import type { StopTarget } from '../../../core/stop/stop.ts';
+import type { StopAct } from '../../../core/stop/stop-act.ts';
+
+/** A stop by ann without an end, but for `change`. */
+export function actOf(target: StopTarget, change: Partial<StopAct> = {}): StopAct {
+  return {
+    kind: 'stop',
+    by: 'ann',
+    atMs: 0,
+    untilMs: Number.POSITIVE_INFINITY,
+    reason: '',
+    target,
+    ...change,
+  };
+}

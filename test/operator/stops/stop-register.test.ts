@@ -1,0 +1,141 @@
+// Stops at a control plane, and at the sidecars that follow it.
+
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { controlKeeper } from '../../../cli/stop/stop-keeper.ts';
+import { MAX_STOPS, StopRegister } from '../../../operator/stops/stop-register.ts';
+import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
+import { createMemoryStore } from '../../../operator/store/memory-store.ts';
+import type { Store } from '../../../operator/store/store.ts';
+import { createClock } from '../../../runtime/clock.ts';
+import { ControlStops } from '../../../sidecar/control/control-stops.ts';
+import { actOf } from '../../core/stop/acts.ts';
+import { call, startControlled } from '../../sidecar/control/controlled.ts';
+import { type Governed, policyOf } from '../../sidecar/governed.ts';
+import { createState } from '../../sidecar/tasks/world.ts';
+import { until } from '../../sidecar/until.ts';
+import { SILENT } from '../../silent-log.ts';
+import { ControlWorld, type WorldReplica } from '../control-world.ts';
+
+const POLICY = policyOf([
+  '{name: calls, per: [pod], unit: Requests, rates: [{limit: 1M, window: 1s}]}',
+]).replace('RateLimitPolicy', 'ClusterRateLimitPolicy');
+
+let world: ControlWorld;
+beforeEach(() => {
+  world = new ControlWorld();
+});
+afterEach(() => world.close());
+
+const keeperAt = ({ healthPort }: WorldReplica) => controlKeeper(new URL(`http://127.0.0.1:${healthPort}`));
+const untilStatus = (sidecar: Governed, status: number) =>
+  until(
+    () => call(sidecar),
+    (answer) => answer.status === status,
+  );
+
+function createRegister(keys = new MemoryKeys(), wallMs = () => 1_000): StopRegister {
+  const store = createMemoryStore(createClock(), keys);
+  onTestFinished(() => store.close());
+  return new StopRegister(store, { wallMs });
+}
+
+it('a stop at one replica holds at every sidecar of its namespace until it is lifted at another', async () => {
+  const [first, second] = [await world.start(POLICY), await world.start(POLICY)];
+  const stopped = await startControlled([second.address], { workload: { tenant: 'a', pod: 'a' } });
+  const other = await startControlled([second.address], { workload: { tenant: 'b', pod: 'b' } });
+  await keeperAt(first).act(actOf({ namespace: 'a' }, { reason: 'it loops' }));
+  expect((await untilStatus(stopped, 403)).body).toContain('Stopped by ann: it loops.');
+  expect(await stopped.metrics()).toContain('flyball_stops 1');
+  expect((await call(other)).status).toBe(200);
+  await keeperAt(second).act(actOf({ namespace: 'a' }, { kind: 'resume', by: 'bob' }));
+  await untilStatus(stopped, 200);
+  expect((await keeperAt(first).history()).map(({ kind, by }) => `${by} ${kind}`)).toEqual([
+    'ann stop',
+    'bob resume',
+  ]);
+});
+
+it('neither a lost control plane nor a restart of the sidecar lifts a stop', async () => {
+  const replica = await world.start(POLICY);
+  const options = { settings: { state: createState() } };
+  const sidecar = await startControlled([replica.address], options);
+  await keeperAt(replica).act(actOf({}));
+  await untilStatus(sidecar, 403);
+  await replica.close();
+  expect((await call(sidecar)).status).toBe(403);
+  await sidecar.close();
+  expect((await call(await startControlled([replica.address], options))).headers.get('flyball-reason')).toBe(
+    'STOPPED',
+  );
+});
+
+it('a new sidecar allows no stopped call, also where its replica hears of policies before stops', async () => {
+  await createRegister(world.keys).act(actOf({}));
+  const real = createMemoryStore(createClock(), world.keys);
+  let letHear = (): void => undefined;
+  const mayHear = new Promise<void>((resolve) => {
+    letHear = resolve;
+  });
+  const follow: Store['follow'] = (prefix, changed) =>
+    real.follow(
+      prefix,
+      prefix.includes('stops') ? (reading) => void mayHear.then(() => changed(reading)) : changed,
+    );
+  const store = new Proxy(real, {
+    get: (target, name: keyof Store) =>
+      name === 'follow' ? follow : name === 'health' ? target.health : target[name].bind(target),
+  });
+  const replica = await world.start(POLICY, { store });
+  const sidecar = await startControlled([replica.address]);
+  expect((await call(sidecar)).headers.get('flyball-reason')).toBe('POLICIES_MISSING');
+  letHear();
+  const { status } = await until(
+    () => call(sidecar),
+    (answer) => answer.status !== 503,
+  );
+  expect(status).toBe(403);
+});
+
+it('a stop works while the policies of the replica are broken', async () => {
+  const first = await world.start(POLICY);
+  const sidecar = await startControlled([first.address]);
+  const nothing = (): void => undefined;
+  const replica = await world.start({
+    load: async () => ({ kind: 'broken', problems: [] }),
+    watch: nothing,
+    close: nothing,
+  });
+  await keeperAt(replica).act(actOf({}));
+  await untilStatus(sidecar, 403);
+});
+
+it('acts at the same time lose none of each other, up to the bound', async () => {
+  const keys = new MemoryKeys();
+  const [one, other] = [createRegister(keys), createRegister(keys)];
+  const outcomes = [];
+  for (let n = 0; n <= MAX_STOPS; n += 2)
+    outcomes.push(
+      ...(await Promise.all([one.act(actOf({ agent: `${n}` })), other.act(actOf({ agent: `${n + 1}` }))])),
+    );
+  expect(outcomes).toEqual([...Array(MAX_STOPS).fill('done'), 'full', 'full']);
+  expect([(await one.stops()).length, (await one.history()).length]).toEqual([MAX_STOPS, MAX_STOPS]);
+  expect(await one.act(actOf({}))).toBe('done');
+});
+
+it('a sidecar keeps its stops when etcd is emptied, and takes the next act', async () => {
+  const seen: string[][] = [];
+  const sidecar = new ControlStops(undefined, SILENT, (stops) =>
+    seen.push(stops.map(({ target }) => target.agent ?? '')),
+  );
+  const tell = async (keys: MemoryKeys): Promise<void> => {
+    const { entries } = await createMemoryStore(createClock(), keys).read('/flyball/v1/stops/active');
+    sidecar.take(entries[0]?.value ?? '{"revision":0,"stops":[]}');
+  };
+  const [before, emptied] = [new MemoryKeys(), new MemoryKeys()];
+  for (const agent of ['a', 'b']) await createRegister(before).act(actOf({ agent }));
+  await tell(before);
+  await tell(emptied);
+  await createRegister(emptied, () => 2_000).act(actOf({ agent: 'c' }));
+  await tell(emptied);
+  expect(seen).toEqual([['a', 'b'], ['c']]);
+});
