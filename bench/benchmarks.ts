@@ -15,7 +15,7 @@ export const SIDECAR = [
   'model-tools',
   'large-prompts',
 ];
-const CONTROL = ['asks', 'shared-calls', 'policy-change', 'sidecars', 'tasks'];
+const CONTROL = ['asks', 'shared-calls', 'policy-change', 'stop', 'sidecars', 'tasks'];
 const CLUSTER = ['cluster', 'crowd'];
 
 export const ALL = [...SIDECAR, ...CONTROL, ...CLUSTER];

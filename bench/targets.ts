@@ -30,6 +30,8 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   shared_call_cpu_vs_own: { kind: 'at most', value: 1.1 },
   policy_change_p99_vs_2_s: { kind: 'at most', value: 1 },
   policy_change_p99_busy_vs_2_s: { kind: 'at most', value: 1 },
+  stop_last_byte_p99_vs_1_s: { kind: 'at most', value: 1 },
+  stop_taken_p99_vs_1_s: { kind: 'at most', value: 1 },
   task_submit_p50_vs_5_ms: { kind: 'at most', value: 1 },
   enforced_p99_vs_2_s: { kind: 'at most', value: 1 },
   pod_start_added_vs_1_s: { kind: 'at most', value: 1 },

@@ -50,6 +50,22 @@ describe('a user of a cluster', () => {
     expect(seen.usedPercent).toBeGreaterThan(90);
   }, 240_000);
 
+  it('stops the agents with one command, and resumes them', async () => {
+    const [pod = ''] = (await flyball.kubectl('get', 'pods', '-n', 'agents', '-o', 'name')).split('\n');
+    const ask =
+      'fetch("http://127.0.0.1:15580/openai/v1/models").then((answer) => answer.text()).then(console.log)';
+    const call = () =>
+      flyball.kubectl('exec', pod, '-n', 'agents', '-c', 'flyball', '--', '/usr/local/bin/node', '-e', ask);
+    const target = ['--agent', 'code-review', '-n', 'agents'];
+    await flyball.kubectl('flyball', 'stop', ...target, '--reason', 'it loops');
+    await expect.poll(call, { timeout: 30_000 }).toMatch(/Stopped by \S+: it loops/);
+    await flyball.kubectl('flyball', 'resume', ...target);
+    await expect.poll(call, { timeout: 30_000 }).not.toContain('Stopped');
+    expect(await flyball.kubectl('flyball', 'stops', '--history')).toMatch(
+      /stop +namespace agents, agent code-review.*\n.*resume/,
+    );
+  }, 120_000);
+
   it('keeps a ready pod whose sidecar starts again while no control replica runs', async () => {
     await flyball.kubectl('scale', 'deployment/flyball', '-n', 'flyball', '--replicas=0');
     await flyball.kubectl('wait', 'pod', '-n', 'flyball', '-l', OPERATOR, '--for=delete', '--timeout=60s');

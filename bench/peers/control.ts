@@ -19,6 +19,8 @@ type Counts = {
 export type Control = {
   /** HOST:PORT for sidecars. */
   readonly address: string;
+  /** For commands. */
+  readonly healthUrl: string;
   residentBytes(): number;
   /** Since the start. Read from the system, so a busy replica does not delay it. */
   cpuMicros(): number;
@@ -52,6 +54,7 @@ export async function startControl(core: number, policies: string): Promise<Cont
   const [, address = '', metrics = ''] = replica.said;
   return {
     address,
+    healthUrl: new URL(metrics).origin,
     residentBytes: () => residentBytes(replica.pid),
     cpuMicros: () => cpuMicros(replica.pid),
     counts: async () => ({

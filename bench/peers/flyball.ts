@@ -29,7 +29,7 @@ spec:
       max: 1000
 `;
 
-const FLYBALL = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
+export const FLYBALL = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
 
 /**
  * Starts flyball in front of an upstream, given as an SDK's base URL, with these policies (YAML documents). `firstLine` is FLYBALL_URL
