@@ -43,7 +43,8 @@ function toAnswerMessage(answer: Answer): MessageInitShape<typeof AskAnswerSchem
     ...given,
     refusedClass: answer.class,
     reason: answer.reason,
-    waitMs: BigInt(answer.waitMs),
+    // Waits are computed from averages in several places, and a fraction here would end the process.
+    waitMs: BigInt(Math.ceil(answer.waitMs)),
     limits: [...answer.shorts],
     overflow: answer.isOverflow,
   };

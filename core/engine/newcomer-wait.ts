@@ -53,7 +53,9 @@ export class NewcomerWait {
     }
     // The next period brings all of a budget at once; a call that ends may bring enough.
     if (this.#buckets.isBudget(slot))
-      return missing <= returnable ? Math.min(waitMs, LONGEST_END_MS, this.#serviceTime.ofMs(slot)) : waitMs;
+      return missing <= returnable
+        ? Math.min(waitMs, LONGEST_END_MS, Math.ceil(this.#serviceTime.ofMs(slot)))
+        : waitMs;
     return waitMs + Math.ceil(share * this.#heldMs(slot));
   }
 

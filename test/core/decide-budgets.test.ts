@@ -184,6 +184,17 @@ describe('a call that a learned budget has no room for beside what open calls ho
     expect(refusal.waitMs).toBeLessThanOrEqual(30_000);
   });
 
+  it('is told a wait in whole milliseconds: an owner can send no other', () => {
+    apply(budgetOf(100, { maxWaitMs: 0 }));
+    for (const tookMs of [700, 1_001]) {
+      const ended = learned();
+      pass(tookMs);
+      settle(ended, 1);
+    }
+    learned();
+    expect(refusalOf(learned()).waitMs).toBe(761);
+  });
+
   it('is denied until the next period once they have used what a typical call needs', () => {
     apply(budgetOf(100, { maxWaitMs: 2_000 }));
     const first = learned();
