@@ -1,7 +1,8 @@
 // The stops that hold for the calls of this process.
 
 import type { Call } from '../../core/call.ts';
-import { findStop, type Stop } from '../../core/stop/stop.ts';
+import type { Refusal } from '../../core/refusal.ts';
+import { findStop, refuseStopped, type Stop } from '../../core/stop/stop.ts';
 import { activeAt } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 
@@ -36,5 +37,11 @@ export class ActiveStops {
   /** Undefined where none holds for this call now. */
   find(call: Call): Stop | undefined {
     return this.#all.length === 0 ? undefined : findStop(this.#all, call, this.#clock.wallMs());
+  }
+
+  /** The denial of a call that has not been sent; undefined where none holds for it now. */
+  refusalOf(call: Call): Refusal | undefined {
+    const stop = this.find(call);
+    return stop && refuseStopped(stop, 'STOPPED');
   }
 }

@@ -11,12 +11,12 @@ import type { ReservationId } from '../../core/engine/engine.ts';
 import type { HeldCall } from '../../core/engine/hold-queue.ts';
 import { sentCapOf } from '../../core/output-cap.ts';
 import { type LimitRule, type PolicySet, policyOf } from '../../core/policy/plan.ts';
-import { policyLabel, type Refusal } from '../../core/refusal.ts';
+import { policyLabel } from '../../core/refusal.ts';
 import { refuseUnsaved } from '../../core/refuse.ts';
 import { UNSENT } from '../../core/settlement.ts';
 import type { ShareHolder } from '../../core/share/sidecar/share-holder.ts';
 import type { Standing, Warning } from '../../core/standing.ts';
-import { refuseStopped, type Stop } from '../../core/stop/stop.ts';
+import type { Stop } from '../../core/stop/stop.ts';
 import { type RestrictedTool, type TaskTimes, ToolPolicies } from '../../core/tools/tool-policies.ts';
 import { type CostVector, VECTOR_LENGTH } from '../../core/unit.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -197,7 +197,7 @@ export class Governor {
     // A call that leaves its place must not let in one that is stopped too.
     this.#isWakePaused = true;
     const denials = [...this.#waiting].flatMap((waiting) => {
-      const refusal = this.#refuseStopped(waiting.request.call);
+      const refusal = this.#stops.refusalOf(waiting.request.call);
       const waited = refusal && this.#giveUp(waiting);
       return refusal && waited ? [() => waiting.decided({ kind: 'refuse', refusal }, waited)] : [];
     });
@@ -216,7 +216,7 @@ export class Governor {
     request: DecideRequest,
     decided: (decision: FinalDecision, waited: Waited) => void,
   ): FinalDecision | Hold {
-    const refusal = this.#refuseStopped(request.call);
+    const refusal = this.#stops.refusalOf(request.call);
     if (refusal !== undefined) return { kind: 'refuse', refusal };
     const nowMs = this.#now();
     const decision = this.#alone(() => this.#decider.decide(request, nowMs));
@@ -233,7 +233,7 @@ export class Governor {
       { ...request, countedBy: this.countedCalls.peek(request.call) },
       this.#now(),
     );
-    const refusal = this.#refuseStopped(request.call);
+    const refusal = this.#stops.refusalOf(request.call);
     return refusal === undefined ? preview : { kind: 'refuse', chain: preview.chain, refusal };
   }
 
@@ -313,11 +313,6 @@ export class Governor {
     clearInterval(this.#sweeper);
     clearInterval(this.#charger);
     clearTimeout(this.#waker);
-  }
-
-  #refuseStopped(call: Call): Refusal | undefined {
-    const stop = this.#stops.find(call);
-    return stop && refuseStopped(stop, 'STOPPED');
   }
 
   #giveUp(waiting: WaitingCall): Waited | undefined {

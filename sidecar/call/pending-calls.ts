@@ -1,7 +1,6 @@
 // The calls of one request: all of them are allowed, or none.
 
 import type { Refusal } from '../../core/refusal.ts';
-import { refuseStopped } from '../../core/stop/stop.ts';
 import type { AllowedCall } from './allowed-call.ts';
 import type { CallContext } from './call-context.ts';
 import { type Denial, deny } from './deny.ts';
@@ -87,10 +86,10 @@ export class PendingCalls {
   /** While one was held, a stop may have come for one that was allowed before it. */
   #goOnAfterHold(): void {
     for (const { call } of this.#allowed) {
-      const stop = this.#context.governor.stops.find(call);
-      if (stop === undefined) continue;
+      const refusal = this.#context.governor.stops.refusalOf(call);
+      if (refusal === undefined) continue;
       this.#release();
-      const denial = deny(this.#context, { call, refusal: refuseStopped(stop, 'STOPPED') });
+      const denial = deny(this.#context, { call, refusal });
       this.#decided({ kind: 'denied', denial });
       return;
     }
