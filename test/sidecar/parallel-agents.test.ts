@@ -14,9 +14,9 @@ const LONG_CONTEXT = 'The agent reads one more file of the project. '.repeat(540
 
 describe('four agents with large caps', () => {
   it('are held for no longer than their limit demands: they work side by side, and none is denied', async () => {
-    // Their 16 calls of 6,500 tokens need the burst and what is refilled in 4.3 s.
+    // Their 16 calls of 6,500 tokens need twice the burst. Four that wait at an empty bucket are served in 1.3 s, within `maxWait`.
     governed = await startGoverned({
-      policies: policyOf(['{name: tokens, per: [], unit: TotalTokens, rates: [{limit: 50000, window: 4s}]}']),
+      policies: policyOf(['{name: tokens, per: [], unit: TotalTokens, rates: [{limit: 50000, window: 2s}]}']),
       provider: {
         // The first calls think until all have come, on a busy machine too.
         behaviour: ({ arrival }) => ({ outputTokens: 300, thinkMs: arrival.number <= 4 ? 3_000 : 200 }),
