@@ -80,7 +80,7 @@ function createSharing(): Decider {
   decider.decide(REQUEST, 0);
   const answers = (shares?.takeReports(0).shares ?? []).map(({ bucket, session, seq }) => ({
     ...{ bucket, session, number: 1, asOf: seq, leasedTotal: WIDE, part: 0.5, share: WIDE, elsewhere: 0 },
-    ...{ isCalm: true, goodMs: WIDE, periodEndMs: 0, deniedUnits: 0, denyMs: 0 },
+    ...{ isCalm: true, goodMs: WIDE, periodEndMs: 0, deniedUnits: 0, denyMs: 0, turnMs: 0 },
   }));
   shares?.take({ equalParts: [], shares: answers, closed: [] }, 0);
   return decider;

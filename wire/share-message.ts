@@ -88,6 +88,7 @@ export function toShareMessage(share: ShareAnswer): MessageInitShape<typeof Shar
     elsewhere: BigInt(share.elsewhere),
     deniedUnits: BigInt(share.deniedUnits),
     denyMs: BigInt(share.denyMs),
+    turnMs: BigInt(share.turnMs),
     periodEndMs: BigInt(share.periodEndMs),
   };
 }
@@ -107,6 +108,7 @@ export function readShare(message: Share): ShareAnswer {
     elsewhere: readWhole('shares.elsewhere', message.elsewhere),
     deniedUnits: readWhole('shares.denied_units', message.deniedUnits),
     denyMs: readWhole('shares.deny_ms', message.denyMs),
+    turnMs: readWhole('shares.turn_ms', message.turnMs),
     periodEndMs: readWhole('shares.period_end_ms', message.periodEndMs),
   };
 }

@@ -16,6 +16,7 @@ import {
   type TopUp,
   textLengthOf,
 } from './messages.ts';
+import { ReportPace } from './report-pace.ts';
 
 /** What a call asks for. */
 export type Wanted = Omit<Ask, 'id' | 'isRunning'>;
@@ -36,12 +37,6 @@ const OPEN_MS = 1_000;
 const DECIDED_MS = 100;
 /** The same where that is little room. */
 const LITTLE_DECIDED_MS = 300;
-
-/**
- * A report of shares is always answered. What comes up meanwhile waits for that, at most so long, and then goes together: under a hot limit
- * each call would send a report of its own.
- */
-const TOGETHER_MS = 100;
 
 type OpenAsk = {
   /** How the call knows it. */
@@ -94,8 +89,7 @@ export class Borrower {
   /** When reports were sent, as long as what answers them could be good. */
   readonly #sentMs = new Map<number, number>();
   #lastReportMs = DUE;
-  /** No report leaves before, unless a reply comes. */
-  #quietUntilMs = DUE;
+  readonly #pace = new ReportPace();
   /** Answered since the last report, and when the owner must hear of them. */
   readonly #decided: number[] = [];
   #decidedDueMs = Number.POSITIVE_INFINITY;
@@ -156,9 +150,10 @@ export class Borrower {
   take(reply: Reply, nowMs: number): readonly Answer[] {
     const isOlder = reply.epoch === this.#epoch ? reply.session < this.#session : reply.epoch < this.#epoch;
     if (isOlder) return [];
-    if (reply.inReplyTo === 0 || reply.inReplyTo >= this.#seq) this.#quietUntilMs = DUE;
+    this.#pace.answered(reply.inReplyTo, nowMs);
     this.#shares?.follow(reply.spreads, nowMs);
     if (reply.epoch !== this.#epoch || reply.session !== this.#session) {
+      this.#pace.adopted(nowMs);
       this.#adopt(reply);
       return [];
     }
@@ -179,7 +174,9 @@ export class Borrower {
     const decided = this.#decided.splice(0, REPORT_BOUNDS.decided);
     this.#decidedDueMs = this.#decided.length === 0 ? Number.POSITIVE_INFINITY : DUE;
     const { equalParts = [], shares = [] } = this.#shares?.takeReports(nowMs) ?? {};
-    if (shares.length > 0) this.#quietUntilMs = nowMs + TOGETHER_MS;
+    // Until an owner was heard it is not known whether it gives shares.
+    const isFirst = this.#epoch === 0 && this.#shares !== undefined;
+    this.#pace.sent(this.#seq, shares.length > 0 || isFirst, nowMs);
     const asks = takeDue(this.#dueAsks(nowMs), REPORT_BOUNDS.asks, nowMs).map(({ ask }) => ask);
     this.#lastSent = Math.max(this.#lastSent, asks.at(-1)?.id ?? 0);
     return {
@@ -215,7 +212,7 @@ export class Borrower {
 
   /** When there is something to say at the latest; Infinity for never. */
   get nextReportMs(): number {
-    if (this.#shares?.isReportDue) return this.#quietUntilMs;
+    if (this.#shares?.isReportDue) return this.#pace.quietUntilMs;
     const isOpen = this.#open.size > 0;
     let nextMs = Math.min(
       this.#decidedDueMs,
@@ -225,13 +222,13 @@ export class Borrower {
     for (const { sentMs } of this.#waiting.values()) nextMs = Math.min(nextMs, sentMs + REPEAT_MS);
     for (const { sentMs, isUrgent } of this.#ends.values())
       nextMs = Math.min(nextMs, (isUrgent ? sentMs : this.#lastReportMs) + REPEAT_MS);
-    return Math.max(nextMs, this.#quietUntilMs);
+    return Math.max(nextMs, this.#pace.quietUntilMs);
   }
 
   /** The way to the owner broke, or another one took over: all that was not answered is said again at once, and be it nothing. */
   repeat(): void {
     this.#shares?.doubt();
-    this.#quietUntilMs = DUE;
+    this.#pace.reset();
     this.#decidedDueMs = DUE;
     for (const open of this.#waiting.values()) open.sentMs = DUE;
     for (const end of this.#ends.values()) end.sentMs = DUE;
@@ -245,7 +242,7 @@ export class Borrower {
   /** The sidecar stops, and every call has ended: the next report says so. */
   leave(): void {
     this.#isLeaving = true;
-    this.#quietUntilMs = DUE;
+    this.#pace.reset();
     this.#decidedDueMs = DUE;
   }
 

@@ -106,6 +106,8 @@ export type ShareAnswer = PartAnswer & {
   /** Calls of so many units are denied for `denyMs`: until then there will be nothing for them. 0: none are. */
   readonly deniedUnits: number;
   readonly denyMs: number;
+  /** Many sidecars want more than there is: for so long this one decides calls by what it holds, and asks for no more. 0: it may ask. */
+  readonly turnMs: number;
 };
 
 /** All that one report says of shares. */

@@ -147,6 +147,7 @@ export const replies: fc.Arbitrary<Reply> = fc.record({
       ...{ bucket: whole, session: whole, number: whole, leasedTotal: whole, part: fraction, share: whole },
       ...{ isCalm: fc.boolean(), goodMs: whole, elsewhere: whole, deniedUnits: whole, denyMs: whole },
       asOf: whole,
+      turnMs: whole,
       periodEndMs: whole,
     }),
     { maxLength: 4 },

@@ -17,8 +17,10 @@ import { HALF, PartBook, ROUNDING } from './part-book.ts';
 
 /** What costs a message or a step for each sidecar is done for so many at most. */
 export const FEW_SIDECARS = 32;
-/** Answers are good for so long for each sidecar, so that renewing them takes 600 reports a second at most. */
-const GOOD_MS_EACH = 5;
+/** Answers are good for so long for each sidecar, so that renewing them takes 200 reports a second. */
+const GOOD_MS_EACH = 15;
+/** A limit is crowded from so many reports of shares and asks a second. */
+const CROWDED_PER_S = 600;
 
 /** How an ownership began. */
 export type Beginning = {
@@ -48,6 +50,8 @@ export class LimitBook {
   /** What dead sidecars may have spent of any bucket, less what has refilled until `atMs`. */
   #lost = { units: 0, atMs: 0 };
   #isChanged = false;
+  /** Reports of shares and asks, in a sum that fades over a second. */
+  #reports = { count: 0, atMs: 0 };
 
   /** `hasUnheard`: an earlier owner may have given parts of it to sidecars that this one has not heard. */
   constructor(rule: LimitRule, beginning: Beginning, hasUnheard: boolean) {
@@ -92,6 +96,17 @@ export class LimitBook {
   goodMs(isIdle: boolean): number {
     if (isIdle) return IDLE_GOOD_MS;
     return Math.max(this.#limit.goodMs, Math.min(MOST_GOOD_MS, GOOD_MS_EACH * this.#members.size));
+  }
+
+  /** Does its owner hear too much of it? As of the last `countReport`. */
+  get isCrowded(): boolean {
+    return this.#reports.count > CROWDED_PER_S;
+  }
+
+  /** A share of any bucket is reported, or a call asks for one. */
+  countReport(nowMs: number): void {
+    const { count, atMs } = this.#reports;
+    this.#reports = { count: 1 + count * Math.exp((atMs - nowMs) / 1_000), atMs: nowMs };
   }
 
   /** Does the sidecar know equal parts, and have none? Then it must have no other part: the next owner would not miss it. */

@@ -14,6 +14,7 @@ import { Recall } from './recall.ts';
 import { memoryMsOf, RecentUse } from './recent-use.ts';
 import { deniedMs, heldBeside, keptForOthers, leasable } from './share-size.ts';
 import { NO_SILENT_PARTS, SilentParts } from './silent-parts.ts';
+import { leasableInTurns, Turns } from './turns.ts';
 
 /** A call gives something back for at least so long after it was allowed. */
 const REFUND_MS = 60_000;
@@ -61,6 +62,8 @@ export class ShareBook {
   readonly #leases = new OldLeases();
   readonly #recall = new Recall();
   readonly #use = new RecentUse();
+  /** Undefined unless sidecars take turns. */
+  #turns: Turns | undefined;
   #headroom: Headroom;
   /** What all sidecars may still spend. */
   #leased = 0;
@@ -105,6 +108,7 @@ export class ShareBook {
   /** The limit may have other numbers. */
   reshape(nowMs: number): void {
     this.#headroom = this.#createHeadroom(nowMs);
+    this.#turns = undefined;
     this.#update(0, nowMs);
   }
 
@@ -120,6 +124,8 @@ export class ShareBook {
     this.#refill(nowMs);
     const holder = this.#holders.get(id) ?? this.#join(id, report, nowMs);
     if (report.session < holder.report.session) return 0;
+    this.of.countReport(nowMs);
+    this.#beginOrEndTurns(nowMs);
     return this.#count(holder, report, nowMs);
   }
 
@@ -129,10 +135,12 @@ export class ShareBook {
     if (holder === undefined) return;
     this.#refill(nowMs);
     if (this.#recall.isOn(this.#limit, nowMs) || this.free.isAwaited || this.#isSilent(id)) return;
+    if ((this.#turns?.waitMs(id, nowMs) ?? 0) > 0) return;
     const spare = this.free.level - this.#keptFrom(holder, holder.report.typical, nowMs);
     const units = Math.min(this.#shareOf(holder, nowMs) - holder.leased, spare);
     if (units <= 0) return;
     this.free.take(units);
+    this.#turns?.took(id, units);
     holder.leasedTotal += units;
     this.#setLeased(holder, holder.leased + units);
     this.#update(0, nowMs);
@@ -162,16 +170,22 @@ export class ShareBook {
       elsewhere: Math.max(0, this.#left - holder.leased),
       deniedUnits: denied.deniedUnits,
       denyMs: denied.denyMs,
+      turnMs: this.#turnMs(holder, nowMs),
     };
   }
 
   /** A call of this sidecar is about to ask for units of the owner's bucket. */
   asked(id: string, units: number, nowMs: number): AskedUnits {
     this.#refill(nowMs);
+    this.of.countReport(nowMs);
     const holder = this.#holders.get(id);
     // Its own sidecar holds something where a lease and the question have crossed.
     const kept = holder === undefined ? 0 : Math.max(0, this.#keptFrom(holder, units, nowMs) - holder.leased);
     const missing = units - this.free.level;
+    if (this.#turns !== undefined) {
+      if (holder !== undefined && missing + kept > 0) this.#turns.lacked(id);
+      return { kept, comesByMs: nowMs, recalled: [] };
+    }
     // The end of a budget may be enough for a call that asks for more.
     const helps = missing > 0 && this.#leased >= (this.#limit.isBudget ? 1 : missing);
     const comesByMs = helps ? this.#recall.comesByMs(id, this.#limit, nowMs) : nowMs;
@@ -189,15 +203,15 @@ export class ShareBook {
 
   /** It was granted so many. */
   granted(id: string, units: number, nowMs: number): void {
-    this.#holders.get(id)?.use.add(units, this.#limit, nowMs);
-    this.#use.add(units, this.#limit, nowMs);
+    if (this.#holders.has(id)) this.#turns?.took(id, units);
+    this.#countUse(id, units, nowMs);
   }
 
   /** It was denied. Where this bucket is the reason, it need not ask again until its share has come in. */
   denied(id: string, units: number, nowMs: number): void {
     const holder = this.#holders.get(id);
     const limit = this.#limit;
-    if (holder === undefined || limit.queues || limit.perMs === 0) return;
+    if (holder === undefined || limit.queues || limit.perMs === 0 || this.#turns !== undefined) return;
     const missing = units - Math.max(0, this.free.level);
     if (units === 0 || missing + this.#keptFrom(holder, units, nowMs) <= 0) return;
     const part = Math.max(this.#partOf(id), this.#usedPart(holder, nowMs));
@@ -367,7 +381,8 @@ export class ShareBook {
       this.free.take(this.#inheritance.settle(id, refilled, Math.ceil(this.#partOf(id) * this.#limit.burst)));
     this.#parts.report(id, report, nowMs, nowMs);
     const spent = Math.max(0, spentOf(report) - spentOf(before));
-    this.granted(id, spent, nowMs);
+    this.#countUse(id, spent, nowMs);
+    this.#turns?.took(id, -back);
     holder.report = report;
     this.#setLeased(holder, holder.leasedTotal - report.leasedTotal + report.level);
     if (report.isOver) this.#remove(holder, nowMs);
@@ -376,10 +391,35 @@ export class ShareBook {
     return spent;
   }
 
+  #countUse(id: string, units: number, nowMs: number): void {
+    this.#holders.get(id)?.use.add(units, this.#limit, nowMs);
+    this.#use.add(units, this.#limit, nowMs);
+  }
+
+  /** They begin where the owner hears too much of a bucket that is nearly empty, and end when nobody waits any more. */
+  #beginOrEndTurns(nowMs: number): void {
+    const isCrowded = this.of.isCrowded && this.#holders.size > FEW_SIDECARS && this.#limit.perMs > 0;
+    if (isCrowded && this.free.level < this.free.room) this.#turns ??= new Turns(nowMs);
+    else if (this.#turns?.isOver(nowMs)) this.#turns = undefined;
+  }
+
+  #turnMs(holder: Holder, nowMs: number): number {
+    const { id, report, use } = holder;
+    const waitMs = this.#turns?.waitMs(id, nowMs) ?? 0;
+    if (this.#turns === undefined || waitMs > 0) return waitMs;
+    const limit = this.#limit;
+    const much = Math.max(1.5 * report.typical, this.#use.units(limit, nowMs) / this.#holders.size / 2);
+    const units = Math.ceil(Math.max(1, report.typical, this.#shareOf(holder, nowMs)));
+    const level = this.free.level - this.#keptFrom(holder, units, nowMs);
+    const isBusy = use.units(limit, nowMs) >= much;
+    return this.#turns.next(id, { units, isBusy, level, room: this.free.room }, limit, nowMs);
+  }
+
   #remove(holder: Holder, nowMs: number): void {
     this.#inheritance.leave(holder.id, holder.leased);
     this.#setLeased(holder, 0);
     this.#parts.remove(holder.id);
+    this.#turns?.forget(holder.id);
     this.#use.add(-holder.use.units(this.#limit, nowMs), this.#limit, nowMs);
     this.#holders.delete(holder.id);
   }
@@ -406,15 +446,14 @@ export class ShareBook {
   }
 
   #keptFrom(holder: Holder, units: number, nowMs: number): number {
-    if (this.#holders.size < 2) return 0;
+    const takesTurns = this.#turns !== undefined;
+    if (this.#holders.size < 2 || (this.#limit.queues && !takesTurns)) return 0;
     const usedPart = this.#usedPart(holder, nowMs);
     const refilledMs = nowMs - this.of.emptyAtMs;
-    return keptForOthers(this.#limit, {
-      units,
-      usedPart,
-      othersHold: this.#leased - holder.leased,
-      refilledMs,
-    });
+    const othersHold = takesTurns ? 0 : this.#leased - holder.leased;
+    const kept = keptForOthers(this.#limit, { units, usedPart, othersHold, refilledMs });
+    // In turns those hold most of the bucket who had much: a part of the rest is kept.
+    return takesTurns ? Math.floor(kept * Math.max(0, 1 - this.#leased / this.#limit.burst)) : kept;
   }
 
   /** What it would have of the half that goes by use. */
@@ -438,7 +477,7 @@ export class ShareBook {
     const part = this.#limit.isBudget
       ? HALF / this.#holders.size + this.#wantedPart(holder, nowMs)
       : this.of.parts.partOf(holder.id) + this.#grow(holder, nowMs);
-    const share = part * leasable(this.#limit, this.#left);
+    const share = part * (this.#turns ? leasableInTurns(this.#limit) : leasable(this.#limit, this.#left));
     return share >= Math.max(1, holder.report.typical) ? Math.floor(share) : 0;
   }
 

@@ -11,7 +11,7 @@ const LEASED_REFILL_MS = 6 * 3_600_000;
 /** What is kept for others comes back within this time. */
 const KEPT_MS = 60_000;
 /** A sidecar that was denied asks again after this time at the latest. */
-const MOST_DENIED_MS = 15_000;
+export const MOST_DENIED_MS = 15_000;
 
 /** Units that all sidecars together should hold, when so many are not spent. */
 export function leasable(limit: SharedLimit, left: number): number {
@@ -38,14 +38,13 @@ export type Contest = {
 };
 
 /**
- * Without a queue, who had much leaves up to two fifths of the bucket to those who had less, but no more than comes back within a
+ * Where calls do not wait in a queue, who had much leaves up to two fifths of the bucket to those who had less, but no more than comes back within a
  * minute: the last units of a slow limit are for whoever wants them. What the others hold already counts.
  */
 export function keptForOthers(
   limit: SharedLimit,
   { units, usedPart, othersHold, refilledMs }: Contest,
 ): number {
-  if (limit.queues) return 0;
   const most = Math.min(Math.max(0, (limit.burst - units) / 2), refilledIn(limit, KEPT_MS));
   const kept = Math.min(0.4 * refilledIn(limit, refilledMs) * usedPart ** 0.25, most);
   return Math.max(0, Math.floor(kept - Math.max(0, othersHold - limit.burst / 5)));

@@ -15,6 +15,7 @@ import type { EqualPart } from './equal-part.ts';
 import { HeldPart, IDLE_MS } from './held-part.ts';
 import { aheadOf, bucketOf, isTooLittle, isTooMuch, type KeptShare, type ShareState } from './kept-share.ts';
 import { ShareTotals } from './share-totals.ts';
+import { Turn } from './turn.ts';
 
 /** What was spent is reported at the latest after this time. */
 const REPORT_MS = 1_000;
@@ -79,6 +80,7 @@ export class Share {
   #isShort = false;
   /** Until then calls of so many units are denied here. */
   #denied = { units: 0, untilMs: 0 };
+  readonly #turn = new Turn();
   #kept: ShareState | undefined;
   /** Units of the call that is about to be charged. */
   #charging = 0;
@@ -159,16 +161,16 @@ export class Share {
     const sinceMs = nowMs - this.held.reportedMs;
     if (sinceMs < TOP_UP_MS) return false;
     const level = this.levelAt(nowMs);
-    return (
-      this.#totals.hasNews(level) &&
-      (sinceMs >= REPORT_MS || (2 * level < (this.#answer?.share ?? 0) && nowMs >= this.#denied.untilMs))
-    );
+    const isLow = 2 * level < (this.#answer?.share ?? 0);
+    const mayGet = nowMs >= this.#denied.untilMs && !this.#turn.isAhead(nowMs);
+    return this.#totals.hasNews(level) && (sinceMs >= REPORT_MS || (isLow && mayGet));
   }
 
   /** What the owner is told now. `mayReturn`: it is the one that answered last. */
   report(mayReturn: boolean, nowMs: number): ShareReport {
     if (this.#isShort && mayReturn && this.held.acked > 0) this.#giveBack(0, nowMs);
     this.#isShort = false;
+    this.#turn.take(nowMs);
     const report = this.#toReport(nowMs);
     this.held.reported(nowMs);
     this.#totals.sent(report);
@@ -187,6 +189,7 @@ export class Share {
     this.#hasOwed = false;
     this.#totals.acknowledge(answer.asOf);
     if (answer.deniedUnits > 0) this.#denied = { units: answer.deniedUnits, untilMs: nowMs + answer.denyMs };
+    this.#turn.follow(answer, nowMs);
     const returned = this.levelAt(nowMs) > SLACK * answer.share ? this.#giveBack(answer.share, nowMs) : 0;
     // A call waits for it, or it would be lost with the owner for long.
     if (returned > 0 && (answer.share === 0 || this.equal.limit.isSlow)) this.#hurry();
@@ -215,11 +218,13 @@ export class Share {
     if (this.#cutOff !== undefined) this.#shape(this.#cutOff, nowMs);
     else if (this.#hasBucket) this.#borrow(0, this.equal.limit.burst, nowMs);
     this.#denied.untilMs = 0;
+    this.#turn.end();
   }
 
   /** Another owner, or another session: it knows nothing of this share. */
   adopt(): void {
     this.#denied.untilMs = 0;
+    this.#turn.end();
     this.held.beginSession();
   }
 
@@ -338,6 +343,8 @@ export class Share {
     if (this.#cutOff !== undefined)
       return !this.equal.limit.isBudget && this.#fillsAtMs(units, nowMs) === NEVER;
     if (nowMs < this.#denied.untilMs && units >= this.#denied.units) return true;
+    if (this.#turn.isAhead(nowMs)) return !this.#turn.asksAhead(units);
+    this.#turn.take(nowMs);
     this.#isShort = true;
     this.#hurry();
     return false;

@@ -5,14 +5,14 @@ import type { LimitRule } from '../../../core/policy/plan.ts';
 import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
 import { createRule } from '../sample-rules.ts';
 import { allowedOf, excessOf, idealOf, unfairnessOf, unitsOf } from './meter.ts';
-import { type DecidedCall, SharedWorld } from './shared-world.ts';
+import { type DecidedCall, SharedWorld, type WorldOptions } from './shared-world.ts';
 
 export const MINUTE_MS = 60_000;
 export const HOUR_MS = 60 * MINUTE_MS;
 export const DAY_MS = 24 * HOUR_MS;
 
-/** A limit, and what its calls cost. */
-export type Limit = { readonly rule: LimitRule; readonly cost: (choices: Choices) => number };
+/** A limit, what its calls cost, and how fast its owner is. */
+export type Limit = Pick<WorldOptions, 'rule' | 'reportMs'> & { readonly cost: (choices: Choices) => number };
 
 /** So many units a window, which the bucket holds too. */
 export function createRate(limit: number, windowMs: number, more: Partial<LimitRule> = {}): LimitRule {
@@ -70,8 +70,8 @@ function meanCostOf({ cost }: Limit): number {
 
 /** `demand`: what calls want at each sidecar, as parts of the limit. */
 function createBusyWorld(limit: Limit, demand: readonly number[], seed: number): SharedWorld {
-  const { rule, cost } = limit;
-  const world = new SharedWorld({ seed, rule, sidecars: demand.length });
+  const { rule, cost, reportMs } = limit;
+  const world = new SharedWorld({ seed, rule, reportMs, sidecars: demand.length });
   const callsPerS = (1_000 * rule.shape.limit) / Math.min(DAY_MS, rule.shape.windowMs) / meanCostOf(limit);
   for (const [at, part] of demand.entries())
     world.keepCalling(at, part * callsPerS, () => ({ units: cost(world.choices) }));

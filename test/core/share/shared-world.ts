@@ -22,6 +22,8 @@ export type WorldOptions = {
   readonly faults?: Faults | undefined;
   /** How the first owner begins. */
   readonly owner?: Partial<OwnerStart>;
+  /** The owner reads one report after the other, and takes so long for each. Left out: no time. */
+  readonly reportMs?: number | undefined;
 };
 
 /** One call: `units` are reserved, and it ends after `lastsMs` with `used`. One unit, and over at once, unless it says otherwise. */
@@ -55,6 +57,7 @@ export class SharedWorld {
   readonly deaf = new Set<number>();
   reports = 0;
   readonly #faults: Faults | undefined;
+  readonly #reportMs: number;
   /** What owners have saved, by bucket. */
   readonly #saved = new Map<string, UseRecord>();
   /** Processes that are not known to be dead, and where they run. */
@@ -68,11 +71,13 @@ export class SharedWorld {
   #handedOver: readonly UseRecord[] | undefined;
   #epoch = 0;
   #processes = 0;
+  #busyUntilMs = 0;
 
-  constructor({ seed, rule, sidecars, faults, owner }: WorldOptions) {
+  constructor({ seed, rule, sidecars, faults, owner, reportMs = 0 }: WorldOptions) {
     this.choices = createChoices(seed);
     this.#rule = rule;
     this.#faults = faults;
+    this.#reportMs = reportMs;
     this.startOwner(owner);
     for (let at = 0; at < sidecars; at++) this.start(at, undefined);
   }
@@ -156,10 +161,12 @@ export class SharedWorld {
       send: (report) => {
         const owner = this.#owner;
         this.reports += 1;
-        this.#send(at, 'up', () => {
-          if (this.#register.has(instance)) owner?.take(instance, report, this.nowMs);
-          this.#serveAt(this.nowMs);
-        });
+        this.#send(at, 'up', () =>
+          this.#read(() => {
+            if (this.#register.has(instance)) owner?.take(instance, report, this.nowMs);
+            this.#serveAt(this.nowMs);
+          }),
+        );
       },
     });
     this.sidecars[at] = sidecar;
@@ -225,6 +232,12 @@ export class SharedWorld {
     this.#register.delete(instance);
     this.#owner?.gone(instance, this.nowMs, death);
     this.#serveAt(this.nowMs);
+  }
+
+  #read(take: () => void): void {
+    this.#busyUntilMs = Math.max(this.#busyUntilMs, this.nowMs) + this.#reportMs;
+    if (this.#busyUntilMs < this.nowMs + 1) take();
+    else this.agenda.at(this.#busyUntilMs, take);
   }
 
   #serve(): void {

@@ -1,0 +1,63 @@
+// Hundreds of sidecars under one hot limit, with an owner that needs time for each report.
+
+import { describe, expect, it } from 'vitest';
+import { createRate, evenly, measureConnected } from './figures.ts';
+import { allowedOf } from './meter.ts';
+import { SharedWorld } from './shared-world.ts';
+
+const SIDECARS = 100;
+const one = (): number => 1;
+
+it.each([
+  ['Deny', 0],
+  ['Hold', 2_000],
+])('a hundred sidecars use all of a full limit fairly, with few reports, under %s', (_, maxWaitMs) => {
+  const limit = { rule: createRate(300, 1_000, { maxWaitMs }), cost: one };
+  const { over, used, unfair, reportsPerS } = measureConnected(limit, evenly(SIDECARS, 3), 1);
+  expect(over).toBe(0);
+  expect(used).toBeGreaterThan(0.98);
+  expect(unfair).toBeLessThan(0.02);
+  expect(reportsPerS).toBeLessThan(2.7);
+});
+
+it('an owner that can read only two reports a second of each still allows most of the limit', () => {
+  const limit = { rule: createRate(300, 1_000, { maxWaitMs: 2_000 }), cost: one, reportMs: 5 };
+  const { over, used } = measureConnected(limit, evenly(SIDECARS, 3), 1);
+  expect(over).toBe(0);
+  expect(used).toBeGreaterThan(0.8);
+});
+
+it('one greedy sidecar gets what a crowd leaves', () => {
+  const limit = { rule: createRate(300, 1_000), cost: one };
+  const { used, unfair } = measureConnected(limit, [2.7, ...evenly(SIDECARS - 1, 0.8)], 1);
+  expect(used).toBeGreaterThan(0.95);
+  expect(unfair).toBeLessThan(0.05);
+});
+
+describe('among a hundred sidecars that take turns', () => {
+  const createCrowd = (isCalling: () => boolean): SharedWorld => {
+    const world = new SharedWorld({ seed: 1, rule: createRate(300, 1_000), sidecars: SIDECARS + 1 });
+    for (let at = 1; at <= SIDECARS; at++) world.keepCalling(at, 10, () => (isCalling() ? {} : undefined));
+    world.run(5_000);
+    return world;
+  };
+
+  it('one that calls seldom is not denied', () => {
+    const world = createCrowd(() => true);
+    for (let calls = 0; calls < 8; calls++) {
+      world.call(0);
+      world.run(1_000);
+    }
+    expect(allowedOf(world.calls.filter(({ sidecar }) => sidecar === 0))).toHaveLength(8);
+  });
+
+  it('one has all that it wants soon after the others have stopped', () => {
+    let isCalling = true;
+    const world = createCrowd(() => isCalling);
+    isCalling = false;
+    world.keepCalling(1, 150);
+    world.run(4_000);
+    const calls = world.run(2_000);
+    expect(allowedOf(calls).length / calls.length).toBeGreaterThan(0.98);
+  });
+});
