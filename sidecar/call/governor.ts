@@ -22,6 +22,7 @@ import { type CostVector, VECTOR_LENGTH } from '../../core/unit.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { ActiveStops, type StopSource } from './active-stops.ts';
 import { CountedCalls } from './counted-calls.ts';
+import { OpenCalls } from './open-calls.ts';
 import type { Grant, SharedLimits } from './shared-limits.ts';
 import type { Waited } from './waited.ts';
 import { toTerms, WaitingCall } from './waiting-call.ts';
@@ -81,7 +82,7 @@ export class Governor {
   readonly #shared: SharedLimits | undefined;
   readonly #held = new Map<HeldCall, WaitingCall>();
   /** Those that are held, and those for which owners are asked. */
-  readonly #waiting = new Set<WaitingCall>();
+  readonly #waiting = new OpenCalls<WaitingCall>();
   /** What owners have set aside for open calls. */
   readonly #grants = new Map<ReservationId, readonly Grant[]>();
   readonly #sweeper: NodeJS.Timeout;
@@ -196,7 +197,7 @@ export class Governor {
     this.#stops.set(source, stops);
     // A call that leaves its place must not let in one that is stopped too.
     this.#isWakePaused = true;
-    const denials = [...this.#waiting].flatMap((waiting) => {
+    const denials = this.#waiting.all().flatMap((waiting) => {
       const refusal = this.#stops.refusalOf(waiting.request.call);
       const waited = refusal && this.#giveUp(waiting);
       return refusal && waited ? [() => waiting.decided({ kind: 'refuse', refusal }, waited)] : [];
@@ -316,7 +317,7 @@ export class Governor {
   }
 
   #giveUp(waiting: WaitingCall): Waited | undefined {
-    this.#waiting.delete(waiting);
+    if (this.#waiting.has(waiting)) this.#waiting.remove(waiting);
     return waiting.giveUp(this.#clock.nowMs());
   }
 
@@ -409,7 +410,7 @@ export class Governor {
       }
     }
     waiting.waitsFor(() => false);
-    this.#waiting.delete(waiting);
+    if (this.#waiting.has(waiting)) this.#waiting.remove(waiting);
     const final = this.#onceSaved(decision, waiting.request.callerHash);
     if (final.kind === 'refuse') waiting.release();
     else if (waiting.grants.length > 0) this.#grants.set(final.reservation, waiting.grants);

@@ -22,9 +22,13 @@ export class OpenCalls<Call extends OpenCall> {
     this.#calls.push(call);
   }
 
+  has(call: Call): boolean {
+    return this.#calls[call.place] === call;
+  }
+
   /** Removes a call that was added and not removed since. */
   remove(call: Call): void {
-    if (this.#calls[call.place] !== call) throw new Error('removed a call that is not open');
+    if (!this.has(call)) throw new Error('removed a call that is not open');
     const last = this.#calls.pop();
     if (last === undefined || last === call) return;
     this.#calls[call.place] = last;

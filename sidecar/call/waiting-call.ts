@@ -5,11 +5,13 @@ import type { FinalDecision } from '../../core/decision.ts';
 import { lowerOutput } from '../../core/output-cap.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import { UNSENT } from '../../core/settlement.ts';
+import type { OpenCall } from './open-calls.ts';
 import type { Grant, SharedAnswer } from './shared-limits.ts';
 import type { Waited } from './waited.ts';
 
 /** Times are whole monotonic milliseconds. */
-export class WaitingCall {
+export class WaitingCall implements OpenCall {
+  place = -1;
   readonly decided: (decision: FinalDecision, waited: Waited) => void;
   #grants: Grant[] = [];
   /** What `grants` are for. */
