@@ -1,0 +1,70 @@
+// What the released version (af812ab) has stored opens as before. `released/` was written by that version, and is never made anew:
+// `etcd.jsonl` has the keys and values of its registry and of one shard, `use.db` is from a state folder. Both have the policy `kept`.
+
+import { copyFileSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { entriesOf, readAuditLog, verifyAuditLog } from '../../operator/registry/audit-log.ts';
+import { createMemoryStore } from '../../operator/store/memory-store.ts';
+import { createClock } from '../../runtime/clock.ts';
+import { ControlWorld } from '../operator/control-world.ts';
+import { callMany, startControlled } from '../sidecar/control/controlled.ts';
+import { type Governed, startGoverned } from '../sidecar/governed.ts';
+import { until } from '../sidecar/until.ts';
+import { temporaryFolder } from '../temporary-folder.ts';
+
+const ETCD = readFileSync(new URL('released/etcd.jsonl', import.meta.url), 'utf8')
+  .trimEnd()
+  .split('\n')
+  .map((line) => JSON.parse(line) as [key: string, value: string]);
+
+/** The documents of the second revision, which has lowered a budget from 100 calls to 90. */
+const DOCUMENTS = ETCD.filter(([key]) => key.includes('/documents/') && !key.includes('/kept/c01f')).map(
+  ([, document]) => document,
+);
+const KEPT = DOCUMENTS.filter((document) => document.includes('"name":"kept"')).join();
+
+const workload = { tenant: 'default', agent: 'kept' };
+
+async function startOnReleased() {
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  const store = createMemoryStore(createClock(), world.keys);
+  await store.write(
+    [],
+    ETCD.map(([key, value]) => ({ kind: 'put', key, value })),
+  );
+  return { store, replica: await world.start(DOCUMENTS.join('\n---\n'), { store }) };
+}
+
+async function allowedOf(sidecar: Governed, calls: number): Promise<number> {
+  return (await callMany(sidecar, calls)).filter((status) => status === 200).length;
+}
+
+describe('what the released version left in etcd', () => {
+  it('has the same policies in the same revision, and an audit log that goes on unbroken', async () => {
+    const { store, replica } = await startOnReleased();
+    const view = await until(replica.view, ({ policies, publisher }) => !!policies && !!publisher);
+    expect(view.policies).toMatchObject({ revision: 2, lineage: '78049b88-80b0-4446-b609-c42a9f9a603f' });
+    replica.edit(KEPT);
+    await until(replica.view, ({ policies }) => policies?.revision === 3);
+    const log = await readAuditLog(store);
+    expect(verifyAuditLog(log)).toMatchObject({ kind: 'unbroken', entries: 3 });
+    expect(entriesOf(log).map(({ changes }) => changes.length)).toEqual([6, 1, 5]);
+  });
+
+  it('leaves of a budget of 90 calls the 40 that were not used', async () => {
+    const { replica } = await startOnReleased();
+    replica.edit(KEPT);
+    await until(replica.view, ({ policies }) => policies?.revision === 3);
+    expect(await allowedOf(await startControlled([replica.address], { workload }), 45)).toBe(40);
+  });
+});
+
+it('a state folder of the released version leaves of a budget of 90 calls the 27 that were not used', async () => {
+  const state = temporaryFolder();
+  copyFileSync(new URL('released/use.db', import.meta.url), join(state, 'use.db'));
+  const sidecar = await startGoverned({ policies: KEPT, workload, settings: { state } });
+  onTestFinished(() => sidecar.close());
+  expect(await allowedOf(sidecar, 30)).toBe(27);
+});
