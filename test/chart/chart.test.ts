@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { SHARDS } from '../../core/quota/shard.ts';
 import { OPERATOR_SETTINGS } from '../../operator/kube/operator-settings.ts';
 import { type Right, rightsOf } from '../../operator/kube/rights.ts';
 import { readSettings } from '../../runtime/settings.ts';
@@ -188,6 +189,20 @@ describe.skipIf(!hasHelm())('the chart', () => {
     expect(text.match(/whenUnsatisfiable: DoNotSchedule/g)).toHaveLength(3);
     expect(text).toContain('failurePolicy: Fail');
     expect(text).toContain('limits-etcd-2=https://limits-etcd-2.limits-etcd.governance.svc:2380');
+  });
+
+  it.each([
+    [
+      'FlyballShardsWithoutOwner',
+      `${SHARDS} - (sum(flyball_control_shards{state="serving"}) or vector(0)) > 0`,
+    ],
+    ['FlyballSidecarsWithoutOwner', 'flyball_ownerless_limits'],
+  ])('alerts of lost owners with %s', (alert, expr) => {
+    const rule = render('monitoring.alerts=true').find(({ kind }) => kind === 'PrometheusRule');
+    const rules = expect.arrayContaining([
+      expect.objectContaining({ alert, expr: expect.stringContaining(expr) }),
+    ]);
+    expect(rule?.spec).toMatchObject({ groups: [{ rules }] });
   });
 
   it('asks only for metrics that there are', () => {
