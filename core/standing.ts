@@ -57,6 +57,12 @@ export class Standings {
     else this.#elsewhere.set(slot, units);
   }
 
+  /** So many units have left this process unused. */
+  addElsewhere(slot: Slot, units: number): void {
+    const before = this.#elsewhere.get(slot);
+    if (typeof before === 'number') this.#elsewhere.set(slot, before + units);
+  }
+
   /** Units that others have of it, as far as is known. */
   elsewhereOf(slot: Slot): number {
     const units = this.#elsewhere.get(slot);

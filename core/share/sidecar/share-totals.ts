@@ -35,6 +35,12 @@ export class ShareTotals {
     return this.refilled - (this.#last?.refilled ?? 0);
   }
 
+  /** What was given back or refunded, and is not in the owner's last answer. */
+  get backUnknown(): number {
+    const { returned = 0, refunded = 0 } = this.#known ?? {};
+    return this.returned - returned + this.#refunded - refunded;
+  }
+
   spentUnknown(level: number): number {
     return Math.max(0, this.leased - this.returned - level - (this.#known ? spentOf(this.#known) : 0));
   }

@@ -76,8 +76,8 @@ export class Share {
   #typical = 0;
   #largest = 0;
   #hasOwed = false;
-  /** A call did not fit: what there is goes back with its question, so that the owner can grant it. */
-  #isShort = false;
+  /** Units of calls that did not fit. Up to so many go back with their questions, so that the owner can grant them. */
+  #short = 0;
   /** Until then calls of so many units are denied here. */
   #denied = { units: 0, untilMs: 0 };
   readonly #turn = new Turn();
@@ -152,6 +152,7 @@ export class Share {
     if (this.#cutOff !== undefined || sinceMs > Math.max(this.held.reportedMs, this.#answeredMs)) return;
     this.#add(-units);
     this.#totals.refund(units, sinceMs);
+    this.#context.standings.addElsewhere(this.name.slot, units);
   }
 
   /** See `HeldPart.isDue`. */
@@ -168,8 +169,10 @@ export class Share {
 
   /** What the owner is told now. `mayReturn`: it is the one that answered last. */
   report(mayReturn: boolean, nowMs: number): ShareReport {
-    if (this.#isShort && mayReturn && this.held.acked > 0) this.#giveBack(0, nowMs);
-    this.#isShort = false;
+    // A lease may have come since. If all of it went back, the next calls would be short again, and so on.
+    if (this.#short > 0 && mayReturn && this.held.acked > 0)
+      this.#giveBack(Math.max(0, this.levelAt(nowMs) - this.#short), nowMs);
+    this.#short = 0;
     this.#turn.take(nowMs);
     const report = this.#toReport(nowMs);
     this.held.reported(nowMs);
@@ -193,7 +196,7 @@ export class Share {
     const returned = this.levelAt(nowMs) > SLACK * answer.share ? this.#giveBack(answer.share, nowMs) : 0;
     // A call waits for it, or it would be lost with the owner for long.
     if (returned > 0 && (answer.share === 0 || this.equal.limit.isSlow)) this.#hurry();
-    this.#context.standings.tellElsewhere(this.name.slot, answer.elsewhere + returned);
+    this.#context.standings.tellElsewhere(this.name.slot, answer.elsewhere + this.#totals.backUnknown);
     this.#expect();
   }
 
@@ -345,7 +348,7 @@ export class Share {
     if (nowMs < this.#denied.untilMs && units >= this.#denied.units) return true;
     if (this.#turn.isAhead(nowMs)) return !this.#turn.asksAhead(units);
     this.#turn.take(nowMs);
-    this.#isShort = true;
+    this.#short += units;
     this.#hurry();
     return false;
   }
@@ -425,6 +428,7 @@ export class Share {
     const units = Math.max(0, this.levelAt(nowMs) - keeps);
     this.#add(-units);
     this.#totals.returned += units;
+    this.#context.standings.addElsewhere(this.name.slot, units);
     return units;
   }
 

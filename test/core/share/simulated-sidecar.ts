@@ -124,11 +124,15 @@ export class SimulatedSidecar {
     else if (decision.kind === 'hold') this.#held.set(decision.held, call);
     else if (decision.kind === 'refuse') decided({ reason: decision.refusal.reason, hasAsked });
     else {
+      const warn = (): void => {
+        this.warnings.push(...this.#decider.warnings(decision.chain, this.#nowMs).map(({ band }) => band));
+      };
       const end = (used: CostVector): void => {
         this.#decider.settle(decision.reservation, used, this.#nowMs);
         for (const grant of waiting.grants) grant.settle(used);
+        warn();
       };
-      this.warnings.push(...this.#decider.warnings(decision.chain, this.#nowMs).map(({ band }) => band));
+      warn();
       decided({ reason: '', hasAsked, end });
     }
   }
