@@ -73,6 +73,11 @@ export class AnswerFilter {
     return this.#incoming.assemble();
   }
 
+  /** True where the agent may have this piece at once, as it is. Else it is to be pushed. */
+  pass(piece: string): boolean {
+    return this.isTransparent && this.#incoming.pass(piece);
+  }
+
   /** Throws UnreadableAnswer. */
   push(piece: string, isLast: boolean): void {
     const passages = this.#incoming.push(piece);

@@ -148,22 +148,31 @@ export class GuardedResponse implements ResponseWriter {
 
   #take(given: Buffer): void {
     try {
-      const filter = this.#filter;
-      const data = this.#unpack(given);
-      const wasTransparent = filter.isTransparent;
-      const piece = data.toString('latin1');
-      if (this.#unsent !== undefined) this.#unsent += piece;
-      filter.push(piece, this.#state === 'read');
-      this.#keepAlive = filter.keepAlive ?? this.#keepAlive;
-      const text = filter.take();
-      if (text !== '') this.#unsent = this.#unsent?.slice(text.length);
-      const output = wasTransparent && filter.isTransparent ? data : toBytes(text);
-      if (this.#state === 'read' && !filter.isHeld) this.#endAnswer(output);
+      const output = this.#toOutput(this.#unpack(given));
+      if (this.#state === 'read' && !this.#filter.isHeld) this.#endAnswer(output);
       else this.#send(output);
     } catch (error) {
       // Such as JSON that nests too deeply to be written.
       this.#giveUp(error instanceof UnreadableAnswer ? error.message : 'it has an unexpected form');
     }
+  }
+
+  /** What the agent may have with this data. */
+  #toOutput(data: Buffer): Buffer {
+    const filter = this.#filter;
+    const piece = data.toString('latin1');
+    if (this.#unsent !== undefined) this.#unsent += piece;
+    if (filter.pass(piece)) {
+      this.#unsent &&= '';
+      return data;
+    }
+    const wasTransparent = filter.isTransparent;
+    filter.push(piece, this.#state === 'read');
+    this.#keepAlive = filter.keepAlive ?? this.#keepAlive;
+    const text = filter.take();
+    if (text === '') return NO_BYTES;
+    this.#unsent = this.#unsent?.slice(text.length);
+    return wasTransparent && filter.isTransparent ? data : toBytes(text);
   }
 
   #giveUp(cause: string): void {

@@ -17,9 +17,6 @@ const MAX_UNREAD_BYTES = 256 * 1_024;
 /** Of one answer: each is a decision, and a file where it is withheld. */
 export const MAX_CALLS = 1_024;
 
-/** It would hide a marker from us, and not from the client. */
-const ESCAPED_LETTER = /\\u00[4-7]/;
-
 /** Frames in a row, and the calls that stand whole in them. */
 export type Passage = {
   text: string;
@@ -61,6 +58,13 @@ export class IncomingAnswer {
     return this.#tail !== '' || this.#open !== undefined;
   }
 
+  /** In place of `push` for nearly every piece of a stream: whole frames without a call. Takes nothing of any other, and is false. */
+  pass(piece: string): boolean {
+    if (this.isKeeping || !this.#framing?.endsFrame(piece) || this.#mayHaveCall(piece)) return false;
+    this.#keepUnread(piece);
+    return true;
+  }
+
   /** The passages that are whole with this piece. Their texts, one after the other, are the body. */
   push(piece: string): Passage[] {
     this.#framing ??= framingOf(piece, this.#dialect);
@@ -94,11 +98,15 @@ export class IncomingAnswer {
     return this.#bytes > this.#maxBytes ? { ...answer, canGoOn: false } : answer;
   }
 
-  #take(text: string): Passage[] {
-    if (text === '') return [];
+  #keepUnread(text: string): void {
     if (this.#unread.length > MAX_UNREAD_BYTES) this.assemble();
     this.#bytes += text.length;
     if (this.#bytes <= this.#maxBytes) this.#unread += text;
+  }
+
+  #take(text: string): Passage[] {
+    if (text === '') return [];
+    this.#keepUnread(text);
     const framing = this.#framing;
     if (framing === undefined || !this.#mayHaveCall(text)) return [toPassage(text)];
     const passages: Passage[] = [];
@@ -118,7 +126,7 @@ export class IncomingAnswer {
   }
 
   #mayHaveCall(text: string): boolean {
-    return this.#open !== undefined || this.#dialect.marker.test(text) || ESCAPED_LETTER.test(text);
+    return this.#open !== undefined || this.#dialect.marker.test(text);
   }
 
   #read(frame: string, framing: Framing, passages: Passage[]): void {

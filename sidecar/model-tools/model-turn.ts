@@ -112,7 +112,7 @@ export class ModelTurn implements ResponseGuard {
   }
 
   answered(...[latest, isWhole]: Parameters<ResponseGuard['answered']>): boolean {
-    const ran = this.#host.isFetched ? [] : [...latest.providerCalls, ...this.#alwaysRun];
+    const ran = this.#host.isFetched ? [] : [...latest.providerCalls.list(), ...this.#alwaysRun];
     if (ran.length > 0) this.#decider.charge(ran);
     const denied = this.#denied.splice(0);
     const isNoneLeft = denied.length > 0 && denied.length === this.#calls;

@@ -9,6 +9,8 @@ export interface Framing {
   readonly keepAlive: string;
   /** Takes the next piece of the body: where its last frame ends, 0 if none does. */
   cut(piece: string): number;
+  /** True only if a frame ends where this piece does, whatever came before it. */
+  endsFrame(piece: string): boolean;
   /** The frames of a text that begins with one. The last may be unfinished. */
   split(text: string): string[];
   /** Its JSON text, or what stands in the place of that. */
@@ -18,8 +20,6 @@ export interface Framing {
   /** The frame of an event; `given` is the one in which it came. */
   write(event: Json, given: string | undefined, isFirst: boolean): string;
 }
-
-const NOT_ASCII = /[\x80-\xff]/;
 
 /** By how a body begins, which servers get right more often than its type. Undefined while it is blank. */
 export function framingOf(start: string, dialect: ToolDialect): Framing | undefined {
@@ -31,7 +31,8 @@ export function framingOf(start: string, dialect: ToolDialect): Framing | undefi
 
 /** Undefined unless it is a JSON object. */
 export function parseEvent(data: string): Json | undefined {
-  const event = parseExactly(NOT_ASCII.test(data) ? Buffer.from(data, 'latin1').toString() : data);
+  const isAscii = Buffer.byteLength(data) === data.length;
+  const event = parseExactly(isAscii ? data : Buffer.from(data, 'latin1').toString());
   return isMap(event) ? event : undefined;
 }
 
@@ -46,6 +47,7 @@ function fromBrace(frame: string): string {
 const ONE_OBJECT: Framing = {
   keepAlive: ' ',
   cut: () => 0,
+  endsFrame: () => false,
   split: (text) => [text],
   dataOf: fromBrace,
   isLast: () => false,
@@ -71,11 +73,15 @@ class EventStream implements Framing {
   cut(piece: string): number {
     const carried = this.#carried;
     this.#carried = '';
-    if (piece.endsWith('\n\n') || piece.endsWith('\n\r\n')) return piece.length;
+    if (this.endsFrame(piece)) return piece.length;
     const text = carried + piece;
     const end = eventEnds(text).at(-1) ?? 0;
     this.#carried = text.slice(Math.max(end, text.length - 2));
     return Math.max(0, end - carried.length);
+  }
+
+  endsFrame(piece: string): boolean {
+    return piece.endsWith('\n\n') || piece.endsWith('\n\r\n');
   }
 
   split(text: string): string[] {
@@ -115,6 +121,10 @@ class JsonList implements Framing {
 
   cut(piece: string): number {
     return this.#objectEnds(piece).at(-1) ?? 0;
+  }
+
+  endsFrame(): boolean {
+    return false;
   }
 
   split(text: string): string[] {

@@ -37,9 +37,10 @@ export class ProviderCalls {
   }
 
   /** The names of the tool, for each call. */
-  *[Symbol.iterator](): Iterator<readonly string[]> {
-    for (const names of this.#seen) if (!this.#reported.has(names[0] ?? '')) yield names;
+  list(): (readonly string[])[] {
+    const calls = this.#seen.filter((names) => !this.#reported.has(names[0] ?? ''));
     for (const [name, count] of this.#reported)
-      for (let call = 0; call < count; call++) yield namesOfProviderTool(name);
+      for (let call = 0; call < count; call++) calls.push(namesOfProviderTool(name));
+    return calls;
   }
 }

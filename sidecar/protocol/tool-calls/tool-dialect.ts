@@ -11,6 +11,11 @@ import type { RequestDocument } from './request-document.ts';
 /** Tool calls could pass unseen. Its message is for the caller. */
 export class UnreadableAnswer extends Error {}
 
+/** Finds these words, and any letter that is escaped: that would hide them from us, and not from the client. */
+export function toMarker(words: RegExp): RegExp {
+  return new RegExp(String.raw`${words.source}|\\u00[4-7]`);
+}
+
 /** A model's request for a tool that the agent runs. */
 export type ToolCall = {
   readonly part: Json;
@@ -100,7 +105,7 @@ export type OfferFilter = (offer: Offer, isForced: boolean) => boolean;
 export interface ToolDialect {
   /** Stands in the keys of stored records. */
   readonly name: string;
-  /** Found in every event that begins a tool call or reports one of the provider's. */
+  /** Found in every event that begins a tool call or reports one of the provider's. See `toMarker`. */
   readonly marker: RegExp;
   /** Found in requests that offer a tool of the provider although their cost is bounded. */
   readonly offerMarker?: string;

@@ -49,7 +49,7 @@ function filter(
   const bytes = Buffer.from(body);
   let from = 0;
   for (let at = 0; cuts.length > 0 && from < bytes.length; at++) {
-    const to = from + (cuts[at % cuts.length] ?? 1);
+    const to = from + (cuts[at % cuts.length] || sizeOfEvent(bytes.subarray(from)));
     response.write(bytes.subarray(from, to));
     from = to;
   }
@@ -57,8 +57,13 @@ function filter(
   return { output: Buffer.concat(writes).toString(), failures };
 }
 
+function sizeOfEvent(bytes: Buffer): number {
+  return /^.*?(\n\r?\n|\r\r|$)/s.exec(bytes.toString('latin1'))?.[0].length ?? 1;
+}
+
 const forms = fc.constantFrom(...FORMS);
-const cuts = fc.array(fc.integer({ min: 1, max: 400 }));
+/** Sizes of pieces. 0: up to the end of an event, as providers write. */
+const cuts = fc.array(fc.oneof(fc.constant(0), fc.integer({ min: 1, max: 400 })));
 
 const WORDS = [
   ...'type role content parts text id name index delta item response output message choices candidates tool_calls function'.split(

@@ -20,10 +20,31 @@ const STOP = toEvent({ type: 'content_block_stop', index: 1 });
 describe('a guarded response', () => {
   it('writes events without a tool call at once, as the buffer in which they came', () => {
     const { response, writes } = openGuarded(tools, () => expect.unreachable());
-    const piece = Buffer.from(TEXT + TEXT);
-    response.write(piece);
-    expect(writes).toHaveLength(1);
-    expect(writes[0]).toBe(piece);
+    const pieces = [Buffer.from(TEXT + TEXT), Buffer.from(TEXT)];
+    for (const [at, piece] of pieces.entries()) {
+      response.write(piece);
+      expect(writes).toHaveLength(at + 1);
+      expect(writes[at]).toBe(piece);
+    }
+  });
+
+  it.each([
+    START,
+    START.replace('tool_use', 'tool_\\u0075se'),
+  ])('finds a call behind text, wherever it is cut: %j', (start) => {
+    for (let cut = 0; cut < start.length; cut++) {
+      const { response, writes } = openGuarded(tools, () => undefined);
+      for (const piece of [TEXT, start.slice(0, cut), start.slice(cut), STOP, TEXT])
+        response.write(Buffer.from(piece));
+      expect(writes.map(String)).toEqual([TEXT]);
+    }
+  });
+
+  it('writes text once where it only watches, and then cannot read on', () => {
+    const { response, writes } = openGuarded(tools, () => expect.unreachable(), true);
+    const pieces = [TEXT, TEXT, 'data: {"tool_use"\n\n', TEXT];
+    for (const piece of pieces) response.write(Buffer.from(piece));
+    expect(writes.map(String)).toEqual(pieces);
   });
 
   it('holds only the events of a call, with a sign of life every five seconds', async () => {

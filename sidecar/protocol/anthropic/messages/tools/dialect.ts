@@ -1,7 +1,7 @@
 // How messages speak of tools.
 
 import { isMap, mapOf } from '../../../tool-calls/json.ts';
-import type { ToolDialect } from '../../../tool-calls/tool-dialect.ts';
+import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
 import { askAgain, restore, resume, signatureOf, toResult, toStored } from './history.ts';
 import { filterOffers } from './offers.ts';
 import { MessageReader } from './reader.ts';
@@ -9,7 +9,7 @@ import { MessageRewriter } from './rewriter.ts';
 
 export const tools: ToolDialect = {
   name: 'anthropic/messages',
-  marker: /tool_use"/,
+  marker: toMarker(/tool_use"/),
   keepAlive: 'event: ping\ndata: {"type":"ping"}\n\n',
   namesEvents: true,
   createReader: (providerCalls) => new MessageReader(providerCalls),

@@ -1,7 +1,7 @@
 // How Gemini speaks of tools.
 
 import { mapOf } from '../../../tool-calls/json.ts';
-import type { ToolDialect } from '../../../tool-calls/tool-dialect.ts';
+import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
 import { askAgain, restore, toResult, toStored } from './history.ts';
 import { filterOffers } from './offers.ts';
 import { ContentReader } from './reader.ts';
@@ -10,7 +10,7 @@ import { fieldOf, nameIn } from './spelling.ts';
 
 export const tools: ToolDialect = {
   name: 'gemini/generate',
-  marker: /functionCall"|executableCode"|webSearchQueries"|urlMetadata"/,
+  marker: toMarker(/functionCall"|executableCode"|webSearchQueries"|urlMetadata"/),
   // Its SDKs take a comment for an error.
   keepAlive: '\r\n\r\n',
   namesEvents: false,

@@ -1,7 +1,7 @@
 // How chat completions speak of tools.
 
 import { mapOf, textOf } from '../../../tool-calls/json.ts';
-import type { ToolDialect } from '../../../tool-calls/tool-dialect.ts';
+import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
 import { askAgain, restore, toResult, toStored } from './history.ts';
 import { filterOffers, SEARCH_FIELD } from './offers.ts';
 import { ChatReader } from './reader.ts';
@@ -9,7 +9,7 @@ import { ChatRewriter } from './rewriter.ts';
 
 export const tools: ToolDialect = {
   name: 'openai/chat',
-  marker: /_calls?"(?!:null)/,
+  marker: toMarker(/_calls?"(?!:null)/),
   offerMarker: SEARCH_FIELD,
   keepAlive: ': keep-alive\n\n',
   namesEvents: false,

@@ -1,7 +1,7 @@
 // How responses speak of tools.
 
 import { mapOf, textOf } from '../../../tool-calls/json.ts';
-import type { ToolDialect } from '../../../tool-calls/tool-dialect.ts';
+import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
 import { toResult, toStored } from './call-items.ts';
 import { askAgain, restore, resume, signatureOf } from './history.ts';
 import { filterOffers } from './offers.ts';
@@ -10,7 +10,7 @@ import { ResponseRewriter } from './rewriter.ts';
 
 export const tools: ToolDialect = {
   name: 'openai/responses',
-  marker: /_call"/,
+  marker: toMarker(/_call"/),
   offerMarker: 'container_',
   // Codex does not count a comment.
   keepAlive: 'event: keepalive\ndata: {"type":"keepalive"}\n\n',
