@@ -2,74 +2,92 @@
 //
 // Flyball with a restricted tool against the same without, started five times. Streams of 50 events, 32 at a time; in those with a
 // call, which is allowed, 10 events are its own. Paced, the events come one by one, as from a model; unpaced, many in one read.
+// The two take turns of about 0.1 s, since the speed of a shared machine changes within a second. A figure is the CPU of all turns.
 // Run: make build-bench, then npx --no-install node bench/model-tools.ts
 
-import { load } from './load.ts';
 import { POLICIES, startFlyball } from './peers/flyball.ts';
 import { chatUrl, compiled, withoutProxies } from './peers/peer.ts';
 import { median } from './percentile.ts';
 import { LOAD_CORE, type PinnedProcess, startPinned } from './pinned-process.ts';
 import { chatRequest } from './prompt.ts';
+import { RawClient } from './raw-client.ts';
 import { printRatio, printTable } from './report.ts';
-import { alternate, type Slices } from './slices.ts';
 
 const STARTS = 5;
-const ROUNDS = 3;
-const SECONDS = 0.7;
-const STREAMS = 32;
+/** A side uses about 2 s of CPU in them, which the system counts in steps of 10 ms. */
+const TURNS = 30;
+const WARM_UP_TURNS = 20;
+const CONNECTIONS = 32;
 const BODY = chatRequest(1_024, true);
 
-const QUERIES = {
-  text_paced: '?pace=2',
-  call_paced: '?pace=2&call',
-  text_unpaced: '?pace=0',
-  call_unpaced: '?pace=0&call',
-};
+/** `repeats`: streams of one connection in a turn. */
+const KINDS = [
+  { name: 'text_paced', query: '?pace=2', repeats: 1 },
+  { name: 'call_paced', query: '?pace=2&call', repeats: 1 },
+  { name: 'text_unpaced', query: '?pace=0', repeats: 8 },
+  { name: 'call_unpaced', query: '?pace=0&call', repeats: 8 },
+];
 
-async function measure({ flyball }: { flyball: PinnedProcess }): Promise<Record<string, number>> {
-  const micros: Record<string, number> = {};
-  for (const [kind, query] of Object.entries(QUERIES)) {
+/** Microseconds of CPU for one stream, of each side. */
+async function measure(
+  flyballs: readonly PinnedProcess[],
+  { query, repeats }: (typeof KINDS)[number],
+  turns: number,
+): Promise<number[]> {
+  const sides = flyballs.map((flyball) => {
     const url = new URL(query, chatUrl(`${flyball.firstLine}/openai/v1`));
-    const beforeMicros = flyball.cpuMicros();
-    const { calls } = await load({ url, body: BODY }, STREAMS, SECONDS);
-    micros[kind] = (flyball.cpuMicros() - beforeMicros) / calls;
-  }
+    const clients = Array.from({ length: CONNECTIONS }, () => new RawClient({ url, body: BODY }));
+    return { flyball, clients, beforeMicros: flyball.cpuMicros() };
+  });
+  const repeat = async (client: RawClient): Promise<void> => {
+    for (let stream = 0; stream < repeats; stream++) await client.call();
+  };
+  for (let turn = 0; turn < turns; turn++)
+    for (const { clients } of turn % 2 === 0 ? sides : sides.toReversed())
+      await Promise.all(clients.map(repeat));
+  const usedMicros = sides.map(({ flyball, beforeMicros }) => flyball.cpuMicros() - beforeMicros);
+  for (const client of sides.flatMap(({ clients }) => clients)) client.close();
+  return usedMicros.map((micros) => micros / (turns * CONNECTIONS * repeats));
+}
+
+/** By kind: without the rule, and with it. */
+async function startAndMeasure(upstream: string): Promise<Map<string, number[]>> {
+  const env = withoutProxies(process.env);
+  const flyballs = [
+    await startFlyball(upstream, env),
+    await startFlyball(upstream, env, `${POLICIES}  restrictedTools: ["delete_*"]\n`),
+  ];
+  const micros = new Map<string, number[]>();
+  // Unpaced first. A process that begins with slow streams may, by chance, go on to allocate its calls in the old generation: then two
+  // that are alike differ by a tenth or more.
+  for (const kind of KINDS.toReversed()) await measure(flyballs, kind, WARM_UP_TURNS);
+  for (const kind of KINDS) micros.set(kind.name, await measure(flyballs, kind, TURNS));
+  await Promise.all(flyballs.map((flyball) => flyball.stop()));
   return micros;
 }
 
-async function startAndMeasure(upstream: string): Promise<Slices<string>> {
-  const env = withoutProxies(process.env);
-  const peers = [
-    { name: 'without', flyball: await startFlyball(upstream, env) },
-    {
-      name: 'with',
-      flyball: await startFlyball(upstream, env, `${POLICIES}  restrictedTools: ["delete_*"]\n`),
-    },
-  ];
-  // The first rounds warm up.
-  await alternate(peers, ROUNDS, measure);
-  const slices = await alternate(peers, ROUNDS, measure);
-  await Promise.all(peers.map(({ flyball }) => flyball.stop()));
-  return slices;
-}
-
 const upstream = await startPinned(LOAD_CORE, [process.execPath, compiled('upstream.js')]);
-const starts: Slices<string>[] = [];
+const starts: Map<string, number[]>[] = [];
 for (let start = 0; start < STARTS; start++) starts.push(await startAndMeasure(`${upstream.firstLine}/v1`));
 await upstream.stop();
 
-function toCells(peer: string, kind: string): string[] {
-  const micros = starts.map((slices) => Math.round(slices.median(peer, kind)));
-  return [String(median(micros)), `${Math.min(...micros)} to ${Math.max(...micros)}`];
+function toCells(values: readonly number[], digits: number): string[] {
+  const range = [Math.min(...values), Math.max(...values)].map((value) => value.toFixed(digits));
+  return [median(values).toFixed(digits), range.join(' to ')];
 }
 
-const kinds = Object.keys(QUERIES);
+const results = KINDS.map(({ name }) => {
+  const ofSide = (side: number): number[] => starts.map((micros) => micros.get(name)?.[side] ?? Number.NaN);
+  const [plain, guarded] = [ofSide(0), ofSide(1)];
+  return { name, plain, guarded, ratios: guarded.map((micros, at) => micros / (plain[at] ?? Number.NaN)) };
+});
 printTable(
-  ['CPU us/stream', 'without', 'range', 'with', 'range'],
-  kinds.map((kind) => [kind, ...toCells('without', kind), ...toCells('with', kind)]),
+  ['CPU us/stream', 'without', 'range', 'with', 'range', 'ratio', 'range'],
+  results.map(({ name, plain, guarded, ratios }) => [
+    name,
+    ...toCells(plain, 0),
+    ...toCells(guarded, 0),
+    ...toCells(ratios, 2),
+  ]),
 );
-for (const kind of kinds)
-  printRatio(
-    `cpu_${kind}_vs_no_tool_rule`,
-    median(starts.map((slices) => slices.ratio('with', 'without', kind))),
-  );
+for (const { name, ratios } of results) printRatio(`cpu_${name}_vs_no_tool_rule`, median(ratios));
