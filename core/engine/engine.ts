@@ -2,6 +2,7 @@
 // step, and every reservation ends exactly once.
 
 import { type CallCost, KNOWN_LEARNED, TYPICAL, toAmount } from '../cost.ts';
+import type { LimitRule } from '../policy/plan.ts';
 import type { CostVector } from '../unit.ts';
 import type { BucketTable, Slot } from './bucket-table.ts';
 import type { Chain } from './chain.ts';
@@ -387,6 +388,9 @@ export class Engine {
     const slot = chain.slots[at] as number;
     if (this.#buckets.isGauge(slot)) return Number.POSITIVE_INFINITY;
     if (isLearnedBudget(chain, at)) return this.#hasTypical(chain, cost, at) ? Number.POSITIVE_INFINITY : 0;
+    // A call that was made stays counted, and an owner may have thousands to add up.
+    const { unit } = chain.rules[at] as LimitRule;
+    if ((unit === 'Requests' || unit === 'ToolCalls') && !this.#buckets.isBudget(slot)) return 0;
     const returnable = this.returnableOf(slot);
     const mayFit = this.#buckets.isBudget(slot) && this.#missing(chain, cost, at) <= returnable;
     return mayFit ? Number.POSITIVE_INFINITY : returnable;

@@ -3,7 +3,7 @@
 import type { ShareAnswer } from '../messages.ts';
 
 /** Once it has taken its turn, other calls wait for the answer, at most so long. */
-const ANSWER_MS = 250;
+const ANSWER_MS = 2_000;
 
 /** Of one share. Time is whole monotonic milliseconds. */
 export class Turn {
