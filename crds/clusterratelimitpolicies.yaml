@@ -113,7 +113,8 @@ spec:
                     - Shadow
                   default: Enforce
                 priority:
-                  description: "Which calls go first when there is not enough for all. Default: Normal."
+                  description: 'Which agents go first when there is not enough for all: see "Priorities" in docs/policy-reference.md.
+                    Default: Normal.'
                   type: string
                   enum:
                     - Critical
@@ -539,7 +540,8 @@ spec:
                         minLength: 1
                         maxLength: 120
                 adaptive:
-                  description: Shrink the limits of a target that is hurting, and grow them back.
+                  description: "Shrink the limits of a target that is hurting, and grow them back: see [Adaptive
+                    limits](#adaptive-limits)."
                   type: object
                   required:
                     - targets
@@ -565,7 +567,8 @@ spec:
                               minLength: 1
                               maxLength: 128
                           latency:
-                            description: Shrink when the target answers slower than this.
+                            description: "Shrink when the target answers slower than this; of a model, when its first token comes later. Absent:
+                              when it is half as slow again as it usually is."
                             type: object
                             required:
                               - objective
@@ -582,7 +585,8 @@ spec:
                                 minLength: 1
                                 maxLength: 28
                           errors:
-                            description: Shrink when the target fails more often than this.
+                            description: "Shrink when the target fails more often than this: with 429, a status from 500, or no answer. Absent: 5
+                              %."
                             type: object
                             required:
                               - objective
@@ -597,6 +601,12 @@ spec:
                       type: integer
                       minimum: 1
                       maximum: 100
+                    mode:
+                      description: "Shadow changes no limit, and reports what it would be. Default: the policy's `mode`."
+                      type: string
+                      enum:
+                        - Enforce
+                        - Shadow
                 longRunning:
                   description: "Tools whose calls may be answered with a task (202 and an address to poll, see docs/tasks.md). Only for
                     callers that ask for it, by `Prefer: respond-async` or MCP tasks; others wait for the result. Not in
@@ -635,7 +645,7 @@ spec:
                         minLength: 1
                         maxLength: 28
                 anomaly:
-                  description: What to do about agents that behave unlike themselves.
+                  description: 'What to do about agents that run away: see "Runaways" in docs/policy-reference.md.'
                   type: object
                   properties:
                     action:

@@ -8,7 +8,7 @@ import { parseAmount } from './amount.ts';
 import { isTimeZone } from './calendar.ts';
 import type { FilledLimit, FilledPolicy, FilledSelector } from './description.ts';
 import { parseDuration } from './duration.ts';
-import type { Bound, Limit, Match, Mode, OnLimit, Policy, Rate } from './policy.ts';
+import type { Adaptive, Bound, Limit, Match, Mode, OnLimit, Policy, Rate } from './policy.ts';
 import { EVERYTHING, type Requirement, type Selector } from './selector.ts';
 import { isLogged, leastStrictBucket } from './strict.ts';
 
@@ -40,6 +40,24 @@ export function buildPolicy(filled: FilledPolicy): Policy {
       untilMs: parseTimestamp(until) ?? Number.POSITIVE_INFINITY,
       reason,
     })),
+    priority: spec.priority,
+    adaptive: spec.adaptive && buildAdaptive(spec.adaptive, spec.mode),
+    anomaly: spec.anomaly.action === 'Off' ? 'None' : spec.anomaly.action,
+  };
+}
+
+function buildAdaptive(
+  { targets, minPercent, mode }: NonNullable<FilledPolicy['spec']['adaptive']>,
+  policyMode: Mode,
+): Adaptive {
+  return {
+    targets: targets.map(({ upstreams, latency, errors }) => ({
+      upstreams,
+      latency: latency && { percentile: latency.percentile, objectiveMs: milliseconds(latency.objective) },
+      errorPercent: errors?.objective,
+    })),
+    minPercent,
+    mode: mode ?? policyMode,
   };
 }
 

@@ -174,13 +174,13 @@ const adaptive = z.strictObject({
             percentile: defaulted(integer(1, 99), 95, 'Percentile that is compared with the objective.'),
             objective: required(duration, 'Latency that the percentile should stay below.'),
           }),
-          'Shrink when the target answers slower than this.',
+          'Shrink when the target answers slower than this; of a model, when its first token comes later. Absent: when it is half as slow again as it usually is.',
         ),
         errors: optional(
           z.strictObject({
             objective: required(integer(1, 100), 'Percentage of failed calls that is still acceptable.'),
           }),
-          'Shrink when the target fails more often than this.',
+          'Shrink when the target fails more often than this: with 429, a status from 500, or no answer. Absent: 5 %.',
         ),
       }),
       'targets',
@@ -189,6 +189,7 @@ const adaptive = z.strictObject({
     'What is watched.',
   ),
   minPercent: defaulted(integer(1, 100), 5, 'The limits never shrink below this percentage.'),
+  mode: optional(mode, 'Shadow changes no limit, and reports what it would be.', "the policy's `mode`"),
 });
 
 const restrictedCall = z.strictObject({
@@ -287,7 +288,7 @@ const spec = z.strictObject({
   priority: defaulted(
     z.enum(['Critical', 'High', 'Normal', 'Low', 'Background']),
     'Normal',
-    'Which calls go first when there is not enough for all.',
+    'Which agents go first when there is not enough for all: see [Priorities](#priorities).',
   ),
   failureMode: defaulted(
     z.enum(['Closed', 'Share', 'Open']),
@@ -344,13 +345,16 @@ const spec = z.strictObject({
     'Calls of the selected agents that are denied, whatever limits say; those on their way through the sidecar are ended. One entry ' +
       'that matches is enough. Remove it to resume, and write `[]` where none is left. An entry is not valid in mode Shadow. Example: [Stops](#stops).',
   ),
-  adaptive: optional(adaptive, 'Shrink the limits of a target that is hurting, and grow them back.'),
+  adaptive: optional(
+    adaptive,
+    'Shrink the limits of a target that is hurting, and grow them back: see [Adaptive limits](#adaptive-limits).',
+  ),
   longRunning: optional(
     list(longRunning, 'rules', 1),
     'Tools whose calls may be answered with a task (202 and an address to poll, see docs/tasks.md). Only for callers that ask for it, by ' +
       '`Prefer: respond-async` or MCP tasks; others wait for the result. Not in mode Shadow.',
   ),
-  anomaly: nested(anomaly, 'What to do about agents that behave unlike themselves.'),
+  anomaly: nested(anomaly, 'What to do about agents that run away: see [Runaways](#runaways).'),
 });
 
 const metadata = z.strictObject({

@@ -79,6 +79,26 @@ export type LongRunning = {
   readonly resultTtlMs: number;
 };
 
+/** Which agents go first when there is not enough for all. */
+export type Priority = 'Critical' | 'High' | 'Normal' | 'Low' | 'Background';
+
+/** Upstreams whose limits shrink while they are slow or fail. What is undefined has a default. */
+export type AdaptiveTarget = {
+  readonly upstreams: readonly string[];
+  readonly latency: { readonly percentile: number; readonly objectiveMs: number } | undefined;
+  readonly errorPercent: number | undefined;
+};
+
+export type Adaptive = {
+  readonly targets: readonly AdaptiveTarget[];
+  readonly minPercent: number;
+  /** The policy's mode unless it has its own. */
+  readonly mode: Mode;
+};
+
+/** What is done about an agent that runs away. */
+export type AnomalyAction = 'None' | 'Alert' | 'Throttle' | 'Quarantine';
+
 export type Policy = {
   /** Undefined for a ClusterRateLimitPolicy. */
   readonly namespace: string | undefined;
@@ -101,6 +121,9 @@ export type Policy = {
   readonly hideRestrictedTools: boolean;
   readonly longRunning: readonly LongRunning[];
   readonly stops: readonly Omit<Stop, 'by'>[];
+  readonly priority: Priority;
+  readonly adaptive: Adaptive | undefined;
+  readonly anomaly: AnomalyAction;
 };
 
 /** One thing that is wrong with a policy. */

@@ -1,8 +1,11 @@
 // The field reference for people, rendered from the description and from the list of what is not enforced yet.
 
 import type { KeyPart } from '../call.ts';
+import { ADAPTIVE_LIMITS } from './adaptive-reference.ts';
+import { RUNAWAYS } from './anomaly-reference.ts';
 import { API_VERSION, POLICY_KINDS } from './description.ts';
 import { type SchemaNode, schemaOf } from './json-schema.ts';
+import { PRIORITIES } from './priority-reference.ts';
 import { UNSUPPORTED } from './support.ts';
 import { renderTools } from './tool-reference.ts';
 import { renderExpressions } from './when/reference.ts';
@@ -125,6 +128,9 @@ export function renderReference(): string {
     table(['field', 'type', 'default', 'description'], rows.map(fieldCells)),
     renderTools(),
     STOPS,
+    PRIORITIES,
+    ADAPTIVE_LIMITS,
+    RUNAWAYS,
     renderExpressions(MAX_POLICY_PARTS),
     KEYS,
     table(

@@ -47,6 +47,7 @@ const IDLE: Readonly<Record<string, (value: unknown) => boolean>> = {
   restrictedActions: (value) => value === undefined,
   allowedTools: (value) => value === undefined || listOf(value).includes('*'),
   stops: (value) => value === undefined,
+  priority: (value) => value === undefined || value === 'Normal',
   adaptive: (value) => value === undefined,
   longRunning: (value) => value === undefined,
   anomaly: (value) =>

@@ -118,7 +118,8 @@ spec:
                     - Shadow
                   default: Enforce
                 priority:
-                  description: "Which calls go first when there is not enough for all. Default: Normal."
+                  description: 'Which agents go first when there is not enough for all: see "Priorities" in docs/policy-reference.md.
+                    Default: Normal.'
                   type: string
                   enum:
                     - Critical
@@ -544,7 +545,8 @@ spec:
                         minLength: 1
                         maxLength: 120
                 adaptive:
-                  description: Shrink the limits of a target that is hurting, and grow them back.
+                  description: "Shrink the limits of a target that is hurting, and grow them back: see [Adaptive
+                    limits](#adaptive-limits)."
                   type: object
                   required:
                     - targets
@@ -570,7 +572,8 @@ spec:
                               minLength: 1
                               maxLength: 128
                           latency:
-                            description: Shrink when the target answers slower than this.
+                            description: "Shrink when the target answers slower than this; of a model, when its first token comes later. Absent:
+                              when it is half as slow again as it usually is."
                             type: object
                             required:
                               - objective
@@ -587,7 +590,8 @@ spec:
                                 minLength: 1
                                 maxLength: 28
                           errors:
-                            description: Shrink when the target fails more often than this.
+                            description: "Shrink when the target fails more often than this: with 429, a status from 500, or no answer. Absent: 5
+                              %."
                             type: object
                             required:
                               - objective
@@ -602,6 +606,12 @@ spec:
                       type: integer
                       minimum: 1
                       maximum: 100
+                    mode:
+                      description: "Shadow changes no limit, and reports what it would be. Default: the policy's `mode`."
+                      type: string
+                      enum:
+                        - Enforce
+                        - Shadow
                 longRunning:
                   description: "Tools whose calls may be answered with a task (202 and an address to poll, see docs/tasks.md). Only for
                     callers that ask for it, by `Prefer: respond-async` or MCP tasks; others wait for the result. Not in
@@ -640,7 +650,7 @@ spec:
                         minLength: 1
                         maxLength: 28
                 anomaly:
-                  description: What to do about agents that behave unlike themselves.
+                  description: 'What to do about agents that run away: see "Runaways" in docs/policy-reference.md.'
                   type: object
                   properties:
                     action:
@@ -849,7 +859,8 @@ spec:
                     - Shadow
                   default: Enforce
                 priority:
-                  description: "Which calls go first when there is not enough for all. Default: Normal."
+                  description: 'Which agents go first when there is not enough for all: see "Priorities" in docs/policy-reference.md.
+                    Default: Normal.'
                   type: string
                   enum:
                     - Critical
@@ -1275,7 +1286,8 @@ spec:
                         minLength: 1
                         maxLength: 120
                 adaptive:
-                  description: Shrink the limits of a target that is hurting, and grow them back.
+                  description: "Shrink the limits of a target that is hurting, and grow them back: see [Adaptive
+                    limits](#adaptive-limits)."
                   type: object
                   required:
                     - targets
@@ -1301,7 +1313,8 @@ spec:
                               minLength: 1
                               maxLength: 128
                           latency:
-                            description: Shrink when the target answers slower than this.
+                            description: "Shrink when the target answers slower than this; of a model, when its first token comes later. Absent:
+                              when it is half as slow again as it usually is."
                             type: object
                             required:
                               - objective
@@ -1318,7 +1331,8 @@ spec:
                                 minLength: 1
                                 maxLength: 28
                           errors:
-                            description: Shrink when the target fails more often than this.
+                            description: "Shrink when the target fails more often than this: with 429, a status from 500, or no answer. Absent: 5
+                              %."
                             type: object
                             required:
                               - objective
@@ -1333,6 +1347,12 @@ spec:
                       type: integer
                       minimum: 1
                       maximum: 100
+                    mode:
+                      description: "Shadow changes no limit, and reports what it would be. Default: the policy's `mode`."
+                      type: string
+                      enum:
+                        - Enforce
+                        - Shadow
                 longRunning:
                   description: "Tools whose calls may be answered with a task (202 and an address to poll, see docs/tasks.md). Only for
                     callers that ask for it, by `Prefer: respond-async` or MCP tasks; others wait for the result. Not in
@@ -1371,7 +1391,7 @@ spec:
                         minLength: 1
                         maxLength: 28
                 anomaly:
-                  description: What to do about agents that behave unlike themselves.
+                  description: 'What to do about agents that run away: see "Runaways" in docs/policy-reference.md.'
                   type: object
                   properties:
                     action:

@@ -175,6 +175,9 @@ describe('parsePolicy accepts', () => {
         agentTools: undefined,
         hideRestrictedTools: false,
         stops: [],
+        priority: 'Normal',
+        adaptive: undefined,
+        anomaly: 'None',
         longRunning: [],
         limits: [
           {

@@ -34,6 +34,9 @@ function warningsOf(limits: readonly Limit[]): string[] {
     agentTools: undefined,
     hideRestrictedTools: false,
     stops: [],
+    priority: 'Normal',
+    adaptive: undefined,
+    anomaly: 'None',
     longRunning: [],
   };
   return warnAboutPartitions(policy);

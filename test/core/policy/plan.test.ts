@@ -37,6 +37,9 @@ const POLICY: Policy = {
   agentTools: undefined,
   hideRestrictedTools: false,
   stops: [],
+  priority: 'Normal',
+  adaptive: undefined,
+  anomaly: 'None',
   longRunning: [],
 };
 

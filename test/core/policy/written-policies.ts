@@ -344,6 +344,9 @@ function meantPolicy(written: Fields): Policy {
     agentTools: undefined,
     hideRestrictedTools: false,
     stops: [],
+    priority: 'Normal',
+    adaptive: undefined,
+    anomaly: 'None',
     longRunning: [],
   };
 }
