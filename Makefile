@@ -153,6 +153,10 @@ bench-compare: build-bench ## the same here and at BASE=COMMIT in turn, five tim
 bench-control: build-bench etcd ## the same for the control plane, with up to 2,000 sidecars
 	$(NODE) bench/main.ts control
 
+.PHONY: bench-runaways
+bench-runaways: build-bench ## kinds of runaways with the calls and dollars that they waste, and what the rules cost
+	$(NODE) bench/main.ts runaways
+
 .PHONY: bench-cluster
 bench-cluster: build-bench etcd ## what it costs on a Kubernetes cluster
 	$(NODE) bench/main.ts cluster

@@ -18,7 +18,7 @@ export const SIDECAR = [
 const CONTROL = ['asks', 'shared-calls', 'policy-change', 'stop', 'sidecars', 'tasks'];
 const CLUSTER = ['cluster', 'crowd'];
 
-export const ALL = [...SIDECAR, ...CONTROL, ...CLUSTER];
+export const ALL = [...SIDECAR, ...CONTROL, ...CLUSTER, 'runaways'];
 
 /** By the word that asks for them; one alone by its name. */
 export const GROUPS: Readonly<Record<string, readonly string[]>> = {

@@ -1,0 +1,91 @@
+// What is kept of a result or a message: two numbers, in which what changes by itself does not count.
+
+/** Numbers of 32 bits. In `result` clocks, durations and long numbers may change, in `shape` all numbers. */
+export type Fingerprint = { readonly result: number; readonly shape: number };
+
+/** Characters that are read at each end of a long text. */
+const END_LENGTH = 256;
+
+/** Characters of the longest number that is no id and no timestamp. */
+const MAX_PLAIN_NUMBER = 8;
+
+const SPACE = 0x20;
+const NUMBER_SIGN = 0x23;
+const COMMA = 0x2c;
+const DOT = 0x2e;
+const ZERO = 0x30;
+const NINE = 0x39;
+const COLON = 0x3a;
+const LOWER_M = 0x6d;
+const LOWER_S = 0x73;
+
+/** Where `mix` begins. */
+export const SEED = 0x811c9dc5 | 0;
+
+/** One step of FNV-1a. */
+export function mix(hash: number, value: number): number {
+  return Math.imul(hash ^ value, 0x01000193);
+}
+
+/** Of these texts together. Of a long one its length and both ends are read. */
+export function fingerprintOf(texts: readonly string[]): Fingerprint {
+  const print = { result: SEED, shape: SEED };
+  for (const text of texts) {
+    if (text.length <= 2 * END_LENGTH) add(print, text);
+    else {
+      add(print, text.slice(0, END_LENGTH));
+      print.result = mix(print.result, text.length);
+      add(print, text.slice(-END_LENGTH));
+    }
+  }
+  return print;
+}
+
+function add(print: { result: number; shape: number }, text: string): void {
+  let { result, shape } = print;
+  for (let at = 0; at < text.length; ) {
+    const unit = text.charCodeAt(at);
+    if (!isDigit(unit)) {
+      result = mix(result, unit);
+      shape = mix(shape, unit);
+      at += 1;
+      continue;
+    }
+    const end = numberEnd(text, at);
+    shape = mix(shape, NUMBER_SIGN);
+    if (changesByItself(text, at, end)) result = mix(result, NUMBER_SIGN);
+    else for (; at < end; at += 1) result = mix(result, text.charCodeAt(at));
+    at = end;
+  }
+  print.result = result;
+  print.shape = shape;
+}
+
+/** Behind the digits from `start` on, and the commas, dashes, dots and colons between them. */
+function numberEnd(text: string, start: number): number {
+  let end = start + 1;
+  for (; end < text.length; end += 1) {
+    const unit = text.charCodeAt(end);
+    const isJoint = (unit >= COMMA && unit <= DOT) || unit === COLON;
+    if (!isDigit(isJoint ? text.charCodeAt(end + 1) : unit)) break;
+  }
+  return end;
+}
+
+/** A time, a date, an id, or a duration in s or ms. */
+function changesByItself(text: string, start: number, end: number): boolean {
+  if (end - start > MAX_PLAIN_NUMBER) return true;
+  let joints = 0;
+  for (let at = start; at < end; at += 1) {
+    const unit = text.charCodeAt(at);
+    if (unit === COLON) return true;
+    if (!isDigit(unit)) joints += 1;
+  }
+  const unitAt = text.charCodeAt(end) === SPACE ? end + 1 : end;
+  const secondsAt = text.charCodeAt(unitAt) === LOWER_M ? unitAt + 1 : unitAt;
+  return joints > 1 || text.charCodeAt(secondsAt) === LOWER_S;
+}
+
+function isDigit(unit: number): boolean {
+  return unit >= ZERO && unit <= NINE;
+}

@@ -1,0 +1,34 @@
+// A map that forgets what was not used for longest, half of it at a time.
+
+/** Holds the last `size` keys that were used, and at most twice as many. */
+export class RecentTable<Value> {
+  readonly #size: number;
+  #young = new Map<number, Value>();
+  #old = new Map<number, Value>();
+
+  constructor(size: number) {
+    this.#size = size;
+  }
+
+  get(key: number): Value | undefined {
+    const young = this.#young.get(key);
+    if (young !== undefined) return young;
+    const old = this.#old.get(key);
+    return old === undefined ? undefined : this.set(key, old);
+  }
+
+  /** Returns the value. */
+  set(key: number, value: Value): Value {
+    if (this.#young.size >= this.#size) {
+      this.#old = this.#young;
+      this.#young = new Map();
+    }
+    this.#young.set(key, value);
+    return value;
+  }
+
+  delete(key: number): void {
+    this.#young.delete(key);
+    this.#old.delete(key);
+  }
+}

@@ -1,0 +1,134 @@
+// The three rules that tell a runaway from a busy agent, over all model calls of a process. They see and keep numbers only.
+
+import { Conversation, type Turn } from './conversation.ts';
+import { EXPLOSION_WINDOW_MS, type Explosion, Family } from './family.ts';
+import { mix } from './fingerprint.ts';
+import { RecentTable } from './recent-table.ts';
+import { RefusalRun } from './refusal-run.ts';
+
+export const RUNAWAY_RULES = ['nothing_new', 'hammering', 'explosion'] as const;
+
+/** What a call gets, the mildest first. stop: a quarantine begins with it. */
+export const RUNAWAY_ACTS = ['note', 'hold', 'deny', 'stop'] as const;
+
+/** A model call, as hashes of 32 bits with sign. */
+export type SeenCall = {
+  /** Of who calls, and of the first message. */
+  readonly conversation: number;
+  /** Of the upstream and the model. */
+  readonly target: number;
+  /** Undefined where its history cannot be read. */
+  readonly turn: Turn | undefined;
+  /** Undefined unless a subagent calls. */
+  readonly lineage: Lineage | undefined;
+};
+
+/** Each differs from those of other sessions. `parent` need not be a subagent. */
+export type Lineage = { readonly family: number; readonly agent: number; readonly parent: number };
+
+/** A rule has met a call. `isFirst`: people do not know of this runaway yet, or not that it is stopped. */
+export type Verdict = {
+  /** The conversation, or the family. */
+  readonly subject: number;
+  readonly isFirst: boolean;
+} & (
+  | {
+      readonly rule: 'nothing_new';
+      readonly act: 'note' | 'hold' | 'stop';
+      readonly calls: number;
+      readonly spentMicros: number;
+    }
+  | { readonly rule: 'hammering'; readonly act: 'deny'; readonly forMs: number }
+  | ({ readonly rule: 'explosion'; readonly act: 'hold' | 'stop'; readonly forMs: number } & Explosion)
+);
+
+/** Calls without news. Runs that solved their task had at most 4. */
+const NOTE_AT = 4;
+const HOLD_AT = 8;
+const STOP_AT = 16;
+
+/** The subjects of each kind that are remembered at least; at most twice as many are. */
+export const MAX_SUBJECTS = 8_192;
+
+export class RunawayRules {
+  readonly #conversations = new RecentTable<Conversation>(MAX_SUBJECTS);
+  readonly #refusals = new RecentTable<RefusalRun>(MAX_SUBJECTS);
+  readonly #families = new RecentTable<Family>(MAX_SUBJECTS);
+  /** Whether a subagent began it. Without those that came with or during an explosion. */
+  readonly #isNested = new RecentTable<boolean>(MAX_SUBJECTS);
+
+  /** The subjects whose quarantine holds for this call: in a family it spares the agents that the main one had begun before. */
+  subjectsOf({ conversation, lineage }: SeenCall): number[] {
+    const isSpared = lineage === undefined || this.#isNested.get(lineage.agent) === false;
+    return isSpared ? [conversation] : [conversation, lineage.family];
+  }
+
+  /** Counts a call that no stop holds for, and returns the strongest verdict. After one that stops, its subject counts from 0. */
+  judge(call: SeenCall, nowMs: number, mayStop: boolean): Verdict | undefined {
+    const ofFamily = call.lineage && this.#judgeFamily(call.lineage, nowMs, mayStop);
+    if (ofFamily?.act === 'stop') return ofFamily;
+    const ofPause = this.#judgePause(call, nowMs);
+    if (ofPause !== undefined) return ofPause;
+    const ofTurn = call.turn && this.#judgeTurn(call.conversation, call.turn, mayStop);
+    return ofTurn === undefined || ofTurn.act === 'note' ? (ofFamily ?? ofTurn) : ofTurn;
+  }
+
+  /** The provider has answered with this status. Only 429 and 5xx are refusals: other errors are the caller's to mend. */
+  answered(call: SeenCall, status: number, retryAfterMs: number | undefined, nowMs: number): void {
+    const key = mix(call.conversation, call.target);
+    if (status !== 429 && status < 500) this.#refusals.delete(key);
+    else (this.#refusals.get(key) ?? this.#refusals.set(key, new RefusalRun())).refused(nowMs, retryAfterMs);
+  }
+
+  /** What a call has cost. */
+  spent(call: SeenCall, micros: number): void {
+    const conversation = this.#conversations.get(call.conversation);
+    if (conversation !== undefined && conversation.calls > 0) conversation.spentMicros += micros;
+  }
+
+  #judgeTurn(subject: number, turn: Turn, mayStop: boolean): Verdict | undefined {
+    const conversation =
+      this.#conversations.get(subject) ?? this.#conversations.set(subject, new Conversation());
+    conversation.take(turn);
+    const { score, calls, spentMicros, isTold } = conversation;
+    if (score < NOTE_AT) return undefined;
+    const act = score < HOLD_AT ? 'note' : score >= STOP_AT && mayStop ? 'stop' : 'hold';
+    if (act === 'hold') conversation.isTold = true;
+    if (act === 'stop') conversation.forgive();
+    const isFirst = act === 'stop' || (act === 'hold' && !isTold);
+    return { rule: 'nothing_new', act, subject, isFirst, calls, spentMicros };
+  }
+
+  #judgePause({ conversation: subject, target }: SeenCall, nowMs: number): Verdict | undefined {
+    const run = this.#refusals.get(mix(subject, target));
+    if (run === undefined || nowMs >= run.pausedUntilMs) return undefined;
+    const isFirst = !run.isTold;
+    run.isTold = true;
+    return { rule: 'hammering', act: 'deny', subject, isFirst, forMs: run.pausedUntilMs - nowMs };
+  }
+
+  #judgeFamily(
+    { family: subject, agent, parent }: Lineage,
+    nowMs: number,
+    mayStop: boolean,
+  ): Verdict | undefined {
+    const wasNested = this.#isNested.get(agent);
+    if (wasNested === false) return undefined;
+    const family = this.#families.get(subject) ?? this.#families.set(subject, new Family());
+    if (family.held !== undefined && nowMs >= family.held.untilMs) family.held = undefined;
+    if (wasNested === undefined && family.held === undefined) {
+      const isNested = this.#isNested.get(parent) !== undefined;
+      const explosion = family.begin(isNested, nowMs);
+      const forMs = EXPLOSION_WINDOW_MS;
+      if (explosion === undefined) this.#isNested.set(agent, isNested);
+      else if (mayStop)
+        return { rule: 'explosion', act: 'stop', subject, isFirst: true, forMs, ...explosion };
+      else family.held = { ...explosion, untilMs: nowMs + forMs, isTold: false };
+    }
+    if (family.held === undefined) return undefined;
+    const { agents, isNested, untilMs, isTold } = family.held;
+    family.held.isTold = true;
+    const forMs = untilMs - nowMs;
+    return { rule: 'explosion', act: 'hold', subject, isFirst: !isTold, forMs, agents, isNested };
+  }
+}

@@ -1,0 +1,57 @@
+// What agents and people read of a runaway. Only a note names a tool, and only the agent gets that.
+
+import { toTimestamp } from '../stop/stop.ts';
+import { EXPLOSION_WINDOW_MS } from './family.ts';
+import { HAMMERING_CALLS, HAMMERING_WINDOW_MS } from './refusal-run.ts';
+import type { Verdict } from './runaway-rules.ts';
+
+/** For the model. `tool`: the one whose results came back; undefined for several, and for messages. */
+export function toNote(calls: number, tool: string | undefined): string {
+  const which = tool === undefined ? '' : ` (\`${tool}\`: always the same)`;
+  return `The last ${calls} calls brought nothing new${which}. Do something else, or wait longer between looks.`;
+}
+
+/** What was seen: one sentence without its full stop. */
+export function toFinding(verdict: Verdict, agent: string): string {
+  switch (verdict.rule) {
+    case 'nothing_new': {
+      const dollars = (verdict.spentMicros / 1_000_000).toFixed(2);
+      const cost = verdict.act === 'stop' && dollars !== '0.00' ? `, which cost $${dollars}` : '';
+      return `${agent} learned nothing new in ${verdict.calls} calls${cost}`;
+    }
+    case 'hammering':
+      return `The model provider refused ${HAMMERING_CALLS} calls within ${HAMMERING_WINDOW_MS / 1_000} s`;
+    case 'explosion':
+      return `${verdict.isNested ? 'Subagents of ' : ''}${agent} began ${verdict.agents} agents in ${EXPLOSION_WINDOW_MS / 60_000} minutes`;
+  }
+}
+
+export type Telling = {
+  readonly agent: string;
+  readonly wallMs: number;
+  /** False under Alert. */
+  readonly isEnforced: boolean;
+  /** The command that lifts its quarantine. */
+  readonly resume: string;
+};
+
+/** What was seen and what follows, for a verdict that is more than a note. */
+export function toSentences(verdict: Verdict, telling: Telling): string {
+  return `${toFinding(verdict, telling.agent)}. ${toConsequence(verdict, telling)}.`;
+}
+
+function toConsequence(verdict: Verdict, { wallMs, isEnforced, resume }: Telling): string {
+  const waits = (what: string): string =>
+    isEnforced ? `Each ${what} waits a minute` : `With Throttle each ${what} would wait a minute`;
+  if (verdict.rule === 'nothing_new')
+    return verdict.act === 'stop' ? `It was stopped; \`${resume}\` lets it go on` : waits('further one');
+  const end = toTimestamp(wallMs + verdict.forMs);
+  if (verdict.rule === 'hammering')
+    return isEnforced ? `Flyball asks again at ${end}` : `With Throttle, Flyball would ask again at ${end}`;
+  const [stopped, whose] = verdict.isNested
+    ? ['They were stopped; no', 'theirs and of new ones']
+    : ['No', 'new ones'];
+  return verdict.act === 'stop'
+    ? `${stopped} new ones until ${end}; \`${resume}\` lets them go on`
+    : `${waits(`call of ${whose}`)} until ${end}`;
+}

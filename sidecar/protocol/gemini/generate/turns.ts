@@ -1,0 +1,28 @@
+// The history of a request to generate content.
+
+import { KeyTable } from '../../json-keys.ts';
+import { isMap, type Json, mapOf, mapsOf, textOf } from '../../tool-calls/json.ts';
+import type { Piece, TurnDialect } from '../../turns/turn-dialect.ts';
+import { fieldOf } from './tools/spelling.ts';
+
+export const turns: TurnDialect = {
+  history: new KeyTable(['contents']),
+  piecesOf: ({ role, parts }) => mapsOf(parts).map(role === 'model' ? ofModel : ofCaller),
+  note: { kind: 'added', toItem: (text) => ({ role: 'user', parts: [{ text }] }) },
+};
+
+// Clients make up ids for results whose calls have none, so both are paired by their order, as the API does.
+
+function ofModel(part: Json): Piece {
+  const call = fieldOf(part, 'functionCall');
+  return isMap(call)
+    ? { kind: 'call', id: '', tool: textOf(call.name), args: call.args }
+    : { kind: 'answer' };
+}
+
+function ofCaller(part: Json): Piece {
+  const result = fieldOf(part, 'functionResponse');
+  if (!isMap(result)) return { kind: 'message', content: part.text ?? part, isOfUser: true };
+  const content = [JSON.stringify(result.response), result.parts];
+  return { kind: 'result', id: '', content, isFailure: Boolean(mapOf(result.response).error) };
+}

@@ -1,0 +1,32 @@
+// The history of a chat completion request.
+
+import { KeyTable } from '../../json-keys.ts';
+import { type Json, mapOf, mapsOf, textOf } from '../../tool-calls/json.ts';
+import { type Piece, readsAsFailure, type TurnDialect } from '../../turns/turn-dialect.ts';
+
+export const turns: TurnDialect = {
+  history: new KeyTable(['messages']),
+  piecesOf: ({ role, content, tool_calls: calls, function_call: oldCall, tool_call_id: id }) => {
+    if (role === undefined) return [];
+    if (role === 'assistant')
+      return [{ kind: 'answer' }, ...mapsOf(oldCall ? [{ function: oldCall }] : calls).map(toCall)];
+    return role === 'tool' || role === 'function'
+      ? [{ kind: 'result', id: textOf(id), content, isFailure: readsAsFailure(content) }]
+      : [{ kind: 'message', content, isOfUser: role === 'user' }];
+  },
+  // Some compatible servers refuse a user's message behind a tool's, or behind another one of the user.
+  note: {
+    kind: 'joined',
+    toItem: (text, { content, ...last }) => ({
+      ...last,
+      content: Array.isArray(content)
+        ? [...content, { type: 'text', text }]
+        : `${textOf(content)}\n\n${text}`,
+    }),
+  },
+};
+
+function toCall(call: Json): Piece {
+  const { name, arguments: args, input } = mapOf(call.function ?? call.custom);
+  return { kind: 'call', id: textOf(call.id), tool: textOf(name), args: args ?? input };
+}

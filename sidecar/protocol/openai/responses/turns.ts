@@ -1,0 +1,25 @@
+// The history of a request for a response.
+
+import { KeyTable } from '../../json-keys.ts';
+import { type Json, textOf } from '../../tool-calls/json.ts';
+import { type Piece, readsAsFailure, type TurnDialect } from '../../turns/turn-dialect.ts';
+
+export const turns: TurnDialect = {
+  history: new KeyTable(['input']),
+  piecesOf: (item) => ((item.type ?? item.role) === undefined ? [] : [toPiece(item)]),
+  note: { kind: 'added', toItem: (content) => ({ role: 'user', content }) },
+};
+
+function toPiece(item: Json): Piece {
+  const { role, content, output } = item;
+  const type = textOf(item.type);
+  const id = textOf(item.call_id ?? item.id);
+  if (type.endsWith('_output'))
+    return { kind: 'result', id, content: output, isFailure: readsAsFailure(output) };
+  if (type.endsWith('_call')) {
+    const args = [item.arguments, item.input, item.action, item.actions, item.operation];
+    return { kind: 'call', id, tool: textOf(item.name) || type, args };
+  }
+  if (role === 'assistant' || type === 'reasoning' || type === 'item_reference') return { kind: 'answer' };
+  return { kind: 'message', content: content ?? item, isOfUser: role === 'user' };
+}
