@@ -124,7 +124,7 @@ export function describeDecision(entry: LedgerEntry): string {
   if (decision.reason === 'STOPPED')
     lines.push(
       decision.policy === ''
-        ? 'stopped by a command: flyball stops --history says by whom and why'
+        ? 'stopped by a command or a quarantine: flyball stops --history says by whom and why'
         : `stopped by policy ${decision.policy}, in its field stops`,
     );
   else if (decision.policy !== '')

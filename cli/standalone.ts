@@ -91,6 +91,7 @@ function toParts(
       terminal.err(
         `flyball: ${isLifted ? `the stop of ${describeTarget(stop.target)} is lifted` : describeStop(stop)}\n`,
       ),
+    runawayNoticed: (sentences) => terminal.err(`flyball: ${sentences}\n`),
     policiesChanged,
   };
 }

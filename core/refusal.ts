@@ -36,6 +36,7 @@ export const REASONS = [
   'COMPUTE_RATE_EXCEEDED',
   'CONCURRENCY_EXCEEDED',
   'SESSIONS_EXCEEDED',
+  'PROVIDER_REFUSES',
   'BUDGET_EXHAUSTED',
   'REQUEST_EXCEEDS_LIMIT',
   'BODY_TOO_LARGE',
@@ -103,7 +104,7 @@ export type Refusal = {
   readonly waitMs: number;
   /** All violated limits, the binding one first; empty where no limit was the cause. */
   readonly violations: readonly Violation[];
-  /** The policy that was the cause where none of its limits was: it forbids the tool, or has the stop. */
+  /** The policy that was the cause where none of its limits was: it forbids the tool, has the stop, or watches for runaways. */
   readonly policy?: PolicyName;
   /** What the caller should know beyond the reason: one plain sentence, without any text of the caller's. */
   readonly detail: string;

@@ -16,6 +16,8 @@ import { FORGOTTEN_PREFIX, sweepRegisters, toForgotten } from './sidecars/regist
 import { RegisterReconciler } from './sidecars/register-reconciler.ts';
 import { SidecarHub } from './sidecars/sidecar-hub.ts';
 import { SidecarRegister } from './sidecars/sidecar-register.ts';
+import { QuarantineDesk } from './stops/quarantine-desk.ts';
+import { StopRegister } from './stops/stop-register.ts';
 import type { Store, StoreHealth } from './store/store.ts';
 import { SharedTasks } from './tasks/shared-tasks.ts';
 
@@ -80,6 +82,7 @@ export class ControlReplica implements ClaimUser {
     this.#tasks = new SharedTasks(store, clock);
     this.hub = new SidecarHub({
       ...{ replica, log, metrics, register: this.#register, tasks: this.#tasks },
+      quarantines: new QuarantineDesk(new StopRegister(store, clock), clock, log),
       take: (sidecar, report) => this.#shards.take(sidecar, report),
       ownersTaken: (...taken) => this.#shards.ownersTaken(...taken),
       gone: (sidecar, death) => {

@@ -4,6 +4,7 @@
 import { CALL_KINDS } from '../core/call.ts';
 import { TRUSTS } from '../core/engine/key.ts';
 import { DENY_CLASSES, type Reason } from '../core/refusal.ts';
+import { RUNAWAY_ACTS, RUNAWAY_RULES } from '../core/runaway/runaway-rules.ts';
 import { FINAL_STATES, TASK_WRITES } from '../core/task/task.ts';
 import {
   createInstruments,
@@ -145,6 +146,18 @@ export const METRICS = {
     unit: '',
     labels: {},
     doc: 'Active stops that can hold for calls of this sidecar',
+  },
+  runawayCalls: {
+    name: 'flyball_runaway_calls_total',
+    type: 'counter',
+    unit: '',
+    labels: {
+      policy: 'open',
+      action: ['Alert', 'Throttle', 'Quarantine'],
+      rule: RUNAWAY_RULES,
+      act: RUNAWAY_ACTS,
+    },
+    doc: 'Model calls that a rule for runaways has met, by what was done; under `Alert`, by what `Throttle` would have done',
   },
   heldCalls: {
     name: 'flyball_held_calls',

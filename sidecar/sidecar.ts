@@ -3,6 +3,7 @@
 import { resolve } from 'node:path';
 import { planPolicySet, planStops } from '../core/policy/plan.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
+import { planAnomaly } from '../core/runaway/anomaly-plan.ts';
 import type { Warning } from '../core/standing.ts';
 import type { StopAct } from '../core/stop/stop-act.ts';
 import { type Clock, createClock } from '../runtime/clock.ts';
@@ -35,6 +36,7 @@ import type { LimitedCall } from './records/call-recorder.ts';
 import { openCallRecords } from './records/call-records.ts';
 import type { LedgerEntry } from './records/ledger.ts';
 import type { UsageRow } from './records/usage-totals.ts';
+import { RunawayWatch } from './runaways/runaway-watch.ts';
 import type { SidecarSettings } from './settings.ts';
 import { StopSources } from './stops/stop-sources.ts';
 import { openTasks } from './tasks/open-tasks.ts';
@@ -64,6 +66,8 @@ export type SidecarParts = {
   readonly stopFolder?: string | undefined;
   /** Told of each stop that a command has made or lifted, and at the start of those that are active. */
   stopChanged?(stop: StopAct, isLifted: boolean): void;
+  /** Told once of each runaway, and again when it is stopped: sentences for people. */
+  runawayNoticed?(sentences: string): void;
   /** Told after every change of policies, and when one was refused. */
   policiesChanged(load: PolicyLoad, revision: number): void;
 };
@@ -136,6 +140,7 @@ async function start(
     meter: createModelMeter(kept.estimator, priceOf, settings.strictCaps),
     ...{ userTokens, upstreams, providers: parts.providers, log: parts.log, own: views },
     maxBodyBytes: settings.maxBody,
+    runaways: governed.runaways,
     withheld: new RecordStore(placeOfWithheld(settings, parts), clock, parts.log),
     ...openTasks(settings, control?.tasks, { clock, lifecycle, metrics, log: parts.log }),
     headersTimeoutMs: settings.headersTimeout,
@@ -177,9 +182,10 @@ async function openGovernor(
   const governor = new Governor(DECIDER_BOUNDS, clock, { ...kept, shared: control?.limits });
   lifecycle.onStop('governor', () => governor.close(), 0);
   observeGovernor(metrics, governor);
-  const stops = new StopSources(governor, clock, parts);
+  const stops = new StopSources(governor, clock, parts, control);
   await stops.followMachine(lifecycle);
-  return { governor, control, stops };
+  const runaways = new RunawayWatch({ clock, metrics, governor, stops, noticed: parts.runawayNoticed });
+  return { governor, control, stops, runaways };
 }
 
 /** A control plane keeps the use of its limits itself. */
@@ -308,6 +314,7 @@ async function followPolicies(
     readonly control: ControlPlane | undefined;
     readonly kept: KeptUse;
     readonly stops: StopSources;
+    readonly runaways: RunawayWatch;
   },
 ): Promise<void> {
   const { governor, metrics, lifecycle, control, kept, stops } = followers;
@@ -319,6 +326,7 @@ async function followPolicies(
       kept.prepare(planned.rules, governor.revision === 0);
       // First: new limits may let in a held call.
       stops.set('policies', planStops(load.policies, agent, revision, reach));
+      followers.runaways.plan = planAnomaly(load.policies, agent, revision, reach);
       governor.apply(planned);
     } else metrics.policyLoadFailures.at({}).add(1);
     policiesChanged(load, governor.revision);

@@ -1,6 +1,7 @@
 // What is typed to name a stop.
 
 import { MAX_ID_LENGTH } from '../../core/call.ts';
+import { RUNAWAY_ID } from '../../core/runaway/quarantine.ts';
 import {
   MAX_REASON_LENGTH,
   parseTimestamp,
@@ -24,6 +25,11 @@ export const TARGET_FLAGS = {
   user: { flag: '--user', parser: string('GLOB'), doc: 'The user, verified or only named by the caller.' },
   session: { flag: '--session', parser: string('GLOB'), doc: 'The session, as `flyball explain` shows it.' },
   tool: { flag: '--tool', parser: string('GLOB'), doc: 'Only calls of this tool, wherever it runs.' },
+  runaway: {
+    flag: '--runaway',
+    parser: string('ID'),
+    doc: 'A conversation or the subagents that ran away, by the id that Flyball has named.',
+  },
   namespace: { flag: '--namespace', short: '-n', parser: string('GLOB'), doc: 'The namespace.' },
   everything: {
     flag: '--everything',
@@ -76,6 +82,11 @@ function checkGlob(part: string, glob: string): void {
     throw new Problem(
       'INVALID',
       `--${part} "${glob}" is a list: give one name or glob at a time, and ? for a comma in a name`,
+    );
+  if (part === 'runaway' && !RUNAWAY_ID.test(glob))
+    throw new Problem(
+      'INVALID',
+      `--runaway "${glob}" is no id: give the 8 characters that flyball stops shows`,
     );
   if (part === 'agent' && !NAME.test(glob.replaceAll(/[*?]/g, 'a')))
     throw new Problem(

@@ -10,14 +10,19 @@ apiVersion: ${API_VERSION}
 kind: RateLimitPolicy
 metadata: {name: no-loops}
 spec:
-  anomaly: {action: Quarantine}
-  limits:
-  - {name: session, per: [session], unit: USD, budget: {limit: "20.00", period: Total}}
+  anomaly: {action: Alert}
 \`\`\`
 
-An agent runs away when its calls bring nothing new, when it goes on calling a provider that refuses, or when its subagents begin ever more
-agents. \`Alert\` changes no call: it tells people, and counts what \`Throttle\` would have done. Look at that first. \`Throttle\` also tells the
-agent, and slows it down. \`Quarantine\` also stops one that goes on, for ten minutes or until \`flyball resume\`. Where several policies select an
-agent the strongest action holds; in mode Shadow each is \`Alert\`. A loop that learns something new with each call looks like work: only a
-budget ends it.
+An agent runs away when 8 model calls in a row bring only results that it knows, when it repeats a call that its provider has refused 10 times
+within a minute, or when its subagents begin 8 agents in ten minutes (40, whoever begins them).
+
+| action | what happens |
+|---|---|
+| \`Alert\` | No call changes. People get a line, and \`flyball_runaway_calls_total\` counts what \`Throttle\` would have done. Look at that first. |
+| \`Throttle\` | The agent is told, and each such call is held for up to a minute, until one brings news. A provider that refuses is not asked for a while. |
+| \`Quarantine\` | As \`Throttle\`; a conversation is stopped at its 16th call without news, and surplus subagents at once. That lasts ten minutes, unless \`flyball resume\` lifts it before. Other conversations of the agent go on. |
+
+A policy needs no other field. Where several select an agent the strongest action holds, so \`None\` exempts nobody: leave an agent out by the
+selector. In mode Shadow \`Throttle\` and \`Quarantine\` are \`Alert\`. A loop that learns something new with each call looks like work: only a
+budget ends it. Rules, sentences and limits: [runaways](runaways.md).
 `;

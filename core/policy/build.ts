@@ -42,7 +42,7 @@ export function buildPolicy(filled: FilledPolicy): Policy {
     })),
     priority: spec.priority,
     adaptive: spec.adaptive && buildAdaptive(spec.adaptive, spec.mode),
-    anomaly: spec.anomaly.action === 'Off' ? 'None' : spec.anomaly.action,
+    anomaly: spec.anomaly.action === 'Off' ? 'None' : spec.anomaly.action || 'None',
   };
 }
 

@@ -252,9 +252,10 @@ const stop = z.strictObject({
 
 const anomaly = z.strictObject({
   action: defaulted(
-    z.enum(['Off', 'Alert', 'Throttle', 'Quarantine']),
-    'Off',
-    'What happens on unusual use.',
+    z.literal(['None', 'Alert', 'Throttle', 'Quarantine', 'Off', false]),
+    'None',
+    'With `Alert` people are told; `Throttle` also slows the agent down, `Quarantine` also stops it. `Off` means `None`, and so does the `false` ' +
+      'that kubectl makes of it.',
   ),
 });
 

@@ -14,7 +14,7 @@ export type SchemaNode = {
   /** A default that depends on other fields, in words. */
   readonly 'x-default'?: string;
   readonly const?: string;
-  readonly enum?: readonly string[];
+  readonly enum?: readonly (string | boolean)[];
   readonly minimum?: number;
   readonly maximum?: number;
   readonly minLength?: number;

@@ -186,7 +186,7 @@ function defaultOf({ node }: Row): string {
 function typeOf(path: string, node: SchemaNode): string {
   if (path === 'kind') return POLICY_KINDS.map(code).join(' or ');
   if (node.const !== undefined) return code(node.const);
-  if (node.enum !== undefined) return node.enum.map(code).join(', ');
+  if (node.enum !== undefined) return node.enum.map(String).map(code).join(', ');
   if (node.items !== undefined)
     return `${node.minItems ?? 0} to ${node.maxItems} of: ${typeOf(path, node.items)}`;
   if (node.title !== undefined) return node.title;

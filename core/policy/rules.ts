@@ -51,7 +51,8 @@ const IDLE: Readonly<Record<string, (value: unknown) => boolean>> = {
   adaptive: (value) => value === undefined,
   longRunning: (value) => value === undefined,
   anomaly: (value) =>
-    value === undefined || (isMap(value) && (value.action === undefined || value.action === 'Off')),
+    value === undefined ||
+    (isMap(value) && [undefined, 'None', 'Off', false].some((idle) => idle === value.action)),
 };
 
 function checkPurpose(spec: unknown): Finding[] {

@@ -61,7 +61,6 @@ export function oneOf(values: readonly unknown[]): string {
 /** A guess at which of `values` was meant; '' without one and where there is no choice. */
 export function hintFor(values: readonly unknown[], value: unknown): string {
   const names = values.map(String);
-  if (value === false && names.includes('Off')) return ': quote it as "Off", which YAML 1.1 reads as false';
   if (typeof value !== 'string' || values.length < 2) return '';
   const near = didYouMean(value, names);
   return near === undefined ? '' : `: did you mean ${near}?`;

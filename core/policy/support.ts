@@ -20,12 +20,6 @@ export const UNSUPPORTED: readonly Unsupported[] = [
     instead: 'remove priority or write Normal',
   },
   { field: 'spec.adaptive', refused: 'any', what: 'adaptive limits', instead: 'remove adaptive' },
-  {
-    field: 'spec.anomaly.action',
-    refused: ['Alert', 'Throttle', 'Quarantine'],
-    what: 'anomaly detection',
-    instead: 'remove anomaly or write action: Off',
-  },
 ];
 
 /** One finding of kind `unsupported` for each use of what this version does not enforce. */

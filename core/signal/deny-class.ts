@@ -163,6 +163,11 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
     byNumbers: true,
     meaning: 'Too many sessions are active in the window of a limit; those that are may go on.',
   },
+  PROVIDER_REFUSES: {
+    classes: BY_WAIT,
+    byNumbers: false,
+    meaning: 'The provider has refused one repeat after the other, and is not asked for a while.',
+  },
   BUDGET_EXHAUSTED: {
     classes: ['THROTTLED', 'DEFERRED', 'EXHAUSTED'],
     byNumbers: true,

@@ -43,7 +43,8 @@ export function toCause(refusal: Refusal): string {
 /** What happened, where numbers do not say it. */
 function toPlainCause(refusal: Refusal): string {
   // The detail is written elsewhere; the text that agents wait on holds only words checked here.
-  if (refusal.class === 'THROTTLED') return 'Rate limit reached.';
+  const isChecked = refusal.reason === 'PROVIDER_REFUSES' && !STOP_WORDS.test(refusal.detail);
+  if (refusal.class === 'THROTTLED' && !isChecked) return 'Rate limit reached.';
   return toSentence(refusal.detail === '' ? REASON_RULES[refusal.reason].meaning : refusal.detail);
 }
 

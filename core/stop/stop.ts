@@ -5,8 +5,8 @@ import { matchesGlob } from '../policy/glob.ts';
 import type { PolicyName, Refusal } from '../refusal.ts';
 import { matchesTool } from '../tools/agent-tools.ts';
 
-/** What a target may name. */
-export const TARGET_PARTS = ['namespace', 'agent', 'user', 'session', 'tool'] as const;
+/** What a target may name. `runaway`: the id of what a rule for runaways has met, which is no glob. */
+export const TARGET_PARTS = ['namespace', 'agent', 'user', 'session', 'tool', 'runaway'] as const;
 
 /** Globs that must all match a call. Without any it is everything. */
 export type StopTarget = { readonly [Part in (typeof TARGET_PARTS)[number]]?: string | undefined };
@@ -24,10 +24,17 @@ export type Stop = {
   readonly by: string | PolicyName;
 };
 
-/** The stop that holds longest for this call; undefined where none does. */
-export function findStop(stops: readonly Stop[], call: Call, wallMs: number): Stop | undefined {
+/** The stop that holds longest for this call; undefined where none does. `runaways`: the ids that it belongs to. */
+export function findStop(
+  stops: readonly Stop[],
+  call: Call,
+  wallMs: number,
+  runaways?: readonly string[],
+): Stop | undefined {
   let found: Stop | undefined;
   for (const stop of stops) {
+    const { runaway } = stop.target;
+    if (runaway !== undefined && runaways?.includes(runaway) !== true) continue;
     if (stop.untilMs > (found?.untilMs ?? wallMs) && covers(stop.target, call)) found = stop;
   }
   return found;

@@ -1,6 +1,7 @@
 // All sidecars that are connected to this replica: who they are, what they are told, and to which shard their reports go.
 
 import type { Reply, Report } from '../../core/quota/messages.ts';
+import type { Quarantine } from '../../core/runaway/quarantine.ts';
 import type { Death } from '../../core/share/owner/share-book.ts';
 import { formatStopList, type StopList } from '../../core/stop/stop-list.ts';
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
@@ -12,6 +13,7 @@ import { toReplyMessage } from '../../wire/reply-message.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { PolicySet } from '../registry/registry-reader.ts';
 import type { Cluster } from '../shards/cluster-layout.ts';
+import type { QuarantineDesk } from '../stops/quarantine-desk.ts';
 import type { SharedTasks } from '../tasks/shared-tasks.ts';
 import { answerTaskRequest } from '../tasks/task-requests.ts';
 import { toOwnersMessage } from './owners-message.ts';
@@ -36,6 +38,7 @@ export type HubOptions = {
   readonly metrics: ControlMetrics;
   readonly register: SidecarRegister;
   readonly tasks: SharedTasks;
+  readonly quarantines: Pick<QuarantineDesk, 'take'>;
   /** Takes a report to its shard. False when this replica does not own it. */
   take(sidecar: string, report: Report): boolean;
   /** The sidecar knows who owns what as of this revision, and never asked anything of other shards than these. */
@@ -174,6 +177,10 @@ export class SidecarHub implements StreamListener {
 
   answerTask(sidecar: SidecarIdentity, request: TaskStoreRequest): Promise<TaskStoreReply> {
     return answerTaskRequest(this.#options.tasks, sidecar, request);
+  }
+
+  quarantine({ namespace }: SidecarIdentity, quarantine: Quarantine): void {
+    void this.#options.quarantines.take(namespace, quarantine);
   }
 
   drained(stream: SidecarStream): void {

@@ -5,6 +5,7 @@ import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { type ServerDuplexStream, status } from '@grpc/grpc-js';
 import type { Report } from '../../core/quota/messages.ts';
 import { SHARDS } from '../../core/quota/shard.ts';
+import { type Quarantine, RUNAWAY_ID } from '../../core/runaway/quarantine.ts';
 import {
   type ConnectRequest,
   type ConnectRequestSchema,
@@ -47,6 +48,7 @@ export interface StreamListener {
   reported(stream: SidecarStream, sidecar: SidecarIdentity, report: Report): void;
   /** Never rejects. */
   answerTask(sidecar: SidecarIdentity, request: TaskStoreRequest): Promise<TaskStoreReply>;
+  quarantine(sidecar: SidecarIdentity, quarantine: Quarantine): void;
   /** It reads again. */
   drained(stream: SidecarStream): void;
   /** `problem`: the sidecar broke the protocol. Once. */
@@ -58,6 +60,8 @@ const HELLO_TIMEOUT_MS = 5_000;
 
 /** Requests about tasks whose replies have not left yet. */
 const MAX_TASK_REQUESTS = 16;
+
+const MAX_POLICY_NAME = 253;
 
 /** See above. */
 export class SidecarStream implements Worker {
@@ -158,6 +162,9 @@ export class SidecarStream implements Worker {
       case 'taskRequest':
         void this.#answerTask(sidecar, message.value);
         return;
+      case 'quarantine':
+        this.#quarantine(sidecar, message.value);
+        return;
       case undefined:
         // A sidecar of a later version may say what is not known here.
         return;
@@ -171,6 +178,12 @@ export class SidecarStream implements Worker {
     this.tell(toResponse({ case: 'taskReply', value }), () => {
       this.#taskRequests -= 1;
     });
+  }
+
+  #quarantine(sidecar: SidecarIdentity, { runaway, policy, reason }: Quarantine): void {
+    if (!RUNAWAY_ID.test(runaway)) throw new Problem('INVALID', 'quarantine.runaway is no id');
+    if (policy.length > MAX_POLICY_NAME) throw new Problem('INVALID', 'quarantine.policy is no name');
+    this.#listener.quarantine(sidecar, { runaway, policy, reason });
   }
 
   #greet(hello: Hello): void {

@@ -6,8 +6,11 @@ import { findStop, refuseStopped, type Stop } from '../../core/stop/stop.ts';
 import { activeAt } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 
-/** policies: their field `stops`. machine: `flyball stop` of this user. control: that command at the control plane. */
-export type StopSource = 'policies' | 'machine' | 'control';
+/**
+ * policies: their field `stops`. machine: `flyball stop` of this user. control: that command at the control plane. runaways:
+ * quarantines of this process that neither of these two has yet.
+ */
+export type StopSource = 'policies' | 'machine' | 'control' | 'runaways';
 
 export class ActiveStops {
   readonly #clock: Pick<Clock, 'wallMs'>;
@@ -34,9 +37,9 @@ export class ActiveStops {
     this.#all = [...this.#bySource.values()].flat();
   }
 
-  /** Undefined where none holds for this call now. */
-  find(call: Call): Stop | undefined {
-    return this.#all.length === 0 ? undefined : findStop(this.#all, call, this.#clock.wallMs());
+  /** Undefined where none holds for this call now. `runaways`: see `findStop`. */
+  find(call: Call, runaways?: readonly string[]): Stop | undefined {
+    return this.#all.length === 0 ? undefined : findStop(this.#all, call, this.#clock.wallMs(), runaways);
   }
 
   /** The denial of a call that has not been sent; undefined where none holds for it now. */

@@ -1,6 +1,10 @@
 // How long a call waited for its decision, and for what.
 
 import type { LimitRule } from '../../core/policy/plan.ts';
+import type { PolicyName } from '../../core/refusal.ts';
+
+/** A policy that has acted without a limit, and why. */
+export type Cause = { readonly policy: PolicyName; readonly detail: string };
 
 /** In whole milliseconds. */
 export type Waited = {
@@ -10,6 +14,8 @@ export type Waited = {
   readonly askedMs: number;
   /** The limit that it was held for at first, where that was here. */
   readonly heldBy?: LimitRule | undefined;
+  /** Where it was held as a runaway. */
+  readonly heldFor?: Cause;
 };
 
 /** It did not wait. */

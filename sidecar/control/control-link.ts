@@ -102,6 +102,12 @@ export class ControlLink {
     );
   }
 
+  /** A stream to some replica that reads; undefined while there is none. */
+  get anyStream(): ReplicaStream | undefined {
+    return [...this.#links.values()].find(({ connection }) => connection?.stream.isFull === false)?.connection
+      ?.stream;
+  }
+
   /** How many replicas there are. */
   get counts(): ReplicaCounts {
     const links = [...this.#links.values()].filter(({ spareFor }) => spareFor === undefined);

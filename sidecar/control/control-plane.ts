@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { policyOf } from '../../core/policy/plan.ts';
 import { shardOf } from '../../core/quota/shard.ts';
 import { policyLabel } from '../../core/refusal.ts';
+import type { Quarantine } from '../../core/runaway/quarantine.ts';
 import type { ShareHolder } from '../../core/share/sidecar/share-holder.ts';
 import type { StopAct } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -140,6 +141,11 @@ export class ControlPlane {
     });
     if (follower.revision === 0)
       this.#options.log.error('no policies of the control plane are in force: every call is refused');
+  }
+
+  /** Asks it to keep this as a stop. Nothing happens while no replica can be reached. */
+  quarantine(value: Quarantine): void {
+    this.#link?.anyStream?.send({ message: { case: 'quarantine', value } });
   }
 
   /** Tells the control plane that this sidecar is gone. Every call must have ended. Never rejects. */

@@ -12,10 +12,11 @@ import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import { ModelTurn } from '../model-tools/model-turn.ts';
 import type { Answer, CallFacts, Endpoint, RequestFacts, Route } from '../protocol/protocol.ts';
 import { routeOf } from '../protocol/route.ts';
+import { WatchedCall } from '../runaways/watched-call.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { type AllowedRequest, createForwarding, needsUsage } from './allowed-request.ts';
 import { sendAnswer } from './answer-sender.ts';
-import { NO_CONTENT, NOTHING_SAID } from './caller.ts';
+import { holdOf, NO_CONTENT, NOTHING_SAID } from './caller.ts';
 import type { Forwarding } from './forwarding.ts';
 import { forOtherBody, type RequestHeaders } from './header-pass.ts';
 import type { ProxyContext } from './http-proxy.ts';
@@ -39,6 +40,8 @@ export class Exchange implements OpenCall {
   #forwarding: Forwarding | undefined;
   /** Undefined unless the tool calls of a model's answer are decided. */
   #turn: ModelTurn | undefined;
+  /** Undefined unless it is a model call, and a policy watches for runaways. */
+  #watched: WatchedCall | undefined;
   /** Undefined once nothing of it is left open. */
   #ended: (() => void) | undefined;
 
@@ -56,7 +59,7 @@ export class Exchange implements OpenCall {
   }
 
   get isHeld(): boolean {
-    return this.#pending?.isHeld === true || this.#turn?.isHeld === true;
+    return this.#pending?.isHeld === true || this.#turn?.isHeld === true || this.#watched?.isHeld === true;
   }
 
   /** A stop that holds for one of the calls that it has sent, also after its end. */
@@ -84,6 +87,7 @@ export class Exchange implements OpenCall {
   /** The process is stopping: a call that is held is denied now, a stream that only listens ends, others may still end by themselves. */
   stopIfHeld(): void {
     this.#turn?.stop(stopping(this.#request.messages.connection.id));
+    this.#watched?.stop(stopping(this.#request.messages.connection.id));
     const denial = this.#pending?.stop(stopping(this.#request.messages.connection.id));
     if (denial !== undefined) this.#answer(denial);
     else if (isListening(this.#request)) this.#endEarly('shutdown');
@@ -105,6 +109,7 @@ export class Exchange implements OpenCall {
 
   /** Ends a call that is on its way, where a stop holds for it. A stdio server is out of reach. */
   interruptIfStopped(): void {
+    this.#watched?.denyIfStopped();
     const forwarding = this.#forwarding;
     if (forwarding === undefined || !this.#response.isOpen || this.#request.upstream.isStdio) return;
     const stop = this.stoppedBy;
@@ -125,6 +130,7 @@ export class Exchange implements OpenCall {
     const ended = this.#ended;
     this.#ended = undefined;
     if (ended === undefined) return;
+    this.#watched?.abandon();
     this.#pending?.abandon();
     this.#turn?.close();
     if (this.#forwarding === undefined) ended();
@@ -183,7 +189,7 @@ export class Exchange implements OpenCall {
     readParsedBody(this.#request.messages, endpoint, this.#context.maxBodyBytes, (parsed) => {
       if (this.#ended === undefined) return;
       if (parsed.kind === 'refused') this.#deny(parsed.refusal);
-      else if (parsed.kind === 'parsed') this.#prepare(parsed, endpoint);
+      else if (parsed.kind === 'parsed') this.#watch(parsed, endpoint);
       else {
         this.#guard(this.#toTurn(endpoint, NOTHING_SAID, false));
         this.#decideUnread(parsed.body);
@@ -191,10 +197,36 @@ export class Exchange implements OpenCall {
     });
   }
 
-  #prepare({ facts, decoded, asking }: Extract<ParsedBody, { kind: 'parsed' }>, endpoint: Endpoint): void {
+  #watch(parsed: Extract<ParsedBody, { kind: 'parsed' }>, endpoint: Endpoint): void {
+    const { runaways } = this.#context;
+    const [facts] = parsed.facts.calls;
+    if (runaways?.plan === undefined || facts?.kind !== 'LLM') {
+      this.#prepare(parsed, endpoint, parsed.decoded);
+      return;
+    }
+    const { messages, upstream, headers, verifiedUser } = this.#request;
+    const watched = new WatchedCall(this.#context, runaways, {
+      call: this.#request.identify({ ...NO_CONTENT, facts, verifiedUser }),
+      fields: messages.request.fields,
+      hold: holdOf(upstream.service, headers.single),
+      goOn: (body) => this.#prepare(parsed, endpoint, body),
+      answer: (denial) => this.#answer(denial),
+    });
+    this.#watched = watched;
+    this.#response.onHead = (status, fields) =>
+      this.refusal === undefined ? watched.answered(status, fields) : fields;
+    watched.start(parsed.decoded, endpoint.turns);
+  }
+
+  /** `body`: the decoded one, unless a note was added. */
+  #prepare(
+    { facts, decoded, asking }: Extract<ParsedBody, { kind: 'parsed' }>,
+    endpoint: Endpoint,
+    body: Buffer,
+  ): void {
     const [said = NOTHING_SAID] = facts.calls;
     const turn = this.#toTurn(endpoint, said, false);
-    const prepared = turn?.prepare(decoded, said, facts.background) ?? decoded;
+    const prepared = turn?.prepare(body, said, facts.background) ?? body;
     this.#guard(turn);
     if (prepared === decoded) this.#decide({ facts, endpoint }, asking);
     else if (Buffer.isBuffer(prepared)) this.#decideChanged(prepared, endpoint);
@@ -267,7 +299,7 @@ export class Exchange implements OpenCall {
   #decide(read: ReadRequest, asking?: RequestFacts): void {
     const calls = read.facts.calls.map((facts) => this.#request.meter(facts, read));
     this.#pending = new PendingCalls(
-      this.#context,
+      this.#watched?.context ?? this.#context,
       calls.map(({ request }) => request),
       (result) => {
         if (result.kind === 'denied') this.#answer(result.denial);

@@ -18,6 +18,7 @@ import type { Meter } from '../meter/meter.ts';
 import type { RecordStore } from '../model-tools/record-store.ts';
 import type { Answer } from '../protocol/protocol.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
+import type { RunawayWatch } from '../runaways/runaway-watch.ts';
 import { TASKS_PATH } from '../tasks/http/task-answers.ts';
 import type { OpenedTasks } from '../tasks/open-tasks.ts';
 import { TaskRouter } from '../tasks/task-router.ts';
@@ -44,6 +45,7 @@ export type ProxyContext = CallContext & {
   readonly maxBodyBytes: number;
   /** Tool calls that were taken out of the answers of models. */
   readonly withheld: RecordStore;
+  readonly runaways?: RunawayWatch;
   readonly headerRoles: HeaderRoles;
   readonly jobs: BackgroundJobs;
   readonly redirects: Redirects;

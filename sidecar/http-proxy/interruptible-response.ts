@@ -22,6 +22,8 @@ type Closing = { readonly event: string; readonly timer: NodeJS.Timeout; ended()
 
 /** Until `interrupt` everything passes as it is. Names of fields are in lower case. */
 export class InterruptibleResponse implements ResponseWriter {
+  /** Sees the head, and returns the fields to send. */
+  onHead: ((status: number, fields: Fields) => Fields) | undefined;
   readonly #out: ResponseWriter;
   /** Undefined before the head. */
   #fields: Fields | undefined;
@@ -75,7 +77,7 @@ export class InterruptibleResponse implements ResponseWriter {
   begin(status: number, fields: Fields, reason?: string): void {
     if (this.#isOver) return;
     this.#fields = fields;
-    this.#out.begin(status, fields, reason);
+    this.#out.begin(status, this.onHead?.(status, fields) ?? fields, reason);
   }
 
   write(data: Buffer): void {

@@ -10,6 +10,7 @@ import type { DenialForm } from '../../wire/clients.ts';
 import type { Splice } from './body-splice.ts';
 import type { OutputField } from './output-field.ts';
 import type { ToolDialect } from './tool-calls/tool-dialect.ts';
+import type { TurnDialect } from './turns/turn-dialect.ts';
 
 /**
  * What a request path means.
@@ -157,6 +158,8 @@ export interface Endpoint {
   createUsageReader(asked: Asked, head: AnswerHead): UsageReader;
   /** Absent where its answers have no tool calls. */
   readonly tools?: ToolDialect;
+  /** Absent where its requests have no history. */
+  readonly turns?: TurnDialect;
 }
 
 /** One API as it is spoken on the wire. */

@@ -188,9 +188,10 @@ type Binding = { readonly policy: PolicyName; readonly limit?: string };
 
 function bindingOf(
   refusal: Refusal | undefined,
-  { heldBy }: Waited,
+  { heldBy, heldFor }: Waited,
   tightest: Violation | undefined,
 ): Binding | undefined {
+  if (refusal === undefined && heldFor !== undefined) return { policy: heldFor.policy };
   if (refusal === undefined) return heldBy ? { policy: policyOf(heldBy), limit: heldBy.limit } : tightest;
   return refusal.violations[0] ?? (refusal.policy && { policy: refusal.policy });
 }

@@ -58,7 +58,7 @@ export class LedgerFormat {
     return (
       `{"event":"decision","id":"${decision.id}","ts":${number(decision.wallMs)}` +
       `,"revision":${number(decision.revision)},"outcome":"${decision.outcome}"` +
-      this.#refusal(refusal) +
+      this.#refusal(decision) +
       this.#tenant.of(call.tenant) +
       this.#agent.of(call.agent) +
       this.#user.of(call.user) +
@@ -75,7 +75,9 @@ export class LedgerFormat {
     );
   }
 
-  #refusal(refusal: Decision['refusal']): string {
+  #refusal({ refusal, waited: { heldFor } }: Decision): string {
+    if (refusal === undefined && heldFor !== undefined)
+      return `,"class":"","reason":""${this.#forbidder.of(policyLabel(heldFor.policy))}${this.#detail.of(heldFor.detail)}`;
     if (refusal === undefined) return ',"class":"","reason":"","policy":""';
     const forbidder =
       refusal.policy === undefined

@@ -86,7 +86,7 @@ export type DecisionLine = {
   readonly outcome: DecisionOutcome;
   readonly class: DenyClass | '';
   readonly reason: Reason | '';
-  /** The policy that forbids the tool, `namespace/name` or `/name`; '' where the limits say why. */
+  /** The policy that forbids the tool or has met a runaway, `namespace/name` or `/name`; '' where the limits say why. */
   readonly policy: string;
   /** What that policy does not allow, and by which rule. Other lines do not have it, nor do those of earlier versions. */
   readonly detail?: string;

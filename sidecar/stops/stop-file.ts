@@ -33,10 +33,10 @@ export class StopFile {
   }
 
   /**
-   * Calls `changed` with the stops before it resolves, and whenever the file has changed. While the file cannot be read they stay as they
+   * Calls `changed` with every act before it resolves, and whenever the file has changed. While the file cannot be read they stay as they
    * are, which is logged once. Resolves to how to end that.
    */
-  async follow(changed: (stops: readonly StopAct[]) => void, log: Pick<Log, 'warn'>): Promise<() => void> {
+  async follow(changed: (acts: readonly StopAct[]) => void, log: Pick<Log, 'warn'>): Promise<() => void> {
     let version = 'missing';
     let isFailing = false;
     let isFollowing = true;
@@ -45,7 +45,7 @@ export class StopFile {
       try {
         const found = await stat(this.path).catch(orWhenMissing(undefined));
         const now = found === undefined ? 'missing' : `${found.ino} ${found.size} ${found.mtimeMs}`;
-        if (now !== version) changed(replay(await this.read()));
+        if (now !== version) changed(await this.read());
         version = now;
         isFailing = false;
       } catch (error) {

@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { matchesGlob } from '../../core/policy/glob.ts';
+import { type Quarantine, toQuarantineAct } from '../../core/runaway/quarantine.ts';
 import type { Stop } from '../../core/stop/stop.ts';
 import { activeAt, isSameTarget, type StopAct } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -9,21 +10,62 @@ import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import type { StopSource } from '../call/active-stops.ts';
 import type { Governor } from '../call/governor.ts';
 import type { SidecarParts } from '../sidecar.ts';
-import { StopFile } from './stop-file.ts';
+import { replay, StopFile } from './stop-file.ts';
 
 type StopParts = Pick<SidecarParts, 'workload' | 'log' | 'stopFolder' | 'stopChanged'>;
+
+/** Takes a quarantine to the control plane, if that can be reached. */
+type Control = { quarantine(quarantine: Quarantine): void };
+
+/** Quarantines that one process has at a time: each call is compared with each stop. */
+const MAX_QUARANTINES = 64;
 
 export class StopSources {
   readonly #governor: Pick<Governor, 'applyStops'>;
   readonly #clock: Clock;
   readonly #parts: StopParts;
+  readonly #control: Control | undefined;
+  /** Those that this process has begun, lifted ones too. */
+  #quarantines: readonly StopAct[] = [];
+  /** Those of them that no keeper has confirmed. */
+  #unconfirmed: readonly StopAct[] = [];
   readonly #acts = new Map<StopSource, readonly StopAct[]>();
   #changed: (() => void) | undefined;
 
-  constructor(governor: Pick<Governor, 'applyStops'>, clock: Clock, parts: StopParts) {
+  constructor(governor: Pick<Governor, 'applyStops'>, clock: Clock, parts: StopParts, control?: Control) {
     this.#governor = governor;
     this.#clock = clock;
     this.#parts = parts;
+    this.#control = control;
+  }
+
+  /** There is room for one more. */
+  get mayQuarantine(): boolean {
+    return (this.#quarantines.at(-MAX_QUARANTINES)?.untilMs ?? 0) <= this.#clock.wallMs();
+  }
+
+  /**
+   * Begins it at once, and hands it to the keeper of stops, where `flyball stops` lists it and `resume` lifts it. Where that fails it lasts
+   * here until its end.
+   */
+  quarantine(quarantine: Quarantine): Stop {
+    const { workload, stopFolder, log } = this.#parts;
+    const act = toQuarantineAct(quarantine, this.#control && workload.tenant, this.#clock.wallMs());
+    this.#quarantines = [...activeAt(this.#quarantines, act.atMs), act];
+    this.#unconfirmed = [...activeAt(this.#unconfirmed, act.atMs), act];
+    this.set('runaways', this.#unconfirmed);
+    if (this.#control !== undefined) this.#control.quarantine(quarantine);
+    else if (stopFolder !== undefined)
+      new StopFile(stopFolder)
+        .append(act)
+        .catch((error) => log.warn('a quarantine cannot be stored: it lasts until its end', { error }));
+    return act;
+  }
+
+  /** The command that lifts the quarantine of this id. */
+  toResume(runaway: string): string {
+    const place = this.#control === undefined ? '' : ` --namespace ${this.#parts.workload.tenant}`;
+    return `flyball resume${place} --runaway ${runaway}`;
   }
 
   /** Sets who is told when the governor has other stops. */
@@ -35,7 +77,15 @@ export class StopSources {
   async followMachine(lifecycle: Lifecycle): Promise<void> {
     const { stopFolder, log } = this.#parts;
     if (stopFolder === undefined) return;
-    const end = await new StopFile(stopFolder).follow((stops) => this.setActs('machine', stops), log);
+    const end = await new StopFile(stopFolder).follow((acts) => {
+      this.setActs('machine', replay(acts));
+      // One may have been stored and lifted between two looks.
+      this.#confirm((own) =>
+        acts.some(
+          (act) => isSameTarget(act.target, own.target) && act.untilMs >= own.untilMs && act.kind === 'stop',
+        ),
+      );
+    }, log);
     lifecycle.onStop('stops', end, 0);
   }
 
@@ -57,7 +107,17 @@ export class StopSources {
     this.set(source, now);
     const find = (stops: readonly StopAct[], { target }: StopAct): StopAct | undefined =>
       stops.find((other) => isSameTarget(other.target, target));
+    const isOwn = (stop: StopAct): boolean => find(this.#unconfirmed, stop) !== undefined;
     for (const stop of before) if (find(now, stop) === undefined) stopChanged?.(stop, true);
-    for (const stop of now) if (!isDeepStrictEqual(find(before, stop), stop)) stopChanged?.(stop, false);
+    for (const stop of now)
+      if (!isOwn(stop) && !isDeepStrictEqual(find(before, stop), stop)) stopChanged?.(stop, false);
+    this.#confirm((own) => find(now, own) !== undefined);
+  }
+
+  /** From now on it is up to their keeper whether these hold. */
+  #confirm(isKept: (own: StopAct) => boolean): void {
+    if (!this.#unconfirmed.some(isKept)) return;
+    this.#unconfirmed = this.#unconfirmed.filter((own) => !isKept(own));
+    this.set('runaways', this.#unconfirmed);
   }
 }

@@ -6,6 +6,7 @@ import { controlKeeper } from '../../cli/stop/stop-keeper.ts';
 import { createProvider } from '../../examples/provider/provider.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { policyOf } from '../sidecar/governed.ts';
+import { loop, poll, watching } from '../sidecar/runaways/loops.ts';
 import { serve } from '../sidecar/tasks/world.ts';
 import { until } from '../sidecar/until.ts';
 import { flyball, nodeCommand, runWords, startServe } from './flyball.ts';
@@ -54,6 +55,28 @@ it('one command stops an agent at every flyball of its user, also at later ones,
   expect(statSync(folder.pathOf('flyball/stops.jsonl')).mode & 0o777).toBe(0o600);
 });
 
+it('a quarantine is listed with its end, and the command that people are told lifts it', async () => {
+  const provider = await createProvider({});
+  onTestFinished(() => provider.close());
+  folder.write('p.yaml', watching('Quarantine'));
+  const env = { XDG_STATE_HOME: folder.path, OPENAI_BASE_URL: provider.openaiBaseUrl };
+  const serving = await startServe(['--policies', folder.pathOf('p.yaml')], env);
+  onTestFinished(() => void serving.process.kill('SIGKILL'));
+  expect((await loop(serving, 17)).at(-1)?.status).toBe(403);
+  const { out } = await until(
+    () => type('stops'),
+    (listed) => listed.out !== '',
+  );
+  const [, id = ''] =
+    /the policy no-loops +stop +runaway (\w{8}) +\d\S+Z +\S+ learned nothing new/.exec(out) ?? [];
+  await serving.said(`It was stopped; \`flyball resume --runaway ${id}\` lets it go on.`);
+  expect((await type('resume', '--runaway', id)).code).toBe(0);
+  await until(
+    () => poll(serving, 17),
+    ({ status }) => status === 200,
+  );
+});
+
 it('resume lifts the stop of its target alone, and names the others', async () => {
   await type('stop', '--tool', 'send_*', '--for', '1h');
   // What a crash in the middle of a write leaves.
@@ -93,6 +116,7 @@ it.each([
   [['coder'], 'write --agent coder'],
   [['--agent', 'a', '--reason', 'it', 'loops'], 'in quotes'],
   [['--agent', './bin/coder'], 'can match no agent'],
+  [['--runaway', 'coder'], 'is no id'],
   [['--agent', 'a', '--agent', 'b'], 'one name or glob at a time'],
   [['--everything', '--agent', 'a'], 'does not go with --agent'],
   [['--everything', '--until', '18:00'], 'no time with its zone'],

@@ -90,6 +90,16 @@ describe.skipIf(!hasKubernetes())('an API server', () => {
     });
   });
 
+  it.each([
+    ['None', 201],
+    ['Off', 201],
+    [false, 201],
+    [true, 422],
+    ['Stop', 422],
+  ])('answers the anomaly action %j with %i', async (action, status) => {
+    expect(await submit(withSpec({ anomaly: { action } }))).toMatchObject({ status });
+  });
+
   it('stores any other policy while no operator answers', async () => {
     expect(await submit(withTop({ spec: WRONG }))).toMatchObject({ status: 201 });
   });

@@ -39,6 +39,8 @@ export type Governed = {
   readonly geminiBaseUrl: string;
   /** Every warning so far, oldest first. */
   readonly warnings: readonly Warning[];
+  /** What people were told of runaways, oldest first. */
+  readonly runaways: readonly string[];
   /** Takes over other policies, as a changed directory would; only where they were given as text. */
   change(policies: string): void;
   /** The metrics as text. */
@@ -60,6 +62,7 @@ export async function startGoverned(options: GovernedOptions): Promise<Governed>
   const given = options.policies;
   const text = createTextSource(typeof given === 'string' ? given : '');
   const warnings: Warning[] = [];
+  const runaways: string[] = [];
   const named = Object.entries(options.upstreams ?? {}).map(
     ([name, path]) => [name, new URL(provider.url + path)] as const,
   );
@@ -78,6 +81,7 @@ export async function startGoverned(options: GovernedOptions): Promise<Governed>
         ...named,
       ]),
       limitWarned: (warning) => warnings.push(warning),
+      runawayNoticed: (sentences) => runaways.push(sentences),
       policiesChanged: options.policiesChanged ?? (() => undefined),
     },
   ).catch(async (error: unknown) => {
@@ -93,6 +97,7 @@ export async function startGoverned(options: GovernedOptions): Promise<Governed>
     anthropicBaseUrl: `${url}/anthropic`,
     geminiBaseUrl: `${url}/gemini`,
     warnings,
+    runaways,
     change: (policies) => text.set(policies),
     metrics: async () => (await fetch(`http://127.0.0.1:${sidecar.healthPort}/metrics`)).text(),
     close: async () => {

@@ -66,6 +66,9 @@ describe('the metrics of a process', () => {
     metrics.buckets.observe((set) => set({ trust: 'trusted' }, 17));
     metrics.overflowBuckets.observe((set) => set({ trust: 'claimed' }, 0));
     metrics.stops.observe((set) => set({}, 1));
+    metrics.runawayCalls
+      .at({ policy: 'agents/no-loops', action: 'Alert', rule: 'nothing_new', act: 'hold' })
+      .add(1);
     metrics.heldCalls.observe((set) => set({}, 1));
     metrics.policyRevision.observe((set) => set({ policy: 'agents/code-review' }, 12));
     metrics.controlReplicas.observe((set) => set({ state: 'connected' }, 2));

@@ -102,6 +102,8 @@ function toStructural(place: string, node: SchemaNode): Schema {
   return {
     description: explain(node),
     ...(node.anyOf === undefined ? { type: node.type } : { 'x-kubernetes-int-or-string': true }),
+    // Values of several types: only so an API server takes a field without one.
+    ...(node.enum?.includes(false) && { 'x-kubernetes-preserve-unknown-fields': true }),
     enum: node.enum,
     ...(place === 'spec.mode' ? { default: node.default } : {}),
     ...{ pattern, minLength, maxLength, minimum, maximum, minItems, maxItems, maxProperties },

@@ -654,13 +654,16 @@ spec:
                   type: object
                   properties:
                     action:
-                      description: "What happens on unusual use. Default: Off."
-                      type: string
+                      description: "With `Alert` people are told; `Throttle` also slows the agent down, `Quarantine` also stops it. `Off`
+                        means `None`, and so does the `false` that kubectl makes of it. Default: None."
+                      x-kubernetes-preserve-unknown-fields: true
                       enum:
-                        - "Off"
+                        - None
                         - Alert
                         - Throttle
                         - Quarantine
+                        - "Off"
+                        - false
             status:
               type: object
               description: Whether the policy is in force, written by Flyball.
@@ -1395,13 +1398,16 @@ spec:
                   type: object
                   properties:
                     action:
-                      description: "What happens on unusual use. Default: Off."
-                      type: string
+                      description: "With `Alert` people are told; `Throttle` also slows the agent down, `Quarantine` also stops it. `Off`
+                        means `None`, and so does the `false` that kubectl makes of it. Default: None."
+                      x-kubernetes-preserve-unknown-fields: true
                       enum:
-                        - "Off"
+                        - None
                         - Alert
                         - Throttle
                         - Quarantine
+                        - "Off"
+                        - false
                 namespaceSelector:
                   description: "Namespaces whose agents are governed, by their labels: `kubernetes.io/metadata.name` is the name
                     (`--namespace`), others come from `--namespace-label`; absent: every namespace."

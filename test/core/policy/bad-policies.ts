@@ -53,6 +53,7 @@ const DOCUMENT_ROWS: readonly BadPolicy[] = [
   ['spec is not empty', withTop({ spec: null }), 'spec', 'null', 'must be a map with the fields selector'],
   ['a policy enforces something', withTop({ spec: {} }), 'spec', '{}', 'has nothing to enforce: give limits, restrictedTools or allowedTools'],
   ['what detects nothing enforces nothing', withTop({ spec: { anomaly: { action: 'Off' } } }), 'spec', '{"anomaly":{"action":"Off"}}', 'has nothing to enforce'],
+  ['nor does the false that kubectl makes of Off', withTop({ spec: { anomaly: { action: false } } }), 'spec', '{"anomaly":{"action":false}}', 'has nothing to enforce'],
   ['an anomaly without action enforces nothing', withTop({ spec: { anomaly: {} } }), 'spec', '{"anomaly":{}}', 'has nothing to enforce'],
   ['all tools allowed enforces nothing', withTop({ spec: { allowedTools: ['a', '*'] } }), 'spec', '{"allowedTools":["a","*"]}', 'has nothing to enforce'],
   ['defaults enforce nothing', withTop({ spec: { mode: 'Shadow', selector: {}, priority: 'Normal', failureMode: 'Share', restrictedTools: [] } }), 'spec', '{"mode"', 'has nothing to enforce'],

@@ -52,7 +52,7 @@ describe('parsePolicy refuses a document that breaks a rule:', () => {
           minPercent: 0,
         },
         longRunning: [{ tools: ['x'], resultTTL: 5 }],
-        anomaly: { action: false },
+        anomaly: { action: true },
       }),
     );
     expect(placesOf(parsed)).toEqual([
@@ -66,7 +66,6 @@ describe('parsePolicy refuses a document that breaks a rule:', () => {
       'invalid spec.longRunning[0].resultTTL',
       'invalid spec.anomaly.action',
     ]);
-    expect(problemsOf(parsed).at(-1)?.message).toContain('quote it as "Off", which YAML 1.1 reads as false');
   });
 
   it.each([

@@ -13,9 +13,6 @@ const ROWS: readonly (readonly [path: string, document: unknown, fragment: strin
   ['spec.priority', withSpec({ priority: 'Low' }), 'priorities'],
   ['spec.priority', withSpec({ priority: 'Background' }), 'priorities'],
   ['spec.adaptive', adaptive, 'adaptive limits'],
-  ['spec.anomaly.action', withSpec({ anomaly: { action: 'Alert' } }), 'anomaly detection'],
-  ['spec.anomaly.action', withSpec({ anomaly: { action: 'Throttle' } }), 'anomaly detection'],
-  ['spec.anomaly.action', withSpec({ anomaly: { action: 'Quarantine' } }), 'anomaly detection'],
 ];
 
 describe('what is valid and not enforced yet', () => {
@@ -40,12 +37,8 @@ describe('what is valid and not enforced yet', () => {
   });
 
   it('is reported beside what is invalid', () => {
-    const document = withSpec({ mode: 'Off', priority: 'High', anomaly: { action: 'Alert' } });
-    expect(placesOf(parsePolicy(document))).toEqual([
-      'invalid spec.mode',
-      'unsupported spec.priority',
-      'unsupported spec.anomaly.action',
-    ]);
+    const document = withSpec({ mode: 'Off', priority: 'High' });
+    expect(placesOf(parsePolicy(document))).toEqual(['invalid spec.mode', 'unsupported spec.priority']);
   });
 
   it('names only fields that the description has', () => {

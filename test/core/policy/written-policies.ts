@@ -297,7 +297,7 @@ export const writtenPolicies: fc.Arbitrary<WrittenPolicy> = fc
     allowedTools: optional(fc.uniqueArray(glob, { maxLength: 3 })),
     priority: optional(fc.constant('Normal')),
     failureMode: optional(fc.constantFrom<FailureMode>('Closed', 'Share', 'Open')),
-    anomaly: optional(fc.constantFrom({}, { action: 'Off' })),
+    anomaly: optional(fc.constantFrom({}, { action: 'None' }, { action: 'Off' }, { action: false })),
   })
   .map((written) => ({ raw: rawPolicy(written), meant: meantPolicy(written) }));
 

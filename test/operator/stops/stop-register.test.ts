@@ -2,6 +2,7 @@
 
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { controlKeeper } from '../../../cli/stop/stop-keeper.ts';
+import { MAX_OF_NAMESPACE, QuarantineDesk } from '../../../operator/stops/quarantine-desk.ts';
 import { MAX_STOPS, StopRegister } from '../../../operator/stops/stop-register.ts';
 import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
@@ -11,6 +12,7 @@ import { ControlStops } from '../../../sidecar/control/control-stops.ts';
 import { actOf } from '../../core/stop/acts.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';
+import { loop, poll, watching } from '../../sidecar/runaways/loops.ts';
 import { createState } from '../../sidecar/tasks/world.ts';
 import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
@@ -138,4 +140,36 @@ it('a sidecar keeps its stops when etcd is emptied, and takes the next act', asy
   await createRegister(emptied, () => 2_000).act(actOf({ agent: 'c' }));
   await tell(emptied);
   expect(seen).toEqual([['a', 'b'], ['c']]);
+});
+
+it('a quarantine of a sidecar is listed at the control plane, and lifted there', async () => {
+  const replica = await world.start(watching('Quarantine'));
+  const sidecar = await startControlled([replica.address], { workload: { tenant: 'a' } });
+  const keeper = keeperAt(replica);
+  await loop(sidecar, 17);
+  const [stop] = await until(keeper.stops, (stops) => stops.length > 0);
+  const { target = {} } = stop ?? {};
+  expect(stop).toMatchObject({ by: 'the policy no-loops', reason: expect.stringContaining('in 16 calls') });
+  expect(sidecar.runaways.at(-1)).toContain(`flyball resume --namespace a --runaway ${target.runaway}`);
+  expect((await poll(sidecar, 17)).status).toBe(403);
+  // The sidecar has heard of it from the replica once it has a later stop.
+  await keeper.act(actOf({ agent: 'nobody' }));
+  await until(sidecar.metrics, (text) => text.includes('flyball_stops 2'));
+  await keeper.act(actOf(target, { kind: 'resume' }));
+  await until(
+    () => poll(sidecar, 17),
+    ({ status }) => status === 200,
+  );
+});
+
+it('quarantines leave room for those of other namespaces, and for the stops of people', async () => {
+  const register = createRegister();
+  const desk = new QuarantineDesk(register, { wallMs: () => 1_000 }, SILENT);
+  const counts = [];
+  for (const namespace of 'abcde') {
+    for (let at = 0; at <= MAX_OF_NAMESPACE; at += 1)
+      await desk.take(namespace, { runaway: String(at).padStart(8, '0'), policy: 'p', reason: '' });
+    counts.push((await register.stops()).length);
+  }
+  expect(counts).toEqual([32, 64, 96, MAX_STOPS / 2, MAX_STOPS / 2]);
 });

@@ -1,8 +1,14 @@
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
+import { toQuarantineAct } from '../../../core/runaway/quarantine.ts';
+import type { Stop } from '../../../core/stop/stop.ts';
 import { createClock } from '../../../runtime/clock.ts';
+import { createLifecycle } from '../../../runtime/lifecycle.ts';
+import { StopFile } from '../../../sidecar/stops/stop-file.ts';
 import { StopSources } from '../../../sidecar/stops/stop-sources.ts';
 import { actOf } from '../../core/stop/acts.ts';
+import { createFolder } from '../../folder.ts';
 import { SILENT } from '../../silent-log.ts';
+import { WORKLOAD } from '../defaults.ts';
 
 it('people are told of each change of a stop once, also of two in one second', () => {
   const told: string[] = [];
@@ -14,4 +20,38 @@ it('people are told of each change of a stop once, also of two in one second', (
   for (const reason of ['first', 'first', 'second']) sources.setActs('machine', [actOf({}, { reason })]);
   sources.setActs('machine', []);
   expect(told).toEqual(['first', 'second', 'lifted']);
+});
+
+const QUARANTINE = { runaway: '0000abcd', policy: 'p', reason: '' };
+
+it('a quarantine holds until it is lifted, also where it was stored and lifted between two looks at the file', async () => {
+  const folder = createFolder();
+  onTestFinished(() => folder.remove());
+  const clock = { nowMs: () => 0, wallMs: () => 1_500 };
+  const held = new Map<string, readonly Stop[]>();
+  const parts = { workload: WORKLOAD, log: SILENT, stopFolder: folder.path };
+  const sources = new StopSources({ applyStops: (...set) => held.set(...set) }, clock, parts, {
+    quarantine: () => undefined,
+  });
+  sources.quarantine(QUARANTINE);
+  expect([...held.values()].flat()).toHaveLength(1);
+  const act = toQuarantineAct(QUARANTINE, WORKLOAD.tenant, clock.wallMs());
+  for (const kind of ['stop', 'resume'] as const) await new StopFile(folder.path).append({ ...act, kind });
+  const lifecycle = createLifecycle(clock);
+  await sources.followMachine(lifecycle);
+  await lifecycle.stop(0);
+  expect([...held.values()].flat()).toEqual([]);
+});
+
+it('a process begins at most 64 quarantines in ten minutes', () => {
+  let wallMs = 0;
+  const clock = { nowMs: () => 0, wallMs: () => wallMs };
+  const sources = new StopSources({ applyStops: () => undefined }, clock, {
+    workload: WORKLOAD,
+    log: SILENT,
+  });
+  let begun = 0;
+  for (; sources.mayQuarantine && begun < 100; begun += 1) sources.quarantine(QUARANTINE);
+  wallMs = 600_000;
+  expect([begun, sources.mayQuarantine]).toEqual([64, true]);
 });

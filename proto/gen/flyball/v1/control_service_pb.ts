@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file flyball/v1/control_service.proto.
  */
 export const file_flyball_v1_control_service: GenFile = /*@__PURE__*/
-  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSKKAgoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIAEIJCgdtZXNzYWdlIpMCCg9Db25uZWN0UmVzcG9uc2USJgoHd2VsY29tZRgBIAEoCzITLmZseWJhbGwudjEuV2VsY29tZUgAEigKCHBvbGljaWVzGAIgASgLMhQuZmx5YmFsbC52MS5Qb2xpY2llc0gAEiQKBm93bmVycxgDIAEoCzISLmZseWJhbGwudjEuT3duZXJzSAASJwoFcmVwbHkYBCABKAsyFi5mbHliYWxsLnYxLlNoYXJkUmVwbHlIABIwCgp0YXNrX3JlcGx5GAUgASgLMhouZmx5YmFsbC52MS5UYXNrU3RvcmVSZXBseUgAEiIKBXN0b3BzGAYgASgLMhEuZmx5YmFsbC52MS5TdG9wc0gAQgkKB21lc3NhZ2UijAEKBUhlbGxvEhAKCGluc3RhbmNlGAEgASgJEgwKBG5hbWUYAiABKAkSEQoJbmFtZXNwYWNlGAMgASgJEg0KBWFnZW50GAQgASgJEg8KB3ZlcnNpb24YBSABKAkSDwoHbGluZWFnZRgGIAEoCRIQCghyZXZpc2lvbhgHIAEoAxINCgVwbGFjZRgIIAEoCSJBCgdXZWxjb21lEg8KB3JlcGxpY2EYASABKAkSDwoHbGluZWFnZRgCIAEoCRIUCgxzdG9yZXNfdGFza3MYAyABKAgiPwoIUG9saWNpZXMSEAoIcmV2aXNpb24YASABKAMSDgoGZGlnZXN0GAIgASgJEhEKCWRvY3VtZW50cxgDIAMoCSIVCgVTdG9wcxIMCgRsaXN0GAEgASgJIjQKD1BvbGljaWVzQXBwbGllZBIQCghyZXZpc2lvbhgBIAEoAxIPCgdwcm9ibGVtGAIgASgJImgKBk93bmVycxIQCghyZXZpc2lvbhgBIAEoAxIlCghyZXBsaWNhcxgCIAMoCzITLmZseWJhbGwudjEuUmVwbGljYRIlCgZzaGFyZHMYAyADKAsyFS5mbHliYWxsLnYxLk93bmVyc2hpcCIuCgtPd25lcnNUYWtlbhIQCghyZXZpc2lvbhgBIAEoAxINCgVhc2tlZBgCIAMoDSIoCgdSZXBsaWNhEgwKBG5hbWUYASABKAkSDwoHYWRkcmVzcxgCIAEoCSI6CglPd25lcnNoaXASDQoFc2hhcmQYASABKA0SDwoHcmVwbGljYRgCIAEoCRINCgVlcG9jaBgDIAEoAyKUAwoLU2hhcmRSZXBvcnQSDQoFc2hhcmQYASABKA0SDQoFZXBvY2gYAiABKAMSDwoHc2Vzc2lvbhgDIAEoDRILCgNzZXEYBCABKAMSDwoHZGVjaWRlZBgFIAMoAxITCgtlbmRlZF9iZWxvdxgGIAEoAxIdCgRhc2tzGAcgAygLMg8uZmx5YmFsbC52MS5Bc2sSIAoEZW5kcxgIIAMoCzISLmZseWJhbGwudjEuQXNrRW5kEiUKB3RvcF91cHMYCSADKAsyFC5mbHliYWxsLnYxLkFza1RvcFVwEicKBmxlYXNlcxgKIAMoCzIXLmZseWJhbGwudjEuTGVhc2VSZXBvcnQSDwoHbGVhdmluZxgLIAEoCBIQCghyZXZpc2lvbhgMIAEoAxIUCgx0b2xkX3J1bm5pbmcYDSABKAgSJwoGc2hhcmVzGA4gAygLMhcuZmx5YmFsbC52MS5TaGFyZVJlcG9ydBIwCgtlcXVhbF9wYXJ0cxgPIAMoCzIbLmZseWJhbGwudjEuRXF1YWxQYXJ0UmVwb3J0IoQBCg9FcXVhbFBhcnRSZXBvcnQSDAoEcnVsZRgBIAEoCRIPCgdzZXNzaW9uGAIgASgDEg0KBWFja2VkGAMgASgDEgwKBHBhcnQYBCABKAESDAoEaWRsZRgFIAEoCBIRCglzaWxlbnRfbXMYBiABKAMSFAoMc3BlbnRfYmVmb3JlGAcgASgDIo8DCgtTaGFyZVJlcG9ydBIOCgZidWNrZXQYASABKAMSHQoEY2FsbBgCIAEoCzIPLmZseWJhbGwudjEuQXNrEg8KB3Nlc3Npb24YAyABKAMSDQoFYWNrZWQYBCABKAMSFAoMbGVhc2VkX3RvdGFsGAUgASgDEhAKCHJldHVybmVkGAYgASgDEg0KBWxldmVsGAcgASgDEhAKCHJlZnVuZGVkGAggASgDEhUKDXJlZnVuZF9hZ2VfbXMYCSABKAMSDAoEcGFydBgKIAEoARIPCgd0eXBpY2FsGAsgASgBEgwKBGlkbGUYDCABKAgSDAoEb3ZlchgNIAEoCBIPCgdsYXJnZXN0GA4gASgBEhUKDXBlcmlvZF9lbmRfbXMYDyABKAMSCwoDc2VxGBEgASgDEhAKCHJlZmlsbGVkGBIgASgDEhYKDnJlZmlsbGVkX2tub3duGBMgASgDEhUKDXNwZW50X3Vua25vd24YFCABKAMSEAoIcGVyc2lzdHMYFSABKAhKBAgQEBFSCGFsb25lX21zIocDCgNBc2sSCgoCaWQYASABKAMSDQoFcnVsZXMYAiADKAkSDgoGdGVuYW50GAMgASgJEg0KBWFnZW50GAQgASgJEhQKDGFnZW50X2xpc3RlZBgFIAEoCBIMCgR1c2VyGAYgASgJEhUKDXVzZXJfdmVyaWZpZWQYByABKAgSDwoHc2Vzc2lvbhgIIAEoCRIMCgR0b29sGAkgASgJEg0KBW1vZGVsGAogASgJEhAKCHVwc3RyZWFtGAsgASgJEgsKA3BvZBgMIAEoCRIPCgdjb3N0X2F0GA0gAygNEhQKDGNvc3RfYW1vdW50cxgOIAMoARIQCghtZXRlcmluZxgPIAEoCRITCgttYXhfaG9sZF9tcxgQIAEoDRITCgtjYWxsZXJfaGFzaBgRIAEoBxIPCgdydW5uaW5nGBIgASgIEg8KB3BhdGllbnQYEyABKAgSJQoGb3V0cHV0GBQgASgLMhUuZmx5YmFsbC52MS5PdXRwdXRDYXASEgoKaGVsZF9maXJzdBgVIAEoCCKEAQoJT3V0cHV0Q2FwEg4KBnRva2VucxgBIAEoARINCgVsZWFzdBgCIAEoARIUCgxsZWFzdF9iZXNpZGUYAyABKAESDAoEa2VwdBgEIAEoCBIUCgxpbnB1dF9taWNyb3MYBSABKAESHgoWb3V0cHV0X21pY3Jvc19wZXJfbXRvaxgGIAEoASIiCgZBc2tFbmQSCgoCaWQYASABKAMSDAoEdXNlZBgCIAMoASI5CghBc2tUb3BVcBIKCgJpZBgBIAEoAxITCgt1c2VkX3NvX2ZhchgCIAMoARIMCgRoZWxkGAMgAygBIjAKCkJ1Y2tldFBhcnQSEwoLbWlsbGlfcGVyX3MYASABKAMSDQoFYnVyc3QYAiABKAMidwoJSGVsZExlYXNlEh0KBGNhbGwYASABKAsyDy5mbHliYWxsLnYxLkFzaxIkCgRwYXJ0GAIgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EiUKBWZsb29yGAMgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0IsEBCgtMZWFzZVJlcG9ydBIOCgZidWNrZXQYASABKAMSJQoGYmVmb3JlGAIgASgLMhUuZmx5YmFsbC52MS5IZWxkTGVhc2USEQoJbGVhc2Vfc2VxGAMgASgDEhAKCHJldHVybmVkGAQgASgDEhoKEmRlbWFuZF9taWxsaV9wZXJfcxgFIAEoAxIYChBzdXJlX21pbGxpX3Blcl9zGAYgASgDEhEKCWNhbGxfc2l6ZRgHIAEoAxINCgVsZXZlbBgIIAEoAyKaAgoKU2hhcmRSZXBseRINCgVzaGFyZBgBIAEoDRINCgVlcG9jaBgCIAEoAxIPCgdzZXNzaW9uGAMgASgNEhMKC2luX3JlcGx5X3RvGAQgASgDEiYKB2Fuc3dlcnMYBSADKAsyFS5mbHliYWxsLnYxLkFza0Fuc3dlchINCgVlbmRlZBgGIAMoAxIhCgZsZWFzZXMYByADKAsyES5mbHliYWxsLnYxLkxlYXNlEiEKBnNoYXJlcxgIIAMoCzIRLmZseWJhbGwudjEuU2hhcmUSDwoHc3ByZWFkcxgJIAEoCBIqCgtlcXVhbF9wYXJ0cxgKIAMoCzIVLmZseWJhbGwudjEuRXF1YWxQYXJ0Eg4KBmNsb3NlZBgLIAMoAyJ6CglFcXVhbFBhcnQSDAoEcnVsZRgBIAEoCRIPCgdzZXNzaW9uGAIgASgDEg4KBm51bWJlchgDIAEoAxIMCgRwYXJ0GAQgASgBEg8KB2dvb2RfbXMYBSABKAMSDAoEY2FsbRgGIAEoCBIRCglzaWxlbnRfbXMYByABKAMi+wEKBVNoYXJlEg4KBmJ1Y2tldBgBIAEoAxIPCgdzZXNzaW9uGAIgASgDEg4KBm51bWJlchgDIAEoAxIUCgxsZWFzZWRfdG90YWwYBCABKAMSDAoEcGFydBgFIAEoARINCgVzaGFyZRgGIAEoAxIMCgRjYWxtGAcgASgIEg8KB2dvb2RfbXMYCCABKAMSEQoJZWxzZXdoZXJlGAkgASgDEhQKDGRlbmllZF91bml0cxgKIAEoAxIPCgdkZW55X21zGAsgASgDEhUKDXBlcmlvZF9lbmRfbXMYDCABKAMSDQoFYXNfb2YYDSABKAMSDwoHdHVybl9tcxgOIAEoAyLQAQoJQXNrQW5zd2VyEgoKAmlkGAEgASgDEhUKDXJlZnVzZWRfY2xhc3MYAiABKAkSDgoGcmVhc29uGAMgASgJEg8KB3dhaXRfbXMYBCABKAMSJQoGbGltaXRzGAUgAygLMhUuZmx5YmFsbC52MS5MaW1pdExlZnQSDwoHaGVsZF9tcxgGIAEoAxINCgVhc19vZhgHIAEoAxIXCgpvdXRwdXRfY2FwGAggASgBSACIAQESEAoIb3ZlcmZsb3cYCSABKAhCDQoLX291dHB1dF9jYXAiPwoJTGltaXRMZWZ0EgwKBHJ1bGUYASABKAkSEQoJcmVtYWluaW5nGAIgASgBEhEKCXJlcXVlc3RlZBgDIAEoASKjAQoFTGVhc2USDgoGYnVja2V0GAEgASgDEhEKCWxlYXNlX3NlcRgCIAEoAxIkCgRwYXJ0GAMgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EiUKBWZsb29yGAQgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EhcKD2Fza19taWxsaV9wZXJfcxgFIAEoAxIRCgllbHNld2hlcmUYBiABKAMyWAoOQ29udHJvbFNlcnZpY2USRgoHQ29ubmVjdBIaLmZseWJhbGwudjEuQ29ubmVjdFJlcXVlc3QaGy5mbHliYWxsLnYxLkNvbm5lY3RSZXNwb25zZSgBMAFiBnByb3RvMw", [file_flyball_v1_task_store]);
+  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSK4AgoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIABIsCgpxdWFyYW50aW5lGDwgASgLMhYuZmx5YmFsbC52MS5RdWFyYW50aW5lSABCCQoHbWVzc2FnZSI9CgpRdWFyYW50aW5lEg8KB3J1bmF3YXkYASABKAkSDgoGcG9saWN5GAIgASgJEg4KBnJlYXNvbhgDIAEoCSKTAgoPQ29ubmVjdFJlc3BvbnNlEiYKB3dlbGNvbWUYASABKAsyEy5mbHliYWxsLnYxLldlbGNvbWVIABIoCghwb2xpY2llcxgCIAEoCzIULmZseWJhbGwudjEuUG9saWNpZXNIABIkCgZvd25lcnMYAyABKAsyEi5mbHliYWxsLnYxLk93bmVyc0gAEicKBXJlcGx5GAQgASgLMhYuZmx5YmFsbC52MS5TaGFyZFJlcGx5SAASMAoKdGFza19yZXBseRgFIAEoCzIaLmZseWJhbGwudjEuVGFza1N0b3JlUmVwbHlIABIiCgVzdG9wcxgGIAEoCzIRLmZseWJhbGwudjEuU3RvcHNIAEIJCgdtZXNzYWdlIowBCgVIZWxsbxIQCghpbnN0YW5jZRgBIAEoCRIMCgRuYW1lGAIgASgJEhEKCW5hbWVzcGFjZRgDIAEoCRINCgVhZ2VudBgEIAEoCRIPCgd2ZXJzaW9uGAUgASgJEg8KB2xpbmVhZ2UYBiABKAkSEAoIcmV2aXNpb24YByABKAMSDQoFcGxhY2UYCCABKAkiQQoHV2VsY29tZRIPCgdyZXBsaWNhGAEgASgJEg8KB2xpbmVhZ2UYAiABKAkSFAoMc3RvcmVzX3Rhc2tzGAMgASgIIj8KCFBvbGljaWVzEhAKCHJldmlzaW9uGAEgASgDEg4KBmRpZ2VzdBgCIAEoCRIRCglkb2N1bWVudHMYAyADKAkiFQoFU3RvcHMSDAoEbGlzdBgBIAEoCSI0Cg9Qb2xpY2llc0FwcGxpZWQSEAoIcmV2aXNpb24YASABKAMSDwoHcHJvYmxlbRgCIAEoCSJoCgZPd25lcnMSEAoIcmV2aXNpb24YASABKAMSJQoIcmVwbGljYXMYAiADKAsyEy5mbHliYWxsLnYxLlJlcGxpY2ESJQoGc2hhcmRzGAMgAygLMhUuZmx5YmFsbC52MS5Pd25lcnNoaXAiLgoLT3duZXJzVGFrZW4SEAoIcmV2aXNpb24YASABKAMSDQoFYXNrZWQYAiADKA0iKAoHUmVwbGljYRIMCgRuYW1lGAEgASgJEg8KB2FkZHJlc3MYAiABKAkiOgoJT3duZXJzaGlwEg0KBXNoYXJkGAEgASgNEg8KB3JlcGxpY2EYAiABKAkSDQoFZXBvY2gYAyABKAMilAMKC1NoYXJkUmVwb3J0Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SCwoDc2VxGAQgASgDEg8KB2RlY2lkZWQYBSADKAMSEwoLZW5kZWRfYmVsb3cYBiABKAMSHQoEYXNrcxgHIAMoCzIPLmZseWJhbGwudjEuQXNrEiAKBGVuZHMYCCADKAsyEi5mbHliYWxsLnYxLkFza0VuZBIlCgd0b3BfdXBzGAkgAygLMhQuZmx5YmFsbC52MS5Bc2tUb3BVcBInCgZsZWFzZXMYCiADKAsyFy5mbHliYWxsLnYxLkxlYXNlUmVwb3J0Eg8KB2xlYXZpbmcYCyABKAgSEAoIcmV2aXNpb24YDCABKAMSFAoMdG9sZF9ydW5uaW5nGA0gASgIEicKBnNoYXJlcxgOIAMoCzIXLmZseWJhbGwudjEuU2hhcmVSZXBvcnQSMAoLZXF1YWxfcGFydHMYDyADKAsyGy5mbHliYWxsLnYxLkVxdWFsUGFydFJlcG9ydCKEAQoPRXF1YWxQYXJ0UmVwb3J0EgwKBHJ1bGUYASABKAkSDwoHc2Vzc2lvbhgCIAEoAxINCgVhY2tlZBgDIAEoAxIMCgRwYXJ0GAQgASgBEgwKBGlkbGUYBSABKAgSEQoJc2lsZW50X21zGAYgASgDEhQKDHNwZW50X2JlZm9yZRgHIAEoAyKPAwoLU2hhcmVSZXBvcnQSDgoGYnVja2V0GAEgASgDEh0KBGNhbGwYAiABKAsyDy5mbHliYWxsLnYxLkFzaxIPCgdzZXNzaW9uGAMgASgDEg0KBWFja2VkGAQgASgDEhQKDGxlYXNlZF90b3RhbBgFIAEoAxIQCghyZXR1cm5lZBgGIAEoAxINCgVsZXZlbBgHIAEoAxIQCghyZWZ1bmRlZBgIIAEoAxIVCg1yZWZ1bmRfYWdlX21zGAkgASgDEgwKBHBhcnQYCiABKAESDwoHdHlwaWNhbBgLIAEoARIMCgRpZGxlGAwgASgIEgwKBG92ZXIYDSABKAgSDwoHbGFyZ2VzdBgOIAEoARIVCg1wZXJpb2RfZW5kX21zGA8gASgDEgsKA3NlcRgRIAEoAxIQCghyZWZpbGxlZBgSIAEoAxIWCg5yZWZpbGxlZF9rbm93bhgTIAEoAxIVCg1zcGVudF91bmtub3duGBQgASgDEhAKCHBlcnNpc3RzGBUgASgISgQIEBARUghhbG9uZV9tcyKHAwoDQXNrEgoKAmlkGAEgASgDEg0KBXJ1bGVzGAIgAygJEg4KBnRlbmFudBgDIAEoCRINCgVhZ2VudBgEIAEoCRIUCgxhZ2VudF9saXN0ZWQYBSABKAgSDAoEdXNlchgGIAEoCRIVCg11c2VyX3ZlcmlmaWVkGAcgASgIEg8KB3Nlc3Npb24YCCABKAkSDAoEdG9vbBgJIAEoCRINCgVtb2RlbBgKIAEoCRIQCgh1cHN0cmVhbRgLIAEoCRILCgNwb2QYDCABKAkSDwoHY29zdF9hdBgNIAMoDRIUCgxjb3N0X2Ftb3VudHMYDiADKAESEAoIbWV0ZXJpbmcYDyABKAkSEwoLbWF4X2hvbGRfbXMYECABKA0SEwoLY2FsbGVyX2hhc2gYESABKAcSDwoHcnVubmluZxgSIAEoCBIPCgdwYXRpZW50GBMgASgIEiUKBm91dHB1dBgUIAEoCzIVLmZseWJhbGwudjEuT3V0cHV0Q2FwEhIKCmhlbGRfZmlyc3QYFSABKAgihAEKCU91dHB1dENhcBIOCgZ0b2tlbnMYASABKAESDQoFbGVhc3QYAiABKAESFAoMbGVhc3RfYmVzaWRlGAMgASgBEgwKBGtlcHQYBCABKAgSFAoMaW5wdXRfbWljcm9zGAUgASgBEh4KFm91dHB1dF9taWNyb3NfcGVyX210b2sYBiABKAEiIgoGQXNrRW5kEgoKAmlkGAEgASgDEgwKBHVzZWQYAiADKAEiOQoIQXNrVG9wVXASCgoCaWQYASABKAMSEwoLdXNlZF9zb19mYXIYAiADKAESDAoEaGVsZBgDIAMoASIwCgpCdWNrZXRQYXJ0EhMKC21pbGxpX3Blcl9zGAEgASgDEg0KBWJ1cnN0GAIgASgDIncKCUhlbGRMZWFzZRIdCgRjYWxsGAEgASgLMg8uZmx5YmFsbC52MS5Bc2sSJAoEcGFydBgCIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydBIlCgVmbG9vchgDIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydCLBAQoLTGVhc2VSZXBvcnQSDgoGYnVja2V0GAEgASgDEiUKBmJlZm9yZRgCIAEoCzIVLmZseWJhbGwudjEuSGVsZExlYXNlEhEKCWxlYXNlX3NlcRgDIAEoAxIQCghyZXR1cm5lZBgEIAEoAxIaChJkZW1hbmRfbWlsbGlfcGVyX3MYBSABKAMSGAoQc3VyZV9taWxsaV9wZXJfcxgGIAEoAxIRCgljYWxsX3NpemUYByABKAMSDQoFbGV2ZWwYCCABKAMimgIKClNoYXJkUmVwbHkSDQoFc2hhcmQYASABKA0SDQoFZXBvY2gYAiABKAMSDwoHc2Vzc2lvbhgDIAEoDRITCgtpbl9yZXBseV90bxgEIAEoAxImCgdhbnN3ZXJzGAUgAygLMhUuZmx5YmFsbC52MS5Bc2tBbnN3ZXISDQoFZW5kZWQYBiADKAMSIQoGbGVhc2VzGAcgAygLMhEuZmx5YmFsbC52MS5MZWFzZRIhCgZzaGFyZXMYCCADKAsyES5mbHliYWxsLnYxLlNoYXJlEg8KB3NwcmVhZHMYCSABKAgSKgoLZXF1YWxfcGFydHMYCiADKAsyFS5mbHliYWxsLnYxLkVxdWFsUGFydBIOCgZjbG9zZWQYCyADKAMiegoJRXF1YWxQYXJ0EgwKBHJ1bGUYASABKAkSDwoHc2Vzc2lvbhgCIAEoAxIOCgZudW1iZXIYAyABKAMSDAoEcGFydBgEIAEoARIPCgdnb29kX21zGAUgASgDEgwKBGNhbG0YBiABKAgSEQoJc2lsZW50X21zGAcgASgDIvsBCgVTaGFyZRIOCgZidWNrZXQYASABKAMSDwoHc2Vzc2lvbhgCIAEoAxIOCgZudW1iZXIYAyABKAMSFAoMbGVhc2VkX3RvdGFsGAQgASgDEgwKBHBhcnQYBSABKAESDQoFc2hhcmUYBiABKAMSDAoEY2FsbRgHIAEoCBIPCgdnb29kX21zGAggASgDEhEKCWVsc2V3aGVyZRgJIAEoAxIUCgxkZW5pZWRfdW5pdHMYCiABKAMSDwoHZGVueV9tcxgLIAEoAxIVCg1wZXJpb2RfZW5kX21zGAwgASgDEg0KBWFzX29mGA0gASgDEg8KB3R1cm5fbXMYDiABKAMi0AEKCUFza0Fuc3dlchIKCgJpZBgBIAEoAxIVCg1yZWZ1c2VkX2NsYXNzGAIgASgJEg4KBnJlYXNvbhgDIAEoCRIPCgd3YWl0X21zGAQgASgDEiUKBmxpbWl0cxgFIAMoCzIVLmZseWJhbGwudjEuTGltaXRMZWZ0Eg8KB2hlbGRfbXMYBiABKAMSDQoFYXNfb2YYByABKAMSFwoKb3V0cHV0X2NhcBgIIAEoAUgAiAEBEhAKCG92ZXJmbG93GAkgASgIQg0KC19vdXRwdXRfY2FwIj8KCUxpbWl0TGVmdBIMCgRydWxlGAEgASgJEhEKCXJlbWFpbmluZxgCIAEoARIRCglyZXF1ZXN0ZWQYAyABKAEiowEKBUxlYXNlEg4KBmJ1Y2tldBgBIAEoAxIRCglsZWFzZV9zZXEYAiABKAMSJAoEcGFydBgDIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydBIlCgVmbG9vchgEIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydBIXCg9hc2tfbWlsbGlfcGVyX3MYBSABKAMSEQoJZWxzZXdoZXJlGAYgASgDMlgKDkNvbnRyb2xTZXJ2aWNlEkYKB0Nvbm5lY3QSGi5mbHliYWxsLnYxLkNvbm5lY3RSZXF1ZXN0GhsuZmx5YmFsbC52MS5Db25uZWN0UmVzcG9uc2UoATABYgZwcm90bzM", [file_flyball_v1_task_store]);
 
 /**
  * From a sidecar.
@@ -67,6 +67,14 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
      */
     value: TaskStoreRequest;
     case: "taskRequest";
+  } | {
+    /**
+     * When the sidecar has stopped a runaway.
+     *
+     * @generated from field: flyball.v1.Quarantine quarantine = 60;
+     */
+    value: Quarantine;
+    case: "quarantine";
   } | { case: undefined; value?: undefined };
 };
 
@@ -76,6 +84,41 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
  */
 export const ConnectRequestSchema: GenMessage<ConnectRequest> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 0);
+
+/**
+ * Asks for a stop of ten minutes, in the namespace of the sidecar. It has no answer but `stops`.
+ *
+ * @generated from message flyball.v1.Quarantine
+ */
+export type Quarantine = Message<"flyball.v1.Quarantine"> & {
+  /**
+   * The id of what has run away: 8 hexadecimal digits in lower case.
+   *
+   * @generated from field: string runaway = 1;
+   */
+  runaway: string;
+
+  /**
+   * Name of the policy that has the action; at most 253 characters.
+   *
+   * @generated from field: string policy = 2;
+   */
+  policy: string;
+
+  /**
+   * One sentence; cut to 120 characters.
+   *
+   * @generated from field: string reason = 3;
+   */
+  reason: string;
+};
+
+/**
+ * Describes the message flyball.v1.Quarantine.
+ * Use `create(QuarantineSchema)` to create a new message.
+ */
+export const QuarantineSchema: GenMessage<Quarantine> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 1);
 
 /**
  * From a control replica.
@@ -144,7 +187,7 @@ export type ConnectResponse = Message<"flyball.v1.ConnectResponse"> & {
  * Use `create(ConnectResponseSchema)` to create a new message.
  */
 export const ConnectResponseSchema: GenMessage<ConnectResponse> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 1);
+  messageDesc(file_flyball_v1_control_service, 2);
 
 /**
  * Who connects. Where the certificate names a sidecar, namespace and name must be the same: its URI is
@@ -216,7 +259,7 @@ export type Hello = Message<"flyball.v1.Hello"> & {
  * Use `create(HelloSchema)` to create a new message.
  */
 export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 2);
+  messageDesc(file_flyball_v1_control_service, 3);
 
 /**
  * The replica takes the sidecar.
@@ -252,7 +295,7 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
  * Use `create(WelcomeSchema)` to create a new message.
  */
 export const WelcomeSchema: GenMessage<Welcome> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 3);
+  messageDesc(file_flyball_v1_control_service, 4);
 
 /**
  * All policies that are in force.
@@ -287,7 +330,7 @@ export type Policies = Message<"flyball.v1.Policies"> & {
  * Use `create(PoliciesSchema)` to create a new message.
  */
 export const PoliciesSchema: GenMessage<Policies> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 4);
+  messageDesc(file_flyball_v1_control_service, 5);
 
 /**
  * What `flyball stop` has stopped. Whole each time.
@@ -308,7 +351,7 @@ export type Stops = Message<"flyball.v1.Stops"> & {
  * Use `create(StopsSchema)` to create a new message.
  */
 export const StopsSchema: GenMessage<Stops> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 5);
+  messageDesc(file_flyball_v1_control_service, 6);
 
 /**
  * What became of policies.
@@ -336,7 +379,7 @@ export type PoliciesApplied = Message<"flyball.v1.PoliciesApplied"> & {
  * Use `create(PoliciesAppliedSchema)` to create a new message.
  */
 export const PoliciesAppliedSchema: GenMessage<PoliciesApplied> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 6);
+  messageDesc(file_flyball_v1_control_service, 7);
 
 /**
  * Who owns what. Whole each time.
@@ -371,7 +414,7 @@ export type Owners = Message<"flyball.v1.Owners"> & {
  * Use `create(OwnersSchema)` to create a new message.
  */
 export const OwnersSchema: GenMessage<Owners> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 7);
+  messageDesc(file_flyball_v1_control_service, 8);
 
 /**
  * The sidecar has heard who owns what. So a new owner knows who has nothing of an earlier one.
@@ -399,7 +442,7 @@ export type OwnersTaken = Message<"flyball.v1.OwnersTaken"> & {
  * Use `create(OwnersTakenSchema)` to create a new message.
  */
 export const OwnersTakenSchema: GenMessage<OwnersTaken> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 8);
+  messageDesc(file_flyball_v1_control_service, 9);
 
 /**
  * One control replica.
@@ -427,7 +470,7 @@ export type Replica = Message<"flyball.v1.Replica"> & {
  * Use `create(ReplicaSchema)` to create a new message.
  */
 export const ReplicaSchema: GenMessage<Replica> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 9);
+  messageDesc(file_flyball_v1_control_service, 10);
 
 /**
  * One shard that is owned.
@@ -462,7 +505,7 @@ export type Ownership = Message<"flyball.v1.Ownership"> & {
  * Use `create(OwnershipSchema)` to create a new message.
  */
 export const OwnershipSchema: GenMessage<Ownership> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 10);
+  messageDesc(file_flyball_v1_control_service, 11);
 
 /**
  * To the owner of a shard. Sent when there is something to say, at least once a second while anything is asked, open or leased,
@@ -583,7 +626,7 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
  * Use `create(ShardReportSchema)` to create a new message.
  */
 export const ShardReportSchema: GenMessage<ShardReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 11);
+  messageDesc(file_flyball_v1_control_service, 12);
 
 /**
  * The part that a sidecar has of every bucket of a rate, also of those that it has never used. It lives on it when it is cut off.
@@ -646,7 +689,7 @@ export type EqualPartReport = Message<"flyball.v1.EqualPartReport"> & {
  * Use `create(EqualPartReportSchema)` to create a new message.
  */
 export const EqualPartReportSchema: GenMessage<EqualPartReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 12);
+  messageDesc(file_flyball_v1_control_service, 13);
 
 /**
  * What a sidecar holds of a token bucket that spreads out over sidecars. Units are whole, and amounts are totals since it began.
@@ -800,7 +843,7 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
  * Use `create(ShareReportSchema)` to create a new message.
  */
 export const ShareReportSchema: GenMessage<ShareReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 13);
+  messageDesc(file_flyball_v1_control_service, 14);
 
 /**
  * One call asks for limits of one shard, all or none.
@@ -965,7 +1008,7 @@ export type Ask = Message<"flyball.v1.Ask"> & {
  * Use `create(AskSchema)` to create a new message.
  */
 export const AskSchema: GenMessage<Ask> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 14);
+  messageDesc(file_flyball_v1_control_service, 15);
 
 /**
  * How long the answer to a call may get. Lengths are output tokens, over all of its answers.
@@ -1021,7 +1064,7 @@ export type OutputCap = Message<"flyball.v1.OutputCap"> & {
  * Use `create(OutputCapSchema)` to create a new message.
  */
 export const OutputCapSchema: GenMessage<OutputCap> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 15);
+  messageDesc(file_flyball_v1_control_service, 16);
 
 /**
  * A call is over. Repeated until acknowledged.
@@ -1049,7 +1092,7 @@ export type AskEnd = Message<"flyball.v1.AskEnd"> & {
  * Use `create(AskEndSchema)` to create a new message.
  */
 export const AskEndSchema: GenMessage<AskEnd> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 16);
+  messageDesc(file_flyball_v1_control_service, 17);
 
 /**
  * A call goes on.
@@ -1084,7 +1127,7 @@ export type AskTopUp = Message<"flyball.v1.AskTopUp"> & {
  * Use `create(AskTopUpSchema)` to create a new message.
  */
 export const AskTopUpSchema: GenMessage<AskTopUp> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 17);
+  messageDesc(file_flyball_v1_control_service, 18);
 
 /**
  * A part of a token bucket.
@@ -1112,7 +1155,7 @@ export type BucketPart = Message<"flyball.v1.BucketPart"> & {
  * Use `create(BucketPartSchema)` to create a new message.
  */
 export const BucketPartSchema: GenMessage<BucketPart> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 18);
+  messageDesc(file_flyball_v1_control_service, 19);
 
 /**
  * What the sidecar holds of a bucket, as an earlier owner lent it.
@@ -1147,7 +1190,7 @@ export type HeldLease = Message<"flyball.v1.HeldLease"> & {
  * Use `create(HeldLeaseSchema)` to create a new message.
  */
 export const HeldLeaseSchema: GenMessage<HeldLease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 19);
+  messageDesc(file_flyball_v1_control_service, 20);
 
 /**
  * How a bucket stands at a sidecar that has a lease of it, or so many calls for it that a lease may be worth it.
@@ -1217,7 +1260,7 @@ export type LeaseReport = Message<"flyball.v1.LeaseReport"> & {
  * Use `create(LeaseReportSchema)` to create a new message.
  */
 export const LeaseReportSchema: GenMessage<LeaseReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 20);
+  messageDesc(file_flyball_v1_control_service, 21);
 
 /**
  * From the owner of a shard.
@@ -1309,7 +1352,7 @@ export type ShardReply = Message<"flyball.v1.ShardReply"> & {
  * Use `create(ShardReplySchema)` to create a new message.
  */
 export const ShardReplySchema: GenMessage<ShardReply> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 21);
+  messageDesc(file_flyball_v1_control_service, 22);
 
 /**
  * The part that a sidecar has of every bucket of a rate. Those of all sidecars add up to a half at most.
@@ -1372,7 +1415,7 @@ export type EqualPart = Message<"flyball.v1.EqualPart"> & {
  * Use `create(EqualPartSchema)` to create a new message.
  */
 export const EqualPartSchema: GenMessage<EqualPart> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 22);
+  messageDesc(file_flyball_v1_control_service, 23);
 
 /**
  * What a sidecar is to hold of a token bucket.
@@ -1485,7 +1528,7 @@ export type Share = Message<"flyball.v1.Share"> & {
  * Use `create(ShareSchema)` to create a new message.
  */
 export const ShareSchema: GenMessage<Share> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 23);
+  messageDesc(file_flyball_v1_control_service, 24);
 
 /**
  * The answer to an ask.
@@ -1563,7 +1606,7 @@ export type AskAnswer = Message<"flyball.v1.AskAnswer"> & {
  * Use `create(AskAnswerSchema)` to create a new message.
  */
 export const AskAnswerSchema: GenMessage<AskAnswer> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 24);
+  messageDesc(file_flyball_v1_control_service, 25);
 
 /**
  * How one limit stands at its owner.
@@ -1598,7 +1641,7 @@ export type LimitLeft = Message<"flyball.v1.LimitLeft"> & {
  * Use `create(LimitLeftSchema)` to create a new message.
  */
 export const LimitLeftSchema: GenMessage<LimitLeft> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 25);
+  messageDesc(file_flyball_v1_control_service, 26);
 
 /**
  * A part of a bucket, lent until a time after the sending of the report that is answered.
@@ -1654,7 +1697,7 @@ export type Lease = Message<"flyball.v1.Lease"> & {
  * Use `create(LeaseSchema)` to create a new message.
  */
 export const LeaseSchema: GenMessage<Lease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 26);
+  messageDesc(file_flyball_v1_control_service, 27);
 
 /**
  * One control replica.

@@ -3,6 +3,7 @@
 import type { Endpoint } from '../../protocol.ts';
 import { parseRequest } from './request.ts';
 import { tools } from './tools/dialect.ts';
+import { turns } from './turns.ts';
 import { createUsageReader } from './usage.ts';
 
 /** The endpoint of one model, as a stream or not. */
@@ -11,5 +12,6 @@ export function generate(model: string, stream: boolean): Endpoint {
     parseRequest: (body) => parseRequest(body, model, stream),
     createUsageReader: (asked, head) => createUsageReader(model, asked, head),
     tools,
+    turns,
   };
 }

@@ -3,6 +3,7 @@
 import type { Endpoint } from '../../protocol.ts';
 import { parseRequest } from './request.ts';
 import { tools } from './tools/dialect.ts';
+import { turns } from './turns.ts';
 import { createUsageReader } from './usage.ts';
 
-export const responses: Endpoint = { parseRequest, createUsageReader, tools };
+export const responses: Endpoint = { parseRequest, createUsageReader, tools, turns };

@@ -1,0 +1,38 @@
+// A quarantine: a stop with an end, of one conversation or of the surplus agents of one session.
+
+import { MAX_REASON_LENGTH } from '../stop/stop.ts';
+import type { StopAct } from '../stop/stop-act.ts';
+
+export const QUARANTINE_MS = 600_000;
+
+/** How commands and stops name a subject of the rules. */
+export const RUNAWAY_ID = /^[0-9a-f]{8}$/;
+
+export type Quarantine = {
+  /** See RUNAWAY_ID. */
+  readonly runaway: string;
+  /** Name of the policy that has the action. */
+  readonly policy: string;
+  /** One sentence. */
+  readonly reason: string;
+};
+
+export function toRunawayId(subject: number): string {
+  return (subject >>> 0).toString(16).padStart(8, '0');
+}
+
+/** The stop that begins now. `namespace`: undefined on one machine. */
+export function toQuarantineAct(
+  { runaway, policy, reason }: Quarantine,
+  namespace: string | undefined,
+  wallMs: number,
+): StopAct {
+  return {
+    kind: 'stop',
+    target: namespace === undefined ? { runaway } : { namespace, runaway },
+    by: `the policy ${policy}`,
+    reason: reason.slice(0, MAX_REASON_LENGTH),
+    atMs: wallMs,
+    untilMs: wallMs + QUARANTINE_MS,
+  };
+}

@@ -1,0 +1,51 @@
+// Keeps the quarantines of sidecars as stops. Whatever they send, people still have room for stops of their own.
+
+import { type Quarantine, toQuarantineAct } from '../../core/runaway/quarantine.ts';
+import { activeAt, isSameTarget } from '../../core/stop/stop-act.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Log } from '../../runtime/log.ts';
+import { MAX_STOPS, type StopRegister } from './stop-register.ts';
+
+/** Active ones of one namespace, and also those that wait to be stored. */
+export const MAX_OF_NAMESPACE = 32;
+
+export class QuarantineDesk {
+  readonly #register: StopRegister;
+  readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #log: Pick<Log, 'warn'>;
+  #last = Promise.resolve();
+  #waiting = 0;
+
+  constructor(register: StopRegister, clock: Pick<Clock, 'wallMs'>, log: Pick<Log, 'warn'>) {
+    this.#register = register;
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  /** Stores one after the other. One that finds no room, or no store, holds at its sidecar alone. Never rejects. */
+  take(namespace: string, quarantine: Quarantine): Promise<void> {
+    if (this.#waiting === MAX_OF_NAMESPACE) return this.#last;
+    this.#waiting += 1;
+    this.#last = this.#last
+      .then(() => this.#store(namespace, quarantine))
+      .catch((error) => this.#log.warn('a quarantine cannot be stored', { error }))
+      .finally(() => {
+        this.#waiting -= 1;
+      });
+    return this.#last;
+  }
+
+  async #store(namespace: string, quarantine: Quarantine): Promise<void> {
+    const act = toQuarantineAct(quarantine, namespace, this.#clock.wallMs());
+    const active = activeAt(await this.#register.stops(), act.atMs);
+    const own = active.filter(({ target }) => target.runaway !== undefined && target.namespace === namespace);
+    if (active.length >= MAX_STOPS / 2 || own.length >= MAX_OF_NAMESPACE) return;
+    if (own.some(({ target }) => isSameTarget(target, act.target))) return;
+    await this.#register.act(act);
+    this.#log.warn('stops have changed', {
+      command: act.kind,
+      name: act.by,
+      value: JSON.stringify(act.target),
+    });
+  }
+}

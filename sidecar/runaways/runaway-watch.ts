@@ -1,0 +1,113 @@
+// Watches the model calls of a sidecar for runaways, and does what the action of its policies says.
+
+import type { Call } from '../../core/call.ts';
+import { policyLabel, type Refusal } from '../../core/refusal.ts';
+import type { AnomalyPlan } from '../../core/runaway/anomaly-plan.ts';
+import { toRunawayId } from '../../core/runaway/quarantine.ts';
+import { RunawayRules, type SeenCall, type Verdict } from '../../core/runaway/runaway-rules.ts';
+import { toFinding, toNote, toSentences } from '../../core/runaway/runaway-words.ts';
+import { classOfWait } from '../../core/signal/retry-after.ts';
+import { refuseStopped } from '../../core/stop/stop.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Governor } from '../call/governor.ts';
+import type { Cause } from '../call/waited.ts';
+import { type Fields, fieldValue } from '../http1/fields.ts';
+import type { Metrics } from '../metrics.ts';
+import { toPlainName } from '../protocol/tool-calls/notice.ts';
+import type { StopSources } from '../stops/stop-sources.ts';
+
+export type WatchParts = {
+  readonly clock: Clock;
+  readonly metrics: Pick<Metrics, 'runawayCalls'>;
+  readonly governor: Pick<Governor, 'stops'>;
+  readonly stops: Pick<StopSources, 'mayQuarantine' | 'quarantine' | 'toResume'>;
+  /** Tells people. */
+  readonly noticed: ((sentences: string) => void) | undefined;
+};
+
+/** What becomes of a call that a rule has met. `note` is for the model. */
+export type Treatment =
+  | { readonly kind: 'note'; readonly note: string }
+  | { readonly kind: 'hold'; readonly note: string | undefined; readonly cause: Cause }
+  | { readonly kind: 'deny'; readonly refusal: Refusal };
+
+export class RunawayWatch {
+  /** Undefined while no policy asks for it. */
+  plan: AnomalyPlan | undefined;
+  readonly #parts: WatchParts;
+  readonly #rules = new RunawayRules();
+
+  constructor(parts: WatchParts) {
+    this.#parts = parts;
+  }
+
+  /** The denial of a call that a quarantine or any other stop holds for. */
+  stopOf(call: Call, seen: SeenCall): Refusal | undefined {
+    const { stops } = this.#parts.governor;
+    if (stops.active.length === 0) return undefined;
+    const stop = stops.find(call, this.#rules.subjectsOf(seen).map(toRunawayId));
+    return stop && refuseStopped(stop, 'STOPPED');
+  }
+
+  /** Counts a call. Undefined where it goes on as it is. `tool`: see `toNote`. */
+  judge(call: Call, seen: SeenCall, tool: string | undefined): Treatment | undefined {
+    const { plan } = this;
+    const { clock, stops } = this.#parts;
+    if (plan === undefined) return undefined;
+    const refusal = this.stopOf(call, seen);
+    if (refusal !== undefined) return { kind: 'deny', refusal };
+    const verdict = this.#rules.judge(
+      seen,
+      clock.nowMs(),
+      plan.action === 'Quarantine' && stops.mayQuarantine,
+    );
+    if (verdict === undefined) return undefined;
+    const detail = this.#report(call, verdict, plan);
+    if (plan.action === 'Alert') return undefined;
+    const { policy } = plan;
+    if (verdict.act === 'stop') {
+      const runaway = toRunawayId(verdict.subject);
+      const stop = stops.quarantine({ runaway, policy: policy.name, reason: toFinding(verdict, call.agent) });
+      return { kind: 'deny', refusal: refuseStopped(stop, 'STOPPED') };
+    }
+    if (verdict.rule === 'hammering')
+      return { kind: 'deny', refusal: refusePaused(verdict.forMs, { policy, detail }) };
+    if (verdict.rule === 'explosion') return { kind: 'hold', note: undefined, cause: { policy, detail } };
+    const note = toNote(verdict.calls, tool && toPlainName(tool));
+    return verdict.act === 'note'
+      ? { kind: 'note', note }
+      : { kind: 'hold', note, cause: { policy, detail } };
+  }
+
+  /** The provider has answered a call with this head. */
+  answered(seen: SeenCall, status: number, fields: Fields): void {
+    const seconds = status < 400 ? 0 : Number(fieldValue(fields, 'retry-after'));
+    this.#rules.answered(seen, status, seconds > 0 ? seconds * 1_000 : undefined, this.#parts.clock.nowMs());
+  }
+
+  /** See `RunawayRules.spent`. */
+  spent(seen: SeenCall, micros: number): void {
+    this.#rules.spent(seen, micros);
+  }
+
+  /** Returns the sentences for people; none for a note. */
+  #report({ agent }: Call, verdict: Verdict, { action, policy }: AnomalyPlan): string {
+    const { metrics, clock, stops, noticed } = this.#parts;
+    const { rule, act } = verdict;
+    metrics.runawayCalls.at({ policy: policyLabel(policy), action, rule, act }).add(1);
+    if (act === 'note') return '';
+    const resume = stops.toResume(toRunawayId(verdict.subject));
+    const sentences = toSentences(verdict, {
+      agent,
+      resume,
+      wallMs: clock.wallMs(),
+      isEnforced: action !== 'Alert',
+    });
+    if (verdict.isFirst) noticed?.(rule === 'hammering' ? `${agent}: ${sentences}` : sentences);
+    return sentences;
+  }
+}
+
+function refusePaused(waitMs: number, cause: Cause): Refusal {
+  return { class: classOfWait(waitMs), reason: 'PROVIDER_REFUSES', waitMs, violations: [], ...cause };
+}

@@ -1,0 +1,99 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { turns as anthropic } from '../../../sidecar/protocol/anthropic/messages/turns.ts';
+import { turns as gemini } from '../../../sidecar/protocol/gemini/generate/turns.ts';
+import { turns as chat } from '../../../sidecar/protocol/openai/chat/turns.ts';
+import { turns as responses } from '../../../sidecar/protocol/openai/responses/turns.ts';
+import { readTurn } from '../../../sidecar/protocol/turns/turn-reader.ts';
+import { historyOf, POLL, type Step } from '../runaways/loops.ts';
+
+const DIALECTS = { anthropic, chat, responses, gemini };
+const toBody = (request: object): Buffer => Buffer.from(JSON.stringify(request, null, 1));
+
+describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a history of %s', (api) => {
+  const read = (steps: readonly Step[], task?: string) =>
+    readTurn(toBody(historyOf(api, steps, task)), DIALECTS[api]);
+
+  it('adds its last result, whatever the id of its call', () => {
+    expect(read([POLL])).toMatchObject({ length: 3, tool: 'process_log', news: [{ isFailure: false }] });
+    expect(read([{ args: {}, result: 'other' }, POLL])?.news).toEqual(read([POLL])?.news);
+    expect(read([])?.news).toEqual([]);
+  });
+
+  it('tells arguments, results, failures and tasks apart', () => {
+    const [news] = read([POLL])?.news ?? [];
+    expect(read([{ ...POLL, args: { pid: 8 } }])?.news[0]?.call).not.toBe(news?.call);
+    expect(read([{ ...POLL, result: 'done' }])?.news[0]?.shape).not.toBe(news?.shape);
+    expect(read([{ ...POLL, result: 'Error: no', isFailure: true }])?.news[0]?.isFailure).toBe(true);
+    expect(read([POLL])?.opening).toBe(read([])?.opening);
+    expect(read([], 'Another task.')?.opening).not.toBe(read([])?.opening);
+  });
+
+  it('takes a note at its end, and keeps all before it', () => {
+    const [items = []] = Object.values(historyOf(api, [POLL]));
+    const text = 'a "note"';
+    const last = {
+      anthropic: [items[2], { role: 'user', content: text }],
+      chat: [{ ...items[2], content: `${POLL.result}\n\n${text}` }],
+      responses: [items[2], { role: 'user', content: text }],
+      gemini: [items[2], { role: 'user', parts: [{ text }] }],
+    };
+    const noted = JSON.parse(String(read([POLL])?.withNote(text)));
+    expect(Object.values(noted)).toEqual([[...items.slice(0, 2), ...last[api]]]);
+  });
+
+  it('adds nothing where its last item cannot be parsed', () => {
+    const body = Buffer.from(JSON.stringify(historyOf(api, [POLL])).replace(POLL.result, '\\x'));
+    expect(readTurn(body, DIALECTS[api])?.news).toEqual([]);
+  });
+
+  it('may have any shape', () => {
+    const keys = fc.constantFrom(
+      'role',
+      'type',
+      'content',
+      'parts',
+      'output',
+      'tool_calls',
+      'function',
+      'functionCall',
+      'functionResponse',
+    );
+    const words = fc.constantFrom(
+      'assistant',
+      'model',
+      'user',
+      'tool',
+      'tool_use',
+      'tool_result',
+      'x_call',
+      'x_output',
+      null,
+      1,
+    );
+    const items = fc.array(fc.anything({ key: keys, values: [words], maxDepth: 3 }));
+    const [field = ''] = Object.keys(historyOf(api, []));
+    fc.assert(
+      fc.property(items, (list) => void readTurn(toBody({ [field]: list }), DIALECTS[api])?.withNote('x')),
+    );
+  });
+});
+
+it('a mark for the prompt cache makes no other conversation', () => {
+  const opening = (content: unknown) =>
+    readTurn(toBody({ messages: [{ role: 'user', content }] }), anthropic)?.opening;
+  expect(opening([{ type: 'text', text: 'Go.', cache_control: { type: 'ephemeral' } }])).toBe(opening('Go.'));
+});
+
+it('a history with signed thinking takes no note', () => {
+  const thought = { role: 'assistant', content: [{ type: 'thinking', thinking: '', signature: 's' }] };
+  const body = toBody({
+    messages: [{ role: 'user', content: 'Go.' }, thought, { role: 'user', content: 'On.' }],
+  });
+  expect(readTurn(body, anthropic)?.withNote('x')).toBe(body);
+});
+
+it('a result whose call the provider keeps is not judged', () => {
+  const input = [{ type: 'function_call_output', call_id: 'c', output: 'ok' }];
+  expect(readTurn(toBody({ previous_response_id: 'r', input }), responses)?.news).toEqual([]);
+});
