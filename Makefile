@@ -132,6 +132,10 @@ sim: build ## simulate how sidecars share limits, and print how well; some minut
 sim-budgets: build ## simulate where budgets end that many streams share; SEEDS=200: more of each
 	@$(NODE) test/core/budgets/main.ts
 
+.PHONY: sim-adaptive
+sim-adaptive: build ## simulate adaptive limits against targets in trouble; SEEDS=30: more of each
+	@$(NODE) test/core/adaptive/main.ts
+
 .PHONY: verify
 verify: node_modules/.installed ## search every state of the protocol between sidecars and owners, with and without faults
 	$(NODE) scripts/verify.ts

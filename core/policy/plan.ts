@@ -5,7 +5,18 @@ import { BUDGET_WINDOW_MS, type BucketShape } from '../engine/bucket-shape.ts';
 import type { PolicyName } from '../refusal.ts';
 import type { Stop } from '../stop/stop.ts';
 import { UNIT_INDEX, type Unit, WITH_CACHE_READS } from '../unit.ts';
-import type { AgentTools, Bound, FailureMode, Limit, Match, OnLimit, Policy, Rate } from './policy.ts';
+import { adaptingAt } from './adapting-limits.ts';
+import type {
+  Adaptive,
+  AgentTools,
+  Bound,
+  FailureMode,
+  Limit,
+  Match,
+  OnLimit,
+  Policy,
+  Rate,
+} from './policy.ts';
 import { holdsFor, type Labels, NAMESPACE_NAME_LABEL } from './selector.ts';
 import { isLogged } from './strict.ts';
 
@@ -44,6 +55,8 @@ export type LimitRule = {
   readonly shared: boolean;
   /** Of shared rules; a budget is always Closed. */
   readonly failureMode: FailureMode;
+  /** Of the one rule of a limit that shrinks with its targets. */
+  readonly adaptive?: Adaptive;
 };
 
 /** The policy that a rule comes from. */
@@ -155,7 +168,7 @@ type RuleBucket = Pick<LimitRule, 'shape' | 'quota' | 'strict'>;
 
 /** The rules of one limit: one for each rate. */
 export function toRules(policy: Policy, limit: Limit, revision: number, shared: boolean): LimitRule[] {
-  return toBuckets(limit.unit, limit.bound).map(({ shape, quota, strict }) => ({
+  return toBuckets(limit.unit, limit.bound).map(({ shape, quota, strict }, at) => ({
     id: [
       ...(policy.namespace === undefined
         ? ['ClusterRateLimitPolicy']
@@ -184,6 +197,7 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
     shadow: limit.mode === 'Shadow',
     shared,
     failureMode: limit.bound.kind === 'budget' ? 'Closed' : policy.failureMode,
+    ...(policy.adaptive !== undefined && at === adaptingAt(limit) && { adaptive: policy.adaptive }),
   }));
 }
 

@@ -1,5 +1,6 @@
 // What is valid but probably not what the author meant.
 
+import { warnAboutTargets } from './adapting-limits.ts';
 import { warnAboutPartitions } from './partition-warnings.ts';
 import type { Policy, Rate } from './policy.ts';
 import { TOOLS_PAGE, warnAboutTools } from './tool-warnings.ts';
@@ -7,7 +8,12 @@ import { TOOLS_PAGE, warnAboutTools } from './tool-warnings.ts';
 /** One sentence for each doubt about a valid policy. */
 export function findWarnings(policy: Policy): string[] {
   const aboutTools = warnAboutTools(policy).map((sentence) => `${sentence}; see ${TOOLS_PAGE}`);
-  return [...warnAboutBursts(policy), ...warnAboutPartitions(policy), ...aboutTools];
+  return [
+    ...warnAboutBursts(policy),
+    ...warnAboutPartitions(policy),
+    ...warnAboutTargets(policy),
+    ...aboutTools,
+  ];
 }
 
 function warnAboutBursts({ limits }: Policy): string[] {

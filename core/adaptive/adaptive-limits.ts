@@ -1,0 +1,145 @@
+// The adaptive limits of one process: it watches targets, and gives the decider the written rules with those that trouble adds.
+
+import type { Call } from '../call.ts';
+import { type CallCost, NO_COST, TYPICAL } from '../cost.ts';
+import type { Decider } from '../decide.ts';
+import type { Chain } from '../engine/chain.ts';
+import { matchesGlob } from '../policy/glob.ts';
+import type { LimitRule, PolicySet } from '../policy/plan.ts';
+import type { AdaptiveTarget } from '../policy/policy.ts';
+import { createCostVector, UNIT_INDEX } from '../unit.ts';
+import { toPausedRule } from './added-rules.ts';
+import { type Adaptation, TargetWatch } from './target-watch.ts';
+import { WatchedCall } from './watched-call.ts';
+
+/** `step` should be called this often. */
+export const STEP_MS = 100;
+
+/** After so long calls find out again: clients take a wait of a minute for final. */
+const LONGEST_PAUSE_MS = 30_000;
+
+/** Upstreams that are watched under one limit. Callers of the gRPC API make the names up. */
+const MAX_UPSTREAMS = 64;
+
+/** A name that would match others in a rule. */
+const GLOB = /[*?]/;
+
+/** Time is an argument: whole monotonic milliseconds. After `apply` and `step` the decider's held calls must be woken. */
+export class AdaptiveLimits {
+  readonly #decider: Decider;
+  #written: PolicySet = { revision: 0, rules: [], tools: [] };
+  /** By the id of each rule that adapts, and by upstream. */
+  #watches = new Map<string, Map<string, TargetWatch>>();
+  #changed: (adaptation: Adaptation) => void = () => undefined;
+
+  constructor(decider: Decider) {
+    this.#decider = decider;
+  }
+
+  /** Does any limit adapt? Otherwise `step` has nothing to do. */
+  get isOn(): boolean {
+    return this.#watches.size > 0;
+  }
+
+  /** Of every limit and upstream that has had a call. */
+  get adaptations(): Adaptation[] {
+    return this.#all.map(({ adaptation }) => adaptation);
+  }
+
+  /** `changed` is told from now on when a limit shrinks for a new cause, and when it is whole again. */
+  onChange(changed: (adaptation: Adaptation) => void): void {
+    this.#changed = changed;
+  }
+
+  /** In place of `Decider.apply`. What is known of targets that are still watched stays. */
+  apply(policySet: PolicySet, nowMs: number): void {
+    const before = this.#watches;
+    this.#written = policySet;
+    this.#watches = new Map();
+    for (const rule of policySet.rules.filter(({ adaptive }) => adaptive !== undefined)) {
+      const watches = before.get(rule.id) ?? new Map<string, TargetWatch>();
+      this.#watches.set(rule.id, watches);
+      for (const [upstream, watch] of watches) {
+        const target = targetOf(rule, upstream);
+        if (target === undefined) watches.delete(upstream);
+        else [watch.rule, watch.health.target] = [rule, target];
+      }
+    }
+    this.#enforce(nowMs);
+  }
+
+  /** A call was allowed under this chain, and leaves now. Undefined unless its target is watched; else it must be ended. */
+  watch(call: Call, { rules }: Chain, cost: CallCost, nowMs: number): WatchedCall | undefined {
+    if (!this.isOn || call.isFromModel === true) return undefined;
+    const watches: TargetWatch[] = [];
+    for (const rule of rules) {
+      const watch = this.#watchOf(rule, call.upstream, nowMs);
+      if (watch === undefined) continue;
+      watch.cost(cost[TYPICAL + rule.unitIndex] ?? 0, true);
+      watches.push(watch);
+    }
+    if (watches.length === 0) return undefined;
+    return new WatchedCall(call, watches, (watch, ms, atMs) => this.#pause(watch, call, ms, atMs), nowMs);
+  }
+
+  /** Judges the targets. True if other rules are enforced now. */
+  step(nowMs: number): boolean {
+    const isChanged = this.#all.filter((watch) => watch.step(nowMs)).length > 0;
+    if (isChanged) this.#enforce(nowMs);
+    return isChanged;
+  }
+
+  get #all(): TargetWatch[] {
+    return [...this.#watches.values()].flatMap((watches) => [...watches.values()]);
+  }
+
+  #watchOf(rule: LimitRule, upstream: string, nowMs: number): TargetWatch | undefined {
+    const watches = rule.adaptive && this.#watches.get(rule.id);
+    const known = watches?.get(upstream);
+    if (watches === undefined || known !== undefined) return known;
+    const target = targetOf(rule, upstream);
+    if (target === undefined || watches.size >= MAX_UPSTREAMS || GLOB.test(upstream)) return undefined;
+    const watch = new TargetWatch(rule, upstream, target, nowMs);
+    watches.set(upstream, watch);
+    return watch;
+  }
+
+  #enforce(nowMs: number): void {
+    const added = this.#all.flatMap(({ addedRules }) => addedRules);
+    const written = this.#written;
+    this.#decider.apply(
+      added.length === 0 ? written : { ...written, rules: [...written.rules, ...added] },
+      nowMs,
+    );
+    for (const news of this.#all.flatMap((watch) => watch.takeNews() ?? [])) this.#changed(news);
+  }
+
+  #pause(watch: TargetWatch, call: Call, askedMs: number, nowMs: number): void {
+    const ms = Math.min(Math.ceil(askedMs), LONGEST_PAUSE_MS);
+    const before = watch.pausedUntilMs;
+    // The policy may have changed while the call was open.
+    if (this.#watches.get(watch.rule.id)?.get(watch.upstream) !== watch || nowMs + ms <= (before ?? 0))
+      return;
+    watch.pausedUntilMs = nowMs + ms;
+    if (before === undefined) this.#enforce(nowMs);
+    const terms = { kind: 'asked', rules: [toPausedRule(watch.rule, watch.upstream).id] } as const;
+    const request = {
+      call,
+      cost: NO_COST,
+      metering: 'complete',
+      maxHoldMs: 0,
+      callerHash: () => 0,
+      terms,
+    } as const;
+    const { reservation, chain } = this.#decider.resume(request, nowMs);
+    const debt = createCostVector();
+    debt[UNIT_INDEX.Requests] = ms + (this.#decider.standings(chain, nowMs)[0]?.remaining ?? 0);
+    this.#decider.settle(reservation, debt, nowMs);
+  }
+}
+
+/** The first target that has this upstream, if the limit names it too. */
+function targetOf({ adaptive, match }: LimitRule, upstream: string): AdaptiveTarget | undefined {
+  const has = (globs: readonly string[] = []): boolean => globs.some((glob) => matchesGlob(glob, upstream));
+  return has(match.upstreams) ? adaptive?.targets.find(({ upstreams }) => has(upstreams)) : undefined;
+}

@@ -1,0 +1,35 @@
+// Which limits `adaptive` shrinks.
+
+import { matchesGlob } from './glob.ts';
+import type { Limit, Policy } from './policy.ts';
+
+const WILDCARD = /[*?]/;
+
+/** The position of the rate of a limit that adapts: its fastest; 0 for a `max`. Undefined where it never shrinks. */
+export function adaptingAt({ match, unit, bound }: Limit): number | undefined {
+  if (match.upstreams === undefined || unit === 'Sessions' || bound.kind === 'budget') return undefined;
+  if (bound.kind === 'max') return 0;
+  const speeds = bound.rates.map(({ limit, windowMs }) => limit / windowMs);
+  return speeds.indexOf(Math.max(...speeds));
+}
+
+/** One sentence for each upstream of a target that no limit names which could shrink. */
+export function warnAboutTargets({ adaptive, limits }: Policy): string[] {
+  const named = limits.flatMap((limit) =>
+    adaptingAt(limit) === undefined ? [] : (limit.match.upstreams ?? []),
+  );
+  return (adaptive?.targets ?? []).flatMap(({ upstreams }, at) =>
+    upstreams
+      .filter((glob) => !named.some((other) => mayMeet(glob, other)))
+      .map(
+        (glob) =>
+          `spec.adaptive.targets[${at}].upstreams has "${glob}", which no limit of this policy names, so nothing shrinks for it: ` +
+          'write it into match.upstreams of a limit with rates or max (budgets and Sessions do not shrink)',
+      ),
+  );
+}
+
+/** False only where no name matches both. */
+function mayMeet(a: string, b: string): boolean {
+  return matchesGlob(a, b) || matchesGlob(b, a) || (WILDCARD.test(a) && WILDCARD.test(b));
+}

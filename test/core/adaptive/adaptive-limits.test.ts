@@ -1,0 +1,266 @@
+import { describe, expect, it } from 'vitest';
+import type { Call } from '../../../core/call.ts';
+import { AdaptiveProcess, type Outcome, planOf } from './adaptive-process.ts';
+import {
+  createWorld,
+  DROPS,
+  FLAPS,
+  FROM_MS,
+  figuresOf,
+  keepCalling,
+  RATE,
+  runHalvedProvider,
+  runServers,
+  servedIn,
+  specOf,
+} from './scenarios.ts';
+import { createAnswering, type Target } from './targets.ts';
+
+const seed = 1;
+const OBJECTIVE = 'latency: {objective: 400ms}';
+const ROOMY = { workers: () => 10_000 };
+const SLOWER = { ...ROOMY, workMs: (nowMs: number) => (nowMs < FROM_MS ? 200 : 600) };
+
+/** Calls a second that a target got from 40 to 60 s. */
+function latePerS({ visits }: Target): number {
+  return visits.filter(({ cameMs }) => cameMs >= 40_000 && cameMs < 60_000).length / 20;
+}
+
+describe('a target that loses 60 % of its capacity for 120 s', () => {
+  it.each([
+    ['a rate, by its usual latency', specOf()],
+    ['a rate, by an objective', specOf(RATE, OBJECTIVE)],
+    [
+      'a rate of tokens that is three times the use',
+      specOf('unit: TotalTokens, rates: [{limit: 16M, window: 1m}]'),
+    ],
+    ['a max', specOf('unit: Concurrency, max: 50')],
+  ])('serves 94 percent of what it can, steadily, is slow for 4 s at most and back in 15 s under %s', (_, spec) => {
+    const { targets } = runServers({ seed, spec }, [DROPS]);
+    const figures = figuresOf(targets[0], DROPS);
+    expect(figures.servedPercent).toBeGreaterThanOrEqual(94);
+    expect(figures.leastPercent).toBeGreaterThanOrEqual(80);
+    expect(figures.slowS).toBeLessThanOrEqual(4);
+    expect(figures.backS).toBeLessThanOrEqual(15);
+  });
+
+  it('has its written limit again afterwards, and both are told once', () => {
+    const { processes } = runServers({ seed, perS: 70 }, [DROPS]);
+    expect(processes[0].news.map(({ cause }) => cause)).toEqual(['slow', undefined]);
+    expect(processes[0].decider.policySet?.rules).toHaveLength(1);
+  });
+
+  it('refuses few calls where it answers 503 instead of getting slow', () => {
+    const server = { ...DROPS, longestQueue: 4 };
+    const { failed, servedPercent } = figuresOf(runServers({ seed }, [server]).targets[0], server);
+    // 6,000 calls are too many for it.
+    expect(failed).toBeLessThan(600);
+    expect(servedPercent).toBeGreaterThanOrEqual(94);
+  });
+
+  it('is spared beside another one in trouble, and a third under the same limit loses no call', () => {
+    const { targets } = runServers({ seed, spec: specOf(`${RATE}, per: [upstream]`) }, [DROPS, DROPS, ROOMY]);
+    const [first, second, third] = targets.map((target) => figuresOf(target, DROPS));
+    for (const figures of [first, second]) {
+      expect(figures?.servedPercent).toBeGreaterThanOrEqual(94);
+      expect(figures?.slowS).toBeLessThanOrEqual(6);
+    }
+    expect(third?.servedPercent).toBeGreaterThan((100 * 88) / 40);
+  });
+
+  it('is spared by four sidecars that know nothing of each other', () => {
+    const figures = figuresOf(runServers({ seed, sidecars: 4 }, [DROPS]).targets[0], DROPS);
+    expect(figures.servedPercent).toBeGreaterThanOrEqual(94);
+    expect(figures.slowS).toBeLessThanOrEqual(10);
+  });
+
+  it('is spared under a limit for each of many users, which none of them reaches', () => {
+    const spec = specOf('unit: Requests, per: [user], rates: [{limit: 10, window: 1s}]');
+    const { targets } = runServers(
+      { seed, spec, toCall: ({ choices }) => ({ user: `u${choices.between(1, 500)}` }) },
+      [DROPS],
+    );
+    expect(figuresOf(targets[0], DROPS).slowS).toBeLessThanOrEqual(5);
+  });
+
+  it('gets every call in Shadow, and those that would have been denied are counted', () => {
+    const { denied, processes } = runServers(
+      { seed, spec: specOf(RATE, OBJECTIVE, 'mode: Shadow'), ms: 40_000 },
+      [DROPS],
+    );
+    expect(denied).toBe(0);
+    expect(processes[0].shadowed).toBeGreaterThan(400);
+    expect(processes[0].share).toBeLessThan(0.4);
+  });
+});
+
+it('a target that flaps is slow for four seconds at most each time, and serves most of what it can', () => {
+  const { slowS, servedPercent } = figuresOf(runServers({ seed }, [FLAPS]).targets[0], FLAPS);
+  expect(slowS).toBeLessThanOrEqual(6 * 4);
+  expect(servedPercent).toBeGreaterThanOrEqual(65);
+});
+
+describe('a healthy target', () => {
+  it.each([
+    ['is always slow, and some of its answers much slower', { ...ROOMY, workMs: () => 5_000, sigma: 1 }],
+    ['fails less often than is acceptable', { ...ROOMY, failing: 0.02 }],
+  ])('keeps its limit where it %s', (_, server) => {
+    expect(runServers({ seed }, [server]).processes[0].news).toEqual([]);
+  });
+
+  it('gets its limit back where it has become slower whatever its load is', () => {
+    const { targets, processes } = runServers({ seed, ms: 60_000 }, [SLOWER]);
+    expect(processes[0].news.map(({ cause }) => cause)).toEqual(['slow', undefined]);
+    expect(servedIn(targets[0], 45_000, 60_000) / 15).toBeGreaterThan(85);
+  });
+
+  it('keeps its limit where a slow tool is called beside a fast one', () => {
+    const world = createWorld(seed);
+    const process = new AdaptiveProcess(world, planOf(specOf()));
+    keepCalling(world, 40, () => process.call({ tool: 'find' }, createAnswering(world, 20), () => undefined));
+    world.agenda.run(10_000);
+    keepCalling(world, 40, () =>
+      process.call({ tool: 'report' }, createAnswering(world, 2_000), () => undefined),
+    );
+    world.agenda.run(20_000);
+    expect(process.news).toEqual([]);
+  });
+
+  it('keeps its limit where whole answers of a model take longer than the objective', () => {
+    const trial = {
+      seed,
+      spec: specOf(RATE, OBJECTIVE),
+      ms: 40_000,
+      toCall: (): Partial<Call> => ({ kind: 'LLM' }),
+    };
+    expect(runServers(trial, [SLOWER]).processes[0].news).toEqual([]);
+  });
+});
+
+describe('a burst of a thousand calls', () => {
+  it.each([
+    ['fail, and sooner than the others are answered', { status: 500, ms: 10 }],
+    ['are slow, and come last', { status: 200, ms: 450 }],
+  ])('is no trouble where 3 percent %s', (_, odd) => {
+    const world = createWorld(seed);
+    const process = new AdaptiveProcess(world, planOf(specOf(RATE.replace('100', '1000'), OBJECTIVE)));
+    for (let at = 0; at < 1_000; at++) {
+      const { status, ms } = at % 33 === 0 ? odd : { status: 200, ms: 300 };
+      process.call({}, createAnswering(world, ms, status), () => undefined);
+    }
+    world.agenda.run(6_000);
+    expect(process.news).toEqual([]);
+  });
+});
+
+describe('minPercent', () => {
+  it.each([
+    ['a rate', RATE],
+    ['a rate of tokens', 'unit: TotalTokens, rates: [{limit: 6M, window: 1m}]'],
+    [
+      'the fastest of two rates',
+      'unit: Requests, rates: [{limit: 100k, window: 1h}, {limit: 100, window: 1s}]',
+    ],
+    ['a max', 'unit: Concurrency, max: 60'],
+  ])('is left of %s while the objective is missed', (_, limit) => {
+    const { targets } = runServers({ seed, spec: specOf(limit, OBJECTIVE, 'minPercent: 20'), ms: 61_000 }, [
+      SLOWER,
+    ]);
+    expect(latePerS(targets[0])).toBeCloseTo(20, -0.5);
+  });
+
+  it('is left of what sidecars used together, not of the whole limit to each', () => {
+    const spec = specOf(RATE, OBJECTIVE, 'minPercent: 20');
+    const perS = latePerS(runServers({ seed, spec, sidecars: 4, ms: 61_000 }, [SLOWER]).targets[0]);
+    expect(perS).toBeGreaterThan(0.2 * 80);
+    expect(perS).toBeLessThan(0.2 * 150);
+  });
+});
+
+it('a target that answers nothing any more gets fewer calls before one of them has ended', () => {
+  const hangs = { ...ROOMY, workMs: (nowMs: number) => (nowMs < FROM_MS ? 200 : 1e6) };
+  expect(runServers({ seed, ms: FROM_MS + 5_000 }, [hangs]).processes[0].share).toBeCloseTo(0.05);
+});
+
+it('a shared limit stays as it is written beside the one that trouble adds, which is not shared', () => {
+  const spec = specOf(RATE, OBJECTIVE);
+  const { processes } = runServers({ seed, spec, sidecars: 2, ms: FROM_MS + 5_000 }, [DROPS]);
+  expect(processes[0].decider.policySet?.rules).toEqual([
+    ...planOf(spec, 'cluster').rules,
+    expect.objectContaining({ limit: 'calls:shrunk', shared: false }),
+  ]);
+});
+
+it('a sidecar that calls once in twenty seconds shrinks its limit, and has it back when the target is well', () => {
+  const server = { ...ROOMY, workMs: (nowMs: number) => (nowMs < 400_000 ? 15_000 : 200) };
+  const trial = { seed, spec: specOf(RATE, OBJECTIVE), sidecars: 2, perS: 0.1, ms: 600_000 };
+  const { news } = runServers(trial, [server]).processes[0];
+  expect([news[0]?.cause, news.at(-1)?.cause]).toEqual(['slow', undefined]);
+});
+
+it('errors.objective says how many calls may fail', () => {
+  const causes = (percent: number) =>
+    runServers({ seed, spec: specOf(RATE, `errors: {objective: ${percent}}`), ms: 20_000 }, [
+      { ...ROOMY, failing: 0.15 },
+    ]).processes[0].news.map(({ cause }) => cause);
+  expect([causes(25), causes(8)[0]]).toEqual([[], 'failing']);
+});
+
+describe('a provider that halves its limit', () => {
+  const without = runHalvedProvider({ seed, tellsLimits: true, isGoverned: false });
+
+  it.each([
+    1, 10,
+  ])('and says so causes 99 percent fewer 429s behind %d sidecars, and serves nearly as much', (sidecars) => {
+    const { told429, served } = runHalvedProvider({ seed, sidecars, tellsLimits: true, isGoverned: true });
+    expect(told429).toBeLessThanOrEqual(without.told429 / 100);
+    expect(served / without.served).toBeGreaterThan(0.97);
+  });
+});
+
+describe('Retry-After', () => {
+  /** When calls reached the target, or what they were told, that came at these times after it asked for a wait. */
+  function afterPause(retryAfterMs: number, timesMs: readonly number[]): (number | Outcome)[] {
+    const world = createWorld(seed);
+    const { agenda } = world;
+    const process = new AdaptiveProcess(world, planOf(specOf()));
+    const answering = (status: number): Target => ({
+      visits: [],
+      take: (answered) => answered({ status, retryAfterMs, limits: [] }),
+    });
+    const results: (number | Outcome)[] = [];
+    process.call({}, answering(429), () => undefined);
+    for (const [at, atMs] of timesMs.entries()) {
+      const done = (outcome: Outcome): void => {
+        results[at] = outcome.status === 200 ? agenda.nowMs : outcome;
+      };
+      agenda.at(atMs, () => process.call({}, answering(200), done));
+    }
+    agenda.run(40_000);
+    return results;
+  }
+
+  it('denies calls with the rest of the wait, and holds those for which that is short', () => {
+    const [early, late, after] = afterPause(10_000, [1_000, 9_000, 11_000]);
+    expect(early).toMatchObject({ refusal: { class: 'THROTTLED' }, waitMs: expect.closeTo(9_000, -3.5) });
+    expect([late, after]).toEqual([expect.closeTo(10_001, -0.5), 11_000]);
+  });
+
+  it('lasts as long as the latest end that calls were told, not their sum', () => {
+    const world = createWorld(seed);
+    const process = new AdaptiveProcess(world, planOf(specOf()));
+    for (const ms of [100, 200, 300])
+      process.call({}, createAnswering(world, ms, 503, 10_000), () => undefined);
+    world.agenda.run(1_300);
+    let toldMs = 0;
+    process.call({}, createAnswering(world, 0), ({ waitMs }) => {
+      toldMs = waitMs;
+    });
+    expect(toldMs).toBeGreaterThanOrEqual(9_000);
+    expect(toldMs).toBeLessThan(10_500);
+  });
+
+  it('pauses for 30 s at most', () => {
+    expect(afterPause(86_400_000, [31_000])).toEqual([31_000]);
+  });
+});

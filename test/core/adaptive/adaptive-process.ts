@@ -1,0 +1,98 @@
+// One sidecar in virtual time: a written policy, the real decider and the real adaptive limits.
+
+import { parse } from 'yaml';
+import { AdaptiveLimits, STEP_MS } from '../../../core/adaptive/adaptive-limits.ts';
+import type { Adaptation } from '../../../core/adaptive/target-watch.ts';
+import type { Call } from '../../../core/call.ts';
+import type { Decision } from '../../../core/decision.ts';
+import type { HeldCall } from '../../../core/engine/hold-queue.ts';
+import { parsePolicy } from '../../../core/policy/parse.ts';
+import { type PolicySet, planPolicySet, type Reach } from '../../../core/policy/plan.ts';
+import type { Refusal } from '../../../core/refusal.ts';
+import { createDecider } from '../obedient-callers.ts';
+import { amounts, costOf, createCall } from '../sample-rules.ts';
+import type { Surroundings, Target } from './targets.ts';
+
+/** What a caller gets: the status of the target, or 429 with a refusal. */
+export type Outcome = { readonly status: number; readonly waitMs: number; readonly refusal?: Refusal };
+
+/** Of every call. */
+const USED = { Requests: 1, Concurrency: 1, TotalTokens: 1_000 };
+const COST = costOf(USED);
+const ACTUAL = amounts(USED);
+
+/** The rules of a policy with this spec, in YAML. */
+export function planOf(spec: string, reach: Reach = 'process'): PolicySet {
+  const head = { apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy', metadata: { name: 'test' } };
+  const parsed = parsePolicy({ ...head, spec: parse(spec) });
+  if (parsed.kind === 'invalid') throw new Error(JSON.stringify(parsed.problems));
+  const namespaceLabels = { 'kubernetes.io/metadata.name': 'default' };
+  return planPolicySet([parsed.policy], { labels: {}, namespaceLabels }, 1, reach);
+}
+
+/** Under a control plane an owner grants it every call: only what the process adds itself can hold one back. */
+export class AdaptiveProcess {
+  readonly decider = createDecider([]);
+  readonly adaptive = new AdaptiveLimits(this.decider);
+  readonly news: Adaptation[] = [];
+  /** Calls that were allowed, and that a limit in Shadow would have denied. */
+  shadowed = 0;
+  readonly #world: Surroundings;
+  readonly #held = new Map<HeldCall, (decision: Decision) => void>();
+  readonly #wakeAt: (atMs: number) => void;
+  readonly #shared: ReadonlySet<string>;
+
+  constructor(world: Surroundings, policySet: PolicySet) {
+    const { agenda } = world;
+    this.#world = world;
+    this.#shared = new Set(policySet.rules.filter(({ shared }) => shared).map(({ id }) => id));
+    this.#wakeAt = agenda.createTimer(() => this.#wake());
+    this.adaptive.apply(policySet, agenda.nowMs);
+    this.adaptive.onChange((adaptation) => this.news.push(adaptation));
+    const step = (): void => {
+      if (this.adaptive.step(agenda.nowMs)) this.#wake();
+      agenda.at(agenda.nowMs + STEP_MS, step);
+    };
+    agenda.at(agenda.nowMs + world.choices.between(1, STEP_MS), step);
+  }
+
+  /** What is left of the first limit that has had a call. */
+  get share(): number {
+    return this.adaptive.adaptations[0]?.share ?? 1;
+  }
+
+  call(given: Partial<Call>, target: Target, done: (outcome: Outcome) => void): void {
+    const { agenda, choices } = this.#world;
+    const call = createCall({ kind: 'HTTP', ...given });
+    const hash = choices.between(0, 1e9);
+    const decided = (decision: Decision): void => {
+      if (decision.kind === 'hold') this.#held.set(decision.held, decided);
+      else if (decision.kind === 'refuse')
+        done({ status: 429, waitMs: decision.refusal.waitMs, refusal: decision.refusal });
+      else if (decision.kind === 'admit') {
+        if (decision.shadow !== undefined) this.shadowed += 1;
+        const watched = this.adaptive.watch(call, decision.chain, COST, agenda.nowMs);
+        target.take((answer) => {
+          watched?.answered(answer, agenda.nowMs);
+          watched?.end('served', ACTUAL, agenda.nowMs);
+          this.decider.settle(decision.reservation, ACTUAL, agenda.nowMs);
+          this.#wakeAt(agenda.nowMs);
+          done({ status: answer.status, waitMs: answer.retryAfterMs });
+        });
+      }
+    };
+    const terms = { kind: 'granted', rules: this.#shared } as const;
+    const request = { call, cost: COST, metering: 'complete', maxHoldMs: 60_000, terms } as const;
+    decided(this.decider.decide({ ...request, callerHash: () => hash }, agenda.nowMs));
+    this.#wakeAt(this.decider.nextWakeMs());
+  }
+
+  #wake(): void {
+    const { nowMs } = this.#world.agenda;
+    for (const { held, decision } of this.decider.wake(nowMs)) {
+      this.#held.get(held)?.(decision);
+      this.#held.delete(held);
+    }
+    this.#wakeAt(Math.max(nowMs + 1, this.decider.nextWakeMs()));
+  }
+}

@@ -1,0 +1,117 @@
+// Targets in virtual time, each with books of its own.
+
+import type { TargetAnswer } from '../../../core/adaptive/watched-call.ts';
+import type { Choices } from '../../../scripts/corpus/random.ts';
+import type { Agenda } from '../share/agenda.ts';
+
+/** Where a target lives. */
+export type Surroundings = { readonly agenda: Agenda; readonly choices: Choices };
+
+/** One call as its target saw it. */
+export type Visit = { readonly cameMs: number; readonly leftMs: number; readonly status: number };
+
+export type Target = {
+  /** In the order of their ends. */
+  readonly visits: readonly Visit[];
+  take(answered: (answer: TargetAnswer) => void): void;
+};
+
+/** From 0 to 1, without both. */
+export function uniform(choices: Choices): number {
+  return choices.between(1, 1e9 - 1) / 1e9;
+}
+
+/** Log-normal, with a mean of 1. */
+function scattered(choices: Choices, sigma: number): number {
+  const normal = Math.sqrt(-2 * Math.log(uniform(choices))) * Math.cos(2 * Math.PI * uniform(choices));
+  return Math.exp(sigma * normal - sigma ** 2 / 2);
+}
+
+/** Gives each call the same answer after so long, and keeps no books. */
+export function createAnswering(
+  { agenda }: Surroundings,
+  ms: number,
+  status = 200,
+  retryAfterMs = 0,
+): Target {
+  return {
+    visits: [],
+    take: (answered) => agenda.at(agenda.nowMs + ms, () => answered({ status, retryAfterMs, limits: [] })),
+  };
+}
+
+export type ServerOptions = {
+  /** Calls that it works on at once, and the mean time of each, by the time. */
+  readonly workers: (nowMs: number) => number;
+  readonly workMs: (nowMs: number) => number;
+  /** How much that time scatters. */
+  readonly sigma?: number;
+  /** With so many calls waiting it answers 503. */
+  readonly longestQueue?: number;
+  /** The share of calls that fail whatever the load is. */
+  readonly failing?: number;
+};
+
+/** Workers, and a queue before them. */
+export function createServer({ agenda, choices }: Surroundings, options: ServerOptions): Target {
+  const { workers, workMs, sigma = 0.2, longestQueue = Number.POSITIVE_INFINITY, failing = 0 } = options;
+  const visits: Visit[] = [];
+  const queue: ((status: number) => void)[] = [];
+  let busy = 0;
+  const work = (): void => {
+    while (busy < workers(agenda.nowMs)) {
+      const answer = queue.shift();
+      if (answer === undefined) return;
+      busy += 1;
+      agenda.at(agenda.nowMs + workMs(agenda.nowMs) * scattered(choices, sigma), () => {
+        busy -= 1;
+        answer(uniform(choices) < failing ? 500 : 200);
+        work();
+      });
+    }
+  };
+  return {
+    visits,
+    take: (answered) => {
+      const cameMs = agenda.nowMs;
+      const answer = (status: number): void => {
+        visits.push({ cameMs, leftMs: agenda.nowMs, status });
+        answered({ status, retryAfterMs: 0, limits: [] });
+      };
+      if (queue.length >= longestQueue) agenda.at(cameMs + 5, () => answer(503));
+      else queue.push(answer);
+      work();
+    },
+  };
+}
+
+export type ProviderOptions = {
+  readonly perMinute: (nowMs: number) => number;
+  /** Its answers say what is left. */
+  readonly tellsLimits: boolean;
+};
+
+/** A bucket of one minute's calls. A call takes about a second; one beyond the limit gets 429 and whole seconds to wait. */
+export function createProvider({ agenda, choices }: Surroundings, options: ProviderOptions): Target {
+  const visits: Visit[] = [];
+  let level = options.perMinute(0);
+  let filledMs = 0;
+  return {
+    visits,
+    take: (answered) => {
+      const cameMs = agenda.nowMs;
+      const perMinute = options.perMinute(cameMs);
+      level = Math.min(perMinute, level + ((cameMs - filledMs) * perMinute) / 60_000);
+      filledMs = cameMs;
+      const status = level >= 1 ? 200 : 429;
+      if (status === 200) level -= 1;
+      const limits = options.tellsLimits
+        ? [{ name: 'requests', perMinute, remaining: Math.floor(level) }]
+        : [];
+      agenda.at(cameMs + (status === 200 ? 1_000 * scattered(choices, 0.3) : 30), () => {
+        visits.push({ cameMs, leftMs: agenda.nowMs, status });
+        answered({ status, retryAfterMs: status === 200 ? 0 : 1_000, limits });
+      });
+    },
+  };
+}
