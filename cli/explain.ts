@@ -1,5 +1,6 @@
 // `flyball explain ID`: why was this call decided as it was?
 
+import { isAdded } from '../core/adaptive/added-rules.ts';
 import { UNKNOWN } from '../core/call.ts';
 import { wholeInputTokens } from '../core/estimate/counted-tokens.ts';
 import { toAmountOf } from '../core/policy/amount.ts';
@@ -133,7 +134,7 @@ export function describeDecision(entry: LedgerEntry): string {
         `policy ${decision.policy} does not allow this call: it restricts the tool, or some calls of it`,
     );
   for (const limit of decision.limits) lines.push(describeLimit(limit));
-  lines.push(describeEnd(entry));
+  lines.push(...describeTrouble(decision), describeEnd(entry));
   return `${lines.join('\n')}\n`;
 }
 
@@ -141,6 +142,11 @@ function describeCall({ kind, upstream, model, tool, fromModel }: DecisionLine):
   if (fromModel) return `call of the tool ${tool}, asked for by ${upstream} ${model}`;
   const target = [upstream, model, tool].filter((part) => part !== '' && part !== UNKNOWN);
   return `${kind} call to ${target.join(' ')}`;
+}
+
+function describeTrouble({ limits, upstream }: DecisionLine): string[] {
+  const line = `${upstream} was in trouble, so adaptive had shrunk or paused a limit: the log of the sidecar says why`;
+  return limits.some(({ limit }) => isAdded(limit)) ? [line] : [];
 }
 
 function describeEnd({ decision, settle }: LedgerEntry): string {

@@ -568,7 +568,7 @@ spec:
                               maxLength: 128
                           latency:
                             description: "Shrink when the target answers slower than this; of a model, when its first token comes later. Absent:
-                              when it is half as slow again as it usually is."
+                              when the 95th percentile is 1.5 times the usual one."
                             type: object
                             required:
                               - objective
@@ -602,7 +602,8 @@ spec:
                       minimum: 1
                       maximum: 100
                     mode:
-                      description: "Shadow changes no limit, and reports what it would be. Default: the policy's `mode`."
+                      description: "Shadow leaves the limits as written, and reports how far they would have shrunk. Default: the policy's
+                        `mode`."
                       type: string
                       enum:
                         - Enforce

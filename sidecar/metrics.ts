@@ -1,6 +1,7 @@
 // Every metric of the sidecar in one table. docs/metrics.md is made from it (scripts/generate-metrics-docs.ts).
 // A policy is written `namespace/name`, one for the cluster `/name`; a model is its family, never the name that a caller wrote.
 
+import { TROUBLES } from '../core/adaptive/pace.ts';
 import { CALL_KINDS } from '../core/call.ts';
 import { TRUSTS } from '../core/engine/key.ts';
 import { DENY_CLASSES, type Reason } from '../core/refusal.ts';
@@ -80,6 +81,20 @@ export const METRICS = {
     unit: '',
     labels: { policy: 'open', limit: 'open', band: 'open' },
     doc: 'Buckets that reached a band of `warnAt` (in percent), each once until it has recovered',
+  },
+  adaptiveLimit: {
+    name: 'flyball_adaptive_limit_ratio',
+    type: 'gauge',
+    unit: '',
+    labels: { policy: 'open', limit: 'open', upstream: 'open', mode: ['Enforce', 'Shadow'] },
+    doc: 'What is left of an adaptive limit for an upstream that has had calls: 1 as written, 0 during a pause',
+  },
+  adaptations: {
+    name: 'flyball_adaptations_total',
+    type: 'counter',
+    unit: '',
+    labels: { policy: 'open', limit: 'open', upstream: 'open', cause: [...TROUBLES, 'paused'] },
+    doc: 'Times that an adaptive limit shrank, or in Shadow would have; each cause once until the limit is whole again',
   },
   estimateError: {
     name: 'flyball_estimate_error_ratio',

@@ -13,6 +13,7 @@ import { createLifecycle, type Lifecycle } from '../runtime/lifecycle.ts';
 import type { Log } from '../runtime/log.ts';
 import { Problem } from '../runtime/problem.ts';
 import { createTelemetry, type Telemetry } from '../runtime/telemetry.ts';
+import { reportAdaptations } from './adaptive/adaptation-report.ts';
 import { DECIDER_BOUNDS } from './bounds.ts';
 import { createDecisionIds } from './call/decision-id.ts';
 import { Governor } from './call/governor.ts';
@@ -182,6 +183,7 @@ async function openGovernor(
   const governor = new Governor(DECIDER_BOUNDS, clock, { ...kept, shared: control?.limits });
   lifecycle.onStop('governor', () => governor.close(), 0);
   observeGovernor(metrics, governor);
+  reportAdaptations(governor, metrics, parts.log);
   const stops = new StopSources(governor, clock, parts, control);
   await stops.followMachine(lifecycle);
   const runaways = new RunawayWatch({ clock, metrics, governor, stops, noticed: parts.runawayNoticed });

@@ -27,7 +27,12 @@ spec:
     mode: Shadow
 \`\`\`
 
-While a target is slow or fails, the limits of the same policy whose \`match.upstreams\` names it shrink within seconds, and they grow back when
-it is well. \`rates\` and \`max\` shrink, never below \`minPercent\` and never above what is written; budgets do not. In the first policy the database gets
-between 20 and 200 calls a second. The second only reports what its limit would have been.
+While an upstream is slow or fails, the limits of the same policy whose \`match.upstreams\` matches it shrink for that upstream, and they grow
+back when it is well. \`rates\` and \`max\` shrink, never below \`minPercent\`; budgets and \`Sessions\` do not. What is written always holds.
+In the first policy the database gets between 20 and 200 calls a second. The second enforces 2M tokens a minute, and reports in metrics and the log
+how far it would have shrunk. A limit in Shadow denies nothing, whatever \`adaptive.mode\` says.
+
+Latency and errors are both watched, whether they are written or not: \`errors: {objective: 100}\` and \`latency: {objective: 24h}\` switch one off.
+A provider's \`Retry-After\` and rate headers always count. Under a control plane each sidecar shrinks what it sends by what it sees itself, to no less than
+\`minPercent\` of what it sent before. More: [Adaptive limits](adaptive.md).
 `;

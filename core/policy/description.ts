@@ -174,7 +174,7 @@ const adaptive = z.strictObject({
             percentile: defaulted(integer(1, 99), 95, 'Percentile that is compared with the objective.'),
             objective: required(duration, 'Latency that the percentile should stay below.'),
           }),
-          'Shrink when the target answers slower than this; of a model, when its first token comes later. Absent: when it is half as slow again as it usually is.',
+          'Shrink when the target answers slower than this; of a model, when its first token comes later. Absent: when the 95th percentile is 1.5 times the usual one.',
         ),
         errors: optional(
           z.strictObject({
@@ -189,7 +189,11 @@ const adaptive = z.strictObject({
     'What is watched.',
   ),
   minPercent: defaulted(integer(1, 100), 5, 'The limits never shrink below this percentage.'),
-  mode: optional(mode, 'Shadow changes no limit, and reports what it would be.', "the policy's `mode`"),
+  mode: optional(
+    mode,
+    'Shadow leaves the limits as written, and reports how far they would have shrunk.',
+    "the policy's `mode`",
+  ),
 });
 
 const restrictedCall = z.strictObject({

@@ -19,7 +19,6 @@ export const UNSUPPORTED: readonly Unsupported[] = [
     what: 'priorities',
     instead: 'remove priority or write Normal',
   },
-  { field: 'spec.adaptive', refused: 'any', what: 'adaptive limits', instead: 'remove adaptive' },
 ];
 
 /** One finding of kind `unsupported` for each use of what this version does not enforce. */

@@ -1,11 +1,12 @@
 // An allowed call until it is settled: recorded once, topped up while it runs, settled once.
 
+import type { TargetEnding, WatchedCall } from '../../core/adaptive/watched-call.ts';
 import type { FinalDecision } from '../../core/decision.ts';
 import type { Chain } from '../../core/engine/chain.ts';
 import { actualOf, UNSENT } from '../../core/settlement.ts';
 import { type CostVector, UNIT_INDEX } from '../../core/unit.ts';
 import type { CallContext } from './call-context.ts';
-import type { DecidedCall, SettledCall } from './call-observer.ts';
+import type { CallOutcome, DecidedCall, SettledCall } from './call-observer.ts';
 import type { Undo } from './counted-calls.ts';
 
 /** What is known of a call when it is allowed. */
@@ -22,8 +23,18 @@ export type CallUse = Omit<SettledCall, 'id' | 'call' | 'chain' | 'durationMs'> 
   readonly actual: CostVector | undefined;
 };
 
+const TARGET_ENDINGS: Readonly<Record<CallOutcome, TargetEnding>> = {
+  complete: 'served',
+  'upstream-broken': 'failed',
+  'upstream-failed': 'failed',
+  'client-abort': 'left',
+  shutdown: 'left',
+};
+
 /** What one call has reserved. It holds nothing of the request and of the answer, so that it may live longer than they do. */
 export class AllowedCall {
+  /** Undefined unless a limit of it adapts to its target. It is ended here. */
+  readonly watched: WatchedCall | undefined;
   readonly #context: Pick<CallContext, 'governor' | 'observer' | 'clock'>;
   readonly #admission: Admission;
   readonly #allowedAtMs: number;
@@ -33,6 +44,8 @@ export class AllowedCall {
     this.#context = context;
     this.#admission = admission;
     this.#allowedAtMs = context.clock.nowMs();
+    const { call, decision, cost } = admission;
+    this.watched = context.governor.adaptive.watch(call, decision.chain, cost, this.#allowedAtMs);
   }
 
   /** Of the decision. */
@@ -106,6 +119,7 @@ export class AllowedCall {
     const { governor, observer } = this.#context;
     const { id, call, decision } = this.#admission;
     const durationMs = this.ranMs;
+    this.watched?.end(TARGET_ENDINGS[use.outcome], use.actual, this.#allowedAtMs + durationMs);
     governor.settle(decision.reservation, use.actual);
     if (use.actual?.[UNIT_INDEX.Requests] === 0) this.#admission.undo?.();
     observer.settled({ ...use, id, call, chain: decision.chain, durationMs });
@@ -115,6 +129,7 @@ export class AllowedCall {
   abandon(): void {
     const { governor, observer } = this.#context;
     const { id, call, waited, decision } = this.#admission;
+    this.watched?.end('left', undefined, this.#context.clock.nowMs());
     governor.settle(decision.reservation, UNSENT);
     this.#admission.undo?.();
     observer.abandoned({ id, call, revision: governor.revision, waited });

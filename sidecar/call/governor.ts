@@ -1,5 +1,6 @@
 // The decider with a clock: it wakes held calls when their time has come and settles what was forgotten.
 
+import { AdaptiveLimits, STEP_MS } from '../../core/adaptive/adaptive-limits.ts';
 import type { Call } from '../../core/call.ts';
 import { LEARNED, NO_COST } from '../../core/cost.ts';
 import { Decider, type DeciderBounds } from '../../core/decide.ts';
@@ -72,6 +73,9 @@ const LOOK_INTERVAL_MS = 250;
 export class Governor {
   /** Tool calls that were counted in the answer of a model, and may still arrive. */
   readonly countedCalls: CountedCalls;
+  readonly adaptive: Omit<AdaptiveLimits, 'apply' | 'step'>;
+  readonly #adaptive: AdaptiveLimits;
+  #adapter: NodeJS.Timeout | undefined;
   /** Changed by `applyStops`. */
   readonly stops: Omit<ActiveStops, 'set'>;
   readonly #stops: ActiveStops;
@@ -118,6 +122,8 @@ export class Governor {
     const isShared = spending !== undefined;
     this.#decider = new Decider(bounds, { saved: isShared ? [] : saving?.saved, isShared });
     this.#decider.tellTime(clock.nowMs(), clock.wallMs());
+    this.#adaptive = new AdaptiveLimits(this.#decider);
+    this.adaptive = this.#adaptive;
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_INTERVAL_MS).unref();
     this.#charger = setInterval(() => this.#chargeRunning(), CHARGE_INTERVAL_MS).unref();
   }
@@ -187,7 +193,9 @@ export class Governor {
   /** Puts a policy set into force at once, for held calls too. */
   apply(policySet: PolicySet): void {
     if (this.#spending?.isOn) this.#decider.remember(this.#spending.load());
-    this.#decider.apply(policySet, this.#now());
+    this.#adaptive.apply(policySet, this.#now());
+    clearInterval(this.#adapter);
+    if (this.#adaptive.isOn) this.#adapter = setInterval(() => this.#adapt(), STEP_MS).unref();
     this.#tools = new ToolPolicies(policySet);
     this.#wake();
   }
@@ -313,6 +321,7 @@ export class Governor {
     if (exact !== undefined) this.#saving?.save(exact);
     clearInterval(this.#sweeper);
     clearInterval(this.#charger);
+    clearInterval(this.#adapter);
     clearTimeout(this.#waker);
   }
 
@@ -365,6 +374,10 @@ export class Governor {
     if (!this.#decider.isBudgetUnsaved(decision.chain)) return decision;
     this.#alone(() => this.#decider.settle(decision.reservation, UNSENT, this.#now()));
     return { kind: 'refuse', refusal: refuseUnsaved(callerHash()) };
+  }
+
+  #adapt(): void {
+    if (this.#adaptive.step(this.#now())) this.#wake();
   }
 
   #chargeRunning(): void {

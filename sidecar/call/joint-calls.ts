@@ -1,6 +1,7 @@
 // What the calls of one request ask of their limits together. Each keeps what it has reserved while the next is decided, so they
 // could wait for each other for ever.
 
+import { isAdded } from '../../core/adaptive/added-rules.ts';
 import type { Call } from '../../core/call.ts';
 import { STRENGTHS } from '../../core/cost.ts';
 import { chargeAtOf } from '../../core/engine/chain.ts';
@@ -53,8 +54,9 @@ export function planJointCalls(governor: Governor, requests: readonly CallReques
     }
     return request;
   });
+  // A limit that is shrunk grows back: there waiting helps.
   const excess = [...asked.values()].find(
-    ({ rule, units }) => COUNTED.has(rule.unit) && units > rule.shape.capacity,
+    ({ rule, units }) => COUNTED.has(rule.unit) && units > rule.shape.capacity && !isAdded(rule.limit),
   );
   return excess === undefined
     ? { kind: 'decide', requests: planned }

@@ -1,6 +1,7 @@
 // The mode in which Claude Code shows limits by itself: it takes us for a gateway, sends its key as a bearer token, and reads how the
 // limit stands from headers that the provider has for subscriptions. `flyball run --client-limits` switches it on.
 
+import { isAdded } from '../../core/adaptive/added-rules.ts';
 import type { Standing } from '../../core/standing.ts';
 
 /** Marks the calls of a client in this mode; the value is where the upstream wants the key: `x-api-key` or `authorization`. */
@@ -23,7 +24,7 @@ export function restoreKey(headers: string[], place: string): void {
 
 /** Says how the tightest limit stands, in place of the limits of the provider's account, which are not the user's. */
 export function showLimits(headers: string[], standings: readonly Standing[], wallClockMs: number): void {
-  const enforced = standings.filter(({ rule }) => !rule.shadow);
+  const enforced = standings.filter(({ rule }) => !rule.shadow && !isAdded(rule.limit));
   const [first, ...others] = enforced;
   if (first === undefined) return;
   for (let at = headers.length - 2; at >= 0; at -= 2)

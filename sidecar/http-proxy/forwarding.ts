@@ -2,6 +2,7 @@
 // settled then.
 
 import type { Refusal } from '../../core/refusal.ts';
+import { WatchedAnswer } from '../adaptive/watched-answer.ts';
 import type { CallOutcome } from '../call/call-observer.ts';
 import type { Denial } from '../call/deny.ts';
 import type { OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
@@ -69,12 +70,18 @@ export class Forwarding implements ResponseHandler {
   #ended: (() => void) | undefined;
   /** What we asked for stands in the answer: that is not as long as the upstream says. */
   #isAsking: boolean;
+  readonly #watched: WatchedAnswer | undefined;
 
   constructor(context: ProxyContext, forwarded: ForwardedRequest) {
     this.#context = context;
     this.#forwarded = forwarded;
     this.#response = forwarded.messages.response;
     this.#isAsking = forwarded.toAskingRequest !== undefined;
+    this.#watched = WatchedAnswer.of(
+      forwarded.calls,
+      context.clock,
+      forwarded.modelCall?.read.facts.stream === true,
+    );
   }
 
   /** No answer has begun, or one of events that may end after any of them. */
@@ -147,6 +154,7 @@ export class Forwarding implements ResponseHandler {
     const { messages, upstream, toAskingRequest, createReader } = this.#forwarded;
     this.#state = 'answering';
     this.#status = status;
+    this.#watched?.head(status, fields);
     if (toAskingRequest !== undefined && !this.#isAsking && status < 400)
       this.#context.usageRefusers.add(upstream);
     this.#reader = createReader({ status, contentType, contentEncoding }, this.#isAsking);
@@ -194,6 +202,7 @@ export class Forwarding implements ResponseHandler {
   onData(data: Buffer): void {
     const reader = this.#reader;
     this.#response.write(reader?.push(data) ?? data);
+    this.#watched?.data(reader);
     if (this.#response.isBehind) {
       this.#transfer?.pause();
       this.#response.on('drain', () => this.#resume());
@@ -247,6 +256,7 @@ export class Forwarding implements ResponseHandler {
       // Who leaves behind the last word has had a whole answer. Who runs the server itself leaves to say so.
       const isOver = this.#reader?.ending === 'whole' || this.#forwarded.upstream.isStdio;
       const isWhole = outcome === 'client-abort' && isOver;
+      if (outcome === 'complete') this.#watched?.end(this.#reader);
       this.#settleCalls(isWhole ? 'complete' : outcome, failure ?? this.#rejection);
       this.#isSettled = true;
       this.#ended?.();

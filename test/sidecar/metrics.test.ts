@@ -56,6 +56,9 @@ describe('the metrics of a process', () => {
     metrics.spend.at({ agent: 'reviewer', upstream: 'openai', model: 'gpt-4o' }).add(1_234);
     metrics.cutAnswers.at({ agent: 'reviewer', upstream: 'openai' }).add(1);
     metrics.warnings.at({ policy: 'agents/code-review', limit: 'tokens', band: '80' }).add(1);
+    const adapted = { policy: 'agents/code-review', limit: 'tokens', upstream: 'openai' };
+    metrics.adaptiveLimit.observe((set) => set({ ...adapted, mode: 'Enforce' }, 0.4));
+    metrics.adaptations.at({ ...adapted, cause: 'slow' }).add(1);
     metrics.estimateError.at({ direction: 'input', text: 'prose' }).record(0.07);
     metrics.addedLatency.at({ kind: 'LLM' }).record(0.000_3);
     metrics.holdTime.at({ outcome: 'admitted' }).record(1.5);

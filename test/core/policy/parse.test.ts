@@ -59,7 +59,6 @@ describe('parsePolicy refuses a document that breaks a rule:', () => {
       'invalid spec.limits[0].budget.limit',
       'invalid spec.limits[0].budget.period',
       'invalid spec.limits[0].budget.timeZone',
-      'unsupported spec.adaptive',
       'invalid spec.adaptive.targets[0].latency.percentile',
       'invalid spec.adaptive.targets[0].latency.objective',
       'invalid spec.adaptive.minPercent',

@@ -4,15 +4,12 @@ import { parsePolicy } from '../../../core/policy/parse.ts';
 import { UNSUPPORTED } from '../../../core/policy/support.ts';
 import { placesOf, problemsOf, withLimit, withRate, withSpec } from './policies.ts';
 
-const adaptive = withSpec({ adaptive: { targets: [{ upstreams: ['db'] }] } });
-
 /** Each use of what is not supported yet: the document has this one problem and no other. */
 const ROWS: readonly (readonly [path: string, document: unknown, fragment: string])[] = [
   ['spec.priority', withSpec({ priority: 'Critical' }), 'priorities'],
   ['spec.priority', withSpec({ priority: 'High' }), 'priorities'],
   ['spec.priority', withSpec({ priority: 'Low' }), 'priorities'],
   ['spec.priority', withSpec({ priority: 'Background' }), 'priorities'],
-  ['spec.adaptive', adaptive, 'adaptive limits'],
 ];
 
 describe('what is valid and not enforced yet', () => {

@@ -65,7 +65,7 @@ spec:
 describe('the whole language', () => {
   it('is valid; what is not enforced yet is refused as that and nothing else', () => {
     const parsed = parsePolicy(parse(WHOLE));
-    expect(placesOf(parsed)).toEqual(['unsupported spec.adaptive']);
+    expect(placesOf(parsed)).toEqual([]);
   });
 
   it('has a type for people who write policies in TypeScript', () => {

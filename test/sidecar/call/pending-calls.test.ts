@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { toShrunkRule } from '../../../core/adaptive/added-rules.ts';
 import type { Call } from '../../../core/call.ts';
 import { createToolCost } from '../../../core/cost.ts';
 import { actualOf } from '../../../core/settlement.ts';
@@ -100,6 +101,13 @@ describe('the calls of one request', () => {
     ]);
     expect(records).toEqual(['denied mail', 'abandoned search']);
     expect(allowedOf(request('search', 'search'))).toHaveLength(2);
+  });
+
+  it('are told to wait, not that they are too many, by a limit that is shrunk', () => {
+    context.governor.apply({ revision: 2, rules: [toShrunkRule(TWO_OF_EACH, 'openai', 1)], tools: [] });
+    expect(request('mail', 'search').results).toMatchObject([
+      { denial: { refusal: { class: 'THROTTLED' } } },
+    ]);
   });
 
   it('may be thousands', () => {

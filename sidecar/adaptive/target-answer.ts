@@ -1,0 +1,45 @@
+// What the head of an answer says of its target: the wait that it asks for, and what is left of its limits.
+
+import type { ProviderLimit } from '../../core/adaptive/provider-room.ts';
+import type { TargetAnswer } from '../../core/adaptive/watched-call.ts';
+import { type Fields, fieldValue } from '../http1/fields.ts';
+
+/** Names of the headers of each limit. OpenAI and Anthropic both count these by the minute. */
+const LIMITS = [
+  ...['requests', 'tokens'].map((name) => ({
+    name,
+    limit: `x-ratelimit-limit-${name}`,
+    remaining: `x-ratelimit-remaining-${name}`,
+  })),
+  ...['requests', 'tokens', 'input-tokens', 'output-tokens'].map((name) => ({
+    name,
+    limit: `anthropic-ratelimit-${name}-limit`,
+    remaining: `anthropic-ratelimit-${name}-remaining`,
+  })),
+];
+
+const NUMBER = /^\d{1,15}(\.\d+)?$/;
+
+/** Headers that cannot be read count as absent. */
+export function toTargetAnswer(status: number, fields: Fields, wallMs: number): TargetAnswer {
+  const limits = LIMITS.flatMap(({ name, limit, remaining: left }): ProviderLimit[] => {
+    const perMinute = numberOf(fields, limit);
+    if (perMinute === undefined || perMinute === 0) return [];
+    const remaining = numberOf(fields, left);
+    return remaining === undefined ? [] : [{ name, perMinute, remaining }];
+  });
+  return { status, retryAfterMs: numberOf(fields, 'retry-after-ms') ?? retryAfterMs(fields, wallMs), limits };
+}
+
+/** Seconds, or a date (RFC 9110, 10.2.3). */
+function retryAfterMs(fields: Fields, wallMs: number): number {
+  const value = fieldValue(fields, 'retry-after') ?? '';
+  if (NUMBER.test(value)) return 1_000 * Number(value);
+  const ms = value.endsWith(' GMT') ? Date.parse(value) - wallMs : 0;
+  return ms > 0 ? ms : 0;
+}
+
+function numberOf(fields: Fields, name: string): number | undefined {
+  const value = fieldValue(fields, name);
+  return value !== undefined && NUMBER.test(value) ? Number(value) : undefined;
+}

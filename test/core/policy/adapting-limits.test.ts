@@ -1,0 +1,41 @@
+import { describe, expect, it } from 'vitest';
+import { parsePolicy } from '../../../core/policy/parse.ts';
+import { withSpec, writtenLimit } from './policies.ts';
+
+function warningsOf(target: string, changes: Record<string, unknown>): readonly string[] {
+  const adaptive = { targets: [{ upstreams: [target] }] };
+  const parsed = parsePolicy(withSpec({ limits: [writtenLimit(changes)], adaptive }));
+  if (parsed.kind === 'invalid') throw new Error(JSON.stringify(parsed.problems));
+  return parsed.warnings.filter((warning) => warning.startsWith('spec.adaptive'));
+}
+
+it('the objectives that switch a signal off are valid', () => {
+  const target = { upstreams: ['db'], latency: { objective: '24h' }, errors: { objective: 100 } };
+  expect(parsePolicy(withSpec({ adaptive: { targets: [target] } })).kind).toBe('valid');
+});
+
+describe('a target', () => {
+  it.each([
+    ['another upstream', { match: { upstreams: ['mail'] } }],
+    ['no upstream', {}],
+    [
+      'it in a budget',
+      { match: { upstreams: ['db'] }, rates: undefined, budget: { limit: 5, period: 'Day' } },
+    ],
+  ])('is warned of where the only limit names %s', (_, changes) => {
+    expect(warningsOf('db', changes)).toEqual([
+      expect.stringContaining(
+        'spec.adaptive.targets[0].upstreams has "db", which no limit of this policy names',
+      ),
+    ]);
+  });
+
+  it.each([
+    ['db', 'db'],
+    ['db-*', 'db-1'],
+    ['db-1', 'db-?'],
+    ['db-*', '*-eu'],
+  ])('%s is named by %s', (target, named) => {
+    expect(warningsOf(target, { match: { upstreams: [named] } })).toEqual([]);
+  });
+});
