@@ -31,17 +31,21 @@ export class ReportPace {
   sent(seq: number, isAwaited: boolean, nowMs: number): void {
     this.#last = { seq, atMs: nowMs, isAwaited };
     const [oldest] = this.#sent;
-    if (oldest !== undefined) this.#lateMs = Math.max(this.#lateMs, nowMs - oldest.atMs - USUAL_MS);
+    if (oldest !== undefined) this.#lateMs = Math.max(this.#lateMs, latenessOf(oldest, nowMs));
     if (isAwaited && this.#sent.length < MAX_SENT) this.#sent.push({ seq, atMs: nowMs });
   }
 
   /** The owner has read all reports up to this one. */
   answered(seq: number, nowMs: number): void {
-    if (seq >= this.#last.seq) this.#last.isAwaited = false;
     const newest = this.#sent.findLast((sent) => sent.seq <= seq);
-    if (newest === undefined) return;
-    this.#lateMs = Math.max(0, nowMs - newest.atMs - USUAL_MS);
-    this.#sent = this.#sent.filter((sent) => sent.seq > seq);
+    if (newest !== undefined) {
+      this.#lateMs = latenessOf(newest, nowMs);
+      this.#sent = this.#sent.filter((sent) => sent.seq > seq);
+    }
+    if (seq < this.#last.seq) return;
+    this.#last.isAwaited = false;
+    // An owner may hold a call, so other answers can only show that it is less late. Some sidecars never get any but these.
+    this.#lateMs = Math.min(this.#lateMs, latenessOf(this.#last, nowMs));
   }
 
   /** A new owner has read the first report, and will answer none that left since. */
@@ -57,4 +61,8 @@ export class ReportPace {
     this.#last.isAwaited = false;
     this.#lateMs = 0;
   }
+}
+
+function latenessOf({ atMs }: { readonly atMs: number }, nowMs: number): number {
+  return Math.max(0, nowMs - atMs - USUAL_MS);
 }
