@@ -22,6 +22,9 @@ const REFUND_MS = 60_000;
 /** A sidecar spends a budget unreported only 2 s after it counts as silent, less what clocks differ. */
 const BUDGET_MARGIN_MS = 1_900;
 
+/** Nobody waits for a turn at a bucket that is so full. */
+const NEARLY_FULL = 0.9;
+
 const NOT_DENIED = { deniedUnits: 0, denyMs: 0 };
 
 /** What a call finds that asks for units of the owner's bucket. */
@@ -126,6 +129,8 @@ export class ShareBook {
     if (report.session < holder.report.session) return 0;
     this.of.countReport(nowMs);
     this.#beginOrEndTurns(nowMs);
+    // One that had much may have been told to wait for long, behind others that want nothing any more.
+    if (this.free.level > NEARLY_FULL * (this.free.level + this.free.room)) this.#turns?.forget(id);
     return this.#count(holder, report, nowMs);
   }
 

@@ -14,7 +14,7 @@ const ROUND_MS = 1_000;
 const OVER_MS = 2_000;
 /** Who got nothing waits as if it had got this part of a turn. */
 const LEAST_TAKEN = 0.25;
-/** Turns are timed so that the bucket stays so full: sidecars do not come evenly. */
+/** Turns are timed so that the bucket stays so full, or keeps this part of a round if that is less: sidecars do not come evenly. */
 const CUSHION = 0.25;
 /** While the bucket is full, waits halve in about this time; while it is empty they double, up to what the line needs. */
 const SCALING_MS = 550;
@@ -89,16 +89,18 @@ export class Turns {
     if (!hasLacked && !(isBusy && taken > 0)) return 0;
     const all = this.#units + units;
     const weight = Math.max(LEAST_TAKEN, (taken * (this.#turns.size + 1)) / all);
-    const missing = all + CUSHION * size - level;
+    const missing = all + CUSHION * Math.min(size, perMs * ROUND_MS) - level;
     const waitMs = Math.floor(Math.min((this.#scale * weight * missing) / perMs, MOST_DENIED_MS));
     if (waitMs <= 0) return 0;
     this.#turns.set(id, { atMs: nowMs + waitMs, units });
     this.#units = all;
+    // One busy sidecar beside a full bucket would else wait a moment each time, and turns would never end.
+    if (waitMs <= EARLY_MS) return 0;
     this.#lastAtMs = Math.max(this.#lastAtMs, nowMs + waitMs);
     return waitMs;
   }
 
-  /** The sidecar is gone. */
+  /** The sidecar is gone, or need not wait. */
   forget(id: string): void {
     this.#units -= this.#turns.get(id)?.units ?? 0;
     this.#turns.delete(id);
