@@ -328,8 +328,8 @@ async function followPolicies(
       kept.prepare(planned.rules, governor.revision === 0);
       // First: new limits may let in a held call.
       stops.set('policies', planStops(load.policies, agent, revision, reach));
-      followers.runaways.plan = planAnomaly(load.policies, agent, revision, reach);
       governor.apply(planned);
+      followers.runaways.follow(planAnomaly(load.policies, agent, revision, reach));
     } else metrics.policyLoadFailures.at({}).add(1);
     policiesChanged(load, governor.revision);
   };

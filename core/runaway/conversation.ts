@@ -32,6 +32,8 @@ export class Conversation {
   spentMicros = 0;
   /** People know of them. */
   isTold = false;
+  /** When its history came first as it is now. */
+  sinceMs = 0;
   /** Three numbers for each result: with its call, its shape with its call, and alone where it is a failure. */
   readonly #seen = new Int32Array(3 * MEMORY);
   #next = 0;
@@ -41,8 +43,9 @@ export class Conversation {
    * Only a history that has grown counts. One of the same length is a repeat after an error; a shorter one is another run of the same
    * task, which begins without memory.
    */
-  take({ length, news }: Turn): void {
+  take({ length, news }: Turn, nowMs: number): void {
     if (length < this.#length) this.#seen.fill(0);
+    if (length !== this.#length) this.sinceMs = nowMs;
     const hasGrown = length > this.#length;
     this.#length = length;
     let step = news.length === 0 ? 0 : 1;

@@ -3,8 +3,11 @@
 /** Numbers of 32 bits. In `result` clocks, durations and long numbers may change, in `shape` all numbers. */
 export type Fingerprint = { readonly result: number; readonly shape: number };
 
-/** Characters that are read at each end of a long text. */
-const END_LENGTH = 256;
+/** Characters that are read at each end of a long text. A message has no call that tells it from others, and may stand in a long template. */
+const END_LENGTH = { result: 256, message: 16_384 };
+
+/** A long text that has grown by so much has changed in more than its numbers. */
+const LENGTH_STEP = 64;
 
 /** Characters of the longest number that is no id and no timestamp. */
 const MAX_PLAIN_NUMBER = 8;
@@ -28,14 +31,16 @@ export function mix(hash: number, value: number): number {
 }
 
 /** Of these texts together. Of a long one its length and both ends are read. */
-export function fingerprintOf(texts: readonly string[]): Fingerprint {
+export function fingerprintOf(texts: readonly string[], of: keyof typeof END_LENGTH = 'result'): Fingerprint {
+  const endLength = END_LENGTH[of];
   const print = { result: SEED, shape: SEED };
   for (const text of texts) {
-    if (text.length <= 2 * END_LENGTH) add(print, text);
+    if (text.length <= 2 * endLength) add(print, text);
     else {
-      add(print, text.slice(0, END_LENGTH));
+      add(print, text.slice(0, endLength));
       print.result = mix(print.result, text.length);
-      add(print, text.slice(-END_LENGTH));
+      print.shape = mix(print.shape, Math.floor(text.length / LENGTH_STEP));
+      add(print, text.slice(-endLength));
     }
   }
   return print;

@@ -37,6 +37,8 @@ export type Verdict = {
       readonly act: 'note' | 'hold' | 'stop';
       readonly calls: number;
       readonly spentMicros: number;
+      /** Since this call came first, where it is sent again. */
+      readonly waitedMs: number;
     }
   | { readonly rule: 'hammering'; readonly act: 'deny'; readonly forMs: number }
   | ({ readonly rule: 'explosion'; readonly act: 'hold' | 'stop'; readonly forMs: number } & Explosion)
@@ -69,7 +71,7 @@ export class RunawayRules {
     if (ofFamily?.act === 'stop') return ofFamily;
     const ofPause = this.#judgePause(call, nowMs);
     if (ofPause !== undefined) return ofPause;
-    const ofTurn = call.turn && this.#judgeTurn(call.conversation, call.turn, mayStop);
+    const ofTurn = call.turn && this.#judgeTurn(call.conversation, call.turn, nowMs, mayStop);
     return ofTurn === undefined || ofTurn.act === 'note' ? (ofFamily ?? ofTurn) : ofTurn;
   }
 
@@ -86,17 +88,17 @@ export class RunawayRules {
     if (conversation !== undefined && conversation.calls > 0) conversation.spentMicros += micros;
   }
 
-  #judgeTurn(subject: number, turn: Turn, mayStop: boolean): Verdict | undefined {
+  #judgeTurn(subject: number, turn: Turn, nowMs: number, mayStop: boolean): Verdict | undefined {
     const conversation =
       this.#conversations.get(subject) ?? this.#conversations.set(subject, new Conversation());
-    conversation.take(turn);
-    const { score, calls, spentMicros, isTold } = conversation;
+    conversation.take(turn, nowMs);
+    const { score, calls, spentMicros, isTold, sinceMs } = conversation;
     if (score < NOTE_AT) return undefined;
     const act = score < HOLD_AT ? 'note' : score >= STOP_AT && mayStop ? 'stop' : 'hold';
     if (act === 'hold') conversation.isTold = true;
     if (act === 'stop') conversation.forgive();
     const isFirst = act === 'stop' || (act === 'hold' && !isTold);
-    return { rule: 'nothing_new', act, subject, isFirst, calls, spentMicros };
+    return { rule: 'nothing_new', act, subject, isFirst, calls, spentMicros, waitedMs: nowMs - sinceMs };
   }
 
   #judgePause({ conversation: subject, target }: SeenCall, nowMs: number): Verdict | undefined {

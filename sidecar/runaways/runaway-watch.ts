@@ -25,15 +25,21 @@ export type WatchParts = {
   readonly noticed: ((sentences: string) => void) | undefined;
 };
 
-/** What becomes of a call that a rule has met. `note` is for the model. */
+/** What becomes of a call that a rule has met. `note` is for the model; `waitedMs` of a hold have passed already. */
 export type Treatment =
   | { readonly kind: 'note'; readonly note: string }
-  | { readonly kind: 'hold'; readonly note: string | undefined; readonly cause: Cause }
+  | {
+      readonly kind: 'hold';
+      readonly note: string | undefined;
+      readonly cause: Cause;
+      readonly waitedMs: number;
+    }
   | { readonly kind: 'deny'; readonly refusal: Refusal };
 
 export class RunawayWatch {
-  /** Undefined while no policy asks for it. */
-  plan: AnomalyPlan | undefined;
+  /** Each lets a held call go on. */
+  readonly held = new Set<() => void>();
+  #plan: AnomalyPlan | undefined;
   readonly #parts: WatchParts;
   readonly #rules = new RunawayRules();
 
@@ -41,11 +47,26 @@ export class RunawayWatch {
     this.#parts = parts;
   }
 
+  /** Undefined while no policy asks for it. */
+  get plan(): AnomalyPlan | undefined {
+    return this.#plan;
+  }
+
+  /** Where it changes no call, those that are held go on. */
+  follow(plan: AnomalyPlan | undefined): void {
+    this.#plan = plan;
+    if (!this.#isEnforced) for (const release of this.held) release();
+  }
+
+  get #isEnforced(): boolean {
+    return this.#plan !== undefined && this.#plan.action !== 'Alert';
+  }
+
   /** The denial of a call that a quarantine or any other stop holds for. */
   stopOf(call: Call, seen: SeenCall): Refusal | undefined {
     const { stops } = this.#parts.governor;
     if (stops.active.length === 0) return undefined;
-    const stop = stops.find(call, this.#rules.subjectsOf(seen).map(toRunawayId));
+    const stop = stops.find(call, this.#isEnforced ? this.#rules.subjectsOf(seen).map(toRunawayId) : []);
     return stop && refuseStopped(stop, 'STOPPED');
   }
 
@@ -72,17 +93,19 @@ export class RunawayWatch {
     }
     if (verdict.rule === 'hammering')
       return { kind: 'deny', refusal: refusePaused(verdict.forMs, { policy, detail }) };
-    if (verdict.rule === 'explosion') return { kind: 'hold', note: undefined, cause: { policy, detail } };
+    if (verdict.rule === 'explosion')
+      return { kind: 'hold', note: undefined, cause: { policy, detail }, waitedMs: 0 };
     const note = toNote(verdict.calls, tool && toPlainName(tool));
     return verdict.act === 'note'
       ? { kind: 'note', note }
-      : { kind: 'hold', note, cause: { policy, detail } };
+      : { kind: 'hold', note, cause: { policy, detail }, waitedMs: verdict.waitedMs };
   }
 
   /** The provider has answered a call with this head. */
   answered(seen: SeenCall, status: number, fields: Fields): void {
-    const seconds = status < 400 ? 0 : Number(fieldValue(fields, 'retry-after'));
-    this.#rules.answered(seen, status, seconds > 0 ? seconds * 1_000 : undefined, this.#parts.clock.nowMs());
+    const { clock } = this.#parts;
+    const waitMs = status < 400 ? 0 : toWaitMs(fieldValue(fields, 'retry-after') ?? '', clock.wallMs());
+    this.#rules.answered(seen, status, waitMs > 0 ? waitMs : undefined, clock.nowMs());
   }
 
   /** See `RunawayRules.spent`. */
@@ -106,6 +129,11 @@ export class RunawayWatch {
     if (verdict.isFirst) noticed?.(rule === 'hammering' ? `${agent}: ${sentences}` : sentences);
     return sentences;
   }
+}
+
+/** Of seconds or a date; NaN for anything else. */
+function toWaitMs(retryAfter: string, wallMs: number): number {
+  return retryAfter.endsWith('GMT') ? Date.parse(retryAfter) - wallMs : Number(retryAfter) * 1_000;
 }
 
 function refusePaused(waitMs: number, cause: Cause): Refusal {

@@ -26,7 +26,12 @@ export type WatchHost = {
   answer(denial: Denial): void;
 };
 
-type Hold = { readonly timer: NodeJS.Timeout; readonly sinceMs: number; readonly cause: Cause };
+type Hold = {
+  readonly timer: NodeJS.Timeout;
+  readonly sinceMs: number;
+  readonly cause: Cause;
+  release(): void;
+};
 
 export class WatchedCall implements CallObserver {
   /** To decide it with: its records then have the hold, and the rules learn what it cost. */
@@ -66,13 +71,19 @@ export class WatchedCall implements CallObserver {
     const note = treatment?.note;
     const sent = note === undefined ? body : (turn?.withNote(`[Flyball] ${note}`) ?? body);
     this.#said = treatment?.kind === 'hold' ? (note ?? treatment.cause.detail) : note;
-    if (treatment?.kind !== 'hold') {
+    // A client that gives up sooner and sends it again would never get through if each hold began anew.
+    const longestMs = Math.min(hold.maxHoldMs, hold.patienceMs ?? hold.maxHoldMs);
+    if (treatment?.kind !== 'hold' || treatment.waitedMs >= longestMs) {
       this.#leave()?.goOn(sent);
       return;
     }
-    const holdMs = Math.min(hold.maxHoldMs, hold.patienceMs ?? hold.maxHoldMs);
-    const timer = setTimeout(() => this.#leave()?.goOn(sent), holdMs);
-    this.#hold = { timer, sinceMs: this.context.clock.nowMs(), cause: treatment.cause };
+    const timer = setTimeout(() => this.#leave()?.goOn(sent), longestMs - treatment.waitedMs);
+    const release = (): void => {
+      this.#said = undefined;
+      this.#leave()?.goOn(body);
+    };
+    this.#hold = { timer, release, sinceMs: this.context.clock.nowMs(), cause: treatment.cause };
+    this.#watch.held.add(release);
   }
 
   /** Denies it if it is held. */
@@ -125,6 +136,7 @@ export class WatchedCall implements CallObserver {
     this.#hold = undefined;
     if (hold !== undefined) {
       clearTimeout(hold.timer);
+      this.#watch.held.delete(hold.release);
       this.#waited = { heldMs: this.context.clock.nowMs() - hold.sinceMs, askedMs: 0, heldFor: hold.cause };
     }
     return host;

@@ -6,8 +6,8 @@ import { isMap, type Json, textOf } from '../tool-calls/json.ts';
 /** A part of an item of the history. `id` is '' where calls and results are paired by their order. */
 export type Piece =
   | { readonly kind: 'call'; readonly id: string; readonly tool: string; readonly args: unknown }
-  /** Whatever else the model has written. `isSigned`: its provider checks that nothing before it has changed. */
-  | { readonly kind: 'answer'; readonly isSigned?: boolean }
+  /** Whatever else the model has written. */
+  | { readonly kind: 'answer' }
   | { readonly kind: 'result'; readonly id: string; readonly content: unknown; readonly isFailure: boolean }
   | { readonly kind: 'message'; readonly content: unknown; readonly isOfUser: boolean };
 
@@ -15,10 +15,12 @@ export interface TurnDialect {
   /** The one field that holds the history. */
   readonly history: KeyTable;
   piecesOf(item: Json): Piece[];
-  /** How a text of ours gets behind the last item: in a new one, or in that item. */
+  /** How a text of ours gets behind the last item: in a new one, or in that item, unless that has no place for it. */
   readonly note:
     | { readonly kind: 'added'; toItem(text: string): Json }
-    | { readonly kind: 'joined'; toItem(text: string, last: Json): Json };
+    | { readonly kind: 'joined'; toItem(text: string, last: Json): Json | undefined };
+  /** With a note its provider could refuse this request, or later ones. */
+  barsNote?(request: Json): boolean;
 }
 
 /** A text, or blocks, or any JSON, as texts. Marks for the prompt cache are left out: they move from call to call. */

@@ -21,7 +21,7 @@ export type ReadTurn = Turn & {
   readonly opening: number;
   /** The one tool that all results are of. */
   readonly tool: string | undefined;
-  /** The body with this text at the end of its history; the same body where its provider could refuse later calls for that. */
+  /** The body with this text at the end of its history; the same body where its provider could refuse this or later calls for that. */
   withNote(text: string): Buffer;
 };
 
@@ -32,25 +32,32 @@ export function readTurn(body: Buffer, dialect: TurnDialect): ReadTurn | undefin
   const bounds = findItems(body, dialect);
   const length = bounds.length / 2;
   if (length === 0) return undefined;
-  const itemAt = (at: number): Json => mapOf(parseJson(body.subarray(bounds[2 * at], bounds[2 * at + 1])));
+  const itemAt = (at: number): Json => toItem(parseJson(body.subarray(bounds[2 * at], bounds[2 * at + 1])));
   const piecesAt = (at: number): Piece[] => dialect.piecesOf(itemAt(at));
   const { answer, added } = lastTurn(piecesAt, length);
   const calls = answer.filter((piece) => piece.kind === 'call');
   const [first] = calls;
-  const toSplice = (text: string): Splice => {
+  const withNote = (text: string): Buffer => {
     const [start = 0, end = 0] = bounds.slice(-2);
-    const item = JSON.stringify(dialect.note.toItem(text, itemAt(length - 1)));
-    return dialect.note.kind === 'added'
-      ? { at: end, removedBytes: 0, inserted: `,${item}` }
-      : { at: start, removedBytes: end - start, inserted: item };
+    const item = dialect.note.toItem(text, itemAt(length - 1));
+    if (item === undefined || dialect.barsNote?.(mapOf(parseJson(body)))) return body;
+    const splice: Splice =
+      dialect.note.kind === 'added'
+        ? { at: end, removedBytes: 0, inserted: `,${JSON.stringify(item)}` }
+        : { at: start, removedBytes: end - start, inserted: JSON.stringify(item) };
+    return applySplices(body, [splice]);
   };
   return {
     length,
     news: answer.length === 0 ? [] : toNews(added, calls),
     opening: openingOf(piecesAt, length),
     tool: calls.every(({ tool }) => tool === first?.tool) ? first?.tool : undefined,
-    withNote: (text) => (isSigned(piecesAt, length) ? body : applySplices(body, [toSplice(text)])),
+    withNote,
   };
+}
+
+function toItem(value: unknown): Json {
+  return typeof value === 'string' ? { role: 'user', content: value } : mapOf(value);
 }
 
 /** Start and end of each item, or of the one text that stands for them. */
@@ -89,7 +96,7 @@ function toNews(added: readonly Piece[], calls: readonly ToolCall[]): News[] {
   let results = 0;
   return added.flatMap((piece) => {
     if (piece.kind === 'message')
-      return { ...fingerprintOf(textsOf(piece.content)), call: 0, isFailure: false };
+      return { ...fingerprintOf(textsOf(piece.content), 'message'), call: 0, isFailure: false };
     if (piece.kind !== 'result') return [];
     // Without its call a result such as "ok" says nothing: its id makes it new.
     const call = (piece.id === '' ? hashes[results] : byId.get(piece.id)) ?? hashString(piece.id) | 0;
@@ -106,11 +113,4 @@ function openingOf(piecesAt: (at: number) => Piece[], length: number): number {
     if (texts.length > 0) return texts.reduce((hash, text) => mix(hash, hashString(text)), SEED);
   }
   return SEED;
-}
-
-/** A model that has signed once may sign its next answer, and the next request would lack our note before it. */
-function isSigned(piecesAt: (at: number) => Piece[], length: number): boolean {
-  for (let at = 0; at < length; at += 1)
-    if (piecesAt(at).some((piece) => piece.kind === 'answer' && piece.isSigned)) return true;
-  return false;
 }

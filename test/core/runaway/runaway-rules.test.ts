@@ -59,6 +59,12 @@ describe('nothing new', () => {
     expect(acts([...loop(9), turn(10, 'new', 'same'), turn(11, 'same')])).toBe('....nnnnh..');
   });
 
+  it('takes a log that grows between a fixed head and a fixed reminder for news', () => {
+    const log = (lines: number): string =>
+      `${'head '.repeat(60)}${'-'.repeat(80 * lines)}${' reminder'.repeat(40)}`;
+    expect(acts(range(20).map((length) => turn(length, log(length))))).toMatch(/^\.+$/);
+  });
+
   it('remembers 16 results', () => {
     const cycle = (size: number) => range(2 * size).map((at) => turn(at, 'x'.repeat(1 + (at % size))));
     expect([acts(cycle(16)).at(-1), acts(cycle(17)).at(-1)]).toEqual(['s', '.']);
@@ -66,6 +72,13 @@ describe('nothing new', () => {
 
   it('does not count a call that is sent again', () => {
     expect(acts([turn(1, 'same'), ...range(20).map(() => turn(2, 'same'))])).toBe('.'.repeat(21));
+  });
+
+  it('tells how long ago a call that is sent again came first', () => {
+    const rules = new RunawayRules();
+    acts(loop(9), { rules, nowMs: 1_000 });
+    expect(rules.judge(turn(9, 'same'), 31_000, true)).toMatchObject({ act: 'hold', waitedMs: 30_000 });
+    expect(rules.judge(turn(10, 'same'), 32_000, true)).toMatchObject({ act: 'hold', waitedMs: 0 });
   });
 
   it('takes runs of the same task for no loop, one after the other or side by side', () => {

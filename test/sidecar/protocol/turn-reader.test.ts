@@ -85,12 +85,55 @@ it('a mark for the prompt cache makes no other conversation', () => {
   expect(opening([{ type: 'text', text: 'Go.', cache_control: { type: 'ephemeral' } }])).toBe(opening('Go.'));
 });
 
-it('a history with signed thinking takes no note', () => {
-  const thought = { role: 'assistant', content: [{ type: 'thinking', thinking: '', signature: 's' }] };
-  const body = toBody({
-    messages: [{ role: 'user', content: 'Go.' }, thought, { role: 'user', content: 'On.' }],
-  });
-  expect(readTurn(body, anthropic)?.withNote('x')).toBe(body);
+it('a text in place of a history is its first message', () => {
+  const opening = (input: unknown) => readTurn(toBody({ input }), responses)?.opening;
+  expect(opening('Go.')).toBe(opening([{ role: 'user', content: 'Go.' }]));
+  expect(opening('Go.')).not.toBe(opening('Stay.'));
+});
+
+it('messages in one long template differ by what is filled in', () => {
+  const shape = (question: string) => {
+    const content = `${'Rules. '.repeat(200)}${question}${' Be brief.'.repeat(200)}`;
+    const messages = [
+      { role: 'assistant', content: 'Yes?' },
+      { role: 'user', content },
+    ];
+    return readTurn(toBody({ messages }), chat)?.news[0]?.shape;
+  };
+  expect(shape('Why?')).not.toBe(shape('How?'));
+});
+
+it.each([
+  ['anthropic', { role: 'assistant', content: 'The' }],
+  ['anthropic', { role: 'assistant', content: [] }],
+  ['chat', { role: 'assistant', content: null }],
+  ['responses', { role: 'assistant', content: [] }],
+  ['gemini', { role: 'model', parts: [] }],
+] as const)('a history of %s that ends with %j adds nothing, and so gets no note', (api, last) => {
+  const [[field = '', items = []] = []] = Object.entries(historyOf(api, [POLL]));
+  expect(readTurn(toBody({ [field]: [...items, last] }), DIALECTS[api])?.news).toEqual([]);
+});
+
+it.each([
+  [{}, 'thinking', false],
+  [{}, 'redacted_thinking', false],
+  [{}, 'server_tool_use', false],
+  [{ thinking: { type: 'adaptive' } }, 'text', false],
+  [{ thinking: { type: 'disabled' } }, 'text', true],
+  [{ thinking: null }, 'text', true],
+])('a request to Anthropic with %j and a block of %s takes a note: %s', (more, type, isNoted) => {
+  const answer = { role: 'assistant', content: [{ type }] };
+  const messages = [{ role: 'user', content: 'Go.' }, answer, { role: 'user', content: 'On.' }];
+  expect(
+    readTurn(toBody({ messages, ...more }), anthropic)
+      ?.withNote('NOTE')
+      .includes('NOTE'),
+  ).toBe(isNoted);
+});
+
+it('a result that is neither text nor a list is not replaced by a note', () => {
+  const body = toBody({ messages: [{ role: 'assistant' }, { role: 'tool', content: { rows: 0 } }] });
+  expect(readTurn(body, chat)?.withNote('x')).toBe(body);
 });
 
 it('a result whose call the provider keeps is not judged', () => {

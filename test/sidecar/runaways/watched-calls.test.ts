@@ -73,6 +73,13 @@ describe('a loop', () => {
     );
   });
 
+  it('that was stopped goes on under Alert', async () => {
+    const governed = await startWatched(watching('Quarantine'));
+    await loop(governed, 17);
+    governed.change(watching('Alert'));
+    expect((await poll(governed, 17)).status).toBe(200);
+  });
+
   it('is never stopped by Throttle, and Alert counts the same and changes nothing', async () => {
     const [throttled, alerted] = [
       await startWatched(watching('Throttle')),
@@ -140,6 +147,25 @@ describe('a call that is held as a runaway', () => {
     expect(await explain(governed, (await response).headers)).not.toMatch(/held for (59\d{3}|6\d{4}) ms/);
   });
 
+  it.each([
+    watching('None', '  stops: []\n'),
+    watching('Alert'),
+  ])('goes on as it came when no policy holds it any more (%#)', async (policies) => {
+    const { governed, response } = await startHeld();
+    governed.change(policies);
+    await until(() => governed.sent.length === 9, Boolean);
+    expect((await response).headers.get('flyball-runaway')).toBe(null);
+    expect(governed.sent[8]?.body).not.toContain('[Flyball]');
+  });
+
+  it('does not wait anew when its client has given up and sends it again', async () => {
+    const governed = await startWatched(watching('Throttle'));
+    await loop(governed, 9);
+    // A shorter hold than the first, whose timer may have been early.
+    const again = await poll(governed, 9, { headers: { 'x-stainless-timeout': '0.012' } });
+    expect(await explain(governed, again.headers)).toContain('admitted at once');
+  });
+
   it('is denied when the sidecar ends', async () => {
     const { governed, response } = await startHeld();
     await governed.sidecar.close();
@@ -156,8 +182,8 @@ describe('a call that is held as a runaway', () => {
 });
 
 describe('a provider that has refused ten repeats', () => {
-  async function hammer(action: string) {
-    const governed = await startWatched(watching(action), 429, { 'retry-after': '59' });
+  async function hammer(action: string, retryAfter = '59') {
+    const governed = await startWatched(watching(action), 429, { 'retry-after': retryAfter });
     for (let at = 0; at < 11; at += 1) await poll(governed, 1);
     return { governed, last: await poll(governed, 1) };
   }
@@ -172,6 +198,11 @@ describe('a provider that has refused ten repeats', () => {
       flyball: { class: 'THROTTLED', reason: 'PROVIDER_REFUSES', policy: { name: 'no-loops' } },
     });
     expect(governed.runaways).toEqual([expect.stringMatching(/^coder: The model provider refused/)]);
+  });
+
+  it('may name a date', async () => {
+    const { last } = await hammer('Throttle', new Date(Date.now() + 500_000).toUTCString());
+    expect(Number(last.headers.get('retry-after'))).toBeGreaterThan(60);
   });
 
   it('is still asked under Alert, which counts that', async () => {

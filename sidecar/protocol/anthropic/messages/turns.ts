@@ -1,22 +1,29 @@
 // The history of a messages request.
 
 import { KeyTable } from '../../json-keys.ts';
-import { type Json, mapsOf, textOf } from '../../tool-calls/json.ts';
+import { type Json, mapOf, mapsOf, textOf } from '../../tool-calls/json.ts';
 import type { Piece, TurnDialect } from '../../turns/turn-dialect.ts';
 
 export const turns: TurnDialect = {
   history: new KeyTable(['messages']),
   piecesOf: ({ role, content }) => {
     const blocks = typeof content === 'string' ? [{ type: 'text', text: content }] : mapsOf(content);
-    return blocks.map((block) => (role === 'assistant' ? ofModel(block) : ofCaller(block, role === 'user')));
+    return role === 'assistant'
+      ? [{ kind: 'answer' }, ...blocks.filter(({ type }) => type === 'tool_use').map(toCall)]
+      : blocks.map((block) => ofCaller(block, role === 'user'));
   },
   note: { kind: 'added', toItem: (content) => ({ role: 'user', content }) },
+  // Thinking is signed with what stood before it, and later requests lack the note. A tool of the provider that waits for results takes
+  // nothing but them.
+  barsNote: ({ thinking, messages }) =>
+    (mapOf(thinking).type ?? 'disabled') !== 'disabled' ||
+    mapsOf(messages).some(({ content }) =>
+      mapsOf(content).some(({ type }) => type === 'server_tool_use' || textOf(type).endsWith('thinking')),
+    ),
 };
 
-function ofModel({ type, id, name, input }: Json): Piece {
-  return type === 'tool_use'
-    ? { kind: 'call', id: textOf(id), tool: textOf(name), args: input }
-    : { kind: 'answer', isSigned: textOf(type).endsWith('thinking') };
+function toCall({ id, name, input }: Json): Piece {
+  return { kind: 'call', id: textOf(id), tool: textOf(name), args: input };
 }
 
 function ofCaller(block: Json, isOfUser: boolean): Piece {

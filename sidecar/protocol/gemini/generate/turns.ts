@@ -7,17 +7,16 @@ import { fieldOf } from './tools/spelling.ts';
 
 export const turns: TurnDialect = {
   history: new KeyTable(['contents']),
-  piecesOf: ({ role, parts }) => mapsOf(parts).map(role === 'model' ? ofModel : ofCaller),
+  piecesOf: ({ role, parts }) =>
+    role === 'model' ? [{ kind: 'answer' }, ...mapsOf(parts).flatMap(toCalls)] : mapsOf(parts).map(ofCaller),
   note: { kind: 'added', toItem: (text) => ({ role: 'user', parts: [{ text }] }) },
 };
 
 // Clients make up ids for results whose calls have none, so both are paired by their order, as the API does.
 
-function ofModel(part: Json): Piece {
+function toCalls(part: Json): Piece[] {
   const call = fieldOf(part, 'functionCall');
-  return isMap(call)
-    ? { kind: 'call', id: '', tool: textOf(call.name), args: call.args }
-    : { kind: 'answer' };
+  return isMap(call) ? [{ kind: 'call', id: '', tool: textOf(call.name), args: call.args }] : [];
 }
 
 function ofCaller(part: Json): Piece {

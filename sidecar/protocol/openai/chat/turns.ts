@@ -17,12 +17,11 @@ export const turns: TurnDialect = {
   // Some compatible servers refuse a user's message behind a tool's, or behind another one of the user.
   note: {
     kind: 'joined',
-    toItem: (text, { content, ...last }) => ({
-      ...last,
-      content: Array.isArray(content)
-        ? [...content, { type: 'text', text }]
-        : `${textOf(content)}\n\n${text}`,
-    }),
+    toItem: (text, { content, ...last }) => {
+      if (Array.isArray(content)) return { ...last, content: [...content, { type: 'text', text }] };
+      const before = content ?? '';
+      return typeof before === 'string' ? { ...last, content: `${before}\n\n${text}` } : undefined;
+    },
   },
 };
 
