@@ -172,7 +172,7 @@ export const METRICS = {
       rule: RUNAWAY_RULES,
       act: RUNAWAY_ACTS,
     },
-    doc: 'Model calls that a rule for runaways has met, by what was done; under `Alert`, by what `Throttle` would have done',
+    doc: 'Calls that a rule for runaways has met, by what was done; under `Alert`, by what `Throttle` would have done',
   },
   heldCalls: {
     name: 'flyball_held_calls',

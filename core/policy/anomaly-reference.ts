@@ -14,12 +14,13 @@ spec:
 \`\`\`
 
 An agent runs away when 8 model calls in a row bring only results that it knows, when it repeats a call that its provider has refused 10 times
-within a minute, or when its subagents begin 8 agents in ten minutes (40, whoever begins them).
+within a minute, or when its subagents begin 8 agents in ten minutes (40, whoever begins them). So does one that repeats a denied call
+before its wait is over.
 
 | action | what happens |
 |---|---|
 | \`Alert\` | No call changes. People get a line, and \`flyball_runaway_calls_total\` counts what \`Throttle\` would have done. Look at that first. |
-| \`Throttle\` | The agent is told, and each such call is held for up to a minute, until one brings news. A provider that refuses is not asked for a while. |
+| \`Throttle\` | The agent is told, and each such call is held for up to a minute, until one brings news. A provider that refuses is not asked for a while. Early repeats are held, and from the fifth denied for two minutes. |
 | \`Quarantine\` | As \`Throttle\`; a conversation is stopped at its 16th call without news, and surplus subagents at once. That lasts ten minutes, unless \`flyball resume\` lifts it before. Other conversations of the agent go on. |
 
 A policy needs no other field. Where several select an agent the strongest action holds, so \`None\` exempts nobody: leave an agent out by the

@@ -6,7 +6,7 @@ import { mix } from './fingerprint.ts';
 import { RecentTable } from './recent-table.ts';
 import { RefusalRun } from './refusal-run.ts';
 
-export const RUNAWAY_RULES = ['nothing_new', 'hammering', 'explosion'] as const;
+export const RUNAWAY_RULES = ['nothing_new', 'hammering', 'explosion', 'ignored_wait'] as const;
 
 /** What a call gets, the mildest first. stop: a quarantine begins with it. */
 export const RUNAWAY_ACTS = ['note', 'hold', 'deny', 'stop'] as const;
@@ -28,7 +28,7 @@ export type Lineage = { readonly family: number; readonly agent: number; readonl
 
 /** A rule has met a call. `isFirst`: people do not know of this runaway yet, or not that it is stopped. */
 export type Verdict = {
-  /** The conversation, or the family. */
+  /** The conversation, the family, or the call that is repeated. */
   readonly subject: number;
   readonly isFirst: boolean;
 } & (
@@ -42,7 +42,16 @@ export type Verdict = {
     }
   | { readonly rule: 'hammering'; readonly act: 'deny'; readonly forMs: number }
   | ({ readonly rule: 'explosion'; readonly act: 'hold' | 'stop'; readonly forMs: number } & Explosion)
+  | {
+      readonly rule: 'ignored_wait';
+      readonly act: 'hold' | 'deny';
+      readonly forMs: number;
+      readonly calls: number;
+    }
 );
+
+/** Those of `RunawayRules`; the others are of `Ladder`. */
+type RuleVerdict = Exclude<Verdict, { rule: 'ignored_wait' }>;
 
 /** Calls without news. Runs that solved their task had at most 4. */
 const NOTE_AT = 4;
@@ -66,7 +75,7 @@ export class RunawayRules {
   }
 
   /** Counts a call that no stop holds for, and returns the strongest verdict. After one that stops, its subject counts from 0. */
-  judge(call: SeenCall, nowMs: number, mayStop: boolean): Verdict | undefined {
+  judge(call: SeenCall, nowMs: number, mayStop: boolean): RuleVerdict | undefined {
     const ofFamily = call.lineage && this.#judgeFamily(call.lineage, nowMs, mayStop);
     if (ofFamily?.act === 'stop') return ofFamily;
     const ofPause = this.#judgePause(call, nowMs);
@@ -88,7 +97,7 @@ export class RunawayRules {
     if (conversation !== undefined && conversation.calls > 0) conversation.spentMicros += micros;
   }
 
-  #judgeTurn(subject: number, turn: Turn, nowMs: number, mayStop: boolean): Verdict | undefined {
+  #judgeTurn(subject: number, turn: Turn, nowMs: number, mayStop: boolean): RuleVerdict | undefined {
     const conversation =
       this.#conversations.get(subject) ?? this.#conversations.set(subject, new Conversation());
     conversation.take(turn, nowMs);
@@ -101,7 +110,7 @@ export class RunawayRules {
     return { rule: 'nothing_new', act, subject, isFirst, calls, spentMicros, waitedMs: nowMs - sinceMs };
   }
 
-  #judgePause({ conversation: subject, target }: SeenCall, nowMs: number): Verdict | undefined {
+  #judgePause({ conversation: subject, target }: SeenCall, nowMs: number): RuleVerdict | undefined {
     const run = this.#refusals.get(mix(subject, target));
     if (run === undefined || nowMs >= run.pausedUntilMs) return undefined;
     const isFirst = !run.isTold;
@@ -113,7 +122,7 @@ export class RunawayRules {
     { family: subject, agent, parent }: Lineage,
     nowMs: number,
     mayStop: boolean,
-  ): Verdict | undefined {
+  ): RuleVerdict | undefined {
     const wasNested = this.#isNested.get(agent);
     if (wasNested === false) return undefined;
     const family = this.#families.get(subject) ?? this.#families.set(subject, new Family());

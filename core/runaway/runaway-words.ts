@@ -21,6 +21,8 @@ export function toFinding(verdict: Verdict, agent: string): string {
     }
     case 'hammering':
       return `The model provider refused ${HAMMERING_CALLS} calls within ${HAMMERING_WINDOW_MS / 1_000} s`;
+    case 'ignored_wait':
+      return `${agent} repeated a denied call ${verdict.calls === 1 ? '' : `${verdict.calls} times `}before its wait was over`;
     case 'explosion':
       return `${verdict.isNested ? 'Subagents of ' : ''}${agent} began ${verdict.agents} agents in ${EXPLOSION_WINDOW_MS / 60_000} minutes`;
   }
@@ -46,6 +48,7 @@ function toConsequence(verdict: Verdict, { wallMs, isEnforced, resume }: Telling
   if (verdict.rule === 'nothing_new')
     return verdict.act === 'stop' ? `It was stopped; \`${resume}\` lets it go on` : waits('further one');
   const end = toTimestamp(wallMs + verdict.forMs);
+  if (verdict.rule === 'ignored_wait') return `${toStep(verdict.act, isEnforced)} until ${end}`;
   if (verdict.rule === 'hammering')
     return isEnforced ? `Flyball asks again at ${end}` : `With Throttle, Flyball would ask again at ${end}`;
   const [stopped, whose] = verdict.isNested
@@ -54,4 +57,8 @@ function toConsequence(verdict: Verdict, { wallMs, isEnforced, resume }: Telling
   return verdict.act === 'stop'
     ? `${stopped} new ones until ${end}; \`${resume}\` lets them go on`
     : `${waits(`call of ${whose}`)} until ${end}`;
+}
+
+function toStep(act: 'hold' | 'deny', isEnforced: boolean): string {
+  return `${isEnforced ? 'That call is' : 'With Throttle that call would be'} ${act === 'hold' ? 'held' : 'denied'}`;
 }

@@ -168,6 +168,11 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
     byNumbers: false,
     meaning: 'The provider has refused one repeat after the other, and is not asked for a while.',
   },
+  LOOPING: {
+    classes: BY_WAIT,
+    byNumbers: false,
+    meaning: 'The call was repeated again and again before its wait was over, and is denied for a while.',
+  },
   BUDGET_EXHAUSTED: {
     classes: ['THROTTLED', 'DEFERRED', 'EXHAUSTED'],
     byNumbers: true,

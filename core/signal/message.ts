@@ -43,7 +43,9 @@ export function toCause(refusal: Refusal): string {
 /** What happened, where numbers do not say it. */
 function toPlainCause(refusal: Refusal): string {
   // The detail is written elsewhere; the text that agents wait on holds only words checked here.
-  const isChecked = refusal.reason === 'PROVIDER_REFUSES' && !STOP_WORDS.test(refusal.detail);
+  const isChecked =
+    (refusal.reason === 'PROVIDER_REFUSES' || refusal.reason === 'LOOPING') &&
+    !STOP_WORDS.test(refusal.detail);
   if (refusal.class === 'THROTTLED' && !isChecked) return 'Rate limit reached.';
   return toSentence(refusal.detail === '' ? REASON_RULES[refusal.reason].meaning : refusal.detail);
 }

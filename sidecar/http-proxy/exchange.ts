@@ -2,6 +2,7 @@
 
 import type { Refusal } from '../../core/refusal.ts';
 import { refuseStopped, type Stop } from '../../core/stop/stop.ts';
+import type { CallContext } from '../call/call-context.ts';
 import { type Denial, deny } from '../call/deny.ts';
 import type { OpenCall } from '../call/open-calls.ts';
 import { PendingCalls } from '../call/pending-calls.ts';
@@ -12,6 +13,7 @@ import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import { ModelTurn } from '../model-tools/model-turn.ts';
 import type { Answer, CallFacts, Endpoint, RequestFacts, Route } from '../protocol/protocol.ts';
 import { routeOf } from '../protocol/route.ts';
+import { RepeatedCall } from '../runaways/repeated-call.ts';
 import { WatchedCall } from '../runaways/watched-call.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { type AllowedRequest, createForwarding, needsUsage } from './allowed-request.ts';
@@ -24,7 +26,7 @@ import { bodyTooLarge } from './http-refusals.ts';
 import { InterruptibleResponse } from './interruptible-response.ts';
 import { cancelledBy, isListening, NO_EVENTS } from './mcp-ending.ts';
 import { type ParsedBody, readParsedBody } from './parsed-body.ts';
-import { NOT_READ, ProxiedRequest, type ReadRequest } from './proxied-request.ts';
+import { type MeteredRequest, NOT_READ, ProxiedRequest, type ReadRequest } from './proxied-request.ts';
 import type { FollowedCall, RedirectTarget } from './redirects.ts';
 import type { UpstreamTarget } from './target.ts';
 
@@ -42,6 +44,8 @@ export class Exchange implements OpenCall {
   #turn: ModelTurn | undefined;
   /** Undefined unless it is a model call, and a policy watches for runaways. */
   #watched: WatchedCall | undefined;
+  /** Undefined unless a policy watches for runaways, and a repeat of it can be known. */
+  #repeated: RepeatedCall | undefined;
   /** Undefined once nothing of it is left open. */
   #ended: (() => void) | undefined;
 
@@ -59,7 +63,7 @@ export class Exchange implements OpenCall {
   }
 
   get isHeld(): boolean {
-    return this.#pending?.isHeld === true || this.#turn?.isHeld === true || this.#watched?.isHeld === true;
+    return [this.#pending, this.#turn, this.#watched, this.#repeated].some((each) => each?.isHeld);
   }
 
   /** A stop that holds for one of the calls that it has sent, also after its end. */
@@ -88,6 +92,7 @@ export class Exchange implements OpenCall {
   stopIfHeld(): void {
     this.#turn?.stop(stopping(this.#request.messages.connection.id));
     this.#watched?.stop(stopping(this.#request.messages.connection.id));
+    this.#repeated?.stop(stopping(this.#request.messages.connection.id));
     const denial = this.#pending?.stop(stopping(this.#request.messages.connection.id));
     if (denial !== undefined) this.#answer(denial);
     else if (isListening(this.#request)) this.#endEarly('shutdown');
@@ -110,6 +115,7 @@ export class Exchange implements OpenCall {
   /** Ends a call that is on its way, where a stop holds for it. A stdio server is out of reach. */
   interruptIfStopped(): void {
     this.#watched?.denyIfStopped();
+    this.#repeated?.denyIfStopped();
     const forwarding = this.#forwarding;
     if (forwarding === undefined || !this.#response.isOpen || this.#request.upstream.isStdio) return;
     const stop = this.stoppedBy;
@@ -131,6 +137,7 @@ export class Exchange implements OpenCall {
     this.#ended = undefined;
     if (ended === undefined) return;
     this.#watched?.abandon();
+    this.#repeated?.abandon();
     this.#pending?.abandon();
     this.#turn?.close();
     if (this.#forwarding === undefined) ended();
@@ -298,8 +305,41 @@ export class Exchange implements OpenCall {
   /** `asking`: see `ParsedBody`. */
   #decide(read: ReadRequest, asking?: RequestFacts): void {
     const calls = read.facts.calls.map((facts) => this.#request.meter(facts, read));
+    const context = this.#watched?.context ?? this.#context;
+    const { runaways } = this.#context;
+    const { messages, mcp } = this.#request;
+    const { body } = read.facts;
+    const request = calls.length === 1 ? calls[0]?.request : undefined;
+    // Calls whose bodies were not read cannot be told apart.
+    if (
+      runaways?.plan === undefined ||
+      request === undefined ||
+      (body === undefined && messages.request.framing !== 0)
+    ) {
+      this.#askLimits(context, read, calls, asking);
+      return;
+    }
+    this.#repeated = new RepeatedCall(context, runaways, {
+      call: request.call,
+      hold: request,
+      goOn: (observed) => this.#askLimits(observed, read, calls, asking),
+      answer: (denial) => this.#answer(denial),
+    });
+    this.#repeated.start(() => ({
+      digest: request.toRepeatable().digest,
+      target: messages.request.target,
+      body: mcp === undefined ? body : undefined,
+    }));
+  }
+
+  #askLimits(
+    context: CallContext,
+    read: ReadRequest,
+    calls: readonly MeteredRequest[],
+    asking?: RequestFacts,
+  ): void {
     this.#pending = new PendingCalls(
-      this.#watched?.context ?? this.#context,
+      context,
       calls.map(({ request }) => request),
       (result) => {
         if (result.kind === 'denied') this.#answer(result.denial);

@@ -1,8 +1,9 @@
-// Watches the model calls of a sidecar for runaways, and does what the action of its policies says.
+// Watches the calls of a sidecar for runaways, and does what the action of its policies says.
 
 import type { Call } from '../../core/call.ts';
 import { policyLabel, type Refusal } from '../../core/refusal.ts';
 import type { AnomalyPlan } from '../../core/runaway/anomaly-plan.ts';
+import { Ladder } from '../../core/runaway/ladder.ts';
 import { toRunawayId } from '../../core/runaway/quarantine.ts';
 import { RunawayRules, type SeenCall, type Verdict } from '../../core/runaway/runaway-rules.ts';
 import { toFinding, toNote, toSentences } from '../../core/runaway/runaway-words.ts';
@@ -39,6 +40,7 @@ export type Treatment =
 export class RunawayWatch {
   /** Each lets a held call go on. */
   readonly held = new Set<() => void>();
+  readonly ladder = new Ladder();
   #plan: AnomalyPlan | undefined;
   readonly #parts: WatchParts;
   readonly #rules = new RunawayRules();
@@ -92,13 +94,32 @@ export class RunawayWatch {
       return { kind: 'deny', refusal: refuseStopped(stop, 'STOPPED') };
     }
     if (verdict.rule === 'hammering')
-      return { kind: 'deny', refusal: refusePaused(verdict.forMs, { policy, detail }) };
+      return { kind: 'deny', refusal: refuseFor('PROVIDER_REFUSES', verdict.forMs, { policy, detail }) };
     if (verdict.rule === 'explosion')
       return { kind: 'hold', note: undefined, cause: { policy, detail }, waitedMs: 0 };
     const note = toNote(verdict.calls, tool && toPlainName(tool));
     return verdict.act === 'note'
       ? { kind: 'note', note }
       : { kind: 'hold', note, cause: { policy, detail }, waitedMs: verdict.waitedMs };
+  }
+
+  /** Counts a call of any kind on the ladder. Undefined where it goes on at once, as one does that a stop will deny. */
+  judgeRepeat(
+    call: Call,
+    toHash: () => number,
+    longestMs: number,
+  ): { readonly refusal: Refusal } | { readonly forMs: number; readonly cause: Cause } | undefined {
+    const { plan, ladder } = this;
+    const { clock, governor } = this.#parts;
+    const nowMs = clock.nowMs();
+    if (plan === undefined || ladder.isIdle(nowMs) || governor.stops.find(call) !== undefined)
+      return undefined;
+    const verdict = ladder.judge(toHash(), nowMs, longestMs, this.#isEnforced);
+    if (verdict === undefined) return undefined;
+    const { act, forMs } = verdict;
+    const cause = { policy: plan.policy, detail: this.#report(call, verdict, plan) };
+    if (!this.#isEnforced) return undefined;
+    return act === 'hold' ? { forMs, cause } : { refusal: refuseFor('LOOPING', forMs, cause) };
   }
 
   /** The provider has answered a call with this head. */
@@ -136,6 +157,6 @@ function toWaitMs(retryAfter: string, wallMs: number): number {
   return retryAfter.endsWith('GMT') ? Date.parse(retryAfter) - wallMs : Number(retryAfter) * 1_000;
 }
 
-function refusePaused(waitMs: number, cause: Cause): Refusal {
-  return { class: classOfWait(waitMs), reason: 'PROVIDER_REFUSES', waitMs, violations: [], ...cause };
+function refuseFor(reason: Refusal['reason'], waitMs: number, cause: Cause): Refusal {
+  return { class: classOfWait(waitMs), reason, waitMs, violations: [], ...cause };
 }

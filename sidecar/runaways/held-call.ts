@@ -1,0 +1,118 @@
+// A call that a rule for runaways may hold or deny before any limit sees it.
+
+import type { Call } from '../../core/call.ts';
+import type { Refusal } from '../../core/refusal.ts';
+import type { CallContext } from '../call/call-context.ts';
+import type { AbandonedCall, CallObserver, DecidedCall, SettledCall } from '../call/call-observer.ts';
+import { type Denial, deny } from '../call/deny.ts';
+import type { CallRequest } from '../call/pending-call.ts';
+import { AT_ONCE, type Cause, type Waited } from '../call/waited.ts';
+import type { RunawayWatch } from './runaway-watch.ts';
+
+/** The exchange that the call belongs to. At most one of its methods is called, once. */
+export type HoldHost = { readonly call: Call; answer(denial: Denial): void };
+
+export type ClientHold = Pick<CallRequest, 'maxHoldMs' | 'patienceMs'>;
+
+type Hold = {
+  readonly timer: NodeJS.Timeout;
+  readonly sinceMs: number;
+  readonly cause: Cause;
+  release(): void;
+};
+
+/** How long a client may be held. */
+export function longestHoldMs({ maxHoldMs, patienceMs = maxHoldMs }: ClientHold): number {
+  return Math.min(maxHoldMs, patienceMs);
+}
+
+export abstract class HeldCall<Host extends HoldHost> implements CallObserver {
+  /** To decide it with: its records then have the hold, and the rules learn what became of it. */
+  readonly context: CallContext;
+  protected readonly watch: RunawayWatch;
+  /** Undefined once it has been told: it keeps the body, and a call in the background keeps this object. */
+  protected host: Host | undefined;
+  readonly #observer: CallObserver;
+  #hold: Hold | undefined;
+  #waited = AT_ONCE;
+
+  constructor(context: CallContext, watch: RunawayWatch, host: Host) {
+    this.context = { ...context, observer: this };
+    this.#observer = context.observer;
+    this.watch = watch;
+    this.host = host;
+  }
+
+  get isHeld(): boolean {
+    return this.#hold !== undefined;
+  }
+
+  /** Denies it if it is held. */
+  stop(refusal: Refusal): void {
+    if (this.isHeld) this.deny(refusal);
+  }
+
+  /** The same where a stop holds for it. */
+  denyIfStopped(): void {
+    const refusal = this.#hold && this.host && this.stopOf(this.host.call);
+    if (refusal !== undefined) this.deny(refusal);
+  }
+
+  /** The caller has gone. Nothing happens unless the call is held. */
+  abandon(): void {
+    const host = this.#hold && this.leave();
+    if (host === undefined) return;
+    const { governor, nextDecisionId } = this.context;
+    this.abandoned({ id: nextDecisionId(), call: host.call, revision: governor.revision, waited: AT_ONCE });
+  }
+
+  decided(call: DecidedCall): void {
+    this.#observer.decided(this.#withHold(call));
+  }
+
+  abandoned(call: AbandonedCall): void {
+    this.#observer.abandoned(this.#withHold(call));
+  }
+
+  settled(call: SettledCall): void {
+    this.#observer.settled(call);
+  }
+
+  protected stopOf(call: Call): Refusal | undefined {
+    return this.context.governor.stops.refusalOf(call);
+  }
+
+  /** `goOn` is called after that time, or as soon as no policy holds calls any more: then `isReleased`. */
+  protected hold(holdMs: number, cause: Cause, goOn: (isReleased: boolean) => void): void {
+    const release = (): void => goOn(true);
+    const timer = setTimeout(goOn, holdMs, false);
+    this.#hold = { timer, release, cause, sinceMs: this.context.clock.nowMs() };
+    this.watch.held.add(release);
+  }
+
+  protected deny(refusal: Refusal): void {
+    const host = this.leave();
+    host?.answer(deny(this.context, { call: host.call, refusal }));
+  }
+
+  /** Ends its hold, if it has one. Returns who is to be told. */
+  protected leave(): Host | undefined {
+    const [host, hold] = [this.host, this.#hold];
+    this.host = undefined;
+    this.#hold = undefined;
+    if (hold !== undefined) {
+      clearTimeout(hold.timer);
+      this.watch.held.delete(hold.release);
+      this.#waited = { heldMs: this.context.clock.nowMs() - hold.sinceMs, askedMs: 0, heldFor: hold.cause };
+    }
+    return host;
+  }
+
+  /** Once: a model that is asked again was not held again. */
+  #withHold<Told extends { readonly waited: Waited }>(told: Told): Told {
+    const { heldMs, heldFor } = this.#waited;
+    if (heldFor === undefined) return told;
+    this.#waited = AT_ONCE;
+    return { ...told, waited: { ...told.waited, heldMs: told.waited.heldMs + heldMs, heldFor } };
+  }
+}

@@ -1,0 +1,51 @@
+// One call on the ladder for ignored waits: held or denied where it repeats a denied one too early.
+
+import { crc32 } from 'node:zlib';
+import type { Call } from '../../core/call.ts';
+import type { CallContext } from '../call/call-context.ts';
+import type { DecidedCall } from '../call/call-observer.ts';
+import { type ClientHold, HeldCall, type HoldHost, longestHoldMs } from './held-call.ts';
+
+type RepeatHost = HoldHost & {
+  readonly hold: ClientHold;
+  /** Its limits are to decide it. */
+  goOn(context: CallContext): void;
+};
+
+/** What a request says beside its call. The body of an MCP request is left out: a repeat has another id. */
+export type Sent = { readonly digest: number; readonly target: string; readonly body: Buffer | undefined };
+
+export class RepeatedCall extends HeldCall<RepeatHost> {
+  /** Undefined once the call is decided: it keeps the body. */
+  #toHash: (() => number) | undefined;
+
+  /** To be called once. `toSent` is not called while no wait is open, unless the call is denied. */
+  start(toSent: () => Sent): void {
+    if (this.host === undefined) return;
+    const { call, hold } = this.host;
+    let hash: number | undefined;
+    const toHash = (): number => (hash ??= hashOf(call, toSent()));
+    this.#toHash = toHash;
+    const treatment = this.watch.judgeRepeat(call, toHash, longestHoldMs(hold));
+    if (treatment === undefined) this.leave()?.goOn(this.context);
+    else if ('refusal' in treatment) this.deny(treatment.refusal);
+    else
+      this.hold(treatment.forMs, treatment.cause, () => {
+        this.watch.ladder.released(toHash());
+        this.leave()?.goOn(this.context);
+      });
+  }
+
+  override decided(call: DecidedCall): void {
+    const { refusal } = call;
+    const toHash = this.#toHash;
+    this.#toHash = undefined;
+    if (toHash !== undefined && refusal?.class === 'THROTTLED' && refusal.reason !== 'LOOPING')
+      this.watch.ladder.denied(toHash(), refusal.waitMs, this.context.clock.nowMs());
+    super.decided(call);
+  }
+}
+
+function hashOf({ method, args }: Call, { digest, target, body }: Sent): number {
+  return crc32(body ?? JSON.stringify(args ?? null), crc32(`${method} ${target}`, digest)) | 0;
+}
