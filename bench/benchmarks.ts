@@ -3,6 +3,7 @@
 /** Those of `make bench`. */
 export const SIDECAR = [
   'decision',
+  'holds',
   'when',
   'shares',
   'estimate',

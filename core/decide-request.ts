@@ -31,9 +31,9 @@ export type DecideRequest = {
   readonly isUnbounded?: boolean | undefined;
   /** The longest hold that the client's own deadline allows, in milliseconds. */
   readonly maxHoldMs: number;
-  /** Its client announces when it gives up: it may wait that long for open calls to end, where a limit does not say how long. */
+  /** It is known when its client gives up: it may wait that long for open calls to end, where a limit does not say how long. */
   readonly isPatient?: boolean | undefined;
-  /** A denied call of its client is lost, or it sleeps without a word: it may wait that long for anything. */
+  /** Its client announces a deadline, or loses a denied call, or sleeps without a word: it may wait that long for anything. */
   readonly isHeldFirst?: boolean | undefined;
   /** The longest of these waits where a limit does not say how long, in milliseconds; left out: as long as the limit lets others. */
   readonly patienceMs?: number | undefined;
@@ -42,7 +42,14 @@ export type DecideRequest = {
   /** Ids of the rules that counted this call when a model asked for it: they are neither asked nor charged. */
   readonly countedBy?: readonly string[] | undefined;
   readonly terms?: SharedTerms | undefined;
+  /** The weight of its priority under a limit. Only owners say it: all calls of one sidecar have the same priority. */
+  readonly weightUnder?: ((rule: LimitRule) => number) | undefined;
 };
+
+/** What its party counts for among those who wait under this limit. */
+export function weightOf({ weightUnder }: Pick<DecideRequest, 'weightUnder'>, rule: LimitRule): number {
+  return weightUnder?.(rule) ?? 1;
+}
 
 /** How long a limit lets a client wait that is patient, or held first. What the limit itself says counts for everybody. */
 export function patientWaitMs(

@@ -501,7 +501,8 @@ export class Decider {
       const isUsedUp = shape.calendar !== undefined && missing > returnable;
       return maxWaitMs > 0 && !(isUsedUp && nowMs + waitMs > held.deadlineMs);
     };
-    return tried.kind === 'short' && !tried.shortages.every(isHoldable) ? { kind: 'unholdable' } : tried;
+    if (tried.kind === 'final') return tried;
+    return tried.shortages.every(isHoldable) ? { ...tried, chain } : { kind: 'unholdable' };
   }
 
   /** A held call whose time is over is decided like a newcomer that may not be held. */

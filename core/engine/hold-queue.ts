@@ -1,23 +1,23 @@
-// Calls that wait a moment inside the sidecar instead of being refused, in fair order: start-time fair queueing
-// (Goyal, Vin, Cheng 1996) over subjects, one line per bucket that is short.
+// Calls that wait inside the sidecar, or at an owner, instead of being refused: one fair line per bucket that is short, and when each
+// line and each call must be looked at.
 
 import type { DecideRequest } from '../decide-request.ts';
 import type { LimitRule } from '../policy/plan.ts';
+import type { Subject } from '../subject.ts';
 import type { Slot } from './bucket-table.ts';
+import { FairLine, type Seat } from './fair-line.ts';
+import { type Tag, TagTree } from './tag-tree.ts';
 
-/** Calls held per bucket. */
-export const MAX_HELD = 1_024;
-
-/** Subjects remembered per line; beyond it the one that joined longest ago counts as new. */
-export const MAX_SUBJECTS = 4 * MAX_HELD;
+/** A call is not held at the end of a line of so many, and nowhere in one of twice as many. */
+export const MAX_HELD = 10_000;
 
 /** One call that is held. Identity is the object itself. */
 export type HeldCall = Pick<
   DecideRequest,
-  'call' | 'cost' | 'metering' | 'output' | 'isUnbounded' | 'countedBy' | 'terms'
+  'call' | 'cost' | 'metering' | 'output' | 'isUnbounded' | 'countedBy' | 'terms' | 'weightUnder'
 > & {
   /** Who shares the line fairly with whom. */
-  readonly subject: string;
+  readonly subject: Subject;
   readonly callerHash: number;
   /** It came when it was told to, and found too little: it is served before those of its subject who were not told. */
   readonly isReturning?: boolean;
@@ -28,40 +28,28 @@ export type HeldCall = Pick<
   readonly deadlineMs: number;
 };
 
-type Entry = {
-  readonly held: HeldCall;
-  readonly amount: number;
-  /** Of the line when the call joined it. */
-  readonly virtualTime: number;
-  readonly startTag: number;
-  readonly order: number;
-};
-
 type Line = {
-  /** Ascending by start tag, then by arrival. */
-  readonly entries: Entry[];
-  /** Finish tag of each subject's last call in this line, in order of joining. */
-  readonly finishTags: Map<string, number>;
-  /** Start tag of the call that left from the head last: a subject that returns is lifted to it and cannot claim the past. */
-  virtualTime: number;
-  heldAmount: number;
+  readonly slot: Slot;
+  readonly calls: FairLine<HeldCall>;
+  /** Older lines are tried first. */
+  readonly order: number;
   /** The largest call that has waited since the line was last empty. */
   largestAmount: number;
-  nextTryMs: number;
+  nextTry: Tag<Slot> | undefined;
 };
 
-type Place = { readonly slot: Slot; readonly order: number };
+type Place = { readonly line: Line; readonly seat: Seat<HeldCall>; readonly deadline: Tag<HeldCall> };
 
 /** Tried at the next opportunity. */
 const AT_ONCE = Number.NEGATIVE_INFINITY;
 
-/** Lines of held calls by the bucket they wait for. */
+/** Lines of held calls by the bucket they wait for. What concerns one call takes time in the logarithm of their number. */
 export class HoldQueue {
   readonly #lines = new Map<Slot, Line>();
   readonly #placeOf = new Map<HeldCall, Place>();
+  readonly #tries = new TagTree<Slot>();
+  readonly #deadlines = new TagTree<HeldCall>();
   #arrivals = 0;
-  /** No deadline ends before this. Calls that left may have had the one that it names. */
-  #soonestDeadlineMs = Number.POSITIVE_INFINITY;
 
   /** Calls held now. */
   get size(): number {
@@ -80,28 +68,23 @@ export class HoldQueue {
 
   /** Calls waiting for this bucket. */
   length(slot: Slot): number {
-    return this.#lines.get(slot)?.entries.length ?? 0;
+    return this.#lines.get(slot)?.calls.length ?? 0;
   }
 
   /** Units that the calls waiting for this bucket will take together. */
   heldAmount(slot: Slot): number {
-    return this.#lines.get(slot)?.heldAmount ?? 0;
+    return this.#lines.get(slot)?.calls.amount ?? 0;
   }
 
-  /**
-   * The share of `heldAmount` that is served before a call that this subject would add now: all of its own, and of the others
-   * what is fair.
-   */
-  shareBefore(slot: Slot, subject: string): number {
-    const line = this.#lines.get(slot);
-    if (line === undefined || line.heldAmount === 0) return 1;
-    const startTag = startTagOf(line, subject);
-    let amount = 0;
-    for (const entry of line.entries) {
-      if (entry.startTag > startTag) break;
-      amount += entry.amount;
-    }
-    return amount / line.heldAmount;
+  /** The share of `heldAmount` that is served before a call that this subject would add now. */
+  shareBefore(slot: Slot, subject: Subject, weight: number): number {
+    const calls = this.#lines.get(slot)?.calls;
+    return calls === undefined || calls.amount === 0 ? 1 : calls.amountBefore(subject, weight) / calls.amount;
+  }
+
+  /** May a call join behind this share of the line? A flood that has filled it leaves room for those who would go before it. */
+  hasRoom(slot: Slot, share: number): boolean {
+    return (1 + share) * this.length(slot) < 2 * MAX_HELD;
   }
 
   /** No call that waits for this bucket will take more units; 0 when nobody waits. */
@@ -109,165 +92,92 @@ export class HoldQueue {
     return this.#lines.get(slot)?.largestAmount ?? 0;
   }
 
-  /** Subjects remembered in the line of this bucket. */
-  subjects(slot: Slot): number {
-    return this.#lines.get(slot)?.finishTags.size ?? 0;
-  }
-
-  /** Adds a call to the line of a bucket. A line whose head changes is tried at once. */
-  join(slot: Slot, held: HeldCall, amount: number): void {
-    this.#insert(slot, held, { amount, order: this.#arrivals++ });
-    this.#soonestDeadlineMs = Math.min(this.#soonestDeadlineMs, held.deadlineMs);
+  /** Adds a call to the line of a bucket, where its party has this weight. A line whose head changes is tried at once. */
+  join(slot: Slot, held: HeldCall, amount: number, weight: number): void {
+    this.#insert(slot, held, { amount, weight, order: this.#arrivals++ });
   }
 
   /** A held call now waits for another bucket. Among calls with the same start tag it keeps its age. */
-  move(slot: Slot, held: HeldCall, amount: number): void {
-    const order = this.#placeOf.get(held)?.order;
+  move(slot: Slot, held: HeldCall, amount: number, weight: number): void {
+    const order = this.#placeOf.get(held)?.deadline.order;
     if (order === undefined) throw new Error('a call that is not held cannot move');
     this.leave(held);
-    this.#insert(slot, held, { amount, order });
+    this.#insert(slot, held, { amount, weight, order });
   }
 
   /** The call whose turn it is. */
   head(slot: Slot): HeldCall | undefined {
-    return this.#lines.get(slot)?.entries[0]?.held;
+    return this.#lines.get(slot)?.calls.head;
   }
 
   /** Removes a call that was served. False if it is not held. */
   leave(held: HeldCall): boolean {
-    const taken = this.#take(held);
-    if (taken?.wasHead) taken.line.virtualTime = Math.max(taken.line.virtualTime, taken.entry.startTag);
-    return taken !== undefined;
+    return this.#take(held, true);
   }
 
-  /**
-   * Removes a call that was not served: it gave up, or its time is over. Its subject stands as if it had never come, or a flood
-   * that cannot be served would keep the subject from being served at all. False if it is not held.
-   */
+  /** Removes a call that was not served: it gave up, or its time is over. False if it is not held. */
   abandon(held: HeldCall): boolean {
-    const taken = this.#take(held);
-    if (taken === undefined) return false;
-    const { line, entry } = taken;
-    const later = line.entries.filter(
-      (each) => each.held.subject === held.subject && each.startTag > entry.startTag,
-    );
-    line.finishTags.set(held.subject, restack(line.entries, later, entry.startTag));
-    if (later.length > 0) line.nextTryMs = AT_ONCE;
-    return true;
-  }
-
-  #take(
-    held: HeldCall,
-  ): { readonly line: Line; readonly entry: Entry; readonly wasHead: boolean } | undefined {
-    const slot = this.#placeOf.get(held)?.slot;
-    const line = slot === undefined ? undefined : this.#lines.get(slot);
-    if (slot === undefined || line === undefined) return undefined;
-    const at = line.entries.findIndex((entry) => entry.held === held);
-    const entry = line.entries[at];
-    if (entry === undefined) throw new Error('a held call is missing from its line');
-    line.entries.splice(at, 1);
-    line.heldAmount -= entry.amount;
-    if (at === 0) line.nextTryMs = AT_ONCE;
-    this.#placeOf.delete(held);
-    if (line.entries.length === 0) this.#lines.delete(slot);
-    return { line, entry, wasHead: at === 0 };
+    return this.#take(held, false);
   }
 
   /** When the head of this line should be tried again; Infinity = only when the bucket changes. */
   tryAt(slot: Slot, atMs: number): void {
     const line = this.#lines.get(slot);
-    if (line !== undefined) line.nextTryMs = atMs;
+    if (line === undefined) return;
+    this.#tries.remove(line.nextTry);
+    line.nextTry = this.#tries.add(slot, { at: atMs, order: line.order });
   }
 
   /** The buckets whose heads should be tried now. */
   dueSlots(nowMs: number): Slot[] {
-    return [...this.#lines].flatMap(([slot, { nextTryMs }]) => (nextTryMs <= nowMs ? [slot] : []));
+    return this.#tries.upTo(nowMs);
   }
 
-  /**
-   * No head has to be tried and no deadline ends before this time; Infinity when nothing is held. It may be too early,
-   * when the call whose deadline it is has left.
-   */
+  /** When the next head has to be tried or the next deadline ends; Infinity when nothing is held. */
   nextWakeMs(): number {
-    if (this.size === 0) return Number.POSITIVE_INFINITY;
-    let earliestMs = this.#soonestDeadlineMs;
-    for (const line of this.#lines.values()) earliestMs = Math.min(earliestMs, line.nextTryMs);
-    return earliestMs;
+    const never = Number.POSITIVE_INFINITY;
+    return Math.min(this.#tries.first?.at ?? never, this.#deadlines.first?.at ?? never);
   }
 
-  /** Calls whose deadline has come. */
+  /** Calls whose deadline has come, the oldest first. */
   expired(nowMs: number): HeldCall[] {
-    if (nowMs < this.#soonestDeadlineMs) return [];
-    const expired: HeldCall[] = [];
-    this.#soonestDeadlineMs = Number.POSITIVE_INFINITY;
-    for (const held of this.#placeOf.keys()) {
-      if (held.deadlineMs <= nowMs) expired.push(held);
-      else this.#soonestDeadlineMs = Math.min(this.#soonestDeadlineMs, held.deadlineMs);
-    }
-    return expired;
+    return this.#deadlines.upTo(nowMs);
   }
 
-  #insert(slot: Slot, held: HeldCall, { amount, order }: { amount: number; order: number }): void {
-    const line = this.#lines.get(slot) ?? createLine();
-    this.#lines.set(slot, line);
-    const others = held.isReturning
-      ? line.entries.filter((each) => each.held.subject === held.subject && !each.held.isReturning)
-      : [];
-    const startTag = others[0]?.startTag ?? startTagOf(line, held.subject);
-    remember(line.finishTags, held.subject, restack(line.entries, others, startTag + amount));
-    insert(line.entries, { held, amount, virtualTime: line.virtualTime, startTag, order });
-    line.heldAmount += amount;
+  #insert(slot: Slot, held: HeldCall, joining: { amount: number; weight: number; order: number }): void {
+    const { amount, weight, order } = joining;
+    const line = this.#lines.get(slot) ?? this.#open(slot);
+    const { subject, isReturning = false } = held;
+    const before = line.calls.head;
+    const seat = line.calls.join(held, { subject, weight, amount, order, isReturning });
     line.largestAmount = Math.max(line.largestAmount, amount);
-    if (line.entries[0]?.held === held) line.nextTryMs = AT_ONCE;
-    this.#placeOf.set(held, { slot, order });
+    this.#placeOf.set(held, {
+      line,
+      seat,
+      deadline: this.#deadlines.add(held, { at: held.deadlineMs, order }),
+    });
+    if (line.calls.head !== before) this.tryAt(slot, AT_ONCE);
   }
-}
 
-/** Behind the subject's own calls, and never in the past. */
-function startTagOf({ virtualTime, finishTags }: Line, subject: string): number {
-  return Math.max(virtualTime, finishTags.get(subject) ?? 0);
-}
-
-function createLine(): Line {
-  return {
-    entries: [],
-    finishTags: new Map(),
-    virtualTime: 0,
-    heldAmount: 0,
-    largestAmount: 0,
-    nextTryMs: AT_ONCE,
-  };
-}
-
-function remember(finishTags: Map<string, number>, subject: string, finishTag: number): void {
-  finishTags.delete(subject);
-  finishTags.set(subject, finishTag);
-  if (finishTags.size <= MAX_SUBJECTS) return;
-  for (const oldest of finishTags.keys()) {
-    finishTags.delete(oldest);
-    return;
+  #open(slot: Slot): Line {
+    const calls = new FairLine<HeldCall>();
+    const line = { slot, calls, order: this.#arrivals++, largestAmount: 0, nextTry: undefined };
+    this.#lines.set(slot, line);
+    return line;
   }
-}
 
-function insert(entries: Entry[], entry: Entry): void {
-  let at = entries.length;
-  while (at > 0 && isBefore(entry, entries[at - 1])) at--;
-  entries.splice(at, 0, entry);
-}
-
-function isBefore(a: Entry, b: Entry | undefined): boolean {
-  return b !== undefined && (a.startTag < b.startTag || (a.startTag === b.startTag && a.order < b.order));
-}
-
-/** Puts these calls of one subject behind that tag, one after the other. Returns the finish tag of the last one. */
-function restack(entries: Entry[], moved: readonly Entry[], fromTag: number): number {
-  if (moved.length === 0) return fromTag;
-  entries.splice(0, entries.length, ...entries.filter((entry) => !moved.includes(entry)));
-  let finishTag = fromTag;
-  for (const each of moved) {
-    const startTag = Math.max(each.virtualTime, finishTag);
-    finishTag = startTag + each.amount;
-    insert(entries, { ...each, startTag });
+  #take(held: HeldCall, wasServed: boolean): boolean {
+    const place = this.#placeOf.get(held);
+    if (place === undefined) return false;
+    const { line, seat, deadline } = place;
+    const before = line.calls.head;
+    this.#placeOf.delete(held);
+    this.#deadlines.remove(deadline);
+    line.calls.leave(seat, wasServed);
+    if (line.calls.length === 0) {
+      this.#lines.delete(line.slot);
+      this.#tries.remove(line.nextTry);
+    } else if (line.calls.head !== before) this.tryAt(line.slot, AT_ONCE);
+    return true;
   }
-  return finishTag;
 }

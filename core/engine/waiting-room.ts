@@ -1,14 +1,14 @@
 // What becomes of a call that does not fit now: it is held for a moment where that is allowed and short enough, and
 // refused with a place in line otherwise.
 
-import type { Call } from '../call.ts';
 import type { CallCost } from '../cost.ts';
-import { type DecideRequest, patientWaitMs } from '../decide-request.ts';
+import { type DecideRequest, patientWaitMs, weightOf } from '../decide-request.ts';
 import type { LimitRule } from '../policy/plan.ts';
+import { subjectOf } from '../subject.ts';
 import type { BucketTable, Slot } from './bucket-table.ts';
 import type { Chain } from './chain.ts';
 import type { Demand } from './engine.ts';
-import { type HeldCall, HoldQueue, MAX_HELD } from './hold-queue.ts';
+import { type HeldCall, HoldQueue } from './hold-queue.ts';
 import { NewcomerWait, spreadMs } from './newcomer-wait.ts';
 import { WaitLine } from './wait-line.ts';
 
@@ -39,6 +39,8 @@ type WaitAt = {
   readonly demand: Demand;
   readonly waitMs: number;
   readonly knownMs: number;
+  /** Of those who are held there, the share that goes before it. */
+  readonly share: number;
   readonly maxHoldMs: number;
 };
 
@@ -48,15 +50,16 @@ export type Attempt<Final> =
   | { readonly kind: 'final'; readonly final: Final };
 
 /** The same for a held call, which may meanwhile be short of a bucket whose limit does not hold: it is refused then. */
-export type HeldAttempt<Final> = Attempt<Final> | { readonly kind: 'unholdable' };
+export type HeldAttempt<Final> =
+  | Short
+  | Extract<Attempt<Final>, { kind: 'final' }>
+  | { readonly kind: 'unholdable' };
+
+/** A held call still lacks this, of the buckets of this chain. */
+type Short = { readonly kind: 'short'; readonly shortages: readonly Demand[]; readonly chain: Chain };
 
 /** A call that was held, and what became of it. */
 export type Woken<Final> = { readonly held: HeldCall; readonly decision: Final };
-
-/** Subjects are compared by session, and by user where the session is the pod's. Nobody can pass for a verified user. */
-function subjectOf(call: Call): string {
-  return `${call.userVerified}\n${call.agent}\n${call.user}\n${call.session}`;
-}
 
 /** Held calls and promised waits of all buckets. */
 export class WaitingRoom {
@@ -202,7 +205,7 @@ export class WaitingRoom {
     for (let held = this.#holds.head(slot); held !== undefined; held = this.#holds.head(slot)) {
       const tried = attempt(held);
       if (tried.kind === 'short') {
-        if (this.#keepWaiting(slot, held, tried.shortages, nowMs)) break;
+        if (this.#keepWaiting(slot, held, tried, nowMs)) break;
         continue;
       }
       if (tried.kind === 'final') {
@@ -230,6 +233,7 @@ export class WaitingRoom {
       isUnbounded: request.isUnbounded,
       countedBy: request.countedBy,
       terms: request.terms,
+      weightUnder: request.weightUnder,
       subject: subjectOf(request.call),
       callerHash: request.callerHash(),
       isReturning,
@@ -237,15 +241,21 @@ export class WaitingRoom {
       joinedAtMs: nowMs,
       deadlineMs: nowMs + maxHoldMs,
     };
-    this.#holds.join(binding.slot, held, binding.amount);
+    this.#holds.join(binding.slot, held, binding.amount, weightOf(held, rules[binding.at] as LimitRule));
     this.#tryHeadAt(held, binding, nowMs);
     return held;
   }
 
   /** True when the head of this line is still its head; false when it went to the line of another bucket. */
-  #keepWaiting(slot: Slot, held: HeldCall, shortages: readonly Demand[], nowMs: number): boolean {
+  #keepWaiting(slot: Slot, held: HeldCall, { shortages, chain }: Short, nowMs: number): boolean {
     const binding = shortages.reduce((a, b) => (b.waitMs > a.waitMs ? b : a));
-    if (binding.slot !== slot) this.#holds.move(binding.slot, held, binding.amount);
+    if (binding.slot !== slot)
+      this.#holds.move(
+        binding.slot,
+        held,
+        binding.amount,
+        weightOf(held, chain.rules[binding.at] as LimitRule),
+      );
     this.#tryHeadAt(held, binding, nowMs);
     return binding.slot === slot;
   }
@@ -267,17 +277,17 @@ export class WaitingRoom {
     });
     const [first, ...others] = waits;
     if (first === undefined) throw new Error('a call that fits everywhere was told to wait');
-    const { demand: binding, waitMs } = others.reduce((a, b) => (b.waitMs > a.waitMs ? b : a), first);
+    const { demand: binding, waitMs, share } = others.reduce((a, b) => (b.waitMs > a.waitMs ? b : a), first);
     const maxHoldMs = Math.min(request.maxHoldMs, ...waits.map((each) => each.maxHoldMs));
     const isSoon = waits.every(({ knownMs }) => knownMs <= maxHoldMs);
-    const isHeld = maxHoldMs > 0 && isSoon && this.#holds.length(binding.slot) < MAX_HELD;
+    const isHeld = maxHoldMs > 0 && isSoon && this.#holds.hasRoom(binding.slot, share);
     return { waiting, binding, waitMs, maxHoldMs, isReturning, isHeld };
   }
 
   #waitAt(demand: Demand, rule: LimitRule, request: DecideRequest, isReturning: boolean): WaitAt {
     const { slot, missing, returnable } = demand;
     const { call, isPatient, isHeldFirst } = request;
-    const share = this.#holds.shareBefore(slot, subjectOf(call));
+    const share = this.#holds.shareBefore(slot, subjectOf(call), weightOf(request, rule));
     const waitMs = this.#newcomer.waitMs(demand, share);
     const isForEnds = missing + share * this.#holds.heldAmount(slot) <= returnable;
     // Of tokens and dollars nobody knows when open calls give back how much: that they may is enough.
@@ -286,7 +296,7 @@ export class WaitingRoom {
     const ownMs = isReturning ? Math.min(waitMs, demand.waitMs) : waitMs;
     const isLong = isHeldFirst === true || (isPatient === true && (isForEnds || isReturning));
     const maxHoldMs = isLong ? patientWaitMs(rule, request) : rule.maxWaitMs;
-    return { demand, waitMs, knownMs: isUnknown ? 0 : ownMs, maxHoldMs };
+    return { demand, waitMs, knownMs: isUnknown ? 0 : ownMs, share, maxHoldMs };
   }
 }
 

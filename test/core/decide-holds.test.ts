@@ -342,7 +342,38 @@ describe('a call is held', () => {
     expect(served.find(({ held }) => held === modest)?.decision.kind).toBe('admit');
   });
 
-  it('while its line has room', () => {
+  it.each([
+    ['users that it names', (at: number) => ({ user: `u${at}` }), { agent: 'other' }],
+    [
+      'agents of a proven user',
+      (at: number) => ({ user: 'u', userVerified: true, agent: `a${at}` }),
+      { user: 'other', userVerified: true },
+    ],
+    [
+      'those who only say that they are it',
+      (at: number) => ({ user: 'u', session: `s${at}` }),
+      { user: 'u', userVerified: true },
+    ],
+  ])('behind one call of a party, not behind all %s', (_, flood, other) => {
+    const decider = createDecider([RULE]);
+    for (let at = 0; at < 30; at++) decider.decide({ ...request(1), call: createCall(flood(at)) }, 0);
+    const held = heldOf(decider.decide({ ...request(1), call: createCall(other) }, 0));
+    expect([100, 200].flatMap((nowMs) => decider.wake(nowMs))[1]?.held).toBe(held);
+  });
+
+  it('by the weight of its party: what others get meanwhile counts', () => {
+    const decider = createDecider([RULE]);
+    const heldOfParty = (agent: string, weight: number): number =>
+      Array.from({ length: 40 }, () =>
+        decider.decide({ ...request(1), call: createCall({ agent }), weightUnder: () => weight }, 0),
+      ).filter(({ kind }) => kind === 'hold').length;
+    // Twenty calls are served in the two seconds, and each other party may count for one too many.
+    expect([heldOfParty('normal', 4), heldOfParty('background', 1), heldOfParty('critical', 16)]).toEqual([
+      20, 4, 14,
+    ]);
+  });
+
+  it('while its line has room, which a flood does not take from others', () => {
     const decider = createDecider([
       createRule({ ...HOLD, maxWaitMs: 60_000, shape: { capacity: 1, limit: 1_000, windowMs: 1_000 } }),
     ]);
@@ -350,6 +381,9 @@ describe('a call is held', () => {
     for (let i = 0; i < MAX_HELD; i++) expect(decider.decide(request(1, `s${i}`), 0).kind).toBe('hold');
     expect(decider.decide(request(1), 0).kind).toBe('refuse');
     expect(decider.counts.held).toBe(MAX_HELD);
+    // Another agent would go before nearly all of them.
+    const other = { ...request(1), call: createCall({ agent: 'other' }) };
+    expect(decider.decide(other, 0).kind).toBe('hold');
   });
 });
 

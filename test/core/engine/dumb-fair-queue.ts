@@ -10,7 +10,7 @@ type Join = {
 };
 
 /**
- * Start-time fair queueing as the paper has it, for one line: tags are worked out again from the whole history each
+ * Start-time fair queueing as the paper has it, for the sessions of one user in one line: tags are worked out again from the whole history each
  * time, and the next call is found by looking at all of them.
  */
 export class DumbFairQueue {
@@ -55,8 +55,8 @@ export class DumbFairQueue {
   #waiting(): { readonly join: Join; readonly start: number }[] {
     const finish = new Map<string, number>();
     const tagged = this.#joins.map((join) => {
-      const start = Math.max(join.virtualTime, finish.get(join.held.subject) ?? 0);
-      finish.set(join.held.subject, start + join.amount);
+      const start = Math.max(join.virtualTime, finish.get(join.held.subject.session) ?? 0);
+      finish.set(join.held.subject.session, start + join.amount);
       return { join, start };
     });
     return tagged.filter(({ join }) => !join.left).sort((a, b) => a.start - b.start);

@@ -1,16 +1,16 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type HeldCall, HoldQueue, MAX_SUBJECTS } from '../../../core/engine/hold-queue.ts';
+import { type HeldCall, HoldQueue } from '../../../core/engine/hold-queue.ts';
 import { costOf, createCall } from '../sample-rules.ts';
 import { DumbFairQueue } from './dumb-fair-queue.ts';
 
-function createHeld(subject: string, deadlineMs = 1_000): HeldCall {
+function createHeld(session: string, deadlineMs = 1_000): HeldCall {
   return {
     call: createCall(),
     cost: costOf({ Requests: 1 }),
     metering: 'complete',
     terms: undefined,
-    subject,
+    subject: { party: 'p', user: 'u', session },
     callerHash: 0,
     joinedAtMs: 0,
     deadlineMs,
@@ -49,7 +49,7 @@ function expectFairOrder(steps: readonly Step[]): void {
     if (step.kind === 'join') {
       const held = createHeld(`s${step.subject}`);
       amounts.set(held, step.amount);
-      queue.join(7, held, step.amount);
+      queue.join(7, held, step.amount, 1);
       twin.join(held, step.amount);
     }
     const leaving = leavingOf(step, waiting);
@@ -73,10 +73,10 @@ describe('a line of held calls', () => {
     const queue = new HoldQueue();
     const greedy = [1, 2, 3].map(() => createHeld('greedy'));
     const modest = createHeld('modest');
-    for (const held of greedy) queue.join(7, held, 1);
-    queue.join(7, modest, 1);
+    for (const held of greedy) queue.join(7, held, 1, 1);
+    queue.join(7, modest, 1, 1);
     const returning = { ...createHeld('greedy'), isReturning: true };
-    queue.join(7, returning, 1);
+    queue.join(7, returning, 1, 1);
     const served = Array.from({ length: 5 }, () => {
       const head = queue.head(7) as HeldCall;
       queue.leave(head);
@@ -92,9 +92,9 @@ describe('a line of held calls', () => {
   it('serves a subject with many calls and one with a single call in turn', () => {
     const queue = new HoldQueue();
     const many = Array.from({ length: 10 }, () => createHeld('many'));
-    for (const held of many) queue.join(0, held, 5);
+    for (const held of many) queue.join(0, held, 5, 1);
     const single = createHeld('single');
-    queue.join(0, single, 5);
+    queue.join(0, single, 5, 1);
     queue.leave(many[0] ?? single);
     expect(queue.head(0)).toBe(single);
   });
@@ -102,12 +102,12 @@ describe('a line of held calls', () => {
   it('gives a subject that returns no credit for the time it was away', () => {
     const queue = new HoldQueue();
     const busy = Array.from({ length: 6 }, () => createHeld('busy'));
-    for (const held of busy) queue.join(0, held, 10);
+    for (const held of busy) queue.join(0, held, 10, 1);
     for (const held of busy.slice(0, 4)) queue.leave(held);
-    for (let i = 0; i < 3; i++) queue.join(0, createHeld('away'), 10);
+    for (let i = 0; i < 3; i++) queue.join(0, createHeld('away'), 10, 1);
     const order: string[] = [];
     for (let held = queue.head(0); held !== undefined; held = queue.head(0)) {
-      order.push(held.subject);
+      order.push(held.subject.session);
       queue.leave(held);
     }
     expect(order).toEqual(['away', 'busy', 'away', 'busy', 'away']);
@@ -117,30 +117,30 @@ describe('a line of held calls', () => {
     const queue = new HoldQueue();
     const first = createHeld('a');
     const second = createHeld('a');
-    queue.join(0, first, 5);
+    queue.join(0, first, 5, 1);
     queue.tryAt(0, 500);
-    queue.join(0, second, 5);
+    queue.join(0, second, 5, 1);
     expect(queue.dueSlots(0)).toEqual([]);
     expect(queue.nextWakeMs()).toBe(500);
     queue.leave(first);
     expect(queue.dueSlots(0)).toEqual([0]);
     queue.tryAt(0, 700);
-    queue.join(0, createHeld('b'), 1);
-    expect(queue.head(0)?.subject).toBe('b');
+    queue.join(0, createHeld('b'), 1, 1);
+    expect(queue.head(0)?.subject.session).toBe('b');
     expect(queue.dueSlots(0)).toEqual([0]);
   });
 
   it('keeps the age of a call that moves to the line of another bucket', () => {
     const queue = new HoldQueue();
     const [old, young] = [createHeld('old'), createHeld('young')];
-    queue.join(1, old, 5);
-    queue.join(2, young, 5);
-    queue.move(2, old, 3);
+    queue.join(1, old, 5, 1);
+    queue.join(2, young, 5, 1);
+    queue.move(2, old, 3, 1);
     expect(queue.head(2)).toBe(old);
     expect(queue.hasLine(1)).toBe(false);
     expect(queue.heldAmount(2)).toBe(8);
     queue.leave(old);
-    expect(() => queue.move(1, old, 5)).toThrow('not held');
+    expect(() => queue.move(1, old, 5, 1)).toThrow('not held');
   });
 
   it('finds exactly the calls whose deadline has come, and never wakes later than the next one', () => {
@@ -151,7 +151,7 @@ describe('a line of held calls', () => {
           const queue = new HoldQueue();
           const held = calls.map(({ deadlineMs }) => createHeld('s', deadlineMs));
           held.forEach((one, i) => {
-            queue.join(i % 3, one, 1);
+            queue.join(i % 3, one, 1, 1);
             queue.tryAt(i % 3, Number.POSITIVE_INFINITY);
           });
           held.forEach((one, i) => {
@@ -171,17 +171,5 @@ describe('a line of held calls', () => {
         },
       ),
     );
-  });
-
-  it('remembers a bounded number of subjects, however many pass through a line that never empties', () => {
-    const queue = new HoldQueue();
-    const stays = createHeld('stays');
-    queue.join(0, stays, 1_000_000);
-    for (let i = 0; i < 3 * MAX_SUBJECTS; i++) {
-      const held = createHeld(`s${i}`);
-      queue.join(0, held, 1);
-      queue.leave(held);
-    }
-    expect(queue.subjects(0)).toBe(MAX_SUBJECTS);
   });
 });
