@@ -62,6 +62,7 @@ export class ReserveCall implements OpenCall {
         toRepeatable,
         maxHoldMs: this.#maxHoldMs(),
         isPatient: deadlineMs < Number.POSITIVE_INFINITY,
+        isHeldFirst: deadlineMs < Number.POSITIVE_INFINITY,
       },
       (result) => {
         this.#stopWaiting();

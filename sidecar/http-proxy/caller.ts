@@ -103,7 +103,8 @@ export function holdOf(
   headers: ReadonlyMap<string, string>,
 ): Pick<CallRequest, 'maxHoldMs' | 'isPatient' | 'isHeldFirst' | 'patienceMs'> {
   const announcedMs = patienceMs(service, headers);
-  if (announcedMs < Number.POSITIVE_INFINITY) return { maxHoldMs: holdBoundMs(announcedMs), isPatient: true };
+  if (announcedMs < Number.POSITIVE_INFINITY)
+    return { maxHoldMs: holdBoundMs(announcedMs), isPatient: true, isHeldFirst: true };
   const { holdMs, isHeldFirst } = clientOfCall(headers.get(CLIENT_HEADER)) ?? {};
   return { maxHoldMs: MAX_HOLD_MS, isPatient: holdMs !== undefined, isHeldFirst, patienceMs: holdMs };
 }

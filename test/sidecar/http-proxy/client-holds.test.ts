@@ -36,6 +36,38 @@ describe('how long a call may be held', () => {
   });
 });
 
+describe('a client that announces a deadline', () => {
+  let governed: Governed;
+  afterEach(() => governed.close());
+
+  const limitOf = (calls: number, more = ''): string =>
+    policyOf([`{name: calls, unit: Requests, rates: [{limit: ${calls}, window: 55s}]${more}}`]);
+  const ask = async (seconds: number): Promise<number> => {
+    const answer = await fetch(`${governed.openaiBaseUrl}/models`, {
+      headers: { 'x-stainless-timeout': `${seconds}` },
+    });
+    await answer.text();
+    return answer.status;
+  };
+
+  it('is held until its limit has room', async () => {
+    governed = await startGoverned({ policies: limitOf(1) });
+    expect(await ask(600)).toBe(200);
+    const held = ask(600);
+    await untilHeld(governed, 1);
+    governed.change(limitOf(9));
+    expect(await held).toBe(200);
+  });
+
+  it.each([
+    ['the wait is more than a quarter of it', 20, ''],
+    ['the policy names a shorter wait', 600, ', onLimit: {maxWait: 2s}'],
+  ])('is denied at once where %s', async (_, seconds, more) => {
+    governed = await startGoverned({ policies: limitOf(1, more) });
+    expect([await ask(seconds), await ask(seconds)]).toEqual([200, 429]);
+  });
+});
+
 describe('a client that is lost when it is denied', () => {
   let governed: Governed;
   afterEach(() => governed.close());
