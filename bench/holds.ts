@@ -12,7 +12,7 @@ import { planPolicySet } from '../core/policy/plan.ts';
 import { printRatio, printTable } from './report.ts';
 import { alternate } from './slices.ts';
 
-const ROUNDS = 41;
+const ROUNDS = 21;
 const CALLS = 1_000;
 const WAITING = [10, 100, 1_000, 9_999];
 

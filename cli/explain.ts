@@ -5,6 +5,7 @@ import { UNKNOWN } from '../core/call.ts';
 import { wholeInputTokens } from '../core/estimate/counted-tokens.ts';
 import { toAmountOf } from '../core/policy/amount.ts';
 import { PERIODS, periodWords } from '../core/policy/calendar.ts';
+import { WEIGHTS } from '../core/policy/priority.ts';
 import { toUsd } from '../core/policy/usd.ts';
 import { policyLabel } from '../core/refusal.ts';
 import { UNITS } from '../core/unit.ts';
@@ -115,6 +116,7 @@ export function describeDecision(entry: LedgerEntry): string {
     `by revision ${decision.revision}, for agent ${decision.agent} in ${decision.tenant}, ${decision.userVerified ? 'verified user' : 'user'} ${decision.user}, session ${decision.session}`,
   ];
   if (decision.heldMs > 0) lines.push(`held for ${decision.heldMs} ms`);
+  lines.push(...describePriorities(decision));
   if (decision.askedMs > 0)
     lines.push(`waited ${decision.askedMs} ms for the control plane to answer about shared limits`);
   if (decision.outputCap > 0)
@@ -136,6 +138,16 @@ export function describeDecision(entry: LedgerEntry): string {
   for (const limit of decision.limits) lines.push(describeLimit(limit));
   lines.push(...describeTrouble(decision), describeEnd(entry));
   return `${lines.join('\n')}\n`;
+}
+
+function describePriorities({ priorities }: DecisionLine): string[] {
+  if (priorities === undefined) return [];
+  const { namespace, cluster } = priorities;
+  const inCluster =
+    cluster === namespace ? '' : `; under limits of the cluster ${cluster}, weight ${WEIGHTS[cluster]}`;
+  return [
+    `priority ${namespace}: weight ${WEIGHTS[namespace]} where a shared limit is full, against ${WEIGHTS.Normal} of Normal${inCluster}`,
+  ];
 }
 
 function describeCall({ kind, upstream, model, tool, fromModel }: DecisionLine): string {

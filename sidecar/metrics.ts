@@ -174,6 +174,13 @@ export const METRICS = {
     },
     doc: 'Calls that a rule for runaways has met, by what was done; under `Alert`, by what `Throttle` would have done',
   },
+  priorityWeight: {
+    name: 'flyball_priority_weight',
+    type: 'gauge',
+    unit: '',
+    labels: { limits: ['namespace', 'cluster'] },
+    doc: 'Weight of the priority of this sidecar under shared limits of its namespace and of the cluster: from 1 (Background) over 4 (Normal) to 16 (Critical)',
+  },
   heldCalls: {
     name: 'flyball_held_calls',
     type: 'gauge',

@@ -18,6 +18,7 @@ import { DECIDER_BOUNDS } from './bounds.ts';
 import { createDecisionIds } from './call/decision-id.ts';
 import { Governor } from './call/governor.ts';
 import { observeGovernor } from './call/governor-metrics.ts';
+import { logPriorities } from './call/log-priorities.ts';
 import type { ControlPlane, ControlPlaneOptions } from './control/control-plane.ts';
 import { lockState } from './control/state-lock.ts';
 import type { GrpcContext } from './grpc-api/grpc-context.ts';
@@ -308,7 +309,7 @@ function createMetricsFor(clock: Clock): { metrics: Metrics; telemetry: Telemetr
 /** Puts the first policies into force and every later good reading of them. */
 async function followPolicies(
   settings: SidecarSettings,
-  { source, policiesChanged }: SidecarParts,
+  { source, policiesChanged, log }: SidecarParts,
   followers: {
     readonly governor: Governor;
     readonly metrics: Metrics;
@@ -328,8 +329,10 @@ async function followPolicies(
       kept.prepare(planned.rules, governor.revision === 0);
       // First: new limits may let in a held call.
       stops.set('policies', planStops(load.policies, agent, revision, reach));
+      const before = governor.priorities;
       governor.apply(planned);
       followers.runaways.follow(planAnomaly(load.policies, agent, revision, reach));
+      logPriorities(log, before, governor.priorities);
     } else metrics.policyLoadFailures.at({}).add(1);
     policiesChanged(load, governor.revision);
   };

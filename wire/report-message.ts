@@ -5,6 +5,8 @@ import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
 import { type CallCost, LEARNED, type Metering, NOTHING, STRENGTHS, TYPICAL } from '../core/cost.ts';
 import type { OutputCap } from '../core/output-cap.ts';
+import type { Priority } from '../core/policy/policy.ts';
+import { isPriority } from '../core/policy/priority.ts';
 import {
   type Ask,
   type End,
@@ -74,7 +76,13 @@ export function toReportMessage(report: Report): ShardReport {
     leaving: report.leaving,
     toldRunning: report.toldRunning,
     revision: BigInt(report.revision),
+    priority: toPriorityWord(report.priorities?.namespace),
+    clusterPriority: toPriorityWord(report.priorities?.cluster),
   });
+}
+
+function toPriorityWord(priority: Priority = 'Normal'): string {
+  return priority === 'Normal' ? '' : priority;
 }
 
 function toAskMessage({
@@ -183,7 +191,18 @@ export function readReport(message: ShardReport): Report {
     leaving: message.leaving,
     toldRunning: message.toldRunning,
     revision: readWhole('revision', message.revision),
+    ...(message.priority + message.clusterPriority !== '' && {
+      priorities: {
+        namespace: readPriority(message.priority),
+        cluster: readPriority(message.clusterPriority),
+      },
+    }),
   };
+}
+
+/** A later version may know others. */
+function readPriority(word: string): Priority {
+  return isPriority(word) ? word : 'Normal';
 }
 
 function readAsk(message: AskMessage): Ask {

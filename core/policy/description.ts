@@ -112,7 +112,7 @@ const onLimit = z.strictObject({
   maxWait: optional(
     duration,
     'Longest wait of a held call, from 1ms to 60s; only with action Hold.',
-    '`2s`; for calls that only wait for others to end, a quarter of the time that their client announces, at most `60s`',
+    '`2s`; where the client announces a deadline, a quarter of that, at most `60s`',
   ),
 });
 
@@ -293,7 +293,7 @@ const spec = z.strictObject({
   priority: defaulted(
     z.enum(['Critical', 'High', 'Normal', 'Low', 'Background']),
     'Normal',
-    'Which agents go first when there is not enough for all: see [Priorities](#priorities).',
+    'How much its agents get of a shared limit that is full, beside others: see [Priorities](#priorities).',
   ),
   failureMode: defaulted(
     z.enum(['Closed', 'Share', 'Open']),

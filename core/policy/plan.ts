@@ -17,6 +17,7 @@ import type {
   Policy,
   Rate,
 } from './policy.ts';
+import { type Priorities, type PriorityRule, prioritiesOf, priorityRulesOf } from './priority.ts';
 import { holdsFor, type Labels, NAMESPACE_NAME_LABEL } from './selector.ts';
 import { isLogged } from './strict.ts';
 
@@ -83,6 +84,10 @@ export type PolicySet = {
   readonly revision: number;
   readonly rules: readonly LimitRule[];
   readonly tools: readonly ToolRule[];
+  /** Of the agent. Left out: Normal. */
+  readonly priorities?: Priorities;
+  /** For an owner: those of all agents. */
+  readonly priorityRules?: readonly PriorityRule[];
 };
 
 /** What selectors look at: the labels of an agent, and those of its namespace. */
@@ -107,6 +112,7 @@ export function planPolicySet(
       ),
     ),
     tools: selected.flatMap((policy) => toToolRules(policy, revision)),
+    priorities: prioritiesOf(priorityRulesOf(selected)),
   };
 }
 

@@ -21,8 +21,11 @@ spec:
   priority: Background
 \`\`\`
 
-A priority belongs to the agents that a policy selects, and counts under every limit that they meet, also those of other policies. It gives
-nobody more than a limit allows, and changes nothing while there is enough. When there is not, those who want more get it in the ratio
-Critical 16, High 8, Normal 4, Low 2, Background 1, so nobody starves. Where several policies select an agent, the lowest priority holds;
-\`Normal\`, and a policy in mode Shadow, say nothing.
+A priority belongs to the agents that a policy selects, and counts under every limit that they share with other sidecars, also those of other
+policies. It gives nobody more than a limit allows, and changes nothing while there is enough. When there is not, each agent, or each proven user,
+that wants more gets it by its weight: Critical 16, High 8, Normal 4, Low 2, Background 1. That is a ratio in the unit of the limit and no strict
+order, so nobody starves, and sixteen Background agents together get as much as one Critical agent. A budget is spent by whoever comes first.
+
+Where several policies select an agent, the lowest priority holds; \`Normal\`, and a policy in mode Shadow, say nothing. Under the limits of a
+ClusterRateLimitPolicy only a ClusterRateLimitPolicy can raise a priority. More: [priorities](priorities.md).
 `;

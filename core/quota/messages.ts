@@ -6,6 +6,7 @@
 import type { Call } from '../call.ts';
 import type { CallCost, Metering } from '../cost.ts';
 import type { OutputCap } from '../output-cap.ts';
+import type { Priorities } from '../policy/priority.ts';
 import type { DenyClass, Reason } from '../refusal.ts';
 import type { ShareAnswers, ShareReports } from '../share/messages.ts';
 import type { CostVector } from '../unit.ts';
@@ -92,6 +93,8 @@ export type Report = ShareReports & {
   readonly seq: number;
   /** Of the policies in force at the sidecar. An owner that has older ones answers once it has these. */
   readonly revision: number;
+  /** Those that these policies give to the sidecar. Left out: Normal. */
+  readonly priorities?: Priorities;
   /**
    * Asks whose grants the sidecar has made use of, or never will, and those whose refusals it has heard. Said once: a grant is over
    * soon in any case, and `endedBelow` tells the rest.

@@ -1,6 +1,7 @@
 // One sidecar at the owner of a shard: what it asks for, and what it is yet to hear.
 
 import type { Chain } from '../engine/chain.ts';
+import { NORMAL } from '../policy/priority.ts';
 import { NO_SHARE_ANSWERS, type ShareAnswers } from '../share/messages.ts';
 import { AskBook } from './ask-book.ts';
 import type { Answer, Reply } from './messages.ts';
@@ -18,6 +19,8 @@ export class OwnerSession {
   seq = 0;
   /** Of the policies that the sidecar follows. */
   revision = 0;
+  /** As the sidecar says. */
+  priorities = NORMAL;
   heardMs: number;
   readonly #listeners: Listeners;
   #mustAdopt = false;

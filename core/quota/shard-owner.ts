@@ -8,6 +8,7 @@ import type { DueUse, UseRecord } from '../engine/durable-use.ts';
 import type { HeldCall } from '../engine/hold-queue.ts';
 import type { Trust } from '../engine/key.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
+import { NORMAL } from '../policy/priority.ts';
 import type { Refusal } from '../refusal.ts';
 import { refuseOwnerless, refuseUnsaved } from '../refuse.ts';
 import { UNSENT } from '../settlement.ts';
@@ -15,6 +16,7 @@ import type { Death } from '../share/owner/share-book.ts';
 import { type AskingCall, type LentPart, ShareDesk } from '../share/owner/share-desk.ts';
 import type { KeyStanding } from '../standing.ts';
 import { type AskCount, heldMsOf, type OpenAsk } from './ask-book.ts';
+import { BelievedPriority } from './believed-priority.ts';
 import { GrantBook } from './grant-book.ts';
 import type { Ask, Reply, Report } from './messages.ts';
 import { type Listeners, OwnerSession } from './owner-session.ts';
@@ -59,6 +61,7 @@ export class ShardOwner {
   #followedAtMs = Number.NEGATIVE_INFINITY;
   #wokenAtMs: number;
   #revision = -1;
+  #believed = new BelievedPriority();
   #sessionNumbers = 0;
   #nextSweepMs: number;
   #nextChargeMs: number;
@@ -77,7 +80,10 @@ export class ShardOwner {
     this.#shares = new ShareDesk(
       this.#decider.ownerBuckets,
       this.#takeover,
-      (sidecar) => this.#sessions.get(sidecar)?.lease(),
+      {
+        tell: (sidecar) => this.#sessions.get(sidecar)?.lease(),
+        weightOf: (sidecar, namespace, rule) => this.#weightOf(sidecar, namespace, rule),
+      },
       nowMs,
     );
     this.#wokenAtMs = nowMs;
@@ -124,6 +130,7 @@ export class ShardOwner {
   apply(policySet: PolicySet, nowMs: number): void {
     this.#revision = policySet.revision;
     this.#followedAtMs = nowMs + FOLLOWING_MS;
+    this.#believed = new BelievedPriority(policySet.priorityRules);
     this.#decider.apply(policySet, nowMs);
     this.#takeover.claim(this.rules);
     this.#shares.apply(policySet.rules, nowMs);
@@ -140,6 +147,7 @@ export class ShardOwner {
     if (report.seq <= session.seq) return;
     session.seq = report.seq;
     session.revision = report.revision;
+    session.priorities = report.priorities ?? NORMAL;
     session.heardMs = nowMs;
     // Reports may be read before a timer that is late.
     if (nowMs >= this.#shares.nextSweepMs) this.#sweepShares(nowMs);
@@ -267,6 +275,10 @@ export class ShardOwner {
     return session;
   }
 
+  #weightOf(sidecar: string, namespace: string, rule: LimitRule): number {
+    return this.#believed.weightOf(this.#sessions.get(sidecar)?.priorities ?? NORMAL, namespace, rule);
+  }
+
   /** Calls that run come first, for they may end in the same report; slots that are free now serve those who ask after. */
   #takeIn(
     sidecar: string,
@@ -329,7 +341,7 @@ export class ShardOwner {
   }
 
   #decide(open: OpenAsk, nowMs: number): void {
-    const request = toRequest(open.ask);
+    const request = toRequest(open.ask, (rule) => this.#weightOf(open.sidecar, open.ask.call.tenant, rule));
     if (open.ask.isRunning) {
       this.#decided(open, this.#decider.resume(request, nowMs), nowMs);
       return;
@@ -461,17 +473,10 @@ export class ShardOwner {
 }
 
 /** An owner is asked for rules; whom they match the sidecar has found out. */
-function toRequest({
-  call,
-  rules,
-  cost,
-  output,
-  metering,
-  maxHoldMs,
-  isPatient,
-  isHeldFirst,
-  callerHash,
-}: Ask): DecideRequest {
+function toRequest(
+  { call, rules, cost, output, metering, maxHoldMs, isPatient, isHeldFirst, callerHash }: Ask,
+  weightUnder: DecideRequest['weightUnder'],
+): DecideRequest {
   return {
     call: toWholeCall(call),
     cost,
@@ -482,6 +487,7 @@ function toRequest({
     isHeldFirst,
     callerHash: () => callerHash,
     terms: { kind: 'asked', rules },
+    weightUnder,
   };
 }
 

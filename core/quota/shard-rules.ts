@@ -3,6 +3,7 @@
 
 import { isShareable, type PolicySet, toRules } from '../policy/plan.ts';
 import type { Policy } from '../policy/policy.ts';
+import { priorityRulesOf } from '../policy/priority.ts';
 import { shardOf } from './shard.ts';
 
 /** The rules of one shard, with the ids that sidecars know them by. */
@@ -14,5 +15,6 @@ export function planShard(policies: readonly Policy[], shard: number, revision: 
       policy.limits.filter(isShareable).flatMap((limit) => toRules(policy, limit, revision, false)),
     ),
     tools: [],
+    priorityRules: priorityRulesOf(policies),
   };
 }

@@ -2,6 +2,7 @@
 
 import { TRUSTS } from '../../core/engine/key.ts';
 import { policyOf } from '../../core/policy/plan.ts';
+import { WEIGHTS } from '../../core/policy/priority.ts';
 import { policyLabel } from '../../core/refusal.ts';
 import type { Metrics } from '../metrics.ts';
 import type { Governor } from './governor.ts';
@@ -14,6 +15,10 @@ export function observeGovernor(metrics: Metrics, governor: Governor): void {
   });
   metrics.overflowBuckets.observe((set) => {
     for (const trust of TRUSTS) set({ trust }, governor.counts.overflow[trust]);
+  });
+  metrics.priorityWeight.observe((set) => {
+    for (const limits of ['namespace', 'cluster'] as const)
+      set({ limits }, WEIGHTS[governor.priorities[limits]]);
   });
   metrics.heldCalls.observe((set) => set({}, governor.counts.held));
   metrics.stops.observe((set) => set({}, governor.stops.active.length));

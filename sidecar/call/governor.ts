@@ -12,6 +12,7 @@ import type { ReservationId } from '../../core/engine/engine.ts';
 import type { HeldCall } from '../../core/engine/hold-queue.ts';
 import { sentCapOf } from '../../core/output-cap.ts';
 import { type LimitRule, type PolicySet, policyOf } from '../../core/policy/plan.ts';
+import { NORMAL, type Priorities } from '../../core/policy/priority.ts';
 import { policyLabel } from '../../core/refusal.ts';
 import { refuseUnsaved } from '../../core/refuse.ts';
 import { UNSENT } from '../../core/settlement.ts';
@@ -136,6 +137,11 @@ export class Governor {
   /** The rules in force; none before the first policies. */
   get rules(): readonly LimitRule[] {
     return this.#decider.policySet?.rules ?? [];
+  }
+
+  /** Of the agents of this process. */
+  get priorities(): Priorities {
+    return this.#decider.policySet?.priorities ?? NORMAL;
   }
 
   /** The policies in force, each once, with the revision since when. */

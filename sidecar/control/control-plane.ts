@@ -2,6 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { policyOf } from '../../core/policy/plan.ts';
+import { NORMAL } from '../../core/policy/priority.ts';
 import { shardOf } from '../../core/quota/shard.ts';
 import { policyLabel } from '../../core/refusal.ts';
 import type { Quarantine } from '../../core/runaway/quarantine.ts';
@@ -48,7 +49,7 @@ export type ControlPlaneOptions = {
 };
 
 /** Whom policies are given to. */
-type Follower = Pick<Governor, 'revision' | 'rules' | 'sharesOf'>;
+type Follower = Pick<Governor, 'revision' | 'priorities' | 'rules' | 'sharesOf'>;
 
 /** A start waits so long for the first policies, where none were kept. Until they come every call is refused. */
 const PATIENCE_MS = 5_000;
@@ -84,6 +85,7 @@ export class ControlPlane {
     this.#asks = new SharedAsks({
       clock: options.clock,
       revision: () => this.#revision,
+      priorities: () => this.#follower?.priorities ?? NORMAL,
       sharesOf: (shard) => this.#sharesOf(shard),
       streamOf: (shard) => this.#link?.streamOf(shard),
       ended: (outcome, tookMs) => this.#asked(outcome, tookMs),

@@ -2,6 +2,7 @@
 
 import type { DecideRequest } from '../../core/decide-request.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
+import { NORMAL } from '../../core/policy/priority.ts';
 import { Borrower, type Wanted } from '../../core/quota/borrower.ts';
 import type { Answer, Reply } from '../../core/quota/messages.ts';
 import type { ShareHolder } from '../../core/share/sidecar/share-holder.ts';
@@ -111,11 +112,11 @@ export class ShardDesk {
   }
 
   /** Sends what there is to say, unless the owner does not read. */
-  send(revision: number, nowMs: number): void {
+  send(revision: number, nowMs: number, priorities = NORMAL): void {
     while (this.#stream !== undefined && !this.#stream.isFull) {
       const report = this.#borrower.takeReport(revision, nowMs);
       if (report === undefined) return;
-      this.#stream.send({ message: { case: 'report', value: toReportMessage(report) } });
+      this.#stream.send({ message: { case: 'report', value: toReportMessage({ ...report, priorities }) } });
     }
   }
 

@@ -2,6 +2,7 @@
 
 import type { DecideRequest } from '../../core/decide-request.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
+import type { Priorities } from '../../core/policy/priority.ts';
 import type { Reply } from '../../core/quota/messages.ts';
 import { SHARDS, shardOf } from '../../core/quota/shard.ts';
 import { type ShareHolder, TICK_MS } from '../../core/share/sidecar/share-holder.ts';
@@ -16,6 +17,7 @@ export type SharedAsksOptions = {
   readonly clock: Clock;
   /** Of the policies in force. */
   readonly revision: () => number;
+  readonly priorities: () => Priorities;
   /** What the owner of a shard gives to this process. */
   readonly sharesOf: (shard: number) => ShareHolder | undefined;
   /** The stream to the owner of a shard; undefined while there is none. */
@@ -159,7 +161,7 @@ export class SharedAsks implements SharedLimits {
     const nowMs = this.#options.clock.nowMs();
     let nextMs = Number.POSITIVE_INFINITY;
     for (const desk of this.#desks.values()) {
-      desk.send(this.#options.revision(), nowMs);
+      desk.send(this.#options.revision(), nowMs, this.#options.priorities());
       nextMs = Math.min(nextMs, desk.nextReportMs);
     }
     clearTimeout(this.#reporter);

@@ -3,6 +3,7 @@
 
 import type { Chain } from '../../core/engine/chain.ts';
 import { policyOf } from '../../core/policy/plan.ts';
+import type { Priorities } from '../../core/policy/priority.ts';
 import {
   type PolicyName,
   policyLabel,
@@ -57,6 +58,8 @@ export type Records = {
   warned(warning: Warning): void;
   /** Told of each of them. Must not throw. */
   limited(call: LimitedCall): void;
+  /** Of the agents of this process. */
+  priorities(): Priorities;
   /** The limit of the chain with the least room. */
   tightest(chain: Chain): { readonly at: number; readonly standing: Standing } | undefined;
 };
@@ -150,6 +153,7 @@ function recordDecision(records: Records, decided: DecidedCall, { wallMs, tighte
     tightest: decided.refusal === undefined ? tightest : undefined,
     waited,
     outputCap: decided.outputCap,
+    priorities: outcome === 'allow' ? undefined : records.priorities(),
   });
   if (outcome === 'allow') return;
   const { id } = decided;

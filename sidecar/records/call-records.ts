@@ -48,6 +48,7 @@ export function openCallRecords(context: RecordsContext): CallRecords {
     metrics,
     totals,
     clock,
+    priorities: () => governor.priorities,
     tightest: (chain) => governor.tightest(chain),
     warnings: (chain) => governor.warnings(chain),
     warned: (warning) => context.told.limitWarned(warning),

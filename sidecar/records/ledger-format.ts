@@ -70,6 +70,7 @@ export class LedgerFormat {
       this.#model.of(call.model) +
       this.#tool.of(call.tool) +
       (call.isFromModel === true ? ',"fromModel":true' : '') +
+      priorities(decision) +
       restraints(decision) +
       `,"limits":[${this.#limits(refusal?.violations, decision.tightest)}]}\n`
     );
@@ -123,6 +124,11 @@ export class LedgerFormat {
       `,"durationMs":${number(settlement.durationMs)},"origin":"${settlement.origin}"}\n`
     );
   }
+}
+
+function priorities({ priorities: given }: Decision): string {
+  if (given === undefined || (given.namespace === 'Normal' && given.cluster === 'Normal')) return '';
+  return `,"priorities":{"namespace":"${given.namespace}","cluster":"${given.cluster}"}`;
 }
 
 /** Each piece of a line costs its time, and of most calls all of these are 0. */

@@ -4,6 +4,7 @@
 import type { Call, CallKind } from '../../core/call.ts';
 import type { PeriodName } from '../../core/policy/calendar.ts';
 import { isMap } from '../../core/policy/finding.ts';
+import { isPriority, type Priorities } from '../../core/policy/priority.ts';
 import type { DenyClass, Reason, Refusal, Violation } from '../../core/refusal.ts';
 import type { Usage } from '../../core/usage.ts';
 import { toPrintable } from '../../runtime/printable.ts';
@@ -32,6 +33,8 @@ export type Decision = {
   readonly waited: Waited;
   /** Output tokens that a strict limit left it; undefined where its cap is its own. */
   readonly outputCap?: number | undefined;
+  /** Of its agent; left out for a call that was allowed at once. */
+  readonly priorities?: Priorities | undefined;
 };
 
 /** What is said of one call in the end. */
@@ -103,6 +106,8 @@ export type DecisionLine = {
   readonly tool: string;
   /** A tool call in the answer of a model, and no request. Other lines do not have it. */
   readonly fromModel?: true;
+  /** Of a call that was held or denied, unless they are Normal. */
+  readonly priorities?: Priorities;
   readonly waitMs: number;
   readonly heldMs: number;
   /** How long it waited for owners of shared limits to answer. */
@@ -153,7 +158,7 @@ const LIMIT_FIELDS: Readonly<Record<keyof LimitLine, FieldType>> = {
 };
 
 const DECISION_FIELDS: Readonly<
-  Record<Exclude<keyof DecisionLine, 'limits' | 'fromModel' | 'detail'>, FieldType>
+  Record<Exclude<keyof DecisionLine, 'limits' | 'fromModel' | 'detail' | 'priorities'>, FieldType>
 > = {
   event: 'string',
   id: 'string',
@@ -219,8 +224,14 @@ export function parseLedgerLine(line: string): LedgerLine | undefined {
     ...decision,
     ...(raw.fromModel === true && { fromModel: true }),
     ...(typeof raw.detail === 'string' && { detail: toPrintable(raw.detail, MAX_TEXT) }),
+    ...readPriorities(raw.priorities),
     limits,
   } as unknown as DecisionLine;
+}
+
+function readPriorities(raw: unknown): Pick<DecisionLine, 'priorities'> {
+  const { namespace, cluster } = isMap(raw) ? raw : {};
+  return isPriority(namespace) && isPriority(cluster) ? { priorities: { namespace, cluster } } : {};
 }
 
 function parseObject(json: string): Readonly<Record<string, unknown>> | undefined {

@@ -13,7 +13,7 @@ spec:
     unit: outputTokens
     rates:
     - {limit: 10k, window: 1x}
-  priority: High
+  priority: Medium
 `;
 
 let folder: Folder;
@@ -52,7 +52,7 @@ describe('flyball check', () => {
     expect(lines).toHaveLength(4);
     expect(lines[0]).toMatch(/broken\.yaml:7: spec\.limits\[0\]\.unit = "outputTokens": .*OutputTokens/);
     expect(lines[1]).toMatch(/broken\.yaml:9: spec\.limits\[0\]\.rates\[0\]\.window = "1x": /);
-    expect(lines[2]).toMatch(/broken\.yaml:10: spec\.priority = "High": not supported yet/);
+    expect(lines[2]).toMatch(/broken\.yaml:10: spec\.priority = "Medium": .*one of Critical/);
     expect(lines[3]).toBe('3 problems');
   });
 

@@ -25,6 +25,13 @@ describe('a report', () => {
     );
   });
 
+  it('carries priorities, and one that is not known is Normal', () => {
+    const priorities = { namespace: 'Critical', cluster: 'Low' } as const;
+    expect(overWire({ ...sample, priorities }).priorities).toEqual(priorities);
+    const message = Object.assign(toReportMessage({ ...sample, priorities }), { priority: 'constructor' });
+    expect(readReport(message).priorities).toEqual({ namespace: 'Normal', cluster: 'Low' });
+  });
+
   it('of an earlier sidecar does not say what is typical: that is what it expects', () => {
     const [ask] = sample.asks as [Report['asks'][number]];
     const cost = createRequestCost();

@@ -13,13 +13,20 @@ const PAUSE_MS = 250;
 export class Recall {
   #atMs = Number.NEGATIVE_INFINITY;
   #askedBy = '';
+  #upTo = 0;
   #cameBackAtMs = Number.NEGATIVE_INFINITY;
 
-  /** Shares are called back now. Returns until when the call waits for them. */
-  begin(id: string, limit: SharedLimit, nowMs: number): number {
+  /** Shares of sidecars up to this weight are called back now. Returns until when the call waits for them. */
+  begin(id: string, limit: SharedLimit, upTo: number, nowMs: number): number {
     this.#atMs = nowMs;
+    this.#upTo = upTo;
     this.#askedBy = id;
     return nowMs + waitMsOf(limit);
+  }
+
+  /** Is a sidecar of this weight among those that were called on last? */
+  reaches(weight: number): boolean {
+    return weight <= this.#upTo;
   }
 
   /** A sidecar has given something back. */
@@ -49,6 +56,25 @@ export class Recall {
   get #hasComeBack(): boolean {
     return this.#cameBackAtMs > this.#atMs;
   }
+}
+
+/**
+ * The weight up to which sidecars give back, so that so many units come: lower priorities first. They may have spent much of what they are
+ * known to hold, so that must be twice as much. Where a denial would be for hours, all give back.
+ */
+export function recalledUpTo(
+  { isSlow }: SharedLimit,
+  holding: readonly { readonly weight: number; readonly leased: number }[],
+  units: number,
+): number {
+  let leased = 0;
+  const last = holding
+    .toSorted((a, b) => a.weight - b.weight)
+    .find((each) => {
+      leased += each.leased;
+      return leased >= 2 * units;
+    });
+  return isSlow || last === undefined ? Number.POSITIVE_INFINITY : last.weight;
 }
 
 /** In a queue a call keeps its place, and need not wait before. */

@@ -1,6 +1,7 @@
 // One bucket that sidecars share, at its owner: what each of them holds. So a limit spreads out while it is loose, and gathers here as it
 // gets tight.
 
+import type { Call } from '../../call.ts';
 import type { BucketPart } from '../../quota/messages.ts';
 import { type ShareAnswer, type ShareReport, spentOf, UNREPORTED_PART } from '../messages.ts';
 import { refilledIn, type SharedLimit } from '../shared-limit.ts';
@@ -10,7 +11,8 @@ import { Inheritance } from './inheritance.ts';
 import { FEW_SIDECARS, type LimitBook } from './limit-book.ts';
 import { OldLeases } from './old-leases.ts';
 import { HALF, PartBook } from './part-book.ts';
-import { Recall } from './recall.ts';
+import { type Had, Parties, type PartySources } from './parties.ts';
+import { Recall, recalledUpTo } from './recall.ts';
 import { memoryMsOf, RecentUse } from './recent-use.ts';
 import { deniedMs, heldBeside, keptForOthers, leasable } from './share-size.ts';
 import { NO_SILENT_PARTS, SilentParts } from './silent-parts.ts';
@@ -65,6 +67,7 @@ export class ShareBook {
   readonly #leases = new OldLeases();
   readonly #recall = new Recall();
   readonly #use = new RecentUse();
+  readonly #parties: Parties;
   /** Undefined unless sidecars take turns. */
   #turns: Turns | undefined;
   #headroom: Headroom;
@@ -79,7 +82,8 @@ export class ShareBook {
   /** Of a budget. */
   #period: { readonly endMs: number; readonly sinceMs: number };
 
-  constructor(of: LimitBook, free: FreeUnits, nowMs: number) {
+  constructor(of: LimitBook, free: FreeUnits, weightOf: PartySources['weightOf'], nowMs: number) {
+    this.#parties = new Parties({ weightOf, hadBy: (id, atMs) => this.#hadBy(id, atMs) });
     this.of = of;
     this.free = free;
     this.#begunMs = nowMs;
@@ -134,6 +138,11 @@ export class ShareBook {
     return this.#count(holder, report, nowMs);
   }
 
+  /** The sidecar has such a call. */
+  note(id: string, call: Call): void {
+    if (this.#holders.has(id)) this.#parties.note(id, call);
+  }
+
   /** Leases to the sidecar what it should hold, as far as it is there and no call waits for it. Nothing to one that is silent. */
   lease(id: string, nowMs: number): void {
     const holder = this.#holders.get(id);
@@ -158,7 +167,8 @@ export class ShareBook {
     this.#refill(nowMs);
     const { report, denied } = holder;
     holder.denied = NOT_DENIED;
-    const isRecalled = this.#recall.isOn(this.#limit, nowMs);
+    const isRecalled =
+      this.#recall.isOn(this.#limit, nowMs) && this.#recall.reaches(this.#parties.weightOf(id));
     const goodMs = this.of.goodMs(report.isIdle);
     const { session, number, part } = this.#parts.answer(id, this.#grow(holder, nowMs), goodMs, nowMs);
     return {
@@ -195,13 +205,17 @@ export class ShareBook {
     const helps = missing > 0 && this.#leased >= (this.#limit.isBudget ? 1 : missing);
     const comesByMs = helps ? this.#recall.comesByMs(id, this.#limit, nowMs) : nowMs;
     if (comesByMs !== undefined) return { kept, comesByMs, recalled: [] };
-    const recalled = [...this.#holders.values()]
+    const holding = [...this.#holders.values()]
       .filter((other) => other.leased > 0 && !this.#isSilent(other.id))
+      .map((other) => ({ id: other.id, leased: other.leased, weight: this.#parties.weightOf(other.id) }));
+    const upTo = recalledUpTo(this.#limit, holding, missing + kept);
+    const recalled = holding
+      .filter(({ weight }) => weight <= upTo)
       .slice(0, this.#limit.isSlow ? undefined : 4 * FEW_SIDECARS)
       .map((other) => other.id);
     return {
       kept,
-      comesByMs: recalled.length === 0 ? nowMs : this.#recall.begin(id, this.#limit, nowMs),
+      comesByMs: recalled.length === 0 ? nowMs : this.#recall.begin(id, this.#limit, upTo, nowMs),
       recalled,
     };
   }
@@ -219,7 +233,7 @@ export class ShareBook {
     if (holder === undefined || limit.queues || limit.perMs === 0 || this.#turns !== undefined) return;
     const missing = units - Math.max(0, this.free.level);
     if (units === 0 || missing + this.#keptFrom(holder, units, nowMs) <= 0) return;
-    const part = Math.max(this.#partOf(id), this.#usedPart(holder, nowMs));
+    const part = Math.max(this.#partOf(id), this.#toPart(this.#hadBy(id, nowMs).units));
     const share = Math.max(units, this.#shareOf(holder, nowMs));
     holder.denied = { deniedUnits: units, denyMs: deniedMs(limit, { missing, share, part }) };
   }
@@ -416,14 +430,16 @@ export class ShareBook {
     const much = Math.max(1.5 * report.typical, this.#use.units(limit, nowMs) / this.#holders.size / 2);
     const units = Math.ceil(Math.max(1, report.typical, this.#shareOf(holder, nowMs)));
     const level = this.free.level - this.#keptFrom(holder, units, nowMs);
+    const slowness = this.#parties.slownessOf(id, nowMs);
     const isBusy = use.units(limit, nowMs) >= much;
-    return this.#turns.next(id, { units, isBusy, level, room: this.free.room }, limit, nowMs);
+    return this.#turns.next(id, { units, isBusy, level, room: this.free.room, slowness }, limit, nowMs);
   }
 
   #remove(holder: Holder, nowMs: number): void {
     this.#inheritance.leave(holder.id, holder.leased);
     this.#setLeased(holder, 0);
     this.#parts.remove(holder.id);
+    this.#parties.forget(holder.id);
     this.#turns?.forget(holder.id);
     this.#use.add(-holder.use.units(this.#limit, nowMs), this.#limit, nowMs);
     this.#holders.delete(holder.id);
@@ -445,15 +461,20 @@ export class ShareBook {
     return Math.floor(this.#headroom.refund(units, sinceMs));
   }
 
-  #usedPart({ use, leased }: Holder, nowMs: number): number {
-    const limit = this.#limit;
-    return Math.min(1, (use.units(limit, nowMs) + leased) / Math.max(1, limit.perMs * memoryMsOf(limit)));
+  #hadBy(id: string, nowMs: number): Had {
+    const { use, leased, report } = this.#holders.get(id) as Holder;
+    return { units: use.units(this.#limit, nowMs) + leased, typical: report.typical };
+  }
+
+  /** Of all that the limit gives in the time over which use is averaged. */
+  #toPart(units: number): number {
+    return Math.min(1, units / Math.max(1, this.#limit.perMs * memoryMsOf(this.#limit)));
   }
 
   #keptFrom(holder: Holder, units: number, nowMs: number): number {
     const takesTurns = this.#turns !== undefined;
     if (this.#holders.size < 2 || (this.#limit.queues && !takesTurns)) return 0;
-    const usedPart = this.#usedPart(holder, nowMs);
+    const usedPart = this.#toPart(this.#parties.countedUnits(holder.id, nowMs));
     const refilledMs = nowMs - this.of.emptyAtMs;
     const othersHold = takesTurns ? 0 : this.#leased - holder.leased;
     const kept = keptForOthers(this.#limit, { units, usedPart, othersHold, refilledMs });

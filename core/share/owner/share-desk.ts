@@ -50,6 +50,14 @@ export type AskedShares = {
   readonly comesByMs: number;
 };
 
+/** The sidecars as their owner knows them. */
+export type Sidecars = {
+  /** This one is to hear of its shares. */
+  tell(sidecar: string): void;
+  /** Of its priority under this limit. */
+  weightOf(sidecar: string, namespace: string, rule: LimitRule): number;
+};
+
 /** What one sidecar has, and is yet to hear of. */
 type Account = {
   /** By its number for the share. */
@@ -68,8 +76,7 @@ type Account = {
 export class ShareDesk {
   readonly #buckets: OwnerBuckets;
   readonly #takeover: Takeover;
-  /** A sidecar is to hear of its shares. */
-  readonly #tell: (sidecar: string) => void;
+  readonly #sidecars: Sidecars;
   /** By rule; undefined before the first policies. */
   #limits: ReadonlyMap<string, LimitBook> | undefined;
   /** Those of rules that are gone, for as long as a sidecar has something of them: a rule may come back. */
@@ -85,10 +92,10 @@ export class ShareDesk {
   /** A sidecar came back then. What is set aside for it is free a moment later. */
   #cameBackMs = Number.NEGATIVE_INFINITY;
 
-  constructor(buckets: OwnerBuckets, takeover: Takeover, tell: (sidecar: string) => void, nowMs: number) {
+  constructor(buckets: OwnerBuckets, takeover: Takeover, sidecars: Sidecars, nowMs: number) {
     this.#buckets = buckets;
     this.#takeover = takeover;
-    this.#tell = tell;
+    this.#sidecars = sidecars;
     this.#sweptMs = nowMs;
     this.#closedMs = nowMs;
   }
@@ -129,6 +136,7 @@ export class ShareDesk {
     const kept = new Map<Slot, number>();
     let comesByMs = nowMs;
     for (const { book, units } of this.#booksOf(asking, nowMs)) {
+      book.note(asking.sidecar, asking.call);
       const asked = book.asked(asking.sidecar, units, nowMs);
       if (asked.kept > 0) kept.set(book.free.slot, asked.kept);
       comesByMs = Math.max(comesByMs, asked.comesByMs, this.#releasedByMs(book, units + asked.kept, nowMs));
@@ -287,6 +295,7 @@ export class ShareDesk {
       return;
     }
     this.#buckets.countUse(book.free.slot, book.report(sidecar, report, nowMs), nowMs);
+    if (of !== undefined) book.note(sidecar, toWholeCall(of.call));
     dueBooks.add(book);
   }
 
@@ -330,7 +339,7 @@ export class ShareDesk {
   }
 
   #notify(sidecar: string): Account {
-    this.#tell(sidecar);
+    this.#sidecars.tell(sidecar);
     return this.#accountOf(sidecar);
   }
 
@@ -359,7 +368,9 @@ export class ShareDesk {
   #bookAt(of: LimitBook, slot: Slot, nowMs: number): ShareBook {
     const known = this.#books.get(slot);
     if (known !== undefined) return known;
-    const book = new ShareBook(of, new FreeUnits(this.#buckets.tables, slot, of), nowMs);
+    const weightOf = (id: string, namespace: string): number =>
+      this.#sidecars.weightOf(id, namespace, of.rule);
+    const book = new ShareBook(of, new FreeUnits(this.#buckets.tables, slot, of), weightOf, nowMs);
     this.#buckets.pin(slot);
     this.#books.set(slot, book);
     if (of.rule.per.length === 0) this.#onlyBooks.set(of, book);

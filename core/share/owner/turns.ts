@@ -29,6 +29,8 @@ export type NextTurn = {
   /** Units that the bucket has for it, and by which the bucket can still refill. */
   readonly level: number;
   readonly room: number;
+  /** It waits so many times as long as others who got as much. */
+  readonly slowness: number;
 };
 
 /** Since a sidecar was last told of a turn: the units that it got, and whether a call of it found too few. */
@@ -81,7 +83,12 @@ export class Turns {
    * Returns how long the sidecar waits for its next turn; 0 for one that may ask when it likes. That is until the bucket has refilled for all
    * others and for it, and longer or shorter by how much it got. So all end up with the same units, whatever their calls cost.
    */
-  next(id: string, { units, isBusy, level, room }: NextTurn, { perMs }: SharedLimit, nowMs: number): number {
+  next(
+    id: string,
+    { units, isBusy, level, room, slowness }: NextTurn,
+    { perMs }: SharedLimit,
+    nowMs: number,
+  ): number {
     const { taken, hasLacked } = this.#tallyOf(id);
     const size = Math.max(1, level + room);
     this.forget(id);
@@ -90,7 +97,7 @@ export class Turns {
     const all = this.#units + units;
     const weight = Math.max(LEAST_TAKEN, (taken * (this.#turns.size + 1)) / all);
     const missing = all + CUSHION * Math.min(size, perMs * ROUND_MS) - level;
-    const waitMs = Math.floor(Math.min((this.#scale * weight * missing) / perMs, MOST_DENIED_MS));
+    const waitMs = Math.floor(Math.min((this.#scale * slowness * weight * missing) / perMs, MOST_DENIED_MS));
     if (waitMs <= 0) return 0;
     this.#turns.set(id, { atMs: nowMs + waitMs, units });
     this.#units = all;

@@ -118,8 +118,8 @@ spec:
                     - Shadow
                   default: Enforce
                 priority:
-                  description: 'Which agents go first when there is not enough for all: see "Priorities" in docs/policy-reference.md.
-                    Default: Normal.'
+                  description: 'How much its agents get of a shared limit that is full, beside others: see "Priorities" in
+                    docs/policy-reference.md. Default: Normal.'
                   type: string
                   enum:
                     - Critical
@@ -376,8 +376,8 @@ spec:
                               - Hold
                               - Deny
                           maxWait:
-                            description: "Longest wait of a held call, from 1ms to 60s; only with action Hold. Default: `2s`; for calls that only
-                              wait for others to end, a quarter of the time that their client announces, at most `60s`."
+                            description: "Longest wait of a held call, from 1ms to 60s; only with action Hold. Default: `2s`; where the client
+                              announces a deadline, a quarter of that, at most `60s`."
                             type: string
                             pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                             minLength: 1
@@ -863,8 +863,8 @@ spec:
                     - Shadow
                   default: Enforce
                 priority:
-                  description: 'Which agents go first when there is not enough for all: see "Priorities" in docs/policy-reference.md.
-                    Default: Normal.'
+                  description: 'How much its agents get of a shared limit that is full, beside others: see "Priorities" in
+                    docs/policy-reference.md. Default: Normal.'
                   type: string
                   enum:
                     - Critical
@@ -1121,8 +1121,8 @@ spec:
                               - Hold
                               - Deny
                           maxWait:
-                            description: "Longest wait of a held call, from 1ms to 60s; only with action Hold. Default: `2s`; for calls that only
-                              wait for others to end, a quarter of the time that their client announces, at most `60s`."
+                            description: "Longest wait of a held call, from 1ms to 60s; only with action Hold. Default: `2s`; where the client
+                              announces a deadline, a quarter of that, at most `60s`."
                             type: string
                             pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                             minLength: 1

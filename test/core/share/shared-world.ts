@@ -1,8 +1,10 @@
 // Sidecars, the owner of one limit and a network between them, in virtual time. Every call is written down as its sidecar decides it.
 
-import { UNKNOWN } from '../../../core/call.ts';
+import { type Call, UNKNOWN } from '../../../core/call.ts';
 import type { BucketName, DueUse, UseRecord } from '../../../core/engine/durable-use.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
+import type { Priority } from '../../../core/policy/policy.ts';
+import { WEIGHTS } from '../../../core/policy/priority.ts';
 import { ShardOwner } from '../../../core/quota/shard-owner.ts';
 import type { OwnerStart } from '../../../core/quota/takeover.ts';
 import type { Death } from '../../../core/share/owner/share-book.ts';
@@ -24,11 +26,17 @@ export type WorldOptions = {
   readonly owner?: Partial<OwnerStart>;
   /** The owner reads one report after the other, and takes so long for each. Left out: no time. */
   readonly reportMs?: number | undefined;
+  /** What each sidecar says; the policies give every priority to somebody. Left out: Normal. */
+  readonly priorityOf?: (at: number) => Priority;
 };
 
 /** One call: `units` are reserved, and it ends after `lastsMs` with `used`. One unit, and over at once, unless it says otherwise. */
 export type Wish = {
   readonly user?: string;
+  /** Left out: each sidecar has an agent of its own. */
+  readonly by?: Partial<Call>;
+  /** Its client announces a deadline. */
+  readonly isHeldFirst?: boolean;
   readonly units?: number;
   readonly used?: number;
   readonly lastsMs?: number;
@@ -45,6 +53,11 @@ export type DecidedCall = {
   readonly hasAsked: boolean;
 };
 
+const PRIORITY_RULES = (Object.keys(WEIGHTS) as Priority[]).map((priority) => ({
+  ...{ namespace: undefined, namespaceSelector: [], priority },
+  selector: [{ operator: 'Exists', key: priority }] as const,
+}));
+
 /** It begins with an owner, and with sidecars that connect to it. */
 export class SharedWorld {
   readonly agenda = new Agenda();
@@ -58,6 +71,7 @@ export class SharedWorld {
   reports = 0;
   readonly #faults: Faults | undefined;
   readonly #reportMs: number;
+  readonly #priorityOf: WorldOptions['priorityOf'];
   /** What owners have saved, by bucket. */
   readonly #saved = new Map<string, UseRecord>();
   /** Processes that are not known to be dead, and where they run. */
@@ -73,7 +87,8 @@ export class SharedWorld {
   #processes = 0;
   #busyUntilMs = 0;
 
-  constructor({ seed, rule, sidecars, faults, owner, reportMs = 0 }: WorldOptions) {
+  constructor({ seed, rule, sidecars, faults, owner, reportMs = 0, priorityOf }: WorldOptions) {
+    this.#priorityOf = priorityOf;
     this.choices = createChoices(seed);
     this.#rule = rule;
     this.#faults = faults;
@@ -93,18 +108,23 @@ export class SharedWorld {
     return this.calls.slice(before);
   }
 
-  call(at: number, { user = UNKNOWN, units = 1, used = units, lastsMs = 0 }: Wish = {}): void {
+  call(
+    at: number,
+    { user = UNKNOWN, units = 1, used = units, lastsMs = 0, by, isHeldFirst }: Wish = {},
+  ): void {
     const sidecar = this.#sidecar(at);
     if (sidecar.isDead) return;
     const { unit } = this.#rule;
     const cameMs = this.nowMs;
     const hash = this.choices.between(0, 1e9);
-    const call = createCall({ agent: `a${at}`, user });
+    const call = createCall({ agent: `a${at}`, user, ...by });
     const request = {
       call,
       cost: costOf({ [unit]: units }),
       metering: 'complete',
       maxHoldMs: 60_000,
+      isPatient: isHeldFirst,
+      isHeldFirst,
       callerHash: () => hash,
     } as const;
     sidecar.call(request, ({ reason, hasAsked, end }) => {
@@ -156,7 +176,9 @@ export class SharedWorld {
   start(at: number, kept: KeptShares | undefined): void {
     const instance = `${this.#processes++}`;
     const clockRate = 1 + this.choices.between(-800, 800) / 1e6;
+    const priority = this.#priorityOf?.(at) ?? 'Normal';
     const sidecar = new SimulatedSidecar({
+      priorities: { namespace: priority, cluster: priority },
       ...{ agenda: this.agenda, instance, rule: this.#rule, clockRate, kept },
       send: (report) => {
         const owner = this.#owner;
@@ -197,7 +219,10 @@ export class SharedWorld {
     const owner = new ShardOwner(start, { nowMs: this.nowMs, wallMs: this.nowMs });
     this.#owner = owner;
     this.#handedOver = undefined;
-    owner.apply({ revision: this.#revision, rules: [this.#rule], tools: [] }, this.nowMs);
+    owner.apply(
+      { revision: this.#revision, rules: [this.#rule], tools: [], priorityRules: PRIORITY_RULES },
+      this.nowMs,
+    );
     for (const [at, sidecar] of this.sidecars.entries()) this.#connect(at, sidecar, owner);
     this.#serveAt(this.nowMs);
   }
@@ -207,7 +232,10 @@ export class SharedWorld {
     const rules = rule === undefined ? [] : [rule];
     this.#rule = rule ?? this.#rule;
     this.#revision += 1;
-    this.#owner?.apply({ revision: this.#revision, rules, tools: [] }, this.nowMs);
+    this.#owner?.apply(
+      { revision: this.#revision, rules, tools: [], priorityRules: PRIORITY_RULES },
+      this.nowMs,
+    );
     for (const at of followers) this.#sidecar(at).apply(rules, this.#revision);
     this.#serveAt(this.nowMs);
   }

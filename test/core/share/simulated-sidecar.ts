@@ -5,6 +5,7 @@ import type { DecideRequest } from '../../../core/decide-request.ts';
 import type { Decision } from '../../../core/decision.ts';
 import type { HeldCall } from '../../../core/engine/hold-queue.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
+import type { Priorities } from '../../../core/policy/priority.ts';
 import type { Reply, Report } from '../../../core/quota/messages.ts';
 import { shardOf } from '../../../core/quota/shard.ts';
 import { type KeptShares, type ShareHolder, TICK_MS } from '../../../core/share/sidecar/share-holder.ts';
@@ -27,6 +28,7 @@ export type SidecarStart = {
   /** Another one for each process. */
   readonly instance: string;
   readonly rule: LimitRule;
+  readonly priorities: Priorities;
   /** Its milliseconds in one true one. */
   readonly clockRate: number;
   /** Of an earlier process. */
@@ -164,7 +166,7 @@ export class SimulatedSidecar {
       this.#held.delete(held);
     }
     this.#shares.tick(nowMs);
-    this.#desk.send(this.#decider.policySet?.revision ?? 0, nowMs);
+    this.#desk.send(this.#decider.policySet?.revision ?? 0, nowMs, this.#start.priorities);
     const { agenda } = this.#start;
     const tickMs = agenda.nowMs < this.#calledMs + QUIET_MS ? TICK_MS : QUIET_TICK_MS;
     this.#wakeAt(agenda.nowMs + Math.max(1, Math.min(tickMs, this.#desk.nextReportMs - nowMs)));

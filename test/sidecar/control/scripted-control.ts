@@ -4,6 +4,7 @@ import { createServer, type Server as NetServer, type Socket } from 'node:net';
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { Server, ServerCredentials, type ServerDuplexStream } from '@grpc/grpc-js';
 import type { Policy } from '../../../core/policy/policy.ts';
+import type { Report } from '../../../core/quota/messages.ts';
 import { SHARDS } from '../../../core/quota/shard.ts';
 import { ShardOwner } from '../../../core/quota/shard-owner.ts';
 import { planShard } from '../../../core/quota/shard-rules.ts';
@@ -40,6 +41,8 @@ export class ScriptedControl {
   readonly applied: PoliciesApplied[] = [];
   /** Reports that came so far. */
   reports = 0;
+  /** Asks that came so far, each once. */
+  readonly asks = new Set<string>();
   /** While true, nothing that comes is looked at, and nothing is said. */
   isFrozen = false;
   lineage = 'registry';
@@ -139,6 +142,13 @@ export class ScriptedControl {
     this.#server.forceShutdown();
   }
 
+  #take(instance: string, report: Report): void {
+    this.reports += 1;
+    this.#ownerOf(report.shard).take(instance, report, this.#now());
+    if (report.epoch > 0) for (const { id } of report.asks) this.asks.add(`${instance}/${id}`);
+    this.#answer();
+  }
+
   #accept(stream: Stream): void {
     let session: Session | undefined;
     stream.on('data', ({ message }: Received<typeof ConnectRequestSchema>) => {
@@ -146,12 +156,8 @@ export class ScriptedControl {
       if (this.isFrozen || said === undefined) return;
       if (said.case === 'hello') session = this.#welcome(stream, said.value);
       if (said.case === 'policiesApplied') this.applied.push(said.value);
-      if (said.case === 'report' && session !== undefined) {
-        this.reports += 1;
-        const report = readReport(said.value);
-        this.#ownerOf(report.shard).take(session.hello.instance, report, this.#now());
-        this.#answer();
-      }
+      if (said.case === 'report' && session !== undefined)
+        this.#take(session.hello.instance, readReport(said.value));
     });
     stream.on('error', () => undefined);
     stream.on('end', () => stream.end());

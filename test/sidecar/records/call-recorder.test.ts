@@ -1,6 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { createChain } from '../../../core/engine/chain.ts';
+import { NORMAL } from '../../../core/policy/priority.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { createTelemetry } from '../../../runtime/telemetry.ts';
 import type { SettledCall } from '../../../sidecar/call/call-observer.ts';
@@ -48,6 +49,7 @@ function record(): { recorder: CallRecorder; lines: string[] } {
     warnings: () => [],
     warned: () => undefined,
     limited: () => undefined,
+    priorities: () => NORMAL,
     tightest: () => undefined,
   });
   return { recorder, lines };

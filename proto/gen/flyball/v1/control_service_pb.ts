@@ -619,6 +619,21 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
    * @generated from field: repeated flyball.v1.EqualPartReport equal_parts = 15;
    */
   equalParts: EqualPartReport[];
+
+  /**
+   * The priority that the policies give to the sidecar under the limits of its namespace, such as Critical. Empty or unknown: Normal.
+   * An owner believes no more than its own policies give to some agent of that namespace.
+   *
+   * @generated from field: string priority = 40;
+   */
+  priority: string;
+
+  /**
+   * The same under the limits of the cluster.
+   *
+   * @generated from field: string cluster_priority = 41;
+   */
+  clusterPriority: string;
 };
 
 /**

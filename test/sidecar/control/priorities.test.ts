@@ -1,0 +1,64 @@
+// Sidecars with priorities, and a real owner.
+
+import { expect, it } from 'vitest';
+import { describeDecision } from '../../../cli/explain.ts';
+import { SILENT } from '../../silent-log.ts';
+import { type GovernedOptions, policyOf } from '../governed.ts';
+import { until } from '../until.ts';
+import { call, startControlled, startScripted } from './controlled.ts';
+
+const FRAUD = { labels: new Map([['app', 'fraud']]) } satisfies GovernedOptions['settings'];
+
+function policiesOf(limit: string): string {
+  const priority =
+    'apiVersion: flyball.dev/v1alpha1\nkind: RateLimitPolicy\nmetadata: {name: fraud-first}\n' +
+    'spec: {selector: {matchLabels: {app: fraud}}, priority: Critical}\n';
+  return `${policyOf([`{name: all, unit: Requests, ${limit}}`])}---\n${priority}`;
+}
+
+it('an owner holds calls of a Critical sidecar that would come too late for a Normal one', async () => {
+  // One call every 10 s, and a minute to wait: six calls.
+  const control = await startScripted(
+    policiesOf('rates: [{limit: 1, window: 10s, strict: true}], onLimit: {maxWait: 60s}'),
+  );
+  const usual = await startControlled([control.address], { workload: { agent: 'usual', pod: 'one' } });
+  const fraud = await startControlled([control.address], {
+    workload: { agent: 'fraud', pod: 'two' },
+    settings: FRAUD,
+  });
+  const send = (sidecar: typeof usual, count: number) =>
+    Array.from({ length: count }, () => call(sidecar).then(({ status }) => status));
+  const before = send(usual, 7);
+  await until(
+    () => control.asks.size,
+    (asks) => asks >= 7,
+  );
+  // Beside an equal agent the fourth would be the eighth in line.
+  const statuses = send(fraud, 4);
+  await until(
+    () => control.asks.size,
+    (asks) => asks >= 11,
+  );
+  await control.publish(policiesOf('rates: [{limit: 100, window: 10s, strict: true}]'));
+  expect(await Promise.all(statuses)).toEqual([200, 200, 200, 200]);
+  await Promise.all(before);
+});
+
+it('a priority is seen in the log, in a metric, and where a denial is explained', async () => {
+  const control = await startScripted(
+    policiesOf('rates: [{limit: 1, window: 744h, strict: true}], onLimit: {action: Deny}'),
+  );
+  const lines: unknown[] = [];
+  const fraud = await startControlled([control.address], {
+    settings: FRAUD,
+    log: { ...SILENT, info: (...line) => void lines.push(line) },
+  });
+  expect(lines).toContainEqual(['priority changed', { priority: 'Critical', clusterPriority: 'Normal' }]);
+  expect(await fraud.metrics()).toMatch(/^flyball_priority_weight\{.*limits="namespace".*\} 16$/m);
+  let answer = await call(fraud);
+  while (answer.status !== 429) answer = await call(fraud);
+  const entry = fraud.sidecar.decision(answer.headers.get('flyball-decision') ?? '');
+  expect(entry && describeDecision(entry)).toContain(
+    'priority Critical: weight 16 where a shared limit is full, against 4 of Normal; under limits of the cluster Normal, weight 4',
+  );
+});
