@@ -10,6 +10,8 @@ const SUM_MS = 20;
 const CHANCE = 3;
 /** A party that had 5 % less than the one with most counts as having had about half: thresholds and turns are too coarse to tell less. */
 const STEEPNESS = 12;
+/** Few sidecars wait less than this part of the usual time. */
+const FREQUENT = 0.25;
 
 /** What a sidecar had lately and holds, and what one of its calls costs. */
 export type Had = { readonly units: number; readonly typical: number };
@@ -23,7 +25,7 @@ export type PartySources = {
 /** Over the sidecars of a party. `squares / units` is what its busy ones had each. */
 type Sums = { readonly weight: number; units: number; squares: number };
 
-type Member = { readonly first: Call; party: string; sums: Sums | undefined };
+type Member = { readonly first: Call; party: string; sums: Sums | undefined; isAsked: boolean };
 
 /** Of one bucket. Time is whole monotonic milliseconds. */
 export class Parties {
@@ -42,12 +44,15 @@ export class Parties {
     this.#sources = sources;
   }
 
-  /** A call of this sidecar. One that serves several users counts as its agent from then on. */
-  note(id: string, call: Call): void {
+  /**
+   * A call of this sidecar. One that asks for several users counts as its agent from then on. A call that only names the bucket counts
+   * until the first that asks: after a restart it is none that was made.
+   */
+  note(id: string, call: Call, isAsked = true): void {
     const member = this.#members.get(id);
     const party = partyOf(call);
-    if (member === undefined) this.#members.set(id, { first: call, party, sums: undefined });
-    else if (member.party !== party) member.party = agentPartyOf(member.first);
+    if (member?.isAsked !== true) this.#members.set(id, { first: call, party, sums: member?.sums, isAsked });
+    else if (isAsked && member.party !== party) member.party = agentPartyOf(member.first);
   }
 
   forget(id: string): void {
@@ -73,8 +78,9 @@ export class Parties {
   slownessOf(id: string, nowMs: number): number {
     const sums = this.#sumsOf(id, nowMs);
     if (sums === undefined) return 1;
-    // Frequent turns lose more to the time that messages take: who is behind catches up.
-    return ((this.#meanWeight * busyOf(sums)) / sums.weight) * this.#nearness(sums) ** STEEPNESS;
+    const slowness = (this.#meanWeight * busyOf(sums)) / sums.weight;
+    // Frequent turns lose more to the time that messages take, so who is behind catches up. If all did, turns would spare no reports.
+    return slowness < FREQUENT ? slowness * this.#nearness(sums) ** STEEPNESS : slowness;
   }
 
   /** From 0 to 1, which is the party that had most for its weight. */

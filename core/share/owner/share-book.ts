@@ -138,9 +138,9 @@ export class ShareBook {
     return this.#count(holder, report, nowMs);
   }
 
-  /** The sidecar has such a call. */
-  note(id: string, call: Call): void {
-    if (this.#holders.has(id)) this.#parties.note(id, call);
+  /** See `Parties.note`. */
+  note(id: string, call: Call, isAsked: boolean): void {
+    if (this.#holders.has(id)) this.#parties.note(id, call, isAsked);
   }
 
   /** Leases to the sidecar what it should hold, as far as it is there and no call waits for it. Nothing to one that is silent. */

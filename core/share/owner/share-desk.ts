@@ -136,7 +136,7 @@ export class ShareDesk {
     const kept = new Map<Slot, number>();
     let comesByMs = nowMs;
     for (const { book, units } of this.#booksOf(asking, nowMs)) {
-      book.note(asking.sidecar, asking.call);
+      book.note(asking.sidecar, asking.call, true);
       const asked = book.asked(asking.sidecar, units, nowMs);
       if (asked.kept > 0) kept.set(book.free.slot, asked.kept);
       comesByMs = Math.max(comesByMs, asked.comesByMs, this.#releasedByMs(book, units + asked.kept, nowMs));
@@ -295,7 +295,7 @@ export class ShareDesk {
       return;
     }
     this.#buckets.countUse(book.free.slot, book.report(sidecar, report, nowMs), nowMs);
-    if (of !== undefined) book.note(sidecar, toWholeCall(of.call));
+    if (of !== undefined) book.note(sidecar, toWholeCall(of.call), false);
     dueBooks.add(book);
   }
 
