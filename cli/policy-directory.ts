@@ -253,7 +253,7 @@ function aliasProblems(source: ReadDocument): SourceProblem[] {
 
 function syntaxProblem({ file, lines }: ReadDocument, at: number, message: string): SourceProblem {
   const where = `${file.name}:${lines.linePos(at).line}`;
-  return { where, path: '', value: '', message: `is not valid YAML: ${message}`, kind: 'invalid' };
+  return { where, path: '', value: '', message: `is not valid YAML: ${message}` };
 }
 
 /** A message that counts the documents of a set, with the file and line that a reader can find. */
@@ -275,5 +275,5 @@ function whereOf({ file, document, lines }: ReadDocument, path: string): string 
 }
 
 function fileProblem(path: string, message: string): SourceProblem {
-  return { where: path, path: '', value: '', message, kind: 'invalid' };
+  return { where: path, path: '', value: '', message };
 }

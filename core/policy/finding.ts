@@ -7,7 +7,6 @@ export type Path = readonly (string | number)[];
 export type Finding = {
   readonly path: Path;
   readonly message: string;
-  readonly kind: 'invalid' | 'unsupported';
   /**
    * Only where an earlier version accepted this: what a stored policy does until it is changed, in a clause such as
    * `until then UTC counts`. Without it a stored policy is invalid too.
@@ -15,9 +14,9 @@ export type Finding = {
   readonly meanwhile?: string;
 };
 
-/** A finding of kind invalid. */
+/** What is wrong at this place. */
 export function invalid(path: Path, message: string): Finding {
-  return { path, message, kind: 'invalid' };
+  return { path, message };
 }
 
 /** A map of plain data (not a list, not null). */

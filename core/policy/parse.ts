@@ -8,7 +8,6 @@ import type { ParsedPolicy } from './policy.ts';
 import { describeProblem, toProblem, toProblems } from './problem.ts';
 import { checkRules, kindOf } from './rules.ts';
 import { checkShape } from './shape.ts';
-import { checkSupport } from './support.ts';
 import { findWarnings } from './warnings.ts';
 
 /**
@@ -25,8 +24,8 @@ type Examined = {
 };
 
 /**
- * Parses one document as a YAML or JSON reader returns it. Reports every problem of shape, of rules across fields and
- * of support at once, in the order of the document, at most MAX_PROBLEMS of them spelled out. Unknown fields are
+ * Parses one document as a YAML or JSON reader returns it. Reports every problem of shape and of rules across fields
+ * at once, in the order of the document, at most MAX_PROBLEMS of them spelled out. Unknown fields are
  * problems. Never throws; the work is bounded by MAX_VALUES whatever the document is.
  */
 export function parsePolicy(document: unknown, age: PolicyAge = 'new'): ParsedPolicy {
@@ -60,12 +59,7 @@ function examine(document: unknown): Examined {
   }
   const shape = checkShape(kindOf(data), data);
   // The rules know more than the shape, so theirs is the word where both complain about one place.
-  const findings = firstOfEachPlace([
-    ...copy.findings,
-    ...checkRules(data),
-    ...shape.findings,
-    ...checkSupport(data),
-  ]);
+  const findings = firstOfEachPlace([...copy.findings, ...checkRules(data), ...shape.findings]);
   return { data, findings, filled: shape.filled };
 }
 

@@ -134,8 +134,6 @@ export type PolicyProblem = {
   readonly value: string;
   /** What is wrong and what to write instead: one sentence. */
   readonly message: string;
-  /** `invalid` = not a valid policy; `unsupported` = valid, but this version does not enforce it yet. */
-  readonly kind: 'invalid' | 'unsupported';
 };
 
 export type ParsedPolicy =

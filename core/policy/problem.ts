@@ -32,18 +32,16 @@ export function toProblem(finding: Finding, data: unknown): PolicyProblem {
     path: formatPath(finding.path),
     value: value === undefined ? '' : shortJson(value),
     message: finding.message,
-    kind: finding.kind,
   };
 }
 
 function andMore(omitted: readonly Finding[]): PolicyProblem {
-  const kind = omitted.every((finding) => finding.kind === 'unsupported') ? 'unsupported' : 'invalid';
   const message = `and ${omitted.length} more problems: fix the first ${MAX_PROBLEMS} and check again`;
-  return { path: '', value: '', message, kind };
+  return { path: '', value: '', message };
 }
 
 /** A problem on one line: `spec.limits[0].unit = "Token": must be one of ...`. */
-export function describeProblem({ path, value, message }: Omit<PolicyProblem, 'kind'>): string {
+export function describeProblem({ path, value, message }: PolicyProblem): string {
   const subject = [path, value === '' ? '' : `= ${value}`].filter((part) => part !== '').join(' ');
   return subject === '' ? message : `${subject}: ${message}`;
 }

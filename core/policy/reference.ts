@@ -1,4 +1,4 @@
-// The field reference for people, rendered from the description and from the list of what is not enforced yet.
+// The field reference for people, rendered from the description.
 
 import type { KeyPart } from '../call.ts';
 import { ADAPTIVE_LIMITS } from './adaptive-reference.ts';
@@ -6,7 +6,6 @@ import { RUNAWAYS } from './anomaly-reference.ts';
 import { API_VERSION, POLICY_KINDS } from './description.ts';
 import { type SchemaNode, schemaOf } from './json-schema.ts';
 import { PRIORITIES } from './priority-reference.ts';
-import { UNSUPPORTED } from './support.ts';
 import { renderTools } from './tool-reference.ts';
 import { renderExpressions } from './when/reference.ts';
 import { MAX_POLICY_PARTS } from './when-rules.ts';
@@ -141,9 +140,6 @@ export function renderReference(): string {
     table(['field', 'type', 'default', 'description'], clusterRows(rows).map(fieldCells)),
     '## Defaults\n',
     table(['field', 'default'], rows.filter((row) => defaultOf(row) !== '').map(defaultCells)),
-    '## Not supported yet\n',
-    'These are valid, and refused with "not supported yet" rather than accepted and ignored.\n',
-    table(['field', 'refused', 'what it is', 'instead'], UNSUPPORTED.map(unsupportedCells)),
     KUBECTL,
   ].join('\n');
 }
@@ -167,9 +163,7 @@ function rowsOf(path: string, node: SchemaNode): Row[] {
 function fieldCells(row: Row): string[] {
   const { path, node, isRequired } = row;
   const preset = isRequired ? 'required' : defaultOf(row);
-  const isRefused = UNSUPPORTED.some(({ field, refused }) => field === path && refused === 'any');
-  const description = `${node.description ?? ''}${isRefused ? ' *Not supported yet.*' : ''}`;
-  return [`\`${path}\``, typeOf(path, node), preset, description];
+  return [`\`${path}\``, typeOf(path, node), preset, node.description ?? ''];
 }
 
 function defaultCells(row: Row): string[] {
@@ -198,11 +192,6 @@ function typeOf(path: string, node: SchemaNode): string {
 
 function code(text: string): string {
   return `\`${text}\``;
-}
-
-function unsupportedCells({ field, refused, what, instead }: (typeof UNSUPPORTED)[number]): string[] {
-  const values = refused === 'any' ? 'any value' : refused.map((value) => `\`${value}\``).join(', ');
-  return [`\`${field}\``, values, what, instead];
 }
 
 function table(head: readonly string[], rows: readonly (readonly string[])[]): string {

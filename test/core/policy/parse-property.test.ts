@@ -15,7 +15,7 @@ function isExplained({ path, value, message }: PolicyProblem): boolean {
   return (
     value.length <= 80 &&
     !path.includes('undefined') &&
-    /^(must|is|has|needs|goes|does|not supported yet)/.test(message) &&
+    /^(must|is|has|needs|goes|does)/.test(message) &&
     // What is wrong within an expression is told in the words of its language.
     (path.endsWith('.when') || !/Invalid|Too |Unrecognized|expected|undefined|\[object/.test(message))
   );

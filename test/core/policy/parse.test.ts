@@ -25,7 +25,6 @@ describe('parsePolicy refuses a document that breaks a rule:', () => {
     document,
     expected: {
       path,
-      kind: 'invalid',
       value: value === '' ? '' : expect.stringContaining(value),
       message: expect.stringContaining(fragment),
     },
@@ -37,11 +36,11 @@ describe('parsePolicy refuses a document that breaks a rule:', () => {
 
   it('a limit has one bound, whatever its unit', () => {
     const parsed = parsePolicy(withLimit({ max: 5, budget: { limit: 5, period: 'Day' } }));
-    expect(placesOf(parsed)).toEqual(['invalid spec.limits[0]', 'invalid spec.limits[0].max']);
+    expect(placesOf(parsed)).toEqual(['spec.limits[0]', 'spec.limits[0].max']);
     expect(problemsOf(parsed)[0]?.message).toContain('has rates and budget and max: keep exactly one');
   });
 
-  it('fields that are not supported yet have their form too', () => {
+  it('fields within fields have their form too', () => {
     const parsed = parsePolicy(
       withSpec({
         limits: [
@@ -56,14 +55,14 @@ describe('parsePolicy refuses a document that breaks a rule:', () => {
       }),
     );
     expect(placesOf(parsed)).toEqual([
-      'invalid spec.limits[0].budget.limit',
-      'invalid spec.limits[0].budget.period',
-      'invalid spec.limits[0].budget.timeZone',
-      'invalid spec.adaptive.targets[0].latency.percentile',
-      'invalid spec.adaptive.targets[0].latency.objective',
-      'invalid spec.adaptive.minPercent',
-      'invalid spec.longRunning[0].resultTTL',
-      'invalid spec.anomaly.action',
+      'spec.limits[0].budget.limit',
+      'spec.limits[0].budget.period',
+      'spec.limits[0].budget.timeZone',
+      'spec.adaptive.targets[0].latency.percentile',
+      'spec.adaptive.targets[0].latency.objective',
+      'spec.adaptive.minPercent',
+      'spec.longRunning[0].resultTTL',
+      'spec.anomaly.action',
     ]);
   });
 
@@ -87,7 +86,7 @@ describe('parsePolicy refuses a document that breaks a rule:', () => {
 
   it('a policy for the whole cluster has no namespace', () => {
     const parsed = parsePolicy(withTop({ kind: 'ClusterRateLimitPolicy' }));
-    expect(placesOf(parsed)).toEqual(['invalid metadata.namespace']);
+    expect(placesOf(parsed)).toEqual(['metadata.namespace']);
     expect(problemsOf(parsed)[0]?.message).toContain('a field of RateLimitPolicy only');
   });
 });
@@ -116,24 +115,24 @@ describe('parsePolicy reports every problem at once', () => {
       },
     });
     expect(placesOf(parsed)).toEqual([
-      'invalid apiVersion',
-      'invalid metadata.name',
-      'invalid spec.limits[0]',
-      'invalid spec.limits[0].name',
-      'invalid spec.limits[0].unit',
-      'invalid spec.limits[0].window',
-      'invalid spec.limits[0].warnAt[1]',
-      'invalid spec.limits[0].warnAt[2]',
-      'invalid spec.limits[1].rates',
-      'invalid spec.limits[1].rates[0].limit',
-      'invalid spec.limits[1].rates[1].limit',
-      'invalid spec.limits[1].rates[1].window',
-      'invalid spec.limits[2].name',
-      'invalid spec.limits[2].rates[0].limit',
-      'invalid spec.limits[2].rates[0].burst',
-      'invalid spec.limits[2].rates[0].window',
-      'invalid spec.mode',
-      'invalid spec.unknown',
+      'apiVersion',
+      'metadata.name',
+      'spec.limits[0]',
+      'spec.limits[0].name',
+      'spec.limits[0].unit',
+      'spec.limits[0].window',
+      'spec.limits[0].warnAt[1]',
+      'spec.limits[0].warnAt[2]',
+      'spec.limits[1].rates',
+      'spec.limits[1].rates[0].limit',
+      'spec.limits[1].rates[1].limit',
+      'spec.limits[1].rates[1].window',
+      'spec.limits[2].name',
+      'spec.limits[2].rates[0].limit',
+      'spec.limits[2].rates[0].burst',
+      'spec.limits[2].rates[0].window',
+      'spec.mode',
+      'spec.unknown',
     ]);
   });
 
@@ -148,7 +147,6 @@ describe('parsePolicy reports every problem at once', () => {
     expect(problems[100]).toEqual({
       path: '',
       value: '',
-      kind: 'invalid',
       message: 'and 50 more problems: fix the first 100 and check again',
     });
   });
@@ -399,7 +397,6 @@ describe('parsePolicies', () => {
         {
           path: 'metadata.name',
           value: '"a"',
-          kind: 'invalid',
           message: expect.stringContaining('is the name of document 1 of this set too'),
         },
       ],
@@ -408,7 +405,7 @@ describe('parsePolicies', () => {
 
   it('reports the repetition beside the other problems of a document', () => {
     const [, second] = parsePolicies([named('a'), { ...named('a'), spec: {} }]);
-    expect(placesOf(second)).toEqual(['invalid metadata.name', 'invalid spec']);
+    expect(placesOf(second)).toEqual(['metadata.name', 'spec']);
   });
 
   it('lets a policy of the cluster have the name of a policy of a namespace', () => {
@@ -416,6 +413,6 @@ describe('parsePolicies', () => {
     const [, second] = parsePolicies([named('a'), cluster]);
     expect(placesOf(second)).toEqual([]);
     const [, again] = parsePolicies([cluster, cluster]);
-    expect(placesOf(again)).toEqual(['invalid metadata.name']);
+    expect(placesOf(again)).toEqual(['metadata.name']);
   });
 });

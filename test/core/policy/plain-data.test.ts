@@ -96,7 +96,6 @@ describe('a hostile document is a problem, not an exception:', () => {
       {
         path: '',
         value: '',
-        kind: 'invalid',
         message: `is too large for a policy: it has more than ${MAX_VALUES} values`,
       },
     ]);

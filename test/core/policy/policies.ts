@@ -42,7 +42,7 @@ export function problemsOf(parsed: ParsedPolicy | undefined): readonly PolicyPro
   return parsed?.kind === 'invalid' ? parsed.problems : [];
 }
 
-/** `kind` and `path` of its problems, for comparing whole lists. */
+/** The paths of its problems, for comparing whole lists. */
 export function placesOf(parsed: ParsedPolicy | undefined): string[] {
-  return problemsOf(parsed).map(({ path, kind }) => `${kind} ${path}`);
+  return problemsOf(parsed).map(({ path }) => path);
 }

@@ -80,14 +80,4 @@ describe('toProblems', () => {
       '2',
     ]);
   });
-
-  it('calls the omitted rest unsupported only when all of it is', () => {
-    const unsupported = { path: ['a'], message: 'not supported yet: x', kind: 'unsupported' as const };
-    const many = Array(101).fill(unsupported);
-    expect(toProblems(many, data)[100]).toMatchObject({
-      kind: 'unsupported',
-      message: expect.stringContaining('and 1 more'),
-    });
-    expect(toProblems([...many, invalid(['b'], 'is wrong')], data)[100]).toMatchObject({ kind: 'invalid' });
-  });
 });

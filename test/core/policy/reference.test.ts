@@ -3,7 +3,6 @@ import { describe, expect, it } from 'vitest';
 import { POLICY_KINDS } from '../../../core/policy/description.ts';
 import { renderJsonSchema, type SchemaNode, schemaOf } from '../../../core/policy/json-schema.ts';
 import { renderReference } from '../../../core/policy/reference.ts';
-import { UNSUPPORTED } from '../../../core/policy/support.ts';
 
 const readDoc = (name: string) => readFileSync(new URL(`../../../docs/${name}`, import.meta.url), 'utf8');
 
@@ -26,14 +25,13 @@ describe('the generated pages', () => {
     expect(readDoc(name)).toBe(render());
   });
 
-  it('list every field, every default and everything that is not supported yet', () => {
+  it('list every field and every default', () => {
     const reference = renderReference();
     const fields = nodes.filter(
       ({ path, node }) => !path.endsWith(']') && path.includes('.') && node.readOnly !== true,
     );
     for (const { path } of fields)
       expect(reference).toContain(`| \`${path.slice(path.indexOf('.') + 1)}\` |`);
-    for (const { what, instead } of UNSUPPORTED) expect(reference).toContain(`| ${what} | ${instead} |`);
     expect(reference).toContain('| `spec.limits[].onLimit.maxWait` | `2s`; ');
   });
 });

@@ -26,10 +26,10 @@ describe('the expressions of a policy', () => {
       kind: 'X',
     });
     expect(placesOf(parsed)).toEqual([
-      'invalid kind',
-      'invalid spec.limits[0].match.when',
-      'invalid spec.limits[1].match.when',
-      'invalid spec.limits[2].match.when',
+      'kind',
+      'spec.limits[0].match.when',
+      'spec.limits[1].match.when',
+      'spec.limits[2].match.when',
     ]);
   });
 
@@ -37,7 +37,6 @@ describe('the expressions of a policy', () => {
     expect(problemsOf(parsePolicy(withWhens('call.usr == "ci"')))).toEqual([
       {
         path: 'spec.limits[0].match.when',
-        kind: 'invalid',
         value: '"call.usr == \\"ci\\""',
         message: expect.stringMatching(
           /^is wrong at character 6: No such key: usr: call has kind, namespace, /,
@@ -51,7 +50,7 @@ describe('the expressions of a policy', () => {
     '(call.user == "" ? 1 : 1.5) > 2.0',
   ])('that only earlier versions accepted hold for every call in a stored policy: %s', (when) => {
     const document = withWhens(when);
-    expect(placesOf(parsePolicy(document))).toEqual(['invalid spec.limits[0].match.when']);
+    expect(placesOf(parsePolicy(document))).toEqual(['spec.limits[0].match.when']);
     expect(parsePolicy(document, 'stored')).toMatchObject({
       kind: 'valid',
       warnings: expect.arrayContaining([expect.stringMatching(/until then it holds for every call$/)]),

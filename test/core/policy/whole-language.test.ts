@@ -63,7 +63,7 @@ spec:
 `;
 
 describe('the whole language', () => {
-  it('is valid; what is not enforced yet is refused as that and nothing else', () => {
+  it('is valid', () => {
     const parsed = parsePolicy(parse(WHOLE));
     expect(placesOf(parsed)).toEqual([]);
   });

@@ -135,10 +135,10 @@ it('reports each wrong rule on tools at its place', () => {
     longRunning: [{ tools: ['a'], after: '2h', resultTTL: '0s' }],
   };
   expect(placesOf(parsePolicy(withSpec(spec)))).toEqual([
-    'invalid spec.restrictedCalls[0].when',
-    'invalid spec.restrictedActions[1]',
-    'invalid spec.longRunning[0].after',
-    'invalid spec.longRunning[0].resultTTL',
+    'spec.restrictedCalls[0].when',
+    'spec.restrictedActions[1]',
+    'spec.longRunning[0].after',
+    'spec.longRunning[0].resultTTL',
   ]);
 });
 
