@@ -49,6 +49,8 @@ const MORE_GROWTH = 0.015;
 const MOST_GROWTH = 0.25;
 /** A queue shows late: the growth of so many rounds is taken back then. */
 const LATE_ROUNDS = 2;
+/** After so long without trouble, answers that take longer than they used to are no sign of a queue: the target has changed. */
+const LONGEST_QUEUE_MS = 120_000;
 /** A pace near nothing grows as one of this share of the use before would. */
 const LEAST_BASE = 0.25;
 /** A pace binds while this share of it is used. */
@@ -63,6 +65,8 @@ export class Pace {
   #before = 0;
   #lastSent = 0;
   #wellRounds = 0;
+  /** For how long there has been a pace, and no trouble. */
+  #wellMs = 0;
   /** Of the steps of a trouble that is not over; the first counts for nothing once there is another. */
   #served: { readonly calls: number; readonly ms: number; readonly steps: number } | undefined;
 
@@ -118,6 +122,7 @@ export class Pace {
     );
     this.#trouble = trouble;
     this.#wellRounds = 0;
+    this.#wellMs = 0;
     if (isAtOnce) return;
     const { steps = 0 } = this.#served ?? {};
     const earlier = steps > 1 ? this.#served : undefined;
@@ -128,7 +133,10 @@ export class Pace {
     };
   }
 
-  #grow({ ms, latencyMs, isQueueing }: Seen, bounds: PaceBounds): void {
+  #grow(seen: Seen, bounds: PaceBounds): void {
+    const { ms, latencyMs } = seen;
+    this.#wellMs = this.#calls === undefined ? 0 : this.#wellMs + ms;
+    const isQueueing = seen.isQueueing && this.#wellMs < LONGEST_QUEUE_MS;
     const rounds = ms / Math.max(1_000, latencyMs);
     const hurry = Math.min(MOST_GROWTH, MORE_GROWTH * this.#wellRounds);
     const isWhole = (this.#calls ?? 0) >= this.#mostOf(bounds);

@@ -20,6 +20,11 @@ const LEAST_GAP_MS = 300;
 /** Each model has limits of its own, which are told apart by their size. */
 const MAX_LIMITS = 32;
 
+/** Is so little left that it may become a ceiling? */
+export function isLow({ perMinute, remaining }: ProviderLimit): boolean {
+  return remaining <= LOW_SHARE * perMinute;
+}
+
 type Reading = { readonly remaining: number; readonly atMs: number };
 type Readings = { readonly perMinute: number; before: Reading; newest: Reading };
 
@@ -45,6 +50,8 @@ export class ProviderRoom {
       const { perMinute, before, newest } = readings;
       if (newest.atMs - before.atMs < LEAST_GAP_MS) continue;
       readings.before = newest;
+      // Some gateways always say the same: fewer calls would never change that.
+      if (newest.remaining === before.remaining) continue;
       const refill = perMinute / 60_000;
       const use = refill + (before.remaining - newest.remaining) / (newest.atMs - before.atMs);
       if (newest.remaining > LOW_SHARE * perMinute || use <= 0) continue;

@@ -3,6 +3,7 @@
 import type { LimitRule } from '../policy/plan.ts';
 import type { AdaptiveTarget } from '../policy/policy.ts';
 import { isOnlyReported, toPausedRule, toShrunkRule } from './added-rules.ts';
+import { ApiKeys } from './api-keys.ts';
 import { Pace, type PaceBounds, type Trouble } from './pace.ts';
 import { ProviderRoom } from './provider-room.ts';
 import { TargetHealth } from './target-health.ts';
@@ -26,6 +27,7 @@ export class TargetWatch {
   readonly upstream: string;
   readonly health: TargetHealth;
   readonly room = new ProviderRoom();
+  readonly keys = new ApiKeys();
   /** Undefined while the upstream has not asked for a pause. */
   pausedUntilMs: number | undefined;
   rule: LimitRule;

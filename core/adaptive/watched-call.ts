@@ -2,7 +2,7 @@
 
 import type { Call } from '../call.ts';
 import type { CostVector } from '../unit.ts';
-import type { ProviderLimit } from './provider-room.ts';
+import { isLow, type ProviderLimit } from './provider-room.ts';
 import type { SentCall } from './target-health.ts';
 import type { TargetWatch } from './target-watch.ts';
 
@@ -47,14 +47,25 @@ export class WatchedCall implements SentCall {
     for (const { health } of this.#watches) health.time(this);
   }
 
-  answered({ status, retryAfterMs, limits }: TargetAnswer, nowMs: number): void {
-    for (const { room } of this.#watches) for (const limit of limits) room.tell(limit, nowMs);
+  /** `key`: a hash of the API key that it was sent with. */
+  answered(answer: TargetAnswer, key: number, nowMs: number): void {
+    const { status, retryAfterMs, limits } = answer;
+    const concerned = this.#concernedBy(answer, key, nowMs);
+    for (const { room } of concerned) for (const limit of limits) room.tell(limit, nowMs);
     if (status < 400) return;
     // How fast a mistake of the caller is answered says nothing.
     this.#isTimed = false;
     if (status !== 429 && status < 500) return;
-    this.fail();
-    if (retryAfterMs > 0) for (const watch of this.#watches) this.#pause(watch, retryAfterMs, nowMs);
+    this.#fail(concerned);
+    if (retryAfterMs > 0) for (const watch of concerned) this.#pause(watch, retryAfterMs, nowMs);
+  }
+
+  /** The watches for which this answer is about the target, and not about its key alone. */
+  #concernedBy({ status, limits }: TargetAnswer, key: number, nowMs: number): readonly TargetWatch[] {
+    if (status === 429 || (status < 500 && limits.some(isLow)))
+      return this.#watches.filter(({ keys }) => !keys.isShortAlone(key, nowMs));
+    if (status < 400) for (const { keys } of this.#watches) keys.hasRoom(key, nowMs);
+    return this.#watches;
   }
 
   /** The first token of a model has come, or the first bytes of another answer. */
@@ -76,8 +87,12 @@ export class WatchedCall implements SentCall {
 
   /** The target has failed it, also after it began to serve it. */
   fail(): void {
+    this.#fail(this.#watches);
+  }
+
+  #fail(watches: readonly TargetWatch[]): void {
     if (this.#state === 'failed') return;
     this.#state = 'failed';
-    for (const { health } of this.#watches) health.failed(this);
+    for (const { health } of watches) health.failed(this);
   }
 }

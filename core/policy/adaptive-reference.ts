@@ -33,6 +33,7 @@ In the first policy the database gets between 20 and 200 calls a second. The sec
 how far it would have shrunk. A limit in Shadow denies nothing, whatever \`adaptive.mode\` says.
 
 Latency and errors are both watched, whether they are written or not: \`errors: {objective: 100}\` and \`latency: {objective: 24h}\` switch one off.
-A provider's \`Retry-After\` and rate headers always count. Under a control plane each sidecar shrinks what it sends by what it sees itself, to no less than
+A provider's \`Retry-After\` and rate headers count too, unless only one of several API keys is short.
+Under a control plane each sidecar shrinks what it sends by what it sees itself, to no less than
 \`minPercent\` of what it sent before. More: [Adaptive limits](adaptive.md).
 `;

@@ -1,11 +1,18 @@
 // Tells the calls of one forwarded request, whose target is watched, what becomes of its answer.
 
 import type { WatchedCall } from '../../core/adaptive/watched-call.ts';
+import { hashString } from '../../core/hash-string.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
-import type { Fields } from '../http1/fields.ts';
+import type { OutgoingRequest } from '../http1/dispatcher.ts';
+import { type Fields, fieldValue } from '../http1/fields.ts';
 import type { UsageReader } from '../protocol/protocol.ts';
 import { toTargetAnswer } from './target-answer.ts';
+
+/** Where providers and most tools take an API key. */
+const KEY_HEADERS = ['authorization', 'x-api-key', 'api-key', 'x-goog-api-key'];
+
+type MaybeWatched = { readonly allowed: Pick<AllowedCall, 'watched'> };
 
 export class WatchedAnswer {
   readonly #calls: readonly WatchedCall[];
@@ -13,11 +20,7 @@ export class WatchedAnswer {
   readonly #isModelStream: boolean;
 
   /** Undefined where no call is watched. When the request leaves. */
-  static of(
-    calls: readonly { readonly allowed: AllowedCall }[],
-    clock: Clock,
-    isModelStream: boolean,
-  ): WatchedAnswer | undefined {
+  static of(calls: readonly MaybeWatched[], clock: Clock, isModelStream: boolean): WatchedAnswer | undefined {
     if (!calls.some(isWatched)) return undefined;
     const watched = calls.flatMap(({ allowed }) => allowed.watched ?? []);
     return new WatchedAnswer(watched, clock, isModelStream);
@@ -30,9 +33,13 @@ export class WatchedAnswer {
     if (isModelStream) for (const call of calls) call.time();
   }
 
-  head(status: number, fields: Fields): void {
+  head(request: Pick<OutgoingRequest, 'method' | 'fields'>, status: number, fields: Fields): void {
     const answer = toTargetAnswer(status, fields, this.#clock.wallMs());
-    for (const call of this.#calls) call.answered(answer, this.#clock.nowMs());
+    const key = hashString(KEY_HEADERS.map((name) => fieldValue(request.fields, name)).join('\n'));
+    for (const call of this.#calls) call.answered(answer, key, this.#clock.nowMs());
+    // Who only listens, as clients of MCP do, may get no event for hours.
+    if (request.method === 'GET' && fieldValue(fields, 'content-type')?.startsWith('text/event-stream'))
+      for (const call of this.#calls) call.served(this.#clock.nowMs());
   }
 
   /** Bytes have come, and the reader has seen them. The first events of a model come before it has written anything. */
@@ -47,6 +54,6 @@ export class WatchedAnswer {
   }
 }
 
-function isWatched({ allowed }: { readonly allowed: AllowedCall }): boolean {
+function isWatched({ allowed }: MaybeWatched): boolean {
   return allowed.watched !== undefined;
 }

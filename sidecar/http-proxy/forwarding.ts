@@ -154,7 +154,7 @@ export class Forwarding implements ResponseHandler {
     const { messages, upstream, toAskingRequest, createReader } = this.#forwarded;
     this.#state = 'answering';
     this.#status = status;
-    this.#watched?.head(status, fields);
+    this.#watched?.head(this.#forwarded.request, status, fields);
     if (toAskingRequest !== undefined && !this.#isAsking && status < 400)
       this.#context.usageRefusers.add(upstream);
     this.#reader = createReader({ status, contentType, contentEncoding }, this.#isAsking);

@@ -114,6 +114,13 @@ describe('a healthy target', () => {
     expect(servedIn(targets[0], 45_000, 60_000) / 15).toBeGreaterThan(85);
   });
 
+  it('gets its limit back where it stays a little slower after its trouble than it was before', () => {
+    const workMs = (nowMs: number): number => (nowMs < FROM_MS ? 200 : nowMs < 60_000 ? 2_000 : 260);
+    const trial = { seed, spec: specOf(RATE, 'latency: {objective: 800ms}'), perS: 30, ms: 210_000 };
+    const { news } = runServers(trial, [{ ...ROOMY, workMs }]).processes[0];
+    expect(news.map(({ cause }) => cause)).toEqual(['slow', undefined]);
+  });
+
   it('keeps its limit where a slow tool is called beside a fast one', () => {
     const world = createWorld(seed);
     const process = new AdaptiveProcess(world, planOf(specOf()));
@@ -215,6 +222,36 @@ describe('a provider that halves its limit', () => {
     const { told429, served } = runHalvedProvider({ seed, sidecars, tellsLimits: true, isGoverned: true });
     expect(told429).toBeLessThanOrEqual(without.told429 / 100);
     expect(served / without.served).toBeGreaterThan(0.97);
+  });
+});
+
+describe('API keys that are short', () => {
+  /** Why the limit shrinks where a user who is served calls beside these, each with a key. */
+  function causesBeside(users: readonly string[], status: number) {
+    const world = createWorld(seed);
+    const process = new AdaptiveProcess(world, planOf(specOf()));
+    const short: Target = {
+      visits: [],
+      take: (answered) => {
+        const remaining = 500 - Math.floor(world.agenda.nowMs / 20);
+        answered({ status, retryAfterMs: 0, limits: [{ name: 'tokens', perMinute: 6_000, remaining }] });
+      },
+    };
+    keepCalling(world, 10, () =>
+      process.call({ user: 'served' }, createAnswering(world, 10), () => undefined),
+    );
+    world.agenda.run(1_000);
+    for (const user of users) keepCalling(world, 10, () => process.call({ user }, short, () => undefined));
+    world.agenda.run(9_000);
+    return process.news.map(({ cause }) => cause);
+  }
+
+  it.each([
+    ['get 429', 429, 'failing'],
+    ['have little left', 200, 'ceiling'],
+  ])('shrink the limit of all where two %s, and not where one does', (_, status, cause) => {
+    expect(causesBeside(['one'], status)).toEqual([]);
+    expect(causesBeside(['one', 'two'], status)).toContain(cause);
   });
 });
 

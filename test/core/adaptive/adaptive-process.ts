@@ -6,6 +6,7 @@ import type { Adaptation } from '../../../core/adaptive/target-watch.ts';
 import type { Call } from '../../../core/call.ts';
 import type { Decision } from '../../../core/decision.ts';
 import type { HeldCall } from '../../../core/engine/hold-queue.ts';
+import { hashString } from '../../../core/hash-string.ts';
 import { parsePolicy } from '../../../core/policy/parse.ts';
 import { type PolicySet, planPolicySet, type Reach } from '../../../core/policy/plan.ts';
 import type { Refusal } from '../../../core/refusal.ts';
@@ -30,7 +31,7 @@ export function planOf(spec: string, reach: Reach = 'process'): PolicySet {
   return planPolicySet([parsed.policy], { labels: {}, namespaceLabels }, 1, reach);
 }
 
-/** Under a control plane an owner grants it every call: only what the process adds itself can hold one back. */
+/** Each user has an API key. Under a control plane an owner grants it every call: only what the process adds itself can hold one back. */
 export class AdaptiveProcess {
   readonly decider = createDecider([]);
   readonly adaptive = new AdaptiveLimits(this.decider);
@@ -73,7 +74,7 @@ export class AdaptiveProcess {
         if (decision.shadow !== undefined) this.shadowed += 1;
         const watched = this.adaptive.watch(call, decision.chain, COST, agenda.nowMs);
         target.take((answer) => {
-          watched?.answered(answer, agenda.nowMs);
+          watched?.answered(answer, hashString(call.user), agenda.nowMs);
           watched?.end('served', ACTUAL, agenda.nowMs);
           this.decider.settle(decision.reservation, ACTUAL, agenda.nowMs);
           this.#wakeAt(agenda.nowMs);

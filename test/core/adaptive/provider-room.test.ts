@@ -22,6 +22,10 @@ describe('the room at a provider', () => {
     expect(roomOf([6_000, 6_000, 3_100])).toBe(Number.POSITIVE_INFINITY);
   });
 
+  it('is unknown where a server always says the same', () => {
+    expect(roomOf([6_000, 0, 0], [60_000, 9_000, 9_000])).toBe(Number.POSITIVE_INFINITY);
+  });
+
   it('is the least of the limits of several models, which are not mixed', () => {
     expect(roomOf([600_000, 590_000, 590_000], [6_000, 700, 600], [60_000, 6_000, 6_000])).toBeCloseTo(0.5);
   });

@@ -3,11 +3,13 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { describeDecision } from '../../../cli/explain.ts';
 import type { Behaviour } from '../../../examples/provider/behaviour.ts';
+import { Outcome } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import type { LogFields } from '../../../runtime/log.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { SILENT } from '../../silent-log.ts';
 import { call, startControlled } from '../control/controlled.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
+import { startWorld, TOOL } from '../grpc-api/world.ts';
 import { until } from '../until.ts';
 
 const LIMIT =
@@ -76,6 +78,22 @@ describe('a provider that says Retry-After', () => {
   });
 });
 
+describe('an API key that is used up', () => {
+  it.each([
+    'authorization',
+    'x-api-key',
+  ])('in %s pauses nobody while another key is served, until that is refused too', async (header) => {
+    const governed = await start(adaptiveOf(), {});
+    const refused = { 'x-provider-status': '429', 'x-provider-headers': JSON.stringify(PAUSING.headers) };
+    await call(governed, { [header]: 'good' });
+    await call(governed, { [header]: 'spent', ...refused });
+    await call(governed, { [header]: 'good' });
+    expect(governed.provider.meter.total().calls).toBe(3);
+    await call(governed, { [header]: 'good', ...refused });
+    expect((await call(governed, { [header]: 'good' })).body).toContain('test/calls:paused');
+  });
+});
+
 describe('the limit of a model shrinks', () => {
   it('when its first token is later than the objective, though its first event is not', async () => {
     const governed = await start(adaptiveOf('latency: {objective: 20ms}'), {
@@ -88,6 +106,25 @@ describe('the limit of a model shrinks', () => {
   it('when it says within its streams that it is overloaded', async () => {
     const governed = await start(adaptiveOf(), { fault: { kind: 'error', afterEvents: 3 } });
     expect(await streamUntil(governed, 'failing')).toContain(`{${NAMES},cause="failing"}`);
+  });
+});
+
+describe('calls of the gRPC API', () => {
+  it('that are settled as failed shrink their limit', async () => {
+    const { client, metrics } = await startWorld(adaptiveOf());
+    const request = { call: { ...TOOL, upstream: 'openai' } };
+    const fail = ({ reservationId }: { readonly reservationId: string }) =>
+      client.settle({ reservationId, outcome: Outcome.FAILED });
+    const denial = await until(
+      () =>
+        client.reserve(request).then(
+          (reservation) => fail(reservation).then(() => ''),
+          (error: unknown) => String(error),
+        ),
+      (text) => text !== '',
+    );
+    expect(denial).toContain('test/calls:shrunk');
+    expect(await metrics()).toContain(`flyball_adaptations_total{${NAMES},cause="failing"}`);
   });
 });
 
