@@ -7,6 +7,9 @@ import { type Tag, TagTree } from './tag-tree.ts';
 /** Groups remembered that have no call in the line; beyond it the one that left longest ago counts as new. */
 export const MAX_RESTING = 4_096;
 
+/** Among so few members the new ones cannot keep the others waiting for long. */
+const FEW_MEMBERS = 32;
+
 /** A call that joins. */
 export type Joining = {
   readonly subject: Subject;
@@ -35,6 +38,10 @@ class Group<Item> {
   readonly calls = new TagTree<Item>();
   /** Start tag of the member that was served last: one that returns is lifted to it and cannot claim the past. */
   virtualTime = 0;
+  /** Where new members start. If they all did at `virtualTime`, a stream of them would stop that, and nobody would be served twice. */
+  newTime = 0;
+  /** It was not served yet. */
+  isNew = true;
   /** Of its next call. Only what is served moves it, or a flood that is not would keep the group from being served at all. */
   startTag = 0;
   amount = 0;
@@ -56,6 +63,22 @@ class Group<Item> {
     return member;
   }
 
+  /** The start tag of a member that adds a call now. */
+  startOf(member: Group<Item> | undefined): number {
+    const isNew = member === undefined || (member.isNew && member.length === 0);
+    return Math.max(this.virtualTime, isNew ? this.newTime : member.startTag);
+  }
+
+  /** A call of this member was served. */
+  charge(member: Group<Item>, amount: number): void {
+    member.startTag += amount / member.weight;
+    if (member.isNew && (this.members?.size ?? 0) > FEW_MEMBERS) {
+      const sharedTime = Math.max(this.virtualTime, this.newTime) + amount / this.firsts.weight;
+      this.newTime = Math.max(this.newTime, Math.min(sharedTime, member.startTag));
+    }
+    member.isNew = false;
+  }
+
   /** Its calls have changed: it takes its new place among the members of its parent. */
   requeue({ firsts, lasts }: Group<Item>): void {
     firsts.remove(this.first);
@@ -73,7 +96,7 @@ class Group<Item> {
 
   /** Units of other members that are served before this one has had so many more. Each counts as if its calls were of one size. */
   othersBefore(member: Group<Item> | undefined, weight: number, units: number): number {
-    const tag = Math.max(this.virtualTime, member?.startTag ?? 0) + units / weight;
+    const tag = this.startOf(member) + units / weight;
     const behind = this.lasts.beyond(tag) - this.firsts.beyond(tag);
     const ownBehind = weight * Math.max(0, (member?.last?.at ?? tag) - tag);
     return this.amount - (member?.amount ?? 0) - (behind - ownBehind);
@@ -122,11 +145,11 @@ export class FairLine<Item> {
     const session = party.memberOf(subject.user, 1).memberOf(subject.session, 1);
     const tag = session.calls.add(item, { at: isReturning ? 0 : 1, order });
     for (let group: Group<Item> | undefined = session; group !== undefined; group = group.parent) {
+      group.startTag = group.parent?.startOf(group) ?? 0;
       group.amount += amount;
       group.length += 1;
       if (group.parent === undefined) break;
       this.#resting.delete(group);
-      group.startTag = Math.max(group.startTag, group.parent.virtualTime);
       group.requeue(group.parent);
     }
     return { session, tag, amount };
@@ -141,7 +164,7 @@ export class FairLine<Item> {
       group.length -= 1;
       if (group.parent === undefined) break;
       if (wasServed && wasHead) group.parent.virtualTime = group.startTag;
-      if (wasServed) group.startTag += amount / group.weight;
+      if (wasServed) group.parent.charge(group, amount);
       group.requeue(group.parent);
       if (group.length === 0) this.#rest(group);
     }

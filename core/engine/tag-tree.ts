@@ -49,6 +49,11 @@ export class TagTree<Item> {
     return tag;
   }
 
+  /** Of all that are in it. */
+  get weight(): number {
+    return this.#root?.weights ?? 0;
+  }
+
   /** Returns what `remove` needs. */
   add(item: Item, position: Position): Tag<Item> {
     const tag = new Tag(item, position);

@@ -83,6 +83,25 @@ describe('a fair line', () => {
     expect(countBy(served, 'party')).toEqual({ heavy: 40, light: 10 });
   });
 
+  it.each([
+    ['party', 16, 16 / 116],
+    ['session', 1, 1 / 101],
+  ] as const)('gives its share to a %s beside ever new ones with one call each', (part, weight, share) => {
+    const line = new Line();
+    const steady = caller('p', { weight });
+    let names = 0;
+    const joinNew = (): void => line.join(caller('p', { [part]: `${names++}` }));
+    line.join(steady, 1_000);
+    for (let i = 0; i < 100; i++) joinNew();
+    let served = 0;
+    for (let i = 0; i < 3_000; i++) {
+      if (line.serve(1)[0] === steady) served += 1;
+      else joinNew();
+    }
+    expect(served / 3_000 / share).toBeGreaterThan(0.8);
+    expect(served / 3_000 / share).toBeLessThan(1.2);
+  });
+
   it('knows how much goes before a newcomer, within a call for each party', () => {
     const anyCaller = fc.nat({ max: 4 }).map((at) => caller(`p${at}`, { weight: 2 ** at }));
     const anyBatches = fc.array(fc.tuple(anyCaller, fc.integer({ min: 1, max: 40 }), fc.nat({ max: 20 })), {
