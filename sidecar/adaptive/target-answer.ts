@@ -31,8 +31,8 @@ export function toTargetAnswer(status: number, fields: Fields, wallMs: number): 
   return { status, retryAfterMs: numberOf(fields, 'retry-after-ms') ?? retryAfterMs(fields, wallMs), limits };
 }
 
-/** Seconds, or a date (RFC 9110, 10.2.3). */
-function retryAfterMs(fields: Fields, wallMs: number): number {
+/** Of `Retry-After`: seconds, or a date (RFC 9110, 10.2.3). 0 where it is absent, over or cannot be read. */
+export function retryAfterMs(fields: Fields, wallMs: number): number {
   const value = fieldValue(fields, 'retry-after') ?? '';
   if (NUMBER.test(value)) return 1_000 * Number(value);
   const ms = value.endsWith(' GMT') ? Date.parse(value) - wallMs : 0;

@@ -10,9 +10,10 @@ import { toFinding, toNote, toSentences } from '../../core/runaway/runaway-words
 import { classOfWait } from '../../core/signal/retry-after.ts';
 import { refuseStopped } from '../../core/stop/stop.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import { retryAfterMs } from '../adaptive/target-answer.ts';
 import type { Governor } from '../call/governor.ts';
 import type { Cause } from '../call/waited.ts';
-import { type Fields, fieldValue } from '../http1/fields.ts';
+import type { Fields } from '../http1/fields.ts';
 import type { Metrics } from '../metrics.ts';
 import { toPlainName } from '../protocol/tool-calls/notice.ts';
 import type { StopSources } from '../stops/stop-sources.ts';
@@ -125,7 +126,7 @@ export class RunawayWatch {
   /** The provider has answered a call with this head. */
   answered(seen: SeenCall, status: number, fields: Fields): void {
     const { clock } = this.#parts;
-    const waitMs = status < 400 ? 0 : toWaitMs(fieldValue(fields, 'retry-after') ?? '', clock.wallMs());
+    const waitMs = status < 400 ? 0 : retryAfterMs(fields, clock.wallMs());
     this.#rules.answered(seen, status, waitMs > 0 ? waitMs : undefined, clock.nowMs());
   }
 
@@ -150,11 +151,6 @@ export class RunawayWatch {
     if (verdict.isFirst) noticed?.(rule === 'hammering' ? `${agent}: ${sentences}` : sentences);
     return sentences;
   }
-}
-
-/** Of seconds or a date; NaN for anything else. */
-function toWaitMs(retryAfter: string, wallMs: number): number {
-  return retryAfter.endsWith('GMT') ? Date.parse(retryAfter) - wallMs : Number(retryAfter) * 1_000;
 }
 
 function refuseFor(reason: Refusal['reason'], waitMs: number, cause: Cause): Refusal {
