@@ -1,7 +1,13 @@
 // FNV-1a (Fowler, Noll, Vo), 32 bits: a small hash that is the same in every process and every run.
 
-const OFFSET_BASIS = 0x811c9dc5;
+/** The offset basis: where `mix` begins. */
+export const SEED = 0x811c9dc5 | 0;
 const PRIME = 0x01000193;
+
+/** One step. The result has 32 bits with sign. */
+export function mix(hash: number, value: number): number {
+  return Math.imul(hash ^ value, PRIME);
+}
 
 /**
  * The 32-bit FNV-1a hash of a text, as a whole number in [0, 2^32).
@@ -10,11 +16,11 @@ const PRIME = 0x01000193;
  * low byte first. For spreading and stable choices only: it resists no attacker.
  */
 export function hashString(text: string): number {
-  let hash = OFFSET_BASIS;
+  let hash = SEED;
   for (let index = 0; index < text.length; index += 1) {
     const unit = text.charCodeAt(index);
-    hash = Math.imul(hash ^ (unit & 0xff), PRIME);
-    if (unit > 0xff) hash = Math.imul(hash ^ (unit >>> 8), PRIME);
+    hash = mix(hash, unit & 0xff);
+    if (unit > 0xff) hash = mix(hash, unit >>> 8);
   }
   return hash >>> 0;
 }

@@ -4,7 +4,7 @@ import type { Call } from '../call.ts';
 import { type CallCost, NO_COST, TYPICAL } from '../cost.ts';
 import type { Decider } from '../decide.ts';
 import type { Chain } from '../engine/chain.ts';
-import { matchesGlob } from '../policy/glob.ts';
+import { hasWildcard, matchesGlob } from '../policy/glob.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import type { AdaptiveTarget } from '../policy/policy.ts';
 import { createCostVector, UNIT_INDEX } from '../unit.ts';
@@ -20,9 +20,6 @@ const LONGEST_PAUSE_MS = 30_000;
 
 /** Upstreams that are watched under one limit. Callers of the gRPC API make the names up. */
 const MAX_UPSTREAMS = 64;
-
-/** A name that would match others in a rule. */
-const GLOB = /[*?]/;
 
 /** Time is an argument: whole monotonic milliseconds. After `apply` and `step` the decider's held calls must be woken. */
 export class AdaptiveLimits {
@@ -98,7 +95,7 @@ export class AdaptiveLimits {
     const known = watches?.get(upstream);
     if (watches === undefined || known !== undefined) return known;
     const target = targetOf(rule, upstream);
-    if (target === undefined || watches.size >= MAX_UPSTREAMS || GLOB.test(upstream)) return undefined;
+    if (target === undefined || watches.size >= MAX_UPSTREAMS || hasWildcard(upstream)) return undefined;
     const watch = new TargetWatch(rule, upstream, target, nowMs);
     watches.set(upstream, watch);
     return watch;

@@ -1,9 +1,7 @@
 // Which limits `adaptive` shrinks.
 
-import { matchesGlob } from './glob.ts';
+import { hasWildcard, matchesGlob } from './glob.ts';
 import type { Limit, Policy } from './policy.ts';
-
-const WILDCARD = /[*?]/;
 
 /** The position of the rate of a limit that adapts: its fastest; 0 for a `max`. Undefined where it never shrinks. */
 export function adaptingAt({ match, unit, bound }: Limit): number | undefined {
@@ -31,5 +29,5 @@ export function warnAboutTargets({ adaptive, limits }: Policy): string[] {
 
 /** False only where no name matches both. */
 function mayMeet(a: string, b: string): boolean {
-  return matchesGlob(a, b) || matchesGlob(b, a) || (WILDCARD.test(a) && WILDCARD.test(b));
+  return matchesGlob(a, b) || matchesGlob(b, a) || (hasWildcard(a) && hasWildcard(b));
 }

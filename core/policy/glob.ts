@@ -30,3 +30,8 @@ export function matchesGlob(glob: string, text: string): boolean {
   while (glob[at] === '*') at++;
   return at === glob.length;
 }
+
+/** Would it match other names than itself? */
+export function hasWildcard(glob: string): boolean {
+  return /[*?]/.test(glob);
+}

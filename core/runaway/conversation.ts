@@ -1,6 +1,7 @@
 // The rule "nothing new". Good agents repeat calls too; what gives a loop away is that only known results come back.
 
-import { type Fingerprint, mix } from './fingerprint.ts';
+import { mix } from '../hash-string.ts';
+import type { Fingerprint } from './fingerprint.ts';
 
 /** A tool result or a message that a model call adds to its conversation. */
 export type News = Fingerprint & {

@@ -1,5 +1,7 @@
 // What is kept of a result or a message: two numbers, in which what changes by itself does not count.
 
+import { mix, SEED } from '../hash-string.ts';
+
 /** Numbers of 32 bits. In `result` clocks, durations and long numbers may change, in `shape` all numbers. */
 export type Fingerprint = { readonly result: number; readonly shape: number };
 
@@ -21,14 +23,6 @@ const NINE = 0x39;
 const COLON = 0x3a;
 const LOWER_M = 0x6d;
 const LOWER_S = 0x73;
-
-/** Where `mix` begins. */
-export const SEED = 0x811c9dc5 | 0;
-
-/** One step of FNV-1a. */
-export function mix(hash: number, value: number): number {
-  return Math.imul(hash ^ value, 0x01000193);
-}
 
 /** Of these texts together. Of a long one its length and both ends are read. */
 export function fingerprintOf(texts: readonly string[], of: keyof typeof END_LENGTH = 'result'): Fingerprint {

@@ -1,8 +1,8 @@
 // The three rules that tell a runaway from a busy agent, over all model calls of a process. They see and keep numbers only.
 
+import { mix } from '../hash-string.ts';
 import { Conversation, type Turn } from './conversation.ts';
 import { EXPLOSION_WINDOW_MS, type Explosion, Family } from './family.ts';
-import { mix } from './fingerprint.ts';
 import { RecentTable } from './recent-table.ts';
 import { RefusalRun } from './refusal-run.ts';
 

@@ -1,8 +1,7 @@
 // A model call as the rules for runaways see it: hashes of who calls, and of what its client says of subagents.
 
 import type { Call } from '../../core/call.ts';
-import { hashString } from '../../core/hash-string.ts';
-import { mix } from '../../core/runaway/fingerprint.ts';
+import { hashString, mix } from '../../core/hash-string.ts';
 import type { Lineage, SeenCall } from '../../core/runaway/runaway-rules.ts';
 import { type Fields, fieldValue } from '../http1/fields.ts';
 import type { ReadTurn } from '../protocol/turns/turn-reader.ts';

@@ -1,8 +1,8 @@
 // What a model request adds to its conversation. Of the history only the first message and the last turn are parsed.
 
-import { hashString } from '../../../core/hash-string.ts';
+import { hashString, mix, SEED } from '../../../core/hash-string.ts';
 import type { News, Turn } from '../../../core/runaway/conversation.ts';
-import { fingerprintOf, mix, SEED } from '../../../core/runaway/fingerprint.ts';
+import { fingerprintOf } from '../../../core/runaway/fingerprint.ts';
 import { applySplices, type Splice } from '../body-splice.ts';
 import { parseJson } from '../http/json-body.ts';
 import { readFields } from '../json-fields.ts';
