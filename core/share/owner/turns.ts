@@ -16,8 +16,11 @@ const OVER_MS = 2_000;
 const LEAST_TAKEN = 0.25;
 /** Turns are timed so that the bucket stays so full, or keeps this part of a round if that is less: sidecars do not come evenly. */
 const CUSHION = 0.25;
-/** While the bucket is full, waits halve in about this time; while it is empty they double, up to what the line needs. */
-const SCALING_MS = 550;
+/**
+ * While the bucket is full, waits halve in about this time; while it is empty they double, up to what the line needs. A wait shows its
+ * effect only a round later: scaled any faster, sidecars come in waves.
+ */
+const SCALING_MS = 1_100;
 const LEAST_SCALE = 0.01;
 
 /** A sidecar whose turn is over, and the bucket as it is now. */

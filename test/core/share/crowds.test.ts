@@ -20,6 +20,18 @@ it.each([
   expect(reportsPerS).toBeLessThan(2.7);
 });
 
+it('a hundred sidecars that hold their calls do not come in waves', () => {
+  const world = new SharedWorld({
+    seed: 4,
+    rule: createRate(300, 1_000, { maxWaitMs: 2_000 }),
+    sidecars: SIDECARS,
+  });
+  for (let at = 0; at < SIDECARS; at++) world.keepCalling(at, 9);
+  world.run(10_000);
+  const perSecond = Array.from({ length: 8 }, () => allowedOf(world.run(1_000)).length);
+  expect(Math.max(...perSecond) - Math.min(...perSecond)).toBeLessThan(150);
+});
+
 it('an owner that can read only two reports a second of each still allows most of the limit', () => {
   const limit = { rule: createRate(300, 1_000, { maxWaitMs: 2_000 }), cost: one, reportMs: 5 };
   const { over, used } = measureConnected(limit, evenly(SIDECARS, 3), 1);
