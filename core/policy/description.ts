@@ -76,6 +76,32 @@ const budget = z.strictObject({
     'UTC',
     'IANA time zone whose calendar bounds the periods.',
   ),
+  resetAfterIdle: optional(
+    duration,
+    'A key, such as a session, that had no call for this long is forgotten, and starts at 0 if it comes back. From 1m to 744h; only with period Total.',
+    'never',
+  ),
+  pace: optional(
+    z.strictObject({
+      headStartPercent: required(
+        integer(1, 99),
+        'How far spending may be ahead of the clock, in percent of `limit`. It is also what can be spent at the start of a period.',
+      ),
+    }),
+    'Spreads the budget over its period, so that it is not spent in the first hours. Not with period Total. Example: [Budgets that last](#budgets-that-last).',
+  ),
+});
+
+const cheaperModel = z.strictObject({
+  fromSpentPercent: required(
+    integer(1, 99),
+    'The entry applies while at least this percentage of the budget is spent.',
+  ),
+  replace: required(glob, 'The models that calls ask for.'),
+  with: required(
+    text('the name of a model', 128, /^[A-Za-z0-9][A-Za-z0-9._:@/-]*$/),
+    'The model that answers instead, at the same upstream. A call keeps its model where this one is not cheaper, or has no price.',
+  ),
 });
 
 const expression = text('a CEL expression of at most 1024 characters', MAX_SOURCE_LENGTH, /\S/).check(
@@ -105,9 +131,9 @@ const match = z.strictObject({
 
 const onLimit = z.strictObject({
   action: defaulted(
-    z.enum(['Hold', 'Deny']),
+    z.enum(['Hold', 'Deny', 'Ask']),
     'Hold',
-    'Hold waits, in fair order and no longer than `maxWait`; Deny refuses at once.',
+    'Hold waits, in fair order and no longer than `maxWait`; Deny refuses at once. Ask, only for a `budget`, holds the call until a person allows more: see [Approvals](#approvals).',
   ),
   maxWait: optional(
     duration,
@@ -131,6 +157,11 @@ const limit = z
         'admission to its end, charged every second while it runs. Sessions: distinct sessions that made an admitted call ' +
         'within the window; a call of one that is active always passes.',
     ),
+    argument: optional(
+      text('the name of an argument, such as amount or order.total', 128, /^[^.\s]+([.][^.\s]+)*$/),
+      'The argument of tool calls whose values are summed; dots lead into maps. Only with unit ArgumentSum, which needs it and `match.tools`. A call ' +
+        'is denied where it is missing, negative or no number. Example: [Sessions](#sessions).',
+    ),
     rates: optional(
       list(rate, 'rates', 1, 4),
       'Token buckets that must all hold. Exactly one of `rates`, `budget` and `max` is given. Unit Sessions takes one rate.',
@@ -152,6 +183,11 @@ const limit = z
       'What a call sets aside while it runs. Strict: the most that it can cost; where that does not fit, its cap on output tokens is ' +
         'lowered to what is free. Learned: what it has used, and twice what such calls still use; the last calls of a budget may exceed it.',
       '`Learned`',
+    ),
+    cheaperModels: optional(
+      list(cheaperModel, 'entries', 1, 8),
+      'Changes the model of calls when a share of the budget is spent; only with a `budget` in USD. Of the entries that apply, the one with the highest ' +
+        '`fromSpentPercent` is used. Example: [Budgets that last](#budgets-that-last).',
     ),
     onLimit: nested(onLimit, 'What happens to a call that does not fit now.'),
     warnAt: defaulted(
@@ -202,6 +238,26 @@ const restrictedCall = z.strictObject({
     expression,
     'CEL expression over `call`: see [Expressions](#expressions). The call is denied where it is true or cannot be evaluated, ' +
       'such as where it reads arguments that are missing or unreadable.',
+  ),
+});
+
+const approvalRule = z.strictObject({
+  tools: required(globs(1), 'Tool names, as in `restrictedTools`.'),
+  when: optional(
+    expression,
+    'CEL expression over `call`: see [Expressions](#expressions). A person is asked where it is true or cannot be evaluated.',
+    'every call',
+  ),
+});
+
+const sessions = z.strictObject({
+  maxSubagentDepth: optional(
+    integer(0, 32),
+    'Calls of subagents deeper than this are denied. 0 allows no subagents, 1 only those that the main agent starts. It holds for clients that name their subagents.',
+  ),
+  maxAge: optional(
+    duration,
+    'New calls of a session are denied this long after its first call, pauses included; from 1s to 744h. Calls that run are not ended.',
   ),
 });
 
@@ -317,6 +373,10 @@ const spec = z.strictObject({
     list(restrictedCall, 'rules', 1),
     'Tools that are denied under a condition, such as one on their arguments. One rule that matches is enough. Example: [Tools](#tools).',
   ),
+  requireApproval: optional(
+    list(approvalRule, 'rules', 1),
+    'Tool calls that wait until a person allows them, each by itself. One rule that matches is enough. What is restricted stays denied. Example: [Approvals](#approvals).',
+  ),
   restrictedActions: optional(
     list(z.enum(ACTIONS), 'actions', 1, ACTIONS.length).check(distinct),
     'Ready-made sets of calls that are denied: tools with the usual names for the action, and calls of shell tools whose command ' +
@@ -359,6 +419,7 @@ const spec = z.strictObject({
     'Tools whose calls may be answered with a task (202 and an address to poll, see docs/tasks.md). Only for callers that ask for it, by ' +
       '`Prefer: respond-async` or MCP tasks; others wait for the result. Not in mode Shadow.',
   ),
+  sessions: optional(sessions, 'Bounds on each session of the selected agents: see [Sessions](#sessions).'),
   anomaly: nested(anomaly, 'What to do about agents that run away: see [Runaways](#runaways).'),
 });
 

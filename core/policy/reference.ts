@@ -3,9 +3,12 @@
 import type { KeyPart } from '../call.ts';
 import { ADAPTIVE_LIMITS } from './adaptive-reference.ts';
 import { RUNAWAYS } from './anomaly-reference.ts';
+import { APPROVALS } from './approval-reference.ts';
+import { LASTING_BUDGETS } from './budget-reference.ts';
 import { API_VERSION, POLICY_KINDS } from './description.ts';
 import { type SchemaNode, schemaOf } from './json-schema.ts';
 import { PRIORITIES } from './priority-reference.ts';
+import { SESSIONS } from './session-reference.ts';
 import { renderTools } from './tool-reference.ts';
 import { renderExpressions } from './when/reference.ts';
 import { MAX_POLICY_PARTS } from './when-rules.ts';
@@ -130,6 +133,9 @@ export function renderReference(): string {
     PRIORITIES,
     ADAPTIVE_LIMITS,
     RUNAWAYS,
+    APPROVALS,
+    SESSIONS,
+    LASTING_BUDGETS,
     renderExpressions(MAX_POLICY_PARTS),
     KEYS,
     table(

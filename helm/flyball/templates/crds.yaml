@@ -262,6 +262,14 @@ spec:
                           - Concurrency
                           - Sessions
                           - USD
+                      argument:
+                        description: 'The argument of tool calls whose values are summed; dots lead into maps. Only with unit ArgumentSum, which
+                          needs it and `match.tools`. A call is denied where it is missing, negative or no number.
+                          Example: "Sessions" in docs/policy-reference.md.'
+                        type: string
+                        pattern: ^[^.\s]+([.][^.\s]+)*$
+                        minLength: 1
+                        maxLength: 128
                       rates:
                         description: Token buckets that must all hold. Exactly one of `rates`, `budget` and `max` is given. Unit Sessions takes
                           one rate.
@@ -340,6 +348,26 @@ spec:
                             pattern: ^[A-Za-z][A-Za-z0-9_+-]*(\/[A-Za-z0-9_+-]+)*$
                             minLength: 1
                             maxLength: 64
+                          resetAfterIdle:
+                            description: "A key, such as a session, that had no call for this long is forgotten, and starts at 0 if it comes back.
+                              From 1m to 744h; only with period Total. Default: never."
+                            type: string
+                            pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                            minLength: 1
+                            maxLength: 28
+                          pace:
+                            description: "Spreads the budget over its period, so that it is not spent in the first hours. Not with period Total.
+                              Example: [Budgets that last](#budgets-that-last)."
+                            type: object
+                            required:
+                              - headStartPercent
+                            properties:
+                              headStartPercent:
+                                description: How far spending may be ahead of the clock, in percent of `limit`. It is also what can be spent at the
+                                  start of a period.
+                                type: integer
+                                minimum: 1
+                                maximum: 99
                       max:
                         description: Calls at the same time, instead of `rates`; only with unit Concurrency, which takes nothing else.
                         type: integer
@@ -362,6 +390,38 @@ spec:
                         enum:
                           - Strict
                           - Learned
+                      cheaperModels:
+                        description: "Changes the model of calls when a share of the budget is spent; only with a `budget` in USD. Of the
+                          entries that apply, the one with the highest `fromSpentPercent` is used. Example: [Budgets
+                          that last](#budgets-that-last)."
+                        type: array
+                        minItems: 1
+                        maxItems: 8
+                        items:
+                          type: object
+                          required:
+                            - fromSpentPercent
+                            - replace
+                            - with
+                          properties:
+                            fromSpentPercent:
+                              description: The entry applies while at least this percentage of the budget is spent.
+                              type: integer
+                              minimum: 1
+                              maximum: 99
+                            replace:
+                              description: The models that calls ask for.
+                              type: string
+                              pattern: ^[^\s()[\]{}|^$\\]+$
+                              minLength: 1
+                              maxLength: 128
+                            with:
+                              description: The model that answers instead, at the same upstream. A call keeps its model where this one is not cheaper,
+                                or has no price.
+                              type: string
+                              pattern: ^[A-Za-z0-9][A-Za-z0-9._:@/-]*$
+                              minLength: 1
+                              maxLength: 128
                       onLimit:
                         description: What happens to a call that does not fit now.
                         type: object
@@ -370,11 +430,14 @@ spec:
                             message: maxWait goes with action Hold
                         properties:
                           action:
-                            description: "Hold waits, in fair order and no longer than `maxWait`; Deny refuses at once. Default: Hold."
+                            description: 'Hold waits, in fair order and no longer than `maxWait`; Deny refuses at once. Ask, only for a `budget`,
+                              holds the call until a person allows more: see "Approvals" in docs/policy-reference.md.
+                              Default: Hold.'
                             type: string
                             enum:
                               - Hold
                               - Deny
+                              - Ask
                           maxWait:
                             description: "Longest wait of a held call, from 1ms to 60s; only with action Hold. Default: `2s`; where the client
                               announces a deadline, a quarter of that, at most `60s`."
@@ -439,6 +502,35 @@ spec:
                       when:
                         description: 'CEL expression over `call`: see "Expressions" in docs/policy-reference.md. The call is denied where it is
                           true or cannot be evaluated, such as where it reads arguments that are missing or unreadable.'
+                        type: string
+                        pattern: \S
+                        minLength: 1
+                        maxLength: 1024
+                requireApproval:
+                  description: 'Tool calls that wait until a person allows them, each by itself. One rule that matches is enough. What is
+                    restricted stays denied. Example: "Approvals" in docs/policy-reference.md.'
+                  type: array
+                  minItems: 1
+                  maxItems: 32
+                  items:
+                    type: object
+                    required:
+                      - tools
+                    properties:
+                      tools:
+                        description: Tool names, as in `restrictedTools`.
+                        type: array
+                        minItems: 1
+                        maxItems: 32
+                        x-kubernetes-list-type: set
+                        items:
+                          type: string
+                          pattern: ^[^\s()[\]{}|^$\\]+$
+                          minLength: 1
+                          maxLength: 128
+                      when:
+                        description: 'CEL expression over `call`: see "Expressions" in docs/policy-reference.md. A person is asked where it is
+                          true or cannot be evaluated. Default: every call.'
                         type: string
                         pattern: \S
                         minLength: 1
@@ -650,6 +742,23 @@ spec:
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         minLength: 1
                         maxLength: 28
+                sessions:
+                  description: 'Bounds on each session of the selected agents: see "Sessions" in docs/policy-reference.md.'
+                  type: object
+                  properties:
+                    maxSubagentDepth:
+                      description: Calls of subagents deeper than this are denied. 0 allows no subagents, 1 only those that the main agent
+                        starts. It holds for clients that name their subagents.
+                      type: integer
+                      minimum: 0
+                      maximum: 32
+                    maxAge:
+                      description: New calls of a session are denied this long after its first call, pauses included; from 1s to 744h. Calls
+                        that run are not ended.
+                      type: string
+                      pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                      minLength: 1
+                      maxLength: 28
                 anomaly:
                   description: 'What to do about agents that run away: see "Runaways" in docs/policy-reference.md.'
                   type: object
@@ -1007,6 +1116,14 @@ spec:
                           - Concurrency
                           - Sessions
                           - USD
+                      argument:
+                        description: 'The argument of tool calls whose values are summed; dots lead into maps. Only with unit ArgumentSum, which
+                          needs it and `match.tools`. A call is denied where it is missing, negative or no number.
+                          Example: "Sessions" in docs/policy-reference.md.'
+                        type: string
+                        pattern: ^[^.\s]+([.][^.\s]+)*$
+                        minLength: 1
+                        maxLength: 128
                       rates:
                         description: Token buckets that must all hold. Exactly one of `rates`, `budget` and `max` is given. Unit Sessions takes
                           one rate.
@@ -1085,6 +1202,26 @@ spec:
                             pattern: ^[A-Za-z][A-Za-z0-9_+-]*(\/[A-Za-z0-9_+-]+)*$
                             minLength: 1
                             maxLength: 64
+                          resetAfterIdle:
+                            description: "A key, such as a session, that had no call for this long is forgotten, and starts at 0 if it comes back.
+                              From 1m to 744h; only with period Total. Default: never."
+                            type: string
+                            pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                            minLength: 1
+                            maxLength: 28
+                          pace:
+                            description: "Spreads the budget over its period, so that it is not spent in the first hours. Not with period Total.
+                              Example: [Budgets that last](#budgets-that-last)."
+                            type: object
+                            required:
+                              - headStartPercent
+                            properties:
+                              headStartPercent:
+                                description: How far spending may be ahead of the clock, in percent of `limit`. It is also what can be spent at the
+                                  start of a period.
+                                type: integer
+                                minimum: 1
+                                maximum: 99
                       max:
                         description: Calls at the same time, instead of `rates`; only with unit Concurrency, which takes nothing else.
                         type: integer
@@ -1107,6 +1244,38 @@ spec:
                         enum:
                           - Strict
                           - Learned
+                      cheaperModels:
+                        description: "Changes the model of calls when a share of the budget is spent; only with a `budget` in USD. Of the
+                          entries that apply, the one with the highest `fromSpentPercent` is used. Example: [Budgets
+                          that last](#budgets-that-last)."
+                        type: array
+                        minItems: 1
+                        maxItems: 8
+                        items:
+                          type: object
+                          required:
+                            - fromSpentPercent
+                            - replace
+                            - with
+                          properties:
+                            fromSpentPercent:
+                              description: The entry applies while at least this percentage of the budget is spent.
+                              type: integer
+                              minimum: 1
+                              maximum: 99
+                            replace:
+                              description: The models that calls ask for.
+                              type: string
+                              pattern: ^[^\s()[\]{}|^$\\]+$
+                              minLength: 1
+                              maxLength: 128
+                            with:
+                              description: The model that answers instead, at the same upstream. A call keeps its model where this one is not cheaper,
+                                or has no price.
+                              type: string
+                              pattern: ^[A-Za-z0-9][A-Za-z0-9._:@/-]*$
+                              minLength: 1
+                              maxLength: 128
                       onLimit:
                         description: What happens to a call that does not fit now.
                         type: object
@@ -1115,11 +1284,14 @@ spec:
                             message: maxWait goes with action Hold
                         properties:
                           action:
-                            description: "Hold waits, in fair order and no longer than `maxWait`; Deny refuses at once. Default: Hold."
+                            description: 'Hold waits, in fair order and no longer than `maxWait`; Deny refuses at once. Ask, only for a `budget`,
+                              holds the call until a person allows more: see "Approvals" in docs/policy-reference.md.
+                              Default: Hold.'
                             type: string
                             enum:
                               - Hold
                               - Deny
+                              - Ask
                           maxWait:
                             description: "Longest wait of a held call, from 1ms to 60s; only with action Hold. Default: `2s`; where the client
                               announces a deadline, a quarter of that, at most `60s`."
@@ -1184,6 +1356,35 @@ spec:
                       when:
                         description: 'CEL expression over `call`: see "Expressions" in docs/policy-reference.md. The call is denied where it is
                           true or cannot be evaluated, such as where it reads arguments that are missing or unreadable.'
+                        type: string
+                        pattern: \S
+                        minLength: 1
+                        maxLength: 1024
+                requireApproval:
+                  description: 'Tool calls that wait until a person allows them, each by itself. One rule that matches is enough. What is
+                    restricted stays denied. Example: "Approvals" in docs/policy-reference.md.'
+                  type: array
+                  minItems: 1
+                  maxItems: 32
+                  items:
+                    type: object
+                    required:
+                      - tools
+                    properties:
+                      tools:
+                        description: Tool names, as in `restrictedTools`.
+                        type: array
+                        minItems: 1
+                        maxItems: 32
+                        x-kubernetes-list-type: set
+                        items:
+                          type: string
+                          pattern: ^[^\s()[\]{}|^$\\]+$
+                          minLength: 1
+                          maxLength: 128
+                      when:
+                        description: 'CEL expression over `call`: see "Expressions" in docs/policy-reference.md. A person is asked where it is
+                          true or cannot be evaluated. Default: every call.'
                         type: string
                         pattern: \S
                         minLength: 1
@@ -1395,6 +1596,23 @@ spec:
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         minLength: 1
                         maxLength: 28
+                sessions:
+                  description: 'Bounds on each session of the selected agents: see "Sessions" in docs/policy-reference.md.'
+                  type: object
+                  properties:
+                    maxSubagentDepth:
+                      description: Calls of subagents deeper than this are denied. 0 allows no subagents, 1 only those that the main agent
+                        starts. It holds for clients that name their subagents.
+                      type: integer
+                      minimum: 0
+                      maximum: 32
+                    maxAge:
+                      description: New calls of a session are denied this long after its first call, pauses included; from 1s to 744h. Calls
+                        that run are not ended.
+                      type: string
+                      pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                      minLength: 1
+                      maxLength: 28
                 anomaly:
                   description: 'What to do about agents that run away: see "Runaways" in docs/policy-reference.md.'
                   type: object

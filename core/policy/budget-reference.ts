@@ -1,0 +1,29 @@
+// The part of the policy reference about `cheaperModels` and `budget.pace`.
+
+import { API_VERSION } from './description.ts';
+
+/** As Markdown. */
+export const LASTING_BUDGETS = `## Budgets that last
+
+\`\`\`yaml
+apiVersion: ${API_VERSION}
+kind: RateLimitPolicy
+metadata: {name: make-it-last}
+spec:
+  limits:
+  - name: day
+    per: [agent]
+    unit: USD
+    budget: {limit: "25.00", period: Day}
+    cheaperModels:
+    - {fromSpentPercent: 70, replace: "claude-opus-*", with: claude-sonnet-4-5}
+    - {fromSpentPercent: 90, replace: "claude-*", with: claude-haiku-4-5}
+  - {name: month, unit: USD, budget: {limit: "3000.00", period: Month, pace: {headStartPercent: 10}}}
+\`\`\`
+
+Once an agent has spent $17.50 of its day, Sonnet answers its calls for Opus. From $22.50 on Haiku answers all its calls for Claude models. At $25.00
+calls are denied, as without \`cheaperModels\`. The next day each call has the model that it asks for again.
+
+All agents together may have spent 10 % of the month's budget at its start, and 60 % when half of the month is over. A call beyond that waits, or is
+told when to come back. What was not spent earlier in the month can be spent later. More: [budgets](budgets.md).
+`;

@@ -1,0 +1,25 @@
+// The part of the policy reference about what one session may do.
+
+import { API_VERSION } from './description.ts';
+
+/** As Markdown. */
+export const SESSIONS = `## Sessions
+
+\`\`\`yaml
+apiVersion: ${API_VERSION}
+kind: RateLimitPolicy
+metadata: {name: each-run}
+spec:
+  sessions: {maxSubagentDepth: 2, maxAge: 2h}
+  limits:
+  - {name: spend, per: [session], unit: USD, budget: {limit: "5.00", period: Total, resetAfterIdle: 24h}}
+  - {name: mails, match: {tools: [send_email]}, per: [session], unit: ToolCalls, budget: {limit: 3, period: Total, resetAfterIdle: 24h}}
+  - {name: refunds, match: {tools: [refund]}, per: [session], unit: ArgumentSum, argument: amount, budget: {limit: 500, period: Total, resetAfterIdle: 24h}}
+  - {name: all-sessions, per: [agent], unit: USD, budget: {limit: "100.00", period: Day}}
+\`\`\`
+
+A session is an agent's conversation together with all of its subagents. Here each spends $5.00, sends three mails, and refunds 500 in sum. It may have
+subagents, and they may have their own, but no deeper. Two hours after its first call it gets no more.
+
+Callers name their sessions, and one that names a new session starts at 0: \`all-sessions\` bounds that. More: [sessions](sessions.md).
+`;
