@@ -20,14 +20,16 @@ export type Asked =
   | { readonly kind: 'refused'; readonly status: number }
   | { readonly kind: 'silent' };
 
+type Sent = { readonly method?: 'POST'; readonly headers?: Readonly<Record<string, string>> };
+
 /** `path` is appended to the path of `base`, which may name an agent. All texts of the answer are printable. Never rejects. */
 export function ask(base: URL, path: string): Promise<Asked> {
   return askFor(base, path, printable);
 }
 
 /** The same for what changes something there. */
-export function askToDo(base: URL, path: string): Promise<Asked> {
-  return askFor(base, path, printable, 'POST');
+export function askToDo(base: URL, path: string, headers: Sent['headers'] = {}): Promise<Asked> {
+  return askFor(base, path, printable, { method: 'POST', headers });
 }
 
 /** The same with texts as they are, for those that are proved by their digests. */
@@ -39,10 +41,10 @@ async function askFor(
   base: URL,
   path: string,
   revive: (name: string, value: unknown) => unknown,
-  method: 'GET' | 'POST' = 'GET',
+  sent: Sent = {},
 ): Promise<Asked> {
   try {
-    const response = await send(new URL(base.pathname.replace(/\/+$/, '') + path, base), method);
+    const response = await send(new URL(base.pathname.replace(/\/+$/, '') + path, base), sent);
     const { statusCode: status = 0 } = response;
     if (status === 200) return { kind: 'answered', body: JSON.parse(await text(response), revive) };
     response.destroy();
@@ -52,12 +54,12 @@ async function askFor(
   }
 }
 
-function send(url: URL, method: string): Promise<IncomingMessage> {
+function send(url: URL, sent: Sent): Promise<IncomingMessage> {
   const request = url.protocol === 'https:' ? httpsRequest : httpRequest;
   // The global agent may use the proxy of the environment, to which this address is another machine.
   const agent = THIS_MACHINE.test(url.hostname) ? false : undefined;
   return new Promise((resolve, reject) => {
-    request(url, { method, agent, signal: AbortSignal.timeout(TIMEOUT_MS) }, resolve)
+    request(url, { ...sent, agent, signal: AbortSignal.timeout(TIMEOUT_MS) }, resolve)
       .on('error', reject)
       .end();
   });

@@ -10,7 +10,7 @@ import { join } from './join.ts';
 import { KeptDecisions } from './kept-decisions.ts';
 import { LimitNotes } from './limit-notes.ts';
 import { publishRunAddress } from './run-address.ts';
-import { podName, startStandalone } from './standalone.ts';
+import { podName, type Standalone, startStandalone } from './standalone.ts';
 import { NO_STATE, userStateFolder } from './state-folder.ts';
 import type { SummaryForm } from './summary.ts';
 
@@ -29,7 +29,7 @@ export type CommandGovernor =
 
 /** What the governor of a command depends on. */
 export type GovernorWish = {
-  readonly settings: SidecarSettings & {
+  readonly settings: Standalone['settings'] & {
     readonly join: URL | undefined;
     readonly summary: SummaryForm;
   };
@@ -68,6 +68,7 @@ async function joinOrStart(
   const say = settings.summary === 'text' ? terminal.err : () => undefined;
   const notes = new LimitNotes(say, kept);
   const started = await startStandalone({
+    name: `flyball run of ${agent}`,
     settings,
     workload: {
       tenant: settings.namespace,

@@ -9,6 +9,10 @@ export type Terminal = {
   out(text: string): void;
   /** Everything said to a person beside the result. */
   err(text: string): void;
+  /** Whether what is said to a person goes to a screen, and not into a file or a pipe. */
+  isErrOnScreen(): boolean;
+  /** The next line of standard input; '' at its end. The question is shown where somebody types. */
+  readLine(question: string): Promise<string>;
   /** The size of the screen that results go to, now; undefined where they go to no screen. */
   size(): { readonly columns: number; readonly rows: number } | undefined;
 };

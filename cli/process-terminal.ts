@@ -1,5 +1,6 @@
 // The standard streams of this process as the terminal of a command. A write that fails ends no process: it may govern an agent.
 
+import { createInterface } from 'node:readline';
 import { EXIT, type Terminal } from './command.ts';
 
 /** What a write to a pipe or socket fails with when its reader has left. */
@@ -21,10 +22,22 @@ export function createProcessTerminal(): Terminal {
       process.exitCode ||= EXIT.failed;
     });
   };
+  let lines: AsyncIterator<string> | undefined;
   return {
     env: process.env,
     out: (text) => write(process.stdout, text, outFailed),
     err,
+    isErrOnScreen: () => process.stderr.isTTY === true,
+    readLine: async (question) => {
+      const { stdin } = process;
+      if (stdin.isTTY) err(question);
+      lines ??= createInterface({ input: stdin, terminal: false })[Symbol.asyncIterator]();
+      // A terminal or a pipe that stays open would keep the process from ending. A file has neither method.
+      stdin.ref?.();
+      const { value = '' } = await lines.next();
+      stdin.unref?.();
+      return value;
+    },
     size: () => {
       const { isTTY, columns, rows } = process.stdout;
       return isTTY && !isOutBroken ? { columns, rows } : undefined;

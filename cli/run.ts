@@ -10,6 +10,7 @@ import { leadClients } from './client-command.ts';
 import { clientLimitsEnvironment, clientLimitsProblem } from './client-limits.ts';
 import { type Command, EXIT, type Invocation } from './command.ts';
 import { findGovernor } from './command-governor.ts';
+import { CONFIRMATION } from './confirm/shown-code.ts';
 import { DrawnTerminal } from './drawn-terminal.ts';
 import { governedEnvironment, grpcEnvironment } from './environment.ts';
 import { geminiEnvironment } from './gemini-cli.ts';
@@ -34,6 +35,7 @@ const TABLE = {
     default: 'false',
     doc: 'Claude Code shows how the limits stand. It then works as behind a gateway: docs/signals.md#clients.',
   },
+  confirmation: CONFIRMATION,
   summary: SUMMARY,
 } as const;
 

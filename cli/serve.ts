@@ -6,13 +6,14 @@ import { SIDECAR_SETTINGS } from '../sidecar/settings.ts';
 import type { Sidecar } from '../sidecar/sidecar.ts';
 import { baseUrls } from '../wire/base-urls.ts';
 import { type Command, EXIT } from './command.ts';
+import { CONFIRMATION } from './confirm/shown-code.ts';
 import { grpcEnvironment } from './environment.ts';
 import { settingsProblem } from './settings-problem.ts';
 import { podName, startStandalone } from './standalone.ts';
 import { untilStopped } from './stop-signal.ts';
 import { renderSummary, SUMMARY } from './summary.ts';
 
-const TABLE = { ...SIDECAR_SETTINGS, summary: SUMMARY } as const;
+const TABLE = { ...SIDECAR_SETTINGS, confirmation: CONFIRMATION, summary: SUMMARY } as const;
 
 /** Governs every agent that calls. */
 export const serve: Command<typeof TABLE> = {
@@ -48,6 +49,7 @@ export const serve: Command<typeof TABLE> = {
     }
     const agent = settings.agent ?? UNKNOWN;
     const started = await startStandalone({
+      name: 'flyball serve',
       settings,
       workload: {
         tenant: settings.namespace,

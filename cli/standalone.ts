@@ -6,6 +6,7 @@ import { policyLabel } from '../core/refusal.ts';
 import type { LineWriter } from '../runtime/line-writer.ts';
 import { createLog } from '../runtime/log.ts';
 import { Problem } from '../runtime/problem.ts';
+import type { Confirmation } from '../sidecar/identity/confirmation.ts';
 import type { Workload } from '../sidecar/identity/identity.ts';
 import { PROVIDERS } from '../sidecar/protocol/providers.ts';
 import type { LimitedCall } from '../sidecar/records/call-recorder.ts';
@@ -13,6 +14,8 @@ import type { SidecarSettings } from '../sidecar/settings.ts';
 import { type Sidecar, type SidecarParts, startSidecar } from '../sidecar/sidecar.ts';
 import type { BudgetFolder } from '../sidecar/usage-store/kept-use.ts';
 import type { Terminal } from './command.ts';
+import { listThisProcess } from './confirm/local-sidecars.ts';
+import { type ConfirmationSetting, chooseConfirmation, describeCode } from './confirm/shown-code.ts';
 import { allUpstreams } from './environment.ts';
 import { createPolicyDirectory } from './policy-directory.ts';
 import { announcePolicies } from './policy-notes.ts';
@@ -21,7 +24,10 @@ import { describeStop, describeTarget } from './stop/stop-words.ts';
 
 /** What a sidecar of our own is started with. */
 export type Standalone = {
-  readonly settings: SidecarSettings;
+  /** Without `confirmation` no person can act on it: `flyball mcp` has no terminal of its own. */
+  readonly settings: SidecarSettings & { readonly confirmation?: ConfirmationSetting };
+  /** What people call the process: `flyball serve`. */
+  readonly name: string;
   readonly workload: Workload;
   /** Tried one after the other while ports are taken. */
   readonly ports: readonly Pick<SidecarSettings, 'port' | 'healthPort'>[];
@@ -49,18 +55,41 @@ export async function startStandalone(standalone: Standalone): Promise<Started> 
   if (upstreams.kind === 'invalid') return { kind: 'failed', problems: upstreams.problems };
   const announce = announcePolicies(standalone);
   const state = standalone.settings.state === NO_STATE ? undefined : standalone.settings.state;
+  const confirmation = confirmationOf(standalone);
   let failure: unknown;
   for (const ports of standalone.ports) {
     try {
-      const parts = { ...toParts(standalone, upstreams.urls, announce), budgets: standalone.budgets };
+      const parts = {
+        ...toParts(standalone, upstreams.urls, announce),
+        budgets: standalone.budgets,
+        confirmation,
+      };
       const sidecar = await startSidecar({ ...standalone.settings, state, ...ports }, parts);
-      return { kind: 'started', sidecar };
+      return { kind: 'started', sidecar: confirmation ? offer(sidecar, confirmation, standalone) : sidecar };
     } catch (error) {
       failure = error;
       if (takenPortOf(error) === undefined) break;
     }
   }
   return { kind: 'failed', problems: [startProblem(failure)] };
+}
+
+function confirmationOf({
+  settings: { confirmation, podState },
+  terminal,
+}: Standalone): Confirmation | undefined {
+  // Nobody types commands in the container of a sidecar.
+  return confirmation === undefined || podState !== undefined
+    ? undefined
+    : chooseConfirmation(confirmation, terminal);
+}
+
+/** Shows the code, and lets the commands of this user find the sidecar until it is closed. */
+function offer(sidecar: Sidecar, confirmation: Confirmation, { terminal, name }: Standalone): Sidecar {
+  terminal.err(describeCode(confirmation));
+  const unlist = listThisProcess(terminal.env, sidecar.port, name);
+  const { close } = sidecar;
+  return Object.assign(sidecar, { close: () => close().finally(unlist) });
 }
 
 function toParts(
@@ -85,7 +114,6 @@ function toParts(
       terminal.err(`flyball: ${usedPercent} % of the limit ${name} is used\n`);
     },
     ...(callLimited && { callLimited }),
-    // Nobody types commands in the container of a sidecar.
     stopFolder: settings.podState === undefined ? userStateFolder(terminal.env) : undefined,
     stopChanged: (stop, isLifted) =>
       terminal.err(

@@ -25,6 +25,7 @@ import type { GrpcContext } from './grpc-api/grpc-context.ts';
 import { HttpProxy } from './http-proxy/http-proxy.ts';
 import { agentLabels } from './identity/agent-labels.ts';
 import { AgentRoster } from './identity/agent-roster.ts';
+import type { Confirmation } from './identity/confirmation.ts';
 import type { Workload } from './identity/identity.ts';
 import { openUserTokens } from './identity/user-tokens.ts';
 import { createModelMeter } from './meter/model-meter.ts';
@@ -66,6 +67,8 @@ export type SidecarParts = {
   callLimited?(call: LimitedCall): void;
   /** The state folder of this user, where `flyball stop` writes; undefined = none is read. */
   readonly stopFolder?: string | undefined;
+  /** What a person shows to lift a stop or to allow more here; undefined = there are no routes for that. */
+  readonly confirmation?: Confirmation | undefined;
   /** Told of each stop that a command has made or lifted, and at the start of those that are active. */
   stopChanged?(stop: StopAct, isLifted: boolean): void;
   /** Told once of each runaway, and again when it is stopped: sentences for people. */
@@ -143,6 +146,7 @@ async function start(
     ...{ userTokens, upstreams, providers: parts.providers, log: parts.log, own: views },
     maxBodyBytes: settings.maxBody,
     runaways: governed.runaways,
+    person: parts.confirmation && { confirmation: parts.confirmation, ...stops.routes },
     withheld: new RecordStore(placeOfWithheld(settings, parts), clock, parts.log),
     ...openTasks(settings, control?.tasks, { clock, lifecycle, metrics, log: parts.log }),
     headersTimeoutMs: settings.headersTimeout,

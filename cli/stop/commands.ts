@@ -24,7 +24,7 @@ function actorOf({
   const place = control === undefined ? '' : ` --control ${control.origin}`;
   return {
     by: systemUser(),
-    keeper: control === undefined ? machineKeeper(terminal.env) : controlKeeper(control),
+    keeper: control === undefined ? machineKeeper(terminal) : controlKeeper(control),
     terminal,
     toResume: (target) => `flyball resume ${toTargetFlags(target)}${place}`,
   };
@@ -58,7 +58,8 @@ export const resume = sayingProblems('flyball', {
   usage: ['resume TARGET [--control URL]'],
   description:
     'Lifts the stop that was made with the same TARGET, and no other: after resume --everything an agent that was stopped by its\n' +
-    'name stays stopped. The exit code is 1 where there is no such stop. A stop in a policy is lifted by editing the policy.',
+    'name stays stopped. The exit code is 1 where there is no such stop. A stop in a policy is lifted by editing the policy.\n' +
+    'A flyball run or serve that has the stop needs the code that its terminal showed at its start. It is read from standard input.',
   examples: [['flyball resume --agent claude', 'its next call passes']],
   table: { ...TARGET_FLAGS, ...PLACE },
   run: async (invocation) => {

@@ -1,11 +1,14 @@
 // Where `flyball stop`, `resume` and `stops` find the stops: in the state folder of this user, or at a control plane.
 
 import { mapOf } from '../../core/policy/finding.ts';
-import { hasEffect, parseActs, type StopAct, toActData } from '../../core/stop/stop-act.ts';
+import { hasEffect, isSameTarget, parseActs, type StopAct, toActData } from '../../core/stop/stop-act.ts';
 import { type ActOutcome, MAX_STOPS } from '../../operator/stops/stop-register.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { replay, StopFile } from '../../sidecar/stops/stop-file.ts';
 import { type Asked, ask, askToDo } from '../ask.ts';
+import type { Terminal } from '../command.ts';
+import { postConfirmed } from '../confirm/confirmed-action.ts';
+import { findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
 import { userStateFolder } from '../state-folder.ts';
 
 /** Every method rejects with a Problem that says what to do. */
@@ -23,8 +26,8 @@ export interface StopKeeper {
 }
 
 /** The stops of this user on this machine. Throws a Problem where the user has no state folder. */
-export function machineKeeper(env: NodeJS.ProcessEnv): StopKeeper {
-  const folder = userStateFolder(env);
+export function machineKeeper(terminal: Terminal): StopKeeper {
+  const folder = userStateFolder(terminal.env);
   if (folder === undefined)
     throw new Problem(
       'INVALID',
@@ -46,11 +49,36 @@ export function machineKeeper(env: NodeJS.ProcessEnv): StopKeeper {
     stops,
     history,
     act: async (act) => {
-      if (!hasEffect(await stops(), act)) return false;
-      await file.append(act).catch(fail);
-      return true;
+      if (act.kind === 'stop') {
+        await file.append(act).catch(fail);
+        for (const { name } of await findHolders(act, terminal))
+          terminal.err(`${name} keeps the later end that it has, until flyball resume\n`);
+        return true;
+      }
+      const holders = await findHolders(act, terminal);
+      const { answers, problems } = await postConfirmed(holders, `/v1/resume?${toQuery(act)}`, terminal);
+      const isLifted = holders.length > 0 ? answers.length > 0 : hasEffect(await stops(), act);
+      if (isLifted) await file.append(act).catch(fail);
+      if (problems.length > 0)
+        throw new Problem('UNAVAILABLE', `the stop stays where it was not confirmed: ${problems.join('; ')}`);
+      return isLifted;
     },
   };
+}
+
+/** The running processes that have a stop which this act would lift or shorten, and that take that from a person alone. */
+async function findHolders(act: StopAct, { env }: Terminal): Promise<LocalSidecar[]> {
+  const isLoosened = ({ target, untilMs }: StopAct): boolean =>
+    isSameTarget(target, act.target) && (act.kind === 'resume' || untilMs > act.untilMs + 1_000);
+  const found = findLocalSidecars(env).map(async (sidecar) => {
+    const asked = await ask(sidecar.origin, '/v1/stops');
+    return asked.kind === 'answered' && parseActs(asked.body).some(isLoosened) ? [sidecar] : [];
+  });
+  return (await Promise.all(found)).flat();
+}
+
+function toQuery(act: StopAct): URLSearchParams {
+  return new URLSearchParams({ act: JSON.stringify(toActData(act)) });
 }
 
 /** The stops of a control plane, by the health address of one of its replicas. */
@@ -63,8 +91,7 @@ export function controlKeeper(control: URL): StopKeeper {
     stops: () => list('/v1/stops'),
     history: () => list('/v1/stops/history'),
     act: async (act) => {
-      const query = new URLSearchParams({ act: JSON.stringify(toActData(act)) });
-      const { outcome } = mapOf(bodyOf(await askToDo(control, `/v1/stop?${query}`), control));
+      const { outcome } = mapOf(bodyOf(await askToDo(control, `/v1/stop?${toQuery(act)}`), control));
       if (outcome === ('full' satisfies ActOutcome))
         throw new Problem('EXHAUSTED', `${MAX_STOPS} stops are active: resume some, or name many by a glob`);
       if (outcome !== 'done' && outcome !== 'unchanged')

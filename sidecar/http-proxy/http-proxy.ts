@@ -32,6 +32,7 @@ import { Exchange } from './exchange.ts';
 import { createHeaderRoles, type HeaderRoles } from './header-pass.ts';
 import { unknownRoute, upgradeNotForwarded } from './http-refusals.ts';
 import { answerOwn, type OwnRoutes } from './own-routes.ts';
+import { answerPerson, type PersonRoutes } from './person-routes.ts';
 import type { ProxiedRequest } from './proxied-request.ts';
 import { Redirects } from './redirects.ts';
 import { stdioRouteOf } from './stdio-route.ts';
@@ -41,6 +42,7 @@ import { type OwnTarget, parseTarget, type UpstreamTarget } from './target.ts';
 export type ProxyContext = CallContext & {
   readonly meter: Meter;
   readonly own: OwnRoutes;
+  readonly person?: PersonRoutes | undefined;
   readonly userTokens: UserTokens;
   readonly maxBodyBytes: number;
   /** Tool calls that were taken out of the answers of models. */
@@ -233,6 +235,8 @@ export class HttpProxy {
   }
 
   #answerOwn(messages: Messages, target: OwnTarget): void {
+    const { person } = this.#options;
+    if (person !== undefined && answerPerson(person, messages)) return;
     if (target.path.startsWith(TASKS_PATH)) this.#taskRouter.answer(messages, target);
     else answerOwn(this.#options, messages, target, (reason) => this.#refuse(messages, reason, target.agent));
   }

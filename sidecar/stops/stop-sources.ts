@@ -3,16 +3,19 @@
 import { isDeepStrictEqual } from 'node:util';
 import { matchesGlob } from '../../core/policy/glob.ts';
 import { type Quarantine, toQuarantineAct } from '../../core/runaway/quarantine.ts';
+import { GuardedStops } from '../../core/stop/guarded-stops.ts';
 import type { Stop } from '../../core/stop/stop.ts';
-import { activeAt, isSameTarget, type StopAct } from '../../core/stop/stop-act.ts';
+import { activeAt, isSameTarget, parseAct, type StopAct, toActData } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import type { StopSource } from '../call/active-stops.ts';
 import type { Governor } from '../call/governor.ts';
+import { parseJson } from '../protocol/http/json-body.ts';
 import type { SidecarParts } from '../sidecar.ts';
 import { replay, StopFile } from './stop-file.ts';
 
-type StopParts = Pick<SidecarParts, 'workload' | 'log' | 'stopFolder' | 'stopChanged'>;
+type StopParts = Pick<SidecarParts, 'workload' | 'log' | 'stopFolder' | 'stopChanged' | 'confirmation'>;
 
 /** Takes a quarantine to the control plane, if that can be reached. */
 type Control = { quarantine(quarantine: Quarantine): void };
@@ -30,6 +33,9 @@ export class StopSources {
   /** Those of them that no keeper has confirmed. */
   #unconfirmed: readonly StopAct[] = [];
   readonly #acts = new Map<StopSource, readonly StopAct[]>();
+  #inFile: readonly StopAct[] = [];
+  /** Those of this machine, where lifting one needs the confirmation code. */
+  #guarded: GuardedStops | undefined;
   #changed: (() => void) | undefined;
 
   constructor(governor: Pick<Governor, 'applyStops'>, clock: Clock, parts: StopParts, control?: Control) {
@@ -75,18 +81,62 @@ export class StopSources {
 
   /** Resolves once the stops of this machine are active. */
   async followMachine(lifecycle: Lifecycle): Promise<void> {
-    const { stopFolder, log } = this.#parts;
+    const { stopFolder, log, confirmation } = this.#parts;
     if (stopFolder === undefined) return;
-    const end = await new StopFile(stopFolder).follow((acts) => {
-      this.setActs('machine', replay(acts));
-      // One may have been stored and lifted between two looks.
-      this.#confirm((own) =>
-        acts.some(
-          (act) => isSameTarget(act.target, own.target) && act.untilMs >= own.untilMs && act.kind === 'stop',
-        ),
-      );
-    }, log);
+    const end = await new StopFile(stopFolder).follow((acts) => this.#takeFile(acts), log);
+    if ((confirmation?.kind ?? 'none') !== 'none') this.#guarded = new GuardedStops(this.#inFile);
     lifecycle.onStop('stops', end, 0);
+  }
+
+  /** `GET /v1/stops`: those that only a person can lift here. `POST /v1/resume?act=JSON` lifts one. */
+  get routes(): PrivateRoutes {
+    return {
+      views: {
+        '/v1/stops': async () => {
+          await this.#readFile();
+          return this.#guarded === undefined
+            ? []
+            : activeAt(this.#acts.get('machine') ?? [], this.#clock.wallMs()).map(toActData);
+        },
+      },
+      actions: {
+        '/v1/resume': async (query) => {
+          const act = parseAct(parseJson(Buffer.from(query.get('act') ?? '')));
+          if (act === undefined) return { outcome: 'invalid' };
+          this.#guarded?.lift(act.target);
+          this.#takeFile(this.#inFile);
+          return { outcome: 'done' };
+        },
+      },
+    };
+  }
+
+  /** A stop that was made a moment ago would else be found only after it was lifted. */
+  async #readFile(): Promise<void> {
+    const { stopFolder } = this.#parts;
+    if (stopFolder !== undefined)
+      this.#takeFile(await new StopFile(stopFolder).read().catch(() => this.#inFile));
+  }
+
+  #takeFile(acts: readonly StopAct[]): void {
+    this.#inFile = acts;
+    this.#guarded?.follow(acts);
+    this.setActs('machine', this.#guarded?.stops.filter((stop) => this.#isMeant(stop)) ?? replay(acts));
+    // One may have been stored and lifted between two looks.
+    this.#confirm((own) =>
+      acts.some(
+        (act) => isSameTarget(act.target, own.target) && act.untilMs >= own.untilMs && act.kind === 'stop',
+      ),
+    );
+  }
+
+  /** It can meet a call of this process. Nobody should have to type the code of a run that a stop does not concern. */
+  #isMeant({ target: { namespace = '*', agent = '*' } }: StopAct): boolean {
+    const { tenant, agents } = this.#parts.workload;
+    return (
+      matchesGlob(namespace, tenant) &&
+      (agents === undefined || [...agents].some((name) => matchesGlob(agent, name)))
+    );
   }
 
   /** Replaces all of one source. */

@@ -1,7 +1,8 @@
 // Runs bin/flyball as a person would: as a process, from any directory.
 
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, type ChildProcessByStdio, spawn } from 'node:child_process';
 import { tmpdir } from 'node:os';
+import type { Readable, Writable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { createFolder } from '../folder.ts';
 
@@ -30,14 +31,15 @@ export type Running = {
  */
 export function startFlyball(
   words: readonly string[],
-  options: { readonly env?: NodeJS.ProcessEnv; readonly file?: string } = {},
+  options: { readonly env?: NodeJS.ProcessEnv; readonly file?: string; readonly input?: string } = {},
 ): Running {
   const state = createFolder();
   const child = spawn(options.file ?? FLYBALL, words, {
     cwd: tmpdir(),
     env: { ...cleanEnvironment(), XDG_STATE_HOME: state.path, ...options.env },
-    stdio: ['ignore', 'pipe', 'pipe'],
-  });
+    stdio: [options.input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
+  }) as ChildProcessByStdio<Writable | null, Readable, Readable>;
+  child.stdin?.on('error', () => undefined).end(options.input);
   const texts = { out: '', err: '' };
   const waiting = new Set<() => void>();
   const listen = (stream: NodeJS.ReadableStream, key: 'out' | 'err'): void => {
@@ -73,6 +75,12 @@ export function startFlyball(
     printed: (text) => until('out', text),
     said: (text) => until('err', text),
   };
+}
+
+/** The same on a terminal of its own, whose screen is the standard output. */
+export function startOnTerminal(words: readonly string[], env: NodeJS.ProcessEnv): Running {
+  const quoted = [FLYBALL, ...words].map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(' ');
+  return startFlyball(['-qec', `exec ${quoted}`, '/dev/null'], { file: 'script', env });
 }
 
 /** Runs to the end. */

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createProvider, type Provider } from '../../examples/provider/provider.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { policyOf } from '../sidecar/governed.ts';
-import { type Finished, FLYBALL, flyball, nodeCommand, runWords, startFlyball } from './flyball.ts';
+import { type Finished, flyball, nodeCommand, runWords, startOnTerminal } from './flyball.ts';
 
 const ONE_AN_HOUR = '{name: calls, unit: Requests, rates: [{limit: 1, window: 1h}], onLimit: {action: Deny}}';
 
@@ -46,12 +46,8 @@ const LEAVE = '\x1b[?1049l';
 
 /** Runs the script under flyball on a terminal of its own. */
 async function onTerminal(script: string): Promise<string> {
-  const words = [
-    FLYBALL,
-    ...runWords(folder.pathOf('policy.yaml'), ['--agent', 'coder'], nodeCommand(script)),
-  ];
-  const quoted = words.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(' ');
-  const { out } = await startFlyball(['-qec', quoted, '/dev/null'], { file: 'script', env }).finished;
+  const words = runWords(folder.pathOf('policy.yaml'), ['--agent', 'coder'], nodeCommand(script));
+  const { out } = await startOnTerminal(words, env).finished;
   return out.replaceAll('\r\n', '\n');
 }
 

@@ -25,7 +25,7 @@ it('one command stops an agent at every flyball of its user, also at later ones,
   const provider = await createProvider({});
   onTestFinished(() => provider.close());
   const env = { XDG_STATE_HOME: folder.path, OPENAI_BASE_URL: provider.openaiBaseUrl };
-  const serving = await startServe(['--policies', folder.pathOf('p.yaml')], env);
+  const serving = await startServe(['--policies', folder.pathOf('p.yaml'), '--confirmation', 'none'], env);
   onTestFinished(() => void serving.process.kill('SIGKILL'));
   const callAs = (agent: string) => fetch(`${serving.url}/@${agent}/openai/v1/models`);
 
@@ -60,7 +60,7 @@ it('a quarantine is listed with its end, and the command that people are told li
   onTestFinished(() => provider.close());
   folder.write('p.yaml', watching('Quarantine'));
   const env = { XDG_STATE_HOME: folder.path, OPENAI_BASE_URL: provider.openaiBaseUrl };
-  const serving = await startServe(['--policies', folder.pathOf('p.yaml')], env);
+  const serving = await startServe(['--policies', folder.pathOf('p.yaml'), '--confirmation', 'none'], env);
   onTestFinished(() => void serving.process.kill('SIGKILL'));
   expect((await loop(serving, 17)).at(-1)?.status).toBe(403);
   const { out } = await until(

@@ -1,0 +1,51 @@
+// Has running sidecars do what only a person may ask for. Codes are read from standard input: an argument would stand in `ps` and in the shell's history.
+
+import { CODE_HEADER } from '../../sidecar/identity/confirmation.ts';
+import { type Asked, askToDo } from '../ask.ts';
+import type { Terminal } from '../command.ts';
+import type { LocalSidecar } from './local-sidecars.ts';
+
+/** `answers`: of those that did it. `problems`: one sentence for each that did not, with what to do. */
+export type Confirmed = { readonly answers: readonly unknown[]; readonly problems: readonly string[] };
+
+const NO_TERMINAL =
+  'had no terminal to show a code on. End it first; with --confirmation none it needs no code';
+
+/** Posts `path` to each. It asks for codes until each that needs one has had its own, or an empty line comes. */
+export async function postConfirmed(
+  sidecars: readonly LocalSidecar[],
+  path: string,
+  terminal: Terminal,
+): Promise<Confirmed> {
+  const results = new Map<LocalSidecar, Asked>();
+  let open = sidecars;
+  for (let code = '-'; code !== '' && open.length > 0; ) {
+    const before = open.length;
+    for (const sidecar of open)
+      results.set(sidecar, await askToDo(sidecar.origin, path, { [CODE_HEADER]: code }));
+    open = open.filter((sidecar) => statusOf(results.get(sidecar)) === 401);
+    if (open.length === 0) break;
+    if (code !== '-' && open.length === before) terminal.err('that is not the code\n');
+    const line = await terminal.readLine(
+      `code that ${open.map(({ name }) => name).join(' or ')} showed at its start: `,
+    );
+    code = line.replaceAll(/[^0-9A-Za-z]/g, '').slice(0, 64);
+  }
+  return {
+    answers: [...results.values()].flatMap((asked) => (asked.kind === 'answered' ? [asked.body] : [])),
+    problems: [...results].flatMap(([{ name }, asked]) =>
+      asked.kind === 'answered' ? [] : [`${name} ${causeOf(asked)}`],
+    ),
+  };
+}
+
+function statusOf(asked: Asked | undefined): number | undefined {
+  return asked?.kind === 'refused' ? asked.status : undefined;
+}
+
+function causeOf(asked: Asked): string {
+  const status = statusOf(asked);
+  if (status === 401)
+    return 'needs the code that its terminal showed at its start. Only a person can do this';
+  return status === 403 ? NO_TERMINAL : 'did not do it: see its terminal, and try again';
+}

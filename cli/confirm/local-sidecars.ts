@@ -1,0 +1,56 @@
+// Which `run` and `serve` this user has on this machine: each leaves a file in the state folder while it lasts.
+
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { toPrintable } from '../../runtime/printable.ts';
+import { userStateFolder } from '../state-folder.ts';
+
+/** `name` is for people: `flyball run of coder (pid 412)`. */
+export type LocalSidecar = { readonly origin: URL; readonly name: string };
+
+const FILE_NAME = /^(?<pid>[1-9]\d{0,9})-(?<port>[1-9]\d{0,4})$/;
+const MAX_NAME = 128;
+
+/** Lists this process, where that is possible. Returns what takes it off the list. */
+export function listThisProcess(env: NodeJS.ProcessEnv, port: number, name: string): () => void {
+  const folder = folderOf(env);
+  if (folder === undefined) return () => undefined;
+  const file = join(folder, `${process.pid}-${port}`);
+  try {
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    writeFileSync(file, name, { mode: 0o600 });
+    return () => rmSync(file, { force: true });
+  } catch {
+    // Where this cannot be written, no stop can be either.
+    return () => undefined;
+  }
+}
+
+/** Those whose process is there. */
+export function findLocalSidecars(env: NodeJS.ProcessEnv): LocalSidecar[] {
+  const folder = folderOf(env);
+  if (folder === undefined) return [];
+  return orNone(() => readdirSync(folder)).flatMap((file) =>
+    orNone(() => {
+      const { pid, port } = FILE_NAME.exec(file)?.groups ?? {};
+      if (pid === undefined) return [];
+      // Throws where it was killed and left its file.
+      process.kill(Number(pid), 0);
+      const name = toPrintable(readFileSync(join(folder, file), 'utf8'), MAX_NAME);
+      return [{ origin: new URL(`http://127.0.0.1:${port}`), name: `${name} (pid ${pid})` }];
+    }),
+  );
+}
+
+function folderOf(env: NodeJS.ProcessEnv): string | undefined {
+  const state = userStateFolder(env);
+  return state === undefined ? undefined : join(state, 'running');
+}
+
+function orNone<Each>(list: () => Each[]): Each[] {
+  try {
+    return list();
+  } catch {
+    return [];
+  }
+}

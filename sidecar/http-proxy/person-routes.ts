@@ -1,0 +1,38 @@
+// The routes of `run` and `serve` that are for the person at the terminal. What changes something needs the confirmation code.
+
+import type { PrivateRoutes } from '../../runtime/health-server.ts';
+import { fieldValue } from '../http1/fields.ts';
+import type { Messages } from '../http1/request-handler.ts';
+import { CODE_HEADER, type Confirmation, isConfirmed } from '../identity/confirmation.ts';
+import { sendAnswer, toJsonAnswer } from './answer-sender.ts';
+
+/** `views` answer GET, `actions` POST. */
+export type PersonRoutes = PrivateRoutes & { readonly confirmation: Confirmation };
+
+/** 401: the code is wrong or missing. 403: the process has shown none. False where the request is for none of these routes. */
+export function answerPerson(
+  { confirmation, views = {}, actions = {} }: PersonRoutes,
+  { request, response }: Messages,
+): boolean {
+  const { pathname, searchParams } = new URL(request.target, 'http://127.0.0.1');
+  const route = request.method === 'POST' ? actions[pathname] : request.method === 'GET' && views[pathname];
+  if (!route) return false;
+  const send = (status: number, body: unknown): void => sendAnswer(response, toJsonAnswer(status, body));
+  // Also where any code will do the header must be there: a web page cannot send it.
+  const code = fieldValue(request.fields, CODE_HEADER);
+  if (request.method === 'GET' || (code !== undefined && isConfirmed(confirmation, code)))
+    Promise.resolve(searchParams)
+      .then(route)
+      .then(
+        (body) => send(200, body),
+        () => send(500, { status: 500, detail: 'It could not be done: see the terminal of this process.' }),
+      );
+  else if (confirmation.kind === 'unseen')
+    send(403, { status: 403, detail: 'This process has no terminal, and so no confirmation code.' });
+  else
+    send(401, {
+      status: 401,
+      detail: `Only a person can do this: ${CODE_HEADER} needs the code that the terminal shows.`,
+    });
+  return true;
+}

@@ -1,0 +1,39 @@
+import { expect, it } from 'vitest';
+import { GuardedStops } from '../../../core/stop/guarded-stops.ts';
+import type { StopAct } from '../../../core/stop/stop-act.ts';
+import { actOf } from './acts.ts';
+
+const STOP = actOf({ agent: 'coder' }, { untilMs: 60_000 });
+const RESUME: StopAct = { ...STOP, kind: 'resume' };
+
+it('what was resumed before the start is not stopped', () => {
+  const guarded = new GuardedStops([STOP, RESUME]);
+  guarded.follow([STOP, RESUME]);
+  expect(guarded.stops).toEqual([]);
+});
+
+it.each([
+  ['a resume', [STOP, RESUME]],
+  ['an earlier end', [STOP, { ...STOP, untilMs: 1 }]],
+  ['an empty file', []],
+  ['a line from the future', [STOP, actOf({ agent: 'other' }, { atMs: 1e12 })]],
+])('%s lifts no stop', (_, acts) => {
+  const guarded = new GuardedStops([STOP]);
+  guarded.follow(acts);
+  expect(guarded.stops).toContain(STOP);
+});
+
+it('a stop that was resumed in the file before it was read holds', () => {
+  const guarded = new GuardedStops([]);
+  guarded.follow([STOP, RESUME]);
+  expect(guarded.stops).toEqual([STOP]);
+});
+
+it('a lifted stop stays lifted until it is made again, whatever older readings come', () => {
+  const guarded = new GuardedStops([STOP]);
+  guarded.lift(STOP.target);
+  for (const acts of [[], [STOP, RESUME]]) guarded.follow(acts);
+  expect(guarded.stops).toEqual([]);
+  guarded.follow([STOP, RESUME, STOP]);
+  expect(guarded.stops).toEqual([STOP]);
+});
