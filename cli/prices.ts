@@ -80,7 +80,7 @@ function listOf(table: PriceTable): string {
 }
 
 function detailsOf(model: string, price: Price): string {
-  const { longContext, tierInputMicrosPerMTok: tiers, maxOutputTokens } = price;
+  const { longContext, tierInputMicrosPerMTok: tiers, maxOutputTokens, maxInputTokens } = price;
   const rows = [
     ['a million input tokens', toUsd(price.inputMicrosPerMTok)],
     ['  read from a cache', toUsd(price.cachedInputMicrosPerMTok)],
@@ -99,6 +99,7 @@ function detailsOf(model: string, price: Price): string {
     rows.push(['surcharge for one region', `${price.regionalSurchargePercent} %`]);
   if (price.webSearchMicros > 0) rows.push(['a web search', toUsd(price.webSearchMicros)]);
   if (price.fileSearchMicros > 0) rows.push(['a file search', toUsd(price.fileSearchMicros)]);
+  if (maxInputTokens !== undefined) rows.push(['longest prompt, in tokens', String(maxInputTokens)]);
   if (maxOutputTokens !== undefined) rows.push(['longest answer, in tokens', String(maxOutputTokens)]);
   return lines([model, 'USD'], rows);
 }

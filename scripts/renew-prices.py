@@ -1,6 +1,6 @@
 """Writes the built-in price table anew: python3 scripts/renew-prices.py core/price/prices.ts
 
-Prices come from genai-prices, what that does not hold (most output, surcharges for one region) from litellm. pip brings
+Prices come from genai-prices, what that does not hold (most input and output, surcharges for one region) from litellm. pip brings
 both into a folder that is gone afterwards, and nothing of them runs but their data. Only models that the table is asked
 for are taken, in the form that core/price/parse-price-table.ts reads.
 """
@@ -95,6 +95,8 @@ def to_entry(model, facts, today):
         entry["regionalSurchargePercent"] = round((surcharge - 1) * 100)
     if facts.get("max_output_tokens"):
         entry["maxOutputTokens"] = facts["max_output_tokens"]
+    if facts.get("max_input_tokens"):
+        entry["maxInputTokens"] = facts["max_input_tokens"]
     return entry
 
 

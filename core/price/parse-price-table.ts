@@ -39,6 +39,7 @@ const PRICE_FIELDS = [
   'perWebSearch',
   'perFileSearch',
   'maxOutputTokens',
+  'maxInputTokens',
 ];
 const LONG_CONTEXT_FIELDS = ['aboveInputTokens', 'inputPerMTok', 'outputPerMTok'];
 
@@ -142,6 +143,7 @@ class PriceReader {
       webSearchMicros: this.#priceOr(0, path, raw, 'perWebSearch') ?? 0,
       fileSearchMicros: this.#priceOr(0, path, raw, 'perFileSearch') ?? 0,
       maxOutputTokens: this.#count(path, raw, 'maxOutputTokens', MOST_OUTPUT_TOKENS),
+      maxInputTokens: this.#count(path, raw, 'maxInputTokens', MOST_INPUT_TOKENS),
     };
     if (input === 0 && (price.longContext !== undefined || price.tierInputMicrosPerMTok.size > 0))
       return this.#wrong(

@@ -22,6 +22,8 @@ export type Price = {
   readonly fileSearchMicros: number;
   /** The most that one answer can have; undefined when not stated. */
   readonly maxOutputTokens: number | undefined;
+  /** The same of one prompt, cached or not. */
+  readonly maxInputTokens: number | undefined;
 };
 
 export type LongContextPrice = {

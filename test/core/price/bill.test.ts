@@ -19,6 +19,7 @@ const price: fc.Arbitrary<Price> = fc.record({
   webSearchMicros: fc.nat(100_000),
   fileSearchMicros: fc.nat(100_000),
   maxOutputTokens: fc.constant(undefined),
+  maxInputTokens: fc.constant(undefined),
 });
 
 const tokens = fc.oneof(

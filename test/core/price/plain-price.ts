@@ -13,4 +13,5 @@ export const PLAIN_PRICE: Price = {
   webSearchMicros: 0,
   fileSearchMicros: 0,
   maxOutputTokens: undefined,
+  maxInputTokens: undefined,
 };
