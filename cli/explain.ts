@@ -19,6 +19,7 @@ import { ask } from './ask.ts';
 import { type Command, EXIT } from './command.ts';
 import { toDuration } from './duration.ts';
 import { findKeptDecision } from './kept-decisions.ts';
+import { describeModelChange } from './model-change-words.ts';
 import { userStateFolder } from './state-folder.ts';
 
 const TABLE = {
@@ -115,6 +116,7 @@ export function describeDecision(entry: LedgerEntry): string {
     `${describeCall(decision)}: ${VERBS[decision.outcome]}${decision.class === '' ? '' : ` (${decision.class}, ${decision.reason})`}`,
     `by revision ${decision.revision}, for agent ${decision.agent} in ${decision.tenant}, ${decision.userVerified ? 'verified user' : 'user'} ${decision.user}, session ${decision.session}`,
   ];
+  lines.push(...describeLasting(decision));
   if (decision.heldMs > 0) lines.push(`held for ${decision.heldMs} ms`);
   lines.push(...describePriorities(decision));
   if (decision.askedMs > 0)
@@ -138,6 +140,14 @@ export function describeDecision(entry: LedgerEntry): string {
   for (const limit of decision.limits) lines.push(describeLimit(limit));
   lines.push(...describeTrouble(decision), describeEnd(entry));
   return `${lines.join('\n')}\n`;
+}
+
+function describeLasting({ modelChange, reason }: DecisionLine): string[] {
+  const pace = 'the budget is not used up: "left" is what its pace allowed at that time';
+  return [
+    ...(modelChange === undefined ? [] : [`the call ${describeModelChange(modelChange)}`]),
+    ...(reason === 'PACE_EXCEEDED' ? [pace] : []),
+  ];
 }
 
 function describePriorities({ priorities }: DecisionLine): string[] {

@@ -5,6 +5,7 @@ import { toPlainName } from '../sidecar/protocol/tool-calls/notice.ts';
 import type { LimitedCall } from '../sidecar/records/call-recorder.ts';
 import { toDuration } from './duration.ts';
 import type { KeptDecisions } from './kept-decisions.ts';
+import { describeModelChange } from './model-change-words.ts';
 
 const EVERY_MS = 60_000;
 
@@ -25,6 +26,8 @@ export class LimitNotes {
   readonly #namedAtMs = new Map<string, number>();
   /** The same of restricted tools, for a minute. */
   readonly #toolNamedAtMs = new Map<string, number>();
+  /** Each cheaper model of a budget is named once. */
+  readonly #namedModels = new Set<string>();
 
   constructor(say: (text: string) => void, kept: KeptDecisions) {
     this.#say = say;
@@ -34,7 +37,16 @@ export class LimitNotes {
   limited(call: LimitedCall): void {
     this.#kept.keep(call.id);
     const what = call.reason === 'TOOL_RESTRICTED' ? this.#nameTool(call) : this.#nameLimit(call);
-    if (what !== undefined) this.#say(`flyball: ${call.agent} ${what}; flyball explain ${call.id}\n`);
+    for (const each of [this.#nameModel(call), what])
+      if (each !== undefined) this.#say(`flyball: ${call.agent} ${each}; flyball explain ${call.id}\n`);
+  }
+
+  #nameModel({ modelChange: change, outcome }: LimitedCall): string | undefined {
+    if (change === undefined || outcome === 'deny') return undefined;
+    const name = `${change.policy} ${change.limit} ${change.to} ${change.isShadow}`;
+    if (this.#namedModels.has(name)) return undefined;
+    this.#namedModels.add(name);
+    return describeModelChange(change);
   }
 
   #nameLimit(call: LimitedCall): string | undefined {

@@ -349,6 +349,11 @@ export class Decider {
     return this.#standings.tightest(chain, nowMs);
   }
 
+  /** Of the budget at this position: see `Standings.spentPercent`. */
+  spentPercent({ rules, slots }: Chain, at: number, granted?: number): number | undefined {
+    return this.#standings.spentPercent(rules[at] as LimitRule, slots[at] as number, granted);
+  }
+
   /** The limits of an admitted call that have newly reached a band of their `warnAt`. Each band once. */
   warnings(chain: Chain, nowMs: number): Warning[] {
     return this.#standings.warnings(chain, nowMs);

@@ -45,9 +45,7 @@ export function refuseUntil(
   const isForGood = waitMs === Number.POSITIVE_INFINITY;
   return {
     class: isForGood ? 'EXHAUSTED' : classOfWait(waitMs),
-    reason: isUsedUp(chain, shortages[0])
-      ? 'BUDGET_EXHAUSTED'
-      : RATE_REASONS[violations[0]?.unit ?? 'Requests'],
+    reason: budgetReasonOf(chain, shortages[0]) ?? RATE_REASONS[violations[0]?.unit ?? 'Requests'],
     waitMs: isForGood ? 0 : waitMs,
     violations,
     detail: isOverflow ? OVERFLOW_DETAIL : '',
@@ -179,6 +177,11 @@ export function refuseRestricted({ rule, what, readsArgs, toCause }: Restriction
 
 function forbidden(reason: Reason, violations: readonly Violation[], detail: string): Refusal {
   return { class: 'FORBIDDEN', reason, waitMs: 0, violations, detail };
+}
+
+function budgetReasonOf(chain: Chain, binding: Demand | undefined): Reason | undefined {
+  if (binding?.isPaced) return 'PACE_EXCEEDED';
+  return isUsedUp(chain, binding) ? 'BUDGET_EXHAUSTED' : undefined;
 }
 
 /** A budget of which open calls hold what is missing is not used up. */

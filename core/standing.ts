@@ -121,6 +121,22 @@ export class Standings {
     return warnings;
   }
 
+  /**
+   * Whole percent of a budget that is spent: without what open calls of this machine may give back. Undefined where its owner must be
+   * asked. `granted`: the owner has just said what is left, after it had set so many units aside for the call.
+   */
+  spentPercent(rule: LimitRule, slot: Slot, granted?: number): number | undefined {
+    const isLent = this.#buckets.isBorrowed(slot);
+    // What an owner says is not taken over into a bucket with open calls.
+    const isKnown = isLent
+      ? this.#elsewhere.get(slot) !== 'unknown'
+      : granted !== undefined && !this.#buckets.isOpen(slot);
+    if (rule.shared && !isKnown) return undefined;
+    const capacity = this.#capacityOf(rule, slot);
+    const spent = capacity - this.#leftOf(rule, slot) - this.#returnableOf(slot) - (granted ?? 0);
+    return capacity === 0 ? 100 : Math.max(0, Math.floor((100 * spent) / capacity));
+  }
+
   /** The bucket was given back: whoever gets it next is warned anew. */
   forget(slot: Slot): void {
     this.#bands.forget(slot);

@@ -68,6 +68,13 @@ export const METRICS = {
     labels: { agent: 'open', upstream: 'open', model: 'open' },
     doc: 'Spend of settled calls in millionths of a US dollar',
   },
+  modelChanges: {
+    name: 'flyball_model_changes_total',
+    type: 'counter',
+    unit: '',
+    labels: { policy: 'open', limit: 'open', from: 'open', to: 'open', mode: ['Enforce', 'Shadow'] },
+    doc: 'Allowed calls that got another model by `cheaperModels`, or in Shadow would have',
+  },
   cutAnswers: {
     name: 'flyball_cut_answers_total',
     type: 'counter',

@@ -20,6 +20,8 @@ export type Chain = {
   readonly freedByEnds: readonly number[];
   /** Positions of rules that count how long a call runs. */
   readonly timed: readonly number[];
+  /** Positions of budgets with a pace. */
+  readonly paced: readonly number[];
   /** Positions of rules that count sessions. */
   readonly sessions: readonly number[];
   /** Positions of rules whose buckets are at an owner. */
@@ -47,6 +49,7 @@ export function createChain(rules: readonly LimitRule[], slots: ArrayLike<number
     knownAt: new Uint8Array(rules.map(knownAtOf)),
     freedByEnds: positionsOf(rules, isFreedByEnds).map((at) => slots[at] as number),
     timed: positionsOf(rules, ({ unit }) => unit === 'ComputeSeconds'),
+    paced: positionsOf(rules, ({ headStartPercent }) => headStartPercent !== undefined),
     sessions: positionsOf(rules, ({ unit }) => unit === 'Sessions'),
     shared: positionsOf(rules, ({ shared }) => shared),
     capped: positionsOf(rules, (rule) => !rule.shadow && rule.reserve === 'Strict' && countsOutput(rule)),

@@ -5,6 +5,7 @@ import { type CallCost, KNOWN_LEARNED, TYPICAL, toAmount } from '../cost.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { CostVector } from '../unit.ts';
 import type { BucketTable, Slot } from './bucket-table.ts';
+import { BudgetPace } from './budget-pace.ts';
 import type { Chain } from './chain.ts';
 import {
   NO_PLACE,
@@ -35,6 +36,8 @@ export type Demand = {
   readonly returnable: number;
   /** Least wait in milliseconds after which this bucket holds the amount if nobody takes from it; Infinity for never. */
   readonly waitMs: number;
+  /** Of a budget: enough is left, and only its pace makes the call wait. */
+  readonly isPaced?: boolean;
 };
 
 /** All that a call asks of its buckets. */
@@ -67,6 +70,7 @@ const UNKNOWN = -1;
 /** Reserves and settles. Holds no policy: the chain says which buckets and in which strength. */
 export class Engine {
   readonly #buckets: BucketTable;
+  readonly #pace: BudgetPace;
   readonly #reservations = new ReservationTable();
   /** What open calls may give back, by bucket, as of the change `summedAt` of the reservations. */
   readonly #returnables = new Map<Slot, number>();
@@ -76,6 +80,7 @@ export class Engine {
 
   constructor(buckets: BucketTable) {
     this.#buckets = buckets;
+    this.#pace = new BudgetPace(buckets);
   }
 
   /** Reservations that are not settled yet. */
@@ -89,7 +94,7 @@ export class Engine {
    * copied: it must not change while the reservation is open.
    */
   tryReserve(chain: Chain, cost: CallCost, nowMs: number): ReservationId {
-    const short = this.#buckets.firstShort(chain, cost, nowMs, 0);
+    const short = this.#firstShort(chain, cost, nowMs, 0);
     return short === chain.slots.length ? this.#admit(chain, cost, nowMs) : NOT_RESERVED;
   }
 
@@ -100,10 +105,10 @@ export class Engine {
   reserve(chain: Chain, cost: CallCost, nowMs: number): ReserveResult {
     const shadowed: number[] = [];
     const count = chain.slots.length;
-    let i = this.#buckets.firstShort(chain, cost, nowMs, 0);
+    let i = this.#firstShort(chain, cost, nowMs, 0);
     // What holds less than it is asked may still fit clamped to the bucket, or be a Shadow rule's.
-    for (; i < count; i = this.#buckets.firstShort(chain, cost, nowMs, i + 1)) {
-      if (this.#missing(chain, cost, i) <= 0 && !this.#isTooLarge(chain, cost, i)) continue;
+    for (; i < count; i = this.#firstShort(chain, cost, nowMs, i + 1)) {
+      if (this.#missing(chain, cost, i, nowMs) <= 0 && !this.#isTooLarge(chain, cost, i)) continue;
       if (!chain.rules[i]?.shadow) return this.#refuse(chain, cost, nowMs);
       shadowed.push(i);
     }
@@ -237,10 +242,15 @@ export class Engine {
         ? (cost[chain.knownAt[at] as number] as number)
         : this.#amount(chain, cost, at);
       if (amount === 0) continue;
-      const missing = isTooLarge ? amount - this.#buckets.levelOf(slot) : this.#missing(chain, cost, at);
-      const returnable = this.#returnable(chain, cost, at);
-      const waitMs = this.#buckets.waitMs(slot, this.#awaited(chain, cost, at, amount), nowMs);
-      shortages.push({ at, slot, amount, missing, returnable, waitMs });
+      const missing = isTooLarge
+        ? amount - this.#buckets.levelOf(slot)
+        : this.#missing(chain, cost, at, nowMs);
+      const returnable = this.#returnable(chain, cost, at, nowMs);
+      const awaited = this.#awaited(chain, cost, { at, amount }, nowMs);
+      const waitMs = this.#buckets.waitMs(slot, awaited, nowMs);
+      const demand = { at, slot, amount, missing, returnable, waitMs };
+      const isPaced = chain.paced.includes(at) && !isTooLarge && this.#buckets.isBudget(slot);
+      shortages.push(isPaced ? this.#paced(chain, cost, demand, nowMs) : demand);
     }
     return { kind, shortages };
   }
@@ -251,7 +261,8 @@ export class Engine {
       const slot = chain.slots[at] as number;
       const amount = cost[chain.chargeAt[at] as number] as number;
       this.#buckets.refill(slot, nowMs);
-      const missing = amount - this.#buckets.levelOf(slot);
+      // What is not due yet comes later too.
+      const missing = amount - (room === 'now' ? this.#due(chain, at, nowMs) : this.#buckets.levelOf(slot));
       return missing <= 0 || (room === 'later' && missing <= this.returnableOf(slot));
     });
   }
@@ -371,11 +382,43 @@ export class Engine {
   }
 
   /** Units that are missing. None are where a learned limit has enough for a typical call, and no other one is open. */
-  #missing(chain: Chain, cost: CallCost, at: number): number {
+  #missing(chain: Chain, cost: CallCost, at: number, nowMs: number): number {
     const slot = chain.slots[at] as number;
-    const missing = this.#amount(chain, cost, at) - this.#buckets.levelOf(slot);
+    const missing = this.#amount(chain, cost, at) - this.#due(chain, at, nowMs);
     const isAlone = missing > 0 && chain.rules[at]?.reserve === 'Learned' && this.#isUnshared(slot);
-    return isAlone && this.#hasTypical(chain, cost, at) ? 0 : missing;
+    return isAlone && this.#hasTypical(chain, cost, at, nowMs) ? 0 : missing;
+  }
+
+  /** The level of a bucket, less what its pace keeps for later. */
+  #due({ rules, slots }: Chain, at: number, nowMs: number): number {
+    const slot = slots[at] as number;
+    return this.#buckets.levelOf(slot) - this.#pace.notDue(rules[at] as LimitRule, slot, nowMs);
+  }
+
+  /** As `BucketTable.firstShort`, by what is due. */
+  #firstShort(chain: Chain, cost: CallCost, nowMs: number, from: number): number {
+    const short = this.#buckets.firstShort(chain, cost, nowMs, from);
+    return chain.paced.length === 0 ? short : Math.min(short, this.#firstAhead(chain, cost, nowMs, from));
+  }
+
+  #firstAhead(chain: Chain, cost: CallCost, nowMs: number, from: number): number {
+    const isAhead = (at: number): boolean =>
+      (cost[chain.chargeAt[at] as number] as number) > Math.max(0, this.#due(chain, at, nowMs));
+    return chain.paced.find((at) => at >= from && isAhead(at)) ?? chain.slots.length;
+  }
+
+  /** The demand on a budget with a pace: its wait is by that. */
+  #paced(chain: Chain, cost: CallCost, demand: Demand, nowMs: number): Demand {
+    const { at, slot } = demand;
+    const rule = chain.rules[at] as LimitRule;
+    const amount = this.#awaited(chain, cost, demand, nowMs);
+    const returnable = this.returnableOf(slot);
+    const isLeft = amount <= this.#buckets.levelOf(slot) + returnable;
+    return {
+      ...demand,
+      waitMs: this.#pace.waitMs(rule, slot, { amount, returnable }, nowMs),
+      isPaced: isLeft && this.#pace.notDue(rule, slot, nowMs) > 0,
+    };
   }
 
   /** No open call has a part of this budget or token bucket. */
@@ -384,30 +427,35 @@ export class Engine {
     return buckets.isBudget(slot) ? !buckets.isSpending(slot) : buckets.isEven(slot) && !buckets.isOpen(slot);
   }
 
-  #returnable(chain: Chain, cost: CallCost, at: number): number {
+  #returnable(chain: Chain, cost: CallCost, at: number, nowMs: number): number {
     const slot = chain.slots[at] as number;
     if (this.#buckets.isGauge(slot)) return Number.POSITIVE_INFINITY;
-    if (isLearnedBudget(chain, at)) return this.#hasTypical(chain, cost, at) ? Number.POSITIVE_INFINITY : 0;
+    if (isLearnedBudget(chain, at))
+      return this.#hasTypical(chain, cost, at, nowMs) ? Number.POSITIVE_INFINITY : 0;
     // A call that was made stays counted, and an owner may have thousands to add up.
     const { unit } = chain.rules[at] as LimitRule;
     if ((unit === 'Requests' || unit === 'ToolCalls') && !this.#buckets.isBudget(slot)) return 0;
     const returnable = this.returnableOf(slot);
-    const mayFit = this.#buckets.isBudget(slot) && this.#missing(chain, cost, at) <= returnable;
+    const mayFit = this.#buckets.isBudget(slot) && this.#missing(chain, cost, at, nowMs) <= returnable;
     return mayFit ? Number.POSITIVE_INFINITY : returnable;
   }
 
   /** Is enough left for a typical call beside all that was certainly used? */
-  #hasTypical(chain: Chain, cost: CallCost, at: number): boolean {
+  #hasTypical(chain: Chain, cost: CallCost, at: number, nowMs: number): boolean {
     const slot = chain.slots[at] as number;
-    const left = this.#buckets.levelOf(slot) + this.returnableOf(slot);
+    const left = this.#due(chain, at, nowMs) + this.returnableOf(slot);
     return (cost[TYPICAL + (chain.unitAt[at] as number)] as number) <= left;
   }
 
   /** What must be there for the call to pass alone: of a learned budget that lacks even this, a typical amount. */
-  #awaited(chain: Chain, cost: CallCost, at: number, amount: number): number {
+  #awaited(
+    chain: Chain,
+    cost: CallCost,
+    { at, amount }: Pick<Demand, 'at' | 'amount'>,
+    nowMs: number,
+  ): number {
     const typical = cost[TYPICAL + (chain.unitAt[at] as number)] as number;
-    const isAwaited =
-      isLearnedBudget(chain, at) && typical > this.#buckets.levelOf(chain.slots[at] as number);
+    const isAwaited = isLearnedBudget(chain, at) && typical > this.#due(chain, at, nowMs);
     return isAwaited ? Math.min(typical, amount) : amount;
   }
 

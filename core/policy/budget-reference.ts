@@ -24,6 +24,12 @@ spec:
 Once an agent has spent $17.50 of its day, Sonnet answers its calls for Opus. From $22.50 on Haiku answers all its calls for Claude models. At $25.00
 calls are denied, as without \`cheaperModels\`. The next day each call has the model that it asks for again.
 
+- Entries come from the budgets that the call has with the model that it asks for; of all that apply, the highest \`fromSpentPercent\` is used. From
+  then on the call is one of the new model, for \`match.models\`, \`per: [model]\`, prices and records.
+- A call that the budget would deny gets the model of its lowest entry that fits, whatever is spent.
+- An entry is passed over where its model is forbidden, or is known not to take the call. The answer names a changed model in \`flyball-model\`.
+
 All agents together may have spent 10 % of the month's budget at its start, and 60 % when half of the month is over. A call beyond that waits, or is
-told when to come back. What was not spent earlier in the month can be spent later. More: [budgets](budgets.md).
+told when to come back. What was not spent earlier in the month can be spent later. Percentages (\`warnAt\`, \`fromSpentPercent\`) are of the whole budget, and a
+wait for the pace is no budget that is used up: nobody is asked. More: [budgets](budgets.md).
 `;

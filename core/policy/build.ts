@@ -91,6 +91,8 @@ function buildLimit(limit: FilledLimit, policyMode: Mode): Limit {
     per: KEY_PARTS.filter((part) => limit.per.includes(part)),
     unit: limit.unit,
     bound: buildBound(limit),
+    ...(limit.budget?.pace && { headStartPercent: limit.budget.pace.headStartPercent }),
+    ...(limit.cheaperModels && { cheaperModels: limit.cheaperModels }),
     countsCacheReads: limit.cacheReads === 'Count',
     reserve: limit.reserve ?? 'Learned',
     onLimit: buildOnLimit(limit.onLimit),

@@ -2,6 +2,7 @@
 
 import { UNITS, type Unit } from '../unit.ts';
 import { parseAmount } from './amount.ts';
+import { checkLasting } from './budget-rules.ts';
 import { isTimeZone } from './calendar.ts';
 import { parseDuration } from './duration.ts';
 import { checkEffects } from './effect-rules.ts';
@@ -26,6 +27,7 @@ export function checkLimit(limit: Fields, path: Path): Finding[] {
     ...checkBounds(limit, path),
     ...(unit === undefined ? [] : checkUnit(limit, unit, path)),
     ...(unit === 'Sessions' ? checkSessions(limit, path) : []),
+    ...checkLasting(limit, unit, path),
     ...checkRates(listOf(limit.rates), unit, [...path, 'rates']),
     ...checkBudget(mapOf(limit.budget), unit, [...path, 'budget']),
     ...checkOnLimit(mapOf(limit.onLimit), [...path, 'onLimit']),

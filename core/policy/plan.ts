@@ -10,6 +10,7 @@ import type {
   Adaptive,
   AgentTools,
   Bound,
+  CheaperModel,
   FailureMode,
   Limit,
   Match,
@@ -40,6 +41,9 @@ export type LimitRule = {
   readonly match: Match;
   readonly agentTools: AgentTools;
   readonly shape: BucketShape;
+  /** See `Limit`. */
+  readonly headStartPercent?: number;
+  readonly cheaperModels?: readonly CheaperModel[];
   /** What a person calls the limit: units per window, or of a gauge the most at once. */
   readonly quota: number;
   /** What a call could cost at most is not cut to the bucket's size. */
@@ -195,6 +199,8 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
     match: limit.match,
     agentTools: policy.agentTools ?? 'Named',
     shape,
+    ...(limit.headStartPercent !== undefined && { headStartPercent: limit.headStartPercent }),
+    ...(limit.cheaperModels && { cheaperModels: limit.cheaperModels }),
     quota,
     strict,
     reserve: strict ? 'Strict' : limit.reserve,

@@ -49,6 +49,13 @@ export type OnLimit =
   /** `maxWaitMs`: undefined where the policy does not say. */
   | { readonly kind: 'Hold'; readonly maxWaitMs: number | undefined };
 
+/** From this share of a budget on, calls for the models of the glob `replace` go to another one. */
+export type CheaperModel = {
+  readonly fromSpentPercent: number;
+  readonly replace: string;
+  readonly with: string;
+};
+
 export type Limit = {
   readonly name: string;
   readonly match: Match;
@@ -56,6 +63,10 @@ export type Limit = {
   readonly per: readonly KeyPart[];
   readonly unit: Unit;
   readonly bound: Bound;
+  /** Of a budget with a pace: by how much of it spending may be ahead of the clock. */
+  readonly headStartPercent?: number;
+  /** Of a budget in dollars. */
+  readonly cheaperModels?: readonly CheaperModel[];
   /** Whether token units have what the provider read from its cache. */
   readonly countsCacheReads: boolean;
   readonly reserve: 'Strict' | 'Learned';

@@ -30,9 +30,9 @@ export type SharedLimit = {
   readonly failureMode: FailureMode;
 };
 
-/** Rates and budgets. Strict windows, sessions and calls at once are asked for. */
-export function isSpreadable({ shape, shadow }: LimitRule): boolean {
-  return !shadow && shape.side === undefined && shape.windowMs > 0;
+/** Rates and budgets. Strict windows, sessions, calls at once and budgets with a pace are asked for. */
+export function isSpreadable({ shape, shadow, headStartPercent }: LimitRule): boolean {
+  return !shadow && headStartPercent === undefined && shape.side === undefined && shape.windowMs > 0;
 }
 
 /** The numbers of a rule that is spreadable. */

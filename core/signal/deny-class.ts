@@ -178,6 +178,11 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
     byNumbers: true,
     meaning: 'A budget is used up.',
   },
+  PACE_EXCEEDED: {
+    classes: BY_WAIT,
+    byNumbers: true,
+    meaning: 'A budget is spread over its period, and what is due so far is spent.',
+  },
   REQUEST_EXCEEDS_LIMIT: {
     classes: ['TOO_LARGE'],
     byNumbers: true,

@@ -13,6 +13,7 @@ import { countedViolations, limitName, maxPerCallOf } from './violation.ts';
 
 const NOT_EXECUTED = 'The call was not executed.';
 const MAY_BE_EXECUTED = 'The upstream may have executed the call.';
+const PACE = 'That is the pace of the limit: it is spread over its period, and more is left for later.';
 
 /** Words at which a framework gives up for good. A name that has one is not said while waiting helps. */
 const STOP_WORDS = /billing|quota|credit|reset at/i;
@@ -35,7 +36,8 @@ export function toMessage(refusal: Refusal): string {
 export function toCause(refusal: Refusal): string {
   const binding = countedViolations(refusal)[0];
   if (binding === undefined) return toPlainCause(refusal);
-  const cause = toLimitCause(refusal.class, binding);
+  const pace = refusal.reason === 'PACE_EXCEEDED' ? ` ${PACE}` : '';
+  const cause = toLimitCause(refusal.class, binding) + pace;
   const isSilent = refusal.detail === '' || STOP_WORDS.test(refusal.detail);
   return isSilent ? cause : `${cause} ${toSentence(refusal.detail)}`;
 }

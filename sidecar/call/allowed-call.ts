@@ -10,7 +10,7 @@ import type { CallOutcome, DecidedCall, SettledCall } from './call-observer.ts';
 import type { Undo } from './counted-calls.ts';
 
 /** What is known of a call when it is allowed. */
-export type Admission = Pick<DecidedCall, 'id' | 'call' | 'waited' | 'decidingMs'> & {
+export type Admission = Pick<DecidedCall, 'id' | 'call' | 'waited' | 'decidingMs' | 'modelChange'> & {
   readonly cost: NonNullable<DecidedCall['charged']>['cost'];
   readonly decision: Extract<FinalDecision, { kind: 'admit' }>;
   /** Called if it ends without having been sent. */
@@ -67,6 +67,10 @@ export class AllowedCall {
     return this.#admission.decision.cap?.tokens;
   }
 
+  get modelChange(): DecidedCall['modelChange'] {
+    return this.#admission.modelChange;
+  }
+
   /** The limits that it was charged to. */
   get chain(): Chain {
     return this.#admission.decision.chain;
@@ -95,6 +99,7 @@ export class AllowedCall {
       waited,
       decidingMs,
       outputCap: this.outputCap,
+      modelChange: this.modelChange,
     });
   }
 

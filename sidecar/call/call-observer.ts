@@ -1,6 +1,7 @@
 // What happens to a call, told to whoever records it: the ledger, the metrics and the usage totals.
 
 import type { Call } from '../../core/call.ts';
+import type { ModelChange } from '../../core/cheaper-models.ts';
 import type { CallCost } from '../../core/cost.ts';
 import type { Chain } from '../../core/engine/chain.ts';
 import type { Reason, Refusal } from '../../core/refusal.ts';
@@ -22,6 +23,8 @@ export type DecidedCall = {
   readonly waited: Waited;
   /** Output tokens that a strict limit left it; undefined where its cap is its own, and for refusals. */
   readonly outputCap?: number | undefined;
+  /** Undefined where it has the model that it asked for, and would without Shadow too. */
+  readonly modelChange?: ModelChange | undefined;
   /** From the request's last needed byte to the decision, holds not counted, in milliseconds with fractions. */
   readonly decidingMs: number;
 };

@@ -1,6 +1,7 @@
 // The one place where a call is denied. Front ends put what comes out of it into the words of their protocol.
 
 import type { Call } from '../../core/call.ts';
+import type { ModelChange } from '../../core/cheaper-models.ts';
 import type { Refusal } from '../../core/refusal.ts';
 import type { CallContext } from './call-context.ts';
 import { AT_ONCE, type Waited } from './waited.ts';
@@ -13,6 +14,7 @@ export type DeniedCall = {
   readonly waited?: Waited;
   /** See `DecidedCall`. */
   readonly decidingMs?: number;
+  readonly modelChange?: ModelChange | undefined;
 };
 
 /** What its caller gets to know. */
@@ -21,9 +23,9 @@ export type Denial = { readonly refusal: Refusal; readonly decisionId: string };
 /** Records that a call is denied. It was charged nowhere. */
 export function deny(
   { governor, observer, nextDecisionId }: Pick<CallContext, 'governor' | 'observer' | 'nextDecisionId'>,
-  { call, refusal, id = nextDecisionId(), waited = AT_ONCE, decidingMs = 0 }: DeniedCall,
+  { call, refusal, id = nextDecisionId(), waited = AT_ONCE, decidingMs = 0, modelChange }: DeniedCall,
 ): Denial {
-  const nothing = { charged: undefined, shadow: undefined };
-  observer.decided({ id, call, revision: governor.revision, refusal, waited, decidingMs, ...nothing });
+  const rest = { charged: undefined, shadow: undefined, modelChange };
+  observer.decided({ id, call, revision: governor.revision, refusal, waited, decidingMs, ...rest });
   return { refusal, decisionId: id };
 }

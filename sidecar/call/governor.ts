@@ -95,6 +95,7 @@ export class Governor {
   #tools = new ToolPolicies({ rules: [], tools: [] });
   #waker: NodeJS.Timeout | undefined;
   #isWakePaused = false;
+  #hasCheaperModels = false;
 
   /**
    * Without `saving` everything starts full, but for budgets with `spending`. `shared` is needed where policies hold for more than this
@@ -181,6 +182,11 @@ export class Governor {
     return this.#tools.hasLongRunning;
   }
 
+  /** Some budget, in Shadow too, names cheaper models. */
+  get hasCheaperModels(): boolean {
+    return this.#hasCheaperModels;
+  }
+
   /** See `ToolPolicies.namesTool`. */
   namesTool(name: string): boolean {
     return this.#tools.namesTool(name);
@@ -203,6 +209,7 @@ export class Governor {
     clearInterval(this.#adapter);
     if (this.#adaptive.isOn) this.#adapter = setInterval(() => this.#adapt(), STEP_MS).unref();
     this.#tools = new ToolPolicies(policySet);
+    this.#hasCheaperModels = policySet.rules.some(({ cheaperModels }) => cheaperModels !== undefined);
     this.#wake();
   }
 
@@ -309,6 +316,11 @@ export class Governor {
   /** The limit of an admitted call of which the largest share is used. */
   tightest(chain: Chain): ReturnType<Decider['tightest']> {
     return this.#decider.tightest(chain, this.#now());
+  }
+
+  /** See `Decider.spentPercent`. */
+  spentPercent(chain: Chain, at: number, granted?: number): number | undefined {
+    return this.#decider.spentPercent(chain, at, granted);
   }
 
   /** The limits of an admitted call that have newly reached a band of their `warnAt`. */

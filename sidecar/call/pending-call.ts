@@ -1,6 +1,7 @@
 // One call until it is allowed or denied: decided at once, or held and decided later, or given up.
 
 import type { Call } from '../../core/call.ts';
+import type { ModelChange } from '../../core/cheaper-models.ts';
 import type { DecideRequest } from '../../core/decide-request.ts';
 import type { FinalDecision } from '../../core/decision.ts';
 import type { Refusal } from '../../core/refusal.ts';
@@ -17,7 +18,16 @@ import { AT_ONCE, type Waited } from './waited.ts';
 export type CallRequest = Omit<DecideRequest, 'callerHash' | 'countedBy' | 'terms'> & {
   /** By what its caller is known when it repeats the call. Asked for only where the call does not fit. */
   toRepeatable(): RepeatableCall;
+  readonly review?: ModelReview;
 };
+
+/** Of a call that may get a cheaper model. */
+export interface ModelReview {
+  /** Undefined while it has its own, and would without Shadow too. */
+  readonly change: ModelChange | undefined;
+  /** Hears a decision first. True: it is void, and a call for another model has taken the place of this one. */
+  isReplaced(decision: FinalDecision, waited: Waited): boolean;
+}
 
 /** What became of a call. */
 export type CallResult =
@@ -35,7 +45,7 @@ export class PendingCall {
   /** Where it was counted in the answer of a model: leaves that match to its next attempt. */
   #unmatch: Undo | undefined;
 
-  /** `decided` is called once: by `start`, or later; and not at all after `abandon` and `stop`. */
+  /** `decided` is called once: by `start`, or later; and not at all after `abandon` and `stop`, or where it is replaced. */
   constructor(context: CallContext, request: CallRequest, decided: (result: CallResult) => void) {
     this.#context = context;
     this.#request = request;
@@ -84,6 +94,7 @@ export class PendingCall {
   }
 
   #conclude(decision: FinalDecision, waited: Waited): void {
+    if (this.#request.review?.isReplaced(decision, waited)) return;
     if (decision.kind === 'refuse') {
       this.#unmatch?.();
       this.#caller.refused(decision.refusal.waitMs);
@@ -102,6 +113,7 @@ export class PendingCall {
       waited,
       decidingMs,
       undo,
+      modelChange: this.#request.review?.change,
     };
     this.#decided({ kind: 'allowed', allowed: new AllowedCall(this.#context, admission) });
   }
@@ -111,6 +123,7 @@ export class PendingCall {
     return deny(this.#context, {
       ...{ id: this.#id, call, refusal, waited },
       decidingMs: this.#decidingMs(waited),
+      modelChange: this.#request.review?.change,
     });
   }
 

@@ -7,6 +7,7 @@ import { type Denial, deny } from '../call/deny.ts';
 import type { OpenCall } from '../call/open-calls.ts';
 import { PendingCalls } from '../call/pending-calls.ts';
 import { identityInvalid, malformed, stopping } from '../call/refusals.ts';
+import { chooseModel } from '../cheaper-models/model-choice.ts';
 import { NO_BYTES } from '../http1/body-piece.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
@@ -235,7 +236,8 @@ export class Exchange implements OpenCall {
     const turn = this.#toTurn(endpoint, said, false);
     const prepared = turn?.prepare(body, said, facts.background) ?? body;
     this.#guard(turn);
-    if (prepared === decoded) this.#decide({ facts, endpoint }, asking);
+    const kept = this.#context.governor.hasCheaperModels ? decoded : undefined;
+    if (prepared === decoded) this.#decide({ facts, endpoint, decoded: kept }, asking);
     else if (Buffer.isBuffer(prepared)) this.#decideChanged(prepared, endpoint);
     else this.#deny(prepared);
   }
@@ -268,6 +270,7 @@ export class Exchange implements OpenCall {
   /** A model call with a body of ours. */
   #decideChanged(body: Buffer, endpoint: Endpoint): void {
     if (this.#ended === undefined) return;
+    this.#request.restoreModel();
     this.#request.headers = forOtherBody(this.#request.headers);
     const parsed = endpoint.parseRequest(body);
     if (parsed.kind === 'parsed') this.#decide({ facts: parsed.facts, endpoint });
@@ -316,13 +319,13 @@ export class Exchange implements OpenCall {
       request === undefined ||
       (body === undefined && messages.request.framing !== 0)
     ) {
-      this.#askLimits(context, read, calls, asking);
+      this.#chooseModel(context, read, calls, asking);
       return;
     }
     this.#repeated = new RepeatedCall(context, runaways, {
       call: request.call,
       hold: request,
-      goOn: (observed) => this.#askLimits(observed, read, calls, asking),
+      goOn: (observed) => this.#chooseModel(observed, read, calls, asking),
       answer: (denial) => this.#answer(denial),
     });
     this.#repeated.start(() => ({
@@ -330,6 +333,21 @@ export class Exchange implements OpenCall {
       target: messages.request.target,
       body: mcp === undefined ? body : undefined,
     }));
+  }
+
+  #chooseModel(
+    context: CallContext,
+    read: ReadRequest,
+    calls: readonly MeteredRequest[],
+    asking?: RequestFacts,
+  ): void {
+    const [metered] = calls;
+    if (!context.governor.hasCheaperModels || metered === undefined || calls.length > 1)
+      this.#askLimits(context, read, calls, asking);
+    else
+      chooseModel(this.#context, this.#request, { read, metered }, (attempt, isChanged) =>
+        this.#askLimits(context, attempt.read, [attempt.metered], isChanged ? undefined : asking),
+      );
   }
 
   #askLimits(

@@ -178,6 +178,8 @@ export class Forwarding implements ResponseHandler {
     if (status === 429 || status === 529) headers.push('flyball-origin', 'upstream');
     const { governor, clock } = this.#context;
     const [first] = calls;
+    const change = first?.allowed.modelChange;
+    if (change?.isShadow === false) headers.push('flyball-model', change.to);
     // Nearly every request makes one call, and `flatMap` takes longer than all the rest here.
     const standings =
       first !== undefined && calls.length === 1

@@ -15,6 +15,7 @@ import type { Messages, RequestFault } from '../http1/request-handler.ts';
 import type { AgentRoster } from '../identity/agent-roster.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import type { Meter } from '../meter/meter.ts';
+import type { PriceLookup } from '../meter/price-lookup.ts';
 import type { RecordStore } from '../model-tools/record-store.ts';
 import type { Answer } from '../protocol/protocol.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
@@ -41,6 +42,7 @@ import { type OwnTarget, parseTarget, type UpstreamTarget } from './target.ts';
 /** What every exchange needs. */
 export type ProxyContext = CallContext & {
   readonly meter: Meter;
+  readonly priceOf: PriceLookup;
   readonly own: OwnRoutes;
   readonly person?: PersonRoutes | undefined;
   readonly userTokens: UserTokens;

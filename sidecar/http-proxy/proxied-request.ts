@@ -53,6 +53,8 @@ export type ReadRequest = {
   readonly isUnreadable?: boolean;
   /** Undefined where the answer is not read. */
   readonly endpoint?: Endpoint;
+  /** Of a compressed body whose model may be changed. */
+  readonly decoded?: Buffer | undefined;
   /** The call in the background that this one asks about. */
   readonly job?: JobKey;
 };
@@ -69,6 +71,8 @@ export class ProxiedRequest {
   /** Undefined unless the request is MCP. */
   mcp: McpBody | undefined;
   readonly #context: ProxyContext;
+  /** Undefined while it has the model that it asked for. */
+  #changed: { readonly model: string; readonly askedTarget: UpstreamTarget } | undefined;
 
   constructor(context: ProxyContext, messages: Messages, target: UpstreamTarget, upstream: Upstream) {
     this.#context = context;
@@ -92,6 +96,19 @@ export class ProxiedRequest {
     askUncompressed(this.headers);
   }
 
+  /** It goes to another model than it asked for, with this target and these headers. */
+  changeModel(model: string, target: UpstreamTarget, headers: RequestHeaders): void {
+    this.#changed = { model, askedTarget: this.#changed?.askedTarget ?? this.target };
+    this.target = target;
+    this.headers = headers;
+  }
+
+  /** It is made anew, for the model that it asked for. */
+  restoreModel(): void {
+    this.target = this.#changed?.askedTarget ?? this.target;
+    this.#changed = undefined;
+  }
+
   /** Reads it as a request to a tool server. See `ToolRequestReader.read`. */
   readTool(pathNames: readonly string[], done: (read: ToolRequest) => void): void {
     const { messages, upstream, target, verifiedUser } = this;
@@ -109,7 +126,7 @@ export class ProxiedRequest {
   toModelCaller(facts: CallFacts): ModelCaller {
     return {
       call: this.identify({
-        facts,
+        facts: this.#changed === undefined ? facts : { ...facts, model: this.#changed.model },
         isUnreadable: facts === NOTHING_SAID,
         inputTokens: 0,
         verifiedUser: this.verifiedUser,

@@ -174,12 +174,14 @@ export class ModelTurn implements ResponseGuard {
     const { offerMarker } = this.dialect;
     if (!seesModelTools || !(hidesTools || isUnbounded || (offerMarker && body.includes(offerMarker))))
       return undefined;
+    // Not kept: the model that makes the calls is chosen after this.
+    const offers = new ToolDecisions(this.#context, this.#host.toCaller());
     const removed = new Set<string>();
     let ofFirst: Refusal | undefined;
     let ofForced: Refusal | undefined;
     const isNoChoiceLeft = this.dialect.filterOffers(this.#request, (offer, isForced) => {
       if (offer.isAlwaysRun) this.#alwaysRun.push(offer.names);
-      const refused = this.#decider.refusalOf(offer);
+      const refused = offers.refusalOf(offer);
       if (refused === undefined) return true;
       removed.add(toPlainName(offer.names[0] ?? ''));
       ofFirst ??= refused;

@@ -1,6 +1,7 @@
 // Writes down what happens to calls: a line in the ledger, the metrics, and the totals of the usage table. No call waits
 // for it: what happened in one turn of the event loop is written at the end of the turn.
 
+import type { ModelChange } from '../../core/cheaper-models.ts';
 import type { Chain } from '../../core/engine/chain.ts';
 import { policyOf } from '../../core/policy/plan.ts';
 import type { Priorities } from '../../core/policy/priority.ts';
@@ -29,7 +30,7 @@ import type { DecisionOutcome, SettleOutcome } from './ledger-line.ts';
 import { ModelCounters } from './model-counters.ts';
 import type { UsageTotals } from './usage-totals.ts';
 
-/** A call that was not allowed at once, or by a Shadow policy would not have been. */
+/** A call that was not allowed at once and as it came, or by a Shadow policy would not have been. */
 export type LimitedCall = {
   /** Of the decision. */
   readonly id: string;
@@ -44,6 +45,7 @@ export type LimitedCall = {
   /** The wait that it was told; 0 = none. */
   readonly waitMs: number;
   readonly heldMs: number;
+  readonly modelChange?: ModelChange | undefined;
 };
 
 /** Where it is written. */
@@ -153,13 +155,25 @@ function recordDecision(records: Records, decided: DecidedCall, { wallMs, tighte
     tightest: decided.refusal === undefined ? tightest : undefined,
     waited,
     outputCap: decided.outputCap,
+    modelChange: decided.modelChange,
     priorities: outcome === 'allow' ? undefined : records.priorities(),
   });
-  if (outcome === 'allow') return;
-  const { id } = decided;
+  const { id, modelChange } = decided;
+  if (outcome === 'allow' && modelChange === undefined) return;
   const { waitMs = 0, reason } = decided.refusal ?? {};
   const { agent, tool } = call;
-  records.limited({ id, wallMs, agent, tool, outcome, reason, binding, waitMs, heldMs: waited.heldMs });
+  records.limited({
+    id,
+    wallMs,
+    agent,
+    tool,
+    outcome,
+    reason,
+    binding,
+    waitMs,
+    heldMs: waited.heldMs,
+    modelChange,
+  });
 }
 
 function recordAbandoned(records: Records, abandoned: AbandonedCall, wallMs: number): void {
@@ -214,10 +228,15 @@ function countDecision(metrics: Metrics, decided: DecidedCall, { refusal, outcom
   const isAdmitted = decided.refusal === undefined;
   if (isAdmitted && !decided.call.isFromModel)
     metrics.addedLatency.at({ kind: decided.call.kind }).record(decided.decidingMs / 1_000);
+  if (isAdmitted && decided.modelChange !== undefined) countModelChange(metrics, decided.modelChange);
   const { heldMs } = decided.waited;
   if (heldMs > 0) {
     metrics.holdTime.at({ outcome: isAdmitted ? 'admitted' : 'refused' }).record(heldMs / 1_000);
   }
+}
+
+function countModelChange(metrics: Metrics, { policy, limit, from, to, isShadow }: ModelChange): void {
+  metrics.modelChanges.at({ policy, limit, from, to, mode: isShadow ? 'Shadow' : 'Enforce' }).add(1);
 }
 
 function recordWarning(records: Records, warning: Warning): void {

@@ -71,6 +71,7 @@ export class LedgerFormat {
       this.#tool.of(call.tool) +
       (call.isFromModel === true ? ',"fromModel":true' : '') +
       priorities(decision) +
+      (decision.modelChange === undefined ? '' : `,"modelChange":${JSON.stringify(decision.modelChange)}`) +
       restraints(decision) +
       `,"limits":[${this.#limits(refusal?.violations, decision.tightest)}]}\n`
     );

@@ -2,6 +2,7 @@
 // never a prompt, a tool argument, a key or a path. `ledger-format.ts` writes it.
 
 import type { Call, CallKind } from '../../core/call.ts';
+import type { ModelChange } from '../../core/cheaper-models.ts';
 import type { PeriodName } from '../../core/policy/calendar.ts';
 import { isMap } from '../../core/policy/finding.ts';
 import { isPriority, type Priorities } from '../../core/policy/priority.ts';
@@ -33,6 +34,7 @@ export type Decision = {
   readonly waited: Waited;
   /** Output tokens that a strict limit left it; undefined where its cap is its own. */
   readonly outputCap?: number | undefined;
+  readonly modelChange?: ModelChange | undefined;
   /** Of its agent; left out for a call that was allowed at once. */
   readonly priorities?: Priorities | undefined;
 };
@@ -106,6 +108,8 @@ export type DecisionLine = {
   readonly tool: string;
   /** A tool call in the answer of a model, and no request. Other lines do not have it. */
   readonly fromModel?: true;
+  /** Of a call that got a cheaper model, which is `model`, or in Shadow would have. */
+  readonly modelChange?: ModelChange;
   /** Of a call that was held or denied, unless they are Normal. */
   readonly priorities?: Priorities;
   readonly waitMs: number;
@@ -158,7 +162,10 @@ const LIMIT_FIELDS: Readonly<Record<keyof LimitLine, FieldType>> = {
 };
 
 const DECISION_FIELDS: Readonly<
-  Record<Exclude<keyof DecisionLine, 'limits' | 'fromModel' | 'detail' | 'priorities'>, FieldType>
+  Record<
+    Exclude<keyof DecisionLine, 'limits' | 'fromModel' | 'detail' | 'priorities' | 'modelChange'>,
+    FieldType
+  >
 > = {
   event: 'string',
   id: 'string',
@@ -182,6 +189,15 @@ const DECISION_FIELDS: Readonly<
   heldMs: 'number',
   askedMs: 'number',
   outputCap: 'number',
+};
+
+const CHANGE_FIELDS: Readonly<Record<Exclude<keyof ModelChange, 'spentPercent'>, FieldType>> = {
+  from: 'string',
+  to: 'string',
+  policy: 'string',
+  limit: 'string',
+  fromSpentPercent: 'number',
+  isShadow: 'boolean',
 };
 
 const SETTLE_FIELDS: Readonly<Record<keyof SettleLine, FieldType>> = {
@@ -225,6 +241,7 @@ export function parseLedgerLine(line: string): LedgerLine | undefined {
     ...(raw.fromModel === true && { fromModel: true }),
     ...(typeof raw.detail === 'string' && { detail: toPrintable(raw.detail, MAX_TEXT) }),
     ...readPriorities(raw.priorities),
+    ...readModelChange(raw.modelChange),
     limits,
   } as unknown as DecisionLine;
 }
@@ -232,6 +249,12 @@ export function parseLedgerLine(line: string): LedgerLine | undefined {
 function readPriorities(raw: unknown): Pick<DecisionLine, 'priorities'> {
   const { namespace, cluster } = isMap(raw) ? raw : {};
   return isPriority(namespace) && isPriority(cluster) ? { priorities: { namespace, cluster } } : {};
+}
+
+function readModelChange(raw: unknown): { readonly modelChange?: object } {
+  if (!isMap(raw)) return {};
+  const change = pick(raw, CHANGE_FIELDS);
+  return change === undefined ? {} : { modelChange: { ...change, ...pick(raw, { spentPercent: 'number' }) } };
 }
 
 function parseObject(json: string): Readonly<Record<string, unknown>> | undefined {

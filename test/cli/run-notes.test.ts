@@ -20,6 +20,9 @@ beforeAll(async () => {
       // Long enough that a slow second call still waits.
       '{name: calls, unit: Requests, rates: [{limit: 1, window: 5s}], onLimit: {action: Hold, maxWait: 10s}}',
     ]),
+    'cheaper.yaml': policyOf([
+      '{name: lasting, unit: USD, budget: {limit: "0.001", period: Total}, cheaperModels: [{fromSpentPercent: 1, replace: "*", with: gpt-5-nano}]}',
+    ]),
     'tools.yaml': policyOf([ONE_AN_HOUR], '  restrictedTools: ["*"]'),
     'quiet.yaml': policyOf([ONE_AN_HOUR.replace('unit:', 'warnAt: [], unit:')]),
     'shadow.yaml': policyOf([ONE_AN_HOUR]).replace('spec:', 'spec:\n  mode: Shadow'),
@@ -52,6 +55,19 @@ async function onTerminal(script: string): Promise<string> {
 }
 
 const LINE = /^flyball: coder was denied by test\/calls for \d+ min; flyball explain [0-9A-Z]{26}$/m;
+
+it('a command is told that it gets a cheaper model, for what an earlier run has spent', async () => {
+  const run = async (): Promise<string> =>
+    (
+      await flyball(runWords(folder.pathOf('cheaper.yaml'), ['--agent', 'coder'], nodeCommand(call(1))), {
+        env,
+      })
+    ).err;
+  expect(await run()).not.toContain('gpt-5-nano');
+  expect(await run()).toMatch(
+    /^flyball: coder gets gpt-5-nano in place of gpt-5-mini: 1 % of the budget default\/test lasting is spent/m,
+  );
+});
 
 describe('a command whose call is denied', () => {
   it('has one line for the limit and the minute, at once, and reason and id in the table', async () => {

@@ -40,15 +40,14 @@ export async function startWithoutPolicies(dialect: Dialect): Promise<World> {
   });
   const lifecycle = createLifecycle(clock);
   const metrics = createMetrics(createTelemetry(clock));
+  const priceOf = createPriceLookup(await readPrices(undefined), 'family', SILENT);
   const proxy = new HttpProxy({
     withheld: new RecordStore(undefined, clock, SILENT),
     ...openTasks(defaultSettings(), undefined, { clock, lifecycle, metrics, log: SILENT }),
     governor,
     clock,
-    meter: createModelMeter(
-      new Estimator(),
-      createPriceLookup(await readPrices(undefined), 'family', SILENT),
-    ),
+    meter: createModelMeter(new Estimator(), priceOf),
+    priceOf,
     tools: new ToolMeter(),
     observer: { decided: () => undefined, abandoned: () => undefined, settled: () => undefined },
     userTokens: await openUserTokens(defaultSettings(), clock),

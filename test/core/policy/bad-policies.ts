@@ -16,6 +16,8 @@ const manyLabels = Object.fromEntries(Array.from({ length: 33 }, (_, n) => [`k${
 const manyLimits = Array.from({ length: 33 }, (_, n) => writtenLimit({ name: `n${n}` }));
 const manyGlobs = Array.from({ length: 33 }, (_, n) => `x${n}`);
 const manyRates = [1, 2, 3, 4, 5].map((n) => ({ limit: 5, window: `${n}m` }));
+const cheaper = { fromSpentPercent: 50, replace: 'a', with: 'b' };
+const daily = { unit: 'USD', rates: undefined, budget: { limit: '5', period: 'Day' } };
 const noRates = { unit: 'Concurrency', rates: undefined };
 const withSelector = (selector: unknown) => withSpec({ selector });
 const withExpression = (expression: unknown) => withSelector({ matchExpressions: [expression] });
@@ -205,6 +207,11 @@ const RATE_ROWS: readonly BadPolicy[] = [
   ['a burst is not empty', withRate({ burst: null }), 'spec.limits[0].rates[0].burst', 'null', 'not empty'],
   ['a burst lets something pass', withRate({ burst: 0 }), 'spec.limits[0].rates[0].burst', '0', 'must be above 0, or no call ever fits'],
   ['a forbidden thing has no burst', withRate({ limit: 0, burst: 5 }), 'spec.limits[0].rates[0].burst', '5', 'has no effect with limit 0'],
+  ['a budget in total has no pace', withLimit({ rates: undefined, budget: { limit: 5, period: 'Total', pace: { headStartPercent: 10 } } }), 'spec.limits[0].budget.pace', '{"headStartPercent":10}', 'does not go with period Total'],
+  ['cheaper models need a budget', withLimit({ unit: 'USD', rates: [{ limit: '5', window: '1m' }], cheaperModels: [cheaper] }), 'spec.limits[0].cheaperModels', '[{', 'only with a budget in USD'],
+  ['cheaper models need dollars', withLimit({ ...daily, unit: 'TotalTokens', cheaperModels: [cheaper] }), 'spec.limits[0].cheaperModels', '[{', 'only with a budget in USD'],
+  ['a model does not replace itself', withLimit({ ...daily, cheaperModels: [{ ...cheaper, with: 'a' }] }), 'spec.limits[0].cheaperModels[0].with', '"a"', 'name a cheaper one'],
+  ['a cheaper model is named once', withLimit({ ...daily, cheaperModels: [cheaper, cheaper] }), 'spec.limits[0].cheaperModels[1]', '{', 'in the list twice'],
   ['dollars are no float', withDollars(25.5), 'spec.limits[0].rates[0].limit', '25.5', 'dollars as a quoted decimal string'],
   ['dollars have no suffix', withDollars('10k'), 'spec.limits[0].rates[0].limit', '"10k"', 'dollars as a quoted decimal string'],
   ['dollars have at most six decimals', withDollars('0.0000001'), 'spec.limits[0].rates[0].limit', '"0.0000001"', 'at most six decimals'],
