@@ -8,7 +8,6 @@ import { hasWildcard, matchesGlob } from '../policy/glob.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import type { AdaptiveTarget } from '../policy/policy.ts';
 import { createCostVector, UNIT_INDEX } from '../unit.ts';
-import { toPausedRule } from './added-rules.ts';
 import { type Adaptation, TargetWatch } from './target-watch.ts';
 import { WatchedCall } from './watched-call.ts';
 
@@ -119,7 +118,7 @@ export class AdaptiveLimits {
       return;
     watch.pausedUntilMs = nowMs + ms;
     if (before === undefined) this.#enforce(nowMs);
-    const terms = { kind: 'asked', rules: [toPausedRule(watch.rule, watch.upstream).id] } as const;
+    const terms = { kind: 'asked', rules: [watch.pausedRule.id] } as const;
     const request = {
       call,
       cost: NO_COST,

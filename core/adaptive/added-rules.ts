@@ -40,9 +40,12 @@ export function toShrunkRule(written: LimitRule, upstream: string, calls: number
   });
 }
 
-/** Earns one call a millisecond: so its debt is the length of a pause, and calls are held or told to wait as under any limit. */
-export function toPausedRule(written: LimitRule, upstream: string): LimitRule {
-  return toAddedRule(written, upstream, PAUSED, {
+/**
+ * Earns one call a millisecond: so its debt is the length of a pause, and calls are held or told to wait as under any limit. `sinceMs`:
+ * when the watch began. A bucket outlives its rule, and the debt of an earlier watch is not that of this one.
+ */
+export function toPausedRule(written: LimitRule, upstream: string, sinceMs: number): LimitRule {
+  return toAddedRule({ ...written, id: `${written.id}/${sinceMs}` }, upstream, PAUSED, {
     shape: { capacity: 1_000, limit: 1_000, windowMs: 1_000 },
     quota: 0,
   });

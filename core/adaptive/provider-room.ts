@@ -17,8 +17,8 @@ const SPARE_SHARE = 0.1;
 const HORIZON_MS = 10_000;
 /** Readings that are closer say nothing of a rate. */
 const LEAST_GAP_MS = 300;
-/** Each model has limits of its own, which are told apart by their size. */
-const MAX_LIMITS = 32;
+/** Each model has some limits of its own. Callers make the names up. */
+const MAX_LIMITS = 256;
 
 /** Is so little left that it may become a ceiling? */
 export function isLow({ perMinute, remaining }: ProviderLimit): boolean {
@@ -31,8 +31,9 @@ type Readings = { readonly perMinute: number; before: Reading; newest: Reading }
 export class ProviderRoom {
   readonly #limits = new Map<string, Readings>();
 
-  tell({ name, perMinute, remaining }: ProviderLimit, nowMs: number): void {
-    const key = `${name} ${perMinute}`;
+  /** `model`: of the call that was answered so; empty for a tool. */
+  tell(model: string, { name, perMinute, remaining }: ProviderLimit, nowMs: number): void {
+    const key = `${name} ${perMinute} ${model}`;
     const newest = { remaining, atMs: nowMs };
     const known = this.#limits.get(key);
     if (known !== undefined) {

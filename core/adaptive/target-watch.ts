@@ -31,6 +31,7 @@ export class TargetWatch {
   /** Undefined while the upstream has not asked for a pause. */
   pausedUntilMs: number | undefined;
   rule: LimitRule;
+  readonly #sinceMs: number;
   readonly #pace = new Pace();
   #unitsPerCall = 1;
   #costed = 0;
@@ -39,6 +40,7 @@ export class TargetWatch {
   constructor(rule: LimitRule, upstream: string, target: AdaptiveTarget, nowMs: number) {
     this.rule = rule;
     this.upstream = upstream;
+    this.#sinceMs = nowMs;
     this.health = new TargetHealth(target, nowMs);
   }
 
@@ -47,8 +49,13 @@ export class TargetWatch {
     const { calls } = this.#pace;
     return [
       ...(calls === undefined ? [] : [toShrunkRule(this.rule, this.upstream, calls)]),
-      ...(this.pausedUntilMs === undefined ? [] : [toPausedRule(this.rule, this.upstream)]),
+      ...(this.pausedUntilMs === undefined ? [] : [this.pausedRule]),
     ];
+  }
+
+  /** What is enforced during a pause. */
+  get pausedRule(): LimitRule {
+    return toPausedRule(this.rule, this.upstream, this.#sinceMs);
   }
 
   get adaptation(): Adaptation {

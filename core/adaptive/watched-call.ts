@@ -21,6 +21,7 @@ export type TargetEnding = 'served' | 'failed' | 'left';
 export class WatchedCall implements SentCall {
   readonly kind: string;
   readonly sentMs: number;
+  readonly #model: string;
   readonly #watches: readonly TargetWatch[];
   readonly #pause: (watch: TargetWatch, ms: number, nowMs: number) => void;
   #state: 'waiting' | 'served' | 'failed' = 'waiting';
@@ -33,6 +34,7 @@ export class WatchedCall implements SentCall {
     nowMs: number,
   ) {
     this.kind = call.kind === 'LLM' ? call.model : call.tool;
+    this.#model = call.kind === 'LLM' ? call.model : '';
     this.sentMs = nowMs;
     this.#watches = watches;
     this.#pause = pause;
@@ -51,7 +53,7 @@ export class WatchedCall implements SentCall {
   answered(answer: TargetAnswer, key: number, nowMs: number): void {
     const { status, retryAfterMs, limits } = answer;
     const concerned = this.#concernedBy(answer, key, nowMs);
-    for (const { room } of concerned) for (const limit of limits) room.tell(limit, nowMs);
+    for (const { room } of concerned) for (const limit of limits) room.tell(this.#model, limit, nowMs);
     if (status < 400) return;
     // How fast a mistake of the caller is answered says nothing.
     this.#isTimed = false;

@@ -225,6 +225,24 @@ describe('a provider that halves its limit', () => {
   });
 });
 
+it('two models with limits of one size are no ceiling while neither is being used up', () => {
+  const world = createWorld(seed);
+  const process = new AdaptiveProcess(world, planOf(specOf()));
+  for (const [model, remaining] of [
+    ['roomy', 5_900],
+    ['busy', 2_900],
+  ] as const) {
+    const limits = [{ name: 'requests', perMinute: 6_000, remaining }];
+    const target: Target = {
+      visits: [],
+      take: (answered) => answered({ status: 200, retryAfterMs: 0, limits }),
+    };
+    keepCalling(world, 10, () => process.call({ kind: 'LLM', model }, target, () => undefined));
+  }
+  world.agenda.run(10_000);
+  expect(process.news).toEqual([]);
+});
+
 describe('API keys that are short', () => {
   /** Why the limit shrinks where a user who is served calls beside these, each with a key. */
   function causesBeside(users: readonly string[], status: number) {
@@ -295,6 +313,23 @@ describe('Retry-After', () => {
     });
     expect(toldMs).toBeGreaterThanOrEqual(9_000);
     expect(toldMs).toBeLessThan(10_500);
+  });
+
+  it('does not go on with a longer pause of a policy that was removed and added again', () => {
+    const world = createWorld(seed);
+    const process = new AdaptiveProcess(world, planOf(specOf()));
+    process.call({}, createAnswering(world, 10, 503, 30_000), () => undefined);
+    world.agenda.run(100);
+    for (const spec of [`{limits: [{name: calls, ${RATE}}]}`, specOf()])
+      process.adaptive.apply(planOf(spec), world.agenda.nowMs);
+    process.call({}, createAnswering(world, 10, 503, 5_000), () => undefined);
+    world.agenda.run(100);
+    let toldMs = 0;
+    process.call({}, createAnswering(world, 0), ({ waitMs }) => {
+      toldMs = waitMs;
+    });
+    expect(toldMs).toBeGreaterThan(4_000);
+    expect(toldMs).toBeLessThan(6_500);
   });
 
   it('pauses for 30 s at most', () => {

@@ -4,8 +4,9 @@ import { ProviderRoom } from '../../../core/adaptive/provider-room.ts';
 /** Of limits whose readings are a second apart. */
 function roomOf(...limits: (readonly [perMinute: number, before: number, after: number])[]): number {
   const room = new ProviderRoom();
-  for (const [perMinute, remaining] of limits) room.tell({ name: 'tokens', perMinute, remaining }, 0);
-  for (const [perMinute, , remaining] of limits) room.tell({ name: 'tokens', perMinute, remaining }, 1_000);
+  for (const [perMinute, remaining] of limits) room.tell('', { name: 'tokens', perMinute, remaining }, 0);
+  for (const [perMinute, , remaining] of limits)
+    room.tell('', { name: 'tokens', perMinute, remaining }, 1_000);
   return room.take();
 }
 
