@@ -7,6 +7,7 @@ import type { Chain } from '../engine/chain.ts';
 import { hasWildcard, matchesGlob } from '../policy/glob.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import type { AdaptiveTarget } from '../policy/policy.ts';
+import { NORMAL } from '../policy/priority.ts';
 import { createCostVector, UNIT_INDEX } from '../unit.ts';
 import { type Adaptation, TargetWatch } from './target-watch.ts';
 import { WatchedCall } from './watched-call.ts';
@@ -80,7 +81,8 @@ export class AdaptiveLimits {
 
   /** Judges the targets. True if other rules are enforced now. */
   step(nowMs: number): boolean {
-    const isChanged = this.#all.filter((watch) => watch.step(nowMs)).length > 0;
+    const { priorities = NORMAL } = this.#written;
+    const isChanged = this.#all.filter((watch) => watch.step(priorities, nowMs)).length > 0;
     if (isChanged) this.#enforce(nowMs);
     return isChanged;
   }

@@ -32,6 +32,8 @@ export type PaceBounds = {
   /** Whose calls `written` is for: all that are seen here, each key among them, or those of other sidecars too. */
   readonly scope: 'these' | 'key' | 'shared';
   readonly minPercent: number;
+  /** Above 1 where the calls of other sidecars matter more: a step in trouble is taken so many times, and leaves up to so many times less. */
+  readonly depth: number;
 };
 
 /** Of what was served, a step in trouble leaves between these shares. */
@@ -68,7 +70,9 @@ export class Pace {
   /** For how long there has been a pace, and no trouble. */
   #wellMs = 0;
   /** Of the steps of a trouble that is not over; the first counts for nothing once there is another. */
-  #served: { readonly calls: number; readonly ms: number; readonly steps: number } | undefined;
+  #served:
+    | { readonly calls: number; readonly ms: number; readonly steps: number; readonly kept: number }
+    | undefined;
 
   /** Calls a second, or at once; undefined while only the written limit holds. */
   get calls(): number | undefined {
@@ -113,13 +117,16 @@ export class Pace {
     return scope === 'key' ? Number.POSITIVE_INFINITY : Math.max(written, this.#before);
   }
 
-  #shrink({ ms, sent, served, gradient }: Seen, trouble: Trouble, { isAtOnce }: PaceBounds): void {
+  #shrink({ ms, sent, served, gradient }: Seen, trouble: Trouble, { isAtOnce, depth }: PaceBounds): void {
     const left = Math.max(LEAST_GRADIENT, Math.min(MOST_GRADIENT, gradient, sent > 0 ? served / sent : 1));
     const present = this.#calls ?? Number.POSITIVE_INFINITY;
-    this.#calls = Math.max(
-      Math.min(left * (isAtOnce ? Math.min(served, present) : served), present),
-      LEAST_LEFT * Math.min(sent, present),
-    );
+    const kept = Math.max(1 / depth, left ** (depth - 1));
+    this.#calls =
+      kept *
+      Math.max(
+        Math.min(left * (isAtOnce ? Math.min(served, present) : served), present),
+        LEAST_LEFT * Math.min(sent, present),
+      );
     this.#trouble = trouble;
     this.#wellRounds = 0;
     this.#wellMs = 0;
@@ -130,6 +137,7 @@ export class Pace {
       calls: (earlier?.calls ?? 0) + served * ms,
       ms: (earlier?.ms ?? 0) + ms,
       steps: steps + 1,
+      kept: Math.min(kept, this.#served?.kept ?? 1),
     };
   }
 
@@ -145,7 +153,9 @@ export class Pace {
     this.#served = undefined;
     if (this.#calls === undefined) return;
     const growth = rounds * FIRST_GROWTH + (isQueueing ? -LATE_ROUNDS : rounds * Number(!isWhole)) * hurry;
-    if (served !== undefined) this.#calls = Math.max(this.#calls, (RESUMED * served.calls) / served.ms);
+    // Of what was served in the trouble, some was taken from those who matter more.
+    const resumed = RESUMED * Math.sqrt(served?.kept ?? 1);
+    if (served !== undefined) this.#calls = Math.max(this.#calls, (resumed * served.calls) / served.ms);
     else this.#calls += growth * Math.max(this.#calls, LEAST_BASE * this.#before);
   }
 

@@ -55,8 +55,8 @@ function createCounts(sinceMs: number, mostOpen: number) {
 /** Time is an argument: whole monotonic milliseconds. */
 export class TargetHealth {
   target: AdaptiveTarget;
-  /** Its limit is shrunk: latencies are not the usual ones. */
-  isShrunk = false;
+  /** Its limit is shrunk, or its trouble is left to others: latencies are not the usual ones. */
+  isUnusual = false;
   readonly #kinds = new Map<string, Kind>();
   readonly #slow = new Evidence();
   readonly #failed = new Evidence();
@@ -76,7 +76,7 @@ export class TargetHealth {
   sent(nowMs: number): void {
     const counts = this.#counts;
     // Time without calls would make a burst look slow.
-    if (counts.mostOpen === 0 && !this.isShrunk) counts.sinceMs = nowMs;
+    if (counts.mostOpen === 0 && !this.isUnusual) counts.sinceMs = nowMs;
     counts.sent += 1;
     counts.mostOpen = Math.max(counts.mostOpen, ++this.#open);
   }
@@ -104,7 +104,7 @@ export class TargetHealth {
     if (kind === undefined || !isTimed) return;
     const latencyMs = nowMs - call.sentMs;
     if (kind.unjudged.has(call)) kind.unjudged.set(call, latencyMs);
-    kind.usual.add(latencyMs, !this.isShrunk && !this.#slow.isCertain, nowMs);
+    kind.usual.add(latencyMs, !this.isUnusual && !this.#slow.isCertain, nowMs);
     counts.timed += 1;
     counts.latencyMs += latencyMs;
     counts.usualMs += kind.usual.meanMs;

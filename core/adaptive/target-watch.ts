@@ -2,10 +2,12 @@
 
 import type { LimitRule } from '../policy/plan.ts';
 import type { AdaptiveTarget } from '../policy/policy.ts';
+import { NORMAL, type Priorities, weightUnder } from '../policy/priority.ts';
 import { isOnlyReported, toPausedRule, toShrunkRule } from './added-rules.ts';
 import { ApiKeys } from './api-keys.ts';
-import { Pace, type PaceBounds, type Trouble } from './pace.ts';
+import { Pace, type PaceBounds, type Seen, type Trouble } from './pace.ts';
 import { ProviderRoom } from './provider-room.ts';
+import { RightOfWay } from './right-of-way.ts';
 import { TargetHealth } from './target-health.ts';
 
 /** How a limit stands for one upstream. */
@@ -33,6 +35,7 @@ export class TargetWatch {
   rule: LimitRule;
   readonly #sinceMs: number;
   readonly #pace = new Pace();
+  readonly #rightOfWay = new RightOfWay();
   #unitsPerCall = 1;
   #costed = 0;
   readonly #told = new Set<Adaptation['cause']>();
@@ -84,17 +87,24 @@ export class TargetWatch {
     this.#unitsPerCall += (units - this.#unitsPerCall) / Math.max(1, this.#costed);
   }
 
-  /** Does what is due. True if `addedRules` may be others now. */
-  step(nowMs: number): boolean {
+  /** Does what is due. True if `addedRules` may be others now. `priorities`: those of this sidecar. */
+  step(priorities: Priorities, nowMs: number): boolean {
     const isResumed = this.pausedUntilMs !== undefined && nowMs >= this.pausedUntilMs;
     if (isResumed) this.pausedUntilMs = undefined;
     const before = this.#pace.calls;
     const seen = this.health.step(this.rule.unit === 'Concurrency', nowMs);
     if (seen === undefined) return isResumed;
+    this.#rightOfWay.weight = weightUnder(this.rule.shared ? priorities : NORMAL, this.rule);
+    // One that had to shrink knows already that the others cannot give enough.
+    const isWaiting = this.#rightOfWay.waits(seen) && before === undefined;
+    if (!isWaiting) this.#adapt(seen, nowMs);
+    this.health.isUnusual = isWaiting || this.#pace.calls !== undefined;
+    return isResumed || this.#pace.calls !== before;
+  }
+
+  #adapt(seen: Omit<Seen, 'room'>, nowMs: number): void {
     if (this.health.acceptsLatency(seen, nowMs)) this.#pace.lift();
     else this.#pace.step({ ...seen, room: this.room.take() }, this.#bounds);
-    this.health.isShrunk = this.#pace.calls !== undefined;
-    return isResumed || this.#pace.calls !== before;
   }
 
   get #bounds(): PaceBounds {
@@ -106,6 +116,7 @@ export class TargetWatch {
       written: isAtOnce ? quota : (1_000 * quota) / shape.windowMs / this.#unitsPerCall,
       scope: shared ? 'shared' : isOneKey ? 'these' : 'key',
       minPercent: adaptive?.minPercent ?? 100,
+      depth: this.#rightOfWay.depth,
     };
   }
 }

@@ -1,5 +1,6 @@
 // `make sim-adaptive`: the figures of docs/adaptive.md, each the worst of several seeds.
 
+import { type Class, runClasses } from './classes.ts';
 import {
   DROPS,
   FLAPS,
@@ -56,6 +57,45 @@ table(DROPPING, ([trial, ...servers]) => {
     'slow s, median': all.map(({ slowS }) => slowS).toSorted((a, b) => a - b)[all.length >> 1] ?? 0,
     'back s': Math.max(...all.map(({ backS }) => backS)),
     failed: Math.max(...all.map(({ failed }) => failed)),
+  };
+});
+
+const CLASSES: readonly (readonly Class[])[] = [
+  [
+    ['Critical', 25],
+    ['Background', 65],
+  ],
+  [
+    ['Critical', 25],
+    ['Normal', 65],
+  ],
+  [
+    ['Normal', 25],
+    ['Background', 65],
+  ],
+  [
+    ['Normal', 25],
+    ['Normal', 65],
+  ],
+  [
+    ['Critical', 25],
+    ['Critical', 65],
+  ],
+  [
+    ['Background', 25],
+    ['Background', 65],
+  ],
+];
+
+table(Object.fromEntries(CLASSES.map((classes) => [classes.join(' '), classes])), (classes) => {
+  const all = seeds.map((seed) => runClasses(seed, classes));
+  return {
+    'first gets %': Math.min(...all.map(({ got }) => got[0] ?? 0)),
+    'second gets %': Math.min(...all.map(({ got }) => got[1] ?? 0)),
+    'served %': Math.min(...all.map(({ servedPercent }) => servedPercent)),
+    'slow s': Math.max(...all.map(({ slowS }) => slowS)),
+    'slow s, median': all.map(({ slowS }) => slowS).toSorted((a, b) => a - b)[all.length >> 1] ?? 0,
+    'back s': Math.max(...all.map(({ backS }) => backS)),
   };
 });
 
