@@ -31,6 +31,14 @@ demo: build ## three agents with and without limits, and who spent what
 demo-cluster: build etcd ## eight sidecars share limits while things break: is any exceeded?
 	@$(NODE) examples/cluster/main.ts
 
+.PHONY: demo-governor
+demo-governor: build etcd ## important work first while a database weakens, a loop, a stop; with plots, beside the same without Flyball
+	@$(NODE) examples/governor/main.ts
+
+.PHONY: demo-crowd
+demo-crowd: build ## 1,000 agents start at once against a model that takes 100 calls a second
+	@$(NODE) examples/crowd/main.ts
+
 .PHONY: test
 test: check .venv/.installed etcd ## every check: types, style, dead code, generated files, tests, real SDKs; E2E=1: and `make e2e`
 	vitest run --project parts $(if $(E2E),--project e2e)

@@ -7,11 +7,10 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import type { Provider } from '../provider/provider.ts';
 import { startEtcd } from './etcd.ts';
 import { type Limit, toPolicies } from './limits.ts';
-import { type Member, startMember } from './member.ts';
+import { FLYBALL, type Member, startMember } from './member.ts';
 import { type Relay, startRelay } from './relay.ts';
 
 export type Replica = Member & { readonly name: string };
@@ -38,8 +37,6 @@ export type Cluster = {
   /** Ends every process. Their files go with this one. */
   close(): Promise<void>;
 };
-
-const FLYBALL = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
 
 /** Of these two names each owns one of the limits, soon after both are there. */
 const REPLICAS = ['control-1', 'control-2'];

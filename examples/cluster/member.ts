@@ -2,6 +2,10 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { fileURLToPath } from 'node:url';
+
+/** The program of this repository. */
+export const FLYBALL = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
 
 export type Member = {
   readonly pid: number;

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import type { DecideRequest } from '../../core/decide-request.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { HeldCall } from '../../core/engine/hold-queue.ts';
+import { mostInASecond } from '../../examples/crowd/busiest-second.ts';
 import { createDecider, tokenRequest } from './obedient-callers.ts';
 import { createCall, createRule } from './sample-rules.ts';
 import { Agenda } from './share/agenda.ts';
@@ -38,12 +39,6 @@ function stampede(client: Partial<DecideRequest>) {
     agenda.run(1);
   }
   return seen;
-}
-
-function mostInASecond(timesMs: readonly number[]): number {
-  return Math.max(
-    ...timesMs.map((fromMs) => timesMs.filter((atMs) => atMs >= fromMs && atMs < fromMs + 1_000).length),
-  );
 }
 
 describe('a thousand agents that start in the same second', () => {

@@ -1,0 +1,93 @@
+// An agent of `make demo-governor`, on the unchanged `openai` SDK. Each job asks the database at DATABASE_URL, and every fifth then
+// asks the model. Jobs begin on time whatever became of those before, and none is repeated. The SDK reads OPENAI_BASE_URL and
+// OPENAI_API_KEY. Its parent gives the orders, and is told of each job.
+
+import OpenAI from 'openai';
+import type { Job, Outcome } from '../governor/books.ts';
+import { PATIENCE_MS } from '../governor/story.ts';
+import { post } from './post.ts';
+
+/** Times are milliseconds since 1970. `loop`: one conversation beside the jobs, with an API key of its own so that its bill stands apart. */
+export type Order =
+  | { readonly kind: 'work'; readonly fromMs: number; readonly toMs: number; readonly jobsPerS: number }
+  | { readonly kind: 'loop'; readonly apiKey: string };
+
+/** `ready` comes first. Times are milliseconds since 1970. */
+export type Told = 'ready' | Omit<Job, 'agent'>;
+
+const MODEL_EVERY = 5;
+/** About 20,000 tokens. */
+const LONG_TASK = 'Render the meme, and tell me when it is ready. '.repeat(1_700);
+/** Neither mock ever answers so. */
+const DENIALS: readonly unknown[] = [403, 429, 503];
+
+const client = new OpenAI({ maxRetries: 0 });
+const tell = (told: Told): void => void process.send?.(told);
+
+// A message to a parent that has just gone is an error.
+for (const event of ['disconnect', 'error']) process.once(event, () => process.exit());
+process.on('message', (order: Order) => {
+  if (order.kind === 'loop') return void loop(order.apiKey);
+  const { fromMs, toMs, jobsPerS } = order;
+  for (let number = 0; number < ((toMs - fromMs) * jobsPerS) / 1_000; number += 1) {
+    const dueMs = fromMs + (1_000 * number) / jobsPerS;
+    setTimeout(async () => tell({ dueMs, ...(await work(number)) }), Math.max(0, dueMs - Date.now()));
+  }
+});
+// The first calls of a process are slow.
+await work(0);
+tell('ready');
+
+async function work(number: number): Promise<Pick<Job, 'outcome' | 'lastByteMs'>> {
+  const patience = new AbortController();
+  const { signal } = patience;
+  const timer = setTimeout(() => patience.abort(), PATIENCE_MS);
+  let lastByteMs: number | undefined;
+  let isStreaming = false;
+  const ask = async (): Promise<Outcome> => {
+    const { statusCode } = await post(`${process.env.DATABASE_URL}/query`, '{}', { signal });
+    if (statusCode !== 200) return DENIALS.includes(statusCode) ? 'shed' : 'failed';
+    lastByteMs = Date.now();
+    if (number % MODEL_EVERY !== 0) return 'done';
+    const messages = [{ role: 'user', content: `What do you make of row ${number}?` } as const];
+    const stream = await client.chat.completions.create(
+      { model: 'gpt-5-mini', stream: true, messages },
+      { signal },
+    );
+    clearTimeout(timer);
+    isStreaming = true;
+    for await (const _ of stream);
+    return 'done';
+  };
+  const outcome = await ask().catch((cause: unknown) => (signal.aborted ? 'late' : outcomeOf(cause)));
+  clearTimeout(timer);
+  return { outcome, lastByteMs: isStreaming ? Date.now() : lastByteMs };
+}
+
+/** An error event within a stream has a body, and no status. */
+function outcomeOf(cause: unknown): Outcome {
+  return cause instanceof OpenAI.APIError &&
+    cause.error !== undefined &&
+    DENIALS.includes(cause.status ?? 403)
+    ? 'shed'
+    : 'failed';
+}
+
+/** Does as the model says, which is to look again and again at a render that hangs. Only a stop ends it. */
+async function loop(apiKey: string): Promise<void> {
+  const own = new OpenAI({ apiKey, maxRetries: 0 });
+  const tools = [{ type: 'function', function: { name: 'render_status' } } as const];
+  const messages: OpenAI.ChatCompletionMessageParam[] = [{ role: 'user', content: LONG_TASK }];
+  for (;;) {
+    try {
+      const { choices } = await own.chat.completions.create({ model: 'gpt-5', tools, messages });
+      for (const { message } of choices) {
+        messages.push(message);
+        for (const { id } of message.tool_calls ?? [])
+          messages.push({ role: 'tool', tool_call_id: id, content: 'still rendering' });
+      }
+    } catch (cause) {
+      if (!(cause instanceof OpenAI.RateLimitError)) return;
+    }
+  }
+}

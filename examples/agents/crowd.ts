@@ -1,0 +1,40 @@
+// A crowd of agents that start at once, each with a connection of its own, and ask the model once. They do as the official SDKs do:
+// announce their deadline, and repeat a refused call twice, when they are told to. A thousand clients of a real SDK would take one
+// process longer than a second to start. NAME in CROWD_BASE_URL stands for the name of an agent. Prints a Crowd as JSON.
+
+import type { IncomingMessage } from 'node:http';
+import { setTimeout as pause } from 'node:timers/promises';
+import { type Crowd, NAMES } from '../crowd/findings.ts';
+import { post } from './post.ts';
+
+/** They start in turn within this time. */
+const START_MS = 500;
+const DEADLINE_S = 600;
+const REPEATS = 2;
+const BODY = JSON.stringify({ model: 'gpt-5-mini', messages: [{ role: 'user', content: 'What next?' }] });
+
+const startMs = performance.now();
+const beganMs: number[] = [];
+const doneMs: number[] = [];
+await Promise.all(NAMES.map((name, i) => pause((START_MS * i) / NAMES.length).then(() => work(name))));
+console.log(JSON.stringify({ beganMs, doneMs } satisfies Crowd));
+
+async function work(name: string): Promise<void> {
+  beganMs.push(performance.now() - startMs);
+  for (let repeats = 0; ; repeats += 1) {
+    const { statusCode, headers } = await ask(name);
+    if (statusCode === 200) doneMs.push(performance.now() - startMs);
+    if (statusCode !== 429 || repeats === REPEATS) return;
+    await pause(1_000 * Number(headers['retry-after'] ?? 1));
+  }
+}
+
+function ask(name: string): Promise<IncomingMessage> {
+  const url = `${process.env.CROWD_BASE_URL?.replace('NAME', name)}/chat/completions`;
+  const headers = {
+    'content-type': 'application/json',
+    authorization: `Bearer ${name}`,
+    'x-stainless-timeout': DEADLINE_S,
+  };
+  return post(url, BODY, { headers, agent: false });
+}

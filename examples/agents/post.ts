@@ -1,0 +1,15 @@
+// A plain HTTP call. It costs a fraction of `fetch`, so that many agents fit on one small machine.
+
+import { once } from 'node:events';
+import { type IncomingMessage, type RequestOptions, request } from 'node:http';
+
+/** Resolves when the whole answer has come, and drops its body. Rejects when the connection breaks, or on `options.signal`. */
+export async function post(url: string, body: string, options: RequestOptions): Promise<IncomingMessage> {
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    request(url, { method: 'POST', ...options }, resolve)
+      .on('error', reject)
+      .end(body);
+  });
+  await once(response.resume(), 'end');
+  return response;
+}

@@ -1,0 +1,39 @@
+// What a demo claims, and whether a run bore it out.
+
+import { renderColumns } from './columns.ts';
+
+/** One figure of both runs, in words. */
+export type Finding = {
+  readonly what: string;
+  readonly governed: string;
+  readonly without: string;
+  /** What must hold of the governed run. A figure without it is only told. */
+  readonly demand?: { readonly text: string; readonly isMet: boolean };
+};
+
+/** Is every demand met? */
+export function isPassed(findings: readonly Finding[]): boolean {
+  return findings.every(({ demand }) => demand?.isMet ?? true);
+}
+
+/** Heads first. */
+export function toRows(findings: readonly Finding[]): readonly (readonly string[])[] {
+  return [
+    ['', 'with Flyball', 'without', 'must be', ''],
+    ...findings.map(({ what, governed, without, demand }) => [
+      ...[what, governed, without],
+      ...(demand === undefined ? ['', ''] : [demand.text, demand.isMet ? 'ok' : 'FAILED']),
+    ]),
+  ];
+}
+
+/** The verdict in one line. */
+export function sumUp(findings: readonly Finding[]): string {
+  const failed = findings.filter(({ demand }) => demand?.isMet === false).map(({ what }) => what);
+  return failed.length === 0 ? 'PASSED' : `FAILED: ${failed.join('; ')}`;
+}
+
+/** A table, and the verdict below it. */
+export function renderVerdict(findings: readonly Finding[]): string {
+  return `${renderColumns([], toRows(findings))}\n\n${sumUp(findings)}`;
+}

@@ -1,0 +1,79 @@
+// What the mocks and the agents wrote down of one run, and its course second by second. Nothing here comes from Flyball.
+
+import type { Query } from './database.ts';
+import type { Agent } from './story.ts';
+
+/** `shed`: Flyball denied or ended one of its calls. `late`: the agent gave up. `failed`: anything else. */
+export type Outcome = 'done' | 'shed' | 'late' | 'failed';
+
+/** One job, as its agent counted it. */
+export type Job = {
+  readonly agent: Agent;
+  /** When it was to begin. */
+  readonly dueMs: number;
+  readonly outcome: Outcome;
+  /** When the last byte of an answer came, or a stream ended. Undefined if it got nothing but a denial. */
+  readonly lastByteMs: number | undefined;
+};
+
+/** What the model had billed to the conversation that loops. */
+export type Bill = { readonly atMs: number; readonly calls: number; readonly costMicros: number };
+
+/** Times count from the beginning of the story. */
+export type Books = {
+  readonly jobs: readonly Job[];
+  readonly queries: readonly Query[];
+  /** Ascending. */
+  readonly bills: readonly Bill[];
+  /** When `flyball stop` was started, and how many answers the model was streaming to the agent then. Undefined without Flyball. */
+  readonly stop: { readonly atMs: number; readonly openStreams: number } | undefined;
+};
+
+/** The same story twice. */
+export type Runs = { readonly governed: Books; readonly without: Books };
+
+export type Span = { readonly fromMs: number; readonly toMs: number };
+
+/** The whole seconds of a span. */
+export function secondsOf({ fromMs, toMs }: Span): readonly Span[] {
+  const length = Math.floor((toMs - fromMs) / 1_000);
+  return Array.from({ length }, (_, i) => ({ fromMs: fromMs + 1_000 * i, toMs: fromMs + 1_000 * (i + 1) }));
+}
+
+/** Jobs a second that were due in this span and ended so. */
+export function jobsPerS({ jobs }: Books, agent: Agent, outcome: Outcome, span: Span): number {
+  return perS(
+    jobs.filter((job) => job.agent === agent && job.outcome === outcome && isIn(span, job.dueMs)),
+    span,
+  );
+}
+
+/** Queries a second that were answered in this span. */
+export function servedPerS({ queries }: Books, span: Span): number {
+  return perS(
+    queries.filter(({ isServed, leftMs }) => isServed && isIn(span, leftMs)),
+    span,
+  );
+}
+
+/** The 95th percentile of the time that queries spent at the database, of those that ended in this span, given up or not; 0 for none. */
+export function latencyMsOf({ queries }: Books, span: Span): number {
+  const timesMs = queries
+    .filter(({ leftMs }) => isIn(span, leftMs))
+    .map(({ cameMs, leftMs }) => leftMs - cameMs)
+    .sort((a, b) => a - b);
+  return timesMs[Math.ceil(0.95 * timesMs.length) - 1] ?? 0;
+}
+
+/** What the loop had cost by then. */
+export function billAt({ bills }: Books, atMs: number): Bill {
+  return bills.findLast((bill) => bill.atMs <= atMs) ?? { atMs, calls: 0, costMicros: 0 };
+}
+
+function isIn({ fromMs, toMs }: Span, atMs: number): boolean {
+  return atMs >= fromMs && atMs < toMs;
+}
+
+function perS(events: readonly unknown[], { fromMs, toMs }: Span): number {
+  return (1_000 * events.length) / (toMs - fromMs);
+}

@@ -1,0 +1,55 @@
+// What is drawn of a run, in the terminal and in the report alike.
+
+import { type Books, billAt, jobsPerS, latencyMsOf, type Span, servedPerS } from './books.ts';
+import { SLOW_MS } from './findings.ts';
+import { type Agent, capacityOf, FRAUD, MEMES, PATIENCE_MS, type Phase } from './story.ts';
+
+export type Curve = {
+  /** For the terminal, and for the report. */
+  readonly name: string;
+  readonly title: string;
+  readonly of: (books: Books, span: Span) => number;
+  readonly show: (value: number) => string;
+  /** The upper end of its scale, unless a value is higher. */
+  readonly top: number;
+  /** What it is to be compared with. */
+  readonly mark?: { readonly name: string; readonly of: (phase: Phase) => number };
+};
+
+const perS = (value: number): string => `${Math.round(value)}/s`;
+
+function goodputOf(agent: Agent, priority: string, top: number): Curve {
+  return {
+    name: agent,
+    title: `${agent} (${priority}): jobs done in time`,
+    of: (books, span) => jobsPerS(books, agent, 'done', span),
+    ...{ show: perS, top },
+    mark: { name: 'wanted', of: (phase) => phase.jobsPerS[agent] },
+  };
+}
+
+export const CURVES: readonly Curve[] = [
+  goodputOf(FRAUD, 'Critical', 30),
+  goodputOf(MEMES, 'Background', 160),
+  {
+    name: 'queries served',
+    title: 'Database: queries served',
+    ...{ of: servedPerS, show: perS, top: 120 },
+    mark: { name: 'capacity', of: capacityOf },
+  },
+  {
+    name: 'database p95',
+    title: 'Database: latency, 95th percentile',
+    of: latencyMsOf,
+    show: (ms) => `${(ms / 1_000).toFixed(1)} s`,
+    top: 1.2 * PATIENCE_MS,
+    mark: { name: 'three times the usual', of: () => SLOW_MS },
+  },
+  {
+    name: 'cost of the loop',
+    title: 'Model: what the loop has cost',
+    of: (books, { toMs }) => billAt(books, toMs).costMicros / 1e6,
+    show: (usd) => `$${usd.toFixed(2)}`,
+    top: 1.4,
+  },
+];

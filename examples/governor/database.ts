@@ -1,0 +1,61 @@
+// A mock database behind HTTP: some workers, and one queue before them. It keeps its own books, and knows nothing of priorities.
+
+import { once } from 'node:events';
+import { createServer, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { QUERY_MS, WORKERS } from './story.ts';
+
+/** A query that is over. `isServed`: its caller was still there for the answer. */
+export type Query = { readonly cameMs: number; readonly leftMs: number; readonly isServed: boolean };
+
+export type Database = {
+  readonly url: string;
+  /** In the order of their ends. */
+  readonly queries: readonly Query[];
+  /** Queries that have begun are finished. */
+  setWorkers(workers: number): void;
+};
+
+/** Its multiples scatter evenly between whole numbers, and alike in every run. */
+const GOLDEN = 0.618_034;
+
+/** A query whose caller has left is dropped from the queue, but one that has begun keeps its worker. `nowMs` is the clock of the books. */
+export async function startDatabase(nowMs: () => number): Promise<Database> {
+  const queries: Query[] = [];
+  const queue = new Set<ServerResponse>();
+  const pool = { workers: WORKERS, busy: 0, begun: 0 };
+  const work = (): void => {
+    for (const response of queue) {
+      if (pool.busy >= pool.workers) return;
+      queue.delete(response);
+      pool.busy += 1;
+      pool.begun += 1;
+      setTimeout(finish, QUERY_MS * (0.75 + 0.5 * ((pool.begun * GOLDEN) % 1)), response);
+    }
+  };
+  const finish = (response: ServerResponse): void => {
+    pool.busy -= 1;
+    response.setHeader('content-type', 'application/json').end('{"rows":[]}');
+    work();
+  };
+  const server = createServer({ keepAliveTimeout: 120_000 }, (request, response) => {
+    const cameMs = nowMs();
+    request.resume();
+    response.once('close', () => {
+      queue.delete(response);
+      queries.push({ cameMs, leftMs: nowMs(), isServed: response.writableEnded });
+    });
+    queue.add(response);
+    work();
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const { port } = server.address() as AddressInfo; // It listens on TCP.
+  return {
+    url: `http://127.0.0.1:${port}`,
+    queries,
+    setWorkers: (workers) => {
+      pool.workers = workers;
+      work();
+    },
+  };
+}

@@ -1,0 +1,96 @@
+// One run of the story: a model, a database and both agents, each agent a process of its own.
+
+import { fork } from 'node:child_process';
+import { join } from 'node:path';
+import type { Order, Told } from '../agents/analyst.ts';
+import { createProvider } from '../provider/provider.ts';
+import { call, type Script, say } from '../provider/script/script.ts';
+import type { Bill, Books, Job } from './books.ts';
+import { startDatabase } from './database.ts';
+import type { Addresses, Flyball } from './flyball.ts';
+import { AGENTS, type Agent, LOOP, MEMES, type Phase, STOPPED } from './story.ts';
+
+export type Stage = {
+  /** As they are now. Empty until the story begins. */
+  books(): Books;
+  /** Lets a phase begin. `startMs`: when the story began, in milliseconds since 1970. */
+  play(phase: Phase, startMs: number): Promise<void>;
+};
+
+const LOOP_KEY = 'loop';
+const BILL_EVERY_MS = 250;
+
+/** An answer to meme-generator streams for about three seconds, so that a stop finds many open. */
+const MEME_EVENT_MS = 500;
+
+const script: Script = ({ tools: [tool] }) => [tool === undefined ? say('Such row, wow.') : call(tool, {})];
+
+/** Resolves when the agents are ready. Everything ends with this process. */
+export async function startStage(flyball: Flyball | undefined): Promise<Stage> {
+  const model = await createProvider({
+    script,
+    behaviour: ({ arrival: { account } }) => ({
+      thinkMs: account === LOOP_KEY ? 300 : 100,
+      eventDelayMs: account === MEMES ? MEME_EVENT_MS : 0,
+    }),
+  });
+  // Until the story begins every time lies before it.
+  let zeroMs = Number.MAX_SAFE_INTEGER;
+  const nowMs = (): number => Date.now() - zeroMs;
+  const database = await startDatabase(nowMs);
+  const jobs: Job[] = [];
+  const bills: Bill[] = [];
+  let stop: Books['stop'];
+  const direct = { openai: model.openaiBaseUrl, database: database.url };
+  const agents = await Promise.all(
+    AGENTS.map(async (agent) => {
+      const order = await startAgent(
+        agent,
+        (await flyball?.startSidecar(agent, direct)) ?? direct,
+        ({ dueMs, outcome, lastByteMs }) =>
+          jobs.push({ agent, outcome, dueMs: dueMs - zeroMs, lastByteMs: lastByteMs && lastByteMs - zeroMs }),
+      );
+      return { agent, order };
+    }),
+  );
+  setInterval(() => {
+    const { calls, costMicros } = model.meter.total({ account: LOOP_KEY });
+    bills.push({ atMs: nowMs(), calls, costMicros });
+  }, BILL_EVERY_MS);
+  return {
+    books: () => ({ jobs, queries: database.queries, bills, stop }),
+    play: async (phase, startMs) => {
+      zeroMs = startMs;
+      database.setWorkers(phase.workers);
+      for (const { agent, order } of agents) {
+        order({
+          kind: 'work',
+          fromMs: startMs + phase.fromMs,
+          toMs: startMs + phase.toMs,
+          jobsPerS: phase.jobsPerS[agent],
+        });
+        if (phase === LOOP && agent === MEMES) order({ kind: 'loop', apiKey: LOOP_KEY });
+      }
+      if (phase !== STOPPED || flyball === undefined) return;
+      const { calls, completed, cut } = model.meter.total({ account: MEMES });
+      stop = { atMs: nowMs(), openStreams: calls - completed - cut };
+      await flyball.stop(MEMES);
+    },
+  };
+}
+
+/** Resolves with the way to give it orders. */
+function startAgent(
+  agent: Agent,
+  { openai, database }: Addresses,
+  ended: (job: Omit<Job, 'agent'>) => void,
+): Promise<(order: Order) => void> {
+  const env = { ...process.env, OPENAI_BASE_URL: openai, OPENAI_API_KEY: agent, DATABASE_URL: database };
+  const child = fork(join(import.meta.dirname, '../agents/analyst.ts'), { env });
+  return new Promise((resolve, reject) => {
+    child.once('exit', (code) => reject(new Error(`${agent} ended with ${code}`)));
+    child.on('message', (told: Told) =>
+      told === 'ready' ? resolve((order) => void child.send(order)) : ended(told),
+    );
+  });
+}

@@ -1,0 +1,141 @@
+// Verdict, page and picture of `make demo-governor`, on books that are made up.
+
+import { describe, expect, it } from 'vitest';
+import { sumUp } from '../../../examples/demo/verdict.ts';
+import { type Books, type Job, type Span, secondsOf } from '../../../examples/governor/books.ts';
+import { CURVES } from '../../../examples/governor/curves.ts';
+import { findingsOf } from '../../../examples/governor/findings.ts';
+import { renderPage } from '../../../examples/governor/page.ts';
+import { drawPicture } from '../../../examples/governor/picture.ts';
+import {
+  AGENTS,
+  type Agent,
+  ALONE,
+  END_MS,
+  FRAUD,
+  LOOP,
+  MEMES,
+  RECOVERED,
+  RUSH,
+  STOPPED,
+  STORY,
+  WEAK,
+} from '../../../examples/governor/story.ts';
+
+const JOBS = STORY.flatMap((phase) =>
+  AGENTS.flatMap((agent) =>
+    secondsOf(phase).flatMap(({ fromMs }) =>
+      Array.from({ length: phase.jobsPerS[agent] }, (_, i): Job => {
+        const isShed = agent === MEMES && (phase === STOPPED || ([WEAK, RUSH].includes(phase) && i >= 10));
+        return {
+          agent,
+          dueMs: fromMs + i,
+          outcome: isShed ? 'shed' : 'done',
+          lastByteMs: isShed ? undefined : fromMs + 1_300,
+        };
+      }),
+    ),
+  ),
+);
+
+const GOOD: Books = {
+  jobs: JOBS,
+  queries: secondsOf({ fromMs: 0, toMs: END_MS }).map(({ fromMs }) => ({
+    cameMs: fromMs,
+    leftMs: fromMs + 200,
+    isServed: true,
+  })),
+  bills: [{ atMs: LOOP.fromMs + 3_000, calls: 9, costMicros: 230_000 }],
+  stop: { atMs: STOPPED.fromMs, openStreams: 30 },
+};
+const EMPTY: Books = { jobs: [], queries: [], bills: [], stop: undefined };
+
+function first(seconds: number, { fromMs }: Span): Span {
+  return { fromMs, toMs: fromMs + 1_000 * seconds };
+}
+
+function withJobs(agent: Agent, { fromMs, toMs }: Span, change: Partial<Job>): Partial<Books> {
+  return {
+    jobs: JOBS.map((job) =>
+      job.agent === agent && job.dueMs >= fromMs && job.dueMs < toMs ? { ...job, ...change } : job,
+    ),
+  };
+}
+
+function slowFor(seconds: number): Partial<Books> {
+  const slow = secondsOf(first(seconds, WEAK)).map(({ fromMs }) => ({
+    cameMs: fromMs,
+    leftMs: fromMs + 601,
+    isServed: false,
+  }));
+  return { queries: [...GOOD.queries, ...slow] };
+}
+
+function verdictOf(change: Partial<Books>): string {
+  return sumUp(findingsOf({ governed: { ...GOOD, ...change }, without: EMPTY }));
+}
+
+describe('the verdict', () => {
+  it.each([
+    ['all is well', {}],
+    ['Critical loses a second of a long phase', withJobs(FRAUD, first(1, WEAK), { outcome: 'late' })],
+    ['the database is slow for 4 s', slowFor(4)],
+  ])('passes where %s', (_, change) => {
+    expect(verdictOf(change)).toBe('PASSED');
+  });
+
+  it.each([
+    ['Critical loses a tenth in one phase', withJobs(FRAUD, first(1, RUSH), { outcome: 'shed' }), 'Critical'],
+    ['Critical did nothing alone', withJobs(FRAUD, ALONE, { outcome: 'late' }), 'Critical'],
+    ['Background is not shed', withJobs(MEMES, RUSH, { outcome: 'done' }), 'Background: jobs shed'],
+    [
+      'Background starves',
+      withJobs(MEMES, first(5, { ...WEAK, fromMs: WEAK.fromMs + 7_000 }), { outcome: 'shed' }),
+      'Background: jobs done',
+    ],
+    ['the database is slow for 5 s', slowFor(5), 'database: p95'],
+    [
+      'the limit stays shrunk',
+      withJobs(MEMES, first(15, RECOVERED), { outcome: 'shed' }),
+      'database: serves all',
+    ],
+    ['the loop goes on', { bills: [{ atMs: END_MS, calls: 10, costMicros: 1 }] }, 'loop'],
+    ['there was no loop', { bills: [] }, 'loop'],
+    ['a byte comes late', withJobs(MEMES, first(1, LOOP), { lastByteMs: STOPPED.fromMs + 1_001 }), 'stop'],
+    ['no stream was open to be stopped', { stop: { atMs: STOPPED.fromMs, openStreams: 0 } }, 'stop'],
+    ['nobody stopped', { stop: undefined }, 'stop'],
+    ['a job breaks', withJobs(MEMES, first(1, LOOP), { outcome: 'failed' }), 'jobs that failed'],
+  ])('fails for that alone where %s', (_, change, what) => {
+    expect(verdictOf(change)).toMatch(new RegExp(`^FAILED: ${what}[^;]*$`));
+  });
+});
+
+describe('the page', () => {
+  const runs = { governed: GOOD, without: EMPTY };
+  const page = renderPage(runs, findingsOf(runs), 'when: a <b && c');
+
+  it('has the verdict and each curve of both runs, also of one in which nothing happened', () => {
+    expect(page).toContain('>PASSED<');
+    expect(page.match(/class="curve"/g)).toHaveLength(2 * CURVES.length);
+    expect(page).not.toMatch(/NaN|Infinity|undefined/);
+  });
+
+  it('loads nothing, and shows the policies as text', () => {
+    expect(page).not.toMatch(/<script|<link|src=|href=|url\(|@import/);
+    expect(page).toContain('a &lt;b &amp;&amp; c');
+  });
+});
+
+describe('the picture', () => {
+  const runs = { governed: GOOD, without: EMPTY };
+
+  it('fits a terminal of 80 columns behind its indent, so that it is drawn in place', () => {
+    const lines = drawPicture(runs, END_MS, true);
+    expect(lines.join('\n')).toMatch(/^fraud-detection +▇+ +25\/s +0\/s$/m);
+    expect(Math.max(...lines.map(({ length }) => length))).toBeLessThanOrEqual(77);
+  });
+
+  it('is words elsewhere', () => {
+    expect(drawPicture(runs, 10_000, false)).toContain('fraud-detection 25/s (0/s)');
+  });
+});
