@@ -5,6 +5,8 @@
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import type { Call } from '../core/call.ts';
+import { CreepWatch, DAY_MS } from '../core/runaway/creep-watch.ts';
 import { fingerprintOf } from '../core/runaway/fingerprint.ts';
 import { RunawayRules, type SeenCall } from '../core/runaway/runaway-rules.ts';
 import { turns } from '../sidecar/protocol/openai/chat/turns.ts';
@@ -39,6 +41,27 @@ function rulesNanoseconds(): number {
     rules.answered(call, 200, undefined, 0);
     rules.spent(call, 1);
     return verdict === undefined ? 1 : 0;
+  });
+}
+
+/** A day has 100,000 calls. */
+function creepNanoseconds(): number {
+  const watch = new CreepWatch();
+  const calls = Array.from(
+    { length: SUBJECTS },
+    // It reads no more of a call.
+    (_, at) =>
+      ({
+        kind: 'LLM',
+        upstream: 'anthropic',
+        model: 'claude-sonnet-4-5',
+        user: `user-${at}@example.com`,
+      }) as Call,
+  );
+  let nowMs = 0;
+  return leastNanoseconds(calls, (call) => {
+    nowMs += DAY_MS / 100_000;
+    return watch.count(call, nowMs) === undefined ? 1 : 0;
   });
 }
 
@@ -85,6 +108,7 @@ function readingRow(turnCount: number): string[] {
 
 const bytes = bytesOfSubject();
 const nanoseconds = rulesNanoseconds();
+const creepNs = creepNanoseconds();
 printTable(
   ['runaway: median (95 %)', 'calls until slowed', 'dollars', 'calls until stopped', 'dollars'],
   Object.entries(RUNAWAYS).map(([name, kind]) => [
@@ -114,10 +138,11 @@ printTable(
   ['cost', ''],
   [
     ['the rules, a call', `${nanoseconds.toFixed(0)} ns`],
+    ['low and slow use, a call', `${creepNs.toFixed(0)} ns`],
     ['a subject', `${bytes.toFixed(0)} bytes`],
     readingRow(1),
     readingRow(100),
   ],
 );
-printRatio('runaway-rules-us', nanoseconds / 1_000);
+printRatio('runaway-rules-us', (nanoseconds + creepNs) / 1_000);
 printRatio('runaway-mib-per-1000-subjects', (bytes * SUBJECTS) / 2 ** 20);

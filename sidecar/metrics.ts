@@ -181,6 +181,13 @@ export const METRICS = {
     },
     doc: 'Calls that a rule for runaways has met, by what was done; under `Alert`, by what `Throttle` would have done',
   },
+  creeps: {
+    name: 'flyball_creeps_total',
+    type: 'counter',
+    unit: '',
+    labels: { policy: 'open', upstream: 'open', kind: CALL_KINDS },
+    doc: 'Days on which many callers together used one tool or model far more than is usual, and no single one explains it',
+  },
   priorityWeight: {
     name: 'flyball_priority_weight',
     type: 'gauge',

@@ -128,6 +128,7 @@ async function start(
   const records = openCallRecords({
     ...{ clock, lifecycle, governor, metrics, closeGraceMs: CLOSE_GRACE_MS },
     ...{ decisionLog: settings.decisionLog, told: parts },
+    allowed: (call) => governed.runaways.allowed(call),
   });
   await followPolicies(settings, parts, { ...governed, metrics, lifecycle, kept });
   const { upstreams, close: closeUpstreams } = openUpstreams(settings, parts.providers, parts.upstreams);

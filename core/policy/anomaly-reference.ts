@@ -23,6 +23,8 @@ before its wait is over.
 | \`Throttle\` | The agent is told, and each such call is held for up to a minute, until one brings news. A provider that refuses is not asked for a while. Early repeats are held, and from the fifth denied for two minutes. |
 | \`Quarantine\` | As \`Throttle\`; a conversation is stopped at its 16th call without news, and surplus subagents at once. That lasts ten minutes, unless \`flyball resume\` lifts it before. Other conversations of the agent go on. |
 
+Under each, people also get a line when many callers together use one tool or model far more than is usual.
+
 A policy needs no other field. Where several select an agent the strongest action holds, so \`None\` exempts nobody: leave an agent out by the
 selector. In mode Shadow \`Throttle\` and \`Quarantine\` are \`Alert\`. A loop that learns something new with each call looks like work: only a
 budget ends it. Rules, sentences and limits: [runaways](runaways.md).

@@ -1,6 +1,7 @@
-// What agents and people read of a runaway. Only a note names a tool, and only the agent gets that.
+// What agents and people read of a runaway. Of the tools in a prompt only a note names one, and only the agent gets that.
 
 import { toTimestamp } from '../stop/stop.ts';
+import { type Creep, HEAVY_TODAY } from './creep-watch.ts';
 import { EXPLOSION_WINDOW_MS } from './family.ts';
 import { HAMMERING_CALLS, HAMMERING_WINDOW_MS } from './refusal-run.ts';
 import type { Verdict } from './runaway-rules.ts';
@@ -26,6 +27,12 @@ export function toFinding(verdict: Verdict, agent: string): string {
     case 'explosion':
       return `${verdict.isNested ? 'Subagents of ' : ''}${agent} began ${verdict.agents} agents in ${EXPLOSION_WINDOW_MS / 60_000} minutes`;
   }
+}
+
+/** For people. `target`: such as "the tool search at crm". */
+export function toCreepSentences({ calls, usualCalls }: Creep, target: string): string {
+  const found = `Many callers together made ${calls} calls of ${target} within a day, where ${usualCalls} are usual.`;
+  return `${found} The ${HEAVY_TODAY} heaviest are left out, so no single one explains it. No call was changed.`;
 }
 
 export type Telling = {

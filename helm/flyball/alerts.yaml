@@ -52,3 +52,28 @@ groups:
     annotations:
       summary: 'The etcd {{ $labels.pod }} has used {{ $value | humanizePercentage }} of what it may keep'
       description: Once it is full, policies and budgets cannot be written.
+# Low and slow use over all sidecars: docs/runaways.md.
+- name: flyball-creep
+  interval: 15m
+  rules:
+  # Of models by agent, in thousands of tokens; of other upstreams by pod, in calls.
+  - record: subject:flyball_use:increase1d
+    expr: >-
+      sum by (upstream, model, namespace, agent) (increase(flyball_tokens_total[1d])) / 1000
+      or sum by (upstream, instance) (increase(flyball_calls_total{kind!="LLM"}[1d]))
+  - record: target:flyball_use:without_top2
+    expr: >-
+      sum by (upstream, model) (subject:flyball_use:increase1d)
+      - sum by (upstream, model) (topk by (upstream, model) (2, subject:flyball_use:increase1d))
+  - alert: FlyballUseCreeps
+    # The usual is of the week before last, and needs five days of samples.
+    expr: >-
+      sum by (upstream, model) (subject:flyball_use:increase1d)
+      - sum by (upstream, model) (topk by (upstream, model) (4, subject:flyball_use:increase1d))
+      > 1.5 * max_over_time(target:flyball_use:without_top2[7d] offset 7d) + 100
+      and count_over_time(target:flyball_use:without_top2[7d] offset 7d) >= 5 * 96
+    for: 1h
+    labels: {severity: info}
+    annotations:
+      summary: 'Many callers together use {{ $labels.upstream }} {{ $labels.model }} far more than a week ago'
+      description: The 4 heaviest are left out, so no single one explains it. The series subject:flyball_use:increase1d says who uses how much.

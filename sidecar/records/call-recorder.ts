@@ -2,6 +2,7 @@
 // for it: what happened in one turn of the event loop is written at the end of the turn.
 
 import type { ModelChange } from '../../core/cheaper-models.ts';
+import type { Call } from '../../core/call.ts';
 import type { Chain } from '../../core/engine/chain.ts';
 import { policyOf } from '../../core/policy/plan.ts';
 import type { Priorities } from '../../core/policy/priority.ts';
@@ -60,6 +61,8 @@ export type Records = {
   warned(warning: Warning): void;
   /** Told of each of them. Must not throw. */
   limited(call: LimitedCall): void;
+  /** Told of each call that is allowed. Must not throw. */
+  allowed?: ((call: Call) => void) | undefined;
   /** Of the agents of this process. */
   priorities(): Priorities;
   /** The limit of the chain with the least room. */
@@ -141,6 +144,7 @@ function recordDecision(records: Records, decided: DecidedCall, { wallMs, tighte
   const binding = bindingOf(refusal, waited, tightest);
   countDecision(records.metrics, decided, { refusal, outcome, binding });
   records.totals.decided(call, decided.refusal?.class, waited.heldMs);
+  if (decided.refusal === undefined) records.allowed?.(call);
   if (refusal !== undefined) {
     const { id, shadow } = decided;
     records.totals.refused(call, { reason: refusal.reason, id }, shadow !== undefined);

@@ -6,7 +6,7 @@ import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { createLineWriter } from '../../runtime/line-writer.ts';
 import type { Governor } from '../call/governor.ts';
 import type { Metrics } from '../metrics.ts';
-import { CallRecorder, type LimitedCall } from './call-recorder.ts';
+import { CallRecorder, type LimitedCall, type Records } from './call-recorder.ts';
 import { createLedger, type Ledger, type LedgerEntry } from './ledger.ts';
 import { type UsageRow, UsageTotals } from './usage-totals.ts';
 
@@ -30,6 +30,7 @@ export type RecordsContext = {
   readonly lifecycle: Lifecycle;
   /** Time for what is left to be written when the process stops. */
   readonly closeGraceMs: number;
+  readonly allowed: Records['allowed'];
   readonly told: {
     /** When a bucket reaches a band of `warnAt`, once per band. */
     limitWarned(warning: Warning): void;
@@ -52,6 +53,7 @@ export function openCallRecords(context: RecordsContext): CallRecords {
     tightest: (chain) => governor.tightest(chain),
     warnings: (chain) => governor.warnings(chain),
     warned: (warning) => context.told.limitWarned(warning),
+    allowed: context.allowed,
     limited: (call) => context.told.callLimited?.(call),
   });
   lifecycle.onStop('call recorder', () => recorder.flush(), 0);

@@ -3,10 +3,11 @@
 import type { Call } from '../../core/call.ts';
 import { policyLabel, type Refusal } from '../../core/refusal.ts';
 import type { AnomalyPlan } from '../../core/runaway/anomaly-plan.ts';
+import { CreepWatch, targetOf } from '../../core/runaway/creep-watch.ts';
 import { Ladder } from '../../core/runaway/ladder.ts';
 import { toRunawayId } from '../../core/runaway/quarantine.ts';
 import { RunawayRules, type SeenCall, type Verdict } from '../../core/runaway/runaway-rules.ts';
-import { toFinding, toNote, toSentences } from '../../core/runaway/runaway-words.ts';
+import { toCreepSentences, toFinding, toNote, toSentences } from '../../core/runaway/runaway-words.ts';
 import { classOfWait } from '../../core/signal/retry-after.ts';
 import { refuseStopped } from '../../core/stop/stop.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -20,7 +21,7 @@ import type { StopSources } from '../stops/stop-sources.ts';
 
 export type WatchParts = {
   readonly clock: Clock;
-  readonly metrics: Pick<Metrics, 'runawayCalls'>;
+  readonly metrics: Pick<Metrics, 'runawayCalls' | 'creeps'>;
   readonly governor: Pick<Governor, 'stops'>;
   readonly stops: Pick<StopSources, 'mayQuarantine' | 'quarantine' | 'toResume'>;
   /** Tells people. */
@@ -45,6 +46,7 @@ export class RunawayWatch {
   #plan: AnomalyPlan | undefined;
   readonly #parts: WatchParts;
   readonly #rules = new RunawayRules();
+  readonly #creeps = new CreepWatch();
 
   constructor(parts: WatchParts) {
     this.#parts = parts;
@@ -121,6 +123,18 @@ export class RunawayWatch {
     const cause = { policy: plan.policy, detail: this.#report(call, verdict, plan) };
     if (!this.#isEnforced) return undefined;
     return act === 'hold' ? { forMs, cause } : { refusal: refuseFor('LOOPING', forMs, cause) };
+  }
+
+  /** Counts an allowed call of any kind for low and slow use, which is only ever told. */
+  allowed(call: Call): void {
+    const { plan } = this;
+    const { clock, metrics, noticed } = this.#parts;
+    const creep = plan && this.#creeps.count(call, clock.nowMs());
+    if (plan === undefined || creep === undefined) return;
+    const { kind, upstream } = call;
+    metrics.creeps.at({ policy: policyLabel(plan.policy), upstream, kind }).add(1);
+    const target = `the ${kind === 'LLM' ? 'model' : 'tool'} ${toPlainName(targetOf(call))} at ${toPlainName(upstream)}`;
+    noticed?.(toCreepSentences(creep, target));
   }
 
   /** The provider has answered a call with this head. */

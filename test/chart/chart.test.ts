@@ -202,7 +202,7 @@ describe.skipIf(!hasHelm())('the chart', () => {
     const rules = expect.arrayContaining([
       expect.objectContaining({ alert, expr: expect.stringContaining(expr) }),
     ]);
-    expect(rule?.spec).toMatchObject({ groups: [{ rules }] });
+    expect(rule?.spec).toMatchObject({ groups: [{ rules }, { name: 'flyball-creep' }] });
   });
 
   it('asks only for metrics that there are', () => {
