@@ -4,7 +4,7 @@
 
 import type { Chain } from '../engine/chain.ts';
 import type { ReservationId } from '../engine/engine.ts';
-import type { HeldCall } from '../engine/hold-queue.ts';
+import { type HeldCall, MAX_HELD } from '../engine/hold-queue.ts';
 import type { Answer, Ask } from './messages.ts';
 
 export type Grant = Extract<Answer, { kind: 'granted' }>;
@@ -14,6 +14,8 @@ type Refused = Extract<Answer, { kind: 'refused' }>;
 export type OpenAsk = {
   readonly sidecar: string;
   readonly ask: Ask;
+  /** When the owner heard of it first. */
+  readonly sinceMs: number;
   /** What became of it so far. */
   state: /** The owner cannot decide yet. */
     | { readonly kind: 'early' }
@@ -37,8 +39,8 @@ export function heldMsOf({ state }: OpenAsk, nowMs: number): number {
 /** How many of each a sidecar has under one rule. */
 export type AskCount = { readonly running: number; readonly waiting: number };
 
-/** Asks of one sidecar that are open at once, and refusals that it may not have heard. A good sidecar has far fewer. */
-export const MAX_ASKS = 16_384;
+/** Asks of one sidecar that are open at once, and refusals that it may not have heard: a full line, and calls that run. */
+export const MAX_ASKS = 2 * MAX_HELD + 16_384;
 
 /** The asks of one sidecar. */
 export class AskBook {

@@ -8,6 +8,7 @@ import { GRANT_MS, LEASE_MS } from './clocks.ts';
 import {
   type Answer,
   type Ask,
+  afterWait,
   type End,
   REPORT_BOUNDS,
   type Reply,
@@ -42,6 +43,8 @@ type OpenAsk = {
   /** How the call knows it. */
   readonly id: number;
   readonly wanted: Wanted;
+  /** When the call asked: its hold counts from then, however often and of whom it is asked. */
+  readonly sinceMs: number;
   /** As it is sent. Another owner is sent another one. */
   ask: Ask;
   isGranted: boolean;
@@ -107,9 +110,9 @@ export class Borrower {
   }
 
   /** A call asks for limits. The number names it from now on. */
-  ask(wanted: Wanted): number {
+  ask(wanted: Wanted, nowMs: number): number {
     const id = this.#nextId++;
-    this.#add({ id, wanted, charged: undefined, over: undefined }, false);
+    this.#add({ id, wanted, sinceMs: nowMs, charged: undefined, over: undefined }, false);
     return id;
   }
 
@@ -177,7 +180,9 @@ export class Borrower {
     // Until an owner was heard it is not known whether it gives shares.
     const isFirst = this.#epoch === 0 && this.#shares !== undefined;
     this.#pace.sent(this.#seq, shares.length > 0 || isFirst, nowMs);
-    const asks = takeDue(this.#dueAsks(nowMs), REPORT_BOUNDS.asks, nowMs).map(({ ask }) => ask);
+    const asks = takeDue(this.#dueAsks(nowMs), REPORT_BOUNDS.asks, nowMs).map(({ ask, sinceMs }) =>
+      afterWait(ask, nowMs - sinceMs),
+    );
     this.#lastSent = Math.max(this.#lastSent, asks.at(-1)?.id ?? 0);
     return {
       shard: this.#shard,
@@ -246,7 +251,7 @@ export class Borrower {
     this.#decidedDueMs = DUE;
   }
 
-  #add(known: Pick<OpenAsk, 'id' | 'wanted' | 'charged' | 'over'>, isRunning: boolean): void {
+  #add(known: Pick<OpenAsk, 'id' | 'wanted' | 'sinceMs' | 'charged' | 'over'>, isRunning: boolean): void {
     const { id, wanted } = known;
     const cost = isRunning ? slotsOf(wanted.cost) : wanted.cost;
     const ask = { ...wanted, cost, isRunning, id: this.#nextNumber++ };
@@ -266,7 +271,7 @@ export class Borrower {
   #answered(answer: Answer, nowMs: number): Answer | undefined {
     const open = this.#waiting.get(answer.id);
     if (open === undefined) return undefined;
-    const { id, wanted, ask } = open;
+    const { id, wanted, sinceMs, ask } = open;
     if (answer.kind === 'refused') {
       this.#drop(open);
       this.#decided.push(ask.id);
@@ -276,7 +281,7 @@ export class Borrower {
     const isGood = nowMs < (this.#sentMs.get(answer.asOf) ?? DUE) + GRANT_MS;
     if (!isGood && !ask.isRunning) {
       this.end(id, createCostVector());
-      this.#add({ id, wanted, charged: undefined, over: undefined }, false);
+      this.#add({ id, wanted, sinceMs, charged: undefined, over: undefined }, false);
       return undefined;
     }
     const waitMs = this.#shares?.canWait(wanted, undefined) ? LITTLE_DECIDED_MS : DECIDED_MS;

@@ -204,3 +204,8 @@ export type LeaseReport = {
   /** Units that the sidecar's own bucket holds: for people and headers, as `elsewhere` is. */
   readonly level: number;
 };
+
+/** With what is left of its hold. */
+export function afterWait(ask: Ask, waitedMs: number): Ask {
+  return { ...ask, maxHoldMs: Math.max(0, ask.maxHoldMs - waitedMs) };
+}

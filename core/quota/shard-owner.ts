@@ -18,7 +18,7 @@ import type { KeyStanding } from '../standing.ts';
 import { type AskCount, heldMsOf, type OpenAsk } from './ask-book.ts';
 import { BelievedPriority } from './believed-priority.ts';
 import { GrantBook } from './grant-book.ts';
-import type { Ask, Reply, Report } from './messages.ts';
+import { type Ask, afterWait, type Reply, type Report } from './messages.ts';
 import { type Listeners, OwnerSession } from './owner-session.ts';
 import { toWholeCall } from './shared-call.ts';
 import { toSharedRefusal } from './shared-refusal.ts';
@@ -314,7 +314,7 @@ export class ShardOwner {
       return;
     }
     if (session.asks.isFull) return;
-    const open: OpenAsk = { sidecar, ask, state: { kind: 'early' }, isWithheld: false };
+    const open: OpenAsk = { sidecar, ask, sinceMs: nowMs, state: { kind: 'early' }, isWithheld: false };
     session.asks.add(open);
     if (this.#canDecide(open, nowMs)) this.#decide(open, nowMs);
     else this.#early.add(open);
@@ -341,7 +341,8 @@ export class ShardOwner {
   }
 
   #decide(open: OpenAsk, nowMs: number): void {
-    const request = toRequest(open.ask, (rule) => this.#weightOf(open.sidecar, open.ask.call.tenant, rule));
+    const ask = afterWait(open.ask, nowMs - open.sinceMs);
+    const request = toRequest(ask, (rule) => this.#weightOf(open.sidecar, ask.call.tenant, rule));
     if (open.ask.isRunning) {
       this.#decided(open, this.#decider.resume(request, nowMs), nowMs);
       return;

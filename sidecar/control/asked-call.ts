@@ -130,7 +130,7 @@ export class AskedCall implements Grant {
       callerHash: callerHash(),
     };
     part.state = 'asked';
-    part.id = part.desk.ask(wanted, (answer) => this.#take(part, answer));
+    part.id = part.desk.ask(wanted, (answer) => this.#take(part, answer), this.#clock.nowMs());
   }
 
   /** While one owner held the call, what another one granted came back to its bucket: it is asked once more. */

@@ -67,8 +67,8 @@ export class ShardDesk {
   }
 
   /** One call asks. `answered` is called at most once, and not after `end`. */
-  ask(wanted: Wanted, answered: (answer: Answer) => void): number {
-    const id = this.#borrower.ask(wanted);
+  ask(wanted: Wanted, answered: (answer: Answer) => void, nowMs: number): number {
+    const id = this.#borrower.ask(wanted, nowMs);
     this.#waiting.set(id, answered);
     this.#said();
     return id;

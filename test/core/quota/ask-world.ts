@@ -117,14 +117,17 @@ export class AskWorld {
     const perStep = (this.#options.callsPerS * STEP_MS) / 1_000 / this.#options.sidecars;
     if (this.#choices.between(1, 1e6) <= perStep * 1e6) {
       const tokens = this.#choices.between(1, this.#options.maxTokens);
-      const id = borrower.ask({
-        rules: this.#options.rules.map((rule) => rule.id),
-        call: createCall(),
-        cost: toCost(tokens),
-        metering: 'complete',
-        maxHoldMs: this.#options.maxHoldMs,
-        callerHash: this.#choices.between(0, 1e9),
-      });
+      const id = borrower.ask(
+        {
+          rules: this.#options.rules.map((rule) => rule.id),
+          call: createCall(),
+          cost: toCost(tokens),
+          metering: 'complete',
+          maxHoldMs: this.#options.maxHoldMs,
+          callerHash: this.#choices.between(0, 1e9),
+        },
+        this.#nowMs,
+      );
       waiting.set(id, tokens);
     }
     for (const ended of running.filter(({ endsMs }) => endsMs <= this.#nowMs)) {

@@ -11,7 +11,7 @@ const WANTED: Wanted = {
 
 it('says in several reports at once what is too much for one', () => {
   const borrower = new Borrower(0);
-  const ids = Array.from({ length: 2.5 * REPORT_BOUNDS.asks }, () => borrower.ask(WANTED));
+  const ids = Array.from({ length: 2.5 * REPORT_BOUNDS.asks }, () => borrower.ask(WANTED, 0));
   const reports = [0, 0, 0].map((nowMs) => borrower.takeReport(1, nowMs));
   expect(reports.map((report) => report?.asks.length)).toEqual([100, 100, 50]);
   expect(reports.flatMap((report) => report?.asks.map(({ id }) => id))).toEqual(ids);
@@ -21,8 +21,8 @@ it('says in several reports at once what is too much for one', () => {
 it('says of long asks as many as fit one report, and one at least', () => {
   const borrower = new Borrower(0);
   const rules = Array(40).fill('r'.repeat(500));
-  for (let i = 0; i < 7; i++) borrower.ask({ ...WANTED, rules });
-  borrower.ask({ ...WANTED, rules: Array(200).fill('r'.repeat(500)) });
+  for (let i = 0; i < 7; i++) borrower.ask({ ...WANTED, rules }, 0);
+  borrower.ask({ ...WANTED, rules: Array(200).fill('r'.repeat(500)) }, 0);
   const reports = [0, 0, 0, 0].map((nowMs) => borrower.takeReport(1, nowMs));
   expect(reports.map((report) => report?.asks.length)).toEqual([3, 3, 1, 1]);
   expect(borrower.takeReport(1, 0)).toBeUndefined();

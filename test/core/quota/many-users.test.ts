@@ -37,11 +37,14 @@ function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
   /** One call of each of these users; `more` goes with the reports. Returns the refusals, as callers read them. */
   const call = (first: number, count: number, more = {}): string[] => {
     for (let user = first; user < first + count; user++)
-      borrower.ask({
-        ...wanted,
-        metering: 'complete',
-        call: createCall({ user: `user-${user}@example.com` }),
-      });
+      borrower.ask(
+        {
+          ...wanted,
+          metering: 'complete',
+          call: createCall({ user: `user-${user}@example.com` }),
+        },
+        nowMs,
+      );
     const answers: Answer[] = [];
     while (answers.length < count) answers.push(...talk(more));
     for (const { id } of answers) borrower.end(id, undefined);

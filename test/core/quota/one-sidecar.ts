@@ -45,17 +45,20 @@ export class OneSidecar {
     maxHoldMs = 0,
     isHeldFirst = false,
   ): number {
-    return this.borrower.ask({
-      ...{
-        rules: [rules].flat().map(({ id }) => id),
-        call: createCall(),
-        metering: 'complete',
-        maxHoldMs,
-        isHeldFirst,
-        callerHash: 1,
+    return this.borrower.ask(
+      {
+        ...{
+          rules: [rules].flat().map(({ id }) => id),
+          call: createCall(),
+          metering: 'complete',
+          maxHoldMs,
+          isHeldFirst,
+          callerHash: 1,
+        },
+        cost: Array.from(costOf(cost)),
       },
-      cost: Array.from(costOf(cost)),
-    });
+      this.#nowMs,
+    );
   }
 
   /** The policies change at the owner. */

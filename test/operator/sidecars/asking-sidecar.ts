@@ -56,11 +56,14 @@ export class AskingSidecar {
 
   /** Asks for one call under these rules, for as long as it takes. */
   ask(rules: readonly string[]): Promise<Answer> {
-    const id = this.#borrower.ask({
-      ...{ rules, cost: createRequestCost(), metering: 'complete' },
-      call: createCall({ tenant: 'default', pod: this.#hello.name }),
-      ...{ maxHoldMs: 0, callerHash: 1 },
-    });
+    const id = this.#borrower.ask(
+      {
+        ...{ rules, cost: createRequestCost(), metering: 'complete' },
+        call: createCall({ tenant: 'default', pod: this.#hello.name }),
+        ...{ maxHoldMs: 0, callerHash: 1 },
+      },
+      Math.floor(performance.now()),
+    );
     return new Promise((resolve) => this.#waiting.set(id, resolve));
   }
 
