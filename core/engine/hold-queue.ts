@@ -36,9 +36,21 @@ type Line = {
   /** The largest call that has waited since the line was last empty. */
   largestAmount: number;
   nextTry: Tag<Slot> | undefined;
+  /** It has had its turn here, and goes before `calls`. It may stand in another line. */
+  leader: HeldCall | undefined;
+  /** A call has come back to the front, and none has had its turn since. */
+  wasJumped: boolean;
+  /** Since when its head is known to wait. */
+  headSinceMs: number | undefined;
 };
 
-type Place = { readonly line: Line; readonly seat: Seat<HeldCall>; readonly deadline: Tag<HeldCall> };
+type Place = {
+  readonly line: Line;
+  readonly seat: Seat<HeldCall>;
+  readonly deadline: Tag<HeldCall>;
+  /** It has come back to the front: its subject was charged for its turn before. */
+  readonly hasJumped: boolean;
+};
 
 /** Tried at the next opportunity. */
 const AT_ONCE = Number.NEGATIVE_INFINITY;
@@ -47,6 +59,8 @@ const AT_ONCE = Number.NEGATIVE_INFINITY;
 export class HoldQueue {
   readonly #lines = new Map<Slot, Line>();
   readonly #placeOf = new Map<HeldCall, Place>();
+  /** The lines that a call leads. */
+  readonly #ledBy = new Map<HeldCall, Set<Line>>();
   readonly #tries = new TagTree<Slot>();
   readonly #deadlines = new TagTree<HeldCall>();
   #arrivals = 0;
@@ -94,20 +108,58 @@ export class HoldQueue {
 
   /** Adds a call to the line of a bucket, where its party has this weight. A line whose head changes is tried at once. */
   join(slot: Slot, held: HeldCall, amount: number, weight: number): void {
-    this.#insert(slot, held, { amount, weight, order: this.#arrivals++ });
+    this.#insert(slot, held, { amount, weight, order: this.#arrivals++, hasJumped: false });
   }
 
   /** A held call now waits for another bucket. Among calls with the same start tag it keeps its age. */
   move(slot: Slot, held: HeldCall, amount: number, weight: number): void {
-    const order = this.#placeOf.get(held)?.deadline.order;
-    if (order === undefined) throw new Error('a call that is not held cannot move');
+    const { order } = this.#whereIs(held).deadline;
     this.leave(held);
-    this.#insert(slot, held, { amount, weight, order });
+    this.#insert(slot, held, { amount, weight, order, hasJumped: false });
+  }
+
+  /** May this call go to the front of a line? One at a time does, and never two in a row: half of the turns stay in fair order. */
+  mayJump(slot: Slot, held: HeldCall): boolean {
+    const line = this.#lines.get(slot);
+    return line === undefined || line.leader === held || (line.leader === undefined && !line.wasJumped);
+  }
+
+  /** The head of a line goes to the front of one where it `mayJump`. It stays the head of those where it is, until `release`. */
+  jump(slot: Slot, held: HeldCall, amount: number, weight: number): void {
+    const place = this.#whereIs(held);
+    this.#lead(place.line, held);
+    place.line.headSinceMs = undefined;
+    this.#unseat(held, place, true);
+    this.#insert(slot, held, { amount, weight, order: place.deadline.order, hasJumped: true });
+  }
+
+  /** The line of this bucket goes on without the call that has jumped from it. */
+  release(slot: Slot): void {
+    const line = this.#lines.get(slot);
+    if (line?.leader === undefined) return;
+    const before = line.leader;
+    this.#ledBy.get(before)?.delete(line);
+    line.leader = undefined;
+    this.#changed(line, before);
+  }
+
+  /** The bucket in whose line a held call stands. */
+  slotOf(held: HeldCall): Slot {
+    return this.#whereIs(held).line.slot;
   }
 
   /** The call whose turn it is. */
   head(slot: Slot): HeldCall | undefined {
-    return this.#lines.get(slot)?.calls.head;
+    const line = this.#lines.get(slot);
+    return line && headOf(line);
+  }
+
+  /** The head of this line waits. Returns for how long it has, since this was first said of it. */
+  headWaits(slot: Slot, nowMs: number): number {
+    const line = this.#lines.get(slot);
+    if (line === undefined) return 0;
+    line.headSinceMs ??= nowMs;
+    return nowMs - line.headSinceMs;
   }
 
   /** Removes a call that was served. False if it is not held. */
@@ -144,40 +196,85 @@ export class HoldQueue {
     return this.#deadlines.upTo(nowMs);
   }
 
-  #insert(slot: Slot, held: HeldCall, joining: { amount: number; weight: number; order: number }): void {
-    const { amount, weight, order } = joining;
+  #whereIs(held: HeldCall): Place {
+    const place = this.#placeOf.get(held);
+    if (place === undefined) throw new Error('a call that is not held stands in no line');
+    return place;
+  }
+
+  #insert(
+    slot: Slot,
+    held: HeldCall,
+    joining: { amount: number; weight: number; order: number; hasJumped: boolean },
+  ): void {
+    const { amount, weight, order, hasJumped } = joining;
     const line = this.#lines.get(slot) ?? this.#open(slot);
     const { subject, isReturning = false } = held;
-    const before = line.calls.head;
+    const before = headOf(line);
     const seat = line.calls.join(held, { subject, weight, amount, order, isReturning });
     line.largestAmount = Math.max(line.largestAmount, amount);
-    this.#placeOf.set(held, {
-      line,
-      seat,
-      deadline: this.#deadlines.add(held, { at: held.deadlineMs, order }),
-    });
-    if (line.calls.head !== before) this.tryAt(slot, AT_ONCE);
+    const deadline = this.#deadlines.add(held, { at: held.deadlineMs, order });
+    this.#placeOf.set(held, { line, seat, deadline, hasJumped });
+    if (hasJumped) {
+      this.#lead(line, held);
+      line.wasJumped = true;
+    }
+    this.#changed(line, before);
   }
 
   #open(slot: Slot): Line {
     const calls = new FairLine<HeldCall>();
-    const line = { slot, calls, order: this.#arrivals++, largestAmount: 0, nextTry: undefined };
+    const line = {
+      slot,
+      calls,
+      order: this.#arrivals++,
+      largestAmount: 0,
+      nextTry: undefined,
+      leader: undefined,
+      wasJumped: false,
+      headSinceMs: undefined,
+    };
     this.#lines.set(slot, line);
     return line;
+  }
+
+  #lead(line: Line, held: HeldCall): void {
+    line.leader = held;
+    this.#ledBy.set(held, (this.#ledBy.get(held) ?? new Set<Line>()).add(line));
   }
 
   #take(held: HeldCall, wasServed: boolean): boolean {
     const place = this.#placeOf.get(held);
     if (place === undefined) return false;
-    const { line, seat, deadline } = place;
-    const before = line.calls.head;
-    this.#placeOf.delete(held);
-    this.#deadlines.remove(deadline);
-    line.calls.leave(seat, wasServed);
-    if (line.calls.length === 0) {
-      this.#lines.delete(line.slot);
-      this.#tries.remove(line.nextTry);
-    } else if (line.calls.head !== before) this.tryAt(line.slot, AT_ONCE);
+    this.#unseat(held, place, wasServed);
+    for (const { slot } of this.#ledBy.get(held) ?? []) this.release(slot);
+    this.#ledBy.delete(held);
     return true;
   }
+
+  #unseat(held: HeldCall, { line, seat, deadline, hasJumped }: Place, wasServed: boolean): void {
+    const before = headOf(line);
+    const hadTurn = wasServed && !hasJumped;
+    this.#placeOf.delete(held);
+    this.#deadlines.remove(deadline);
+    line.calls.leave(seat, hadTurn);
+    if (hadTurn) line.wasJumped = false;
+    this.#changed(line, before);
+  }
+
+  /** `before`: its head until now. */
+  #changed(line: Line, before: HeldCall | undefined): void {
+    const head = headOf(line);
+    if (head === undefined) {
+      this.#lines.delete(line.slot);
+      this.#tries.remove(line.nextTry);
+    } else if (head !== before) {
+      line.headSinceMs = undefined;
+      this.tryAt(line.slot, AT_ONCE);
+    }
+  }
+}
+
+function headOf({ leader, calls }: Line): HeldCall | undefined {
+  return leader ?? calls.head;
 }

@@ -58,6 +58,12 @@ export type HeldAttempt<Final> =
 /** A held call still lacks this, of the buckets of this chain. */
 type Short = { readonly kind: 'short'; readonly shortages: readonly Demand[]; readonly chain: Chain };
 
+/**
+ * A call was the head of a line for so long in all, and left it for another. It may keep the line waiting for as long again: so a slow
+ * limit of one caller does not stop a fast one of all.
+ */
+type Turn = { readonly waitedMs: number; readonly keptUntilMs: number };
+
 /** A call that was held, and what became of it. */
 export type Woken<Final> = { readonly held: HeldCall; readonly decision: Final };
 
@@ -65,6 +71,7 @@ export type Woken<Final> = { readonly held: HeldCall; readonly decision: Final }
 export class WaitingRoom {
   readonly #waits = new WaitLine();
   readonly #holds = new HoldQueue();
+  readonly #turns = new WeakMap<HeldCall, Map<Slot, Turn>>();
   readonly #buckets: BucketTable;
   readonly #newcomer: NewcomerWait;
 
@@ -246,23 +253,42 @@ export class WaitingRoom {
     return held;
   }
 
-  /** True when the head of this line is still its head; false when it went to the line of another bucket. */
+  /**
+   * True when the head of this line is still its head. One that lacks more of another bucket goes to the line of that: to its end, or
+   * to its front if it has had its turn there. Then it also keeps this line, or it might never find room in both.
+   */
   #keepWaiting(slot: Slot, held: HeldCall, { shortages, chain }: Short, nowMs: number): boolean {
+    const holds = this.#holds;
     const binding = shortages.reduce((a, b) => (b.waitMs > a.waitMs ? b : a));
-    if (binding.slot !== slot)
-      this.#holds.move(
-        binding.slot,
-        held,
-        binding.amount,
-        weightOf(held, chain.rules[binding.at] as LimitRule),
-      );
+    if (holds.slotOf(held) !== slot) return this.#keepLine(slot, held, binding, nowMs);
+    if (binding.slot !== slot) {
+      const turns = this.#turns.get(held) ?? new Map<Slot, Turn>();
+      const waitedMs = (turns.get(slot)?.waitedMs ?? 0) + holds.headWaits(slot, nowMs);
+      this.#turns.set(held, turns.set(slot, { waitedMs, keptUntilMs: nowMs + waitedMs }));
+      const weight = weightOf(held, chain.rules[binding.at] as LimitRule);
+      if (turns.has(binding.slot) && holds.mayJump(binding.slot, held))
+        holds.jump(binding.slot, held, binding.amount, weight);
+      else holds.move(binding.slot, held, binding.amount, weight);
+    }
     this.#tryHeadAt(held, binding, nowMs);
     return binding.slot === slot;
   }
 
+  /** Of a line that its head has jumped from. False when it goes on without that call, which cannot have what it lacks in time. */
+  #keepLine(slot: Slot, held: HeldCall, { waitMs }: Demand, nowMs: number): boolean {
+    const untilMs = this.#turns.get(held)?.get(slot)?.keptUntilMs ?? nowMs;
+    // A call may end at any time.
+    const soonestMs = nowMs + (waitMs === Number.POSITIVE_INFINITY ? 1 : Math.max(1, waitMs));
+    if (soonestMs <= untilMs) this.#holds.tryAt(slot, untilMs);
+    else this.#holds.release(slot);
+    return soonestMs <= untilMs;
+  }
+
   /** If the call is the head of the line: a gauge changes only when a call ends, a token bucket at a known time. */
   #tryHeadAt(held: HeldCall, { slot, waitMs }: Demand, nowMs: number): void {
-    if (this.#holds.head(slot) === held) this.#holds.tryAt(slot, nowMs + waitMs);
+    if (this.#holds.head(slot) !== held) return;
+    this.#holds.headWaits(slot, nowMs);
+    this.#holds.tryAt(slot, nowMs + waitMs);
   }
 
   /** Decides between holding and refusing, and changes nothing. */

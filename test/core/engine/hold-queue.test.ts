@@ -143,6 +143,29 @@ describe('a line of held calls', () => {
     expect(() => queue.move(1, old, 5, 1)).toThrow('not held');
   });
 
+  it('lets no call jump to the front of a line until another has had its turn there', () => {
+    const queue = new HoldQueue();
+    const [first, second, fair] = [createHeld('a'), createHeld('b'), createHeld('c')];
+    for (const held of [first, second]) queue.join(1, held, 1, 1);
+    for (const held of [fair, createHeld('d')]) queue.join(2, held, 1, 1);
+    queue.jump(2, first, 1, 1);
+    expect([queue.head(1) === first, queue.head(2) === first]).toEqual([true, true]);
+    queue.leave(first);
+    expect([queue.head(1), queue.head(2), queue.mayJump(2, second)]).toEqual([second, fair, false]);
+    queue.leave(fair);
+    expect(queue.mayJump(2, second)).toBe(true);
+  });
+
+  it('leaves no line behind of a call that has jumped and gives up', () => {
+    const queue = new HoldQueue();
+    const held = createHeld('a');
+    queue.join(1, held, 1, 1);
+    queue.jump(2, held, 1, 1);
+    expect(queue.slots()).toEqual([1, 2]);
+    queue.abandon(held);
+    expect([queue.slots(), queue.nextWakeMs()]).toEqual([[], Number.POSITIVE_INFINITY]);
+  });
+
   it('finds exactly the calls whose deadline has come, and never wakes later than the next one', () => {
     fc.assert(
       fc.property(
