@@ -60,6 +60,7 @@ export const REASONS = [
   'STATE_NOT_SAVED',
   'OWNER_MISSING',
   'SHUTTING_DOWN',
+  'TOO_MUCH_HELD',
 ] as const;
 export type Reason = (typeof REASONS)[number];
 

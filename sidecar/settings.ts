@@ -269,7 +269,7 @@ export const SIDECAR_SETTINGS = {
     env: 'FLYBALL_MAX_BODY',
     parser: bytes(1_024, 2 ** 30),
     default: '32MiB',
-    doc: 'Largest body of a model call under a limit that counts tokens or dollars; where none does, any size passes.',
+    doc: 'Largest body of a model call under a limit that counts tokens or dollars; where none does, any size passes. Held requests keep at most four times as much together, or 128 MiB if that is more.',
   },
   upstreamTimeout: {
     flag: '--upstream-timeout',

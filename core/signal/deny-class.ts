@@ -273,6 +273,12 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
     meaning: 'The control plane keeps a limit of the call, and does not answer at the moment.',
   },
   SHUTTING_DOWN: { classes: ['UNAVAILABLE'], byNumbers: false, meaning: 'This process is shutting down.' },
+  TOO_MUCH_HELD: {
+    classes: ['UNAVAILABLE'],
+    byNumbers: false,
+    meaning:
+      'The call would have to wait, and the requests that wait already take all the memory that is set aside for them.',
+  },
 };
 
 /** Whether a refusal of this class may give this reason. */

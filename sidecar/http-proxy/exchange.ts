@@ -1,7 +1,9 @@
 // One request through the sidecar: read, decided, and then forwarded or answered by us.
 
+import type { Call } from '../../core/call.ts';
 import type { Refusal } from '../../core/refusal.ts';
 import { refuseStopped, type Stop } from '../../core/stop/stop.ts';
+import { subjectOf } from '../../core/subject.ts';
 import type { CallContext } from '../call/call-context.ts';
 import { type Denial, deny } from '../call/deny.ts';
 import type { OpenCall } from '../call/open-calls.ts';
@@ -23,7 +25,7 @@ import { holdOf, NO_CONTENT, NOTHING_SAID } from './caller.ts';
 import type { Forwarding } from './forwarding.ts';
 import { forOtherBody, type RequestHeaders } from './header-pass.ts';
 import type { ProxyContext } from './http-proxy.ts';
-import { bodyTooLarge } from './http-refusals.ts';
+import { bodyTooLarge, tooMuchHeld } from './http-refusals.ts';
 import { InterruptibleResponse } from './interruptible-response.ts';
 import { cancelledBy, isListening, NO_EVENTS } from './mcp-ending.ts';
 import { type ParsedBody, readParsedBody } from './parsed-body.ts';
@@ -47,6 +49,10 @@ export class Exchange implements OpenCall {
   #watched: WatchedCall | undefined;
   /** Undefined unless a policy watches for runaways, and a repeat of it can be known. */
   #repeated: RepeatedCall | undefined;
+  /** Of a compressed body: it is kept both ways. */
+  #decodedBytes = 0;
+  /** Undefined unless its body counts among the held ones. */
+  #uncountBody: (() => void) | undefined;
   /** Undefined once nothing of it is left open. */
   #ended: (() => void) | undefined;
 
@@ -92,11 +98,32 @@ export class Exchange implements OpenCall {
   /** The process is stopping: a call that is held is denied now, a stream that only listens ends, others may still end by themselves. */
   stopIfHeld(): void {
     this.#turn?.stop(stopping(this.#request.messages.connection.id));
-    this.#watched?.stop(stopping(this.#request.messages.connection.id));
-    this.#repeated?.stop(stopping(this.#request.messages.connection.id));
-    const denial = this.#pending?.stop(stopping(this.#request.messages.connection.id));
+    const denial = this.#denyIfHeld(stopping(this.#request.messages.connection.id));
+    if (denial === undefined && isListening(this.#request)) this.#endEarly('shutdown');
+  }
+
+  /** Returns the denial where it was held for its limits. */
+  #denyIfHeld(refusal: Refusal): Denial | undefined {
+    this.#watched?.stop(refusal);
+    this.#repeated?.stop(refusal);
+    const denial = this.#pending?.stop(refusal);
     if (denial !== undefined) this.#answer(denial);
-    else if (isListening(this.#request)) this.#endEarly('shutdown');
+    return denial;
+  }
+
+  /** Where it is held, its body counts among the held ones until it is sent, denied or given up. */
+  #countBody(call: Call | undefined, read: Buffer | undefined): void {
+    if (call === undefined || this.#uncountBody !== undefined) return;
+    if (!(this.#pending?.isHeld || this.#watched?.isHeld || this.#repeated?.isHeld)) return;
+    const { body, connection } = this.#request.messages;
+    const bytes = (read?.length ?? body.waitingBytes) + this.#decodedBytes;
+    const shed = (): unknown => this.#denyIfHeld(tooMuchHeld(connection.id));
+    this.#uncountBody = this.#context.heldBodies.add(subjectOf(call), bytes, shed);
+  }
+
+  #endHold(): void {
+    this.#uncountBody?.();
+    this.#uncountBody = undefined;
   }
 
   /** Ends it as if its caller had left, where its request is one of these. */
@@ -137,6 +164,7 @@ export class Exchange implements OpenCall {
     const ended = this.#ended;
     this.#ended = undefined;
     if (ended === undefined) return;
+    this.#endHold();
     this.#watched?.abandon();
     this.#repeated?.abandon();
     this.#pending?.abandon();
@@ -208,13 +236,15 @@ export class Exchange implements OpenCall {
   #watch(parsed: Extract<ParsedBody, { kind: 'parsed' }>, endpoint: Endpoint): void {
     const { runaways } = this.#context;
     const [facts] = parsed.facts.calls;
+    if (parsed.decoded !== parsed.facts.body) this.#decodedBytes = parsed.decoded.length;
     if (runaways?.plan === undefined || facts?.kind !== 'LLM') {
       this.#prepare(parsed, endpoint, parsed.decoded);
       return;
     }
     const { messages, upstream, headers, verifiedUser } = this.#request;
+    const call = this.#request.identify({ ...NO_CONTENT, facts, verifiedUser });
     const watched = new WatchedCall(this.#context, runaways, {
-      call: this.#request.identify({ ...NO_CONTENT, facts, verifiedUser }),
+      call,
       fields: messages.request.fields,
       hold: holdOf(upstream.service, headers.single),
       goOn: (body) => this.#prepare(parsed, endpoint, body),
@@ -224,6 +254,7 @@ export class Exchange implements OpenCall {
     this.#response.onHead = (status, fields) =>
       this.refusal === undefined ? watched.answered(status, fields) : fields;
     watched.start(parsed.decoded, endpoint.turns);
+    this.#countBody(call, parsed.facts.body);
   }
 
   /** `body`: the decoded one, unless a note was added. */
@@ -333,6 +364,7 @@ export class Exchange implements OpenCall {
       target: messages.request.target,
       body: mcp === undefined ? body : undefined,
     }));
+    this.#countBody(request.call, body);
   }
 
   #chooseModel(
@@ -365,10 +397,12 @@ export class Exchange implements OpenCall {
       },
     );
     this.#pending.start();
+    this.#countBody(calls[0]?.request.call, read.facts.body);
   }
 
   #forward(allowed: AllowedRequest, asking?: RequestFacts): void {
     const request = this.#request;
+    this.#endHold();
     if (asking !== undefined && needsUsage(this.#context, request.upstream, allowed.result.allowed)) {
       request.headers = forOtherBody(request.headers);
       this.#forward({ ...allowed, read: { ...allowed.read, facts: asking } });
@@ -384,6 +418,7 @@ export class Exchange implements OpenCall {
   }
 
   #answer(denial: Denial): void {
+    this.#endHold();
     sendAnswer(this.#request.messages.response, this.#toAnswer(denial));
   }
 

@@ -31,6 +31,7 @@ import { identify, NO_CONTENT } from './caller.ts';
 import { dialectOf } from './dialect.ts';
 import { Exchange } from './exchange.ts';
 import { createHeaderRoles, type HeaderRoles } from './header-pass.ts';
+import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
 import { unknownRoute, upgradeNotForwarded } from './http-refusals.ts';
 import { answerOwn, type OwnRoutes } from './own-routes.ts';
 import { answerPerson, type PersonRoutes } from './person-routes.ts';
@@ -52,6 +53,7 @@ export type ProxyContext = CallContext & {
   readonly runaways?: RunawayWatch;
   readonly headerRoles: HeaderRoles;
   readonly jobs: BackgroundJobs;
+  readonly heldBodies: HeldBodies;
   readonly redirects: Redirects;
   /** Upstreams that refuse to be asked for the usage of a stream. */
   readonly usageRefusers: WeakSet<Upstream>;
@@ -63,7 +65,14 @@ export type ProxyContext = CallContext & {
 
 export type HttpProxyOptions = Omit<
   ProxyContext,
-  'refusedCallers' | 'jobs' | 'headerRoles' | 'redirects' | 'usageRefusers' | 'warnOfUnreadModel' | 'cancel'
+  | 'refusedCallers'
+  | 'jobs'
+  | 'headerRoles'
+  | 'redirects'
+  | 'usageRefusers'
+  | 'warnOfUnreadModel'
+  | 'cancel'
+  | 'heldBodies'
 > & {
   readonly log: Pick<Log, 'warn'>;
   readonly providers: readonly Provider[];
@@ -105,6 +114,7 @@ export class HttpProxy {
       ...options,
       refusedCallers: new RefusedCallers(),
       jobs: new BackgroundJobs(options.clock),
+      heldBodies: new HeldBodies(maxHeldBytes(options.maxBodyBytes)),
       redirects: new Redirects(options.log),
       usageRefusers: new WeakSet(),
       warnOfUnreadModel: (upstream) => this.#warnOfUnreadModel(upstream),

@@ -1,6 +1,8 @@
 // Denials of what only HTTP knows: upgrades, paths and bodies.
 
+import { hashString } from '../../core/hash-string.ts';
 import type { Refusal } from '../../core/refusal.ts';
+import { unavailable } from '../../core/refuse.ts';
 import { refusal } from '../call/refusals.ts';
 
 /** The connection was to be used for something that cannot be metered. `protocol` is what was asked for. */
@@ -23,4 +25,10 @@ export function unknownRoute(detail: string): Refusal {
 export function bodyTooLarge(maxBytes: number): Refusal {
   const detail = `The request body is larger than ${maxBytes} bytes, so its tokens cannot be counted for a limit: send less, or raise --max-body (FLYBALL_MAX_BODY).`;
   return refusal('TOO_LARGE', 'BODY_TOO_LARGE', detail);
+}
+
+/** A held request gives way. Callers on different connections are told different waits. */
+export function tooMuchHeld(connectionId: number): Refusal {
+  const detail = 'The requests that wait take too much memory, and this caller has the most of them.';
+  return unavailable('TOO_MUCH_HELD', hashString(String(connectionId)), detail);
 }
