@@ -42,6 +42,8 @@ export type ReplicaParts = {
 export type ReplicaSettings = Pick<ControlSettings, 'listen' | 'advertise' | 'health'> & {
   readonly name: string;
   readonly actor: string;
+  /** People reach it with kubectl. Left out: false. */
+  readonly isOnCluster?: boolean;
 };
 
 /** A running replica. */
@@ -120,6 +122,7 @@ async function start(
     stops.follow((list) => replica.hub.setStops(list)),
     0,
   );
+  replica.hub.resumeAt = { healthPort: health.port, isOnCluster: settings.isOnCluster === true };
   const server = new ControlServer(replica.hub, access);
   const port = await server.listen(settings.listen);
   // Sidecars are served until others own what this replica had.

@@ -200,7 +200,7 @@ export const METRICS = {
     type: 'gauge',
     unit: '',
     labels: {},
-    doc: 'Calls that are being held now',
+    doc: 'Calls that are being held now, by limits of this sidecar or as runaways; not those that an owner holds',
   },
   controlReplicas: {
     name: 'flyball_control_replicas',

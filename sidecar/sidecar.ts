@@ -189,11 +189,11 @@ async function openGovernor(
   const control = await openControl(settings, parts, { clock, lifecycle }, { metrics, stopsChanged });
   const governor = new Governor(DECIDER_BOUNDS, clock, { ...kept, shared: control?.limits });
   lifecycle.onStop('governor', () => governor.close(), 0);
-  observeGovernor(metrics, governor);
   reportAdaptations(governor, metrics, parts.log);
   const stops = new StopSources(governor, clock, parts, control);
   await stops.followMachine(lifecycle);
   const runaways = new RunawayWatch({ clock, metrics, governor, stops, noticed: parts.runawayNoticed });
+  observeGovernor(metrics, governor, runaways.held);
   return { governor, control, stops, runaways };
 }
 

@@ -95,7 +95,7 @@ async function start(parts: OperatorParts, lifecycle: Lifecycle): Promise<string
   const known = { certificates, owner, access, watch, policies, deletions, events, metrics };
   await serveWebhooks({ ...parts, ...foundation, ...known });
   const replica = await startReplica(
-    { ...settings, actor: 'kubernetes' },
+    { ...settings, actor: 'kubernetes', isOnCluster: true },
     {
       ...{ store, access, log, telemetry, source: policies, policiesRead: () => undefined },
       checks: () => [checkCluster(watch.isSynced && policies.isSynced)],

@@ -74,6 +74,8 @@ type Guest = {
 
 /** See above. */
 export class SidecarHub implements StreamListener {
+  /** Where people lift a quarantine. Set before any sidecar connects. */
+  resumeAt = { healthPort: 0, isOnCluster: false };
   readonly #options: HubOptions;
   readonly #turns = new TurnQueue();
   readonly #push = new PolicyPush();
@@ -253,7 +255,10 @@ export class SidecarHub implements StreamListener {
     if (this.#policies === undefined || this.#stops === undefined) return;
     const { lineage, revision } = this.#policies;
     stream.tell(
-      toResponse({ case: 'welcome', value: { replica: this.#options.replica, lineage, storesTasks: true } }),
+      toResponse({
+        case: 'welcome',
+        value: { replica: this.#options.replica, lineage, storesTasks: true, ...this.resumeAt },
+      }),
     );
     stream.tell(this.#stops);
     this.#push.add(stream, sidecar.lineage === lineage && sidecar.revision === revision);

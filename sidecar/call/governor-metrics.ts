@@ -7,8 +7,12 @@ import { policyLabel } from '../../core/refusal.ts';
 import type { Metrics } from '../metrics.ts';
 import type { Governor } from './governor.ts';
 
-/** From now on the metrics show how this governor stands. */
-export function observeGovernor(metrics: Metrics, governor: Governor): void {
+/** From now on the metrics show how this governor stands. `runaways`: calls that are held before it sees them. */
+export function observeGovernor(
+  metrics: Metrics,
+  governor: Governor,
+  runaways: { readonly size: number },
+): void {
   metrics.openReservations.observe((set) => set({}, governor.counts.reservations));
   metrics.buckets.observe((set) => {
     for (const trust of TRUSTS) set({ trust }, governor.counts.keys[trust]);
@@ -20,7 +24,7 @@ export function observeGovernor(metrics: Metrics, governor: Governor): void {
     for (const limits of ['namespace', 'cluster'] as const)
       set({ limits }, WEIGHTS[governor.priorities[limits]]);
   });
-  metrics.heldCalls.observe((set) => set({}, governor.counts.held));
+  metrics.heldCalls.observe((set) => set({}, governor.counts.held + runaways.size));
   metrics.stops.observe((set) => set({}, governor.stops.active.length));
   metrics.policyRevision.observe((set) => {
     for (const [policy, revision] of governor.policies) set({ policy }, revision);

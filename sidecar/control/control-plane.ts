@@ -150,6 +150,13 @@ export class ControlPlane {
     this.#link?.anyStream?.send({ message: { case: 'quarantine', value } });
   }
 
+  /** The command that lifts the stop with these flags, on the machine of a replica. `URL` stands for an address that none has told. */
+  toResume(flags: string): string {
+    const { healthPort = 0, isOnCluster = false } = this.#link?.anyStream?.resumeAt ?? {};
+    if (isOnCluster) return `kubectl flyball resume ${flags}`;
+    return `flyball resume ${flags} --control ${healthPort === 0 ? 'URL' : `http://127.0.0.1:${healthPort}`}`;
+  }
+
   /** Tells the control plane that this sidecar is gone. Every call must have ended. Never rejects. */
   async close(): Promise<void> {
     clearTimeout(this.#patience);

@@ -59,6 +59,7 @@ const CONNECT = toDefinition(ControlService.method.connect);
 export class ReplicaStream {
   /** By its welcome. */
   storesTasks = false;
+  resumeAt: Pick<Welcome, 'healthPort' | 'isOnCluster'> | undefined;
   readonly #listener: StreamListener;
   readonly #call: ClientDuplexStream<Received<typeof ConnectRequestSchema>, ConnectResponse>;
   readonly #ended: Promise<void>;
@@ -126,6 +127,7 @@ export class ReplicaStream {
       if (message.case === 'welcome' && !this.#isWelcome) {
         this.#isWelcome = true;
         this.storesTasks = message.value.storesTasks;
+        this.resumeAt = message.value;
         clearTimeout(this.#patience);
         this.#listener.welcomed(message.value);
       } else if (this.#isWelcome && message.case !== 'welcome') {

@@ -16,8 +16,8 @@ import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import { ModelTurn } from '../model-tools/model-turn.ts';
 import type { Answer, CallFacts, Endpoint, RequestFacts, Route } from '../protocol/protocol.ts';
 import { routeOf } from '../protocol/route.ts';
+import { JudgedCall } from '../runaways/judged-call.ts';
 import { RepeatedCall } from '../runaways/repeated-call.ts';
-import { WatchedCall } from '../runaways/watched-call.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { type AllowedRequest, createForwarding, needsUsage } from './allowed-request.ts';
 import { sendAnswer } from './answer-sender.ts';
@@ -46,7 +46,7 @@ export class Exchange implements OpenCall {
   /** Undefined unless the tool calls of a model's answer are decided. */
   #turn: ModelTurn | undefined;
   /** Undefined unless it is a model call, and a policy watches for runaways. */
-  #watched: WatchedCall | undefined;
+  #watched: JudgedCall | undefined;
   /** Undefined unless a policy watches for runaways, and a repeat of it can be known. */
   #repeated: RepeatedCall | undefined;
   /** Of a compressed body: it is kept both ways. */
@@ -243,7 +243,7 @@ export class Exchange implements OpenCall {
     }
     const { messages, upstream, headers, verifiedUser } = this.#request;
     const call = this.#request.identify({ ...NO_CONTENT, facts, verifiedUser });
-    const watched = new WatchedCall(this.#context, runaways, {
+    const watched = new JudgedCall(this.#context, runaways, {
       call,
       fields: messages.request.fields,
       hold: holdOf(upstream.service, headers.single),

@@ -18,7 +18,7 @@ import { replay, StopFile } from './stop-file.ts';
 type StopParts = Pick<SidecarParts, 'workload' | 'log' | 'stopFolder' | 'stopChanged' | 'confirmation'>;
 
 /** Takes a quarantine to the control plane, if that can be reached. */
-type Control = { quarantine(quarantine: Quarantine): void };
+type Control = { quarantine(quarantine: Quarantine): void; toResume(flags: string): string };
 
 /** Quarantines that one process has at a time: each call is compared with each stop. */
 const MAX_QUARANTINES = 64;
@@ -70,8 +70,11 @@ export class StopSources {
 
   /** The command that lifts the quarantine of this id. */
   toResume(runaway: string): string {
-    const place = this.#control === undefined ? '' : ` --namespace ${this.#parts.workload.tenant}`;
-    return `flyball resume${place} --runaway ${runaway}`;
+    const flags = `--runaway ${runaway}`;
+    return (
+      this.#control?.toResume(`--namespace ${this.#parts.workload.tenant} ${flags}`) ??
+      `flyball resume ${flags}`
+    );
   }
 
   /** Sets who is told when the governor has other stops. */

@@ -142,6 +142,13 @@ it('a sidecar keeps its stops when etcd is emptied, and takes the next act', asy
   expect(seen).toEqual([['a', 'b'], ['c']]);
 });
 
+it('on a cluster a quarantine names the command of kubectl', async () => {
+  const replica = await world.start(watching('Quarantine'), { settings: { isOnCluster: true } });
+  const sidecar = await startControlled([replica.address], { workload: { tenant: 'a' } });
+  await loop(sidecar, 17);
+  expect(sidecar.runaways.at(-1)).toMatch(/`kubectl flyball resume --namespace a --runaway \w{8}`/);
+});
+
 it('a quarantine of a sidecar is listed at the control plane, and lifted there', async () => {
   const replica = await world.start(watching('Quarantine'));
   const sidecar = await startControlled([replica.address], { workload: { tenant: 'a' } });
@@ -150,7 +157,9 @@ it('a quarantine of a sidecar is listed at the control plane, and lifted there',
   const [stop] = await until(keeper.stops, (stops) => stops.length > 0);
   const { target = {} } = stop ?? {};
   expect(stop).toMatchObject({ by: 'the policy no-loops', reason: expect.stringContaining('in 16 calls') });
-  expect(sidecar.runaways.at(-1)).toContain(`flyball resume --namespace a --runaway ${target.runaway}`);
+  expect(sidecar.runaways.at(-1)).toContain(
+    `flyball resume --namespace a --runaway ${target.runaway} --control http://127.0.0.1:${replica.healthPort}\``,
+  );
   expect((await poll(sidecar, 17)).status).toBe(403);
   // The sidecar has heard of it from the replica once it has a later stop.
   await keeper.act(actOf({ agent: 'nobody' }));

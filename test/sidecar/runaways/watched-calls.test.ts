@@ -139,6 +139,11 @@ describe('a call that is held as a runaway', () => {
     return { governed, leaving, response };
   }
 
+  it('counts among the held calls', async () => {
+    const { governed } = await startHeld();
+    expect(await governed.metrics()).toContain('flyball_held_calls 1\n');
+  });
+
   it('is denied by a stop', async () => {
     const { governed, response } = await startHeld();
     governed.change(watching('Throttle', '  stops: [{allCalls: true}]\n'));

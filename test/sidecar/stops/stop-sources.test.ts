@@ -32,6 +32,7 @@ it('a quarantine holds until it is lifted, also where it was stored and lifted b
   const parts = { workload: WORKLOAD, log: SILENT, stopFolder: folder.path };
   const sources = new StopSources({ applyStops: (...set) => held.set(...set) }, clock, parts, {
     quarantine: () => undefined,
+    toResume: () => '',
   });
   sources.quarantine(QUARANTINE);
   expect([...held.values()].flat()).toHaveLength(1);

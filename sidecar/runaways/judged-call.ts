@@ -10,7 +10,7 @@ import { readTurn } from '../protocol/turns/turn-reader.ts';
 import { type ClientHold, HeldCall, type HoldHost, longestHoldMs } from './held-call.ts';
 import { toSeenCall } from './seen-call.ts';
 
-type WatchHost = HoldHost & {
+type JudgedHost = HoldHost & {
   /** The headers of its request. */
   readonly fields: Fields;
   readonly hold: ClientHold;
@@ -18,7 +18,7 @@ type WatchHost = HoldHost & {
   goOn(body: Buffer): void;
 };
 
-export class WatchedCall extends HeldCall<WatchHost> {
+export class JudgedCall extends HeldCall<JudgedHost> {
   #seen: SeenCall | undefined;
   /** For the head of the answer. */
   #said: string | undefined;
