@@ -216,7 +216,7 @@ describe.skipIf(!hasHelm())('the chart', () => {
     const used = new Set(
       files
         .join()
-        .match(/\bflyball_\w+/g)
+        .match(/(?<![\w:])flyball_\w+/g)
         ?.map((name) => name.replace(/_bucket$/, '')),
     );
     expect(used.size).toBeGreaterThan(10);
