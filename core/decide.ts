@@ -13,6 +13,7 @@ import type { Trust } from './engine/key.ts';
 import { type KeyBounds, KeyTable, type Past, type SlotUse } from './engine/key-table.ts';
 import { admitSession, chainOfSession } from './engine/session-chain.ts';
 import { type Attempt, type HeldAttempt, WaitingRoom } from './engine/waiting-room.ts';
+import { BudgetDesk } from './extra/budget-desk.ts';
 import { fitOutput, lowerOutput, sentCapOf } from './output-cap.ts';
 import type { LimitRule, PolicySet } from './policy/plan.ts';
 import type { Mode } from './policy/policy.ts';
@@ -64,6 +65,8 @@ export class Decider {
   readonly #chains: ChainCache;
   /** For an owner of shared limits, who lends parts of them. */
   readonly ownerBuckets: OwnerBuckets;
+  /** Takes extra amounts and resets. */
+  readonly budgets: BudgetDesk;
   readonly #standings = new Standings(this.#buckets, (slot) => this.#engine.returnableOf(slot));
   readonly #shares: SidecarShares | undefined;
   readonly #durable: DurableUse | undefined;
@@ -97,6 +100,15 @@ export class Decider {
     this.#chains = new ChainCache(this.#keys, bounds.maxChains);
     const tables = { buckets: this.#buckets, keys: this.#keys, standings: this.#standings };
     this.#shares = bounds.spreads ? new SidecarShares(tables) : undefined;
+    this.budgets = new BudgetDesk({
+      ...tables,
+      durable: this.#durable,
+      returnableOf: (slot) => this.#engine.returnableOf(slot),
+      changed: (slot, nowMs) => {
+        this.#room.reshaped(slot);
+        this.#room.tryAll(nowMs);
+      },
+    });
     this.ownerBuckets = new OwnerBuckets({
       ...tables,
       isAwaited: (slot) => this.#room.isPinned(slot),

@@ -13,12 +13,14 @@ export type Standing = {
   /** Whole units left; below 0 is debt. */
   readonly remaining: number;
   /**
-   * Whole percent of the bucket that is used. What open calls hold and may give back counts as long as that is less than the first
+   * Whole percent of the limit that is not left. What open calls hold and may give back counts as long as that is less than the first
    * band of `warnAt`: nobody is warned of it.
    */
   readonly usedPercent: number;
   /** Milliseconds until the bucket is full again; 0 for concurrency, Infinity for a budget that never begins anew. */
   readonly resetMs: number;
+  /** Units that people have given to a budget beyond its limit, where this process keeps it. They are in `remaining`. */
+  readonly extra?: number;
 };
 
 /** How one limit stands for one key, or for the keys that share an overflow bucket. */
@@ -83,11 +85,13 @@ export class Standings {
   of(rule: LimitRule, slot: Slot, nowMs: number): Standing {
     this.#buckets.refill(slot, nowMs);
     const remaining = this.#leftOf(rule, slot);
+    const extra = this.#extraOf(slot);
     return {
       rule,
       remaining,
       usedPercent: this.#usedPercent(rule, slot),
       resetMs: this.#resetMs(rule, slot, nowMs),
+      ...(extra > 0 && { extra }),
     };
   }
 
@@ -147,18 +151,24 @@ export class Standings {
   #leftOf({ shape }: LimitRule, slot: Slot): number {
     const level = this.#buckets.levelOf(slot);
     const elsewhere = this.#elsewhere.get(slot);
-    return typeof elsewhere !== 'number' ? level : Math.min(shape.capacity, level + elsewhere);
+    return typeof elsewhere !== 'number'
+      ? level
+      : Math.min(shape.capacity + this.#extraOf(slot), level + elsewhere);
+  }
+
+  #extraOf(slot: Slot): number {
+    return this.#buckets.capacityOf(slot) - this.#buckets.limitOf(slot);
   }
 
   /** A part has numbers of its own. */
   #capacityOf({ shape }: LimitRule, slot: Slot): number {
-    return this.#elsewhere.has(slot) ? shape.capacity : this.#buckets.capacityOf(slot);
+    return this.#elsewhere.has(slot) ? shape.capacity : this.#buckets.limitOf(slot);
   }
 
   #usedPercent(rule: LimitRule, slot: Slot): number {
     const capacity = this.#capacityOf(rule, slot);
     if (capacity === 0) return 100;
-    const taken = capacity - this.#leftOf(rule, slot);
+    const taken = Math.max(0, capacity - this.#leftOf(rule, slot));
     const percentOf = (units: number): number => Math.floor((100 * units) / capacity);
     const percent = percentOf(taken);
     const first = rule.warnAt[0] ?? Number.POSITIVE_INFINITY;
@@ -171,7 +181,7 @@ export class Standings {
 
   #resetMs(rule: LimitRule, slot: Slot, nowMs: number): number {
     if (this.#buckets.isGauge(slot)) return 0;
-    if (!this.#elsewhere.has(slot)) return this.#buckets.waitMs(slot, this.#buckets.capacityOf(slot), nowMs);
+    if (!this.#elsewhere.has(slot)) return this.#buckets.waitMs(slot, this.#buckets.limitOf(slot), nowMs);
     const { capacity, limit, windowMs, calendar } = rule.shape;
     const used = capacity - this.#leftOf(rule, slot);
     if (used <= 0) return 0;

@@ -3,6 +3,8 @@
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import { type Clock, readClock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';
+import { BudgetClerk } from './budgets/budget-clerk.ts';
+import { BudgetRegister } from './budgets/budget-register.ts';
 import type { ControlMetrics } from './metrics.ts';
 import { Publisher } from './registry/publisher.ts';
 import type { Registry, RegistryState } from './registry/registry.ts';
@@ -42,6 +44,9 @@ const SWEEP_MS = 10_000;
 export class ControlReplica implements ClaimUser {
   /** Serves sidecars. */
   readonly hub: SidecarHub;
+  /** Takes extra amounts and resets, whichever replica owns the budget. */
+  readonly budgets: BudgetRegister;
+  #endClerk: (() => void) | undefined;
   readonly #options: ControlReplicaOptions;
   readonly #shards: OwnedShards;
   readonly #register: SidecarRegister;
@@ -63,6 +68,7 @@ export class ControlReplica implements ClaimUser {
   constructor(options: ControlReplicaOptions) {
     const { name: replica, store, clock, log, metrics } = options;
     this.#options = options;
+    this.budgets = new BudgetRegister(store, clock);
     this.#publisher = new Publisher({ ...options, replica });
     this.#register = new SidecarRegister({
       ...{ store, clock, log, replica },
@@ -101,6 +107,8 @@ export class ControlReplica implements ClaimUser {
       this.#forgotten = toForgotten(reading);
       this.#buryForgotten();
     });
+    const ownedShard = (shard: number) => this.#shards.get(shard);
+    this.#endClerk = new BudgetClerk({ ...this.#options, register: this.budgets, ownedShard }).begin();
     this.#sweeper = setInterval(() => void this.#sweep(), SWEEP_MS);
   }
 
@@ -108,6 +116,7 @@ export class ControlReplica implements ClaimUser {
   async leave(): Promise<void> {
     clearInterval(this.#sweeper);
     this.#stopFollowing?.();
+    this.#endClerk?.();
     await this.#publisher.close();
     await this.#membership?.leave();
     await this.#register.close();

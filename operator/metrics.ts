@@ -52,6 +52,13 @@ export const CONTROL_METRICS = {
     labels: {},
     doc: 'Streams that were ended because a sidecar broke the protocol',
   },
+  budgetActs: {
+    name: 'flyball_control_budget_acts_total',
+    type: 'counter',
+    unit: '',
+    labels: { act: ['add', 'reset', 'undo'] },
+    doc: 'Extra amounts, resets and undos that this replica has applied to the budgets that it owns',
+  },
   useWrites: {
     name: 'flyball_control_use_writes_total',
     type: 'counter',

@@ -9,6 +9,7 @@ import { createLifecycle, type Lifecycle } from '../runtime/lifecycle.ts';
 import type { Log } from '../runtime/log.ts';
 import { type HostPort, writeHostPort } from '../runtime/setting-parsers.ts';
 import { createTelemetry, type Telemetry } from '../runtime/telemetry.ts';
+import { budgetRoutes } from './budgets/budget-routes.ts';
 import { ControlReplica } from './control-replica.ts';
 import type { ControlSettings } from './control-settings.ts';
 import { toControlView } from './control-view.ts';
@@ -142,14 +143,17 @@ async function start(
 
 /** What the health port offers to programs of this machine, beside `others`. */
 function toRoutes(replica: ControlReplica, store: Store, others: PrivateRoutes): PrivateRoutes {
+  const budgets = budgetRoutes(replica.budgets);
   return {
     views: {
+      ...budgets.views,
       ...others.views,
       '/v1/control': () => toControlView(replica.state),
       '/v1/shares': () => replica.shares,
       '/v1/audit': () => readAuditLog(store),
     },
     actions: {
+      ...budgets.actions,
       ...others.actions,
       '/v1/forget': (query) =>
         replica.forget({

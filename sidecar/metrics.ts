@@ -162,6 +162,13 @@ export const METRICS = {
     labels: {},
     doc: 'Writes of used amounts to the state directory that failed; calls that spend from a budget are refused meanwhile',
   },
+  budgetActs: {
+    name: 'flyball_budget_acts_total',
+    type: 'counter',
+    unit: '',
+    labels: { act: ['add', 'reset', 'undo'] },
+    doc: 'Extra amounts, resets and undos that this process has applied to its budgets',
+  },
   stops: {
     name: 'flyball_stops',
     type: 'gauge',

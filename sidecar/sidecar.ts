@@ -45,6 +45,7 @@ import { StopSources } from './stops/stop-sources.ts';
 import { openTasks } from './tasks/open-tasks.ts';
 import { openUpstreams } from './upstream/upstream-table.ts';
 import { type BudgetFolder, type KeptUse, openKeptUse } from './usage-store/kept-use.ts';
+import { OwnBudgets } from './usage-store/own-budgets.ts';
 import type { LimitsView, ViewQuery } from './views/limits-view.ts';
 import { createOwnViews } from './views/own-views.ts';
 
@@ -194,7 +195,7 @@ async function openGovernor(
   await stops.followMachine(lifecycle);
   const runaways = new RunawayWatch({ clock, metrics, governor, stops, noticed: parts.runawayNoticed });
   observeGovernor(metrics, governor, runaways.held);
-  return { governor, control, stops, runaways };
+  return { governor, control, stops, runaways, budgets: new OwnBudgets(governor, metrics, parts.log) };
 }
 
 /** A control plane keeps the use of its limits itself. */

@@ -3,6 +3,8 @@
 // earned is kept as a whole-number numerator over the window, so nothing is gained or lost by rounding however often one
 // asks.
 
+import type { Extras } from '../extra/extras.ts';
+import { periodAt } from '../policy/calendar.ts';
 import { BUDGET_WINDOW_MS, type BucketShape } from './bucket-shape.ts';
 import { BudgetTable } from './budget-table.ts';
 import { EXACT_PRODUCT, msToEarn } from './earning.ts';
@@ -236,8 +238,9 @@ export class BucketTable {
     const used = capacity - this.levelOf(slot) - (this.#lent.get(slot)?.aside ?? 0);
     const wallMs = this.#budgets.wallMs(nowMs);
     if (this.isBudget(slot)) {
-      const { endMs, lowered } = this.#budgets.of(slot);
-      return { used, wallMs, mostAllowed: capacity + lowered, periodEndMs: endMs };
+      const { endMs, lowered, extras } = this.#budgets.of(slot);
+      const use = { used, wallMs, mostAllowed: this.limitOf(slot) + lowered, periodEndMs: endMs };
+      return extras === undefined ? use : { ...use, extras };
     }
     const forgiven = this.#forgiven.of(slot, this.#at(slot, WINDOW));
     return { used: used + forgiven, wallMs, mostAllowed: capacity + forgiven, periodEndMs: 0 };
@@ -246,7 +249,7 @@ export class BucketTable {
   /** Units that are still used now of what was saved: all that has come back since, by the wall clock, is not. */
   usedSince(slot: Slot, saved: SavedUse, nowMs: number): number {
     const wallMs = this.#budgets.wallMs(nowMs);
-    if (this.isBudget(slot)) return this.#budgets.of(slot).usedSince(saved, this.capacityOf(slot), wallMs);
+    if (this.isBudget(slot)) return this.#budgets.of(slot).usedSince(saved, this.limitOf(slot), wallMs);
     return Math.max(0, saved.used - regained(saved, this.shapeOf(slot), wallMs).units);
   }
 
@@ -262,11 +265,12 @@ export class BucketTable {
   /** Takes over the use of an earlier run, right after `allocate`. */
   resume(slot: Slot, saved: SavedUse, nowMs: number): void {
     const row = slot << ROW_SHIFT;
-    const capacity = this.capacityOf(slot);
+    const capacity = this.limitOf(slot);
     // First: by another calendar the saved period may seem to be over before its end.
     if (this.isBudget(slot)) this.#budgets.resume(slot, saved, capacity, nowMs);
     const used = this.usedSince(slot, saved, nowMs);
-    this.#state[row + LEVEL] = capacity - used;
+    if (this.isBudget(slot)) this.#adoptExtras(slot, saved);
+    this.#state[row + LEVEL] = this.capacityOf(slot) - used;
     if (this.isEven(slot)) this.#forgive(slot, Math.max(0, saved.mostAllowed - capacity));
     if (!this.isBudget(slot) && used > 0) {
       this.#state[row + FRACTION] = regained(saved, this.shapeOf(slot), this.#budgets.wallMs(nowMs)).part;
@@ -282,19 +286,50 @@ export class BucketTable {
     const usedOf = (use: SavedUse | undefined): number =>
       use === undefined ? 0 : this.usedSince(slot, use, nowMs);
     const used = usedOf(saved) - usedOf(before);
+    const capacity = this.capacityOf(slot);
+    this.#adoptExtras(slot, saved);
     if (used > 0) this.chargeMore(slot, used);
     else this.giveBack(slot, -used);
     const heldBefore = this.#heldElsewhere.get(slot);
     if (held === undefined) this.#heldElsewhere.delete(slot);
     else this.#heldElsewhere.set(slot, held);
-    return used !== 0 || held !== heldBefore;
+    return used !== 0 || held !== heldBefore || capacity !== this.capacityOf(slot);
   }
 
   /** Somebody has reset this budget: it is as new, and nothing comes back of what was reserved before. */
   restart(slot: Slot, nowMs: number): void {
+    this.setExtras(slot, undefined);
     this.#budgets.add(slot, this.#budgets.of(slot).calendar, nowMs);
     this.#state[(slot << ROW_SHIFT) + LEVEL] = this.capacityOf(slot);
     this.#forgetReserved(slot);
+  }
+
+  /** What was given to a budget beyond its limit; undefined for other buckets. */
+  extrasOf(slot: Slot): Extras | undefined {
+    return this.isBudget(slot) ? this.#budgets.of(slot).extras : undefined;
+  }
+
+  /** Until its period ends a budget is larger by these. What is used of it stays. */
+  setExtras(slot: Slot, extras: Extras | undefined): void {
+    const more = this.limitOf(slot) + (extras?.units ?? 0) - this.capacityOf(slot);
+    this.#budgets.of(slot).extras = extras;
+    this.#state[(slot << ROW_SHIFT) + CAPACITY] = this.capacityOf(slot) + more;
+    this.chargeMore(slot, -more);
+  }
+
+  #adoptExtras(slot: Slot, saved: SavedUse | undefined): void {
+    const isRunning = saved !== undefined && saved.periodEndMs >= this.#budgets.of(slot).endMs;
+    this.setExtras(slot, isRunning ? saved.extras : undefined);
+  }
+
+  /** The size of a bucket without extras. */
+  limitOf(slot: Slot): number {
+    return this.#at(slot, this.isBudget(slot) ? LIMIT : CAPACITY);
+  }
+
+  /** When the period of a budget began that runs now, by the wall clock. */
+  periodStartMs(slot: Slot, nowMs: number): number {
+    return periodAt(this.#budgets.of(slot).calendar, this.#budgets.wallMs(nowMs)).startMs;
   }
 
   /** Units that may come back to a budget when calls of other processes end. */
@@ -317,7 +352,7 @@ export class BucketTable {
 
   /** Full, and no reservation can still change it: forgetting it and starting a full one anew is the same. */
   isForgettable(slot: Slot, nowMs: number): boolean {
-    if (this.isOpen(slot) || this.#borrowed.has(slot)) return false;
+    if (this.isOpen(slot) || this.#borrowed.has(slot) || this.extrasOf(slot) !== undefined) return false;
     this.refill(slot, nowMs);
     return (
       this.levelOf(slot) >= this.capacityOf(slot) && this.#forgiven.of(slot, this.#at(slot, WINDOW)) === 0
@@ -326,7 +361,7 @@ export class BucketTable {
 
   /** What the bucket enforces, whoever has parts of it. */
   shapeOf(slot: Slot): BucketShape {
-    const capacity = this.capacityOf(slot);
+    const capacity = this.limitOf(slot);
     const limit = this.#lent.get(slot)?.wholeLimit ?? this.#at(slot, LIMIT);
     const shape = { capacity, limit, windowMs: this.#at(slot, WINDOW) };
     if (this.isBudget(slot)) return { ...shape, calendar: this.#budgets.of(slot).calendar };
@@ -438,7 +473,10 @@ export class BucketTable {
     const missing = amount - this.levelOf(slot);
     if (missing <= 0) return 0;
     if (this.isBudget(slot)) {
-      const wanted = { amount, level: this.levelOf(slot), capacity: this.capacityOf(slot) };
+      const capacity = this.limitOf(slot);
+      // Once its extras are over, no more is asked of it than its limit.
+      const asked = amount > this.capacityOf(slot) ? amount : Math.min(amount, capacity);
+      const wanted = { amount: asked, level: this.levelOf(slot), capacity };
       return this.#budgets.waitMs(slot, wanted, nowMs);
     }
     // A share of one.
@@ -538,12 +576,12 @@ export class BucketTable {
     }
     this.refill(slot, nowMs);
     const row = slot << ROW_SHIFT;
-    const more = shape.capacity - this.capacityOf(slot);
+    const more = shape.capacity - this.limitOf(slot);
     if (shape.calendar !== undefined) {
-      const limit = { before: this.capacityOf(slot), now: shape.capacity };
+      const limit = { before: this.limitOf(slot), now: shape.capacity };
       this.#budgets.of(slot).reshape(shape.calendar, limit);
     }
-    this.#state[row + CAPACITY] = shape.capacity;
+    this.#state[row + CAPACITY] = this.capacityOf(slot) + more;
     this.#state[row + LIMIT] = shape.limit;
     const lent = this.#lent.get(slot);
     if (lent !== undefined) this.#lent.set(slot, { ...lent, wholeLimit: shape.limit });
@@ -624,11 +662,12 @@ export class BucketTable {
     const open = this.#open[slot] as number;
     const ended = {
       level: this.levelOf(slot),
-      capacity: this.capacityOf(slot),
+      capacity: this.limitOf(slot),
       firstMark: this.#at(slot, FRESH_MARK),
       open: open - this.#at(slot, SEEN),
     };
     state[row + LEVEL] = this.#budgets.of(slot).turn(ended, wallMs);
+    state[row + CAPACITY] = ended.capacity;
     state[row + FRESH_MARK] = this.#nextMark;
     state[row + SEEN] = open;
   }

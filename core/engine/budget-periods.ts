@@ -4,6 +4,7 @@
 // of the last. A call belongs to the period in which it was admitted, however late it ends: what it gives back or uses
 // beyond its reservation changes that period, and the later ones only by the debt that they inherited.
 
+import type { Extras } from '../extra/extras.ts';
 import { type Calendar, leastPeriodsSince, periodAt } from '../policy/calendar.ts';
 import type { SavedUse } from './saved-use.ts';
 
@@ -33,6 +34,8 @@ export type EndedPeriod = {
 
 /** Keeps a budget's calendar and its closed periods; the level of the running period is the bucket's. */
 export class BudgetPeriods {
+  /** Of the running period. They end with it. */
+  extras: Extras | undefined;
   #calendar: Calendar;
   #endMs: number;
   #lowered: number;
@@ -63,7 +66,8 @@ export class BudgetPeriods {
   usedSince(saved: SavedUse, capacity: number, wallMs: number): number {
     if (saved.periodEndMs >= this.#endMs) return saved.used;
     const begun = leastPeriodsSince(this.#calendar.period, Math.max(0, wallMs - saved.periodEndMs));
-    return Math.max(0, saved.used - saved.mostAllowed - (begun - 1) * capacity);
+    const allowed = saved.mostAllowed + (saved.extras?.units ?? 0);
+    return Math.max(0, saved.used - allowed - (begun - 1) * capacity);
   }
 
   /** Another calendar is in force when the running period has ended, another limit at once. */
@@ -85,6 +89,7 @@ export class BudgetPeriods {
     }
     this.#endMs = periodAt(this.#calendar, wallMs).endMs;
     this.#lowered = 0;
+    this.extras = undefined;
     return capacity + Math.min(0, level + cleared);
   }
 

@@ -180,6 +180,12 @@ export class DurableUse {
     return slots.some((slot) => this.#touched.has(slot) && this.#buckets.isBudget(slot));
   }
 
+  /** Has this budget other extras than are saved? */
+  hasUnsavedExtras(slot: Slot): boolean {
+    const extras = this.#buckets.extrasOf(slot);
+    return extras !== undefined && extras !== this.#tracked.get(slot)?.saved?.extras;
+  }
+
   /** What is due; undefined when that is nothing. It stays due until `written`. */
   due(nowMs: number): DueUse | undefined {
     this.#look = undefined;
@@ -198,7 +204,7 @@ export class DurableUse {
     const slots: Slot[] = [];
     for (const [slot, { name, saved }] of this.#tracked) {
       const use = this.#use(slot, nowMs);
-      if (use.used > 0) {
+      if (use.used > 0 || use.extras !== undefined) {
         records.push({ ...name, ...use });
         slots.push(slot);
       } else if (saved !== undefined) forgotten.push(name);
@@ -251,6 +257,7 @@ export class DurableUse {
   }
 
   #isDue(slot: Slot, nowMs: number): boolean {
+    if (this.hasUnsavedExtras(slot)) return true;
     const { used } = this.#use(slot, nowMs);
     const { saved, held } = this.#tracked.get(slot) as Tracked; // Only tracked slots are touched.
     if (this.#sharing !== undefined) {
@@ -259,7 +266,7 @@ export class DurableUse {
     }
     if (saved === undefined || this.#buckets.isStale(slot, saved, nowMs)) return used > 0;
     const savedNow = this.#buckets.usedSince(slot, saved, nowMs);
-    return used > savedNow || savedNow - used > chunkOf(this.#buckets.capacityOf(slot));
+    return used > savedNow || savedNow - used > chunkOf(this.#buckets.limitOf(slot));
   }
 
   /** The use with half a chunk ahead: so neither the next charge nor the next refund is due at once. */
@@ -267,8 +274,8 @@ export class DurableUse {
     const tracked = this.#tracked.get(slot) as Tracked; // Only tracked slots are touched.
     const use = this.#use(slot, nowMs);
     if (this.#sharing !== undefined) return { ...tracked.name, ...use, held: this.#sharing.heldOf(slot) };
-    const capacity = this.#buckets.capacityOf(slot);
-    const most = Math.max(use.used, capacity, use.mostAllowed);
+    const capacity = this.#buckets.limitOf(slot);
+    const most = Math.max(use.used, Math.max(capacity, use.mostAllowed) + (use.extras?.units ?? 0));
     return { ...tracked.name, ...use, used: Math.min(use.used + Math.ceil(chunkOf(capacity) / 2), most) };
   }
 

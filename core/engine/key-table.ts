@@ -8,7 +8,7 @@ import type { LimitRule } from '../policy/plan.ts';
 import { type BucketShape, isSameShape } from './bucket-shape.ts';
 import type { BucketTable, Slot } from './bucket-table.ts';
 import { type BucketName, isRemembered, type UseRecord } from './durable-use.ts';
-import { type Key, keyOf, TRUSTS, type Trust } from './key.ts';
+import { type Key, keyOf, TRUSTS, type Trust, toWholeKey } from './key.ts';
 import { type BucketPlace, fromBucketName, toBucketName } from './key-name.ts';
 import { type KeyEntry, KeyRoom } from './key-room.ts';
 import { regained, type SavedUse } from './saved-use.ts';
@@ -156,11 +156,32 @@ export class KeyTable {
     const keys = this.#rules.get(rule.id);
     if (keys === undefined) throw new Error(`rule ${rule.id} was never applied`);
     const key = keyOf(rule, call);
+    return this.#own(keys, key, nowMs) ?? this.#overflow(keys, key, nowMs);
+  }
+
+  /** The rule in force with this id. */
+  ruleOf(id: string): LimitRule | undefined {
+    const keys = this.#rules.get(id);
+    return keys?.live ? keys.rule : undefined;
+  }
+
+  /** The bucket of this name; that of a key is made if there is room. */
+  slotOfName(rule: LimitRule, name: BucketName, nowMs: number): Slot | undefined {
+    const keys = this.#rules.get(rule.id);
+    if (keys === undefined) return undefined;
+    const place = fromBucketName(name);
+    if (place.kind === 'key') return this.#own(keys, toWholeKey(rule, place.trust, place.key), nowMs);
+    const room = keys.rooms[place.trust];
+    return place.kind === 'overflow' ? room.overflow(place.sharer) : room.lastResort;
+  }
+
+  /** Undefined where there is no room for one. */
+  #own(keys: RuleKeys, key: Key, nowMs: number): Slot | undefined {
     const room = keys.rooms[key.trust];
     const known = room.own(key);
     if (known !== undefined) return known;
     if (this.#isFull(room, key)) this.sweep(nowMs);
-    if (this.#isFull(room, key)) return this.#overflow(keys, key, nowMs);
+    if (this.#isFull(room, key)) return undefined;
     // Whether an agent is listed may have changed since an earlier run: it goes on with what it had used.
     const earlier = keys.rooms[key.trust === 'trusted' ? 'claimed' : 'trusted'].own(key);
     const slot = this.#allocate(keys, key, nowMs, earlier);

@@ -69,6 +69,14 @@ export function keyOf(rule: LimitRule, call: Call): Key {
   };
 }
 
+/** The whole key of a bucket of this rule, as `keyOf` made it. */
+export function toWholeKey({ per }: LimitRule, trust: Trust, key: OwnKey): Key {
+  const isOnesOwn = key.payer !== undefined && key.verifiedUser !== undefined;
+  const agent = isOnesOwn ? key.payer.split('\n')[0] || undefined : key.values[per.indexOf('agent')];
+  const verifiedUser = isOnesOwn ? key.verifiedUser : undefined;
+  return { ...key, trust, sharer: { agent: per.includes('agent') ? agent : undefined, verifiedUser } };
+}
+
 /** What a call lacks is one value: UNKNOWN, or for the session the pod. Nobody can make many of it. */
 function isMadeUp(part: KeyPart, call: Call): boolean {
   if (!CLAIMED_PARTS.has(part) || call[part] === UNKNOWN) return false;

@@ -1,5 +1,6 @@
 // How much of a bucket was used, as it outlives the process, and how much of that is still used later.
 
+import type { Extras } from '../extra/extras.ts';
 import type { BucketShape } from './bucket-shape.ts';
 import { earnedIn } from './earning.ts';
 
@@ -12,6 +13,8 @@ export type SavedUse = {
   /** The highest limit of a budget in its running period, and the end of that by the wall clock; 0 for other buckets. */
   readonly mostAllowed: number;
   readonly periodEndMs: number;
+  /** Of a budget: what was given beyond `mostAllowed` in that period. */
+  readonly extras?: Extras | undefined;
 };
 
 /** What was saved of a bucket with a side may be older than what was used by this share of its window. */

@@ -4,9 +4,10 @@
 import { Decider } from '../decide.ts';
 import type { DecideRequest } from '../decide-request.ts';
 import type { Decision, FinalDecision, Woken } from '../decision.ts';
-import type { DueUse, UseRecord } from '../engine/durable-use.ts';
+import type { BucketName, DueUse, UseRecord } from '../engine/durable-use.ts';
 import type { HeldCall } from '../engine/hold-queue.ts';
 import type { Trust } from '../engine/key.ts';
+import type { BudgetAct, BudgetResult } from '../extra/budget-act.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import { NORMAL } from '../policy/priority.ts';
 import type { Refusal } from '../refusal.ts';
@@ -182,6 +183,29 @@ export class ShardOwner {
     this.#listeners.delete(session);
     for (const open of session.asks.open) this.#close(open, undefined, nowMs);
     this.#goOn(nowMs);
+  }
+
+  /**
+   * Does it now; see `isBudgetSaved`. `pending`: nothing has changed yet, ask again in a moment. So it is before the first policies, and
+   * with `mayWait` while sidecars return what an undo would take back.
+   */
+  changeBudget(act: BudgetAct, mayWait: boolean, nowMs: number): BudgetResult {
+    if (this.#revision < 0) return { outcome: 'pending' };
+    const { budgets } = this.#decider;
+    const slot = budgets.find(act.bucket, nowMs);
+    if (typeof slot === 'string') return { outcome: slot };
+    if (mayWait && budgets.wantsLent(slot, act, nowMs) && this.#shares.recallAll(slot, nowMs))
+      return { outcome: 'pending' };
+    const result = budgets.change(act, nowMs);
+    this.#shares.tellHolders(slot);
+    // Who waits for what others give back need not any longer.
+    this.#goOn(nowMs);
+    return result;
+  }
+
+  /** Will the next owner know of all acts on this budget? */
+  isBudgetSaved(name: BucketName, nowMs: number): boolean {
+    return this.#decider.budgets.isSaved(name, nowMs);
   }
 
   /** Does what is due by now. Call it at `nextWakeMs`. */

@@ -3,10 +3,12 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { DueUse } from '../../core/engine/durable-use.ts';
 import type { Trust } from '../../core/engine/key.ts';
+import { type BudgetAct, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
 import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
 import { GRANT_MEMORY_MS } from '../../core/quota/clocks.ts';
 import type { Reply, Report } from '../../core/quota/messages.ts';
 import { type Holder, ShardOwner } from '../../core/quota/shard-owner.ts';
+import { SLOW_RECALL_MS } from '../../core/share/owner/recall.ts';
 import type { Death } from '../../core/share/owner/share-book.ts';
 import type { LentPart } from '../../core/share/owner/share-desk.ts';
 import type { KeyStanding } from '../../core/standing.ts';
@@ -39,6 +41,9 @@ export type ShardState = 'loading' | 'serving' | 'broken' | 'over';
 
 /** After a failure of the store it is asked again after this time. */
 const RETRY_MS = 1_000;
+
+/** An act on a budget looks so often whether sidecars have returned their shares, and whether it is saved. */
+const ACT_LOOK_MS = 20;
 
 /** Reports that wait until the shard is loaded; what is more comes again by itself. */
 const MAX_EARLY = 10_000;
@@ -121,6 +126,27 @@ export class OwnedShard {
   hasNothing(sidecar: string): void {
     if (this.#state === 'loading') this.#idle.add(sidecar);
     if (this.#owner?.hasNothing(sidecar, this.#options.clock.nowMs())) this.#flushSoon();
+  }
+
+  /** Resolves once the act is saved; with `pending` where this replica cannot do it now, or could not save it in time. */
+  async changeBudget(act: BudgetAct): Promise<BudgetResult> {
+    const { clock } = this.#options;
+    const startMs = clock.nowMs();
+    let result: BudgetResult = { outcome: 'pending' };
+    while (this.#owner !== undefined && this.#mayGrant) {
+      const { nowMs, wallMs } = readClock(clock);
+      if (result.outcome === 'pending') {
+        // Its period may have ended a moment ago.
+        this.#owner.wake(nowMs, wallMs);
+        result = this.#owner.changeBudget(act, nowMs < startMs + SLOW_RECALL_MS, nowMs);
+        this.#flushSoon();
+      }
+      if (isDone(result) ? this.#owner.isBudgetSaved(act.bucket, nowMs) : result.outcome !== 'pending')
+        return result;
+      if (nowMs > startMs + 2 * SLOW_RECALL_MS) break;
+      await pause(ACT_LOOK_MS, undefined, { ref: false });
+    }
+    return { outcome: 'pending' };
   }
 
   /** The sidecar is known to be dead. */

@@ -73,6 +73,11 @@ export class OwnedShards implements LimitsSource {
     for (const [shard, owned] of this.#shards) owned.apply(planShard(policies, shard, revision));
   }
 
+  /** Undefined where it is not owned here. */
+  get(shard: number): OwnedShard | undefined {
+    return this.#shards.get(shard);
+  }
+
   /** `spreads`: it may give shares. */
   won(shard: number, epoch: number, spreads: boolean): void {
     const bucketsElsewhere = (trust: Trust): number => {

@@ -3,6 +3,7 @@
 
 import { createHash } from 'node:crypto';
 import type { BucketName, DueUse, UseRecord } from '../../core/engine/durable-use.ts';
+import { isExtras } from '../../core/extra/extras.ts';
 import type { OwnerStart } from '../../core/quota/takeover.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { parseJsonMap } from '../store/json-map.ts';
@@ -115,6 +116,7 @@ function readRecord({ key, value }: Entry): UseRecord {
   const isRecord =
     [ruleId, payer].every((text) => typeof text === 'string') &&
     KINDS.includes(kind) &&
+    (data.extras === undefined || isExtras(data.extras)) &&
     Array.isArray(data.key) &&
     data.key.every((part) => typeof part === 'string') &&
     [used, wallMs, mostAllowed, periodEndMs].every((number) => typeof number === 'number' && number >= 0);

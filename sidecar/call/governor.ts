@@ -10,6 +10,7 @@ import type { Chain } from '../../core/engine/chain.ts';
 import type { DueUse, FindUse, UseRecord } from '../../core/engine/durable-use.ts';
 import type { ReservationId } from '../../core/engine/engine.ts';
 import type { HeldCall } from '../../core/engine/hold-queue.ts';
+import { type BudgetAct, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
 import { sentCapOf } from '../../core/output-cap.ts';
 import { type LimitRule, type PolicySet, policyOf } from '../../core/policy/plan.ts';
 import { NORMAL, type Priorities } from '../../core/policy/priority.ts';
@@ -226,6 +227,16 @@ export class Governor {
     this.#isWakePaused = false;
     for (const deny of denials) deny();
     if (this.#held.size > 0) this.#wake();
+  }
+
+  /** Changes a budget that is kept here, and saves that. Held calls that fit now are decided before it returns. */
+  changeBudget(act: BudgetAct): BudgetResult {
+    const { budgets } = this.#decider;
+    const result = this.#alone(() => budgets.change(act, this.#now()));
+    this.#save();
+    const isSaved = !isDone(result) || budgets.isSaved(act.bucket, this.#now());
+    if (this.#held.size > 0) this.#wake();
+    return isSaved ? result : { outcome: 'pending' };
   }
 
   /** What the owner of this shard lends to this process. */

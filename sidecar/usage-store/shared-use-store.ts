@@ -136,7 +136,8 @@ function prepare(database: DatabaseSync, wallMs: number) {
   // Of these nothing is used any more.
   database
     .prepare(
-      'DELETE FROM bucket_use WHERE period_end_ms > 0 AND (used = 0 OR (period_end_ms <= ? AND used <= most_allowed))',
+      `DELETE FROM bucket_use WHERE period_end_ms > 0 AND ((used = 0 AND extras IS NULL) OR
+        (period_end_ms <= ? AND used <= most_allowed + iif(json_valid(extras), ifnull(extras ->> '$.extras.units', 0), 0)))`,
     )
     .run(wallMs);
   const isThere = `abs(? - seen_ms) < ${GONE_MS}`;

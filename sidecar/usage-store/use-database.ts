@@ -5,6 +5,8 @@ import { chmodSync, mkdirSync, type Stats, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
 import type { BucketName, UseRecord } from '../../core/engine/durable-use.ts';
+import { type Extras, isExtras } from '../../core/extra/extras.ts';
+import { mapOf } from '../../core/policy/finding.ts';
 import { Problem } from '../../runtime/problem.ts';
 
 /** "Flyb": marks a file as ours. */
@@ -34,6 +36,9 @@ const SCHEMA = `
   PRAGMA user_version = ${VERSION};
 `;
 
+/** Columns that came later. Earlier versions leave them as they are, so the format is the same. */
+const ADDED_COLUMNS: Readonly<Record<string, string>> = { extras: 'TEXT' };
+
 /** What processes that share budgets save of their open calls. */
 export const OPEN_CALLS = `
   CREATE TABLE IF NOT EXISTS open_call (
@@ -48,10 +53,10 @@ export const OPEN_CALLS = `
 `;
 
 export const UPSERT = `
-  INSERT INTO bucket_use (rule_id, kind, key, payer, used, wall_ms, most_allowed, period_end_ms)
-  VALUES (?, ?, ?, ?, ?, ?, ?, ?)
+  INSERT INTO bucket_use (rule_id, kind, key, payer, used, wall_ms, most_allowed, period_end_ms, extras)
+  VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
   ON CONFLICT DO UPDATE SET payer = excluded.payer, used = excluded.used, wall_ms = excluded.wall_ms,
-    most_allowed = excluded.most_allowed, period_end_ms = excluded.period_end_ms
+    most_allowed = excluded.most_allowed, period_end_ms = excluded.period_end_ms, extras = excluded.extras
 `;
 
 export const OF_BUCKET = 'rule_id = ? AND kind = ? AND key = ?';
@@ -118,6 +123,10 @@ function prepare(database: DatabaseSync, file: string, locking: string): void {
       OTHER_VERSION,
     );
   }
+  const columns = database.prepare('PRAGMA table_info(bucket_use)').all();
+  for (const [column, type] of Object.entries(ADDED_COLUMNS))
+    if (!columns.some(({ name }) => name === column))
+      database.exec(`ALTER TABLE bucket_use ADD COLUMN ${column} ${type}`);
   database.exec('COMMIT');
   chmodSync(file, 0o600);
   const [check] = database.prepare('PRAGMA quick_check(1)').all();
@@ -134,9 +143,21 @@ function isAt(file: string, { dev, ino }: Stats): boolean {
 }
 
 /** The values of a row, in the order of its columns. */
-export function toRow(record: UseRecord): (string | number)[] {
+export function toRow(record: UseRecord): (string | number | null)[] {
   const { ruleId, kind, key, payer, used, wallMs, mostAllowed, periodEndMs } = record;
-  return [ruleId, kind, JSON.stringify(key), payer, used, Math.floor(wallMs), mostAllowed, periodEndMs];
+  // An earlier version may move the row to the next period.
+  const extras = record.extras ? JSON.stringify({ until: String(periodEndMs), extras: record.extras }) : null;
+  return [
+    ruleId,
+    kind,
+    JSON.stringify(key),
+    payer,
+    used,
+    Math.floor(wallMs),
+    mostAllowed,
+    periodEndMs,
+    extras,
+  ];
 }
 
 /** Throws a Problem (INVALID) for a row that no store wrote. */
@@ -153,6 +174,7 @@ function readRecord(row: Readonly<Record<string, unknown>>): UseRecord | undefin
   const [used = Number.NaN, wallMs = Number.NaN, mostAllowed = Number.NaN, periodEndMs = Number.NaN] =
     numbers;
   if (key === undefined || numbers.some(Number.isNaN) || used < 0) return undefined;
+  const extras = parseExtras(row.extras, periodEndMs);
   return {
     ruleId: String(row.rule_id),
     kind: row.kind as BucketName['kind'], // The table checks it.
@@ -162,13 +184,24 @@ function readRecord(row: Readonly<Record<string, unknown>>): UseRecord | undefin
     wallMs,
     mostAllowed,
     periodEndMs,
+    ...(extras && { extras }),
   };
 }
 
+/** What cannot be read was not given. */
+function parseExtras(text: unknown, periodEndMs: number): Extras | undefined {
+  const { until, extras } = mapOf(typeof text === 'string' ? parseJson(text) : undefined);
+  return until === String(periodEndMs) && isExtras(extras) ? extras : undefined;
+}
+
 function parseKey(text: string): readonly string[] | undefined {
+  const key = parseJson(text);
+  return Array.isArray(key) && key.every((part) => typeof part === 'string') ? key : undefined;
+}
+
+function parseJson(text: string): unknown {
   try {
-    const key: unknown = JSON.parse(text);
-    return Array.isArray(key) && key.every((part) => typeof part === 'string') ? key : undefined;
+    return JSON.parse(text);
   } catch {
     return undefined;
   }

@@ -220,6 +220,18 @@ export class ShareBook {
     };
   }
 
+  /** All that sidecars hold is called back. False where none that can hear it holds anything. */
+  recallAll(nowMs: number): boolean {
+    const isHeld = [...this.#holders.values()].some(({ id, leased }) => leased > 0 && !this.#isSilent(id));
+    if (isHeld) this.#recall.begin('', this.#limit, Number.POSITIVE_INFINITY, nowMs);
+    return isHeld;
+  }
+
+  /** The sidecars that have a share. */
+  get holders(): Iterable<string> {
+    return this.#holders.keys();
+  }
+
   /** It was granted so many. */
   granted(id: string, units: number, nowMs: number): void {
     if (this.#holders.has(id)) this.#turns?.took(id, units);

@@ -145,6 +145,19 @@ export class ShareDesk {
     return { kept, comesByMs };
   }
 
+  /** See `ShareBook.recallAll`. */
+  recallAll(slot: Slot, nowMs: number): boolean {
+    const isRecalled = this.#books.get(slot)?.recallAll(nowMs) === true;
+    if (isRecalled) this.tellHolders(slot);
+    return isRecalled;
+  }
+
+  /** Every sidecar with a share of this bucket hears how it stands. */
+  tellHolders(slot: Slot): void {
+    const book = this.#books.get(slot);
+    if (book !== undefined) for (const sidecar of book.holders) this.#notify(sidecar).dueBooks.add(book);
+  }
+
   /** It was granted what it asked for. */
   granted(asking: AskingCall, nowMs: number): void {
     for (const { book, units } of this.#booksOf(asking, nowMs)) book.granted(asking.sidecar, units, nowMs);

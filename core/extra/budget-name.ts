@@ -1,0 +1,45 @@
+// Which key of which budget is meant: by a call, and in the words of people.
+
+import type { Call } from '../call.ts';
+import type { BucketName } from '../engine/durable-use.ts';
+import { keyOf } from '../engine/key.ts';
+import { toBucketName } from '../engine/key-name.ts';
+import { isMap } from '../policy/finding.ts';
+import type { LimitRule } from '../policy/plan.ts';
+import { policyLabel } from '../refusal.ts';
+import { UNITS, type Unit } from '../unit.ts';
+
+/** What the id of a rule says. */
+export type RuleParts = Pick<LimitRule, 'namespace' | 'policy' | 'limit'> & {
+  /** `namespace/policy/limit`; of a ClusterRateLimitPolicy `/policy/limit`. */
+  readonly name: string;
+  readonly unit: Unit | undefined;
+  readonly per: readonly string[];
+};
+
+/** The bucket of this call's own key under this rule. */
+export function bucketOfCall(rule: LimitRule, call: Call): BucketName {
+  const key = keyOf(rule, call);
+  return toBucketName(rule, { kind: 'key', trust: key.trust, key });
+}
+
+/** The id of a rule is `KIND/[NAMESPACE/]POLICY/LIMIT/UNIT/PER/PERIOD`. */
+export function partsOfRule(ruleId: string): RuleParts {
+  const parts = ruleId.split('/');
+  const [policy = '', limit = '', unit, per = ''] = parts.slice(-5);
+  const namespace = parts[0] === 'ClusterRateLimitPolicy' ? undefined : parts[1];
+  return {
+    ...{ namespace, policy, limit, name: `${policyLabel({ namespace, name: policy })}/${limit}` },
+    unit: UNITS.find((known) => known === unit),
+    per: per === '' ? [] : per.split('+'),
+  };
+}
+
+/** Reads a name from its JSON data; undefined for anything else. */
+export function parseBucketName(data: unknown): BucketName | undefined {
+  if (!isMap(data)) return undefined;
+  const { ruleId, kind, key, payer } = data;
+  if (kind !== 'key' && kind !== 'overflow' && kind !== 'last-resort') return undefined;
+  if (!Array.isArray(key) || !key.every((part) => typeof part === 'string')) return undefined;
+  return typeof ruleId === 'string' && typeof payer === 'string' ? { ruleId, kind, key, payer } : undefined;
+}

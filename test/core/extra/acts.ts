@@ -1,0 +1,16 @@
+// Acts on budgets for tests.
+
+import type { BucketName } from '../../../core/engine/durable-use.ts';
+import type { BudgetAct, BudgetChange } from '../../../core/extra/budget-act.ts';
+
+let acts = 0;
+
+/** With an id of its own, unless one is given. */
+export function budgetAct(
+  bucket: BucketName,
+  change: BudgetChange,
+  given: Partial<Pick<BudgetAct, 'id' | 'atMs'>> = {},
+): BudgetAct {
+  acts += 1;
+  return { ...change, id: `act-${acts}`, bucket, by: 'ann', reason: '', atMs: 0, ...given };
+}

@@ -1,0 +1,74 @@
+// Extra amounts and resets at a control plane, and at the sidecars that follow it.
+
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import type { BucketName } from '../../../core/engine/durable-use.ts';
+import { type BudgetAct, type BudgetResult, isDone } from '../../../core/extra/budget-act.ts';
+import { budgetAct } from '../../core/extra/acts.ts';
+import { call, startControlled } from '../../sidecar/control/controlled.ts';
+import { type Governed, policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
+import { ControlWorld, type WorldReplica } from '../control-world.ts';
+
+const POLICY = policyOf(['{name: all, per: [], unit: Requests, budget: {limit: 2, period: Total}}']).replace(
+  'RateLimitPolicy',
+  'ClusterRateLimitPolicy',
+);
+const BUCKET: BucketName = {
+  ruleId: 'ClusterRateLimitPolicy/test/all/Requests//Total',
+  ...{ kind: 'key', key: ['trusted', ''], payer: '' },
+};
+
+let world: ControlWorld;
+beforeEach(() => {
+  world = new ControlWorld();
+});
+afterEach(() => world.close());
+
+function post({ healthPort }: WorldReplica, act: BudgetAct): Promise<BudgetResult> {
+  const url = `http://127.0.0.1:${healthPort}/v1/budget?${new URLSearchParams({ act: JSON.stringify(act) })}`;
+  return until(
+    async () => (await (await fetch(url, { method: 'POST' })).json()) as BudgetResult,
+    ({ outcome }) => outcome !== 'pending',
+  );
+}
+
+/** Calls until the budget is used up. How many were allowed. */
+async function spend(sidecar: Governed): Promise<number> {
+  let allowed = 0;
+  await until(
+    () => call(sidecar),
+    ({ status, body }) => {
+      if (status === 200) allowed += 1;
+      return body.includes('BUDGET_EXHAUSTED');
+    },
+  );
+  return allowed;
+}
+
+it('an extra amount is given once through whichever replica, and persists when its owner goes', async () => {
+  const first = await world.start(POLICY);
+  const act = budgetAct(BUCKET, { kind: 'add', units: 5 });
+  expect(await post(first, act)).toMatchObject({ units: 5, limit: 2, extra: 5 });
+  await first.close();
+  const [second, third] = [await world.start(POLICY), await world.start(POLICY)];
+  for (const replica of [second, third]) expect((await post(replica, act)).outcome).toBe('repeated');
+  for (const replica of [second, third])
+    expect(isDone(await post(replica, budgetAct(BUCKET, { kind: 'add', units: 1 })))).toBe(true);
+  expect(await post(third, budgetAct(BUCKET, { kind: 'reset' }))).toMatchObject({ extra: 7 });
+});
+
+it('a sidecar that was denied goes on at once after a reset', async () => {
+  const replica = await world.start(POLICY);
+  const sidecar = await startControlled([replica.address]);
+  await spend(sidecar);
+  expect(await post(replica, budgetAct(BUCKET, { kind: 'reset' }))).toMatchObject({ limit: 2 });
+  expect(await spend(sidecar)).toBeGreaterThan(0);
+});
+
+it('an act on a budget that is not in force is refused, and its id stays free', async () => {
+  const replica = await world.start(POLICY);
+  const act = budgetAct(BUCKET, { kind: 'add', units: 1 });
+  const wrong = { ...act, bucket: { ...BUCKET, ruleId: 'ClusterRateLimitPolicy/other/all/Requests//Total' } };
+  expect(await post(replica, wrong)).toEqual({ outcome: 'unknown' });
+  expect(await post(replica, act)).toMatchObject({ extra: 1 });
+});
