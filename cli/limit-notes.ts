@@ -36,6 +36,8 @@ export class LimitNotes {
 
   limited(call: LimitedCall): void {
     this.#kept.keep(call.id);
+    // The request was announced when it was opened.
+    if (call.reason === 'APPROVAL_PENDING' && call.outcome === 'deny') return;
     const what = call.reason === 'TOOL_RESTRICTED' ? this.#nameTool(call) : this.#nameLimit(call);
     for (const each of [this.#nameModel(call), what])
       if (each !== undefined) this.#say(`flyball: ${call.agent} ${each}; flyball explain ${call.id}\n`);

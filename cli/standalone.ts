@@ -13,6 +13,7 @@ import type { LimitedCall } from '../sidecar/records/call-recorder.ts';
 import type { SidecarSettings } from '../sidecar/settings.ts';
 import { type Sidecar, type SidecarParts, startSidecar } from '../sidecar/sidecar.ts';
 import type { BudgetFolder } from '../sidecar/usage-store/kept-use.ts';
+import { describeAnswer, describeWaiting } from './approvals/approval-lines.ts';
 import type { Terminal } from './command.ts';
 import { listThisProcess } from './confirm/local-sidecars.ts';
 import { type ConfirmationSetting, chooseConfirmation, describeCode } from './confirm/shown-code.ts';
@@ -59,10 +60,12 @@ export async function startStandalone(standalone: Standalone): Promise<Started> 
   let failure: unknown;
   for (const ports of standalone.ports) {
     try {
-      const parts = {
+      const parts: SidecarParts = {
         ...toParts(standalone, upstreams.urls, announce),
         budgets: standalone.budgets,
         confirmation,
+        approvalAsked: (asked) =>
+          standalone.terminal.err(`flyball: ${describeWaiting(asked, standalone.settings, confirmation)}\n`),
       };
       const sidecar = await startSidecar({ ...standalone.settings, state, ...ports }, parts);
       return { kind: 'started', sidecar: confirmation ? offer(sidecar, confirmation, standalone) : sidecar };
@@ -119,6 +122,7 @@ function toParts(
       terminal.err(
         `flyball: ${isLifted ? `the stop of ${describeTarget(stop.target)} is lifted` : describeStop(stop)}\n`,
       ),
+    approvalAnswered: (approval) => terminal.err(`flyball: ${describeAnswer(approval)}\n`),
     runawayNoticed: (sentences) => terminal.err(`flyball: ${sentences}\n`),
     policiesChanged,
   };

@@ -3,6 +3,7 @@
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import { type Clock, readClock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';
+import { ReplicaApprovals } from './approvals/replica-approvals.ts';
 import { BudgetClerk } from './budgets/budget-clerk.ts';
 import { BudgetRegister } from './budgets/budget-register.ts';
 import type { ControlMetrics } from './metrics.ts';
@@ -53,6 +54,7 @@ export class ControlReplica implements ClaimUser {
   readonly #reconciler: RegisterReconciler;
   readonly #publisher: Publisher;
   readonly #tasks: SharedTasks;
+  readonly approvals: ReplicaApprovals;
   #membership: Membership | undefined;
   #cluster: Cluster | undefined;
   #registry: RegistryState | undefined;
@@ -86,8 +88,14 @@ export class ControlReplica implements ClaimUser {
       send: (sidecar, reply) => this.hub.send(sidecar, reply),
     });
     this.#tasks = new SharedTasks(store, clock);
+    this.approvals = new ReplicaApprovals({
+      ...options,
+      budgets: this.budgets,
+      isResponsible: () => this.#publisher.isActive,
+    });
     this.hub = new SidecarHub({
       ...{ replica, log, metrics, register: this.#register, tasks: this.#tasks },
+      approvals: this.approvals.keeper,
       quarantines: new QuarantineDesk(new StopRegister(store, clock), clock, log),
       take: (sidecar, report) => this.#shards.take(sidecar, report),
       ownersTaken: (...taken) => this.#shards.ownersTaken(...taken),

@@ -2,6 +2,7 @@
 
 import { hostPort, string } from '../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
+import { WEBHOOK_SETTINGS } from './approvals/webhook-settings.ts';
 
 export const CONTROL_SETTINGS = {
   policies: {
@@ -40,7 +41,7 @@ export const CONTROL_SETTINGS = {
     env: 'FLYBALL_HEALTH',
     parser: hostPort(),
     default: '127.0.0.1:15592',
-    doc: 'Where to serve /healthz, /readyz and /metrics, and to this machine alone /v1/control, /v1/shares, /v1/audit, /v1/forget, /v1/stop and /v1/stops; port 0 = any.',
+    doc: 'Where to serve /healthz, /readyz and /metrics, and to this machine alone /v1/control, /v1/shares, /v1/audit, /v1/forget, /v1/stop, /v1/stops and /v1/approvals; port 0 = any.',
   },
   tlsCert: {
     flag: '--tls-cert',
@@ -66,6 +67,7 @@ export const CONTROL_SETTINGS = {
     parser: string('FILE'),
     doc: 'Tokens, one a line: only sidecars that send one of them may connect. Whoever has one can pose as any sidecar.',
   },
+  ...WEBHOOK_SETTINGS,
 } as const satisfies SettingsTable;
 
 export type ControlSettings = SettingsOf<typeof CONTROL_SETTINGS>;

@@ -66,6 +66,20 @@ export const CONTROL_METRICS = {
     labels: { outcome: ['saved', 'failed'] },
     doc: 'Writes of used amounts to etcd; calls that wait for one that fails are refused',
   },
+  openApprovals: {
+    name: 'flyball_control_open_approvals',
+    type: 'gauge',
+    unit: '',
+    labels: {},
+    doc: 'Approval requests that nobody has answered yet; every replica counts all of them',
+  },
+  approvalWebhooks: {
+    name: 'flyball_control_approval_webhooks_total',
+    type: 'counter',
+    unit: '',
+    labels: { outcome: ['delivered', 'failed'] },
+    doc: 'Attempts to send an approval request to `--approval-url`',
+  },
   storeSilence: {
     name: 'flyball_control_store_silence_seconds',
     type: 'gauge',

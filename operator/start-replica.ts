@@ -3,12 +3,19 @@
 import { hostname } from 'node:os';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import { createClock } from '../runtime/clock.ts';
-import { createHealthServer, type PrivateRoutes, type ReadinessCheck } from '../runtime/health-server.ts';
+import {
+  createHealthServer,
+  joinRoutes,
+  type PrivateRoutes,
+  type ReadinessCheck,
+} from '../runtime/health-server.ts';
 import { createInstruments, observeProcess } from '../runtime/instruments.ts';
 import { createLifecycle, type Lifecycle } from '../runtime/lifecycle.ts';
 import type { Log } from '../runtime/log.ts';
 import { type HostPort, writeHostPort } from '../runtime/setting-parsers.ts';
 import { createTelemetry, type Telemetry } from '../runtime/telemetry.ts';
+import { approvalRoutes } from '../wire/approvals/approval-routes.ts';
+import type { WebhookSettings } from './approvals/webhook-settings.ts';
 import { budgetRoutes } from './budgets/budget-routes.ts';
 import { ControlReplica } from './control-replica.ts';
 import type { ControlSettings } from './control-settings.ts';
@@ -40,18 +47,21 @@ export type ReplicaParts = {
 };
 
 /** What is used of the settings here. */
-export type ReplicaSettings = Pick<ControlSettings, 'listen' | 'advertise' | 'health'> & {
-  readonly name: string;
-  readonly actor: string;
-  /** People reach it with kubectl. Left out: false. */
-  readonly isOnCluster?: boolean;
-};
+export type ReplicaSettings = Pick<ControlSettings, 'listen' | 'advertise' | 'health'> &
+  WebhookSettings & {
+    readonly name: string;
+    readonly actor: string;
+    /** People reach it with kubectl. Left out: false. */
+    readonly isOnCluster?: boolean;
+  };
 
 /** A running replica. */
 export type RunningReplica = {
   /** Where sidecars reach it, HOST:PORT. */
   readonly address: string;
   readonly healthPort: number;
+  /** Where it takes signed answers to approval requests; undefined = nowhere. */
+  readonly approvalPort: number | undefined;
   /** How everything stands now. */
   readonly state: ReplicaState;
   /** The sidecar of this instance is dead for certain. */
@@ -96,12 +106,13 @@ async function start(
   const registry = new Registry(store, clock);
   const replica = new ControlReplica({ ...settings, store, source, registry, clock, log, metrics });
   observeReplica(metrics, () => replica.state);
+  const approvalPort = await replica.approvals.start(settings, lifecycle);
   const stops = new StopRegister(store, clock);
   const health = await createHealthServer({
     ...settings.health,
     readiness: () => [...toReadiness(replica.state), ...checks()],
     scrape: () => telemetry.scrape(),
-    ...toRoutes(replica, store, stopRoutes(stops, log)),
+    ...toRoutes(replica, store, joinRoutes(stopRoutes(stops, log), approvalRoutes(replica.approvals.keeper))),
     clock,
     onError: (error) => log.warn('the health port failed', { error }),
   });
@@ -134,6 +145,7 @@ async function start(
   return {
     address,
     healthPort: health.port,
+    approvalPort,
     get state() {
       return replica.state;
     },

@@ -39,6 +39,14 @@ export type HealthServerOptions = {
 
 export type PrivateRoutes = Pick<HealthServerOptions, 'views' | 'actions'>;
 
+/** The routes of all of them. */
+export function joinRoutes(...all: readonly PrivateRoutes[]): PrivateRoutes {
+  return {
+    views: Object.fromEntries(all.flatMap(({ views = {} }) => Object.entries(views))),
+    actions: Object.fromEntries(all.flatMap(({ actions = {} }) => Object.entries(actions))),
+  };
+}
+
 export interface HealthServer {
   /** The port it listens on. */
   readonly port: number;

@@ -176,6 +176,20 @@ export const METRICS = {
     labels: {},
     doc: 'Active stops that can hold for calls of this sidecar',
   },
+  approvalRequests: {
+    name: 'flyball_approval_requests_total',
+    type: 'counter',
+    unit: '',
+    labels: { policy: 'open' },
+    doc: 'Approval requests that calls of this sidecar have waited for',
+  },
+  parkedCalls: {
+    name: 'flyball_approval_waiting_calls',
+    type: 'gauge',
+    unit: '',
+    labels: {},
+    doc: 'Calls that wait for a person to answer an approval request',
+  },
   runawayCalls: {
     name: 'flyball_runaway_calls_total',
     type: 'counter',

@@ -1,19 +1,22 @@
 // One sidecar, put together: policies in, calls through, records out.
 
 import { resolve } from 'node:path';
+import type { Approval, Question } from '../core/approval/approval.ts';
 import { planPolicySet, planStops } from '../core/policy/plan.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import { planAnomaly } from '../core/runaway/anomaly-plan.ts';
 import type { Warning } from '../core/standing.ts';
 import type { StopAct } from '../core/stop/stop-act.ts';
 import { type Clock, createClock } from '../runtime/clock.ts';
-import { createHealthServer } from '../runtime/health-server.ts';
+import { createHealthServer, joinRoutes } from '../runtime/health-server.ts';
 import { observeProcess } from '../runtime/instruments.ts';
 import { createLifecycle, type Lifecycle } from '../runtime/lifecycle.ts';
 import type { Log } from '../runtime/log.ts';
 import { Problem } from '../runtime/problem.ts';
 import { createTelemetry, type Telemetry } from '../runtime/telemetry.ts';
 import { reportAdaptations } from './adaptive/adaptation-report.ts';
+import type { ApprovalGate } from './approvals/approval-gate.ts';
+import { openApprovals } from './approvals/open-approvals.ts';
 import { DECIDER_BOUNDS } from './bounds.ts';
 import { createDecisionIds } from './call/decision-id.ts';
 import { Governor } from './call/governor.ts';
@@ -74,6 +77,10 @@ export type SidecarParts = {
   stopChanged?(stop: StopAct, isLifted: boolean): void;
   /** Told once of each runaway, and again when it is stopped: sentences for people. */
   runawayNoticed?(sentences: string): void;
+  /** Told once of each approval request that a call waits for, without its arguments. */
+  approvalAsked?(asked: Question & { readonly id: string }): void;
+  /** Told of each answer that is given here. */
+  approvalAnswered?(approval: Approval): void;
   /** Told after every change of policies, and when one was refused. */
   policiesChanged(load: PolicyLoad, revision: number): void;
 };
@@ -123,7 +130,7 @@ async function start(
   const { metrics, telemetry } = createMetricsFor(clock);
   const kept = openKeptUse(placeOfUse(settings, parts), { clock, lifecycle, log: parts.log, metrics });
   const governed = await openGovernor(settings, parts, { clock, lifecycle, metrics, kept });
-  const { governor, control, stops } = governed;
+  const { governor, control, stops, approvals } = governed;
   const prices = await readPrices(settings.prices);
   const userTokens = await openUserTokens(settings, clock);
   const records = openCallRecords({
@@ -135,7 +142,7 @@ async function start(
   const { upstreams, close: closeUpstreams } = openUpstreams(settings, parts.providers, parts.upstreams);
   lifecycle.onStop('upstreams', closeUpstreams, CLOSE_GRACE_MS);
   const priceOf = createPriceLookup(prices, settings.unpricedModels, parts.log);
-  const shared = shareForCalls(parts.workload, { governor, clock, observer: records.recorder });
+  const shared = shareForCalls(parts.workload, { governor, clock, approvals, observer: records.recorder });
   const views = createOwnViews({
     ...{ version: parts.version, governor, workload: parts.workload, clock, upstreams },
     usage: records.usage,
@@ -149,7 +156,7 @@ async function start(
     ...{ userTokens, upstreams, providers: parts.providers, log: parts.log, own: views },
     maxBodyBytes: settings.maxBody,
     runaways: governed.runaways,
-    person: parts.confirmation && { confirmation: parts.confirmation, ...stops.routes },
+    person: parts.confirmation && { confirmation: parts.confirmation, ...governed.routes },
     withheld: new RecordStore(placeOfWithheld(settings, parts), clock, parts.log),
     ...openTasks(settings, control?.tasks, { clock, lifecycle, metrics, log: parts.log }),
     headersTimeoutMs: settings.headersTimeout,
@@ -195,7 +202,10 @@ async function openGovernor(
   await stops.followMachine(lifecycle);
   const runaways = new RunawayWatch({ clock, metrics, governor, stops, noticed: parts.runawayNoticed });
   observeGovernor(metrics, governor, runaways.held);
-  return { governor, control, stops, runaways, budgets: new OwnBudgets(governor, metrics, parts.log) };
+  const budgets = new OwnBudgets(governor, metrics, parts.log);
+  const approvals = openApprovals(parts, { governor, clock, metrics, budgets }, control?.approvals);
+  const routes = joinRoutes(stops.routes, approvals.routes);
+  return { governor, control, stops, runaways, budgets, approvals, routes };
 }
 
 /** A control plane keeps the use of its limits itself. */
@@ -215,12 +225,12 @@ function placeOfWithheld({ state }: SidecarSettings, { budgets }: SidecarParts):
 /** What calls share, however they come. */
 type SharedForCalls = Pick<
   GrpcContext,
-  'governor' | 'clock' | 'observer' | 'workload' | 'tools' | 'roster' | 'nextDecisionId'
+  'governor' | 'clock' | 'observer' | 'workload' | 'tools' | 'roster' | 'nextDecisionId' | 'approvals'
 >;
 
 function shareForCalls(
   workload: Workload,
-  given: Pick<SharedForCalls, 'governor' | 'clock' | 'observer'>,
+  given: Pick<SharedForCalls, 'governor' | 'clock' | 'observer' | 'approvals'>,
 ): SharedForCalls {
   const ids = createDecisionIds(given.clock.wallMs());
   return {
@@ -325,6 +335,7 @@ async function followPolicies(
     readonly kept: KeptUse;
     readonly stops: StopSources;
     readonly runaways: RunawayWatch;
+    readonly approvals: ApprovalGate;
   },
 ): Promise<void> {
   const { governor, metrics, lifecycle, control, kept, stops } = followers;
@@ -337,6 +348,7 @@ async function followPolicies(
       // First: new limits may let in a held call.
       stops.set('policies', planStops(load.policies, agent, revision, reach));
       const before = governor.priorities;
+      followers.approvals.apply(planned);
       governor.apply(planned);
       followers.runaways.follow(planAnomaly(load.policies, agent, revision, reach));
       logPriorities(log, before, governor.priorities);

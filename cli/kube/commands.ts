@@ -1,6 +1,7 @@
 // `kubectl flyball`: Flyball for people who operate it in a cluster.
 
 import type { Command, Program } from '../command.ts';
+import { clusterApprovals, clusterApprove, clusterDeny } from './approvals.ts';
 import { clusterAudit } from './audit.ts';
 import { clusterDoctor } from './doctor.ts';
 import { clusterExplain } from './explain.ts';
@@ -16,6 +17,7 @@ export const KUBECTL_FLYBALL: Program = {
   commands: [
     ...[clusterDoctor, clusterTop, clusterExplain],
     ...[clusterStop, clusterResume, clusterStops],
+    ...[clusterApprovals, clusterApprove, clusterDeny],
     ...[clusterInject, clusterUpgrade, clusterAudit],
   ] as unknown as readonly Command[],
 };

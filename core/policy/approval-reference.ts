@@ -16,10 +16,15 @@ spec:
   - {tools: [make_payment], when: 'call.args.amount > 100'}
 \`\`\`
 
-When an agent has spent its $25.00, its next call waits, and a person is asked. Yes adds an amount to the budget of that agent, for this day only, and
-the run goes on. No denies its calls until the next day. Each payment above 100, or without an amount, waits for a yes of its own. That yes is for one
-call with these arguments, which must still fit all limits.
+When an agent has spent its $25.00, its next call waits, and a person is asked. Yes adds an amount to the budget of that agent, for this day only:
+the one that the person names, or else a quarter of the limit. No denies its calls until the next day. Each payment above 100, or without an amount,
+waits for a yes of its own. The person sees its arguments. That yes lets one call with these arguments pass, once, and it must still fit all limits.
+A yes can replace a mistaken no.
 
-A call waits as long as its client can, and is then denied and told how to go on. Silence is never a yes. The request stays open for 24 hours, and
-its answer holds for a repeat of the call. In mode Shadow nobody is asked. More: [approvals](approvals.md).
+The terminal of \`run\` or \`serve\` names each request, \`flyball approvals\` lists them, and \`flyball approve ID\` or \`flyball deny ID\` answers. There that takes a
+code which only the terminal shows. On a cluster it takes \`kubectl flyball\` or a signed webhook.
+
+A call is held for up to 60 s, 20 s where its client is not known, and is then told to try again. Silence is never a yes. The request stays open for
+24 hours, that of a budget no longer than its period, and an answer holds for the repeat of a call that has given up. In mode Shadow nobody is asked.
+More: [approvals](approvals.md).
 `;

@@ -27,6 +27,7 @@ export function buildPolicy(filled: FilledPolicy): Policy {
     restrictedTools: spec.restrictedTools,
     restrictedCalls: spec.restrictedCalls ?? [],
     restrictedActions: spec.restrictedActions ?? [],
+    ...(spec.requireApproval && { requireApproval: spec.requireApproval }),
     allowedTools: spec.allowedTools,
     agentTools: spec.governAgentTools,
     hideRestrictedTools: spec.hideRestrictedTools,
@@ -133,8 +134,8 @@ function buildRate(rate: FilledRate, unit: Unit): Rate {
 }
 
 function buildOnLimit({ action, maxWait }: FilledLimit['onLimit']): OnLimit {
-  return action === 'Deny'
-    ? { kind: 'Deny' }
+  return action !== 'Hold'
+    ? { kind: action }
     : { kind: 'Hold', maxWaitMs: maxWait === undefined ? undefined : milliseconds(maxWait) };
 }
 

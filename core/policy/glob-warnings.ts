@@ -13,6 +13,9 @@ export function warnAboutToolGlobs(policy: Policy): string[] {
     ...warnAboutGlobs('restrictedTools', restrictedTools),
     ...warnAboutGlobs('allowedTools', allowedTools),
     ...restrictedCalls.flatMap(({ tools }, at) => warnAboutGlobs(`restrictedCalls[${at}].tools`, tools)),
+    ...(policy.requireApproval ?? []).flatMap(({ tools }, at) =>
+      warnAboutGlobs(`requireApproval[${at}].tools`, tools),
+    ),
     ...limits.flatMap(({ match }, at) => warnAboutGlobs(`limits[${at}].match.tools`, match.tools ?? [])),
     ...longRunning.flatMap(({ tools }, at) => warnAboutGlobs(`longRunning[${at}].tools`, tools)),
   ];

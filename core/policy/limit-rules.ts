@@ -31,6 +31,7 @@ export function checkLimit(limit: Fields, path: Path): Finding[] {
     ...checkRates(listOf(limit.rates), unit, [...path, 'rates']),
     ...checkBudget(mapOf(limit.budget), unit, [...path, 'budget']),
     ...checkOnLimit(mapOf(limit.onLimit), [...path, 'onLimit']),
+    ...checkAsk(limit, path),
     ...checkRepeats(limit.per, [...path, 'per']),
     ...checkRepeats(limit.warnAt, [...path, 'warnAt']),
     ...(['kinds', 'tools', 'models', 'upstreams'] as const).flatMap((field) =>
@@ -147,11 +148,23 @@ function placeOfAbbreviation(name: string): string | undefined {
   }
 }
 
+function checkAsk({ onLimit, budget }: Fields, path: Path): Finding[] {
+  if (mapOf(onLimit).action !== 'Ask' || budget !== undefined) return [];
+  const message =
+    'goes only with a budget: write Hold, or ask about single tool calls with spec.requireApproval';
+  return [invalid([...path, 'onLimit', 'action'], message)];
+}
+
 function checkOnLimit(onLimit: Fields, path: Path): Finding[] {
   const maxWait = onLimit.maxWait;
   if (maxWait === undefined) return [];
-  if (onLimit.action === 'Deny') {
-    return [invalid([...path, 'maxWait'], 'has no effect with action Deny: remove it or write action: Hold')];
+  if (onLimit.action === 'Deny' || onLimit.action === 'Ask') {
+    return [
+      invalid(
+        [...path, 'maxWait'],
+        `has no effect with action ${onLimit.action}: remove it or write action: Hold`,
+      ),
+    ];
   }
   const waitMs = typeof maxWait === 'string' ? parseDuration(maxWait) : undefined;
   if (waitMs === undefined || (waitMs >= 1 && waitMs <= 60 * SECOND_MS)) return [];

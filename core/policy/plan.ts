@@ -53,6 +53,8 @@ export type LimitRule = {
   readonly maxWaitMs: number;
   /** The same for a call that only waits for others to end, and whose client says how long it waits. */
   readonly maxEndWaitMs: number;
+  /** Of a budget: a person is asked where it is used up. */
+  readonly needsApproval?: true;
   /** Ascending percentages. */
   readonly warnAt: readonly number[];
   readonly shadow: boolean;
@@ -70,7 +72,10 @@ export function policyOf({ namespace, policy, revision }: LimitRule | ToolRule):
 }
 
 /** What one policy says about tools. */
-export type ToolRule = Pick<Policy, 'restrictedCalls' | 'restrictedActions' | 'longRunning'> & {
+export type ToolRule = Pick<
+  Policy,
+  'restrictedCalls' | 'restrictedActions' | 'longRunning' | 'requireApproval'
+> & {
   /** Undefined for a ClusterRateLimitPolicy. */
   readonly namespace: string | undefined;
   readonly policy: string;
@@ -168,7 +173,9 @@ const DEFAULT_MAX_WAIT_MS = 2_000;
 /** The longest that `maxWait` may say. */
 const LONGEST_WAIT_MS = 60_000;
 
-function holdsOf(onLimit: OnLimit): Pick<LimitRule, 'maxWaitMs' | 'maxEndWaitMs'> {
+function holdsOf(onLimit: OnLimit): Pick<LimitRule, 'maxWaitMs' | 'maxEndWaitMs' | 'needsApproval'> {
+  if (onLimit.kind === 'Ask')
+    return { ...holdsOf({ kind: 'Hold', maxWaitMs: undefined }), needsApproval: true };
   if (onLimit.kind === 'Deny') return { maxWaitMs: 0, maxEndWaitMs: 0 };
   const { maxWaitMs = DEFAULT_MAX_WAIT_MS, maxWaitMs: maxEndWaitMs = LONGEST_WAIT_MS } = onLimit;
   return { maxWaitMs, maxEndWaitMs };
@@ -244,7 +251,13 @@ function toShape(unit: Unit, { limit, windowMs, burst, strict }: Rate): BucketSh
 
 function toToolRules(policy: Policy, revision: number): ToolRule[] {
   const { restrictedTools, restrictedCalls, restrictedActions, longRunning } = policy;
-  const lists = [restrictedTools, restrictedCalls, restrictedActions, longRunning];
+  const lists = [
+    restrictedTools,
+    restrictedCalls,
+    restrictedActions,
+    longRunning,
+    policy.requireApproval ?? [],
+  ];
   if (lists.every(({ length }) => length === 0) && policy.allowedTools === undefined) return [];
   return [
     {
@@ -254,6 +267,7 @@ function toToolRules(policy: Policy, revision: number): ToolRule[] {
       restricted: restrictedTools,
       restrictedCalls,
       restrictedActions,
+      requireApproval: policy.requireApproval,
       allowed: policy.allowedTools,
       agentTools: policy.agentTools ?? 'Named',
       hides: policy.hideRestrictedTools,

@@ -46,6 +46,8 @@ export type FailureMode = 'Closed' | 'Share' | 'Open';
 
 export type OnLimit =
   | { readonly kind: 'Deny' }
+  /** A person is asked where its budget is used up. Until then as Hold. */
+  | { readonly kind: 'Ask' }
   /** `maxWaitMs`: undefined where the policy does not say. */
   | { readonly kind: 'Hold'; readonly maxWaitMs: number | undefined };
 
@@ -82,6 +84,9 @@ export type AgentTools = 'Named' | 'All';
 
 /** Calls of these tools are denied where the expression holds. */
 export type RestrictedCall = { readonly tools: readonly string[]; readonly when: string };
+
+/** Calls of these tools wait for a person where the expression holds; without one, all of them. */
+export type RequiredApproval = { readonly tools: readonly string[]; readonly when?: string | undefined };
 
 /** Calls of these tools become tasks. */
 export type LongRunning = {
@@ -125,6 +130,7 @@ export type Policy = {
   readonly restrictedTools: readonly string[];
   readonly restrictedCalls: readonly RestrictedCall[];
   readonly restrictedActions: readonly Action[];
+  readonly requireApproval?: readonly RequiredApproval[] | undefined;
   /** Globs of tools that are allowed; undefined = all. */
   readonly allowedTools: readonly string[] | undefined;
   /** Undefined where the policy does not say: as Named, and its author is told what All would change. */

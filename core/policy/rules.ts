@@ -45,6 +45,7 @@ const IDLE: Readonly<Record<string, (value: unknown) => boolean>> = {
   restrictedTools: (value) => value === undefined || (Array.isArray(value) && value.length === 0),
   restrictedCalls: (value) => value === undefined,
   restrictedActions: (value) => value === undefined,
+  requireApproval: (value) => value === undefined,
   allowedTools: (value) => value === undefined || listOf(value).includes('*'),
   stops: (value) => value === undefined,
   priority: (value) => value === undefined || value === 'Normal',

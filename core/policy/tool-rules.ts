@@ -20,6 +20,9 @@ export function checkTools(spec: Readonly<Record<string, unknown>>): Finding[] {
     ...listOf(spec.restrictedCalls).flatMap((rule, at) =>
       checkRepeats(mapOf(rule).tools, ['spec', 'restrictedCalls', at, 'tools']),
     ),
+    ...listOf(spec.requireApproval).flatMap((rule, at) =>
+      checkRepeats(mapOf(rule).tools, ['spec', 'requireApproval', at, 'tools']),
+    ),
     ...listOf(spec.longRunning).flatMap((rule, at) => checkTaskTimes(rule, ['spec', 'longRunning', at])),
   ];
 }

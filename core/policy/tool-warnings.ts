@@ -32,6 +32,9 @@ export function fieldsForToolServers(policy: Policy): string[] {
   return [
     ...(namesNone(restrictedTools) ? ['spec.restrictedTools'] : []),
     ...restrictedCalls.flatMap(({ tools }, at) => (namesNone(tools) ? [`spec.restrictedCalls[${at}]`] : [])),
+    ...(policy.requireApproval ?? []).flatMap(({ tools }, at) =>
+      namesNone(tools) ? [`spec.requireApproval[${at}]`] : [],
+    ),
     ...(agentTools === 'Named' && allowedTools !== undefined ? ['spec.allowedTools'] : []),
     ...limits.flatMap((limit, at) =>
       isForToolsAlone(limit) && !countsAgentTools(limit, agentTools) ? [`spec.limits[${at}]`] : [],
@@ -45,7 +48,8 @@ function isForToolsAlone({ unit, match: { kinds, ...match } }: Limit): boolean {
 }
 
 /** What `governAgentTools: All` would change. */
-function warnAboutAllTools({ restrictedTools, restrictedCalls, allowedTools, limits }: Policy): string[] {
+function warnAboutAllTools(policy: Policy): string[] {
+  const { restrictedTools, restrictedCalls, requireApproval = [], allowedTools, limits } = policy;
   const leavesOut = (field: string, change: string): string[] => [
     `spec.${field} leaves out tools inside the agent, such as Bash and Read: with governAgentTools: All it would ${change} ` +
       '(governAgentTools: Named keeps it as it is)',
@@ -55,6 +59,9 @@ function warnAboutAllTools({ restrictedTools, restrictedCalls, allowedTools, lim
     ...(restrictedTools.every(namesTool) ? [] : leavesOut('restrictedTools', 'deny them')),
     ...restrictedCalls.flatMap(({ tools }, at) =>
       tools.every(namesTool) ? [] : leavesOut(`restrictedCalls[${at}]`, 'deny their calls too'),
+    ),
+    ...requireApproval.flatMap(({ tools }, at) =>
+      tools.every(namesTool) ? [] : leavesOut(`requireApproval[${at}]`, 'ask about their calls too'),
     ),
     ...(allowsAll ? [] : leavesOut('allowedTools', 'deny those that it does not list')),
     ...limits.flatMap((limit, at) =>

@@ -32,9 +32,10 @@ export function checkWhens(spec: Readonly<Record<string, unknown>>): Finding[] {
   return [...findings, invalid(largest.path, message)];
 }
 
-function pathsOf({ limits, restrictedCalls }: Readonly<Record<string, unknown>>): Path[] {
+function pathsOf({ limits, restrictedCalls, requireApproval }: Readonly<Record<string, unknown>>): Path[] {
   return [
     ...listOf(limits).map((_, at) => ['spec', 'limits', at, 'match', 'when']),
     ...listOf(restrictedCalls).map((_, at) => ['spec', 'restrictedCalls', at, 'when']),
+    ...listOf(requireApproval).map((_, at) => ['spec', 'requireApproval', at, 'when']),
   ];
 }

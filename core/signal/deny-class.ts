@@ -183,6 +183,21 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
     byNumbers: true,
     meaning: 'A budget is spread over its period, and what is due so far is spent.',
   },
+  APPROVAL_PENDING: {
+    classes: BY_WAIT,
+    byNumbers: false,
+    meaning: 'A person was asked to allow the call, and has not answered yet.',
+  },
+  APPROVAL_DENIED: {
+    classes: ['FORBIDDEN'],
+    byNumbers: false,
+    meaning: 'A person has denied the tool call, or its arguments cannot be shown to one.',
+  },
+  APPROVAL_UNAVAILABLE: {
+    classes: ['UNAVAILABLE'],
+    byNumbers: false,
+    meaning: 'A person must allow the call, and cannot be asked at the moment.',
+  },
   REQUEST_EXCEEDS_LIMIT: {
     classes: ['TOO_LARGE'],
     byNumbers: true,

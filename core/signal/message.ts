@@ -46,7 +46,9 @@ export function toCause(refusal: Refusal): string {
 function toPlainCause(refusal: Refusal): string {
   // The detail is written elsewhere; the text that agents wait on holds only words checked here.
   const isChecked =
-    (refusal.reason === 'PROVIDER_REFUSES' || refusal.reason === 'LOOPING') &&
+    (refusal.reason === 'PROVIDER_REFUSES' ||
+      refusal.reason === 'LOOPING' ||
+      refusal.reason === 'APPROVAL_PENDING') &&
     !STOP_WORDS.test(refusal.detail);
   if (refusal.class === 'THROTTLED' && !isChecked) return 'Rate limit reached.';
   return toSentence(refusal.detail === '' ? REASON_RULES[refusal.reason].meaning : refusal.detail);

@@ -79,7 +79,8 @@ function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall, at: numbe
   };
 }
 
-function toCondition(when: string): Condition {
+/** Holds also where a call has no arguments to look at. */
+export function toCondition(when: string): Condition {
   const holds = compileWhen(when);
   // Else has() would allow whatever is sent where it is not read, as in a query.
   return (call) => holds(call.args === undefined ? { ...call, args: UNREADABLE_ARGS } : call);

@@ -94,13 +94,17 @@ function namedBy(rules: readonly LimitRule[], tools: readonly ToolRule[]): Named
         ...tools,
         ...(when === undefined ? [] : toolsNamedBy(when)),
       ])
+      .concat(tools.flatMap(({ requireApproval = [] }) => requireApproval.flatMap((rule) => rule.tools)))
       .filter(namesTool),
     allowed: tools.flatMap(({ allowed }) => (allowed === undefined ? [] : [allowed])),
   };
 }
 
 function restrictsAgentTools(rule: ToolRule): boolean {
-  const globs = [...rule.restricted, ...rule.restrictedCalls.flatMap(({ tools }) => tools)];
+  const globs = [
+    ...rule.restricted,
+    ...[...rule.restrictedCalls, ...(rule.requireApproval ?? [])].flatMap(({ tools }) => tools),
+  ];
   if (rule.restrictedActions.length > 0 || globs.some(namesTool)) return true;
   return rule.agentTools === 'All' && (globs.length > 0 || rule.allowed !== undefined);
 }

@@ -71,6 +71,13 @@ webhook:
   # How long the API server waits for an answer. [1..30]
   timeoutSeconds: 5
 
+# The webhook for approval requests: see docs/approvals.md.
+approvals:
+  # A Secret whose entry `keys` signs requests and answers. With it the Service takes signed answers on port 15596.
+  keySecret: ''
+  # For keySecret: where each new request is sent.
+  url: ''
+
 crds:
   # Without them, somebody else must apply those of the folder crds/.
   enabled: true

@@ -2,6 +2,7 @@
 
 import { hostPort, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
+import { WEBHOOK_SETTINGS, type WebhookSettings } from '../approvals/webhook-settings.ts';
 import { CONTROL_SETTINGS } from '../control-settings.ts';
 
 const { name, listen, advertise, health } = CONTROL_SETTINGS;
@@ -38,6 +39,8 @@ export const OPERATOR_SETTINGS = {
     parser: string('NAME'),
     doc: 'The Service of an etcd that the chart brings, and the Secret with the certificates of its members, which are made here.',
   },
+  ...WEBHOOK_SETTINGS,
 } as const satisfies SettingsTable;
 
-export type OperatorSettings = SettingsOf<typeof OPERATOR_SETTINGS>;
+export type OperatorSettings = Omit<SettingsOf<typeof OPERATOR_SETTINGS>, keyof WebhookSettings> &
+  WebhookSettings;

@@ -4,12 +4,15 @@ import type { Reply, Report } from '../../core/quota/messages.ts';
 import type { Quarantine } from '../../core/runaway/quarantine.ts';
 import type { Death } from '../../core/share/owner/share-book.ts';
 import { formatStopList, type StopList } from '../../core/stop/stop-list.ts';
+import type { ApprovalReply, ApprovalRequest } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v1/task_store_pb.ts';
 import type { Log } from '../../runtime/log.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
+import type { ApprovalDesk } from '../../wire/approvals/approval-keeper.ts';
 import { toReplyMessage } from '../../wire/reply-message.ts';
+import { answerApprovalRequest } from '../approvals/approval-requests.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { PolicySet } from '../registry/registry-reader.ts';
 import type { Cluster } from '../shards/cluster-layout.ts';
@@ -38,6 +41,7 @@ export type HubOptions = {
   readonly metrics: ControlMetrics;
   readonly register: SidecarRegister;
   readonly tasks: SharedTasks;
+  readonly approvals: ApprovalDesk;
   readonly quarantines: Pick<QuarantineDesk, 'take'>;
   /** Takes a report to its shard. False when this replica does not own it. */
   take(sidecar: string, report: Report): boolean;
@@ -181,6 +185,10 @@ export class SidecarHub implements StreamListener {
     return answerTaskRequest(this.#options.tasks, sidecar, request);
   }
 
+  answerApproval({ namespace }: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply> {
+    return answerApprovalRequest(this.#options.approvals, namespace, request);
+  }
+
   quarantine({ namespace }: SidecarIdentity, quarantine: Quarantine): void {
     void this.#options.quarantines.take(namespace, quarantine);
   }
@@ -257,7 +265,13 @@ export class SidecarHub implements StreamListener {
     stream.tell(
       toResponse({
         case: 'welcome',
-        value: { replica: this.#options.replica, lineage, storesTasks: true, ...this.resumeAt },
+        value: {
+          replica: this.#options.replica,
+          lineage,
+          storesTasks: true,
+          keepsApprovals: true,
+          ...this.resumeAt,
+        },
       }),
     );
     stream.tell(this.#stops);

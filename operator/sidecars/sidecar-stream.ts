@@ -6,6 +6,7 @@ import { type ServerDuplexStream, status } from '@grpc/grpc-js';
 import type { Report } from '../../core/quota/messages.ts';
 import { SHARDS } from '../../core/quota/shard.ts';
 import { type Quarantine, RUNAWAY_ID } from '../../core/runaway/quarantine.ts';
+import type { ApprovalReply, ApprovalRequest } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import {
   type ConnectRequest,
   type ConnectRequestSchema,
@@ -48,6 +49,8 @@ export interface StreamListener {
   reported(stream: SidecarStream, sidecar: SidecarIdentity, report: Report): void;
   /** Never rejects. */
   answerTask(sidecar: SidecarIdentity, request: TaskStoreRequest): Promise<TaskStoreReply>;
+  /** Never rejects. */
+  answerApproval(sidecar: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply>;
   quarantine(sidecar: SidecarIdentity, quarantine: Quarantine): void;
   /** It reads again. */
   drained(stream: SidecarStream): void;
@@ -60,6 +63,9 @@ const HELLO_TIMEOUT_MS = 5_000;
 
 /** Requests about tasks whose replies have not left yet. */
 const MAX_TASK_REQUESTS = 16;
+
+/** The same about approvals. */
+const MAX_APPROVAL_REQUESTS = 128;
 
 const MAX_POLICY_NAME = 253;
 
@@ -74,6 +80,7 @@ export class SidecarStream implements Worker {
   #isAdmitted = true;
   #isOver = false;
   #taskRequests = 0;
+  #approvalRequests = 0;
 
   constructor(
     call: ConnectCall,
@@ -162,6 +169,9 @@ export class SidecarStream implements Worker {
       case 'taskRequest':
         void this.#answerTask(sidecar, message.value);
         return;
+      case 'approvalRequest':
+        void this.#answerApproval(sidecar, message.value);
+        return;
       case 'quarantine':
         this.#quarantine(sidecar, message.value);
         return;
@@ -169,6 +179,15 @@ export class SidecarStream implements Worker {
         // A sidecar of a later version may say what is not known here.
         return;
     }
+  }
+
+  async #answerApproval(sidecar: SidecarIdentity, request: ApprovalRequest): Promise<void> {
+    if (this.#approvalRequests === MAX_APPROVAL_REQUESTS) return;
+    this.#approvalRequests += 1;
+    const value = await this.#listener.answerApproval(sidecar, request);
+    this.tell(toResponse({ case: 'approvalReply', value }), () => {
+      this.#approvalRequests -= 1;
+    });
   }
 
   async #answerTask(sidecar: SidecarIdentity, request: TaskStoreRequest): Promise<void> {

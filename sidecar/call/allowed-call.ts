@@ -1,10 +1,10 @@
 // An allowed call until it is settled: recorded once, topped up while it runs, settled once.
 
 import type { TargetEnding, WatchedCall } from '../../core/adaptive/watched-call.ts';
-import type { FinalDecision } from '../../core/decision.ts';
 import type { Chain } from '../../core/engine/chain.ts';
 import { actualOf, UNSENT } from '../../core/settlement.ts';
 import { type CostVector, UNIT_INDEX } from '../../core/unit.ts';
+import type { GatedDecision } from '../approvals/gated-call.ts';
 import type { CallContext } from './call-context.ts';
 import type { CallOutcome, DecidedCall, SettledCall } from './call-observer.ts';
 import type { Undo } from './counted-calls.ts';
@@ -12,7 +12,7 @@ import type { Undo } from './counted-calls.ts';
 /** What is known of a call when it is allowed. */
 export type Admission = Pick<DecidedCall, 'id' | 'call' | 'waited' | 'decidingMs' | 'modelChange'> & {
   readonly cost: NonNullable<DecidedCall['charged']>['cost'];
-  readonly decision: Extract<FinalDecision, { kind: 'admit' }>;
+  readonly decision: Extract<GatedDecision, { kind: 'admit' }>;
   /** Called if it ends without having been sent. */
   readonly undo?: Undo | undefined;
 };
@@ -137,6 +137,7 @@ export class AllowedCall {
     this.watched?.end('left', undefined, this.#context.clock.nowMs());
     governor.settle(decision.reservation, UNSENT);
     this.#admission.undo?.();
+    decision.giveBack?.();
     observer.abandoned({ id, call, revision: governor.revision, waited });
   }
 }

@@ -1,6 +1,7 @@
 // What the life of a call works with, whichever way it came.
 
 import type { Clock } from '../../runtime/clock.ts';
+import type { ApprovalGate } from '../approvals/approval-gate.ts';
 import type { Workload } from '../identity/identity.ts';
 import type { ToolMeter } from '../meter/tool-meter.ts';
 import type { CallObserver } from './call-observer.ts';
@@ -10,6 +11,7 @@ import type { RefusedCallers } from './refused-callers.ts';
 /** One for each front end: its connections are numbered by itself. */
 export type CallContext = {
   readonly governor: Governor;
+  readonly approvals?: ApprovalGate;
   readonly observer: CallObserver;
   readonly clock: Clock;
   readonly workload: Workload;

@@ -14,6 +14,8 @@ export const MAX_COUNTED_CALLS = 10_000;
 /** Between the words of a name. */
 const SEPARATOR = /[-_.:/]/;
 
+type CountingRule = Pick<LimitRule, 'id' | 'per'>;
+
 type CountedCall = {
   /** The agent, and the last word of `name`. */
   readonly key: string;
@@ -21,7 +23,7 @@ type CountedCall = {
   readonly name: string;
   readonly digest: string;
   /** That have counted it, and for whom. */
-  readonly rules: readonly LimitRule[];
+  readonly rules: readonly CountingRule[];
   readonly caller: Pick<Call, 'user' | 'userVerified' | 'session'>;
   readonly untilMs: number;
 };
@@ -41,7 +43,7 @@ export class CountedCalls {
   }
 
   /** A call was allowed under these rules. Undefined where it is not one to wait for. */
-  remember(call: Call, charged: readonly LimitRule[]): Undo | undefined {
+  remember(call: Call, charged: readonly CountingRule[]): Undo | undefined {
     if (call.isFromModel !== true || call.args === undefined || call.args === UNREADABLE_ARGS)
       return undefined;
     // The bucket of the tool's own upstream has not been charged.

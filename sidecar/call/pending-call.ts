@@ -19,6 +19,8 @@ export type CallRequest = Omit<DecideRequest, 'callerHash' | 'countedBy' | 'term
   /** By what its caller is known when it repeats the call. Asked for only where the call does not fit. */
   toRepeatable(): RepeatableCall;
   readonly review?: ModelReview;
+  /** Path and query of a plain HTTP call: a person's approval is for them too. */
+  readonly target?: string | undefined;
 };
 
 /** Of a call that may get a cheaper model. */
@@ -64,7 +66,8 @@ export class PendingCall {
     const match = this.#context.governor.countedCalls.take(this.#request.call);
     this.#unmatch = match?.undo;
     const request = { ...this.#request, countedBy: match?.rules, callerHash: () => this.#caller.number() };
-    const decision = this.#context.governor.decide(request, (later, waited) => {
+    const { approvals, governor } = this.#context;
+    const decision = (approvals?.isOn ? approvals : governor).decide(request, (later, waited) => {
       this.#hold = undefined;
       this.#conclude(later, waited);
     });

@@ -2,6 +2,7 @@
 // know of each other.
 
 import type { Reply } from '../../core/quota/messages.ts';
+import type { ApprovalReply } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import type { Owners, Welcome } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { TaskStoreReply } from '../../proto/gen/flyball/v1/task_store_pb.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -22,6 +23,7 @@ export type ControlListener = {
   stops(list: string): void;
   reply(reply: Reply): void;
   taskReply(reply: TaskStoreReply): void;
+  approvalReply?(reply: ApprovalReply): void;
   /** Owners have changed, or the streams to them. */
   changed(): void;
   /** Shards that were ever asked for anything. */
@@ -155,6 +157,9 @@ export class ControlLink {
       }
       case 'stops':
         listener.stops(message.value.list);
+        return;
+      case 'approvalReply':
+        listener.approvalReply?.(message.value);
         return;
       case 'taskReply':
         listener.taskReply(message.value);

@@ -24,6 +24,7 @@ import type { AskOutcome } from './ask-outcome.ts';
 import { withoutOwner } from './asked-call.ts';
 import { readAccess } from './control-access.ts';
 import type { ControlAddresses } from './control-addresses.ts';
+import { ControlApprovals } from './control-approvals.ts';
 import { checkNewest, checkOwners, checkReplicas, type OwnerlessLimit } from './control-checks.ts';
 import { ControlLink, type ReplicaCounts } from './control-link.ts';
 import { type AppliedPolicies, ControlPolicies, type PolicyListener } from './control-policies.ts';
@@ -56,6 +57,10 @@ const PATIENCE_MS = 5_000;
 
 /** Nothing is connected before `start`. */
 export class ControlPlane {
+  /** Keeps the requests for approval. */
+  readonly approvals = new ControlApprovals(
+    () => this.#link?.taskStreams.filter(({ keepsApprovals }) => keepsApprovals) ?? [],
+  );
   readonly #options: ControlPlaneOptions;
   readonly #asks: SharedAsks;
   readonly #instance = randomUUID();
@@ -230,6 +235,7 @@ export class ControlPlane {
         stops: (list) => this.#stops.take(list),
         reply: (reply) => this.#asks.take(reply),
         taskReply: (reply) => this.#tasks.take(reply),
+        approvalReply: (reply) => this.approvals.take(reply),
         changed: () => {
           this.#asks.connect();
           this.#tasks.advance();

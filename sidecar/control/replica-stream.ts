@@ -60,6 +60,7 @@ export class ReplicaStream {
   /** By its welcome. */
   storesTasks = false;
   resumeAt: Pick<Welcome, 'healthPort' | 'isOnCluster'> | undefined;
+  keepsApprovals = false;
   readonly #listener: StreamListener;
   readonly #call: ClientDuplexStream<Received<typeof ConnectRequestSchema>, ConnectResponse>;
   readonly #ended: Promise<void>;
@@ -128,6 +129,7 @@ export class ReplicaStream {
         this.#isWelcome = true;
         this.storesTasks = message.value.storesTasks;
         this.resumeAt = message.value;
+        this.keepsApprovals = message.value.keepsApprovals;
         clearTimeout(this.#patience);
         this.#listener.welcomed(message.value);
       } else if (this.#isWelcome && message.case !== 'welcome') {

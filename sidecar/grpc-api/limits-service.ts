@@ -176,7 +176,13 @@ function check(
     const connection = connections.find(rpc.getPeer()) ?? NO_CONNECTION;
     return refusedCallers.preview(repeatableOf(call, connection, undefined), clock.nowMs()) ?? 0;
   };
-  const preview = governor.check({ call, cost, metering, maxHoldMs: MAX_HOLD_MS, callerHash });
+  const preview = (context.approvals ?? governor).check({
+    call,
+    cost,
+    metering,
+    maxHoldMs: MAX_HOLD_MS,
+    callerHash,
+  });
   reply(null, toCheckResponse(preview, governor));
 }
 

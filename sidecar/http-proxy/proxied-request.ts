@@ -160,6 +160,7 @@ export class ProxiedRequest {
         patienceMs: hold.patienceMs,
         output: metered?.output,
         isUnbounded: metered?.isUnbounded,
+        target: this.mcp && (facts.kind === 'Tool' || facts.pathTool) ? undefined : this.target.pathAndQuery,
         toRepeatable: () => this.#toRepeatable(call, request.body),
       },
       meters: { metered, tool, isRefunded: facts.isRefunded },

@@ -87,7 +87,7 @@ export class ToolDecisions {
         : undefined;
       return restriction?.hides ? restriction.refusal : undefined;
     }
-    const preview = governor.check(this.#toRequest(names));
+    const preview = (this.#context.approvals ?? governor).check(this.#toRequest(names));
     return preview.kind === 'refuse' ? preview.refusal : undefined;
   }
 

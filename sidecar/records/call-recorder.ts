@@ -1,8 +1,8 @@
 // Writes down what happens to calls: a line in the ledger, the metrics, and the totals of the usage table. No call waits
 // for it: what happened in one turn of the event loop is written at the end of the turn.
 
-import type { ModelChange } from '../../core/cheaper-models.ts';
 import type { Call } from '../../core/call.ts';
+import type { ModelChange } from '../../core/cheaper-models.ts';
 import type { Chain } from '../../core/engine/chain.ts';
 import { policyOf } from '../../core/policy/plan.ts';
 import type { Priorities } from '../../core/policy/priority.ts';

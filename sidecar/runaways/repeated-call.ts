@@ -40,7 +40,8 @@ export class RepeatedCall extends HeldCall<RepeatHost> {
     const { refusal } = call;
     const toHash = this.#toHash;
     this.#toHash = undefined;
-    if (toHash !== undefined && refusal?.class === 'THROTTLED' && refusal.reason !== 'LOOPING')
+    const isCounted = refusal?.reason !== 'LOOPING' && refusal?.reason !== 'APPROVAL_PENDING';
+    if (toHash !== undefined && refusal?.class === 'THROTTLED' && isCounted)
       this.watch.ladder.denied(toHash(), refusal.waitMs, this.context.clock.nowMs());
     super.decided(call);
   }

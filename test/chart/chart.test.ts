@@ -46,6 +46,18 @@ function readRights({ rules }: Manifest): readonly Right[] {
 }
 
 describe.skipIf(!hasHelm())('the chart', () => {
+  it('gives operators the keys, the port and the way out for the webhook of approvals', () => {
+    const url = 'approvals.url=https://approvals.example:8443/in';
+    const manifests = render('networkPolicy.enabled=true', 'approvals.keySecret=signing', url);
+    const pod = podsOf(manifests).get('limits')?.spec;
+    expect(pod?.volumes).toEqual([{ name: 'approvals', secret: { secretName: 'signing' } }]);
+    expect(pod?.containers[0]?.volumeMounts).toMatchObject([{ mountPath: '/etc/approvals' }]);
+    const { egress, ingress } = find(manifests, 'NetworkPolicy', 'limits').spec;
+    expect(egress).toContainEqual({ ports: [{ port: 8443 }] });
+    expect(ingress).toContainEqual({ ports: [{ port: 'approvals' }] });
+    expect(() => render(url)).toThrow('needs approvals.keySecret');
+  });
+
   it('has pods that the restricted Pod Security Standard admits', () => {
     const pods = podsOf(render(...EVERYTHING));
     expect([...pods.keys()].sort()).toEqual(PODS);

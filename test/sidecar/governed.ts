@@ -17,6 +17,8 @@ export type GovernedOptions = {
   readonly policies: string | PolicySource | undefined;
   /** Told as the parts of a sidecar are. */
   readonly policiesChanged?: SidecarParts['policiesChanged'];
+  /** In place of the usual ones. */
+  readonly parts?: Partial<SidecarParts>;
   /** Silent by default. */
   readonly log?: Log;
   readonly provider?: ProviderOptions;
@@ -83,6 +85,7 @@ export async function startGoverned(options: GovernedOptions): Promise<Governed>
       limitWarned: (warning) => warnings.push(warning),
       runawayNoticed: (sentences) => runaways.push(sentences),
       policiesChanged: options.policiesChanged ?? (() => undefined),
+      ...options.parts,
     },
   ).catch(async (error: unknown) => {
     await provider.close();

@@ -17,8 +17,14 @@ spec:
     ports: [{port: control}, {port: health}]
   # The API server, whose address a chart cannot know.
   - ports: [{port: webhook}]
+  {{- if (.Values.approvals).keySecret }}
+  - ports: [{port: approvals}]
+  {{- end }}
   egress:
   - {{ toJson $dns }}
+  {{- with (.Values.approvals).url }}
+  - ports: [{port: {{ (urlParse .).host | regexFind ":[0-9]+$" | trimPrefix ":" | default (ternary 443 80 (hasPrefix "https:" .)) }}}]
+  {{- end }}
   - ports: [{{ range $i, $port := .Values.networkPolicy.apiServerPorts }}{{ if $i }}, {{ end }}{port: {{ $port }}}{{ end }}]
   {{- range .Values.etcd.endpoints }}
   - ports: [{port: {{ (urlParse .).host | regexFind ":[0-9]+$" | trimPrefix ":" | default (ternary 443 80 (hasPrefix "https:" .)) }}}]

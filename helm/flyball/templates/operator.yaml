@@ -57,20 +57,40 @@ spec:
         - {name: FLYBALL_SIDECAR_CPU_LIMIT, value: {{ .Values.sidecar.cpuLimit | quote }}}
         - {name: FLYBALL_SIDECAR_MEMORY, value: {{ .Values.sidecar.memory | quote }}}
         - {name: FLYBALL_SIDECAR_MEMORY_LIMIT, value: {{ .Values.sidecar.memoryLimit | quote }}}
+        {{- if (.Values.approvals).keySecret }}
+        - {name: FLYBALL_APPROVAL_KEY_FILE, value: /etc/approvals/keys}
+        - {name: FLYBALL_APPROVAL_LISTEN, value: '*:15596'}
+        {{- end }}
+        {{- with (.Values.approvals).url }}
+        {{- if not ($.Values.approvals).keySecret }}{{ fail "approvals.url needs approvals.keySecret" }}{{ end }}
+        - {name: FLYBALL_APPROVAL_URL, value: {{ quote . }}}
+        {{- end }}
         {{- with .Values.extraEnv }}{{ toYaml . | nindent 8 }}{{ end }}
         ports:
         - {name: control, containerPort: 15590}
         - {name: health, containerPort: 15592}
         - {name: webhook, containerPort: 15594}
+        {{- if (.Values.approvals).keySecret }}
+        - {name: approvals, containerPort: 15596}
+        {{- end }}
         readinessProbe: {httpGet: {path: /readyz, port: health}, periodSeconds: 2}
         livenessProbe: {httpGet: {path: /healthz, port: health}, periodSeconds: 10, failureThreshold: 6}
         # Until the API server knows that this replica ends, it goes on asking it about pods.
         lifecycle: {preStop: {sleep: {seconds: 5}}}
         resources: {{- toYaml .Values.resources | nindent 10 }}
         securityContext: {{- include "flyball.restricted" . | nindent 10 }}
-        {{- if and .Values.etcd.endpoints .Values.etcd.tlsSecret }}
-        volumeMounts: [{name: etcd, mountPath: /etc/etcd, readOnly: true}]
-      volumes: [{name: etcd, secret: {secretName: {{ .Values.etcd.tlsSecret }}}}]
+        {{- $secrets := dict }}
+        {{- if and .Values.etcd.endpoints .Values.etcd.tlsSecret }}{{ $_ := set $secrets "etcd" .Values.etcd.tlsSecret }}{{ end }}
+        {{- with (.Values.approvals).keySecret }}{{ $_ := set $secrets "approvals" . }}{{ end }}
+        {{- if $secrets }}
+        volumeMounts:
+        {{- range $name, $_ := $secrets }}
+        - {name: {{ $name }}, mountPath: /etc/{{ $name }}, readOnly: true}
+        {{- end }}
+      volumes:
+      {{- range $name, $secret := $secrets }}
+      - {name: {{ $name }}, secret: {secretName: {{ $secret }}}}
+      {{- end }}
         {{- end }}
 ---
 apiVersion: v1
@@ -85,6 +105,9 @@ spec:
   ports:
   - {name: control, port: 15590, targetPort: control}
   - {name: webhook, port: 443, targetPort: webhook}
+  {{- if (.Values.approvals).keySecret }}
+  - {name: approvals, port: 15596, targetPort: approvals}
+  {{- end }}
 {{- if gt (int .Values.replicas) 1 }}
 ---
 apiVersion: policy/v1

@@ -1,5 +1,6 @@
 // What a model request adds to its conversation. Of the history only the first message and the last turn are parsed.
 
+import { saysItWaits } from '../../../core/approval/approval-words.ts';
 import { hashString, mix, SEED } from '../../../core/hash-string.ts';
 import type { News, Turn } from '../../../core/runaway/conversation.ts';
 import { fingerprintOf } from '../../../core/runaway/fingerprint.ts';
@@ -101,7 +102,8 @@ function toNews(added: readonly Piece[], calls: readonly ToolCall[]): News[] {
     // Without its call a result such as "ok" says nothing: its id makes it new.
     const call = (piece.id === '' ? hashes[results] : byId.get(piece.id)) ?? hashString(piece.id) | 0;
     results += 1;
-    return { ...fingerprintOf(textsOf(piece.content)), call, isFailure: piece.isFailure };
+    const texts = textsOf(piece.content);
+    return texts.some(saysItWaits) ? [] : { ...fingerprintOf(texts), call, isFailure: piece.isFailure };
   });
 }
 

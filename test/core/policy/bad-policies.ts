@@ -106,6 +106,8 @@ const SPEC_ROWS: readonly BadPolicy[] = [
   ['a glob is short', withSpec({ allowedTools: ['a'.repeat(129)] }), 'spec.allowedTools[0]', '"aaa', 'at most 128 characters'],
   ['a restricted tool is named once', withSpec({ restrictedTools: ['a', 'b', 'a'] }), 'spec.restrictedTools[2]', '"a"', 'is in the list twice: remove one'],
   ['an allowed tool is named once', withSpec({ allowedTools: ['a', 'a'] }), 'spec.allowedTools[1]', '"a"', 'is in the list twice: remove one'],
+  ['a tool to ask about is named once', withSpec({ requireApproval: [{ tools: ['a', 'a'] }] }), 'spec.requireApproval[0].tools[1]', '"a"', 'is in the list twice'],
+  ['the condition of an approval is an expression', withSpec({ requireApproval: [{ tools: ['a'], when: 'amount > 1' }] }), 'spec.requireApproval[0].when', '"amount > 1"', 'attributes begin with call.'],
   ['a glob is a string', withSpec({ allowedTools: [5] }), 'spec.allowedTools[0]', '5', 'must be a glob'],
 ];
 
@@ -138,10 +140,12 @@ const LIMIT_ROWS: readonly BadPolicy[] = [
   ['match globs have the form', withLimit({ match: { upstreams: ['{a,b}'] } }), 'spec.limits[0].match.upstreams[0]', '"{a,b}"', 'no other is special'],
   ['reserve is one of two', withLimit({ unit: 'TotalTokens', reserve: 'strict' }), 'spec.limits[0].reserve', '"strict"', 'did you mean Strict?'],
   ['onLimit is a map', withLimit({ onLimit: 'Deny' }), 'spec.limits[0].onLimit', '"Deny"', 'must be a map with the fields action, maxWait'],
-  ['action is one of two', withLimit({ onLimit: { action: 'Wait' } }), 'spec.limits[0].onLimit.action', '"Wait"', 'must be Hold or Deny'],
+  ['action is one of three', withLimit({ onLimit: { action: 'Wait' } }), 'spec.limits[0].onLimit.action', '"Wait"', 'must be one of Hold, Deny, Ask'],
   ['maxWait is a duration', withLimit({ onLimit: { maxWait: 2 } }), 'spec.limits[0].onLimit.maxWait', '2', 'must be a duration such as 500ms'],
   ['maxWait is above zero', withLimit({ onLimit: { maxWait: '0s' } }), 'spec.limits[0].onLimit.maxWait', '"0s"', 'from 1ms to 60s'],
   ['maxWait is at most a minute', withLimit({ onLimit: { maxWait: '61s' } }), 'spec.limits[0].onLimit.maxWait', '"61s"', 'from 1ms to 60s'],
+  ['Ask needs a budget', withLimit({ onLimit: { action: 'Ask' } }), 'spec.limits[0].onLimit.action', '"Ask"', 'goes only with a budget: write Hold'],
+  ['Ask waits as long as its client', withLimit({ rates: undefined, budget: { limit: 5, period: 'Day' }, onLimit: { action: 'Ask', maxWait: '2s' } }), 'spec.limits[0].onLimit.maxWait', '"2s"', 'has no effect with action Ask'],
   ['Deny does not wait', withLimit({ onLimit: { action: 'Deny', maxWait: '2s' } }), 'spec.limits[0].onLimit.maxWait', '"2s"', 'has no effect with action Deny'],
   ['a field of onLimit does not stand in the limit', withLimit({ maxwait: '2s' }), 'spec.limits[0].maxwait', '"2s"', 'maxWait belongs in spec.limits[].onLimit'],
   ['warnAt is a list', withLimit({ warnAt: 80 }), 'spec.limits[0].warnAt', '80', 'a list of 0 to 10 percentages'],

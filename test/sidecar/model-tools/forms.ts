@@ -63,11 +63,18 @@ export async function start(options: Partial<GovernedOptions>): Promise<Governed
 }
 
 /** `answer` gives the next request this body, a list as events, and resolves to that request. */
-export async function startScripted(source: string | SidecarSettings['control'] = noDeletes()) {
+export async function startScripted(
+  source: string | SidecarSettings['control'] = noDeletes(),
+  parts: GovernedOptions['parts'] = {},
+) {
   const upstream = await createScriptedUpstream();
   onTestFinished(() => upstream.close());
   const [policies, control] = typeof source === 'string' ? [source, undefined] : [undefined, source];
-  const governed = await start({ policies, settings: { control, upstreams: everyUpstream(upstream) } });
+  const governed = await start({
+    policies,
+    parts,
+    settings: { control, upstreams: everyUpstream(upstream) },
+  });
   const answer = async (given: object | string, status = 200) => {
     const call = await upstream.next();
     const request = String(await call.body);

@@ -1,0 +1,59 @@
+// Requests for approval in words, for the terminal of a sidecar and for the commands.
+
+import type { Approval, Question } from '../../core/approval/approval.ts';
+import { toAmountOf } from '../../core/policy/amount.ts';
+import { toTimestamp } from '../../core/stop/stop.ts';
+import { toPrintable } from '../../runtime/printable.ts';
+import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
+import type { SidecarSettings } from '../../sidecar/settings.ts';
+
+const MAX_LINE = 1_200;
+
+const NOBODY =
+  'nobody can answer here: start flyball run or serve on a terminal, or with --confirmation none (docs/approvals.md)';
+
+/** Who waits for what, and how to answer. Without arguments: this may go to a log. */
+export function describeWaiting(
+  asked: Question & { readonly id: string },
+  { control, podState }: Pick<SidecarSettings, 'control' | 'podState'>,
+  confirmation: Confirmation | undefined,
+): string {
+  const waits = toLine(`${asked.agent} waits for approval of ${describeWhat(asked)}`);
+  if (control === undefined && (confirmation?.kind ?? 'unseen') === 'unseen') return `${waits}\n  ${NOBODY}`;
+  const program = podState === undefined ? 'flyball' : 'kubectl flyball';
+  const flags = control !== undefined && podState === undefined ? ' --control URL' : '';
+  const { id, budget } = asked;
+  const see = budget === undefined ? `to see the call: ${program} approvals${flags}; ` : '';
+  return `${waits}\n  ${see}to answer: ${program} approve ${id}${budget ? ' [--amount N]' : ''}${flags}, or ${program} deny ${id}${flags}`;
+}
+
+/** What became of it. */
+export function describeAnswer(approval: Approval): string {
+  const { id, by, state, agent } = approval;
+  return toLine(
+    `${by} has ${state === 'denied' ? 'denied' : 'approved'} ${id} of ${agent}: ${describeWhat(approval)}`,
+  );
+}
+
+/** All that is known of it, in a few lines. */
+export function describeApproval(approval: Approval): string {
+  const { id, state, namespace, agent, user, shown, by, askedMs, answeredMs, untilMs } = approval;
+  const answer = state === 'open' ? '' : `, answered ${toTimestamp(answeredMs)} by ${by}`;
+  return [
+    `${id}  ${state === 'used' ? 'approved' : state}  ${describeWhat(approval)}`,
+    `  for agent ${agent} in ${namespace}, user ${user}`,
+    ...(shown === '' ? [] : [`  ${shown}`]),
+    `  asked ${toTimestamp(askedMs)}${answer}, ends ${toTimestamp(untilMs)}`,
+  ]
+    .map(toLine)
+    .join('\n');
+}
+
+function describeWhat({ what, policy, budget }: Question): string {
+  const amount = budget === undefined ? '' : `${toAmountOf(budget.unit, budget.amount)} ${budget.unit} `;
+  return `${amount}${what} (policy ${policy})`;
+}
+
+function toLine(text: string): string {
+  return toPrintable(text, MAX_LINE);
+}

@@ -1,0 +1,77 @@
+// Where the commands find requests for approval: at the processes of this user, or at a control plane.
+
+import type { Approval, PersonAnswer } from '../../core/approval/approval.ts';
+import { parseApprovals } from '../../core/approval/parse-approval.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { readAnswers } from '../../sidecar/approvals/local-books.ts';
+import { toAnswerPath } from '../../wire/approvals/approval-routes.ts';
+import { type Asked, ask, askToDo } from '../ask.ts';
+import type { Terminal } from '../command.ts';
+import { postConfirmed } from '../confirm/confirmed-action.ts';
+import { findLocalSidecars } from '../confirm/local-sidecars.ts';
+import { userStateFolder } from '../state-folder.ts';
+import { describeApproval } from './approval-lines.ts';
+
+/** Every method rejects with a Problem that says what to do. */
+export interface ApprovalPlace {
+  /** For people. */
+  readonly name: string;
+  list(): Promise<readonly Approval[]>;
+  history(): Promise<readonly Approval[]>;
+  /** Resolves to an `AnswerOutcome`, as far as the other side can be believed. */
+  answer(said: PersonAnswer): Promise<unknown>;
+}
+
+/** Every `flyball run` and `serve` of this user that follows no control plane. */
+export function machinePlace(terminal: Terminal): ApprovalPlace {
+  const listAll = async () => {
+    const lists = findLocalSidecars(terminal.env).map(async (sidecar) => {
+      const asked = await ask(sidecar.origin, '/v1/approvals');
+      return parseApprovals(asked.kind === 'answered' ? asked.body : []).map((approval) => ({
+        sidecar,
+        approval,
+      }));
+    });
+    return (await Promise.all(lists)).flat();
+  };
+  return {
+    name: 'at a flyball run or serve on this machine (for a control plane give --control URL)',
+    list: async () => (await listAll()).map(({ approval }) => approval),
+    history: () => readAnswers(userStateFolder(terminal.env)),
+    answer: async (said) => {
+      const found = (await listAll()).find(({ approval }) => approval.id === said.id);
+      if (found === undefined) return { outcome: 'unknown' };
+      terminal.err(`${describeApproval(found.approval)}\n`);
+      const { answers, problems } = await postConfirmed([found.sidecar], toAnswerPath(said), terminal);
+      if (problems.length > 0) throw new Problem('UNAVAILABLE', problems.join('; '));
+      return answers[0];
+    },
+  };
+}
+
+/** A control plane, by the health address of one of its replicas. */
+export function controlPlace(control: URL): ApprovalPlace {
+  const list = async (path: string): Promise<Approval[]> =>
+    parseApprovals(bodyOf(await ask(control, path), control));
+  return {
+    name: 'at the control plane',
+    list: () => list('/v1/approvals'),
+    history: () => list('/v1/approvals/history'),
+    answer: async (said) => bodyOf(await askToDo(control, toAnswerPath(said)), control),
+  };
+}
+
+/** Why a health port answers with this status. */
+const CAUSES: Readonly<Record<number, string>> = {
+  403: 'answers only programs on its machine: run this there, with 127.0.0.1 in the URL',
+  404: 'knows no approvals: give the --health address of a control replica, or upgrade it',
+  500: 'could not do it: does etcd answer? Its log says why',
+};
+
+const SILENT = 'gives no answer: do the replica and its etcd run, and is this the address of its --health?';
+
+function bodyOf(asked: Asked, { origin }: URL): unknown {
+  if (asked.kind === 'answered') return asked.body;
+  const cause = asked.kind === 'refused' ? CAUSES[asked.status] : undefined;
+  throw new Problem('UNAVAILABLE', `${origin} ${cause ?? SILENT}`);
+}

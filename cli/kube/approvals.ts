@@ -1,0 +1,67 @@
+// `kubectl flyball approvals`, `approve` and `deny`.
+
+import {
+  AMOUNT_FLAG,
+  answerApproval,
+  HELP,
+  LIST_FLAGS,
+  listApprovals,
+  readId,
+  refuseWords,
+} from '../approvals/approval-commands.ts';
+import { controlPlace } from '../approvals/approval-place.ts';
+import type { Invocation } from '../command.ts';
+import { systemUser } from '../stop/stop-actions.ts';
+import { clusterCommand } from './cluster-command.ts';
+import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
+import { withReadyOperator } from './ready-operator.ts';
+
+/** Answers as the user whom the cluster knows. */
+async function answer(
+  {
+    settings,
+    words,
+    rest,
+    terminal,
+  }: Pick<Invocation<typeof KUBECTL_SETTINGS>, 'settings' | 'words' | 'rest' | 'terminal'>,
+  isYes: boolean,
+  amount?: string,
+): Promise<number> {
+  const id = readId([...words, ...rest]);
+  const kubectl = new Kubectl(settings);
+  const by = await kubectl
+    .run('auth', 'whoami', '-o', 'jsonpath={.status.userInfo.username}')
+    .catch(systemUser);
+  return withReadyOperator(kubectl, (health) =>
+    answerApproval(controlPlace(health), { id, isYes, amount, by }, terminal),
+  );
+}
+
+export const clusterApprovals = clusterCommand({
+  ...HELP.approvals,
+  usage: ['approvals [--history] [--json]'],
+  examples: [['kubectl flyball approvals', 'of all namespaces']],
+  table: { ...LIST_FLAGS, ...KUBECTL_SETTINGS },
+  run: async ({ settings, words, terminal }) => {
+    refuseWords(words);
+    return withReadyOperator(new Kubectl(settings), (health) =>
+      listApprovals(controlPlace(health), settings, terminal),
+    );
+  },
+});
+
+export const clusterApprove = clusterCommand({
+  ...HELP.approve,
+  usage: ['approve ID [--amount N]'],
+  examples: [['kubectl flyball approve 3f9a1c2e07', 'it needs the right to forward ports to an operator']],
+  table: { ...AMOUNT_FLAG, ...KUBECTL_SETTINGS },
+  run: (invocation) => answer(invocation, true, invocation.settings.amount),
+});
+
+export const clusterDeny = clusterCommand({
+  ...HELP.deny,
+  usage: ['deny ID'],
+  examples: [['kubectl flyball deny 3f9a1c2e07', 'the agent is told that a person said no']],
+  table: KUBECTL_SETTINGS,
+  run: (invocation) => answer(invocation, false),
+});

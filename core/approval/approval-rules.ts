@@ -1,0 +1,29 @@
+// Which tool calls need a person's approval.
+
+import type { Call } from '../call.ts';
+import { policyOf, type ToolRule } from '../policy/plan.ts';
+import type { PolicyName } from '../refusal.ts';
+import { coversTool } from '../tools/agent-tools.ts';
+import { toCondition } from '../tools/restriction.ts';
+
+/** One entry of `requireApproval`. */
+export type ApprovalRule = {
+  readonly policy: PolicyName;
+  readonly when: string | undefined;
+  readonly isShadow: boolean;
+  /** What cannot be evaluated holds. */
+  holdsFor(call: Call): boolean;
+};
+
+/** Enforced ones first, so that the first that holds decides. */
+export function approvalRulesOf(tools: readonly ToolRule[]): ApprovalRule[] {
+  return tools
+    .toSorted((a, b) => Number(a.shadow) - Number(b.shadow))
+    .flatMap((rule) =>
+      (rule.requireApproval ?? []).map(({ tools: globs, when }) => {
+        const condition = when === undefined ? () => true : toCondition(when);
+        const holdsFor = (call: Call): boolean => coversTool(globs, rule.agentTools, call) && condition(call);
+        return { policy: policyOf(rule), when, isShadow: rule.shadow, holdsFor };
+      }),
+    );
+}

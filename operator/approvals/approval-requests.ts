@@ -1,0 +1,47 @@
+// What a sidecar asks about approvals. The namespace is that of its stream, whatever the request says.
+
+import { create } from '@bufbuild/protobuf';
+import type { Verdict } from '../../core/approval/approval.ts';
+import { parseQuestion } from '../../core/approval/parse-approval.ts';
+import { namespaceOfRule } from '../../core/policy/plan.ts';
+import {
+  type ApprovalReply,
+  ApprovalReplySchema,
+  type ApprovalRequest,
+} from '../../proto/gen/flyball/v1/approval_pb.ts';
+import { Problem, toProblem } from '../../runtime/problem.ts';
+import type { ApprovalDesk } from '../../wire/approvals/approval-keeper.ts';
+import { parseJsonMap } from '../store/json-map.ts';
+
+const CLAIM = /^[\w-]{16,64}$/;
+
+/** Bytes of a question: all of a namespace are one write to etcd. */
+const MAX_QUESTION_BYTES = 6_000;
+
+/** Never rejects. */
+export async function answerApprovalRequest(
+  desk: ApprovalDesk,
+  namespace: string,
+  request: ApprovalRequest,
+): Promise<ApprovalReply> {
+  const reply = await perform(desk, namespace, request).then(
+    (verdict) => verdict && { verdict: verdict.kind, id: verdict.id, by: verdict.by },
+    (error: unknown) => ({ problem: toProblem(error).message }),
+  );
+  return create(ApprovalReplySchema, { ...reply, number: request.number });
+}
+
+async function perform(
+  desk: ApprovalDesk,
+  namespace: string,
+  { question: json, claim }: ApprovalRequest,
+): Promise<Verdict | undefined> {
+  if (!CLAIM.test(claim)) throw new Problem('INVALID', 'claim is not 16 to 64 letters, digits and dashes');
+  if (json === '') return desk.giveBack(namespace, claim).then(() => undefined);
+  const question =
+    Buffer.byteLength(json) > MAX_QUESTION_BYTES ? undefined : parseQuestion(parseJsonMap(json));
+  if (question === undefined) throw new Problem('INVALID', 'question is no question');
+  if ((namespaceOfRule(question.budget?.rule ?? '') ?? namespace) !== namespace)
+    throw new Problem('FORBIDDEN', 'the budget is that of another namespace');
+  return desk.consult({ ...question, namespace }, claim);
+}

@@ -1,0 +1,111 @@
+// Sends each open request for approval to a URL, at least once: CloudEvents 1.0 in JSON.
+
+import type { Approval } from '../../core/approval/approval.ts';
+import { toAmountOf } from '../../core/policy/amount.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Log } from '../../runtime/log.ts';
+import type { ControlMetrics } from '../metrics.ts';
+import type { StoredBooks } from './stored-books.ts';
+import type { WebhookSigner } from './webhook-signer.ts';
+
+export type NotifierParts = {
+  readonly url: URL;
+  readonly signer: WebhookSigner;
+  readonly books: StoredBooks;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: ControlMetrics;
+  /** One replica is enough. */
+  isResponsible(): boolean;
+};
+
+const LOOK_MS = 250;
+const TIMEOUT_MS = 10_000;
+const MAX_SENDING = 8;
+
+/** After a failure; it doubles with each one. */
+const FIRST_PAUSE_MS = 1_000;
+const MAX_PAUSE_MS = 300_000;
+
+export class Notifier {
+  readonly #parts: NotifierParts;
+  readonly #timer: NodeJS.Timeout;
+  readonly #closed = new AbortController();
+  /** By the id of a request: when it may be sent next, and the pause before that. */
+  #attempts = new Map<string, { readonly nextMs: number; readonly pauseMs: number }>();
+  #sending = 0;
+
+  constructor(parts: NotifierParts) {
+    this.#parts = parts;
+    this.#timer = setInterval(() => this.#look(), LOOK_MS).unref();
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+    this.#closed.abort();
+  }
+
+  #look(): void {
+    const { books, clock, isResponsible } = this.#parts;
+    const due = books.open(clock.wallMs()).filter(([, { isNotified }]) => !isNotified);
+    const ids = new Set(due.map(([, { id }]) => id));
+    this.#attempts = new Map([...this.#attempts].filter(([id]) => ids.has(id)));
+    if (due.length === 0 || !isResponsible()) return;
+    for (const [name, approval] of due) {
+      const { nextMs = 0, pauseMs = FIRST_PAUSE_MS / 2 } = this.#attempts.get(approval.id) ?? {};
+      if (this.#sending < MAX_SENDING && nextMs <= clock.nowMs())
+        void this.#attempt(name, approval, Math.min(MAX_PAUSE_MS, 2 * pauseMs));
+    }
+  }
+
+  async #attempt(name: string, approval: Approval, pauseMs: number): Promise<void> {
+    const { books, clock, log, metrics, url } = this.#parts;
+    const { id } = approval;
+    this.#sending += 1;
+    this.#attempts.set(id, { nextMs: Number.POSITIVE_INFINITY, pauseMs });
+    const { status, error } = await this.#post(approval).catch((error: unknown) => ({ status: 0, error }));
+    const isDelivered = status >= 200 && status < 300;
+    metrics.approvalWebhooks.at({ outcome: isDelivered ? 'delivered' : 'failed' }).add(1);
+    this.#sending -= 1;
+    if (isDelivered)
+      // Where this fails, only another replica sends it again.
+      await books
+        .update(name, (book) => ({
+          book: book.map((each) => (each.id === id ? { ...each, isNotified: true } : each)),
+          result: undefined,
+        }))
+        .catch(() => undefined);
+    else {
+      this.#attempts.set(id, { nextMs: clock.nowMs() + pauseMs, pauseMs });
+      log.warn('an approval request was not delivered', { name: id, address: url.host, status, error });
+    }
+  }
+
+  async #post(approval: Approval): Promise<{ status: number; error?: unknown }> {
+    const { url, signer } = this.#parts;
+    const body = JSON.stringify(toEvent(approval));
+    const headers = {
+      'content-type': 'application/cloudevents+json',
+      ...(await signer.sign(approval.id, body)),
+    };
+    const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), this.#closed.signal]);
+    const response = await fetch(url, { method: 'POST', headers, body, redirect: 'manual', signal });
+    await response.body?.cancel();
+    return { status: response.status };
+  }
+}
+
+function toEvent({ id, namespace, agent, user, policy, what, shown, budget, askedMs, untilMs }: Approval) {
+  const asked = budget
+    ? { amount: String(toAmountOf(budget.unit, budget.amount)), unit: budget.unit }
+    : { shown };
+  return {
+    specversion: '1.0',
+    id,
+    source: `urn:flyball:${namespace}`,
+    type: 'dev.flyball.approval.requested.v1',
+    subject: id,
+    time: new Date(askedMs).toISOString(),
+    data: { id, namespace, agent, user, policy, what, ...asked, until: new Date(untilMs).toISOString() },
+  };
+}

@@ -1,0 +1,116 @@
+// The requests for approval of a control plane, in etcd below /flyball/v1/approvals/:
+//
+//   books/NAMESPACE                    the requests of one namespace; without one, those about budgets of the cluster
+//   answers/001798222092000-3f9a1c2e07 one answer, by its time and request. Written once, together with its book.
+
+import type { Approval } from '../../core/approval/approval.ts';
+import { type Book, type Step, withoutEnded } from '../../core/approval/approval-book.ts';
+import { parseApprovals } from '../../core/approval/parse-approval.ts';
+import type { BookStore } from '../../wire/approvals/approval-keeper.ts';
+import { parseJsonMap } from '../store/json-map.ts';
+import { type Change, type Entry, KEY_PREFIX, type Store } from '../store/store.ts';
+
+const BOOKS = `${KEY_PREFIX}v1/approvals/books/`;
+const ANSWERS = `${KEY_PREFIX}v1/approvals/answers/`;
+
+/** Ends each name, so that none is the prefix of another. */
+const END = '/';
+
+export class StoredBooks implements BookStore {
+  readonly #store: Store;
+  #recent = new Map<string, { readonly revision: number; readonly book: Book }>();
+  /** The last step on each book: steps of one replica would only make each other begin again. */
+  readonly #steps = new Map<string, Promise<unknown>>();
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  /** Keeps `recent` up to date. Returns how to end that. */
+  follow(): () => void {
+    return this.#store.follow(BOOKS, ({ entries }) => {
+      this.#recent = new Map(
+        entries.map((entry) => {
+          const known = this.#recent.get(nameOf(entry));
+          const revision = entry.modRevision;
+          return [nameOf(entry), known?.revision === revision ? known : { revision, book: toBook(entry) }];
+        }),
+      );
+    });
+  }
+
+  recent(name: string): Book {
+    return this.#recent.get(name)?.book ?? [];
+  }
+
+  /** The open requests of a moment ago, each with the name of its book. */
+  open(wallMs: number): [string, Approval][] {
+    return [...this.#recent].flatMap(([name, { book }]) =>
+      withoutEnded(book, wallMs)
+        .filter(({ state }) => state === 'open')
+        .map((approval): [string, Approval] => [name, approval]),
+    );
+  }
+
+  update<Result>(name: string, step: (book: Book) => Step<Result>): Promise<Result> {
+    const run = (): Promise<Result> => this.#write(BOOKS + encodeURIComponent(name) + END, step);
+    const done = (this.#steps.get(name) ?? Promise.resolve()).then(run, run).finally(() => {
+      if (this.#steps.get(name) === done) this.#steps.delete(name);
+    });
+    this.#steps.set(name, done);
+    return done;
+  }
+
+  async all(): Promise<ReadonlyMap<string, Book>> {
+    const { entries } = await this.#store.read(BOOKS);
+    return new Map(entries.map((entry) => [nameOf(entry), toBook(entry)]));
+  }
+
+  async history(): Promise<readonly Approval[]> {
+    const { entries } = await this.#store.read(ANSWERS);
+    return parseApprovals(entries.map(({ value }) => parseJsonMap(value)));
+  }
+
+  /** Deletes requests that have ended, and with them their arguments. */
+  async sweep(wallMs: number): Promise<void> {
+    for (const [name, { book }] of this.#recent)
+      if (withoutEnded(book, wallMs) !== book)
+        await this.update(name, (stored) => ({ book: withoutEnded(stored, wallMs), result: undefined }));
+  }
+
+  async #write<Result>(key: string, step: (book: Book) => Step<Result>): Promise<Result> {
+    for (;;) {
+      const [entry] = (await this.#store.read(key)).entries;
+      const before = toBook(entry);
+      const { book, result, answered } = step(before);
+      if (book === before) return result;
+      const change: Change =
+        book.length === 0
+          ? { kind: 'delete', key }
+          : { kind: 'put', key, value: JSON.stringify({ requests: book }) };
+      const { kind } = await this.#store.write(
+        [
+          entry === undefined
+            ? { kind: 'absent', key }
+            : { kind: 'unchanged', key, modRevision: entry.modRevision },
+        ],
+        answered === undefined ? [change] : [change, toRecord(answered)],
+      );
+      if (kind === 'written') return result;
+    }
+  }
+}
+
+function toRecord(answered: Approval): Change {
+  const { answeredMs, id, state } = answered;
+  const key = `${ANSWERS}${String(answeredMs).padStart(15, '0')}-${id}-${state}`;
+  return { kind: 'put', key, value: JSON.stringify(answered) };
+}
+
+function toBook(entry: Entry | undefined): Book {
+  return parseApprovals(parseJsonMap(entry?.value ?? '').requests);
+}
+
+function nameOf({ key }: Entry): string {
+  return new URLSearchParams(`name=${key.slice(BOOKS.length, -END.length)}`).get('name') ?? '';
+}

@@ -1,0 +1,75 @@
+// Stands before the governor while a policy may ask a person.
+
+import type { Question } from '../../core/approval/approval.ts';
+import { type ApprovalRule, approvalRulesOf } from '../../core/approval/approval-rules.ts';
+import { refuseUnseen } from '../../core/approval/approval-words.ts';
+import type { Call } from '../../core/call.ts';
+import type { DecideRequest } from '../../core/decide-request.ts';
+import type { Preview } from '../../core/decision.ts';
+import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { ApprovalDesk } from '../../wire/approvals/approval-keeper.ts';
+import { CountedCalls } from '../call/counted-calls.ts';
+import type { Governor, Hold } from '../call/governor.ts';
+import type { Waited } from '../call/waited.ts';
+import { toCallQuestion } from './call-question.ts';
+import { type Gate, GatedCall, type GatedDecision, type GatedRequest, longestWaitMs } from './gated-call.ts';
+import { ParkedCalls } from './parked-calls.ts';
+
+export type GateParts = {
+  readonly governor: Governor;
+  readonly clock: Clock;
+  readonly desk: ApprovalDesk;
+  /** Told once of each open request that a call here waits for. */
+  opened(question: Question, id: string): void;
+};
+
+export class ApprovalGate implements Gate {
+  readonly governor: Governor;
+  readonly clock: Clock;
+  readonly parked: ParkedCalls;
+  readonly allowedCalls: CountedCalls;
+  budgets: readonly LimitRule[] = [];
+  #rules: readonly ApprovalRule[] = [];
+
+  constructor({ governor, clock, desk, opened }: GateParts) {
+    this.governor = governor;
+    this.clock = clock;
+    this.parked = new ParkedCalls(desk, opened);
+    this.allowedCalls = new CountedCalls(clock);
+  }
+
+  /** Otherwise calls need not pass it. */
+  get isOn(): boolean {
+    return this.#rules.length > 0 || this.budgets.length > 0;
+  }
+
+  /** Takes over other policies, for parked calls too. */
+  apply({ rules, tools }: PolicySet): void {
+    this.#rules = approvalRulesOf(tools);
+    this.budgets = rules.filter(({ needsApproval, shadow }) => needsApproval && !shadow);
+  }
+
+  ruleOf(call: Call): ApprovalRule | undefined {
+    return this.#rules.find((rule) => rule.holdsFor(call));
+  }
+
+  /** As `Governor.decide`. */
+  decide(
+    request: GatedRequest,
+    decided: (decision: GatedDecision, waited: Waited) => void,
+  ): GatedDecision | Hold {
+    return new GatedCall(this, request).start(decided);
+  }
+
+  /** As `Governor.check`: a tool call that needs a yes would be held. Nobody is asked. */
+  check(request: DecideRequest): Preview {
+    const preview = this.governor.check(request);
+    const rule = this.ruleOf(request.call);
+    if (preview.kind === 'refuse' || rule === undefined || rule.isShadow) return preview;
+    const { chain } = preview;
+    return toCallQuestion(request.call, undefined, rule) === undefined
+      ? { kind: 'refuse', chain, refusal: refuseUnseen(rule.policy) }
+      : { kind: 'hold', chain, waitMs: longestWaitMs(request) };
+  }
+}

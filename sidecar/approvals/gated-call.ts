@@ -1,0 +1,245 @@
+// One call under rules that may ask a person: about the tool before any limit sees it, and about a budget that has denied it.
+
+import type { Question, Verdict } from '../../core/approval/approval.ts';
+import type { ApprovalRule } from '../../core/approval/approval-rules.ts';
+import {
+  type Asker,
+  refuseDenied,
+  refuseUnasked,
+  refuseUnseen,
+  refuseWaiting,
+} from '../../core/approval/approval-words.ts';
+import { toBudgetQuestion } from '../../core/approval/budget-question.ts';
+import type { Call } from '../../core/call.ts';
+import type { DecideRequest } from '../../core/decide-request.ts';
+import type { FinalDecision } from '../../core/decision.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
+import type { Refusal } from '../../core/refusal.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { CountedCalls } from '../call/counted-calls.ts';
+import type { Governor, Hold } from '../call/governor.ts';
+import { AT_ONCE, type Cause, type Waited } from '../call/waited.ts';
+import { toCallQuestion } from './call-question.ts';
+import type { ParkedCall, ParkedCalls } from './parked-calls.ts';
+
+/** `target`: path and query of a plain HTTP call. */
+export type GatedRequest = DecideRequest & { readonly target?: string | undefined };
+
+/** `giveBack`: for an allowed call that is never made, and whose caller does not know that it was allowed. */
+export type GatedDecision = FinalDecision & { readonly giveBack?: (() => void) | undefined };
+
+export type Gate = {
+  readonly governor: Governor;
+  readonly clock: Clock;
+  readonly parked: ParkedCalls;
+  /** Tool calls that a person has allowed in the answer of a model, and that may still arrive. */
+  readonly allowedCalls: CountedCalls;
+  /** Enforced ones with `action: Ask`. */
+  readonly budgets: readonly LimitRule[];
+  ruleOf(call: Call): ApprovalRule | undefined;
+};
+
+/** For a client that is not known and announces no deadline: all that were tried wait so long. */
+const USUAL_PATIENCE_MS = 20_000;
+
+/** A budget may also have room without a yes: by a new period, a changed policy, or an extra amount. */
+const RETRY_MS = 1_000;
+
+const FULL: Verdict = { kind: 'full', id: '', by: '' };
+
+type Parking = {
+  readonly asker: Asker;
+  /** Of the budget that it waits for. */
+  readonly refusal: Refusal | undefined;
+  readonly sinceMs: number;
+  leave(): void;
+};
+
+/** How long a call waits for a person. */
+export function longestWaitMs({ maxHoldMs, patienceMs, isPatient }: DecideRequest): number {
+  return Math.min(maxHoldMs, patienceMs ?? (isPatient ? maxHoldMs : USUAL_PATIENCE_MS));
+}
+
+export class GatedCall implements Hold, ParkedCall {
+  readonly #gate: Gate;
+  readonly #request: GatedRequest;
+  readonly #sinceMs: number;
+  /** Undefined once the call is decided or given up. */
+  #decided: ((decision: GatedDecision, waited: Waited) => void) | undefined;
+  #hold: Hold | undefined;
+  #parking: Parking | undefined;
+  /** What the keeper said last. */
+  #verdict: Verdict | undefined;
+  /** Also a call that may not be held waits until the keeper has said whether there is an answer, or has failed to. */
+  #hasHeard = false;
+  #wasParked = false;
+  /** Undefined unless it has the yes for a tool call. */
+  #giveBack: (() => void) | undefined;
+  #allowedBy: Cause | undefined;
+  #shadow: Refusal | undefined;
+
+  constructor(gate: Gate, request: GatedRequest) {
+    this.#gate = gate;
+    this.#request = request;
+    this.#sinceMs = gate.clock.nowMs();
+  }
+
+  /** As `Governor.decide`. To be called once. */
+  start(decided: (decision: GatedDecision, waited: Waited) => void): GatedDecision | Hold {
+    let atOnce: GatedDecision | undefined;
+    this.#decided = (decision) => {
+      atOnce = decision;
+    };
+    this.#advance();
+    if (atOnce !== undefined) return atOnce;
+    this.#decided = decided;
+    return this;
+  }
+
+  giveUp(): Waited | undefined {
+    if (this.#decided === undefined) return undefined;
+    this.#decided = undefined;
+    const waited = this.#hold?.giveUp() ?? AT_ONCE;
+    this.#unpark();
+    this.#giveBack?.();
+    return this.#toWaited(waited);
+  }
+
+  look(): void {
+    const parking = this.#parking;
+    if (parking === undefined) return;
+    const { governor, clock } = this.#gate;
+    const stopped = governor.stops.refusalOf(this.#request.call);
+    if (stopped !== undefined) this.#refuse(stopped);
+    else if (this.#hasHeard && this.#waitedMs >= longestWaitMs(this.#request))
+      this.#refuse(refuseWaiting(parking.asker, this.#verdict));
+    else if (parking.refusal ? clock.nowMs() - parking.sinceMs >= RETRY_MS : !this.#needsYes) this.#advance();
+  }
+
+  hear(verdict: Verdict | undefined, giveBack?: () => void): void {
+    this.#hasHeard = true;
+    if (this.#parking === undefined || verdict === undefined) return;
+    const { asker, refusal } = this.#parking;
+    const { policy } = asker;
+    this.#verdict = verdict;
+    if (verdict.kind === 'yes') {
+      this.#giveBack ??= giveBack;
+      this.#allowedBy = { policy, detail: `allowed by ${verdict.by} in the approval request ${verdict.id}` };
+      this.#advance();
+    } else if (verdict.kind === 'no') this.#refuse(refuseDenied(policy, verdict.id, refusal));
+    else if (verdict.kind === 'full' || this.#waitedMs >= longestWaitMs(this.#request))
+      this.#refuse(refuseWaiting(asker, verdict));
+  }
+
+  get #waitedMs(): number {
+    return this.#gate.clock.nowMs() - this.#sinceMs;
+  }
+
+  get #needsYes(): boolean {
+    return this.#gate.ruleOf(this.#request.call)?.isShadow === false;
+  }
+
+  #advance(): void {
+    this.#unpark();
+    const rule = this.#giveBack === undefined ? this.#gate.ruleOf(this.#request.call) : undefined;
+    if (rule?.isShadow) this.#shadow = refuseUnasked(rule.policy);
+    if (rule === undefined || rule.isShadow || this.#takeEarlierYes(rule)) this.#askLimits();
+    else this.#askAbout(rule);
+  }
+
+  /** Nobody is asked about a call that no yes would let pass. */
+  #askAbout(rule: ApprovalRule): void {
+    const { call, target } = this.#request;
+    const preview = this.#gate.governor.check(this.#request);
+    if (preview.kind === 'refuse' && ['FORBIDDEN', 'TOO_LARGE'].includes(preview.refusal.class)) {
+      this.#refuse(preview.refusal);
+      return;
+    }
+    const question = toCallQuestion(call, target, rule);
+    if (question === undefined) this.#refuse(refuseUnseen(rule.policy));
+    else this.#park(question, { policy: rule.policy, violations: [] }, undefined);
+  }
+
+  /** The yes was for its arguments, so it is for no call that says more in a query, or that comes without them. */
+  #takeEarlierYes({ policy }: ApprovalRule): boolean {
+    const { call, target } = this.#request;
+    const match =
+      call.args === undefined || target?.includes('?') ? undefined : this.#gate.allowedCalls.take(call);
+    const [detail] = match?.rules ?? [];
+    if (detail === undefined) {
+      match?.undo();
+      return false;
+    }
+    this.#giveBack = match?.undo;
+    this.#allowedBy = { policy, detail };
+    return true;
+  }
+
+  #askLimits(): void {
+    const { maxHoldMs, patienceMs } = this.#request;
+    const less = (ms: number): number => Math.max(0, ms - this.#waitedMs);
+    const request = this.#wasParked
+      ? { ...this.#request, maxHoldMs: less(maxHoldMs), patienceMs: patienceMs && less(patienceMs) }
+      : this.#request;
+    const decision = this.#gate.governor.decide(request, (later, waited) => this.#limited(later, waited));
+    if ('kind' in decision) this.#limited(decision, AT_ONCE);
+    else this.#hold = decision;
+  }
+
+  #limited(decision: FinalDecision, waited: Waited): void {
+    this.#hold = undefined;
+    if (decision.kind === 'admit') {
+      const giveBack = this.#keepYes();
+      this.#finish({ ...decision, shadow: decision.shadow ?? this.#shadow, giveBack }, waited);
+      return;
+    }
+    const { refusal } = decision;
+    const { budgets, clock } = this.#gate;
+    const question = toBudgetQuestion(budgets, this.#request.call, refusal, clock.wallMs());
+    const [binding] = refusal.violations;
+    if (question === undefined || binding === undefined) this.#refuse(refusal, waited);
+    else this.#park(question, { policy: binding.policy, violations: [binding] }, refusal);
+  }
+
+  /** Where a model asked for the call, nobody is asked again when the agent makes it. Returns what undoes the use of the yes. */
+  #keepYes(): (() => void) | undefined {
+    const giveBack = this.#giveBack;
+    if (giveBack === undefined) return undefined;
+    const id = this.#allowedBy?.detail ?? '';
+    const forget = this.#gate.allowedCalls.remember(this.#request.call, [{ id, per: ['user'] }]);
+    return () => {
+      forget?.();
+      giveBack();
+    };
+  }
+
+  #park(question: Question, asker: Asker, refusal: Refusal | undefined): void {
+    const leave = this.#gate.parked.park(question, this);
+    this.#wasParked = true;
+    if (leave === undefined) this.#refuse(refuseWaiting(asker, FULL));
+    else this.#parking = { asker, refusal, leave, sinceMs: this.#gate.clock.nowMs() };
+  }
+
+  #unpark(): void {
+    this.#parking?.leave();
+    this.#parking = undefined;
+  }
+
+  #refuse(refusal: Refusal, waited = AT_ONCE): void {
+    this.#unpark();
+    this.#giveBack?.();
+    this.#finish({ kind: 'refuse', refusal }, waited);
+  }
+
+  #finish(decision: GatedDecision, waited: Waited): void {
+    const decided = this.#decided;
+    this.#decided = undefined;
+    decided?.(decision, this.#toWaited(waited));
+  }
+
+  #toWaited(waited: Waited): Waited {
+    const heldFor = this.#allowedBy;
+    const heldMs = this.#wasParked ? Math.max(1, this.#waitedMs - waited.askedMs) : waited.heldMs;
+    return { ...waited, heldMs, ...(heldFor && { heldFor }) };
+  }
+}

@@ -1,0 +1,60 @@
+// The requests of a process without a control plane. They are in its memory: a file could be written by an agent that runs as the user.
+
+import { appendFile, mkdir, readFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import type { Approval } from '../../core/approval/approval.ts';
+import type { Book, Step } from '../../core/approval/approval-book.ts';
+import { parseApprovals } from '../../core/approval/parse-approval.ts';
+import type { Log } from '../../runtime/log.ts';
+import type { BookStore } from '../../wire/approvals/approval-keeper.ts';
+import { parseJson } from '../protocol/http/json-body.ts';
+
+const RECORD = 'approvals.jsonl';
+
+/** Every answer that processes of this user have recorded in the state folder, the oldest first. It allows nothing. Never rejects. */
+export async function readAnswers(folder: string | undefined): Promise<Approval[]> {
+  const text = folder === undefined ? '' : await readFile(join(folder, RECORD), 'utf8').catch(() => '');
+  return parseApprovals(text.split('\n').map((line) => parseJson(Buffer.from(line))));
+}
+
+export class LocalBooks implements BookStore {
+  readonly #books = new Map<string, Book>();
+  readonly #folder: string | undefined;
+  readonly #log: Pick<Log, 'warn'>;
+
+  /** `folder`: the state folder of the user; undefined = answers are not recorded. */
+  constructor(folder: string | undefined, log: Pick<Log, 'warn'>) {
+    this.#folder = folder;
+    this.#log = log;
+  }
+
+  async update<Result>(name: string, step: (book: Book) => Step<Result>): Promise<Result> {
+    const { book, result, answered } = step(this.recent(name));
+    this.#books.set(name, book);
+    if (answered !== undefined && this.#folder !== undefined)
+      await this.#record(join(this.#folder, RECORD), answered);
+    return result;
+  }
+
+  recent(name: string): Book {
+    return this.#books.get(name) ?? [];
+  }
+
+  async all(): Promise<ReadonlyMap<string, Book>> {
+    return this.#books;
+  }
+
+  history(): Promise<readonly Approval[]> {
+    return readAnswers(this.#folder);
+  }
+
+  async #record(file: string, answered: Approval): Promise<void> {
+    try {
+      await mkdir(dirname(file), { recursive: true, mode: 0o700 });
+      // A crash may have left a line open.
+      await appendFile(file, `\n${JSON.stringify(answered)}\n`, { mode: 0o600 });
+    } catch (error) {
+      this.#log.warn('an answer to an approval request cannot be recorded', { file, error });
+    }
+  }
+}

@@ -1,0 +1,40 @@
+// Approvals in a sidecar, put together: kept by its control plane, or else by itself.
+
+import type { Clock } from '../../runtime/clock.ts';
+import type { PrivateRoutes } from '../../runtime/health-server.ts';
+import { type ApprovalDesk, ApprovalKeeper, type KeeperParts } from '../../wire/approvals/approval-keeper.ts';
+import { approvalRoutes } from '../../wire/approvals/approval-routes.ts';
+import type { Governor } from '../call/governor.ts';
+import type { Metrics } from '../metrics.ts';
+import type { SidecarParts } from '../sidecar.ts';
+import { ApprovalGate } from './approval-gate.ts';
+import { LocalBooks } from './local-books.ts';
+
+type Foundation = Pick<KeeperParts, 'budgets'> & {
+  readonly governor: Governor;
+  readonly clock: Clock;
+  readonly metrics: Metrics;
+};
+
+/** Under a control plane there are no `routes`: nobody answers at a sidecar. */
+export function openApprovals(
+  parts: Pick<SidecarParts, 'log' | 'stopFolder' | 'approvalAsked' | 'approvalAnswered'>,
+  { governor, clock, metrics, budgets }: Foundation,
+  control: ApprovalDesk | undefined,
+): ApprovalGate & { readonly routes: PrivateRoutes } {
+  const own = new ApprovalKeeper({
+    clock,
+    books: new LocalBooks(parts.stopFolder, parts.log),
+    budgets,
+    answered: (approval) => parts.approvalAnswered?.(approval),
+  });
+  const gate = new ApprovalGate({
+    ...{ governor, clock, desk: control ?? own },
+    opened: (question, id) => {
+      metrics.approvalRequests.at({ policy: question.policy }).add(1);
+      parts.approvalAsked?.({ ...question, shown: '', id });
+    },
+  });
+  metrics.parkedCalls.observe((set) => set({}, gate.parked.size));
+  return Object.assign(gate, { routes: control === undefined ? approvalRoutes(own) : {} });
+}

@@ -1,0 +1,110 @@
+// The calls that wait for a person. Those with the same question wait together, and the keeper is consulted once for all of them.
+
+import { randomUUID } from 'node:crypto';
+import type { Question, Verdict } from '../../core/approval/approval.ts';
+import { MAX_OPEN } from '../../core/approval/approval-book.ts';
+import { type ApprovalDesk, subjectOf } from '../../wire/approvals/approval-keeper.ts';
+
+/** Time between two looks at stops, deadlines and answers. */
+const LOOK_MS = 250;
+
+export type ParkedCall = {
+  look(): void;
+  /** Undefined: the keeper did not answer. `giveBack`: of the yes for a tool call, which this call alone gets. */
+  hear(verdict: Verdict | undefined, giveBack?: () => void): void;
+};
+
+type Group = {
+  readonly question: Question;
+  /** In the order in which they came. */
+  readonly calls: Set<ParkedCall>;
+  /** Stays until it has taken a yes: one whose reply was lost is then found again. */
+  claim: string;
+  isConsulting: boolean;
+};
+
+export class ParkedCalls {
+  readonly #desk: ApprovalDesk;
+  readonly #opened: (question: Question, id: string) => void;
+  readonly #groups = new Map<string, Group>();
+  /** Of the requests that `opened` was told of, the newest. */
+  readonly #toldIds = new Set<string>();
+  /** A repeat must not come before the yes that it is to have. */
+  #givingBack: Promise<unknown> = Promise.resolve();
+  #timer: NodeJS.Timeout | undefined;
+
+  /** `opened` is told once of each open request that a call here waits for. */
+  constructor(desk: ApprovalDesk, opened: (question: Question, id: string) => void) {
+    this.#desk = desk;
+    this.#opened = opened;
+  }
+
+  get size(): number {
+    return [...this.#groups.values()].reduce((sum, { calls }) => sum + calls.size, 0);
+  }
+
+  /** Returns how the call leaves; undefined where calls wait for too many other questions. It hears nothing before this returns. */
+  park(question: Question, call: ParkedCall): (() => void) | undefined {
+    const subject = subjectOf(question);
+    const known = this.#groups.get(subject);
+    if (known === undefined && this.#groups.size >= MAX_OPEN) return undefined;
+    const group = known ?? { question, calls: new Set(), claim: randomUUID(), isConsulting: false };
+    this.#groups.set(subject, group);
+    group.calls.add(call);
+    this.#timer ??= setInterval(() => this.#look(), LOOK_MS).unref();
+    if (known === undefined) void this.#consult(subject, group);
+    return () => group.calls.delete(call);
+  }
+
+  #look(): void {
+    for (const [subject, group] of this.#groups) {
+      if (group.calls.size === 0 && !group.isConsulting) this.#groups.delete(subject);
+      else if (!group.isConsulting) void this.#consult(subject, group);
+      forEach(group.calls, (call) => call.look());
+    }
+    if (this.#groups.size > 0) return;
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+  }
+
+  async #consult(subject: string, group: Group): Promise<void> {
+    const { question, claim, calls } = group;
+    group.isConsulting = true;
+    const verdict = await this.#givingBack
+      .then(() => this.#desk.consult(question, claim))
+      .catch(() => undefined);
+    group.isConsulting = false;
+    if (verdict?.kind === 'open') this.#tell(question, verdict.id);
+    const isRaised = verdict?.kind === 'yes' && question.budget !== undefined;
+    if (verdict?.kind === 'yes' && !isRaised) this.#handOver(group, verdict);
+    else forEach(calls, (call) => call.hear(verdict));
+    // After a yes for a budget its calls may come back at once, and must not consult in a loop.
+    if (calls.size === 0 && !isRaised) this.#groups.delete(subject);
+  }
+
+  #handOver(group: Group, yes: Verdict): void {
+    const { question, claim, calls } = group;
+    group.claim = randomUUID();
+    // Where this fails the person is asked again.
+    const giveBack = (): void => {
+      const given = this.#desk.giveBack(question.namespace, claim).catch(() => undefined);
+      this.#givingBack = this.#givingBack.then(() => given);
+    };
+    const [first] = calls;
+    if (first === undefined) giveBack();
+    else first.hear(yes, giveBack);
+  }
+
+  #tell(question: Question, id: string): void {
+    const told = this.#toldIds;
+    if (told.has(id)) return;
+    const [oldest] = told.add(id);
+    if (oldest !== undefined && told.size > 2 * MAX_OPEN) told.delete(oldest);
+    this.#opened(question, id);
+  }
+}
+
+/** Each once, although calls leave and come back meanwhile. */
+function forEach(calls: ReadonlySet<ParkedCall>, visit: (call: ParkedCall) => void): void {
+  for (const call of [...calls]) if (calls.has(call)) visit(call);
+}

@@ -1,0 +1,64 @@
+// `approvals`, `approve` and `deny` as people type them.
+
+import { fileURLToPath } from 'node:url';
+import { expect, it, onTestFinished } from 'vitest';
+import { createFolder } from '../folder.ts';
+import { pay, payments, startFleet } from '../sidecar/approvals/world.ts';
+import { startRecorder } from '../sidecar/tasks/world.ts';
+import { flyball, nodeCommand, runWords, startOnTerminal } from './flyball.ts';
+import { createKubectl } from './kubectl.ts';
+
+const PLUGIN = fileURLToPath(new URL('../../bin/kubectl-flyball', import.meta.url));
+
+it('the terminal of run says how to answer, and a yes needs its code', async () => {
+  const folder = createFolder({ 'p.yaml': payments() });
+  onTestFinished(folder.remove);
+  const env = { XDG_STATE_HOME: folder.path };
+  const bank = await startRecorder((response) => response.end());
+  const script = `
+    const pay = () => fetch(process.env.FLYBALL_URL + '/upstream/bank/make_payment', { method: 'POST', body: '{"amount":500,"to":"secret"}' });
+    while ((await pay()).status === 429);`;
+  const running = startOnTerminal(
+    runWords(folder.pathOf('p.yaml'), ['--upstream', `bank=${bank.url}`], nodeCommand(script)),
+    env,
+  );
+  onTestFinished(() => void running.process.kill());
+  const screen = await running.printed('flyball deny');
+  const [, code, id = ''] =
+    /the code (\S+).*the tool make_payment at bank.*flyball approve (\w+)/s.exec(screen) ?? [];
+  const [listed, unconfirmed] = await Promise.all([
+    flyball(['approvals'], { env }),
+    flyball(['approve', id], { env, input: '' }),
+  ]);
+  expect(listed.out).toContain('{"amount":500,"to":"secret"}');
+  expect([unconfirmed.code, bank.calls.length]).toEqual([125, 0]);
+  expect((await flyball(['approve', id], { env, input: `${code}\n` })).out).toContain(`has approved ${id}`);
+  const { out } = await running.finished;
+  const history = await flyball(['approvals', '--history'], { env });
+  expect([history.out, bank.calls.length]).toEqual([expect.stringContaining(`${id}  approved`), 1]);
+  expect(out + history.out).not.toContain('secret');
+});
+
+it('a control plane is answered by flyball with --control, and by kubectl flyball', async () => {
+  const { sidecars, replicas, person } = await startFleet(
+    payments(['{name: a, unit: Concurrency, per: [pod], max: 9}']),
+  );
+  const kubectl = createKubectl(replicas[0].healthPort);
+  onTestFinished(kubectl.remove);
+  const control = ['--control', `http://127.0.0.1:${replicas[1].healthPort}`];
+  const paying = pay(sidecars[0], { amount: 500 });
+  const { id } = await person.next();
+  const [wrong, unknown] = await Promise.all([
+    flyball(['approve', id, '--amount', '5', ...control]),
+    flyball(['deny', 'other', ...control]),
+  ]);
+  expect([wrong.err, unknown.code]).toEqual([
+    expect.stringContaining('--amount goes only with a yes for a budget'),
+    1,
+  ]);
+  const denied = await flyball(['deny', id], {
+    file: PLUGIN,
+    env: { PATH: `${kubectl.path}:${process.env.PATH}` },
+  });
+  expect([denied.code, await paying]).toEqual([0, 'APPROVAL_DENIED']);
+});

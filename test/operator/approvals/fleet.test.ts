@@ -1,0 +1,126 @@
+// Approvals under a control plane.
+
+import { create } from '@bufbuild/protobuf';
+import { expect, it, onTestFinished } from 'vitest';
+import { REQUEST_MS } from '../../../core/approval/approval.ts';
+import { answerApprovalRequest } from '../../../operator/approvals/approval-requests.ts';
+import { StoredBooks } from '../../../operator/approvals/stored-books.ts';
+import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
+import { createMemoryStore } from '../../../operator/store/memory-store.ts';
+import { ApprovalRequestSchema } from '../../../proto/gen/flyball/v1/approval_pb.ts';
+import { createClock } from '../../../runtime/clock.ts';
+import { ApprovalKeeper } from '../../../wire/approvals/approval-keeper.ts';
+import { HASTY, pay, payments, startFleet, untilParked } from '../../sidecar/approvals/world.ts';
+import { startControlled, startScripted } from '../../sidecar/control/controlled.ts';
+import { until } from '../../sidecar/until.ts';
+
+const BIG = { amount: 500, to: 'secret-ann' };
+const QUESTION = {
+  namespace: 'a',
+  agent: 'coder',
+  user: 'ann',
+  policy: 'a/p',
+  what: 'pay',
+  digest: 'd',
+  shown: 'secret',
+};
+
+function createKeeper(keys = new MemoryKeys()) {
+  const clock = createClock();
+  const store = createMemoryStore(clock, keys);
+  const books = new StoredBooks(store);
+  books.follow();
+  onTestFinished(() => store.close());
+  return {
+    store,
+    books,
+    keeper: new ApprovalKeeper({
+      books,
+      clock,
+      budgets: { act: () => ({ outcome: 'unknown' }) },
+      answered: () => undefined,
+    }),
+  };
+}
+
+it('one yes is for one of the calls that wait at two sidecars, and requests persist when a replica stops', async () => {
+  const { sidecars, replicas, person } = await startFleet(
+    payments(['{name: a, unit: Concurrency, per: [pod], max: 9}']),
+  );
+  const paying = sidecars.map((sidecar) => pay(sidecar, BIG));
+  await Promise.all(sidecars.map((sidecar) => untilParked(sidecar, 1)));
+  const first = await person.next();
+  expect(await person.list()).toEqual([first]);
+  expect((await sidecars[0].person.answer(first.id, true)).ok).toBe(false);
+  await person.answer(first.id, true);
+  expect(await Promise.race(paying)).toBe('paid');
+  const second = await person.next();
+  await replicas[0].close();
+  await person.answer(second.id, false);
+  expect((await Promise.all(paying)).sort()).toEqual(['APPROVAL_DENIED', 'paid']);
+  expect(sidecars.flatMap(({ bank }) => bank.calls)).toHaveLength(1);
+});
+
+it('under a control plane that keeps no approvals the call is denied', async () => {
+  const control = await startScripted(payments(['{name: a, unit: Concurrency, per: [pod], max: 9}']));
+  const governed = await startControlled([control.address], { upstreams: { bank: '/tools' } });
+  const reason = await until(
+    () => pay(governed, BIG, { headers: HASTY }),
+    (got) => got !== 'POLICIES_MISSING',
+  );
+  expect(reason).toBe('APPROVAL_UNAVAILABLE');
+});
+
+it('of claims that come to many replicas at once, one gets the yes', async () => {
+  const keys = new MemoryKeys();
+  const { keeper, store } = createKeeper(keys);
+  const { id } = await keeper.consult(QUESTION, 'first');
+  await keeper.answer({ id, isYes: true, by: 'bob' });
+  expect(JSON.stringify(await store.read('/'))).not.toContain('secret');
+  const verdicts = await Promise.all(
+    [...'abcdefgh'].map((claim) => createKeeper(keys).keeper.consult(QUESTION, claim)),
+  );
+  expect(verdicts.map(({ kind }) => kind).sort()).toEqual([...Array(7).fill('open'), 'yes']);
+  expect(await keeper.history()).toMatchObject([{ id, by: 'bob', state: 'approved' }]);
+});
+
+it('a request that has ended is deleted with its arguments', async () => {
+  const { keeper, books, store } = createKeeper();
+  await keeper.consult(QUESTION, 'first');
+  await until(() => books.recent('a').length, Boolean);
+  await books.sweep(Date.now() + 2 * REQUEST_MS);
+  expect((await store.read('/')).entries).toEqual([]);
+});
+
+it('a sidecar asks in its own namespace alone, and cannot give a budget another name', async () => {
+  const { keeper } = createKeeper();
+  const problemOf = async (question: object): Promise<string> => {
+    const request = create(ApprovalRequestSchema, {
+      claim: 'c'.repeat(16),
+      question: JSON.stringify(question),
+    });
+    return (await answerApprovalRequest(keeper, 'b', request)).problem;
+  };
+  const budgetOf = (namespace: string) => ({
+    ...QUESTION,
+    budget: {
+      rule: `RateLimitPolicy/${namespace}/p/day/USD/agent/Day`,
+      key: ['trusted', '', 'coder'],
+      payer: '',
+      unit: 'USD',
+      amount: 1,
+    },
+  });
+  expect(await problemOf(budgetOf('a'))).toContain('another namespace');
+  expect(await problemOf({ ...QUESTION, shown: 7 })).toContain('no question');
+  expect([await problemOf({ ...QUESTION, state: 'approved' }), await problemOf(budgetOf('b'))]).toEqual([
+    '',
+    '',
+  ]);
+  expect(await keeper.list()).toMatchObject([
+    { namespace: 'b', state: 'open' },
+    { policy: 'b/p', what: 'more of the budget day for agent coder' },
+  ]);
+  const [, { id = '' } = {}] = await keeper.list();
+  expect(await keeper.answer({ id, isYes: true, by: 'bob' })).toMatchObject({ outcome: 'failed' });
+});

@@ -1,0 +1,125 @@
+// Keeps requests for approval by the laws of `core/approval`: in one process, and at each replica of a control plane.
+
+import { randomBytes } from 'node:crypto';
+import type { Approval, PersonAnswer, Question, Verdict } from '../../core/approval/approval.ts';
+import {
+  type AnswerOutcome,
+  answer,
+  type Book,
+  consult,
+  giveBack,
+  type Step,
+  withoutEnded,
+} from '../../core/approval/approval-book.ts';
+import { describeBudget, toExtraAmount } from '../../core/approval/budget-question.ts';
+import { type BudgetAct, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
+import { namespaceOfRule } from '../../core/policy/plan.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { digestOf } from '../digest.ts';
+
+/** What a sidecar needs. Both reject with a Problem where the keeper cannot be reached. */
+export interface ApprovalDesk {
+  /** See `consult`. */
+  consult(question: Question, claim: string): Promise<Verdict>;
+  /** See `giveBack`. */
+  giveBack(namespace: string, claim: string): Promise<void>;
+}
+
+/** Books by name. Methods reject with the Problems of their store. */
+export interface BookStore {
+  /** Does a step, maybe several times, and resolves once its book and its answer are stored. */
+  update<Result>(name: string, step: (book: Book) => Step<Result>): Promise<Result>;
+  /** What was stored a moment ago, at no cost. */
+  recent(name: string): Book;
+  all(): Promise<ReadonlyMap<string, Book>>;
+  /** Every answer, the oldest first. */
+  history(): Promise<readonly Approval[]>;
+}
+
+export type KeeperParts = {
+  readonly books: BookStore;
+  readonly clock: Pick<Clock, 'wallMs'>;
+  /** Takes the amount of a yes. */
+  readonly budgets: { act(act: BudgetAct): BudgetResult | Promise<BudgetResult> };
+  /** Told of each answer once it is stored. */
+  answered(approval: Approval): void;
+};
+
+/** The same for questions that one answer is for. All that a person is shown counts, so no yes is for anything else. */
+export function subjectOf({ budget, namespace, agent, user, what, digest, shown }: Question): string {
+  return digestOf([
+    JSON.stringify(budget ? [budget.rule, budget.key] : [namespace, agent, user, what, digest, shown]),
+  ]);
+}
+
+/** Methods reject as its parts do. */
+export class ApprovalKeeper implements ApprovalDesk {
+  readonly #parts: KeeperParts;
+
+  constructor(parts: KeeperParts) {
+    this.#parts = parts;
+  }
+
+  async consult(asked: Question, claim: string): Promise<Verdict> {
+    const { books } = this.#parts;
+    const { budget } = asked;
+    // A person reads which budget a yes raises from that budget itself, whatever a sidecar says of it.
+    const question = budget === undefined ? asked : { ...asked, ...describeBudget(budget) };
+    // All namespaces may wait for one budget of the cluster.
+    const name = budget === undefined ? question.namespace : (namespaceOfRule(budget.rule) ?? '');
+    const consultation = {
+      question,
+      claim,
+      subject: subjectOf(question),
+      id: randomBytes(5).toString('hex'),
+    };
+    const step = (book: Book): Step<Verdict> => consult(book, consultation, this.#wallMs);
+    const recent = books.recent(name);
+    const { book, result } = step(recent);
+    return book === recent && result.kind === 'open' ? result : books.update(name, step);
+  }
+
+  giveBack(namespace: string, claim: string): Promise<void> {
+    return this.#parts.books.update(namespace, (book) => ({
+      book: giveBack(book, claim),
+      result: undefined,
+    }));
+  }
+
+  /** `isOnlyFirst`: a request that has an answer keeps it. */
+  async answer(said: PersonAnswer, isOnlyFirst = false): Promise<AnswerOutcome> {
+    const { books, budgets, answered } = this.#parts;
+    const [name] = [...(await books.all())].find(([, book]) => book.some(({ id }) => id === said.id)) ?? [];
+    if (name === undefined) return { outcome: 'unknown' };
+    const result = await books.update(name, (book): Step<AnswerOutcome> => {
+      const approval = book.find(({ id, state }) => id === said.id && state !== 'open');
+      return isOnlyFirst && approval
+        ? { book, result: { outcome: 'unchanged', approval } }
+        : answer(book, said, this.#wallMs);
+    });
+    if (result.outcome !== 'done') return result;
+    answered(result.approval);
+    // After the answer is stored, so that a no cannot overtake it. Where it fails, the calls open a new request.
+    const extra = toExtraAmount(result.approval);
+    const added = extra && (await budgets.act(extra));
+    if (added === undefined || isDone(added)) return result;
+    const problem = `the budget has not taken the amount (${added.outcome}): where calls still wait, they open a new request`;
+    return { outcome: 'failed', problem };
+  }
+
+  /** The requests that can still be answered, the oldest first. */
+  async list(): Promise<Approval[]> {
+    return [...(await this.#parts.books.all()).values()]
+      .flatMap((book) => withoutEnded(book, this.#wallMs))
+      .filter(({ state }) => state !== 'used')
+      .sort((a, b) => a.askedMs - b.askedMs);
+  }
+
+  history(): Promise<readonly Approval[]> {
+    return this.#parts.books.history();
+  }
+
+  get #wallMs(): number {
+    return Math.floor(this.#parts.clock.wallMs());
+  }
+}
