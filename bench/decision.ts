@@ -187,7 +187,7 @@ class BareBuckets {
   readonly ratePerMs = new Float64Array(INITIAL_BUCKETS).fill(WIDE / WINDOW_MS);
   readonly updatedAtMs = new Float64Array(INITIAL_BUCKETS);
 
-  take(slots: Int32Array, costAt: Uint8Array, nowMs: number): boolean {
+  take(slots: Int32Array, costAt: Uint16Array, nowMs: number): boolean {
     const { level, capacity, ratePerMs, updatedAtMs } = this;
     const count = slots.length;
     for (let i = 0; i < count; i++) {

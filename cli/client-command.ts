@@ -29,8 +29,8 @@ export type StartedCommand = { readonly words: readonly string[]; readonly env: 
 export type ClientLead = {
   /** What the sidecar must know for it. */
   readonly settings: Pick<SidecarSettings, 'upstreams'>;
-  /** The command, led to the sidecar at `origin`; `env` is governed already. */
-  lead(command: StartedCommand, origin: string, agent: string): StartedCommand;
+  /** The command, led to the sidecar by this FLYBALL_URL; `env` is governed already. */
+  lead(command: StartedCommand, base: string): StartedCommand;
 };
 
 /** `isShared`: the sidecar is not ours to set up. */
@@ -51,8 +51,8 @@ export function leadClients(
   const address = isUsual ? OPENAI : OWN_ADDRESS;
   return {
     settings: { upstreams: isUsual ? upstreams : new Map([...(upstreams ?? []), [OWN_ADDRESS, own]]) },
-    lead: (command, origin, agent) => {
-      const { OPENAI_BASE_URL: url = '' } = baseUrls(PROVIDERS, origin, agent, { [OPENAI]: address });
+    lead: (command, base) => {
+      const { OPENAI_BASE_URL: url = '' } = baseUrls(PROVIDERS, base, { [OPENAI]: address });
       return {
         words: at === undefined ? words : withAddress(command, { at, url, terminal }),
         env: isInstalled

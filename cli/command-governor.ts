@@ -1,9 +1,11 @@
 // Who governs the command of `flyball run`: a sidecar of its own, or that of a `flyball serve`.
 
+import { randomBytes } from 'node:crypto';
 import type { UsageRow } from '../sidecar/records/usage-totals.ts';
 import type { SidecarSettings } from '../sidecar/settings.ts';
 import type { Sidecar } from '../sidecar/sidecar.ts';
 import type { BudgetFolder } from '../sidecar/usage-store/kept-use.ts';
+import { agentUrl, RUN_ID } from '../wire/base-urls.ts';
 import { CALL_PORT, HEALTH_PORT } from '../wire/ports.ts';
 import type { Terminal } from './command.ts';
 import { join } from './join.ts';
@@ -19,6 +21,8 @@ export type CommandGovernor =
   | {
       readonly kind: 'found';
       readonly origin: string;
+      /** FLYBALL_URL of the command: it names the agent and this run. */
+      readonly url: string;
       /** Where its gRPC API is; undefined where it serves none. */
       readonly grpcTarget: string | undefined;
       readonly heading: string;
@@ -41,7 +45,7 @@ export type GovernorWish = {
 export async function findGovernor(wish: GovernorWish, agent: string): Promise<CommandGovernor> {
   const governor = await joinOrStart(wish, agent);
   if (governor.kind === 'none') return governor;
-  const removeAddress = publishRunAddress(`${governor.origin}/@${agent}`);
+  const removeAddress = publishRunAddress(governor.url);
   return { ...governor, leave: () => governor.leave().finally(removeAddress) };
 }
 
@@ -56,6 +60,7 @@ async function joinOrStart(
     return {
       kind: 'found',
       origin: settings.join.origin,
+      url: agentUrl(settings.join.origin, agent, `run-${randomBytes(8).toString('hex')}`),
       grpcTarget: undefined,
       heading: `what ${agent} spent`,
       leave: usage,
@@ -67,6 +72,7 @@ async function joinOrStart(
   // Whoever asks for JSON reads it by a program.
   const say = settings.summary === 'text' ? terminal.err : () => undefined;
   const notes = new LimitNotes(say, kept);
+  const pod = podName({ pod: settings.pod, port: 0 });
   const started = await startStandalone({
     name: `flyball run of ${agent}`,
     settings,
@@ -75,7 +81,7 @@ async function joinOrStart(
       agent,
       agents: new Set([agent, ...(settings.agents ?? [])]),
       user: settings.user,
-      pod: podName({ pod: settings.pod, port: 0 }),
+      pod,
     },
     ports: portChoices(settings),
     version,
@@ -86,9 +92,12 @@ async function joinOrStart(
   if (started.kind === 'failed') return { kind: 'none', problems: started.problems };
   const own = started.sidecar;
   sidecar = own;
+  const origin = `http://127.0.0.1:${own.port}`;
   return {
     kind: 'found',
-    origin: `http://127.0.0.1:${own.port}`,
+    origin,
+    // The name of the pod, so that calls over gRPC are of the same session.
+    url: agentUrl(origin, agent, RUN_ID.test(pod) ? pod : undefined),
     grpcTarget: own.grpcTarget,
     heading: 'who spent what',
     leave: async () => {

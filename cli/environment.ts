@@ -62,15 +62,11 @@ export function allUpstreams(env: NodeJS.ProcessEnv, containers: number): OwnUps
   return problems.length > 0 ? { kind: 'invalid', problems } : { kind: 'found', urls };
 }
 
-/** The environment for the command: its own, with base URLs at the sidecar and loopback kept from any proxy. */
-export function governedEnvironment(
-  env: NodeJS.ProcessEnv,
-  origin: string,
-  agent: string,
-): NodeJS.ProcessEnv {
+/** The environment for the command: its own, with base URLs below `base` and loopback kept from any proxy. */
+export function governedEnvironment(env: NodeJS.ProcessEnv, base: string): NodeJS.ProcessEnv {
   return {
     ...env,
-    ...baseUrls(PROVIDERS, origin, agent),
+    ...baseUrls(PROVIDERS, base),
     NO_PROXY: withLoopback(env.NO_PROXY ?? env.no_proxy),
     no_proxy: withLoopback(env.no_proxy ?? env.NO_PROXY),
   };

@@ -183,6 +183,7 @@ function describeLimit(limit: LimitLine): string {
   const key = limit.per === '' ? 'one bucket for all' : `per ${limit.per}`;
   const policy = policyLabel({ namespace: limit.namespace, name: limit.policy });
   const bound = `limit ${policy} ${limit.limit}: ${amount(limit.quota)} ${windowWords(limit)} (${key})`;
+  if (unit === 'ArgumentSum') return `${bound}; arguments and their sums are not recorded`;
   // It counts something that is not known of the call: then nobody looked at what is left.
   return limit.requested === 0 && limit.remaining === 0
     ? bound

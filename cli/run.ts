@@ -104,11 +104,11 @@ export const run: Command<typeof TABLE> = {
     }
     terminal.err(await describeIdleToolRules(settings));
     const environment = geminiEnvironment(invocation.rest, terminal, {
-      ...governedEnvironment(terminal.env, governor.origin, agent),
+      ...governedEnvironment(terminal.env, governor.url),
       ...grpcEnvironment(governor.grpcTarget),
     });
     const env = invocation.settings.clientLimits ? clientLimitsEnvironment(environment) : environment;
-    const led = client.lead({ words: invocation.rest, env }, governor.origin, agent);
+    const led = client.lead({ words: invocation.rest, env }, governor.url);
     const end = await runChild(led.words, led.env);
     const usage = await governor.leave();
     screen.end();

@@ -4,7 +4,7 @@ import { UNKNOWN } from '../core/call.ts';
 import { PROVIDERS } from '../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../sidecar/settings.ts';
 import type { Sidecar } from '../sidecar/sidecar.ts';
-import { baseUrls } from '../wire/base-urls.ts';
+import { agentUrl, baseUrls } from '../wire/base-urls.ts';
 import { type Command, EXIT } from './command.ts';
 import { CONFIRMATION } from './confirm/shown-code.ts';
 import { grpcEnvironment } from './environment.ts';
@@ -80,7 +80,7 @@ export const serve: Command<typeof TABLE> = {
 
 function describeServing({ port, healthPort, grpcTarget }: Sidecar): string {
   const origin = `http://127.0.0.1:${port}`;
-  const urls = baseUrls(PROVIDERS, origin, 'NAME');
+  const urls = baseUrls(PROVIDERS, agentUrl(origin, 'NAME'));
   return [
     `flyball serve: listening on ${origin}, metrics on http://127.0.0.1:${healthPort}/metrics`,
     'Point an agent at it, NAME being its own:',

@@ -30,6 +30,14 @@ export const CLEAN_ID = /^[^\u0000-\u001f\u007f]{1,256}$/;
 /** Characters of the longest path. */
 export const MAX_PATH_LENGTH = 8_192;
 
+/** An agent that another one began, as its client names both. `parent` is '' where the client leaves the main agent out. */
+export type Subagent = {
+  readonly id: string;
+  readonly parent: string;
+  /** 1 for one that the main agent began. The least that it can be, where its parent was not seen. */
+  readonly depth: number;
+};
+
 /**
  * The attributes of one call. All strings are bounded and already cleaned by the protocol that parsed them.
  */
@@ -43,7 +51,12 @@ export type Call = {
   readonly user: string;
   /** Whether the user is proven: by a signed token, or because the process was started for this user alone. */
   readonly userVerified: boolean;
+  /** Of an agent with all of its subagents: as the caller names it, else its run, else the pod. */
   readonly session: string;
+  /** The id in the caller's base URL, if it has one. */
+  readonly run?: string | undefined;
+  /** Undefined for a main agent, and where the client does not say. */
+  readonly subagent?: Subagent | undefined;
   /** The tool: for HTTP calls the first path segment behind the upstream; UNKNOWN for LLM calls. */
   readonly tool: string;
   /**

@@ -22,6 +22,8 @@ export const TYPICAL = 4 * VECTOR_LENGTH;
 export const STRENGTHS = [LEARNED, STRICT, KNOWN_LEARNED, KNOWN_STRICT, TYPICAL] as const;
 /** Behind the vectors, always 0: what a limit charges a call that it knows already. */
 export const NOTHING = STRENGTHS.length * VECTOR_LENGTH;
+/** From here on a cost may have what a call adds under limits on the sum of an argument. */
+export const FIRST_SUM = NOTHING + 1;
 
 /** What can be said about a call's cost. */
 export type Metering =

@@ -1,5 +1,6 @@
 // One call to decide.
 
+import type { Sums } from './argument-sum.ts';
 import type { Call } from './call.ts';
 import type { CallCost, Metering } from './cost.ts';
 import type { OutputCap } from './output-cap.ts';
@@ -18,7 +19,7 @@ export type SharedTerms =
       readonly rules: ReadonlySet<string>;
       readonly alone?: ReadonlySet<string>;
     }
-  | { readonly kind: 'asked'; readonly rules: readonly string[] };
+  | { readonly kind: 'asked'; readonly rules: readonly string[]; readonly sums?: Sums | undefined };
 
 export type DecideRequest = {
   readonly call: Call;

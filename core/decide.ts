@@ -1,5 +1,6 @@
 // One decision: admit, hold or refuse a call, in one synchronous step over all of its limits.
 
+import { refuseUnsummed, withSums } from './argument-sum.ts';
 import type { Call } from './call.ts';
 import type { DecideRequest, SharedTerms } from './decide-request.ts';
 import type { Decision, FinalDecision, Preview, Woken } from './decision.ts';
@@ -163,10 +164,11 @@ export class Decider {
   }
 
   /** Decides one call. Admitted calls must be settled exactly once. */
-  decide(request: DecideRequest, nowMs: number): Decision {
+  decide(given: DecideRequest, nowMs: number): Decision {
     if (this.#policySet === undefined)
-      return { kind: 'refuse', refusal: refuseMissingPolicies(request.callerHash()) };
-    const chain = this.#ownChainOf(request, true, nowMs);
+      return { kind: 'refuse', refusal: refuseMissingPolicies(given.callerHash()) };
+    const chain = this.#ownChainOf(given, true, nowMs);
+    const request = withSums(given, chain);
     const toAsk = toAskOf(chain, request.terms);
     if (toAsk.length > 0) {
       const refusal = refuseForGood(request, chain.whole ?? chain, 'Enforce');
@@ -187,7 +189,7 @@ export class Decider {
     this.#durable?.touch(chain.slots);
     return {
       kind: 'admit',
-      reservation: this.#engine.resume(chain, request.cost, nowMs),
+      reservation: this.#engine.resume(chain, withSums(request, chain).cost, nowMs),
       chain,
       cap: undefined,
       shadow: undefined,
@@ -202,7 +204,7 @@ export class Decider {
     if (this.#policySet === undefined)
       return { kind: 'refuse', chain: undefined, refusal: refuseMissingPolicies(request.callerHash()) };
     const chain = this.#forSession(this.#wholeChainOf(request, nowMs), request.call, nowMs);
-    const look = (): Preview => this.#preview(request, chain, nowMs);
+    const look = (): Preview => this.#preview(withSums(request, chain), chain, nowMs);
     return this.#shares === undefined ? look() : this.#shares.lookAtAll(chain.slots, look);
   }
 
@@ -512,7 +514,7 @@ export class Decider {
     const chain = this.#ownChainOf(held, false, nowMs);
     const toAsk = toAskOf(chain, held.terms);
     if (toAsk.length > 0) return { kind: 'final', final: { kind: 'ask', rules: toAsk } };
-    const tried = this.#reserve(asRequest(held), chain, nowMs);
+    const tried = this.#reserve(withSums(asRequest(held), chain), chain, nowMs);
     const isHoldable = ({ at, missing, returnable, waitMs }: Demand): boolean => {
       const { maxWaitMs, shape } = chain.rules[at] as LimitRule;
       const isUsedUp = shape.calendar !== undefined && missing > returnable;
@@ -542,13 +544,11 @@ function toAskOf({ whole, rules }: Chain, terms: SharedTerms | undefined): reado
   return whole.rules.filter((rule) => !rules.includes(rule) && !granted?.has(rule.id));
 }
 
-function refuseForGood(
-  { call, cost, metering, isUnbounded }: DecideRequest,
-  chain: Chain,
-  mode: Mode,
-): Refusal | undefined {
+function refuseForGood(request: DecideRequest, chain: Chain, mode: Mode): Refusal | undefined {
+  const { call, cost, metering, isUnbounded } = request;
   return (
     refuseForbidden(chain, call, cost, mode) ??
+    refuseUnsummed(request, chain, mode) ??
     refuseUnmetered(chain, metering, mode, call.model) ??
     (isUnbounded ? refuseUnbounded(chain, mode) : undefined)
   );

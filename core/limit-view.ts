@@ -108,9 +108,12 @@ export function toView(
   };
 }
 
-/** Dollars to the micro, anything else to a hundredth. */
+/** Dollars and sums to the micro, anything else to a hundredth. */
 function toRate({ unit }: LimitRule, stepsPerS: number): number | string {
-  return toAmountOf(unit, unit === 'USD' ? Math.round(stepsPerS) : Math.round(100 * stepsPerS) / 100);
+  return toAmountOf(
+    unit,
+    unit === 'USD' || unit === 'ArgumentSum' ? Math.round(stepsPerS) : Math.round(100 * stepsPerS) / 100,
+  );
 }
 
 /** Whole seconds, rounded up; null for a time that never comes. */

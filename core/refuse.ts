@@ -25,6 +25,7 @@ const RATE_REASONS: Readonly<Record<Unit, Reason>> = {
   Concurrency: 'CONCURRENCY_EXCEEDED',
   Sessions: 'SESSIONS_EXCEEDED',
   USD: 'SPEND_RATE_EXCEEDED',
+  ArgumentSum: 'SUM_RATE_EXCEEDED',
 };
 
 /** What a caller is told whom an overflow bucket denies. */
@@ -200,7 +201,7 @@ function toViolations(chain: Chain, shortages: readonly Demand[]): Violation[] {
   });
 }
 
-/** A limit with its numbers; `remaining` may be debt, which is shown as 0. */
+/** A limit with its numbers; `remaining` may be debt, which is shown as 0. So is what a call asks of a sum: that is its argument. */
 export function toViolation(rule: LimitRule, remaining: number, requested: number): Violation {
   const violation = {
     policy: policyOf(rule),
@@ -210,7 +211,7 @@ export function toViolation(rule: LimitRule, remaining: number, requested: numbe
     quota: rule.quota,
     windowSeconds: windowSecondsOf(rule.shape),
     remaining: Math.max(0, remaining),
-    requested,
+    requested: rule.unit === 'ArgumentSum' ? 0 : requested,
     maxPerCall: rule.shape.capacity,
   };
   const { calendar } = rule.shape;

@@ -1,10 +1,10 @@
 // What a limit counts. Every amount in core is a whole number of the unit's smallest step.
 
 /**
- * The units of a limit, in the order of the slots of a cost vector. Amounts are whole numbers:
+ * The units that have a slot in a cost vector, in the order of the slots. Amounts are whole numbers:
  * calls, tokens, milliseconds of compute, slots, sessions, and micro-dollars (1 USD = 1,000,000).
  */
-export const UNITS = [
+export const VECTOR_UNITS = [
   'Requests',
   'ToolCalls',
   'InputTokens',
@@ -16,6 +16,10 @@ export const UNITS = [
   'USD',
 ] as const;
 
+/** The units of a limit. ArgumentSum, in millionths, has no slot: each of its limits has an amount of its own (argument-sum.ts). */
+export const UNITS = [...VECTOR_UNITS, 'ArgumentSum'] as const;
+
+export type VectorUnit = (typeof VECTOR_UNITS)[number];
 export type Unit = (typeof UNITS)[number];
 
 /** The units that only model calls cost, and that are read from what a call says. */
@@ -27,7 +31,7 @@ export const METERED_UNITS: ReadonlySet<Unit> = new Set([
 ]);
 
 /** Position of a unit in a cost vector. */
-export const UNIT_INDEX: Readonly<Record<Unit, number>> = {
+export const UNIT_INDEX: Readonly<Record<VectorUnit, number>> = {
   Requests: 0,
   ToolCalls: 1,
   InputTokens: 2,

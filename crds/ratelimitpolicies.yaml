@@ -245,7 +245,8 @@ spec:
                       unit:
                         description: "What is counted. ToolCalls: one for each call of a tool. ComputeSeconds: the time that a tool runs, from
                           its admission to its end, charged every second while it runs. Sessions: distinct sessions that
-                          made an admitted call within the window; a call of one that is active always passes."
+                          made an admitted call within the window; a call of one that is active always passes.
+                          ArgumentSum: the values of `argument`, added up; its amounts may be quoted decimal strings."
                         type: string
                         enum:
                           - Requests
@@ -257,6 +258,7 @@ spec:
                           - Concurrency
                           - Sessions
                           - USD
+                          - ArgumentSum
                       argument:
                         description: 'The argument of tool calls whose values are summed; dots lead into maps. Only with unit ArgumentSum, which
                           needs it and `match.tools`. A call is denied where it is missing, negative or no number.

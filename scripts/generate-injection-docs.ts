@@ -34,7 +34,8 @@ A pod with a value that is not valid is refused, with the reason. A key that beg
 - The first init container is \`flyball\`, a native sidecar: it runs before the pod's own init containers and ends after its
   containers, in Jobs too. It needs no rights: the restricted Pod Security Standard admits it.
 - Every container finds it by \`OPENAI_BASE_URL\`, \`OPENAI_API_BASE\`, \`ANTHROPIC_BASE_URL\`, \`GOOGLE_GEMINI_BASE_URL\`,
-  \`FLYBALL_URL\` and \`FLYBALL_GRPC\`. \`NO_PROXY\` and \`no_proxy\` get the addresses of the pod itself. No other variable changes.
+  \`FLYBALL_URL\` and \`FLYBALL_GRPC\`. \`NO_PROXY\` and \`no_proxy\` get the addresses of the pod itself. \`FLYBALL_RUN\` is the name of the pod, which
+  stands in these URLs as the [id of the run](sessions.md#what-a-session-is). No other variable changes.
 - The sidecar has a token for the control plane alone. No other container can read it, unless the pod has \`shareProcessNamespace\` or
   \`hostPID\`: a warning says so.
 - The volume \`flyball-state\`, an \`emptyDir\` that the sidecar alone mounts, holds its policies.

@@ -27,14 +27,24 @@ export function usualAddresses(providers: readonly ProviderAddress[]): ChosenAdd
   return Object.fromEntries(providers.map(({ name }) => [name, name]));
 }
 
-/** Where SDKs find the sidecar at `origin` as this agent: the value of each variable. */
+/** In a base URL it stands before the id of a run. */
+export const RUN_PREFIX = '/run/';
+
+/** Such an id. Names of pods are among them. */
+export const RUN_ID = /^[A-Za-z0-9][\w.:-]{0,255}$/;
+
+/** FLYBALL_URL of an agent at the sidecar at `origin`. Its calls that name no session have `run` as theirs. */
+export function agentUrl(origin: string, agent: string, run?: string): string {
+  // The agent comes last: programs put another one in its place.
+  return `${origin}${run === undefined ? '' : RUN_PREFIX + run}/@${agent}`;
+}
+
+/** Where SDKs find the sidecar, below this `agentUrl`: the value of each variable. */
 export function baseUrls(
   providers: readonly ProviderAddress[],
-  origin: string,
-  agent: string,
+  base: string,
   addresses = usualAddresses(providers),
 ): Readonly<Record<string, string>> {
-  const base = `${origin}/@${agent}`;
   const urls = providers.flatMap(({ name, baseUrlVariables, version, isVersionInBaseUrl }) => {
     const address = addresses[name];
     if (address === undefined) return [];

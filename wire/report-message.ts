@@ -3,6 +3,7 @@
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
+import type { Sums } from '../core/argument-sum.ts';
 import { type CallCost, LEARNED, type Metering, NOTHING, STRENGTHS, TYPICAL } from '../core/cost.ts';
 import type { OutputCap } from '../core/output-cap.ts';
 import type { Priority } from '../core/policy/policy.ts';
@@ -90,6 +91,7 @@ function toAskMessage({
   rules,
   call,
   cost,
+  sums,
   output,
   isRunning,
   isPatient = false,
@@ -109,6 +111,7 @@ function toAskMessage({
     ...named,
     costAt,
     costAmounts,
+    ...(sums && { sums: rules.map((rule) => sums[rule] ?? 0) }),
     running: isRunning,
     patient: isPatient,
     heldFirst: isHeldFirst,
@@ -211,6 +214,7 @@ function readAsk(message: AskMessage): Ask {
     rules: readRules('asks.rules', message.rules),
     call: readCall('asks', message),
     cost: readCost(message),
+    ...(message.sums.length > 0 && { sums: readSums(message) }),
     ...(message.output && { output: readOutput(message.output) }),
     metering: readMetering(message.metering),
     maxHoldMs: message.maxHoldMs,
@@ -238,6 +242,12 @@ function readCost({ costAt, costAmounts }: AskMessage): CallCost {
     for (let unit = 0; unit < VECTOR_LENGTH; unit++) cost[TYPICAL + unit] = cost[LEARNED + unit] as number;
   for (const block of STRENGTHS) countInput(cost, block);
   return cost;
+}
+
+function readSums({ rules, sums }: AskMessage): Sums {
+  if (sums.length !== rules.length)
+    throw new Problem('INVALID', 'asks.sums has not as many entries as asks.rules');
+  return Object.fromEntries(rules.map((rule, at) => [rule, readWhole('asks.sums', sums[at] ?? 0)]));
 }
 
 function readOutput(message: OutputCapMessage): OutputCap {

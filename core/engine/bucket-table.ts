@@ -19,7 +19,7 @@ import { roomAtMs, type WindowRoom } from './window-room.ts';
 export type Slot = number;
 
 /** Which buckets are asked, and where each finds its amount in a cost. */
-export type Asked = { readonly slots: Int32Array; readonly chargeAt: Uint8Array };
+export type Asked = { readonly slots: Int32Array; readonly chargeAt: Uint16Array };
 
 /** What other processes do with a budget: see `useElsewhere`. */
 type ElsewhereUse = {

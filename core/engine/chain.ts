@@ -1,6 +1,6 @@
 // All buckets that one call must pass.
 
-import { KNOWN_LEARNED, KNOWN_STRICT, LEARNED, STRICT } from '../cost.ts';
+import { FIRST_SUM, KNOWN_LEARNED, KNOWN_STRICT, LEARNED, STRICT } from '../cost.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Restriction } from '../tools/restriction.ts';
 import { METERED_UNITS } from '../unit.ts';
@@ -14,8 +14,8 @@ export type Chain = {
   /** The unit that each rule counts, as a position in a cost vector. */
   readonly unitAt: Uint8Array;
   /** Where each rule finds its charge and its known cost in a CallCost. */
-  readonly chargeAt: Uint8Array;
-  readonly knownAt: Uint8Array;
+  readonly chargeAt: Uint16Array;
+  readonly knownAt: Uint16Array;
   /** Slots of enforced limits that get units back when calls end: concurrency limits and budgets. */
   readonly freedByEnds: readonly number[];
   /** Positions of rules that count how long a call runs. */
@@ -24,6 +24,8 @@ export type Chain = {
   readonly paced: readonly number[];
   /** Positions of rules that count sessions. */
   readonly sessions: readonly number[];
+  /** Positions of rules that sum an argument. They read a cost that `withSums` has made for this chain. */
+  readonly sums: readonly number[];
   /** Positions of rules whose buckets are at an owner. */
   readonly shared: readonly number[];
   /** Positions of enforced strict rules that count output: the cap of a call may be lowered for them. */
@@ -40,17 +42,23 @@ export type Chain = {
 
 /** The buckets of these rules, as a whole chain. No tool rule forbids it. */
 export function createChain(rules: readonly LimitRule[], slots: ArrayLike<number>): Chain {
+  const sums = positionsOf(rules, ({ unit }) => unit === 'ArgumentSum');
+  const placesBy = (placeOf: (rule: LimitRule) => number): Uint16Array =>
+    new Uint16Array(
+      rules.map((rule, at) => (sums.includes(at) ? FIRST_SUM + sums.indexOf(at) : placeOf(rule))),
+    );
   return {
     whole: undefined,
     rules,
     slots: new Int32Array(slots),
     unitAt: new Uint8Array(rules.map(({ unitIndex }) => unitIndex)),
-    chargeAt: new Uint8Array(rules.map(chargeAtOf)),
-    knownAt: new Uint8Array(rules.map(knownAtOf)),
+    chargeAt: placesBy(chargeAtOf),
+    knownAt: placesBy(knownAtOf),
     freedByEnds: positionsOf(rules, isFreedByEnds).map((at) => slots[at] as number),
     timed: positionsOf(rules, ({ unit }) => unit === 'ComputeSeconds'),
     paced: positionsOf(rules, ({ headStartPercent }) => headStartPercent !== undefined),
     sessions: positionsOf(rules, ({ unit }) => unit === 'Sessions'),
+    sums,
     shared: positionsOf(rules, ({ shared }) => shared),
     capped: positionsOf(rules, (rule) => !rule.shadow && rule.reserve === 'Strict' && countsOutput(rule)),
     zeros: positionsOf(rules, (rule) => !rule.shadow && allowsNothing(rule)),

@@ -1,7 +1,7 @@
 // Admission and settlement over a chain of buckets: every bucket is checked before any is charged, in one synchronous
 // step, and every reservation ends exactly once.
 
-import { type CallCost, KNOWN_LEARNED, TYPICAL, toAmount } from '../cost.ts';
+import { type CallCost, FIRST_SUM, KNOWN_LEARNED, TYPICAL, toAmount } from '../cost.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { CostVector } from '../unit.ts';
 import type { BucketTable, Slot } from './bucket-table.ts';
@@ -139,7 +139,7 @@ export class Engine {
       const slot = slots[i] as number;
       const amount = (adjusted === undefined ? cost[chargeAt[i] as number] : adjusted[i]) as number;
       const reserved = amount === NOT_CHARGED ? 0 : amount;
-      const reported = reportedOf(actual, unitAt[i] as number);
+      const reported = reportedOf(actual, unitAt[i] as number, chargeAt[i] as number);
       buckets.refill(slot, nowMs);
       const left = isToppedUp ? this.#closeToppedUp(place, i, reserved, reported) : reported;
       const isAsReserved = amount === NOT_CHARGED || left === UNKNOWN;
@@ -162,6 +162,7 @@ export class Engine {
     reservations.renew(place, RESERVATION_DEADLINE_MS, nowMs);
     const { unitAt, slots, rules } = reservations.chainOf(place);
     for (let i = 0; i < unitAt.length; i++) {
+      if (rules[i]?.unit === 'ArgumentSum') continue;
       const unit = unitAt[i] as number;
       const usedHere = toAmount(usedSoFar[unit] as number, UNKNOWN);
       const mostHeld = rules[i]?.reserve === 'Learned' ? this.#buckets.capacityOf(slots[i] as number) : 0;
@@ -371,6 +372,7 @@ export class Engine {
     reservations.forEachAt(slot, (place, at) => {
       const charged = this.#chargedAt(place, at);
       if (charged === NOT_CHARGED || !this.#buckets.isOfPeriod(slot, reservations.markOf(place))) return;
+      if (reservations.chainOf(place).sums.includes(at)) return;
       const unit = reservations.chainOf(place).unitAt[at] as number;
       const held = charged + (reservations.toppedUpOf(place)?.amounts[at] ?? 0);
       const used =
@@ -502,9 +504,10 @@ export class Engine {
   }
 }
 
-/** A reported amount as a whole number; UNKNOWN where there is none. */
-function reportedOf(actual: CostVector | undefined, unit: number): number {
-  return actual === undefined ? UNKNOWN : toAmount(actual[unit] as number, UNKNOWN);
+/** A reported amount as a whole number; UNKNOWN where there is none. Of a sum it is only reported whether the call was made. */
+function reportedOf(actual: CostVector | undefined, unit: number, chargeAt: number): number {
+  const reported = actual === undefined ? UNKNOWN : toAmount(actual[unit] as number, UNKNOWN);
+  return chargeAt >= FIRST_SUM && reported > 0 ? UNKNOWN : reported;
 }
 
 function isLearnedBudget({ rules }: Chain, at: number): boolean {

@@ -6,6 +6,7 @@ import type { Limit, Policy } from './policy.ts';
 /** The position of the rate of a limit that adapts: its fastest; 0 for a `max`. Undefined where it never shrinks. */
 export function adaptingAt({ match, unit, bound }: Limit): number | undefined {
   if (match.upstreams === undefined || unit === 'Sessions' || bound.kind === 'budget') return undefined;
+  if (unit === 'ArgumentSum') return undefined;
   if (bound.kind === 'max') return 0;
   const speeds = bound.rates.map(({ limit, windowMs }) => limit / windowMs);
   return speeds.indexOf(Math.max(...speeds));

@@ -12,11 +12,15 @@ export type ParsedAmount =
   | { readonly kind: 'amount'; readonly steps: number }
   | { readonly kind: 'invalid'; readonly message: string };
 
-const STEPS_PER_NUMBER: Partial<Record<Unit, number>> = { ComputeSeconds: 1_000, USD: MICROS_PER_USD };
+const STEPS_PER_NUMBER: Partial<Record<Unit, number>> = {
+  ComputeSeconds: 1_000,
+  USD: MICROS_PER_USD,
+  ArgumentSum: 1_000_000,
+};
 
 /**
  * Reads an amount of `unit`: a quantity (`50k`) or a whole number; for USD a decimal string (`"25.50"`) or a whole
- * number of dollars. Anything else, and more than MAX_STEPS, is `invalid` with what to write instead.
+ * number of dollars; for ArgumentSum any of these. Anything else, and more than MAX_STEPS, is `invalid` with what to write instead.
  */
 export function parseAmount(unit: Unit, raw: unknown): ParsedAmount {
   const steps = typeof raw === 'string' ? stepsOfText(unit, raw) : stepsOfNumber(unit, raw);
@@ -31,7 +35,7 @@ export function toAmountOf(unit: Unit, steps: number): number | string {
 }
 
 function stepsOfText(unit: Unit, text: string): number | undefined {
-  if (unit === 'USD') return parseUsd(text);
+  if (unit === 'USD' || (unit === 'ArgumentSum' && text.includes('.'))) return parseUsd(text);
   const quantity = parseQuantity(text);
   return quantity === undefined ? undefined : quantity * stepsPerNumber(unit);
 }
@@ -46,6 +50,8 @@ function stepsPerNumber(unit: Unit): number {
 }
 
 function formOf(unit: Unit): string {
+  if (unit === 'ArgumentSum')
+    return 'a whole number such as 500 or 50k, or a quoted decimal string such as "12.50"';
   return unit === 'USD'
     ? 'dollars as a quoted decimal string with at most six decimals, such as "25.00"'
     : 'a whole number with an optional k, M or G, such as 500, 50k or 2M';

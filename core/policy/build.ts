@@ -8,7 +8,7 @@ import { parseAmount } from './amount.ts';
 import { isTimeZone } from './calendar.ts';
 import type { FilledLimit, FilledPolicy, FilledSelector } from './description.ts';
 import { parseDuration } from './duration.ts';
-import type { Adaptive, Bound, Limit, Match, Mode, OnLimit, Policy, Rate } from './policy.ts';
+import type { Adaptive, Bound, Limit, Match, Mode, OnLimit, Policy, Rate, Sessions } from './policy.ts';
 import { EVERYTHING, type Requirement, type Selector } from './selector.ts';
 import { isLogged, leastStrictBucket } from './strict.ts';
 
@@ -36,6 +36,7 @@ export function buildPolicy(filled: FilledPolicy): Policy {
       afterMs: milliseconds(after),
       resultTtlMs: milliseconds(resultTTL),
     })),
+    ...(spec.sessions && { sessions: buildSessions(spec.sessions) }),
     stops: (spec.stops ?? []).map(({ allCalls: _, until, reason = '', ...target }) => ({
       target,
       untilMs: parseTimestamp(until) ?? Number.POSITIVE_INFINITY,
@@ -60,6 +61,13 @@ function buildAdaptive(
     minPercent,
     mode: mode ?? policyMode,
   };
+}
+
+function buildSessions({
+  maxSubagentDepth,
+  maxAge,
+}: NonNullable<FilledPolicy['spec']['sessions']>): Sessions {
+  return { maxSubagentDepth, maxAgeMs: maxAge === undefined ? undefined : milliseconds(maxAge) };
 }
 
 function buildPlace({ kind, metadata, spec }: FilledPolicy): Pick<Policy, 'namespace' | 'namespaceSelector'> {
@@ -91,6 +99,7 @@ function buildLimit(limit: FilledLimit, policyMode: Mode): Limit {
     match: buildMatch(limit.match),
     per: KEY_PARTS.filter((part) => limit.per.includes(part)),
     unit: limit.unit,
+    ...(limit.argument !== undefined && { argument: limit.argument }),
     bound: buildBound(limit),
     ...(limit.budget?.pace && { headStartPercent: limit.budget.pace.headStartPercent }),
     ...(limit.cheaperModels && { cheaperModels: limit.cheaperModels }),

@@ -155,7 +155,7 @@ const limit = z
       z.enum(UNITS),
       'What is counted. ToolCalls: one for each call of a tool. ComputeSeconds: the time that a tool runs, from its ' +
         'admission to its end, charged every second while it runs. Sessions: distinct sessions that made an admitted call ' +
-        'within the window; a call of one that is active always passes.',
+        'within the window; a call of one that is active always passes. ArgumentSum: the values of `argument`, added up; its amounts may be quoted decimal strings.',
     ),
     argument: optional(
       text('the name of an argument, such as amount or order.total', 128, /^[^.\s]+([.][^.\s]+)*$/),

@@ -9,6 +9,7 @@ import { checkEffects } from './effect-rules.ts';
 import { type Finding, invalid, listOf, mapOf, type Path } from './finding.ts';
 import { checkSessions } from './session-rules.ts';
 import { checkStrict } from './strict-rules.ts';
+import { checkSum } from './sum-rules.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -28,6 +29,7 @@ export function checkLimit(limit: Fields, path: Path): Finding[] {
     ...(unit === undefined ? [] : checkUnit(limit, unit, path)),
     ...(unit === 'Sessions' ? checkSessions(limit, path) : []),
     ...checkLasting(limit, unit, path),
+    ...(unit === undefined ? [] : checkSum(limit, unit, path)),
     ...checkRates(listOf(limit.rates), unit, [...path, 'rates']),
     ...checkBudget(mapOf(limit.budget), unit, [...path, 'budget']),
     ...checkOnLimit(mapOf(limit.onLimit), [...path, 'onLimit']),

@@ -31,6 +31,7 @@ function bounds(limit: Limit, other: Limit, kind: CallKind): boolean {
     !limit.per.some(isCallers) &&
     (limit.mode === 'Enforce' || other.mode === 'Shadow') &&
     boundsUnit(limit.unit, other.unit) &&
+    limit.argument === other.argument &&
     kindsOf(limit).includes(kind) &&
     (limit.match.when === undefined || limit.match.when === other.match.when) &&
     coversAll(limit.match.tools?.map(lower), other.match.tools?.map(lower)) &&

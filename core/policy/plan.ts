@@ -3,6 +3,7 @@
 import type { KeyPart } from '../call.ts';
 import { BUDGET_WINDOW_MS, type BucketShape } from '../engine/bucket-shape.ts';
 import type { PolicyName } from '../refusal.ts';
+import type { SessionRule } from '../session/session-bounds.ts';
 import type { Stop } from '../stop/stop.ts';
 import { UNIT_INDEX, type Unit, WITH_CACHE_READS } from '../unit.ts';
 import { adaptingAt } from './adapting-limits.ts';
@@ -35,6 +36,8 @@ export type LimitRule = {
   readonly revision: number;
   readonly limit: string;
   readonly unit: Unit;
+  /** Of unit ArgumentSum. */
+  readonly argument?: string;
   /** Where cost vectors have what it counts. */
   readonly unitIndex: number;
   readonly per: readonly KeyPart[];
@@ -93,6 +96,8 @@ export type PolicySet = {
   readonly revision: number;
   readonly rules: readonly LimitRule[];
   readonly tools: readonly ToolRule[];
+  /** Left out: none. */
+  readonly sessions?: readonly SessionRule[];
   /** Of the agent. Left out: Normal. */
   readonly priorities?: Priorities;
   /** For an owner: those of all agents. */
@@ -121,6 +126,9 @@ export function planPolicySet(
       ),
     ),
     tools: selected.flatMap((policy) => toToolRules(policy, revision)),
+    sessions: selected.flatMap(({ namespace, name, mode, sessions }) =>
+      sessions === undefined ? [] : [{ ...sessions, mode, policy: { namespace, name, revision } }],
+    ),
     priorities: prioritiesOf(priorityRulesOf(selected)),
   };
 }
@@ -201,6 +209,7 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
     revision,
     limit: limit.name,
     unit: limit.unit,
+    ...(limit.argument !== undefined && { argument: limit.argument }),
     unitIndex: positionOf(limit),
     per: limit.per,
     match: limit.match,
@@ -210,7 +219,7 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
     ...(limit.cheaperModels && { cheaperModels: limit.cheaperModels }),
     quota,
     strict,
-    reserve: strict ? 'Strict' : limit.reserve,
+    reserve: strict || limit.unit === 'ArgumentSum' ? 'Strict' : limit.reserve,
     ...holdsOf(limit.onLimit),
     warnAt: limit.warnAt,
     shadow: limit.mode === 'Shadow',
@@ -221,6 +230,8 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
 }
 
 function positionOf({ unit, countsCacheReads }: Limit): number {
+  // A sum is given back where the request is: the call was never made.
+  if (unit === 'ArgumentSum') return UNIT_INDEX.Requests;
   const isCounted = countsCacheReads && (unit === 'InputTokens' || unit === 'TotalTokens');
   return isCounted ? WITH_CACHE_READS[unit] : UNIT_INDEX[unit];
 }

@@ -64,6 +64,8 @@ export type Limit = {
   /** In canonical order (the order of KEY_PARTS), without repeats. Empty: one bucket for all. */
   readonly per: readonly KeyPart[];
   readonly unit: Unit;
+  /** Of unit ArgumentSum: which one, with dots between the names that lead to it. */
+  readonly argument?: string;
   readonly bound: Bound;
   /** Of a budget with a pace: by how much of it spending may be ahead of the clock. */
   readonly headStartPercent?: number;
@@ -115,6 +117,12 @@ export type Adaptive = {
 /** What is done about an agent that runs away. */
 export type AnomalyAction = 'None' | 'Alert' | 'Throttle' | 'Quarantine';
 
+/** Bounds on each session. At least one is given. */
+export type Sessions = {
+  readonly maxSubagentDepth: number | undefined;
+  readonly maxAgeMs: number | undefined;
+};
+
 export type Policy = {
   /** Undefined for a ClusterRateLimitPolicy. */
   readonly namespace: string | undefined;
@@ -137,6 +145,7 @@ export type Policy = {
   readonly agentTools: AgentTools | undefined;
   readonly hideRestrictedTools: boolean;
   readonly longRunning: readonly LongRunning[];
+  readonly sessions?: Sessions;
   readonly stops: readonly Omit<Stop, 'by'>[];
   readonly priority: Priority;
   readonly adaptive: Adaptive | undefined;

@@ -5,6 +5,7 @@ import { POLICY_KINDS, type PolicyKind } from './description.ts';
 import { type Finding, invalid, isMap, listOf, mapOf } from './finding.ts';
 import { checkLimit } from './limit-rules.ts';
 import { checkSelector } from './selector-rules.ts';
+import { checkSessionBounds } from './session-rules.ts';
 import { hintFor, oneOf } from './shape.ts';
 import { checkStops } from './stop-rules.ts';
 import { checkTools } from './tool-rules.ts';
@@ -25,6 +26,7 @@ export function checkRules(document: Readonly<Record<string, unknown>>): Finding
     ...checkNames(limits),
     ...checkTools(spec),
     ...checkStops(spec),
+    ...checkSessionBounds(spec.sessions),
     ...checkWhens(spec),
   ];
 }
@@ -48,6 +50,7 @@ const IDLE: Readonly<Record<string, (value: unknown) => boolean>> = {
   requireApproval: (value) => value === undefined,
   allowedTools: (value) => value === undefined || listOf(value).includes('*'),
   stops: (value) => value === undefined,
+  sessions: (value) => value === undefined,
   priority: (value) => value === undefined || value === 'Normal',
   adaptive: (value) => value === undefined,
   longRunning: (value) => value === undefined,

@@ -21,5 +21,10 @@ spec:
 A session is an agent's conversation together with all of its subagents. Here each spends $5.00, sends three mails, and refunds 500 in sum. It may have
 subagents, and they may have their own, but no deeper. Two hours after its first call it gets no more.
 
-Callers name their sessions, and one that names a new session starts at 0: \`all-sessions\` bounds that. More: [sessions](sessions.md).
+- Callers name their sessions, and one that names a new session starts at 0: \`all-sessions\` bounds that.
+- The session of a caller that names none is its \`flyball run\` or its pod. So \`maxAge\` ends the calls of such a pod until its sidecar restarts.
+- Claude Code, Codex and opencode name their subagents. Those of other clients spend from the session, and have no depth.
+- A summed argument is a number or a text such as \`"12.50"\`, exact to six decimals and rounded up beyond. A call that was sent counts, also if it fails.
+
+More: [sessions](sessions.md).
 `;

@@ -1,7 +1,8 @@
-// Rules of a limit on sessions: it counts who is active, not what they do, so little goes with it.
+// Rules of a limit on sessions: it counts who is active, not what they do, so little goes with it. And those of `spec.sessions`.
 
 import { parseAmount } from './amount.ts';
-import { type Finding, invalid, listOf, mapOf, type Path } from './finding.ts';
+import { parseDuration } from './duration.ts';
+import { type Finding, invalid, isMap, listOf, mapOf, type Path } from './finding.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -48,4 +49,15 @@ function checkRate(rate: Fields, path: Path): Finding[] {
     findings.push(invalid([...path, 'limit'], `must be at most ${MOST_SESSIONS} with unit Sessions`));
   }
   return findings;
+}
+
+/** Findings of `spec.sessions` as written. */
+export function checkSessionBounds(sessions: unknown): Finding[] {
+  if (!isMap(sessions)) return [];
+  const path = ['spec', 'sessions'];
+  if (Object.keys(sessions).length === 0)
+    return [invalid(path, 'bounds nothing: give maxSubagentDepth or maxAge')];
+  const ageMs = typeof sessions.maxAge === 'string' ? parseDuration(sessions.maxAge) : undefined;
+  const isInRange = ageMs === undefined || (ageMs >= 1_000 && ageMs <= 744 * 3_600_000);
+  return isInRange ? [] : [invalid([...path, 'maxAge'], 'must be from 1s to 744h')];
 }

@@ -254,7 +254,13 @@ export class Borrower {
   #add(known: Pick<OpenAsk, 'id' | 'wanted' | 'sinceMs' | 'charged' | 'over'>, isRunning: boolean): void {
     const { id, wanted } = known;
     const cost = isRunning ? slotsOf(wanted.cost) : wanted.cost;
-    const ask = { ...wanted, cost, isRunning, id: this.#nextNumber++ };
+    const ask = {
+      ...wanted,
+      cost,
+      sums: isRunning ? undefined : wanted.sums,
+      isRunning,
+      id: this.#nextNumber++,
+    };
     const open: OpenAsk = { ...known, ask, isGranted: false, sentMs: DUE };
     this.#open.set(id, open);
     this.#byNumber.set(ask.id, open);

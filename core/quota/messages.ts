@@ -3,6 +3,7 @@
 //
 // Either side may lose, double, delay or reorder messages. Numbers below are whole, and none is below 0.
 
+import type { Sums } from '../argument-sum.ts';
 import type { Call } from '../call.ts';
 import type { CallCost, Metering } from '../cost.ts';
 import type { OutputCap } from '../output-cap.ts';
@@ -34,6 +35,8 @@ export type Ask = {
   readonly rules: readonly string[];
   readonly call: SharedCall;
   readonly cost: CallCost;
+  /** Undefined where no rule sums an argument. */
+  readonly sums?: Sums | undefined;
   readonly metering: Metering;
   /** As in `DecideRequest`. */
   readonly output?: OutputCap | undefined;

@@ -499,7 +499,7 @@ export class ShardOwner {
 
 /** An owner is asked for rules; whom they match the sidecar has found out. */
 function toRequest(
-  { call, rules, cost, output, metering, maxHoldMs, isPatient, isHeldFirst, callerHash }: Ask,
+  { call, rules, cost, sums, output, metering, maxHoldMs, isPatient, isHeldFirst, callerHash }: Ask,
   weightUnder: DecideRequest['weightUnder'],
 ): DecideRequest {
   return {
@@ -511,7 +511,7 @@ function toRequest(
     isPatient,
     isHeldFirst,
     callerHash: () => callerHash,
-    terms: { kind: 'asked', rules },
+    terms: { kind: 'asked', rules, sums },
     weightUnder,
   };
 }

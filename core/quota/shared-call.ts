@@ -14,6 +14,8 @@ export function toSharedCall({
   inputTokens,
   maxOutputTokens,
   args,
+  run,
+  subagent,
   ...rest
 }: Call): SharedCall {
   return rest;

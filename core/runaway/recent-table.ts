@@ -1,16 +1,16 @@
 // A map that forgets what was not used for longest, half of it at a time.
 
 /** Holds the last `size` keys that were used, and at most twice as many. */
-export class RecentTable<Value> {
+export class RecentTable<Value, Key = number> {
   readonly #size: number;
-  #young = new Map<number, Value>();
-  #old = new Map<number, Value>();
+  #young = new Map<Key, Value>();
+  #old = new Map<Key, Value>();
 
   constructor(size: number) {
     this.#size = size;
   }
 
-  get(key: number): Value | undefined {
+  get(key: Key): Value | undefined {
     const young = this.#young.get(key);
     if (young !== undefined) return young;
     const old = this.#old.get(key);
@@ -18,7 +18,7 @@ export class RecentTable<Value> {
   }
 
   /** Returns the value. */
-  set(key: number, value: Value): Value {
+  set(key: Key, value: Value): Value {
     if (this.#young.size >= this.#size) {
       this.#old = this.#young;
       this.#young = new Map();
@@ -27,7 +27,7 @@ export class RecentTable<Value> {
     return value;
   }
 
-  delete(key: number): void {
+  delete(key: Key): void {
     this.#young.delete(key);
     this.#old.delete(key);
   }

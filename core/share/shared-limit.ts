@@ -30,9 +30,10 @@ export type SharedLimit = {
   readonly failureMode: FailureMode;
 };
 
-/** Rates and budgets. Strict windows, sessions, calls at once and budgets with a pace are asked for. */
-export function isSpreadable({ shape, shadow, headStartPercent }: LimitRule): boolean {
-  return !shadow && headStartPercent === undefined && shape.side === undefined && shape.windowMs > 0;
+/** Rates and budgets. Strict windows, sessions, sums of arguments, calls at once and budgets with a pace are asked for. */
+export function isSpreadable({ shape, shadow, unit, headStartPercent }: LimitRule): boolean {
+  const isAsked = unit === 'ArgumentSum' || headStartPercent !== undefined;
+  return !shadow && !isAsked && shape.side === undefined && shape.windowMs > 0;
 }
 
 /** The numbers of a rule that is spreadable. */

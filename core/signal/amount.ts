@@ -20,6 +20,7 @@ export function toWords(unit: Unit, amount: number): string {
   const whole = toWhole(amount);
   if (unit === 'USD') return toUsd(whole);
   if (unit === 'ComputeSeconds') return String(whole / 1000);
+  if (unit === 'ArgumentSum') return String(whole / 1_000_000);
   return String(whole);
 }
 

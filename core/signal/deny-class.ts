@@ -163,6 +163,11 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
     byNumbers: true,
     meaning: 'Too many sessions are active in the window of a limit; those that are may go on.',
   },
+  SUM_RATE_EXCEEDED: {
+    classes: BY_WAIT,
+    byNumbers: true,
+    meaning: 'The sum of an argument is too large in the window of a limit.',
+  },
   PROVIDER_REFUSES: {
     classes: BY_WAIT,
     byNumbers: false,
@@ -243,6 +248,21 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
     byNumbers: false,
     meaning:
       'The provider does more within the call than its cap bounds, such as a web search, and a limit is strict.',
+  },
+  ARGUMENT_NOT_SUMMED: {
+    classes: ['FORBIDDEN'],
+    byNumbers: false,
+    meaning: 'A limit sums an argument that is missing, negative or no number.',
+  },
+  SUBAGENT_TOO_DEEP: {
+    classes: ['FORBIDDEN'],
+    byNumbers: false,
+    meaning: 'The caller is a subagent at a greater depth than a policy allows.',
+  },
+  SESSION_TOO_OLD: {
+    classes: ['FORBIDDEN'],
+    byNumbers: false,
+    meaning: 'The session began longer ago than a policy allows.',
   },
   MALFORMED_REQUEST: { classes: ['INVALID'], byNumbers: false, meaning: 'The request cannot be read.' },
   UPGRADE_NOT_FORWARDED: {

@@ -57,7 +57,7 @@ function toPlainCause(refusal: Refusal): string {
 function toLimitCause(denyClass: DenyClass, violation: Violation): string {
   const { unit } = violation;
   const name = limitName(violation.policy.name, violation.limit);
-  const asked = `requested ${toWords(unit, Math.ceil(violation.requested))}`;
+  const asked = `requested ${unit === 'ArgumentSum' ? 'more' : toWords(unit, Math.ceil(violation.requested))}`;
   const subject = `${name} (${toRateWords(violation)})`;
   const numbers = `limit ${toWords(unit, violation.quota)}, left ${toWords(unit, violation.remaining)}, ${asked}`;
   switch (denyClass) {
@@ -118,6 +118,8 @@ function toReduceAdvice(binding: Violation | undefined): string {
   if (binding === undefined) return 'Waiting does not help: send less.';
   const { unit } = binding;
   const most = maxPerCallOf(binding);
+  if (unit === 'ArgumentSum')
+    return `Waiting does not help: its argument may be at most ${toWords(unit, most)}.`;
   const hint = REDUCE_HINTS[unit]?.(String(most)) ?? '';
   return `Waiting does not help: shrink it to at most ${toWords(unit, most)} ${UNIT_LABELS[unit].words}${hint}.`;
 }

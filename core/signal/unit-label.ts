@@ -27,4 +27,5 @@ export const UNIT_LABELS: Readonly<Record<Unit, UnitLabel>> = {
   Concurrency: { wire: 'concurrency', words: 'concurrent calls', quotaUnit: 'concurrent-requests' },
   Sessions: { wire: 'sessions', words: 'active sessions', quotaUnit: 'flyball:sessions' },
   USD: { wire: 'cost_micros', words: 'dollars', quotaUnit: 'flyball:cost_micros' },
+  ArgumentSum: { wire: 'argument_micros', words: 'sum of an argument', quotaUnit: 'flyball:argument_micros' },
 };

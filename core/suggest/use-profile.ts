@@ -4,7 +4,7 @@
 
 import { CALL_KINDS, type CallKind, UNREADABLE_MODEL } from '../call.ts';
 import { QuantileSketch, type SketchShape } from '../estimate/quantile-sketch.ts';
-import { type CostVector, createCostVector, UNIT_INDEX, UNITS, type Unit } from '../unit.ts';
+import { type CostVector, createCostVector, UNIT_INDEX, type Unit, VECTOR_UNITS } from '../unit.ts';
 import type { JoinedCall } from './call-join.ts';
 import {
   agentKeyOf,
@@ -111,7 +111,7 @@ export class UseProfile {
     if (!this.#agents.has(group)) this.#agents.set(group, new Map());
     this.#countCall(call, use);
     const cost = toCost(use);
-    for (let unit = 0; unit < UNITS.length; unit++)
+    for (let unit = 0; unit < VECTOR_UNITS.length; unit++)
       this.#largest[unit] = Math.max(this.#largest[unit] ?? 0, cost[unit] ?? 0);
     this.#kinds.forEach(({ kind, windows }, at) => {
       if (!hasKey(kind, call)) return;
@@ -129,7 +129,7 @@ export class UseProfile {
 
   /** What a single call used at most. */
   largestCall(unit: Unit): number {
-    return this.#largest[UNIT_INDEX[unit]] ?? 0;
+    return unit === 'ArgumentSum' ? 0 : (this.#largest[UNIT_INDEX[unit]] ?? 0);
   }
 
   /** Of the agent whose 99th percentile is the largest; undefined where no key of the kind used any of the unit. */
@@ -167,7 +167,7 @@ export class UseProfile {
   #take(kind: KeyKind, windowMs: WindowMs, { group, key, used }: WindowUse): void {
     const distributions = this.#agents.get(group);
     if (distributions === undefined) throw new Error('a window of an agent that was never added');
-    for (const unit of UNITS) {
+    for (const unit of VECTOR_UNITS) {
       const amount = used[UNIT_INDEX[unit]] ?? 0;
       if (amount === 0) continue;
       const name = nameOf(kind, unit, windowMs);

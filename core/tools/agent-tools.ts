@@ -39,7 +39,11 @@ export function matchesAgentTools(limit: Counting, agentTools: AgentTools): bool
   return agentTools === 'All' ? speaksOfTools(limit) : tools?.some(namesTool) === true;
 }
 
-/** Can it count such a call? Nobody sees the tool run, so only calls are counted. */
+/** Can it count such a call? Nobody sees the tool run, so only calls and their arguments are counted. */
 export function countsAgentTools(limit: Counting, agentTools: AgentTools): boolean {
-  return (limit.unit === 'ToolCalls' || limit.unit === 'Requests') && matchesAgentTools(limit, agentTools);
+  const { unit } = limit;
+  return (
+    (unit === 'ToolCalls' || unit === 'Requests' || unit === 'ArgumentSum') &&
+    matchesAgentTools(limit, agentTools)
+  );
 }

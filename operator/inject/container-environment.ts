@@ -1,6 +1,12 @@
 // What changes in a container of an agent: variables that lead its SDKs to the sidecar, and nothing else.
 
-import { baseUrls, type ChosenAddresses, type ProviderAddress, withLoopback } from '../../wire/base-urls.ts';
+import {
+  agentUrl,
+  baseUrls,
+  type ChosenAddresses,
+  type ProviderAddress,
+  withLoopback,
+} from '../../wire/base-urls.ts';
 import { leadOfCommand } from '../../wire/clients.ts';
 import { CALL_PORT, GRPC_PORT } from '../../wire/ports.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
@@ -8,6 +14,9 @@ import type { Container } from './pod.ts';
 
 /** Where containers of the pod find the sidecar. */
 export const SIDECAR_ORIGIN = `http://127.0.0.1:${CALL_PORT}`;
+
+/** The id in base URLs. A pod has no name yet when it is injected: kubelet puts it in, from a variable that stands before. */
+const RUN = { name: 'FLYBALL_RUN', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } } as const;
 
 /** How a container is led to the sidecar. */
 export type Lead = {
@@ -26,7 +35,8 @@ export function governedVariables(
   providers: readonly ProviderAddress[],
   { agent, addresses }: Lead,
 ): Environment {
-  const variables = new Map(Object.entries(baseUrls(providers, SIDECAR_ORIGIN, agent, addresses)));
+  const base = agentUrl(SIDECAR_ORIGIN, agent, hasOwnRun(container.env) ? undefined : `$(${RUN.name})`);
+  const variables = new Map(Object.entries(baseUrls(providers, base, addresses)));
   variables.set('FLYBALL_GRPC', `127.0.0.1:${GRPC_PORT}`);
   const unled = describeUnled(container);
   const hosts = withoutProxy(container);
@@ -35,6 +45,11 @@ export function governedVariables(
     return { variables, warnings: [...unled, warning] };
   }
   return { variables: new Map([...variables, ...hosts]), warnings: unled };
+}
+
+/** Its value could be anything, so it stays out of URLs. The session is the pod all the same. */
+function hasOwnRun(env: Container['env']): boolean {
+  return env?.some(({ name }) => name === RUN.name) === true;
 }
 
 /** Variables do not lead every agent. One whose words have the address already needs nothing. */
@@ -75,7 +90,10 @@ export function setVariables(
   variables: ReadonlyMap<string, string>,
 ): JsonPatchOperation[] {
   const isThere = (name: string): boolean => env?.some((variable) => variable.name === name) === true;
-  const added = [...variables].flatMap(([name, value]) => (isThere(name) ? [] : [{ name, value }]));
+  const added = [
+    ...(hasOwnRun(env) ? [] : [RUN]),
+    ...[...variables].flatMap(([name, value]) => (isThere(name) ? [] : [{ name, value }])),
+  ];
   if (env == null) return [{ op: 'add', path: pointer(...path, 'env'), value: added }];
   const replaced = env.flatMap(({ name }, position): JsonPatchOperation[] => {
     const value = variables.get(name);

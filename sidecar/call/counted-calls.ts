@@ -119,7 +119,7 @@ export class CountedCalls {
 function rulesThatCounted({ rules, caller }: CountedCall, call: Call): string[] {
   const isOtherUser =
     call.user !== UNKNOWN && (call.user !== caller.user || call.userVerified !== caller.userVerified);
-  const isOtherSession = call.session !== call.pod && call.session !== caller.session;
+  const isOtherSession = call.session !== (call.run ?? call.pod) && call.session !== caller.session;
   return rules
     .filter(
       ({ per }) => !(isOtherUser && per.includes('user')) && !(isOtherSession && per.includes('session')),

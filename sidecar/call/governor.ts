@@ -13,9 +13,11 @@ import type { HeldCall } from '../../core/engine/hold-queue.ts';
 import { type BudgetAct, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
 import { sentCapOf } from '../../core/output-cap.ts';
 import { type LimitRule, type PolicySet, policyOf } from '../../core/policy/plan.ts';
+import type { Mode } from '../../core/policy/policy.ts';
 import { NORMAL, type Priorities } from '../../core/policy/priority.ts';
-import { policyLabel } from '../../core/refusal.ts';
+import { policyLabel, type Refusal } from '../../core/refusal.ts';
 import { refuseUnsaved } from '../../core/refuse.ts';
+import { SessionBounds } from '../../core/session/session-bounds.ts';
 import { UNSENT } from '../../core/settlement.ts';
 import type { ShareHolder } from '../../core/share/sidecar/share-holder.ts';
 import type { Standing, Warning } from '../../core/standing.ts';
@@ -81,6 +83,7 @@ export class Governor {
   /** Changed by `applyStops`. */
   readonly stops: Omit<ActiveStops, 'set'>;
   readonly #stops: ActiveStops;
+  readonly #sessions = new SessionBounds();
   readonly #clock: Clock;
   readonly #saving: Saving | undefined;
   readonly #spending: SharedSpending | undefined;
@@ -150,7 +153,8 @@ export class Governor {
   get policies(): ReadonlyMap<string, number> {
     const set = this.#decider.policySet;
     const rules = [...(set?.rules ?? []), ...(set?.tools ?? [])];
-    return new Map(rules.map((rule) => [policyLabel(policyOf(rule)), rule.revision]));
+    const names = [...rules.map(policyOf), ...(set?.sessions ?? []).map(({ policy }) => policy)];
+    return new Map(names.map((name) => [policyLabel(name), name.revision]));
   }
 
   /** Counts for metrics. */
@@ -198,6 +202,11 @@ export class Governor {
     return this.#tools.restrictionOf(call);
   }
 
+  /** Undefined unless `spec.sessions` of a policy in this mode denies the call now. */
+  sessionRefusalOf(call: Call, mode: Mode): Refusal | undefined {
+    return this.#sessions.isOn ? this.#sessions.refusalOf(call, mode, this.#clock.wallMs()) : undefined;
+  }
+
   /** Undefined unless long calls of this tool become tasks. */
   longRunningOf(toolNames: readonly string[]): TaskTimes | undefined {
     return this.#tools.longRunningOf(toolNames);
@@ -211,6 +220,7 @@ export class Governor {
     if (this.#adaptive.isOn) this.#adapter = setInterval(() => this.#adapt(), STEP_MS).unref();
     this.#tools = new ToolPolicies(policySet);
     this.#hasCheaperModels = policySet.rules.some(({ cheaperModels }) => cheaperModels !== undefined);
+    this.#sessions.apply(policySet.sessions ?? []);
     this.#wake();
   }
 
@@ -249,7 +259,8 @@ export class Governor {
     request: DecideRequest,
     decided: (decision: FinalDecision, waited: Waited) => void,
   ): FinalDecision | Hold {
-    const refusal = this.#stops.refusalOf(request.call);
+    if (this.#sessions.isOn) this.#sessions.begin(request.call, this.#clock.wallMs());
+    const refusal = this.#stops.refusalOf(request.call) ?? this.sessionRefusalOf(request.call, 'Enforce');
     if (refusal !== undefined) return { kind: 'refuse', refusal };
     const nowMs = this.#now();
     const decision = this.#alone(() => this.#decider.decide(request, nowMs));
@@ -266,7 +277,7 @@ export class Governor {
       { ...request, countedBy: this.countedCalls.peek(request.call) },
       this.#now(),
     );
-    const refusal = this.#stops.refusalOf(request.call);
+    const refusal = this.#stops.refusalOf(request.call) ?? this.sessionRefusalOf(request.call, 'Enforce');
     return refusal === undefined ? preview : { kind: 'refuse', chain: preview.chain, refusal };
   }
 

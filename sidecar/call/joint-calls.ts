@@ -92,6 +92,7 @@ function withoutCharged(
 ): CallRequest {
   const cost = Array.from(request.cost);
   for (const { unit, unitIndex } of buckets.map(({ rule }) => rule)) {
+    if (unit === 'ArgumentSum') continue;
     if (buckets.some(({ id, rule }) => rule.unit === unit && !charged.has(id))) continue;
     for (const block of STRENGTHS) cost[block + unitIndex] = 0;
   }

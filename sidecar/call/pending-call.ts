@@ -108,11 +108,12 @@ export class PendingCall {
     const cost = decision.cap?.cost ?? asked;
     const decidingMs = this.#decidingMs(waited);
     const undo = this.#unmatch ?? this.#context.governor.countedCalls.remember(call, decision.chain.rules);
+    const shadow = this.#context.governor.sessionRefusalOf(call, 'Shadow');
     const admission = {
       id: this.#id,
       call: withoutArguments(call),
       cost,
-      decision,
+      decision: shadow === undefined ? decision : { ...decision, shadow },
       waited,
       decidingMs,
       undo,

@@ -1,5 +1,6 @@
 // One call that asks for shared limits: its parts go to several owners at once, and all of them grant it or none does.
 
+import { sumsOf } from '../../core/argument-sum.ts';
 import { type DecideRequest, patientWaitMs } from '../../core/decide-request.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import { GRANT_MS } from '../../core/quota/clocks.ts';
@@ -122,6 +123,7 @@ export class AskedCall implements Grant {
       rules: part.rules.map(({ id }) => id),
       call: toSharedCall(call),
       cost,
+      sums: sumsOf(part.rules, call),
       output,
       metering,
       maxHoldMs,

@@ -4,6 +4,7 @@ import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../core/call.ts';
 import { clientOfCall } from '../../wire/clients.ts';
 import { holdBoundMs, MAX_HOLD_MS } from '../call/hold-bound.ts';
 import type { CallRequest } from '../call/pending-call.ts';
+import type { Families } from '../identity/families.ts';
 import { agentOf, cleanId, userOf, type Workload } from '../identity/identity.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
 import type { Service } from '../protocol/providers.ts';
@@ -35,6 +36,7 @@ export const NO_CONTENT: RequestContent = {
 /** Where a request goes, as far as it is known. */
 export type CalledTarget = {
   readonly agent: string | undefined;
+  readonly run?: string | undefined;
   readonly upstream: string;
   readonly service: Pick<Service, 'sessionNames'>;
   readonly method: string;
@@ -54,9 +56,9 @@ export type RequestContent = {
 
 /** The call, with every attribute cleaned. User and session come from headers first, then from the protocol's own fields. */
 export function identify(
-  workload: Workload,
+  { workload, families }: { readonly workload: Workload; readonly families: Families },
   headers: ReadonlyMap<string, string>,
-  { agent, upstream, service, method, path }: CalledTarget,
+  { agent, run, upstream, service, method, path }: CalledTarget,
   { facts, isUnreadable, inputTokens, verifiedUser }: RequestContent,
 ): Call {
   const tools = facts.tools.length === 0 ? NO_TOOLS : facts.tools.map(cleanId);
@@ -65,6 +67,8 @@ export function identify(
     verifiedUser,
     said: headers.get('flyball-user') ?? facts.user,
   });
+  const named = cleanId(sessionOf(service.sessionNames, headers, facts.session) ?? run ?? workload.pod);
+  const member = families.memberOf(caller.agent, named, headers);
   return {
     kind: facts.kind,
     tenant: workload.tenant,
@@ -72,7 +76,9 @@ export function identify(
     agentListed: caller.agentListed,
     user,
     userVerified,
-    session: cleanId(sessionOf(service.sessionNames, headers, facts.session) ?? workload.pod),
+    session: member?.session ?? named,
+    run,
+    subagent: member?.subagent,
     tool: tools[0] ?? UNKNOWN,
     toolNames: tools,
     pathTool: facts.pathTool,

@@ -17,7 +17,7 @@ export function dialectOf(
   url: string,
 ): Protocol['toAnswer'] {
   const path = url.split('?', 1)[0] ?? '';
-  const name = /^(?:\/@[^/]*)?(?:\/upstream)?\/([^/]*)/.exec(path)?.[1] ?? '';
+  const name = /^(?:\/run\/[^/]*)?(?:\/@[^/]*)?(?:\/upstream)?\/([^/]*)/.exec(path)?.[1] ?? '';
   const named = upstreams.get(name)?.service.protocol;
   if (named !== undefined) return named.toAnswer;
   for (const { service } of upstreams.values()) {

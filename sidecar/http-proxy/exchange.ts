@@ -241,11 +241,10 @@ export class Exchange implements OpenCall {
       this.#prepare(parsed, endpoint, parsed.decoded);
       return;
     }
-    const { messages, upstream, headers, verifiedUser } = this.#request;
+    const { upstream, headers, verifiedUser } = this.#request;
     const call = this.#request.identify({ ...NO_CONTENT, facts, verifiedUser });
     const watched = new JudgedCall(this.#context, runaways, {
       call,
-      fields: messages.request.fields,
       hold: holdOf(upstream.service, headers.single),
       goOn: (body) => this.#prepare(parsed, endpoint, body),
       answer: (denial) => this.#answer(denial),

@@ -1,6 +1,7 @@
 // One pass over the headers of a message: what is forwarded, and what we need to know.
 
 import { type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
+import { SUBAGENT_HEADERS } from '../identity/families.ts';
 import { IN_BODY, type Service } from '../protocol/providers.ts';
 import { CLIENT_LIMITS } from './client-limits.ts';
 
@@ -9,7 +10,7 @@ import { CLIENT_LIMITS } from './client-limits.ts';
  * - hop: belongs to one connection (RFC 9110, 7.6.1), or is set anew for the upstream. `expect` is answered by us.
  * - identity: says who is calling; reading: says how to read the request. Two of one name would be read differently by
  *   different parties, so a repeated one is refused.
- * - client: says which program calls, and what it shows.
+ * - client: says which program calls, which of its subagents, and what it shows.
  */
 type Role = 'hop' | 'identity' | 'reading' | 'baggage' | 'accept-encoding' | 'client';
 
@@ -38,6 +39,7 @@ const ROLES: ReadonlyMap<string, Role> = new Map<string, Role>([
   ['accept-encoding', 'accept-encoding'],
   [CLIENT_HEADER, 'client'],
   [CLIENT_LIMITS, 'client'],
+  ...SUBAGENT_HEADERS.map((name) => [name, 'client'] as const),
 ]);
 
 /** The headers that have a meaning here. */

@@ -13,6 +13,7 @@ import type { RequestHead } from '../http1/head.ts';
 import { HttpServer } from '../http1/http-server.ts';
 import type { Messages, RequestFault } from '../http1/request-handler.ts';
 import type { AgentRoster } from '../identity/agent-roster.ts';
+import { Families } from '../identity/families.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import type { Meter } from '../meter/meter.ts';
 import type { PriceLookup } from '../meter/price-lookup.ts';
@@ -55,6 +56,7 @@ export type ProxyContext = CallContext & {
   readonly jobs: BackgroundJobs;
   readonly heldBodies: HeldBodies;
   readonly redirects: Redirects;
+  readonly families: Families;
   /** Upstreams that refuse to be asked for the usage of a stream. */
   readonly usageRefusers: WeakSet<Upstream>;
   /** A tool server gets what looks like a model call, while a rule needs the answers of models. */
@@ -69,6 +71,7 @@ export type HttpProxyOptions = Omit<
   | 'jobs'
   | 'headerRoles'
   | 'redirects'
+  | 'families'
   | 'usageRefusers'
   | 'warnOfUnreadModel'
   | 'cancel'
@@ -116,6 +119,7 @@ export class HttpProxy {
       jobs: new BackgroundJobs(options.clock),
       heldBodies: new HeldBodies(maxHeldBytes(options.maxBodyBytes)),
       redirects: new Redirects(options.log),
+      families: new Families(),
       usageRefusers: new WeakSet(),
       warnOfUnreadModel: (upstream) => this.#warnOfUnreadModel(upstream),
       cancel: (isCancelled) => this.#cancel(isCancelled),
@@ -283,8 +287,8 @@ export class HttpProxy {
 
   /** The answer to what never became a call of an agent. It is a decision all the same, with an id and a line. */
   #answer(reason: Refusal, request: RequestHead | undefined, agent?: string): Answer {
-    const { clock, workload } = this.#context;
-    const call = identify(workload, NO_HEADERS, { ...NO_TARGET, agent }, NO_CONTENT);
+    const { clock } = this.#context;
+    const call = identify(this.#context, NO_HEADERS, { ...NO_TARGET, agent }, NO_CONTENT);
     const { decisionId } = deny(this.#context, { call, refusal: reason });
     const toAnswer = dialectOf(this.#options.upstreams, request?.method ?? '', request?.target ?? '');
     return toAnswer(reason, { decisionId, wallClockMs: clock.wallMs(), attempt: 1 });

@@ -71,12 +71,12 @@ function toPath({ name, version, isVersionInBaseUrl }: ProviderAddress): string 
 }
 
 function limitsQuery(
-  { agent }: OwnTarget,
+  { agent, run }: OwnTarget,
   proof: UserProof,
   header: (name: string) => string | undefined,
 ): ViewQuery {
   const verifiedUser = proof.kind === 'verified' ? proof.user : undefined;
-  return { agent, verifiedUser, user: header('flyball-user'), session: header('flyball-session') };
+  return { agent, verifiedUser, user: header('flyball-user'), session: header('flyball-session') ?? run };
 }
 
 /** Undefined where there is none. */

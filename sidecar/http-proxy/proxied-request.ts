@@ -168,10 +168,10 @@ export class ProxiedRequest {
   }
 
   identify(content: RequestContent): Call {
-    const { agent, upstream, path } = this.target;
+    const { agent, run, upstream, path } = this.target;
     const { service } = this.upstream;
-    const target = { agent, upstream, service, method: this.messages.request.method, path };
-    return identify(this.#context.workload, this.headers.single, target, content);
+    const target = { agent, run, upstream, service, method: this.messages.request.method, path };
+    return identify(this.#context, this.headers.single, target, content);
   }
 
   /** A denial in the protocol of its caller. */

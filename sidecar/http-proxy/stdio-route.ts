@@ -47,11 +47,12 @@ export function stdioRouteOf(
   if (target.kind !== 'own' || method !== 'POST') return undefined;
   const [, name = '', side] = ROUTE.exec(target.path) ?? [];
   if (!NAME.test(name)) return undefined;
-  const { agent } = target;
+  const { agent, run } = target;
   return {
     target: {
       kind: 'upstream',
       agent,
+      run,
       upstream: name,
       address: name,
       path: '/',

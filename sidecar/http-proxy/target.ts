@@ -3,7 +3,7 @@
 
 import { MAX_PATH_LENGTH } from '../../core/call.ts';
 import { NAME } from '../../runtime/name-parsers.ts';
-import { type ProviderAddress, providerOf } from '../../wire/base-urls.ts';
+import { type ProviderAddress, providerOf, RUN_ID, RUN_PREFIX } from '../../wire/base-urls.ts';
 import { FREE_METHODS } from '../protocol/route.ts';
 import type { UpstreamPaths } from '../upstream/upstream.ts';
 
@@ -13,6 +13,8 @@ export type Target =
   | {
       readonly kind: 'upstream';
       readonly agent: string | undefined;
+      /** The id of the run that the base URL names. */
+      readonly run?: string | undefined;
       readonly upstream: string;
       /** Which address of the upstream, where a provider has several: `openai.1`. */
       readonly address: string;
@@ -20,8 +22,13 @@ export type Target =
       readonly below: keyof UpstreamPaths;
       readonly pathAndQuery: string;
     }
-  /** One of our own endpoints: `path` is what follows the agent, for example `/v1/limits`. */
-  | { readonly kind: 'own'; readonly agent: string | undefined; readonly path: string }
+  /** One of our own endpoints: `path` is what follows the run and the agent, for example `/v1/limits`. */
+  | {
+      readonly kind: 'own';
+      readonly agent: string | undefined;
+      readonly run?: string | undefined;
+      readonly path: string;
+    }
   /** One sentence for the caller. */
   | { readonly kind: 'invalid'; readonly problem: string };
 
@@ -48,7 +55,7 @@ const MAX_TARGET_BYTES = MAX_PATH_LENGTH;
 
 type Providers = readonly ProviderAddress[];
 
-/** Reads a request's target: `/[@agent/]PROVIDER/…`, `/[@agent/]upstream/NAME/…`, or one of our own paths below `/v1/`. */
+/** Reads a request's target: behind `[/run/ID][/@agent]` come `/PROVIDER/…`, `/upstream/NAME/…`, or our own paths below `/v1/`. */
 export function parseTarget(providers: Providers, method: string, url: string): Target {
   if (url.length > MAX_TARGET_BYTES) return invalid(`The path is longer than ${MAX_TARGET_BYTES} bytes.`);
   const queryAt = url.indexOf('?');
@@ -56,19 +63,37 @@ export function parseTarget(providers: Providers, method: string, url: string): 
   const query = queryAt < 0 ? '' : url.slice(queryAt);
   const problem = problemOf(path);
   if (problem !== undefined) return invalid(problem);
-  const agent = path.startsWith('/@') ? path.slice(2, endOfSegment(path, 2)) : undefined;
-  if (agent !== undefined && !NAME.test(agent)) {
-    return invalid(
-      'The agent name in the path is not a name: use letters, digits, ".", "_" and "-", at most 63.',
-    );
-  }
-  const rest = agent === undefined ? path : path.slice(agent.length + 2);
+  const caller = callerOf(path);
+  if (typeof caller === 'string') return invalid(caller);
+  const { agent, run, rest } = caller;
   const place = placeOf(providers, method, rest);
   if (typeof place === 'string') return invalid(place);
   if (isDisguised(path, place !== undefined && hasId(providers, method, place))) return invalid(DISGUISE);
-  if (place === undefined) return { kind: 'own', agent, path: rest };
+  if (place === undefined) return { kind: 'own', agent, run, path: rest };
   const { upstream, address, path: pathThere, below, sent } = place;
-  return { kind: 'upstream', agent, upstream, address, path: pathThere, below, pathAndQuery: sent + query };
+  return {
+    kind: 'upstream',
+    agent,
+    run,
+    upstream,
+    address,
+    path: pathThere,
+    below,
+    pathAndQuery: sent + query,
+  };
+}
+
+/** Who a path says is calling, and what follows that; or one sentence about what is wrong. */
+function callerOf(path: string): (Pick<OwnTarget, 'agent' | 'run'> & { readonly rest: string }) | string {
+  const at = path.startsWith(RUN_PREFIX) ? endOfSegment(path, RUN_PREFIX.length) : 0;
+  const run = at === 0 ? undefined : path.slice(RUN_PREFIX.length, at);
+  if (run !== undefined && !RUN_ID.test(run))
+    return 'The id behind /run/ in the path is not an id: use letters, digits, ".", "_", ":" and "-", at most 256.';
+  const end = path.startsWith('/@', at) ? endOfSegment(path, at + 2) : at;
+  const agent = end === at ? undefined : path.slice(at + 2, end);
+  if (agent !== undefined && !NAME.test(agent))
+    return 'The agent name in the path is not a name: use letters, digits, ".", "_" and "-", at most 63.';
+  return { agent, run, rest: path.slice(end) };
 }
 
 /** `sent` is the part of the path that stands below the one which `below` names. */

@@ -43,8 +43,14 @@ const STAINLESS = {
 
 const CLAUDE_CODE = 'x-claude-code-session-id';
 const MCP = 'mcp-session-id';
-/** Codex, in both spellings; common clients; ours. */
-const SESSION_HEADERS = ['session-id', 'session_id', 'x-session-id', 'flyball-session'] as const;
+/** Codex, in both spellings; a subagent of opencode, which has a session of its own in the next; common clients; ours. */
+const SESSION_HEADERS = [
+  'session-id',
+  'session_id',
+  'x-opencode-parent-session-id',
+  'x-session-id',
+  'flyball-session',
+] as const;
 
 export const PROVIDERS: readonly Provider[] = [
   {

@@ -99,6 +99,8 @@ export class LedgerFormat {
 
   #limitLine(violation: Violation): string {
     const { policy } = violation;
+    // Two lines with what is left of a sum would tell an argument.
+    const remaining = violation.unit === 'ArgumentSum' ? 0 : violation.remaining;
     return (
       `{"revision":${number(policy.revision)}` +
       this.#namespace.of(policy.namespace ?? '') +
@@ -106,7 +108,7 @@ export class LedgerFormat {
       this.#limit.of(violation.limit) +
       `,"unit":"${violation.unit}","per":"${joined(violation.per)}"` +
       `,"quota":${number(violation.quota)},"windowSeconds":${number(violation.windowSeconds)}` +
-      `,"period":"${violation.period ?? ''}","remaining":${number(violation.remaining)},"requested":${number(violation.requested)}}`
+      `,"period":"${violation.period ?? ''}","remaining":${number(remaining)},"requested":${number(violation.requested)}}`
     );
   }
 

@@ -11,8 +11,6 @@ import { type ClientHold, HeldCall, type HoldHost, longestHoldMs } from './held-
 import { toSeenCall } from './seen-call.ts';
 
 type JudgedHost = HoldHost & {
-  /** The headers of its request. */
-  readonly fields: Fields;
   readonly hold: ClientHold;
   /** Its limits are to decide it, with this body. */
   goOn(body: Buffer): void;
@@ -26,9 +24,9 @@ export class JudgedCall extends HeldCall<JudgedHost> {
   /** To be called once, with the decoded body. */
   start(body: Buffer, dialect: TurnDialect | undefined): void {
     if (this.host === undefined) return;
-    const { call, fields, hold } = this.host;
+    const { call, hold } = this.host;
     const turn = dialect && readTurn(body, dialect);
-    this.#seen = toSeenCall(call, fields, turn);
+    this.#seen = toSeenCall(call, turn);
     const treatment = this.watch.judge(call, this.#seen, turn?.tool);
     if (treatment?.kind === 'deny') {
       this.deny(treatment.refusal);

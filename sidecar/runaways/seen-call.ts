@@ -3,31 +3,12 @@
 import type { Call } from '../../core/call.ts';
 import { hashString, mix } from '../../core/hash-string.ts';
 import type { Lineage, SeenCall } from '../../core/runaway/runaway-rules.ts';
-import { type Fields, fieldValue } from '../http1/fields.ts';
 import type { ReadTurn } from '../protocol/turns/turn-reader.ts';
 
-/** The headers by which a client names a subagent and the agent that began it. A request without `marker` is of a main agent. */
-const SUBAGENT_HEADERS: readonly {
-  agent: string;
-  parent: string;
-  marker: 'agent' | 'parent';
-  family?: string;
-}[] = [
-  { agent: 'x-claude-code-agent-id', parent: 'x-claude-code-parent-agent-id', marker: 'agent' },
-  { agent: 'thread-id', parent: 'x-codex-parent-thread-id', marker: 'parent' },
-  // Each of its subagents has a session of its own.
-  {
-    agent: 'x-opencode-session-id',
-    parent: 'x-opencode-parent-session-id',
-    marker: 'parent',
-    family: 'x-opencode-parent-session-id',
-  },
-];
-
-/** `fields`: the headers of its request. What they claim groups calls below an agent and a user, never across them. */
-export function toSeenCall(call: Call, fields: Fields, turn: ReadTurn | undefined): SeenCall {
-  const lineage = lineageOf(call, fields);
-  const caller = lineage?.agent ?? hashOfSession(call, call.session);
+/** What its client claims groups calls below an agent and a user, never across them. */
+export function toSeenCall(call: Call, turn: ReadTurn | undefined): SeenCall {
+  const lineage = lineageOf(call);
+  const caller = lineage?.agent ?? hashOfSession(call);
   return {
     conversation: mix(caller, turn?.opening ?? 0),
     target: hashString(`${call.upstream}\n${call.model}`),
@@ -37,14 +18,13 @@ export function toSeenCall(call: Call, fields: Fields, turn: ReadTurn | undefine
   };
 }
 
-function lineageOf(call: Call, fields: Fields): Lineage | undefined {
-  const names = SUBAGENT_HEADERS.find((each) => fieldValue(fields, each[each.marker]) !== undefined);
-  if (names === undefined) return undefined;
-  const family = hashOfSession(call, (names.family && fieldValue(fields, names.family)) ?? call.session);
-  const hashOf = (name: string): number => mix(family, hashString(fieldValue(fields, name) ?? ''));
-  return { family, agent: hashOf(names.agent), parent: hashOf(names.parent) };
+function lineageOf(call: Call): Lineage | undefined {
+  if (call.subagent === undefined) return undefined;
+  const family = hashOfSession(call);
+  const { id, parent } = call.subagent;
+  return { family, agent: mix(family, hashString(id)), parent: mix(family, hashString(parent)) };
 }
 
-function hashOfSession({ tenant, agent, user }: Call, session: string): number {
+function hashOfSession({ tenant, agent, user, session }: Call): number {
   return hashString(`${tenant}\n${agent}\n${user}\n${session}`) | 0;
 }

@@ -62,7 +62,7 @@ describe('the command', () => {
     const before = await flyball(
       runWords(policies(), [], ['env', '-u', 'GOOGLE_GEMINI_BASE_URL', ...script]),
     );
-    expect(now.out).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/@\w+\/gemini\n$/);
+    expect(now.out).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/run\/[^/]+\/@\w+\/gemini\n$/);
     expect(before.out).toBe('Google itself\n');
   });
 
@@ -83,7 +83,7 @@ describe('the command', () => {
       err: expect.stringContaining('~/.gemini/settings.json'),
     });
     expect(after).toMatchObject({
-      out: expect.stringMatching(/^http:\/\/127\.0\.0\.1:\d+\/@gemini\/gemini\n$/),
+      out: expect.stringMatching(/^http:\/\/127\.0\.0\.1:\d+\/run\/[^/]+\/@gemini\/gemini\n$/),
       err: expect.not.stringContaining('is not governed'),
     });
   });

@@ -5,9 +5,18 @@ import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { createProvider, type Provider } from '../../examples/provider/provider.ts';
 import { createFolder, type Folder } from '../folder.ts';
+import { toolCall } from '../mcp/messages.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { until } from '../sidecar/until.ts';
-import { type Finished, flyball, nodeCommand, type Running, startFlyball, startServe } from './flyball.ts';
+import {
+  type Finished,
+  FLYBALL,
+  flyball,
+  nodeCommand,
+  type Running,
+  startFlyball,
+  startServe,
+} from './flyball.ts';
 
 const LIMITS = policyOf([
   '{name: own, per: [agent], unit: Requests, rates: [{limit: 3, window: 744h}], onLimit: {action: Deny}}',
@@ -176,9 +185,27 @@ describe('flyball run --join', () => {
     const { url } = await serve();
     const script = `process.on('SIGTERM', () => process.exit(7)); setInterval(() => {}, 1000); console.log(process.env.FLYBALL_URL, process.env.NO_PROXY);`;
     const run = joinedRun(url, 'coder', nodeCommand(script));
-    expect(await run.printed('\n')).toBe(`${url}/@coder 127.0.0.1,localhost,::1\n`);
+    const printed = (await run.printed('\n')).replace(/run-[0-9a-f]{16}/, 'ID');
+    expect(printed).toBe(`${url}/run/ID/@coder 127.0.0.1,localhost,::1\n`);
     run.process.kill('SIGTERM');
     expect((await run.finished).code).toBe(7);
+  });
+
+  it('gives each command a session of its own, which `flyball mcp` finds without variables', async () => {
+    folder.write(
+      'sessions.yaml',
+      policyOf(['{name: two, per: [session], unit: Requests, budget: {limit: 2, period: Total}}']),
+    );
+    const serving = await startServe(['--policies', folder.pathOf('sessions.yaml')], env);
+    running.push(serving);
+    expect((await joinedRun(serving.url, 'coder', calls(3)).finished).out).toBe('200\n200\n429\n');
+    const script = `await (await ${CALL}).text(); await (await ${CALL}).text();
+      const { execFileSync } = await import('node:child_process');
+      const options = { input: ${JSON.stringify(`${toolCall('search')}\n`)}, env: { PATH: process.env.PATH } };
+      console.log(String(execFileSync(${JSON.stringify(FLYBALL)}, ['mcp', '--name', 'a', '--', 'cat'], options)));`;
+    const second = await joinedRun(serving.url, 'coder', nodeCommand(script)).finished;
+    expect(second.out).toContain('Budget used up');
+    expect(provider.meter.total().calls).toBe(4);
   });
 
   it('prints what its agent spent since it began, and nothing of others', async () => {

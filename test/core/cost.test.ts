@@ -13,14 +13,14 @@ import {
   toAmount,
 } from '../../core/cost.ts';
 import type { TokenEstimate } from '../../core/estimate/estimate.ts';
-import { UNIT_INDEX, UNITS, type Unit } from '../../core/unit.ts';
+import { UNIT_INDEX, type Unit, VECTOR_UNITS } from '../../core/unit.ts';
 
 const BLOCKS = { LEARNED, STRICT, KNOWN_LEARNED, KNOWN_STRICT, TYPICAL };
 
 /** The units of a block that are not 0. */
 function blockOf(cost: CallCost, block: number): Partial<Record<Unit, number>> {
   return Object.fromEntries(
-    UNITS.flatMap((unit) => {
+    VECTOR_UNITS.flatMap((unit) => {
       const amount = cost[block + UNIT_INDEX[unit]] ?? Number.NaN;
       return amount === 0 ? [] : [[unit, amount]];
     }),

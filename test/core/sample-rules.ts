@@ -11,7 +11,7 @@ import {
   TYPICAL,
 } from '../../core/cost.ts';
 import type { LimitRule, ToolRule } from '../../core/policy/plan.ts';
-import { type CostVector, createCostVector, UNIT_INDEX, UNITS, type Unit } from '../../core/unit.ts';
+import { type CostVector, createCostVector, UNIT_INDEX, type Unit, VECTOR_UNITS } from '../../core/unit.ts';
 
 /** An enforced rule that denies at once. Its id follows its names, unit, `per` and window, as in a plan. */
 export function createRule(given: Partial<LimitRule> & Pick<LimitRule, 'shape'>): LimitRule {
@@ -25,7 +25,7 @@ export function createRule(given: Partial<LimitRule> & Pick<LimitRule, 'shape'>)
     revision: 1,
     limit,
     unit,
-    unitIndex: UNIT_INDEX[unit],
+    unitIndex: UNIT_INDEX[unit === 'ArgumentSum' ? 'Requests' : unit],
     per,
     match: {},
     quota: given.shape.windowMs === 0 ? given.shape.capacity : given.shape.limit,
@@ -87,7 +87,7 @@ export function createCall(given: Partial<Call> = {}): Call {
 /** Amounts by unit; units that are not named are 0. */
 export function amounts(given: Partial<Record<Unit, number>>): CostVector {
   const vector = createCostVector();
-  for (const unit of UNITS) vector[UNIT_INDEX[unit]] = given[unit] ?? 0;
+  for (const unit of VECTOR_UNITS) vector[UNIT_INDEX[unit]] = given[unit] ?? 0;
   return vector;
 }
 

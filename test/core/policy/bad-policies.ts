@@ -244,6 +244,21 @@ const SESSION_ROWS: readonly BadPolicy[] = [
   ['sessions are no slots', sessions({ rates: undefined, max: 5 }), 'spec.limits[0].max', '5', 'goes only with unit Concurrency: give rates for Sessions'],
 ];
 
+const sum = (fields: object) =>
+  withLimit({ unit: 'ArgumentSum', argument: 'amount', match: { tools: ['refund'] }, ...fields });
+
+// biome-ignore format: one row per line
+const FAMILY_ROWS: readonly BadPolicy[] = [
+  ['bounds on sessions bound something', withSpec({ sessions: {} }), 'spec.sessions', '{}', 'give maxSubagentDepth or maxAge'],
+  ['a session lasts a second', withSpec({ sessions: { maxAge: '999ms' } }), 'spec.sessions.maxAge', '"999ms"', 'must be from 1s to 744h'],
+  ['a session lasts a month at most', withSpec({ sessions: { maxAge: '745h' } }), 'spec.sessions.maxAge', '"745h"', 'must be from 1s to 744h'],
+  ['a sum names its argument', sum({ argument: undefined }), 'spec.limits[0]', '{', 'add argument'],
+  ['a sum names its tools', sum({ match: undefined }), 'spec.limits[0]', '{', 'add match.tools'],
+  ['only a sum has an argument', sum({ unit: 'ToolCalls' }), 'spec.limits[0].argument', '"amount"', 'has no effect with unit ToolCalls'],
+  ['a sum is not estimated', sum({ reserve: 'Strict' }), 'spec.limits[0].reserve', '"Strict"', 'which is exact: remove it'],
+  ['a sum is more than 0', sum({ rates: [{ limit: '0.00', window: '1m' }] }), 'spec.limits[0].rates[0].limit', '"0.00"', 'deny the tool by restrictedTools'],
+];
+
 /** All rows. */
 export const BAD_POLICIES: readonly BadPolicy[] = [
   ...DOCUMENT_ROWS,
@@ -252,4 +267,5 @@ export const BAD_POLICIES: readonly BadPolicy[] = [
   ...EFFECT_ROWS,
   ...RATE_ROWS,
   ...SESSION_ROWS,
+  ...FAMILY_ROWS,
 ];

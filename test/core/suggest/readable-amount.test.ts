@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseAmount } from '../../../core/policy/amount.ts';
 import { roundUp, writeAmount } from '../../../core/suggest/readable-amount.ts';
-import { UNITS } from '../../../core/unit.ts';
+import { VECTOR_UNITS } from '../../../core/unit.ts';
 
 describe('a readable amount', () => {
   it.each([
@@ -31,7 +31,7 @@ describe('a readable amount', () => {
   });
 
   it('is read by the parser of policies as what it was', () => {
-    const units = UNITS.filter((unit) => unit !== 'ComputeSeconds');
+    const units = VECTOR_UNITS.filter((unit) => unit !== 'ComputeSeconds');
     fc.assert(
       fc.property(fc.constantFrom(...units), fc.integer({ min: 0, max: 1e15 }), (unit, steps) => {
         // A policy has at most twelve digits before the k, M or G.

@@ -19,7 +19,7 @@ const BASE_URLS_OF: Readonly<Record<string, readonly string[]>> = {
   gemini: ['GOOGLE_GEMINI_BASE_URL'],
 };
 const BASE_URLS = Object.values(BASE_URLS_OF).flat();
-const OURS = [...BASE_URLS, 'NO_PROXY', 'no_proxy', 'FLYBALL_URL', 'FLYBALL_GRPC'];
+const OURS = [...BASE_URLS, 'NO_PROXY', 'no_proxy', 'FLYBALL_URL', 'FLYBALL_GRPC', 'FLYBALL_RUN'];
 const urls = fc.constantFrom(
   '',
   'http://gw/v1',
@@ -175,7 +175,7 @@ describe('for every pod', () => {
 
 /** `openai.1` of a base URL that leads to the sidecar. */
 function addressIn(url: string | undefined): string | undefined {
-  return /^http:\/\/127\.0\.0\.1:15580\/@coder\/([^/]+)/.exec(url ?? '')?.[1];
+  return /^http:\/\/127\.0\.0\.1:15580(?:\/run\/[^/]+)?\/@coder\/([^/]+)/.exec(url ?? '')?.[1];
 }
 
 function trimmed(url: string | undefined): string | undefined {

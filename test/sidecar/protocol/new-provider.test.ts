@@ -48,7 +48,7 @@ afterAll(async () => {
 });
 
 async function post(path: string, body: string, session = 'a') {
-  const { PARROT_BASE_URL } = baseUrls([PARROT], governed.url, 'defaults');
+  const { PARROT_BASE_URL } = baseUrls([PARROT], `${governed.url}/@defaults`);
   const headers = { 'x-perch': session };
   const response = await fetch(`${PARROT_BASE_URL}${path}`, { method: 'POST', body, headers });
   const text = await response.text();
@@ -91,7 +91,7 @@ describe('a provider that is a folder and a row', () => {
     const settings = { ...injectionSettings(), providers: [PARROT] };
     const injection = injectSidecar(pod, { namespace: 'agents', namespaceLabels: {} }, settings);
     expect(JSON.stringify(injection)).toContain(
-      '{"name":"PARROT_BASE_URL","value":"http://127.0.0.1:15580/@',
+      '{"name":"PARROT_BASE_URL","value":"http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@',
     );
   });
 });

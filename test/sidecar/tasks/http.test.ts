@@ -94,6 +94,12 @@ describe('the handshake', () => {
     expect((await get('/v1/tasks')).tasks).toMatchObject([{ taskId: task.taskId, status: 'running' }]);
   });
 
+  test('another run of the agent finds its task', async () => {
+    const { submit, get } = await startWorld();
+    const { task } = await submit();
+    expect((await get('/run/later/v1/tasks')).tasks).toMatchObject([{ taskId: task.taskId }]);
+  });
+
   test('the result of a running task says how to wait, and that of a cancelled one that there is none', async () => {
     const { submit, get, cancel } = await startWorld();
     const { task } = await submit();

@@ -1055,6 +1055,13 @@ export type Ask = Message<"flyball.v1.Ask"> & {
    * @generated from field: bool held_first = 21;
    */
   heldFirst: boolean;
+
+  /**
+   * For each of `rules`, the millionths that the call adds to the sum of an argument. Empty where none of them sums one.
+   *
+   * @generated from field: repeated double sums = 90;
+   */
+  sums: number[];
 };
 
 /**

@@ -36,7 +36,7 @@ export type LimitStanding = Message<"flyball.v1.LimitStanding"> & {
 
   /**
    * What is counted: requests, tool_calls, input_tokens, output_tokens, total_tokens, compute_ms, concurrency,
-   * sessions or cost_micros.
+   * sessions, cost_micros or argument_micros.
    *
    * @generated from field: string unit = 3;
    */

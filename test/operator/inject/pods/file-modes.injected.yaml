@@ -13,16 +13,20 @@ spec:
         tty: yes
         securityContext: {readOnlyRootFilesystem: on, runAsUser: 0x3E8}
         env:
+        - name: FLYBALL_RUN
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
         - name: OPENAI_BASE_URL
-          value: http://127.0.0.1:15580/@coder/openai/v1
+          value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@coder/openai/v1
         - name: OPENAI_API_BASE
-          value: http://127.0.0.1:15580/@coder/openai/v1
+          value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@coder/openai/v1
         - name: ANTHROPIC_BASE_URL
-          value: http://127.0.0.1:15580/@coder/anthropic
+          value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@coder/anthropic
         - name: GOOGLE_GEMINI_BASE_URL
-          value: http://127.0.0.1:15580/@coder/gemini
+          value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@coder/gemini
         - name: FLYBALL_URL
-          value: http://127.0.0.1:15580/@coder
+          value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@coder
         - name: FLYBALL_GRPC
           value: 127.0.0.1:15581
         - name: NO_PROXY

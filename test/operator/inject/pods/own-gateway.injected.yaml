@@ -15,33 +15,41 @@ spec:
     - name: agent
       image: example.com/review:1
       env:
+        - name: FLYBALL_RUN
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
         - name: OPENAI_API_BASE
-          value: http://127.0.0.1:15580/@code-review/openai.1/v1
+          value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@code-review/openai.1/v1
         - name: GOOGLE_GEMINI_BASE_URL
-          value: http://127.0.0.1:15580/@code-review/gemini
+          value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@code-review/gemini
         - name: FLYBALL_URL
-          value: http://127.0.0.1:15580/@code-review
+          value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@code-review
         - name: FLYBALL_GRPC
           value: 127.0.0.1:15581
         - name: no_proxy
           value: .corp.example,127.0.0.1,localhost,::1
         - name: OPENAI_BASE_URL
-          value: http://127.0.0.1:15580/@code-review/openai.1/v1
+          value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@code-review/openai.1/v1
         - {name: HTTPS_PROXY, value: "http://proxy.corp.example:3128"}
         - name: NO_PROXY
           value: .corp.example,127.0.0.1,localhost,::1
         - name: ANTHROPIC_BASE_URL
-          value: http://127.0.0.1:15580/@code-review/anthropic.1
+          value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@code-review/anthropic.1
       securityContext: {readOnlyRootFilesystem: true}
     - name: other
       image: example.com/other:1
       env:
+        - name: FLYBALL_RUN
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
         - name: ANTHROPIC_BASE_URL
-          value: http://127.0.0.1:15580/@code-review/anthropic
+          value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@code-review/anthropic
         - name: GOOGLE_GEMINI_BASE_URL
-          value: http://127.0.0.1:15580/@code-review/gemini
+          value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@code-review/gemini
         - name: FLYBALL_URL
-          value: http://127.0.0.1:15580/@code-review
+          value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@code-review
         - name: FLYBALL_GRPC
           value: 127.0.0.1:15581
         - name: NO_PROXY

@@ -10,16 +10,20 @@ spec:
   - name: one
     image: example.com/agent:1
     env:
+    - name: FLYBALL_RUN
+      valueFrom:
+        fieldRef:
+          fieldPath: metadata.name
     - name: OPENAI_BASE_URL
-      value: http://127.0.0.1:15580/@no/openai/v1
+      value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@no/openai/v1
     - name: OPENAI_API_BASE
-      value: http://127.0.0.1:15580/@no/openai/v1
+      value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@no/openai/v1
     - name: ANTHROPIC_BASE_URL
-      value: http://127.0.0.1:15580/@no/anthropic
+      value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@no/anthropic
     - name: GOOGLE_GEMINI_BASE_URL
-      value: http://127.0.0.1:15580/@no/gemini
+      value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@no/gemini
     - name: FLYBALL_URL
-      value: http://127.0.0.1:15580/@no
+      value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@no
     - name: FLYBALL_GRPC
       value: 127.0.0.1:15581
     - name: NO_PROXY
@@ -31,16 +35,20 @@ spec:
   - name: two
     image: example.com/agent:1
     env:
+    - name: FLYBALL_RUN
+      valueFrom:
+        fieldRef:
+          fieldPath: metadata.name
     - name: OPENAI_BASE_URL
-      value: http://127.0.0.1:15580/@no/openai/v1
+      value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@no/openai/v1
     - name: OPENAI_API_BASE
-      value: http://127.0.0.1:15580/@no/openai/v1
+      value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@no/openai/v1
     - name: ANTHROPIC_BASE_URL
-      value: http://127.0.0.1:15580/@no/anthropic
+      value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@no/anthropic
     - name: GOOGLE_GEMINI_BASE_URL
-      value: http://127.0.0.1:15580/@no/gemini
+      value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@no/gemini
     - name: FLYBALL_URL
-      value: http://127.0.0.1:15580/@no
+      value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@no
     - name: FLYBALL_GRPC
       value: 127.0.0.1:15581
     - name: NO_PROXY

@@ -1,0 +1,100 @@
+// The sum of an argument, in every protocol that carries one.
+
+import { expect, it, onTestFinished } from 'vitest';
+import { describeDecision } from '../../../cli/explain.ts';
+import type { LedgerEntry } from '../../../sidecar/records/ledger.ts';
+import { ControlWorld } from '../../operator/control-world.ts';
+import { startControlled } from '../control/controlled.ts';
+import { type Governed, policyOf } from '../governed.ts';
+import { refused } from '../grpc-api/limits-client.ts';
+import { startWorld, TOOL } from '../grpc-api/world.ts';
+import { ask, HEADERS, PLAIN, startScripted } from '../model-tools/forms.ts';
+
+const TOTAL = 'budget: {limit: 100, period: Total}';
+const sum = (argument: string, bound = TOTAL, per = ''): string =>
+  `{name: ${argument}, match: {tools: [refund]}, per: [${per}], unit: ArgumentSum, argument: ${argument}, ${bound}}`;
+const upstreams = { shop: '/tools' };
+
+function refund({ url }: Pick<Governed, 'url'>, args: object, upstream = 'shop'): Promise<Response> {
+  const init = { method: 'POST', headers: HEADERS, body: JSON.stringify(args) };
+  return fetch(`${url}/upstream/${upstream}/refund`, init);
+}
+
+it('is one sum over HTTP, MCP and gRPC', async () => {
+  const world = await startWorld(policyOf([sum('amount')]), { upstreams });
+  const overMcp = async (amount: number): Promise<Response> => {
+    const params = { name: 'refund', arguments: { amount } };
+    const body = JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'tools/call', params });
+    return fetch(`${world.url}/v1/mcp/shop/request`, { method: 'POST', headers: HEADERS, body });
+  };
+  const overGrpc = (amount: number) =>
+    world.client.reserve({ call: { ...TOOL, tool: 'refund', args: { amount } } });
+  expect((await refund(world, { amount: '30.25' })).status).toBe(200);
+  await (await overMcp(30.25)).body?.cancel();
+  await overGrpc(30.25);
+  expect(world.remaining('amount')).toBe(9.25);
+  const said = 'limit 100, left 9.25, requested more';
+  expect(await (await refund(world, { amount: 10 })).text()).toContain(said);
+  expect(await (await overMcp(10)).json()).toMatchObject({
+    result: { isError: true, content: [{ text: expect.stringContaining(said) }] },
+  });
+  expect(
+    JSON.stringify(await refused(overGrpc(10)), (_, value) => (typeof value === 'bigint' ? 0 : value)),
+  ).toContain(said);
+  const unread = await refund(world, { amount: -5 });
+  expect([unread.status, await unread.text()]).toEqual([
+    403,
+    expect.stringContaining('sums the argument amount'),
+  ]);
+});
+
+it('counts a call once that a model asks for and the agent sends, and withholds one too many', async () => {
+  const governed = await startScripted(policyOf([sum('amount', TOTAL, 'session')]));
+  const run = { url: `${governed.url}/run/one` };
+  const content = [60, 50].map((amount) => ({
+    type: 'tool_use',
+    id: `t${amount}`,
+    name: 'refund',
+    input: { amount },
+  }));
+  void governed.answer({ content });
+  const answer = await ask(run, PLAIN.anthropic, {}, { headers: { 'x-claude-code-session-id': 's' } });
+  expect([answer.includes('"t60"'), answer.includes('"t50"')]).toEqual([true, false]);
+  void governed.answer({});
+  expect((await refund(run, { amount: 60 }, 'raw')).status).toBe(200);
+  const left = (session: string) =>
+    governed.sidecar.limits({ agent: undefined, verifiedUser: undefined, user: undefined, session }).limits[0]
+      ?.remaining;
+  expect([left('s'), left('one')]).toEqual([40, 100]);
+});
+
+it('records neither an argument nor what is left, from which it could be told', async () => {
+  const world = await startWorld(policyOf([sum('amount')]), { upstreams });
+  for (const amount of [61.25, 47.75, 813.5]) {
+    const answer = await refund(world, { amount });
+    const entry = (await world.decision(answer.headers.get('flyball-decision') ?? '')) as LedgerEntry;
+    expect(entry.decision.limits).toMatchObject([{ quota: 100_000_000, remaining: 0, requested: 0 }]);
+    expect(describeDecision(entry)).toContain('100 ArgumentSum');
+    if (!answer.ok) expect(await answer.json()).toMatchObject({ flyball: { limit: { requested: 0 } } });
+  }
+});
+
+it.each([TOTAL, 'rates: [{limit: 100, window: 744h}]'])('holds for all pods together: %s', async (bound) => {
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  const { address } = await world.start(policyOf([sum('amount', bound), sum('items', bound)]));
+  const one = await startControlled([address], { upstreams, workload: { pod: 'one' } });
+  const two = await startControlled([address], { upstreams, workload: { pod: 'two' } });
+  const statuses: number[] = [];
+  for (const [pod, amount, items] of [
+    [one, 60.5, 1],
+    [two, 40, 1],
+    [two, 39.5, 90],
+    [one, 0, 10],
+    [one, 0, 9],
+    [one, 0, undefined],
+    [two, 101, 0],
+  ] as const)
+    statuses.push((await refund(pod, { amount, items })).status);
+  expect(statuses).toEqual([200, 429, 200, 429, 200, 403, 413]);
+});
