@@ -26,6 +26,7 @@ const COMMANDS = {
   deny: async () => (await import('./approvals/commands.ts')).deny,
   forget: async () => (await import('./forget.ts')).forget,
   usage: async () => (await import('./usage.ts')).usage,
+  budget: async () => (await import('./budget/command.ts')).budget,
   suggest: async () => (await import('./suggest.ts')).suggest,
   prices: async () => (await import('./prices.ts')).prices,
   audit: async () => (await import('./audit.ts')).audit,

@@ -65,7 +65,9 @@ export function limitCells(limit: KeyView): string[] {
     boundOf(limit),
     keyOf(limit),
     `${limit.usedPercent} %`,
-    String(limit.remaining),
+    limit.extra === undefined
+      ? String(limit.remaining)
+      : `${limit.remaining} (${limit.used} used, ${limit.extra} extra)`,
     resetOf(limit),
   ];
 }

@@ -2,13 +2,19 @@
 
 import { existsSync } from 'node:fs';
 import type { UseRecord } from '../core/engine/durable-use.ts';
+import { isDone } from '../core/extra/budget-act.ts';
+import { partsOfRule } from '../core/extra/budget-name.ts';
+import { isNamed } from '../core/extra/budget-search.ts';
 import { toAmountOf } from '../core/policy/amount.ts';
-import { UNITS } from '../core/unit.ts';
 import { Problem } from '../runtime/problem.ts';
 import { string } from '../runtime/setting-parsers.ts';
-import { listUse } from '../sidecar/usage-store/use-list.ts';
-import { type Command, EXIT } from './command.ts';
+import { isRunning, listUse } from '../sidecar/usage-store/use-list.ts';
+import { createActId } from './budget/budget-actions.ts';
+import { describeFailure } from './budget/budget-words.ts';
+import { actOnFolder } from './budget/machine-budgets.ts';
+import { type Command, EXIT, type Terminal } from './command.ts';
 import { userStateFolder } from './state-folder.ts';
+import { systemUser } from './stop/stop-actions.ts';
 import { tableLines } from './table.ts';
 
 const TABLE = {
@@ -21,7 +27,7 @@ const TABLE = {
   reset: {
     flag: '--reset',
     parser: string('LIMIT'),
-    doc: 'Forget what is used of this limit, as the first column names it, or of all of them (all).',
+    doc: 'Reset every key of this limit, as the first column names it, or of all of them (all).',
   },
 } as const;
 
@@ -32,7 +38,8 @@ export const usage: Command<typeof TABLE> = {
   usage: ['usage [--state DIR] [--reset LIMIT|all]'],
   description:
     'What flyball run uses of a budget is kept in $XDG_STATE_HOME/flyball, or ~/.local/state/flyball, and counts for every\n' +
-    'later run of this user; flyball serve keeps it only with --state DIR. A reset holds at once, also for runs that go on.',
+    'later run of this user; flyball serve keeps it only with --state DIR. A reset holds at once, also for runs that go on:\n' +
+    'they need the code that their terminal showed. For one key, or an extra amount, see flyball budget.',
   examples: [
     ['flyball usage', 'how much is used, of how much, and until when'],
     ['flyball usage --reset default/budget/day', 'this budget begins anew'],
@@ -45,28 +52,46 @@ export const usage: Command<typeof TABLE> = {
       terminal.err(`flyball usage: ${problem}\n`);
       return EXIT.usage;
     }
-    let budgets: readonly UseRecord[] = [];
-    let chosen: readonly UseRecord[] = [];
     try {
-      listUse(folder, (records) => {
-        budgets = records.filter(({ used, periodEndMs }) => used > 0 && periodEndMs > Date.now());
-        chosen = budgets.filter((record) => settings.reset === 'all' || settings.reset === limitOf(record));
-        return chosen;
-      });
+      if (settings.reset !== undefined && !(await reset(folder, settings.reset, terminal)))
+        return EXIT.problems;
+      const budgets = budgetsIn(folder);
+      terminal.out(budgets.length === 0 ? `Nothing is used of any budget in ${folder}.\n` : render(budgets));
+      return EXIT.ok;
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
       terminal.err(`flyball usage: ${error.message}\n`);
       return EXIT.failed;
     }
-    if (settings.reset !== undefined && chosen.length === 0) {
-      terminal.err(`flyball usage: nothing is used of ${JSON.stringify(settings.reset)} in ${folder}\n`);
-      return EXIT.problems;
-    }
-    const left = budgets.filter((record) => !chosen.includes(record));
-    terminal.out(left.length === 0 ? `Nothing is used of any budget in ${folder}.\n` : render(left));
-    return EXIT.ok;
   },
 };
+
+/** Those that are not as new. */
+function budgetsIn(folder: string): UseRecord[] {
+  return listUse(folder).filter((record) => {
+    const { units = 0, resetUnits = 0 } = record.extras ?? {};
+    return isRunning(record, Date.now()) && (record.used > resetUnits || units > resetUnits);
+  });
+}
+
+/** Resets every key of this limit, as `flyball budget reset` does one. False where it has said why not. */
+async function reset(folder: string, limit: string, terminal: Terminal): Promise<boolean> {
+  const chosen = budgetsIn(folder).filter(({ ruleId }) => limit === 'all' || isNamed(ruleId, limit));
+  if (chosen.length === 0) {
+    terminal.err(`flyball usage: nothing is used of ${JSON.stringify(limit)} in ${folder}\n`);
+    return false;
+  }
+  const given = { kind: 'reset', by: systemUser(), reason: '', atMs: Date.now() } as const;
+  const acts = chosen.map(({ ruleId, kind, key, payer }) => ({
+    ...given,
+    id: createActId(),
+    bucket: { ruleId, kind, key, payer },
+  }));
+  const records = await actOnFolder(folder, acts, terminal);
+  for (const { act, result } of records)
+    if (!isDone(result)) terminal.err(`flyball usage: ${describeFailure(act, result.outcome)}\n`);
+  return records.every(({ result }) => isDone(result));
+}
 
 /** The folder of the user may not be there yet, one that was `given` must. */
 function folderProblem(folder: string, given: string | undefined): string | undefined {
@@ -74,32 +99,19 @@ function folderProblem(folder: string, given: string | undefined): string | unde
   return given === undefined || existsSync(given) ? undefined : `${given} does not exist`;
 }
 
+/** What was really used stays visible beside what people have given. */
 function render(budgets: readonly UseRecord[]): string {
-  const head = ['limit', 'key', 'used', 'of', 'unit', 'until'];
+  const hasExtras = budgets.some(({ extras }) => extras !== undefined);
+  const head = ['limit', 'key', 'used', 'of', ...(hasExtras ? ['extra'] : []), 'unit', 'until'];
   const rows = budgets.map((record) => {
-    const { unit } = partsOf(record);
+    const { name, unit } = partsOfRule(record.ruleId);
     const amountOf = (steps: number): string => String(unit === undefined ? steps : toAmountOf(unit, steps));
-    const { used, mostAllowed, periodEndMs } = record;
+    const { used, mostAllowed, periodEndMs, extras } = record;
     const until = Number.isFinite(periodEndMs) ? new Date(periodEndMs).toISOString() : 'for good';
-    return [limitOf(record), keyOf(record), amountOf(used), amountOf(mostAllowed), unit ?? '', until];
+    const amounts = [used, mostAllowed, ...(hasExtras ? [extras?.units ?? 0] : [])];
+    return [name, keyOf(record), ...amounts.map(amountOf), unit ?? '', until];
   });
   return `${tableLines({ head, words: 2, lastWords: 2 }, rows).join('\n')}\n`;
-}
-
-/** `namespace/policy/limit`; of a ClusterRateLimitPolicy `/policy/limit`. */
-function limitOf(record: UseRecord): string {
-  return partsOf(record).name;
-}
-
-/** The id of a rule is `KIND/[NAMESPACE/]POLICY/LIMIT/UNIT/PER/PERIOD`. */
-function partsOf({ ruleId }: UseRecord): {
-  readonly name: string;
-  readonly unit: (typeof UNITS)[number] | undefined;
-} {
-  const parts = ruleId.split('/');
-  const name = parts.slice(1, -3).join('/');
-  const unit = UNITS.find((known) => known === parts.at(-3));
-  return { name: parts[0] === 'ClusterRateLimitPolicy' ? `/${name}` : name, unit };
 }
 
 /** The first two values say who vouches for the others. */

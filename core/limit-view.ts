@@ -25,6 +25,9 @@ export type LimitView = {
   readonly timeZone?: string;
   readonly burst: number | string;
   readonly remaining: number | string;
+  /** Of a budget that people have given more or have reset: how much that is, and what was really used. */
+  readonly extra?: number | string;
+  readonly used?: number | string;
   readonly usedPercent: number;
   /** Until it is full again if nothing is used; 0 for concurrency, null for a budget that never is. */
   readonly resetSeconds: number | null;
@@ -103,6 +106,10 @@ export function toView(
     ...(calendar === undefined ? {} : { period: calendar.period, timeZone: calendar.timeZone }),
     burst: amount(capacity),
     remaining: amount(standing?.remaining ?? capacity),
+    ...(standing?.extra !== undefined && {
+      extra: amount(standing.extra),
+      used: amount(capacity + standing.extra - standing.remaining),
+    }),
     usedPercent: standing?.usedPercent ?? 0,
     resetSeconds: toSeconds(standing?.resetMs ?? 0),
   };

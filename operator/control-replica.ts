@@ -1,5 +1,6 @@
 // One replica of the control plane: what it hears of store, directory and sidecars, and who of its parts must know it.
 
+import type { LimitRule } from '../core/policy/plan.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import { type Clock, readClock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';
@@ -185,6 +186,11 @@ export class ControlReplica implements ClaimUser {
       standingsByKey: (rule) => shards.standingsByKey(rule),
       nameOf: (instance) => this.#register.nameOf(instance),
     });
+  }
+
+  /** The budgets in force, whoever owns them. */
+  get budgetRules(): readonly LimitRule[] {
+    return this.#shards.allBudgets;
   }
 
   /** Tells every replica that a sidecar is dead, unless it is connected to one. Rejects with the Problems of the store. */

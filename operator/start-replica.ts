@@ -155,7 +155,7 @@ async function start(
 
 /** What the health port offers to programs of this machine, beside `others`. */
 function toRoutes(replica: ControlReplica, store: Store, others: PrivateRoutes): PrivateRoutes {
-  const budgets = budgetRoutes(replica.budgets);
+  const budgets = budgetRoutes(replica, store);
   return {
     views: {
       ...budgets.views,

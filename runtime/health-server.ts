@@ -29,7 +29,7 @@ export type HealthServerOptions = {
   /** The text of `/metrics`. */
   readonly scrape: () => Promise<string>;
   /** What programs of this machine alone may read, by path: answered as JSON. A promise is waited for. */
-  readonly views?: Readonly<Record<string, () => unknown>>;
+  readonly views?: Readonly<Record<string, (query: URLSearchParams) => unknown>>;
   /** What they may tell this process to do, by path: sent with POST, without a body, and answered as JSON. */
   readonly actions?: Readonly<Record<string, (query: URLSearchParams) => Promise<unknown>>>;
   readonly clock: Clock;

@@ -152,11 +152,10 @@ async function start(
   const proxy = new HttpProxy({
     ...shared,
     meter: createModelMeter(kept.estimator, priceOf, settings.strictCaps),
-    priceOf,
-    ...{ userTokens, upstreams, providers: parts.providers, log: parts.log, own: views },
+    ...{ priceOf, userTokens, upstreams, providers: parts.providers, log: parts.log, own: views },
     maxBodyBytes: settings.maxBody,
     runaways: governed.runaways,
-    person: parts.confirmation && { confirmation: parts.confirmation, ...governed.routes },
+    person: governed.person,
     withheld: new RecordStore(placeOfWithheld(settings, parts), clock, parts.log),
     ...openTasks(settings, control?.tasks, { clock, lifecycle, metrics, log: parts.log }),
     headersTimeoutMs: settings.headersTimeout,
@@ -202,10 +201,11 @@ async function openGovernor(
   await stops.followMachine(lifecycle);
   const runaways = new RunawayWatch({ clock, metrics, governor, stops, noticed: parts.runawayNoticed });
   observeGovernor(metrics, governor, runaways.held);
-  const budgets = new OwnBudgets(governor, metrics, parts.log);
+  const budgets = new OwnBudgets({ ...parts, governor, kept, metrics });
   const approvals = openApprovals(parts, { governor, clock, metrics, budgets }, control?.approvals);
-  const routes = joinRoutes(stops.routes, approvals.routes);
-  return { governor, control, stops, runaways, budgets, approvals, routes };
+  const routes = joinRoutes(stops.routes, approvals.routes, budgets.routes);
+  const person = parts.confirmation && { confirmation: parts.confirmation, ...routes };
+  return { governor, control, stops, runaways, approvals, person };
 }
 
 /** A control plane keeps the use of its limits itself. */

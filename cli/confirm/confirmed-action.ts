@@ -11,11 +11,12 @@ export type Confirmed = { readonly answers: readonly unknown[]; readonly problem
 const NO_TERMINAL =
   'had no terminal to show a code on. End it first; with --confirmation none it needs no code';
 
-/** Posts `path` to each. It asks for codes until each that needs one has had its own, or an empty line comes. */
+/** Posts `path` to each. It asks for codes until so many have done it as are `needed`, or an empty line comes. */
 export async function postConfirmed(
   sidecars: readonly LocalSidecar[],
   path: string,
   terminal: Terminal,
+  needed = sidecars.length,
 ): Promise<Confirmed> {
   const results = new Map<LocalSidecar, Asked>();
   let open = sidecars;
@@ -24,7 +25,8 @@ export async function postConfirmed(
     for (const sidecar of open)
       results.set(sidecar, await askToDo(sidecar.origin, path, { [CODE_HEADER]: code }));
     open = open.filter((sidecar) => statusOf(results.get(sidecar)) === 401);
-    if (open.length === 0) break;
+    const done = [...results.values()].filter(({ kind }) => kind === 'answered');
+    if (open.length === 0 || done.length >= needed) break;
     if (code !== '-' && open.length === before) terminal.err('that is not the code\n');
     const line = await terminal.readLine(
       `code that ${open.map(({ name }) => name).join(' or ')} showed at its start: `,

@@ -6,7 +6,7 @@ import { toPrintable } from '../../runtime/printable.ts';
 import { userStateFolder } from '../state-folder.ts';
 
 /** `name` is for people: `flyball run of coder (pid 412)`. */
-export type LocalSidecar = { readonly origin: URL; readonly name: string };
+export type LocalSidecar = { readonly origin: URL; readonly name: string; readonly pid: number };
 
 const FILE_NAME = /^(?<pid>[1-9]\d{0,9})-(?<port>[1-9]\d{0,4})$/;
 const MAX_NAME = 128;
@@ -37,7 +37,9 @@ export function findLocalSidecars(env: NodeJS.ProcessEnv): LocalSidecar[] {
       // Throws where it was killed and left its file.
       process.kill(Number(pid), 0);
       const name = toPrintable(readFileSync(join(folder, file), 'utf8'), MAX_NAME);
-      return [{ origin: new URL(`http://127.0.0.1:${port}`), name: `${name} (pid ${pid})` }];
+      return [
+        { origin: new URL(`http://127.0.0.1:${port}`), name: `${name} (pid ${pid})`, pid: Number(pid) },
+      ];
     }),
   );
 }

@@ -3,6 +3,7 @@
 import type { Command, Program } from '../command.ts';
 import { clusterApprovals, clusterApprove, clusterDeny } from './approvals.ts';
 import { clusterAudit } from './audit.ts';
+import { clusterBudget } from './budget.ts';
 import { clusterDoctor } from './doctor.ts';
 import { clusterExplain } from './explain.ts';
 import { clusterInject } from './inject.ts';
@@ -18,6 +19,7 @@ export const KUBECTL_FLYBALL: Program = {
     ...[clusterDoctor, clusterTop, clusterExplain],
     ...[clusterStop, clusterResume, clusterStops],
     ...[clusterApprovals, clusterApprove, clusterDeny],
+    clusterBudget,
     ...[clusterInject, clusterUpgrade, clusterAudit],
   ] as unknown as readonly Command[],
 };

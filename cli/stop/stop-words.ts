@@ -32,6 +32,7 @@ function partsOf(target: StopTarget): (readonly [part: string, glob: string])[] 
   });
 }
 
-function quoted(word: string): string {
+/** One word for a POSIX shell. */
+export function quoted(word: string): string {
   return /^[\w.@:/-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -58,6 +58,11 @@ export class KeyRoom {
     return this.#own.get(keyText(key))?.slot;
   }
 
+  /** The keys with a bucket of their own. */
+  *keys(): Iterable<OwnKey> {
+    for (const { key } of this.#own.values()) yield key;
+  }
+
   /** The overflow bucket of these sharers. */
   overflow(sharer: Sharer): Slot | undefined {
     return this.#overflow.get(sharerText(sharer))?.slot;

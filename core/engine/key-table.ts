@@ -165,6 +165,14 @@ export class KeyTable {
     return keys?.live ? keys.rule : undefined;
   }
 
+  /** The keys that have a bucket of their own under this rule. */
+  *namesOf(ruleId: string): Iterable<BucketName> {
+    const keys = this.#rules.get(ruleId);
+    if (keys === undefined) return;
+    for (const trust of TRUSTS)
+      for (const key of keys.rooms[trust].keys()) yield toBucketName(keys.rule, { kind: 'key', trust, key });
+  }
+
   /** The bucket of this name; that of a key is made if there is room. */
   slotOfName(rule: LimitRule, name: BucketName, nowMs: number): Slot | undefined {
     const keys = this.#rules.get(rule.id);

@@ -35,6 +35,11 @@ export class BudgetDesk {
     return keys.slotOfName(rule, name, nowMs) ?? 'overflow';
   }
 
+  /** See `KeyTable.namesOf`. */
+  namesOf(ruleId: string): Iterable<BucketName> {
+    return this.#tables.keys.namesOf(ruleId);
+  }
+
   /** Does it now. Nobody may be told that it is done before it `isSaved`. */
   change(act: BudgetAct, nowMs: number): BudgetResult {
     const slot = this.find(act.bucket, nowMs);

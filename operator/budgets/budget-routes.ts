@@ -1,14 +1,32 @@
 // What the health port of a replica offers to `flyball budget`.
 
 import { parseBudgetAct } from '../../core/extra/budget-act.ts';
+import {
+  type BudgetSearch,
+  type FoundBudgets,
+  findBudgets,
+  isNamed,
+  toSearch,
+} from '../../core/extra/budget-search.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
+import { shardOf } from '../../core/quota/shard.ts';
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
+import type { ControlReplica } from '../control-replica.ts';
+import { readSavedUse } from '../shards/use-table.ts';
 import { parseJsonMap } from '../store/json-map.ts';
-import type { BudgetRegister } from './budget-register.ts';
+import type { Store } from '../store/store.ts';
 
-/** `POST /v1/budget?act=JSON` answers a `BudgetResult`, or the outcome `invalid`. */
-export function budgetRoutes(register: BudgetRegister): PrivateRoutes {
+/** `GET /v1/budgets?limit=NAME&agent=...` answers `FoundBudgets`, `POST /v1/budget?act=JSON` a `BudgetResult` or the outcome `invalid`. */
+export function budgetRoutes(
+  replica: Pick<ControlReplica, 'budgets' | 'budgetRules'>,
+  store: Store,
+): PrivateRoutes {
+  const register = replica.budgets;
   return {
-    views: { '/v1/budgets/history': () => register.history() },
+    views: {
+      '/v1/budgets': (query) => find(replica.budgetRules, store, toSearch(query)),
+      '/v1/budgets/history': () => register.history(),
+    },
     actions: {
       '/v1/budget': async (query) => {
         const act = parseBudgetAct(parseJsonMap(query.get('act') ?? ''));
@@ -16,4 +34,15 @@ export function budgetRoutes(register: BudgetRegister): PrivateRoutes {
       },
     },
   };
+}
+
+/** Nothing is granted before it is saved, so every key that was used is in the store. */
+async function find(rules: readonly LimitRule[], store: Store, search: BudgetSearch): Promise<FoundBudgets> {
+  const shards = new Set(rules.filter(({ id }) => isNamed(id, search.limit)).map(shardOf));
+  const saved = (await Promise.all([...shards].map((shard) => readSavedUse(store, shard)))).flat();
+  return findBudgets(
+    rules.map(({ id }) => id),
+    () => saved,
+    search,
+  );
 }

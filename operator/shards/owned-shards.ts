@@ -3,7 +3,7 @@
 import type { Trust } from '../../core/engine/key.ts';
 import type { LimitsSource } from '../../core/limit-view.ts';
 import { parsePolicies } from '../../core/policy/parse.ts';
-import type { LimitRule } from '../../core/policy/plan.ts';
+import { type LimitRule, toRules } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { Report } from '../../core/quota/messages.ts';
 import { shardOf } from '../../core/quota/shard.ts';
@@ -43,6 +43,15 @@ export class OwnedShards implements LimitsSource {
 
   get rules(): readonly LimitRule[] {
     return [...this.#shards.values()].flatMap(({ rules }) => rules);
+  }
+
+  /** The budgets in force, whoever owns them. */
+  get allBudgets(): readonly LimitRule[] {
+    return (this.#planned?.policies ?? []).flatMap((policy) =>
+      policy.limits.flatMap((limit) =>
+        limit.bound.kind === 'budget' ? toRules(policy, limit, this.revision, false) : [],
+      ),
+    );
   }
 
   /** What each sidecar holds, shard by shard. */

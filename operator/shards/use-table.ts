@@ -23,6 +23,15 @@ const MAX_LAST_CHANGES = 8_192;
 /** The rest of a write is for its keys and its fence. */
 const MAX_HANDOVER_BYTES = MAX_WRITE_BYTES - 4_096;
 
+/** What the owners of a shard have saved, for whoever only looks. Rejects as `UseTable.load`. */
+export async function readSavedUse(store: Store, shard: number): Promise<UseRecord[]> {
+  return (await store.read(`${prefixOf(shard)}buckets/`)).entries.map(readRecord);
+}
+
+function prefixOf(shard: number): string {
+  return `${KEY_PREFIX}v1/use/${String(shard).padStart(2, '0')}/`;
+}
+
 /** What one owner reads and writes. */
 export class UseTable {
   readonly #store: Store;
@@ -32,7 +41,7 @@ export class UseTable {
 
   constructor(store: Store, { shard, epoch }: Ownership) {
     this.#store = store;
-    this.#prefix = `${KEY_PREFIX}v1/use/${String(shard).padStart(2, '0')}/`;
+    this.#prefix = prefixOf(shard);
     this.#handoverKey = `${this.#prefix}handover`;
     const claim = { kind: 'unchanged', key: claimKey(shard), modRevision: epoch } as const;
     this.#writer = new OrderedWriter(store, this.#prefix, [claim]);

@@ -7,7 +7,7 @@ import { Decider, type DeciderBounds } from '../../core/decide.ts';
 import type { DecideRequest, SharedTerms } from '../../core/decide-request.ts';
 import type { Decision, FinalDecision, Preview } from '../../core/decision.ts';
 import type { Chain } from '../../core/engine/chain.ts';
-import type { DueUse, FindUse, UseRecord } from '../../core/engine/durable-use.ts';
+import type { BucketName, DueUse, FindUse, UseRecord } from '../../core/engine/durable-use.ts';
 import type { ReservationId } from '../../core/engine/engine.ts';
 import type { HeldCall } from '../../core/engine/hold-queue.ts';
 import { type BudgetAct, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
@@ -247,6 +247,11 @@ export class Governor {
     const isSaved = !isDone(result) || budgets.isSaved(act.bucket, this.#now());
     if (this.#held.size > 0) this.#wake();
     return isSaved ? result : { outcome: 'pending' };
+  }
+
+  /** The keys that have a bucket of their own under this rule. */
+  bucketNamesOf(ruleId: string): Iterable<BucketName> {
+    return this.#decider.budgets.namesOf(ruleId);
   }
 
   /** What the owner of this shard lends to this process. */

@@ -1,6 +1,7 @@
 // What outlives this process: all slow use in a directory of its own, or the budgets that all runs of a user spend. What was
 // learned of answers is kept beside it.
 
+import { resolve } from 'node:path';
 import { Estimator } from '../../core/estimate/estimator.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -32,6 +33,8 @@ export type KeptUse = {
    * enforced already.
    */
   prepare(rules: readonly LimitRule[], isFirst: boolean): void;
+  /** Where use is saved by now, as an absolute path. */
+  readonly folder: string | undefined;
   readonly checks: readonly ReadinessCheck[];
 };
 
@@ -56,8 +59,8 @@ export function openKeptUse(
   lifecycle.onStop(
     'state',
     () => {
-      const path = typeof place === 'string' ? place : spending?.isOn && place?.path;
-      if (typeof path === 'string') writeLearned(path, estimator.learnedAnswers());
+      const path = folderOf(place, spending);
+      if (path !== undefined) writeLearned(path, estimator.learnedAnswers());
       (store ?? spending)?.close();
     },
     0,
@@ -70,11 +73,22 @@ export function openKeptUse(
       openBudgets(spending, folder, isFirst);
       if (isFirst && spending.isOn) estimator.resume(readLearned(folder?.path ?? ''));
     },
+    get folder() {
+      return folderOf(place, spending);
+    },
     get checks() {
       if (saving !== undefined) return [stateCheck(saving)];
       return spending?.isOn ? [stateCheck(spending)] : [];
     },
   };
+}
+
+function folderOf(
+  place: string | BudgetFolder | undefined,
+  spending: SharedBudgets | undefined,
+): string | undefined {
+  const path = typeof place === 'string' ? place : spending?.isOn && place?.path;
+  return typeof path === 'string' ? resolve(path) : undefined;
 }
 
 const NO_HOME = 'neither HOME nor XDG_STATE_HOME says where to keep them; set one, or give --state DIR';

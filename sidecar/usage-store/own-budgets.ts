@@ -1,32 +1,71 @@
 // Extra amounts and resets at a sidecar that keeps its budgets itself: alone, or with the other runs of its user.
 
-import type { BudgetAct, BudgetResult } from '../../core/extra/budget-act.ts';
+import { type BudgetAct, type BudgetResult, parseBudgetAct } from '../../core/extra/budget-act.ts';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
+import { findBudgets, toSearch } from '../../core/extra/budget-search.ts';
+import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { Governor } from '../call/governor.ts';
 import type { Metrics } from '../metrics.ts';
+import { parseJson } from '../protocol/http/json-body.ts';
+import { appendBudgetHistory } from './budget-history.ts';
+import type { KeptUse } from './kept-use.ts';
 
-/** Each act that is done is counted and logged. */
+export type OwnBudgetsOptions = {
+  readonly governor: Pick<Governor, 'changeBudget' | 'rules' | 'bucketNamesOf'>;
+  readonly kept: Pick<KeptUse, 'folder' | 'spending'>;
+  readonly metrics: Pick<Metrics, 'budgetActs'>;
+  readonly log: Log;
+  /** The state folder of the user, which has the history; undefined = only the log has it. */
+  readonly stopFolder?: string | undefined;
+};
+
+/** Each act that is done is counted, logged and recorded. */
 export class OwnBudgets {
-  readonly #governor: Pick<Governor, 'changeBudget'>;
-  readonly #metrics: Pick<Metrics, 'budgetActs'>;
-  readonly #log: Log;
+  readonly #options: OwnBudgetsOptions;
 
-  constructor(governor: Pick<Governor, 'changeBudget'>, metrics: Pick<Metrics, 'budgetActs'>, log: Log) {
-    this.#governor = governor;
-    this.#metrics = metrics;
-    this.#log = log;
+  constructor(options: OwnBudgetsOptions) {
+    this.#options = options;
   }
 
   /** See `Governor.changeBudget`. */
   act(act: BudgetAct): BudgetResult {
-    const result = this.#governor.changeBudget(act);
+    const { governor, metrics, log, stopFolder } = this.#options;
+    const result = governor.changeBudget(act);
     if (result.outcome !== 'done') return result;
-    this.#metrics.budgetActs.at({ act: act.kind }).add(1);
-    this.#log.warn('a budget was changed', {
-      ...{ command: act.kind, name: act.by, value: result.units },
-      limit: partsOfRule(act.bucket.ruleId).name,
-    });
+    metrics.budgetActs.at({ act: act.kind }).add(1);
+    const limit = partsOfRule(act.bucket.ruleId).name;
+    log.warn('a budget was changed', { command: act.kind, name: act.by, value: result.units, limit });
+    try {
+      if (stopFolder !== undefined) appendBudgetHistory(stopFolder, [{ act, result }]);
+    } catch (error) {
+      log.warn('the history of budgets cannot be written', { error });
+    }
     return result;
+  }
+
+  /**
+   * `GET /v1/budgets?limit=NAME&agent=...` answers `FoundBudgets` and the `folder` in which they are saved, '' for none.
+   * `POST /v1/budget?act=JSON` answers a `BudgetResult`, or the outcome `invalid`.
+   */
+  get routes(): PrivateRoutes {
+    return {
+      views: { '/v1/budgets': (query) => this.#find(query) },
+      actions: {
+        '/v1/budget': async (query) => {
+          const act = parseBudgetAct(parseJson(Buffer.from(query.get('act') ?? '')));
+          return act === undefined ? { outcome: 'invalid' } : this.act(act);
+        },
+      },
+    };
+  }
+
+  #find(query: URLSearchParams): object {
+    const { governor, kept } = this.#options;
+    const rules = governor.rules.filter(({ shape, shared }) => shape.calendar !== undefined && !shared);
+    // Other runs may have keys that this one has never seen.
+    const known = (id: string) => [...governor.bucketNamesOf(id), ...(kept.spending?.load() ?? [])];
+    const ids = rules.map(({ id }) => id);
+    return { ...findBudgets(ids, known, toSearch(query)), folder: kept.folder ?? '' };
   }
 }

@@ -30,7 +30,7 @@ const UPSERT_MOST = UPSERT.replace(
 );
 
 /** A process that was not seen for so long has gone: what its open calls held counts as used. */
-const GONE_MS = 15_000;
+export const GONE_MS = 15_000;
 const SEEN_EVERY_MS = GONE_MS / 4;
 /** It may only have slept, with the machine, and then its calls still give back. What it left is kept for so long. */
 const KEPT_MS = 86_400_000;

@@ -1,48 +1,76 @@
-// What is saved in a state folder, for a person to see and to reset.
+// What is saved in a state folder, for a person to see, and to change while no process has to be asked.
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { DatabaseSync } from 'node:sqlite';
 import type { UseRecord } from '../../core/engine/durable-use.ts';
+import type { BudgetAct, BudgetRecord, BudgetResult } from '../../core/extra/budget-act.ts';
+import { changeExtras } from '../../core/extra/extras.ts';
+import { GONE_MS } from './shared-use-store.ts';
 import {
-  DELETE,
-  DELETE_OPEN,
+  OF_BUCKET,
   OPEN_CALLS,
   openUseDatabase,
   toRecord,
+  toRow,
   toStateProblem,
+  UPSERT,
+  type UseDatabase,
 } from './use-database.ts';
 
 /**
- * Gives everything that is saved to `choose`, and forgets what that returns. Nothing where the folder has no file. Throws the
- * Problems of `openUseDatabase`, CONFLICT also while one process has the folder for itself.
+ * Everything that is saved; nothing where the folder has no file. Throws the Problems of `openUseDatabase`, CONFLICT also while one process
+ * has the folder for itself.
  */
-export function listUse(
-  directory: string,
-  choose: (records: readonly UseRecord[]) => readonly UseRecord[],
-): void {
-  if (!existsSync(join(directory, 'use.db'))) {
-    choose([]);
-    return;
-  }
-  const { database, file } = openUseDatabase(directory, '');
-  try {
-    database.exec('BEGIN IMMEDIATE');
-    const rows = database.prepare('SELECT * FROM bucket_use').all();
-    const chosen = choose(rows.map((row) => toRecord(row, file)));
-    if (chosen.length > 0) remove(database, chosen);
-    database.exec('COMMIT');
-  } catch (error) {
-    throw toStateProblem(error, file);
-  } finally {
-    database.close();
-  }
+export function listUse(directory: string): UseRecord[] {
+  if (!existsSync(join(directory, 'use.db'))) return [];
+  return inOneStep(directory, ({ database, file }) =>
+    database
+      .prepare('SELECT * FROM bucket_use')
+      .all()
+      .map((row) => toRecord(row, file)),
+  );
 }
 
-/** A process that misses what it saved of its open calls knows that they have nothing to give back. */
-function remove(database: DatabaseSync, records: readonly UseRecord[]): void {
-  database.exec(OPEN_CALLS);
-  const statements = [DELETE, DELETE_OPEN].map((sql) => database.prepare(sql));
-  for (const { ruleId, kind, key } of records)
-    for (const statement of statements) statement.run(ruleId, kind, JSON.stringify(key));
+/** Is it of a budget, and does it still count? */
+export function isRunning({ periodEndMs }: UseRecord, wallMs: number): boolean {
+  return periodEndMs > wallMs;
+}
+
+/** Does these acts on the budgets as they are saved, in one step. Throws as `listUse`. */
+export function changeSavedUse(
+  directory: string,
+  acts: readonly BudgetAct[],
+  wallMs: number,
+): BudgetRecord[] {
+  return inOneStep(directory, (opened) => {
+    opened.database.exec(OPEN_CALLS);
+    return acts.map((act) => ({ act, result: change(opened, act, wallMs) }));
+  });
+}
+
+function change({ database, file }: UseDatabase, act: BudgetAct, wallMs: number): BudgetResult {
+  const bucket = [act.bucket.ruleId, act.bucket.kind, JSON.stringify(act.bucket.key)];
+  const row = database.prepare(`SELECT * FROM bucket_use WHERE ${OF_BUCKET}`).get(...bucket);
+  const record = row && toRecord(row, file);
+  if (record === undefined || !isRunning(record, wallMs)) return { outcome: 'unknown' };
+  const open = `SELECT total(held) AS held FROM open_call WHERE abs(? - seen_ms) < ${GONE_MS} AND ${OF_BUCKET}`;
+  const held = Math.min(record.used, Number(database.prepare(open).get(wallMs, ...bucket)?.held));
+  const state = { limit: record.mostAllowed, extras: record.extras, spent: record.used - held, held };
+  const { result, extras } = changeExtras({ ...state, lent: 0, startMs: 0 }, act);
+  if (extras !== undefined) database.prepare(UPSERT).run(...toRow({ ...record, extras }));
+  return result;
+}
+
+function inOneStep<T>(directory: string, step: (opened: UseDatabase) => T): T {
+  const opened = openUseDatabase(directory, '');
+  try {
+    opened.database.exec('BEGIN IMMEDIATE');
+    const result = step(opened);
+    opened.database.exec('COMMIT');
+    return result;
+  } catch (error) {
+    throw toStateProblem(error, opened.file);
+  } finally {
+    opened.database.close();
+  }
 }

@@ -115,6 +115,7 @@ describe('a budget of flyball run', () => {
         LIMIT,
         `process.once('SIGUSR2', async () => {${script(1_000, 'again')} process.exit()}); setInterval(() => {}, 1000); console.log('ready');`,
       ),
+      ['--confirmation', 'none'],
     );
     await first.printed('ready');
     const seen = await flyball(['usage'], { env });

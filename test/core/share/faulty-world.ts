@@ -17,8 +17,8 @@ export const FAULTY_LIMITS = {
   'a budget': createBudget(1_500),
 } as const;
 
-/** Runs one, heals it, and lets it go on for a while. `story`: what happened when. */
-export function runFaultyWorld(limit: LimitRule, seed: number) {
+/** Runs one, heals it, and lets it go on for a while. `story`: what happened when. `meddle` comes before each fault. */
+export function runFaultyWorld(limit: LimitRule, seed: number, meddle?: (world: SharedWorld) => void) {
   const { between, pick } = createChoices(seed);
   const rule: LimitRule = { ...limit, per: ['user'], failureMode: 'Closed', maxWaitMs: pick([0, 0, 2_000]) };
   const sidecars = pick([2, 3, 5]);
@@ -60,6 +60,7 @@ export function runFaultyWorld(limit: LimitRule, seed: number) {
     const [name, strike] = pick(Object.entries(faults));
     const at = between(0, sidecars - 1);
     story.push(`${JSON.stringify(habits.map(Object.values))} until ${world.nowMs} ms: ${name} ${at}`);
+    meddle?.(world);
     strike(at);
   }
   if (!hasOwner) world.startOwner();

@@ -2,6 +2,7 @@
 
 import { type Call, UNKNOWN } from '../../../core/call.ts';
 import type { BucketName, DueUse, UseRecord } from '../../../core/engine/durable-use.ts';
+import type { BudgetAct, BudgetResult } from '../../../core/extra/budget-act.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priority } from '../../../core/policy/policy.ts';
 import { WEIGHTS } from '../../../core/policy/priority.ts';
@@ -225,6 +226,12 @@ export class SharedWorld {
     );
     for (const [at, sidecar] of this.sidecars.entries()) this.#connect(at, sidecar, owner);
     this.#serveAt(this.nowMs);
+  }
+
+  /** It is saved as soon as the world runs on. */
+  changeBudget(act: BudgetAct, mayWait: boolean): BudgetResult {
+    this.#serveAt(this.nowMs);
+    return this.#owner?.changeBudget(act, mayWait, this.nowMs) ?? { outcome: 'pending' };
   }
 
   /** The limit gets other numbers, or is removed: at its owner, and at these sidecars. */

@@ -42,17 +42,14 @@ function endAll(): void {
 
 /** What is saved as used of each budget. */
 function savedUse(): number[] {
-  const used: number[] = [];
-  listUse(folder.pathOf('state'), (records) => {
-    used.push(...records.map((record) => record.used));
-    return [];
-  });
-  return used;
+  return listUse(folder.pathOf('state')).map(({ used }) => used);
 }
 
-/** As `flyball usage --reset all` does. */
+/** As `flyball usage --reset all` of an earlier version does. */
 function reset(): void {
-  listUse(folder.pathOf('state'), (records) => records);
+  const database = new DatabaseSync(folder.pathOf('state/use.db'));
+  database.exec('DELETE FROM bucket_use; DELETE FROM open_call');
+  database.close();
 }
 
 /** The next step fails, since somebody else takes too long, and the one after it does not. */

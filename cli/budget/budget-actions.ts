@@ -1,0 +1,165 @@
+// What `budget add`, `reset`, `undo` and `history` read, do and print, for a machine, a control plane and a cluster alike.
+
+import { randomBytes } from 'node:crypto';
+import { KEY_PARTS } from '../../core/call.ts';
+import type { BucketName } from '../../core/engine/durable-use.ts';
+import { ACT_ID, type BudgetChange, isDone } from '../../core/extra/budget-act.ts';
+import { partsOfRule } from '../../core/extra/budget-name.ts';
+import { type BudgetSearch, isNamed } from '../../core/extra/budget-search.ts';
+import { parseAmount } from '../../core/policy/amount.ts';
+import { MAX_REASON_LENGTH } from '../../core/stop/stop.ts';
+import { toPrintable } from '../../runtime/printable.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { boolean, string } from '../../runtime/setting-parsers.ts';
+import type { SettingsOf } from '../../runtime/settings.ts';
+import { EXIT, type Terminal } from '../command.ts';
+import { tableLines } from '../table.ts';
+import type { BudgetKeeper, Kept } from './budget-keeper.ts';
+import { describeBucket, describeDone, describeFailure, HISTORY_HEAD, toHistoryRow } from './budget-words.ts';
+
+const keyFlag = (part: string) => ({
+  flag: `--${part}`,
+  parser: string('NAME'),
+  doc: `The ${part}, where the budget is per ${part}.`,
+});
+
+export const BUDGET_FLAGS = {
+  agent: keyFlag('agent'),
+  user: keyFlag('user'),
+  session: keyFlag('session'),
+  tool: keyFlag('tool'),
+  model: keyFlag('model'),
+  upstream: keyFlag('upstream'),
+  pod: keyFlag('pod'),
+  tenant: keyFlag('tenant'),
+  id: {
+    flag: '--id',
+    parser: string('ID'),
+    doc: 'A repeat with the same id changes nothing; by default a new one.',
+  },
+  reason: {
+    flag: '--reason',
+    parser: string('TEXT'),
+    doc: `Kept in the history; at most ${MAX_REASON_LENGTH} characters.`,
+  },
+  json: { flag: '--json', parser: boolean(), default: 'false', doc: 'A line of JSON for each act.' },
+} as const;
+
+type Flags = SettingsOf<typeof BUDGET_FLAGS>;
+
+const FORMS = { add: 'add LIMIT AMOUNT', reset: 'reset LIMIT', undo: 'undo LIMIT ID', history: 'history' };
+
+/** The forms of the command, each followed by the flags of its `place`. */
+export function toUsage(place: string): string[] {
+  return Object.values(FORMS).map((form) => `budget ${form}${form === 'history' ? '' : ' [KEY]'} ${place}`);
+}
+
+export const BUDGET_DESCRIPTION =
+  'Changes one key of one budget until its period ends, without editing the policy. add gives AMOUNT more, in the unit of the limit;\n' +
+  'reset gives what it takes for the whole limit to be left; undo takes back what is unspent of either. LIMIT is POLICY/LIMIT or\n' +
+  'NAMESPACE/POLICY/LIMIT. KEY is --agent, --user, --session and so on, as far as it takes to name one key. More: docs/budgets.md.';
+
+/** What was typed. `value`: the amount or the id. */
+export type BudgetWish = {
+  readonly verb: keyof typeof FORMS;
+  readonly limit: string;
+  readonly value: string;
+};
+
+/** Who acts, where, and who is told. */
+export type BudgetActor = {
+  readonly by: string;
+  readonly keeper: BudgetKeeper;
+  readonly terminal: Terminal;
+  /** The whole command line with these words. */
+  toCommand(words: string): string;
+};
+
+/** Throws a Problem (INVALID) for anything but one of the forms. */
+export function readWish(words: readonly string[], { id, reason = '' }: Flags): BudgetWish {
+  const [word, limit = '', value = ''] = words;
+  const verb = (Object.keys(FORMS) as BudgetWish['verb'][]).find((known) => known === word);
+  if (verb === undefined) throw new Problem('INVALID', `write one of: ${Object.values(FORMS).join(', ')}`);
+  if (words.length !== FORMS[verb].split(' ').length)
+    throw new Problem('INVALID', `write: budget ${FORMS[verb]}`);
+  if ([id, verb === 'undo' ? value : undefined].some((given) => given !== undefined && !ACT_ID.test(given)))
+    throw new Problem('INVALID', 'an id has 1 to 64 letters, digits, and any of _ . : -');
+  if (reason.length > MAX_REASON_LENGTH)
+    throw new Problem(
+      'INVALID',
+      `--reason has ${reason.length} characters: shorten it to ${MAX_REASON_LENGTH}`,
+    );
+  return { verb, limit, value };
+}
+
+/** For an act that nobody has given an id. */
+export function createActId(): string {
+  return randomBytes(6).toString('hex');
+}
+
+/** Resolves to the exit code; rejects with a Problem that says what to do. */
+export async function doWish(actor: BudgetActor, wish: BudgetWish, flags: Flags): Promise<number> {
+  if (wish.verb === 'history') return listHistory(actor, flags);
+  const { by, keeper, terminal, toCommand } = actor;
+  const given = KEY_PARTS.flatMap((part) => (flags[part] === undefined ? [] : [[part, flags[part]]]));
+  const search = { limit: wish.limit, key: Object.fromEntries(given) };
+  const kept = await keeper.find(search);
+  const bucket = chooseBucket(kept, search);
+  const { id = createActId(), reason = '' } = flags;
+  const act = { ...toChange(wish, bucket), id, bucket, by, reason, atMs: Date.now() };
+  const [{ result } = { result: { outcome: 'pending' } as const }] = await kept.act([act]);
+  if (flags.json) terminal.out(`${JSON.stringify({ act, result })}\n`);
+  if (!isDone(result)) {
+    terminal.err(`${describeFailure(act, result.outcome)}\n`);
+    return result.outcome === 'pending' ? EXIT.failed : EXIT.problems;
+  }
+  const undo =
+    act.kind === 'undo'
+      ? ''
+      : `To take back what is unspent: ${toCommand(`undo ${describeBucket(bucket)} ${id}`)}\n`;
+  if (!flags.json) terminal.out(`${describeDone(act, result)}\n${undo}`);
+  return EXIT.ok;
+}
+
+async function listHistory({ keeper, terminal }: BudgetActor, { json }: Flags): Promise<number> {
+  const records = await keeper.history();
+  const lines = json
+    ? records.map((record) => JSON.stringify(record))
+    : tableLines({ head: HISTORY_HEAD, words: HISTORY_HEAD.length }, records.map(toHistoryRow));
+  if (records.length === 0) terminal.err('nobody has changed a budget\n');
+  else terminal.out(`${lines.join('\n')}\n`);
+  return EXIT.ok;
+}
+
+/** Where a caller only claims the values of a key that is known or proven, it is not the one that is meant. */
+function chooseBucket({ rules, buckets, place }: Kept, { limit }: BudgetSearch): BucketName {
+  const isDouble = (bucket: BucketName): boolean =>
+    bucket.key[0] === 'claimed' &&
+    buckets.some((other) => other.key[0] === 'trusted' && valuesText(other) === valuesText(bucket));
+  const [first, ...others] = buckets.filter((bucket) => !isDouble(bucket));
+  if (first !== undefined && others.length === 0) return first;
+  if (first !== undefined)
+    throw new Problem(
+      'INVALID',
+      `name one key, such as:\n  ${[first, ...others].map(describeBucket).join('\n  ')}`,
+    );
+  const rule = rules.find((id) => isNamed(id, limit));
+  const names = [...new Set(rules.map((id) => partsOfRule(id).name))].slice(0, 20).join(', ') || 'none';
+  const message =
+    rule === undefined
+      ? `no budget "${limit}" is known ${place}; known are: ${names}`
+      : `no call has used such a key of ${limit} ${place}; it is per [${partsOfRule(rule).per.join(', ')}]`;
+  throw new Problem('INVALID', toPrintable(message, 2_048));
+}
+
+function valuesText({ ruleId, key }: BucketName): string {
+  return JSON.stringify([ruleId, key.slice(2)]);
+}
+
+function toChange({ verb, value }: BudgetWish, { ruleId }: BucketName): BudgetChange {
+  if (verb !== 'add') return verb === 'undo' ? { kind: 'undo', of: value } : { kind: 'reset' };
+  const amount = parseAmount(partsOfRule(ruleId).unit ?? 'Requests', value);
+  if (amount.kind === 'invalid') throw new Problem('INVALID', `the amount ${amount.message}`);
+  if (amount.steps === 0) throw new Problem('INVALID', 'the amount must be more than 0');
+  return { kind: 'add', units: amount.steps };
+}

@@ -1,0 +1,90 @@
+// Who keeps the budgets that `flyball budget` changes: the port, and a control plane.
+
+import {
+  type BudgetAct,
+  type BudgetRecord,
+  type BudgetResult,
+  parseBudgetRecord,
+  parseBudgetResult,
+} from '../../core/extra/budget-act.ts';
+import { parseBucketName } from '../../core/extra/budget-name.ts';
+import type { BudgetSearch, FoundBudgets } from '../../core/extra/budget-search.ts';
+import { listOf, mapOf } from '../../core/policy/finding.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { type Asked, askRaw, askToDo } from '../ask.ts';
+
+/** Budgets that were found, and how to change them. */
+export type Kept = FoundBudgets & {
+  /** For people: `at the control plane`. */
+  readonly place: string;
+  act(acts: readonly BudgetAct[]): Promise<readonly BudgetRecord[]>;
+};
+
+/** Every method, and `Kept.act`, rejects with a Problem that says what to do. */
+export interface BudgetKeeper {
+  find(search: BudgetSearch): Promise<Kept>;
+  /** Every act that was done, the oldest first. */
+  history(): Promise<readonly BudgetRecord[]>;
+}
+
+/** The budgets of a control plane, by the health address of one of its replicas. */
+export function controlBudgets(control: URL): BudgetKeeper {
+  const actOn = async (act: BudgetAct): Promise<BudgetRecord> => {
+    const asked = await askToDo(control, actPath(act));
+    // The replica may have stored it before it failed.
+    const isUnsure = asked.kind === 'silent' || (asked.kind === 'refused' && asked.status === 500);
+    return { act, result: isUnsure ? { outcome: 'pending' } : toResult(bodyOf(asked, control)) };
+  };
+  return {
+    find: async (search) => ({
+      ...toFound(bodyOf(await askRaw(control, searchPath(search)), control)),
+      place: 'at the control plane',
+      act: (acts) => Promise.all(acts.map(actOn)),
+    }),
+    history: async () => {
+      const body = bodyOf(await askRaw(control, '/v1/budgets/history'), control);
+      return listOf(body).flatMap((data) => parseBudgetRecord(data) ?? []);
+    },
+  };
+}
+
+/** Where a replica or a running process answers a search. */
+export function searchPath({ limit, key }: BudgetSearch): string {
+  return `/v1/budgets?${new URLSearchParams({ limit, ...key })}`;
+}
+
+/** And where it takes an act. */
+export function actPath(act: BudgetAct): string {
+  return `/v1/budget?${new URLSearchParams({ act: JSON.stringify(act) })}`;
+}
+
+/** What can be read of the answer to a search. */
+export function toFound(body: unknown): FoundBudgets {
+  const { rules, buckets } = mapOf(body);
+  return {
+    rules: listOf(rules).filter((id) => typeof id === 'string'),
+    buckets: listOf(buckets).flatMap((data) => parseBucketName(data) ?? []),
+  };
+}
+
+/** Throws a Problem where the answer to an act cannot be read. */
+export function toResult(body: unknown): BudgetResult {
+  const result = parseBudgetResult(body);
+  if (result !== undefined) return result;
+  throw new Problem('UNAVAILABLE', 'this was not understood there: use the flyball of the same version');
+}
+
+/** Why a health port answers with this status. */
+const CAUSES: Readonly<Record<number, string>> = {
+  403: 'answers only programs on its machine: run this there, with 127.0.0.1 in the URL',
+  404: 'cannot change budgets: give the --health address of a control replica, or upgrade it',
+  500: 'cannot read the budgets: does etcd answer? Try again',
+};
+
+const SILENT = 'gives no answer: do the replica and its etcd run, and is this the address of its --health?';
+
+function bodyOf(asked: Asked, { origin }: URL): unknown {
+  if (asked.kind === 'answered') return asked.body;
+  const cause = asked.kind === 'refused' ? CAUSES[asked.status] : undefined;
+  throw new Problem('UNAVAILABLE', `${origin} ${cause ?? SILENT}`);
+}

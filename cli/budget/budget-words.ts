@@ -1,0 +1,71 @@
+// Extra amounts and resets in words for people.
+
+import type { BucketName } from '../../core/engine/durable-use.ts';
+import {
+  type BudgetAct,
+  type BudgetDone,
+  type BudgetFailure,
+  type BudgetRecord,
+  isDone,
+} from '../../core/extra/budget-act.ts';
+import { partsOfRule } from '../../core/extra/budget-name.ts';
+import { valuesOf } from '../../core/extra/budget-search.ts';
+import { toAmountOf } from '../../core/policy/amount.ts';
+import { toTimestamp } from '../../core/stop/stop.ts';
+import { toPrintable } from '../../runtime/printable.ts';
+import { quoted } from '../stop/stop-words.ts';
+
+const MAX_LINE = 2_048;
+
+const FAILURES: Readonly<Record<BudgetFailure, string>> = {
+  unknown: 'this budget is not active any more',
+  forbidden: 'its limit is 0, which forbids every call: edit the policy',
+  overflow:
+    'there are more keys than are counted apart, and this one shares its bucket with others: edit the policy',
+  'too-large': 'so much cannot be counted exactly: give less',
+  expired: 'its period has ended meanwhile',
+  'no-such-act': 'nothing with this id is known of this key in its period: see the command budget history',
+  spent: 'all of it is spent, held by open calls, or taken back already',
+  pending: 'it is not saved yet, and may still happen',
+};
+
+/** Why an act has changed nothing, and what to do. */
+export function describeFailure({ bucket, id }: BudgetAct, failure: BudgetFailure): string {
+  const again = failure === 'pending' ? `: repeat the command with --id ${id}` : '';
+  return `${describeBucket(bucket)}: ${FAILURES[failure]}${again}`;
+}
+
+/** What has changed, and how the budget stands. */
+export function describeDone({ bucket, kind, id }: BudgetAct, done: BudgetDone): string {
+  const [units, spent, limit, extra, left] = [done.units, done.spent, done.limit, done.extra, done.left].map(
+    (steps) => amountOf(bucket, steps),
+  );
+  const what = { add: `has ${units} more`, reset: 'is reset', undo: `has ${units} less` }[kind];
+  const first =
+    done.outcome === 'repeated'
+      ? `${id} was done before, and nothing has changed`
+      : `${describeBucket(bucket)} ${what}`;
+  return `${first}\n${partsOfRule(bucket.ruleId).unit}: limit ${limit}, extra ${extra}, spent ${spent}, left ${left}`;
+}
+
+/** `default/team/day --agent coder`, for a POSIX shell. */
+export function describeBucket({ ruleId, kind, key }: BucketName): string {
+  const { name, per } = partsOfRule(ruleId);
+  const flags = Object.entries(valuesOf(per, key)).map(([part, value]) => ` --${part} ${quoted(value)}`);
+  return toPrintable(name + (kind === 'key' ? flags.join('') : ' (overflow)'), MAX_LINE);
+}
+
+export const HISTORY_HEAD = ['at', 'by', 'act', 'budget', 'amount', 'id', 'reason'];
+
+/** A line of the history, by HISTORY_HEAD. */
+export function toHistoryRow({ act, result }: BudgetRecord): string[] {
+  const { atMs, by, bucket, id, reason } = act;
+  const amount = `${amountOf(bucket, isDone(result) ? result.units : 0)} ${partsOfRule(bucket.ruleId).unit}`;
+  const what = act.kind === 'undo' ? `undo ${act.of}` : act.kind;
+  const cells = [toTimestamp(atMs - (atMs % 1_000)), by, what, describeBucket(bucket), amount, id, reason];
+  return cells.map((cell) => toPrintable(cell, MAX_LINE));
+}
+
+function amountOf({ ruleId }: BucketName, steps: number): string {
+  return String(toAmountOf(partsOfRule(ruleId).unit ?? 'Requests', steps));
+}

@@ -1,0 +1,155 @@
+// The budgets of this user on this machine. A running process changes those that it enforces, for its confirmation code; all others are
+// changed in their state folder.
+
+import { resolve } from 'node:path';
+import type { BudgetAct, BudgetRecord } from '../../core/extra/budget-act.ts';
+import { partsOfRule } from '../../core/extra/budget-name.ts';
+import {
+  type BudgetSearch,
+  type FoundBudgets,
+  findBudgets,
+  isNamed,
+} from '../../core/extra/budget-search.ts';
+import { mapOf } from '../../core/policy/finding.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { appendBudgetHistory, readBudgetHistory } from '../../sidecar/usage-store/budget-history.ts';
+import { changeSavedUse, isRunning, listUse } from '../../sidecar/usage-store/use-list.ts';
+import { askRaw } from '../ask.ts';
+import type { Terminal } from '../command.ts';
+import { postConfirmed } from '../confirm/confirmed-action.ts';
+import { findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
+import { userStateFolder } from '../state-folder.ts';
+import { actPath, type BudgetKeeper, type Kept, searchPath, toFound, toResult } from './budget-keeper.ts';
+
+/** Which budgets are meant where several have the same name: those of this directory, or of this process. */
+export type MachinePlace = { readonly state?: string | undefined; readonly pid?: string | undefined };
+
+/** `folder`: where it saves its budgets; '' for nowhere. */
+type Running = FoundBudgets & { readonly sidecar: LocalSidecar; readonly folder: string };
+
+/** Running processes come before the folder of the user. */
+export function machineBudgets(terminal: Terminal, { state, pid }: MachinePlace): BudgetKeeper {
+  const home = userStateFolder(terminal.env);
+  return {
+    find: async (search) => {
+      const running = (await findRunning(terminal, search, state)).filter(
+        ({ sidecar }) => pid === undefined || String(sidecar.pid) === pid,
+      );
+      const named = running.filter(({ rules }) => rules.some((id) => isNamed(id, search.limit)));
+      if (named.length > 0) return atProcesses(named, terminal);
+      if (pid !== undefined)
+        throw new Problem(
+          'INVALID',
+          `no flyball run or serve with pid ${pid} has this budget: leave out --pid`,
+        );
+      const found = inFolder(state ?? home, search, terminal);
+      return { ...found, rules: [...found.rules, ...running.flatMap(({ rules }) => rules)] };
+    },
+    history: async () => (home === undefined ? [] : orProblem(home, () => readBudgetHistory(home))),
+  };
+}
+
+/** Does these acts on budgets that are saved in this folder, each where it must be done. Rejects with a Problem. */
+export async function actOnFolder(
+  folder: string,
+  acts: readonly BudgetAct[],
+  terminal: Terminal,
+): Promise<BudgetRecord[]> {
+  const running = await findRunning(terminal, { limit: '', key: {} }, folder);
+  const isEnforced = ({ bucket }: BudgetAct): boolean =>
+    running.some(({ rules }) => rules.includes(bucket.ruleId));
+  const confirmed = await actAt(running, acts.filter(isEnforced), terminal);
+  return [
+    ...confirmed,
+    ...actInFile(
+      folder,
+      acts.filter((act) => !isEnforced(act)),
+      terminal,
+    ),
+  ];
+}
+
+async function findRunning(
+  { env }: Terminal,
+  search: BudgetSearch,
+  state: string | undefined,
+): Promise<Running[]> {
+  const found = findLocalSidecars(env).map(async (sidecar) => {
+    const asked = await askRaw(sidecar.origin, searchPath(search));
+    if (asked.kind !== 'answered') return [];
+    return [{ ...toFound(asked.body), sidecar, folder: String(mapOf(asked.body).folder) }];
+  });
+  return (await Promise.all(found))
+    .flat()
+    .filter(({ folder }) => state === undefined || folder === resolve(state));
+}
+
+function atProcesses(named: readonly Running[], terminal: Terminal): Kept {
+  const having = named.filter(({ buckets }) => buckets.length > 0);
+  const [first = named[0] as Running] = having; // There is one.
+  if (having.some((other) => other !== first && (other.folder === '' || other.folder !== first.folder))) {
+    const names = having.map(({ sidecar }) => sidecar.name).join(' and ');
+    throw new Problem('INVALID', `${names} each have such a budget: choose one with --pid`);
+  }
+  const { rules, buckets, folder, sidecar } = first;
+  const place = folder === '' ? `at ${sidecar.name}` : `in ${folder}`;
+  return { rules, buckets, place, act: (acts) => actAt(having, acts, terminal) };
+}
+
+/** They share their budgets, so the code of any one will do. It is asked for once. */
+async function actAt(
+  running: readonly Running[],
+  acts: readonly BudgetAct[],
+  terminal: Terminal,
+): Promise<BudgetRecord[]> {
+  const records: BudgetRecord[] = [];
+  const typed: string[] = [];
+  for (const act of acts) {
+    const untried = typed.slice(-1);
+    const readLine = async (question: string): Promise<string> => {
+      const line = untried.pop() ?? (await terminal.readLine(question));
+      typed.push(line);
+      return line;
+    };
+    const sidecars = running
+      .filter(({ rules }) => rules.includes(act.bucket.ruleId))
+      .map(({ sidecar }) => sidecar);
+    const { answers, problems } = await postConfirmed(sidecars, actPath(act), { ...terminal, readLine }, 1);
+    if (answers.length === 0)
+      throw new Problem('UNAVAILABLE', `it was not confirmed: ${problems.join('; ')}`);
+    records.push({ act, result: toResult(answers[0]) });
+  }
+  return records;
+}
+
+function inFolder(folder: string | undefined, search: BudgetSearch, terminal: Terminal): Kept {
+  if (folder === undefined)
+    throw new Problem('INVALID', 'there is no state folder: set HOME or XDG_STATE_HOME, or give --state DIR');
+  const saved = listUse(folder).filter((record) => isRunning(record, Date.now()));
+  // A limit whose unit or period was edited has left records under its old id.
+  const ids = saved.toSorted((a, b) => a.wallMs - b.wallMs).map(({ ruleId }) => ruleId);
+  const newest = new Map(ids.map((id) => [partsOfRule(id).name, id]));
+  return {
+    ...findBudgets([...newest.values()], () => saved, search),
+    place: `in ${folder}`,
+    act: async (acts) => actInFile(folder, acts, terminal),
+  };
+}
+
+function actInFile(folder: string, acts: readonly BudgetAct[], { env }: Terminal): BudgetRecord[] {
+  const records = acts.length === 0 ? [] : changeSavedUse(folder, acts, Date.now());
+  const done = records.filter(({ result }) => result.outcome === 'done');
+  const home = userStateFolder(env);
+  if (home !== undefined && done.length > 0)
+    orProblem(home, () => appendBudgetHistory(home, done), 'it is done, but ');
+  return records;
+}
+
+function orProblem<T>(home: string, step: () => T, before = ''): T {
+  try {
+    return step();
+  } catch (error) {
+    const message = `${before}the history in ${home} cannot be used: check its rights and the disk`;
+    throw new Problem('UNAVAILABLE', message, error);
+  }
+}

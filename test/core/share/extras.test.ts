@@ -1,0 +1,98 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { type BudgetAct, type BudgetChange, isDone } from '../../../core/extra/budget-act.ts';
+import { bucketOfCall } from '../../../core/extra/budget-name.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
+import { budgetAct } from '../extra/acts.ts';
+import { createCall } from '../sample-rules.ts';
+import { runFaultyWorld } from './faulty-world.ts';
+import { createBudget } from './figures.ts';
+import { allowedOf, unitsOf } from './meter.ts';
+import { SharedWorld } from './shared-world.ts';
+
+const LIMIT = 200;
+const RULE: LimitRule = createBudget(LIMIT, { per: ['user'] });
+
+const actOn = (user: string, change: BudgetChange) =>
+  budgetAct(bucketOfCall(RULE, createCall({ user })), change);
+
+const USERS = ['ann', 'ben', 'cem'];
+
+/** Acts at random, repeats its last acts, and adds up what it was told. */
+class Person {
+  readonly #choices: Choices;
+  readonly #acts: { readonly act: BudgetAct; readonly user: string; units: number }[] = [];
+
+  constructor(seed: number) {
+    this.#choices = createChoices(seed);
+  }
+
+  meddle(world: SharedWorld): void {
+    const { between, pick } = this.#choices;
+    this.expectWithin(world);
+    const user = pick(USERS);
+    const of = this.#acts.findLast((each) => each.user === user)?.act.id ?? 'none';
+    const change = pick<BudgetChange>([{ kind: 'add', units: between(1, 3 * LIMIT) }, { kind: 'reset' }, { kind: 'undo', of }]);
+    this.#acts.push({ user, act: actOn(user, change), units: 0 });
+    const isSaved = between(0, 1) === 0;
+    for (const each of this.#acts.slice(-8)) {
+      const result = world.changeBudget(each.act, false);
+      if (!isDone(result)) continue;
+      // An undo counts once it is saved: its owner may die before.
+      if (each.act.kind !== 'undo') each.units = result.units;
+      else if (isSaved) each.units = -result.units;
+    }
+    if (isSaved) world.run(2);
+  }
+
+  expectWithin({ calls }: SharedWorld): void {
+    for (const user of USERS) {
+      const extra = this.#acts.filter((each) => each.user === user).reduce((sum, { units }) => sum + units, 0);
+      expect(unitsOf(allowedOf(calls).filter((call) => call.user === user))).toBeLessThanOrEqual(LIMIT + extra);
+    }
+  }
+}
+
+it('a budget with its extras is never exceeded, whatever is lost or dead and however often acts are repeated', () => {
+  fc.assert(
+    fc.property(fc.noShrink(fc.nat()), (seed) => {
+      const person = new Person(seed);
+      person.expectWithin(runFaultyWorld(RULE, seed, (world) => person.meddle(world)).world);
+    }),
+    { numRuns: 2 },
+  );
+});
+
+function createBusyWorld(): SharedWorld {
+  const world = new SharedWorld({ seed: 1, rule: RULE, sidecars: 3 });
+  for (const at of [0, 1, 2]) world.keepCalling(at, 20, () => ({ user: 'ann' }));
+  return world;
+}
+
+it('sidecars that were denied go on at once, and spend all of an extra that is larger than the limit', () => {
+  const world = createBusyWorld();
+  world.run(10_000);
+  world.changeBudget(actOn('ann', { kind: 'add', units: 3 * LIMIT }), true);
+  expect(new Set(allowedOf(world.run(500)).map(({ sidecar }) => sidecar)).size).toBe(3);
+  world.run(20_000);
+  expect(unitsOf(allowedOf(world.calls))).toBe(4 * LIMIT);
+});
+
+it('an undo takes back what sidecars were lent of an extra, too', () => {
+  const world = createBusyWorld();
+  world.run(10_000);
+  const gift = actOn('ann', { kind: 'add', units: LIMIT });
+  world.changeBudget(gift, true);
+  world.run(1_200);
+  const undo = actOn('ann', { kind: 'undo', of: gift.id });
+  expect(world.changeBudget(undo, true).outcome).toBe('pending');
+  let result = world.changeBudget(undo, true);
+  for (let tries = 0; tries < 50 && !isDone(result); tries++) {
+    world.run(20);
+    result = world.changeBudget(undo, true);
+  }
+  world.run(500);
+  expect([result.outcome, allowedOf(world.run(5_000))]).toEqual(['done', []]);
+  expect(unitsOf(allowedOf(world.calls))).toBe(LIMIT + (isDone(result) ? result.extra : 0));
+});
