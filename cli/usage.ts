@@ -106,8 +106,9 @@ function render(budgets: readonly UseRecord[]): string {
   const rows = budgets.map((record) => {
     const { name, unit } = partsOfRule(record.ruleId);
     const amountOf = (steps: number): string => String(unit === undefined ? steps : toAmountOf(unit, steps));
-    const { used, mostAllowed, periodEndMs, extras } = record;
-    const until = Number.isFinite(periodEndMs) ? new Date(periodEndMs).toISOString() : 'for good';
+    const { used, mostAllowed, periodEndMs, extras, idleEnd } = record;
+    const endMs = idleEnd?.atMs ?? periodEndMs;
+    const until = Number.isFinite(endMs) ? new Date(endMs).toISOString() : 'for good';
     const amounts = [used, mostAllowed, ...(hasExtras ? [extras?.units ?? 0] : [])];
     return [name, keyOf(record), ...amounts.map(amountOf), unit ?? '', until];
   });

@@ -10,6 +10,7 @@ import { ChainCache } from './engine/chain-cache.ts';
 import { type DueUse, DurableUse, type FindUse, type UseRecord } from './engine/durable-use.ts';
 import { type Demand, Engine, NOT_RESERVED, type ReservationId } from './engine/engine.ts';
 import type { HeldCall } from './engine/hold-queue.ts';
+import { IdleBudgets } from './engine/idle-budgets.ts';
 import type { Trust } from './engine/key.ts';
 import { type KeyBounds, KeyTable, type Past, type SlotUse } from './engine/key-table.ts';
 import { admitSession, chainOfSession } from './engine/session-chain.ts';
@@ -68,6 +69,8 @@ export class Decider {
   readonly ownerBuckets: OwnerBuckets;
   /** Takes extra amounts and resets. */
   readonly budgets: BudgetDesk;
+  /** Forgets keys under `resetAfterIdle`. */
+  readonly idle: IdleBudgets;
   readonly #standings = new Standings(this.#buckets, (slot) => this.#engine.returnableOf(slot));
   readonly #shares: SidecarShares | undefined;
   readonly #durable: DurableUse | undefined;
@@ -80,7 +83,10 @@ export class Decider {
   constructor(bounds: DeciderBounds, past: Past = {}) {
     const sharing = past.isShared === true ? this.#engine : undefined;
     this.#durable = past.saved && new DurableUse(this.#buckets, sharing);
+    const isInUse = (slot: number): boolean => this.#room.isPinned(slot) || this.ownerBuckets.isLent(slot);
+    this.idle = new IdleBudgets(this.#buckets, this.#durable, isInUse);
     const use: SlotUse = {
+      swept: (slot, rule, nowMs) => this.idle.sweep(slot, rule, nowMs),
       isPinned: (slot) =>
         this.#room.isPinned(slot) ||
         this.#shares?.isWatched(slot) === true ||
@@ -94,6 +100,7 @@ export class Decider {
       forget: (slot) => {
         this.#room.forget(slot);
         this.#standings.forget(slot);
+        this.idle.forget(slot);
         this.#durable?.forget(slot);
       },
     };
@@ -145,6 +152,7 @@ export class Decider {
     this.#chains.apply(policySet);
     this.#shares?.apply(policySet.rules, nowMs);
     this.#policySet = policySet;
+    this.idle.isOn = policySet.rules.some(({ idleMs }) => idleMs !== undefined);
     this.#room.tryAll(nowMs);
   }
 
@@ -333,6 +341,7 @@ export class Decider {
   sweep(nowMs: number): readonly ReservationId[] {
     const overdue = this.#engine.overdue(nowMs);
     for (const reservation of overdue) this.settle(reservation, undefined, nowMs);
+    this.idle.catchUp(nowMs);
     this.#keys.sweep(nowMs);
     this.#room.sweep(nowMs);
     return overdue;
@@ -392,6 +401,7 @@ export class Decider {
   /** The buckets that this process decides about. `isNew`: the call has just come. */
   #ownChainOf(request: ChainRequest, isNew: boolean, nowMs: number): Chain {
     const whole = this.#wholeChainOf(request, nowMs);
+    if (this.idle.isOn) this.idle.called(whole, nowMs);
     const elsewhere =
       whole.shared.length === 0 ? whole.shared : this.#keptElsewhere(whole, request, isNew, nowMs);
     const chain = elsewhere.length === 0 ? whole : chainWithout(whole, elsewhere);

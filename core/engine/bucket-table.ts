@@ -10,7 +10,7 @@ import { BudgetTable } from './budget-table.ts';
 import { EXACT_PRODUCT, msToEarn } from './earning.ts';
 import { ForgivenUse } from './forgiven-use.ts';
 import { RefundHistory } from './refund-history.ts';
-import { isOutdated, regained, type SavedUse } from './saved-use.ts';
+import { type IdleEnd, isOutdated, regained, type SavedUse } from './saved-use.ts';
 import { SessionSet } from './session-set.ts';
 import { createSide, releasesOf, type SideBucket } from './side-bucket.ts';
 import { roomAtMs, type WindowRoom } from './window-room.ts';
@@ -238,9 +238,9 @@ export class BucketTable {
     const used = capacity - this.levelOf(slot) - (this.#lent.get(slot)?.aside ?? 0);
     const wallMs = this.#budgets.wallMs(nowMs);
     if (this.isBudget(slot)) {
-      const { endMs, lowered, extras } = this.#budgets.of(slot);
+      const { endMs, lowered, extras, idleEnd } = this.#budgets.of(slot);
       const use = { used, wallMs, mostAllowed: this.limitOf(slot) + lowered, periodEndMs: endMs };
-      return extras === undefined ? use : { ...use, extras };
+      return (extras ?? idleEnd) === undefined ? use : { ...use, extras, idleEnd };
     }
     const forgiven = this.#forgiven.of(slot, this.#at(slot, WINDOW));
     return { used: used + forgiven, wallMs, mostAllowed: capacity + forgiven, periodEndMs: 0 };
@@ -269,7 +269,7 @@ export class BucketTable {
     // First: by another calendar the saved period may seem to be over before its end.
     if (this.isBudget(slot)) this.#budgets.resume(slot, saved, capacity, nowMs);
     const used = this.usedSince(slot, saved, nowMs);
-    if (this.isBudget(slot)) this.#adoptExtras(slot, saved);
+    if (this.isBudget(slot)) this.#adoptSaved(slot, saved);
     this.#state[row + LEVEL] = this.capacityOf(slot) - used;
     if (this.isEven(slot)) this.#forgive(slot, Math.max(0, saved.mostAllowed - capacity));
     if (!this.isBudget(slot) && used > 0) {
@@ -287,7 +287,7 @@ export class BucketTable {
       use === undefined ? 0 : this.usedSince(slot, use, nowMs);
     const used = usedOf(saved) - usedOf(before);
     const capacity = this.capacityOf(slot);
-    this.#adoptExtras(slot, saved);
+    this.#adoptSaved(slot, saved);
     if (used > 0) this.chargeMore(slot, used);
     else this.giveBack(slot, -used);
     const heldBefore = this.#heldElsewhere.get(slot);
@@ -317,9 +317,24 @@ export class BucketTable {
     this.chargeMore(slot, -more);
   }
 
-  #adoptExtras(slot: Slot, saved: SavedUse | undefined): void {
+  #adoptSaved(slot: Slot, saved: SavedUse | undefined): void {
     const isRunning = saved !== undefined && saved.periodEndMs >= this.#budgets.of(slot).endMs;
     this.setExtras(slot, isRunning ? saved.extras : undefined);
+    this.setIdleEnd(slot, saved?.idleEnd);
+  }
+
+  /** Of a budget: see IdleBudgets. */
+  idleEndOf(slot: Slot): IdleEnd | undefined {
+    return this.#budgets.of(slot).idleEnd;
+  }
+
+  setIdleEnd(slot: Slot, end: IdleEnd | undefined): void {
+    this.#budgets.of(slot).idleEnd = end;
+  }
+
+  /** The wall clock at a monotonic time, as it was told last. */
+  wallMs(nowMs: number): number {
+    return this.#budgets.wallMs(nowMs);
   }
 
   /** The size of a bucket without extras. */

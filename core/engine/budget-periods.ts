@@ -6,7 +6,7 @@
 
 import type { Extras } from '../extra/extras.ts';
 import { type Calendar, leastPeriodsSince, periodAt } from '../policy/calendar.ts';
-import type { SavedUse } from './saved-use.ts';
+import type { IdleEnd, SavedUse } from './saved-use.ts';
 
 /** Closed periods kept. Calls of older ones give nothing back, and what they use beyond is charged now. */
 export const MAX_CLOSED = 4;
@@ -36,6 +36,7 @@ export type EndedPeriod = {
 export class BudgetPeriods {
   /** Of the running period. They end with it. */
   extras: Extras | undefined;
+  idleEnd: IdleEnd | undefined;
   #calendar: Calendar;
   #endMs: number;
   #lowered: number;

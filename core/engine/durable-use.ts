@@ -180,6 +180,13 @@ export class DurableUse {
     return slots.some((slot) => this.#touched.has(slot) && this.#buckets.isBudget(slot));
   }
 
+  /** Is it known what other processes have done with this bucket until now? */
+  isUpToDate(slot: Slot): boolean {
+    return (
+      this.#sharing === undefined || this.#look !== undefined || this.#tracked.get(slot)?.saved === undefined
+    );
+  }
+
   /** Has this budget other extras than are saved? */
   hasUnsavedExtras(slot: Slot): boolean {
     const extras = this.#buckets.extrasOf(slot);
@@ -258,8 +265,9 @@ export class DurableUse {
 
   #isDue(slot: Slot, nowMs: number): boolean {
     if (this.hasUnsavedExtras(slot)) return true;
-    const { used } = this.#use(slot, nowMs);
+    const { used, idleEnd } = this.#use(slot, nowMs);
     const { saved, held } = this.#tracked.get(slot) as Tracked; // Only tracked slots are touched.
+    if (saved !== undefined && saved.idleEnd?.atMs !== idleEnd?.atMs) return true;
     if (this.#sharing !== undefined) {
       const savedNow = saved === undefined ? 0 : this.#buckets.usedSince(slot, saved, nowMs);
       return used !== savedNow || (this.#sharing.heldOf(slot) === undefined) !== (held === undefined);

@@ -47,6 +47,8 @@ export type SlotUse = {
   isPinned(slot: Slot): boolean;
   /** A bucket was made; `saved` is what is saved of it. */
   made(slot: Slot, name: BucketName, saved: SavedUse | undefined): void;
+  /** The bucket is about to be looked at, and forgotten if it is full. */
+  swept?(slot: Slot, rule: LimitRule, nowMs: number): void;
   /** The slot was given back and may soon belong to another key. */
   forget(slot: Slot): void;
   /** The bucket in this slot has other numbers now. */
@@ -202,8 +204,8 @@ export class KeyTable {
     if (nowMs - this.#lastSweepMs < SWEEP_INTERVAL_MS) return;
     this.#lastSweepMs = nowMs;
     const before = this.#buckets.size;
-    const forget = (slot: Slot): boolean => this.#forget(slot, nowMs);
     for (const [id, keys] of this.#rules) {
+      const forget = (slot: Slot): boolean => this.#forget(slot, keys.rule, nowMs);
       for (const trust of TRUSTS) this.#sizes[trust] -= keys.rooms[trust].sweep(forget, SWEPT_AT_ONCE);
       if (!keys.live && TRUSTS.every((trust) => keys.rooms[trust].isEmpty)) this.#rules.delete(id);
     }
@@ -303,7 +305,8 @@ export class KeyTable {
     }
   }
 
-  #forget(slot: Slot, nowMs: number): boolean {
+  #forget(slot: Slot, rule: LimitRule, nowMs: number): boolean {
+    this.#use.swept?.(slot, rule, nowMs);
     if (this.#use.isPinned(slot) || !this.#buckets.isForgettable(slot, nowMs)) return false;
     this.#use.forget(slot);
     this.#overflowSlots.delete(slot);

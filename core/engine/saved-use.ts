@@ -4,6 +4,9 @@ import type { Extras } from '../extra/extras.ts';
 import type { BucketShape } from './bucket-shape.ts';
 import { earnedIn } from './earning.ts';
 
+/** When a budget starts at 0 unless a call comes, by the wall clock, and under which `resetAfterIdle` that was set. */
+export type IdleEnd = { readonly afterMs: number; readonly atMs: number };
+
 /** The use of one bucket at one time. */
 export type SavedUse = {
   /** Units used; below the truth never. */
@@ -15,6 +18,7 @@ export type SavedUse = {
   readonly periodEndMs: number;
   /** Of a budget: what was given beyond `mostAllowed` in that period. */
   readonly extras?: Extras | undefined;
+  readonly idleEnd?: IdleEnd | undefined;
 };
 
 /** What was saved of a bucket with a side may be older than what was used by this share of its window. */

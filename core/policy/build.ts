@@ -127,7 +127,8 @@ function buildBound({ max, budget, rates, unit }: FilledLimit): Bound {
     const { period } = budget;
     // Only stored policies can have a zone that is not known.
     const timeZone = isTimeZone(budget.timeZone) ? budget.timeZone : 'UTC';
-    return { kind: 'budget', limit: steps(unit, budget.limit), calendar: { period, timeZone } };
+    const idle = budget.resetAfterIdle !== undefined && { idleMs: milliseconds(budget.resetAfterIdle) };
+    return { kind: 'budget', limit: steps(unit, budget.limit), calendar: { period, timeZone }, ...idle };
   }
   if (rates === undefined) throw new Error('a limit without max, budget and rates passed the checks');
   return { kind: 'rates', rates: rates.map((rate) => buildRate(rate, unit)) };

@@ -78,7 +78,7 @@ const budget = z.strictObject({
   ),
   resetAfterIdle: optional(
     duration,
-    'A key, such as a session, that had no call for this long is forgotten, and starts at 0 if it comes back. From 1m to 744h; only with period Total.',
+    'A key, such as a session, that had no call under this limit for this long, allowed or denied, is forgotten, and starts at 0 if it comes back. From 1m to 744h; only with period Total.',
     'never',
   ),
   pace: optional(

@@ -7,6 +7,7 @@ import { isTimeZone } from './calendar.ts';
 import { parseDuration } from './duration.ts';
 import { checkEffects } from './effect-rules.ts';
 import { type Finding, invalid, listOf, mapOf, type Path } from './finding.ts';
+import { checkIdle } from './idle-rules.ts';
 import { checkSessions } from './session-rules.ts';
 import { checkStrict } from './strict-rules.ts';
 import { checkSum } from './sum-rules.ts';
@@ -32,6 +33,7 @@ export function checkLimit(limit: Fields, path: Path): Finding[] {
     ...(unit === undefined ? [] : checkSum(limit, unit, path)),
     ...checkRates(listOf(limit.rates), unit, [...path, 'rates']),
     ...checkBudget(mapOf(limit.budget), unit, [...path, 'budget']),
+    ...checkIdle(mapOf(limit.budget), [...path, 'budget']),
     ...checkOnLimit(mapOf(limit.onLimit), [...path, 'onLimit']),
     ...checkAsk(limit, path),
     ...checkRepeats(limit.per, [...path, 'per']),

@@ -67,6 +67,8 @@ export type LimitRule = {
   readonly failureMode: FailureMode;
   /** Of the one rule of a limit that shrinks with its targets. */
   readonly adaptive?: Adaptive;
+  /** Of a budget with `resetAfterIdle`. */
+  readonly idleMs?: number;
 };
 
 /** The policy that a rule comes from. */
@@ -221,6 +223,7 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
     strict,
     reserve: strict || limit.unit === 'ArgumentSum' ? 'Strict' : limit.reserve,
     ...holdsOf(limit.onLimit),
+    ...(limit.bound.kind === 'budget' && limit.bound.idleMs !== undefined && { idleMs: limit.bound.idleMs }),
     warnAt: limit.warnAt,
     shadow: limit.mode === 'Shadow',
     shared,

@@ -24,7 +24,7 @@ export type Rate = {
 /** What bounds a limit: one to four token buckets that all must hold, an amount per period, or a number of calls at once. */
 export type Bound =
   | { readonly kind: 'rates'; readonly rates: readonly Rate[] }
-  | { readonly kind: 'budget'; readonly limit: number; readonly calendar: Calendar }
+  | { readonly kind: 'budget'; readonly limit: number; readonly calendar: Calendar; readonly idleMs?: number }
   | { readonly kind: 'max'; readonly max: number };
 
 /** Which calls a limit counts. What is absent matches everything; all that is given must match. Globs: * and ?. */

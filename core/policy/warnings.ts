@@ -1,6 +1,7 @@
 // What is valid but probably not what the author meant.
 
 import { warnAboutTargets } from './adapting-limits.ts';
+import { warnAboutSessionBudgets } from './idle-rules.ts';
 import { warnAboutPartitions } from './partition-warnings.ts';
 import type { Policy, Rate } from './policy.ts';
 import { TOOLS_PAGE, warnAboutTools } from './tool-warnings.ts';
@@ -12,6 +13,7 @@ export function findWarnings(policy: Policy): string[] {
     ...warnAboutBursts(policy),
     ...warnAboutPartitions(policy),
     ...warnAboutTargets(policy),
+    ...warnAboutSessionBudgets(policy),
     ...aboutTools,
   ];
 }

@@ -76,6 +76,7 @@ export class ShardOwner {
     this.#takeover = new Takeover(start, nowMs);
     this.#decider = new Decider({ ...BOUNDS, bucketsElsewhere: start.bucketsElsewhere }, this.#takeover.past);
     this.#decider.tellTime(nowMs, wallMs);
+    this.#decider.idle.isInDoubt = this.#takeover.hasStrangers;
     this.#grants = new GrantBook(this.#decider);
     this.#spreads = start.spreads === true;
     this.#shares = new ShareDesk(
@@ -484,6 +485,7 @@ export class ShardOwner {
   #heard(sidecar: string, nowMs: number): boolean {
     const isLast = this.#takeover.heard(sidecar);
     if (isLast) this.#shares.allHeard(nowMs);
+    if (isLast) this.#decider.idle.isInDoubt = false;
     return isLast;
   }
 

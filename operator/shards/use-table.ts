@@ -3,6 +3,7 @@
 
 import { createHash } from 'node:crypto';
 import type { BucketName, DueUse, UseRecord } from '../../core/engine/durable-use.ts';
+import { isIdleEnd } from '../../core/engine/idle-budgets.ts';
 import { isExtras } from '../../core/extra/extras.ts';
 import type { OwnerStart } from '../../core/quota/takeover.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -126,6 +127,7 @@ function readRecord({ key, value }: Entry): UseRecord {
     [ruleId, payer].every((text) => typeof text === 'string') &&
     KINDS.includes(kind) &&
     (data.extras === undefined || isExtras(data.extras)) &&
+    (data.idleEnd === undefined || isIdleEnd(data.idleEnd)) &&
     Array.isArray(data.key) &&
     data.key.every((part) => typeof part === 'string') &&
     [used, wallMs, mostAllowed, periodEndMs].every((number) => typeof number === 'number' && number >= 0);

@@ -7,8 +7,10 @@
 import { randomUUID } from 'node:crypto';
 import type { DatabaseSync } from 'node:sqlite';
 import type { BucketName, DueUse, SharedUse, UseRecord } from '../../core/engine/durable-use.ts';
+import { MOST_IDLE_MS } from '../../core/policy/idle-rules.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import {
+  DELETE,
   DELETE_OPEN,
   OF_BUCKET,
   OPEN_CALLS,
@@ -112,8 +114,10 @@ export class SharedUseStore {
   }
 
   #save(record: UseRecord, nowMs: number): void {
-    this.#statements.upsert.run(...toRow(record));
     const bucket = valuesOf(record);
+    const isAsNew = record.used === 0 && record.extras === undefined && !Number.isFinite(record.periodEndMs);
+    if (isAsNew) this.#statements.remove.run(...bucket);
+    else this.#statements.upsert.run(...toRow(record));
     if (record.held === undefined) this.#statements.letGo.run(...bucket, this.#self);
     else this.#statements.hold.run(...bucket, this.#self, record.held, nowMs);
   }
@@ -140,10 +144,15 @@ function prepare(database: DatabaseSync, wallMs: number) {
         (period_end_ms <= ? AND used <= most_allowed + iif(json_valid(extras), ifnull(extras ->> '$.extras.units', 0), 0)))`,
     )
     .run(wallMs);
+  // Runs may be too short to sweep, or have other policies. No idle time is so long.
+  database
+    .prepare('DELETE FROM bucket_use WHERE idle_end IS NOT NULL AND wall_ms < ?')
+    .run(wallMs - 2 * MOST_IDLE_MS);
   const isThere = `abs(? - seen_ms) < ${GONE_MS}`;
   return {
     version: database.prepare('PRAGMA data_version'),
     select: database.prepare(`SELECT * FROM bucket_use WHERE ${OF_BUCKET}`),
+    remove: database.prepare(DELETE),
     upsert: database.prepare(UPSERT_MOST),
     open: database.prepare(
       `SELECT sum(iif(process <> ? AND ${isThere}, held, NULL)) AS held, max(process = ?) AS own FROM open_call WHERE ${OF_BUCKET}`,

@@ -5,6 +5,8 @@ import { chmodSync, mkdirSync, type Stats, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
 import type { BucketName, UseRecord } from '../../core/engine/durable-use.ts';
+import { isIdleEnd } from '../../core/engine/idle-budgets.ts';
+import type { IdleEnd } from '../../core/engine/saved-use.ts';
 import { type Extras, isExtras } from '../../core/extra/extras.ts';
 import { mapOf } from '../../core/policy/finding.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -37,7 +39,7 @@ const SCHEMA = `
 `;
 
 /** Columns that came later. Earlier versions leave them as they are, so the format is the same. */
-const ADDED_COLUMNS: Readonly<Record<string, string>> = { extras: 'TEXT' };
+const ADDED_COLUMNS: Readonly<Record<string, string>> = { extras: 'TEXT', idle_end: 'TEXT' };
 
 /** What processes that share budgets save of their open calls. */
 export const OPEN_CALLS = `
@@ -53,10 +55,11 @@ export const OPEN_CALLS = `
 `;
 
 export const UPSERT = `
-  INSERT INTO bucket_use (rule_id, kind, key, payer, used, wall_ms, most_allowed, period_end_ms, extras)
-  VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
+  INSERT INTO bucket_use (rule_id, kind, key, payer, used, wall_ms, most_allowed, period_end_ms, extras, idle_end)
+  VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
   ON CONFLICT DO UPDATE SET payer = excluded.payer, used = excluded.used, wall_ms = excluded.wall_ms,
-    most_allowed = excluded.most_allowed, period_end_ms = excluded.period_end_ms, extras = excluded.extras
+    most_allowed = excluded.most_allowed, period_end_ms = excluded.period_end_ms, extras = excluded.extras,
+    idle_end = excluded.idle_end
 `;
 
 export const OF_BUCKET = 'rule_id = ? AND kind = ? AND key = ?';
@@ -147,17 +150,9 @@ export function toRow(record: UseRecord): (string | number | null)[] {
   const { ruleId, kind, key, payer, used, wallMs, mostAllowed, periodEndMs } = record;
   // An earlier version may move the row to the next period.
   const extras = record.extras ? JSON.stringify({ until: String(periodEndMs), extras: record.extras }) : null;
-  return [
-    ruleId,
-    kind,
-    JSON.stringify(key),
-    payer,
-    used,
-    Math.floor(wallMs),
-    mostAllowed,
-    periodEndMs,
-    extras,
-  ];
+  const savedMs = Math.floor(wallMs);
+  const idleEnd = record.idleEnd ? JSON.stringify({ savedMs, end: record.idleEnd }) : null;
+  return [ruleId, kind, JSON.stringify(key), payer, used, savedMs, mostAllowed, periodEndMs, extras, idleEnd];
 }
 
 /** Throws a Problem (INVALID) for a row that no store wrote. */
@@ -175,6 +170,7 @@ function readRecord(row: Readonly<Record<string, unknown>>): UseRecord | undefin
     numbers;
   if (key === undefined || numbers.some(Number.isNaN) || used < 0) return undefined;
   const extras = parseExtras(row.extras, periodEndMs);
+  const idleEnd = parseIdleEnd(row.idle_end, wallMs);
   return {
     ruleId: String(row.rule_id),
     kind: row.kind as BucketName['kind'], // The table checks it.
@@ -185,6 +181,7 @@ function readRecord(row: Readonly<Record<string, unknown>>): UseRecord | undefin
     mostAllowed,
     periodEndMs,
     ...(extras && { extras }),
+    ...(idleEnd && { idleEnd }),
   };
 }
 
@@ -192,6 +189,12 @@ function readRecord(row: Readonly<Record<string, unknown>>): UseRecord | undefin
 function parseExtras(text: unknown, periodEndMs: number): Extras | undefined {
   const { until, extras } = mapOf(typeof text === 'string' ? parseJson(text) : undefined);
   return until === String(periodEndMs) && isExtras(extras) ? extras : undefined;
+}
+
+/** An earlier version that has written the row since has had calls which this does not know of. */
+function parseIdleEnd(text: unknown, wallMs: number): IdleEnd | undefined {
+  const { savedMs, end } = mapOf(typeof text === 'string' ? parseJson(text) : undefined);
+  return savedMs === wallMs && isIdleEnd(end) ? end : undefined;
 }
 
 function parseKey(text: string): readonly string[] | undefined {

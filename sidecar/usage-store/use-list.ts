@@ -32,8 +32,8 @@ export function listUse(directory: string): UseRecord[] {
 }
 
 /** Is it of a budget, and does it still count? */
-export function isRunning({ periodEndMs }: UseRecord, wallMs: number): boolean {
-  return periodEndMs > wallMs;
+export function isRunning({ periodEndMs, idleEnd }: UseRecord, wallMs: number): boolean {
+  return (idleEnd?.atMs ?? periodEndMs) > wallMs;
 }
 
 /** Does these acts on the budgets as they are saved, in one step. Throws as `listUse`. */

@@ -9,6 +9,7 @@ import { call, startControlled } from '../sidecar/control/controlled.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { until } from '../sidecar/until.ts';
 import { flyball, startOnTerminal } from './flyball.ts';
+import { createKubectl } from './kubectl.ts';
 
 const POLICY = policyOf(['{name: all, per: [agent], unit: Requests, budget: {limit: 1, period: Total}}']);
 
@@ -72,12 +73,19 @@ it('a control plane finds the key that is named, and keeps who gave what', async
     () => type(`budget add /test/all 2k --id gift --reason demo ${at}`),
     ({ out }) => out.includes('extra 2000'),
   );
+  const kubectl = createKubectl(replica.healthPort);
+  onTestFinished(() => kubectl.remove());
+  const env = { PATH: `${kubectl.path}:${process.env.PATH}` };
+  await until(
+    () => flyball('kube budget undo /test/all gift --id back -n team'.split(' '), { env }),
+    ({ out }) => out.includes('extra 0'),
+  );
   const [history, unknown, unused, wrong] = await Promise.all(
     ['history', 'reset test/al', 'reset test/all --agent nobody', 'add test/all 1.5'].map((words) =>
       type(`budget ${words} ${at}`),
     ),
   );
-  expect(history?.out).toMatch(/add +\/test\/all --agent \S+ +2000 Requests +gift +demo\n$/);
+  expect(history?.out).toMatch(/add +\/test\/all --agent \S+ +2000 Requests +gift +demo\n.* ann +undo gift/);
   expect(unknown?.err).toContain('known are: /test/all');
   expect(unused?.err).toContain('no call has used such a key');
   expect(wrong).toMatchObject({ code: 2, err: expect.stringContaining('must be a whole number') });

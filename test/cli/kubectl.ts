@@ -9,6 +9,7 @@ const SCRIPT = `#!/bin/sh
 folder=$(dirname "$0")
 case "$*" in
   *port-forward*) echo $$ > "$folder/started"; mv "$folder/started" "$folder/forwarding"; cat "$folder/forwarded"; exec sleep 60 ;;
+  *whoami*) printf ann ;;
   *) cat "$folder/resources" ;;
 esac
 `;

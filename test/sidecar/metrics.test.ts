@@ -89,6 +89,7 @@ describe('the metrics of a process', () => {
     metrics.tasksEnded.at({ state: 'failed' }).add(1);
     metrics.taskWrites.at({ write: 'end', outcome: 'written' }).add(1);
     metrics.taskWebhooks.at({ outcome: 'delivered' }).add(1);
+    metrics.budgetActs.at({ act: 'add' }).add(1);
 
     const families = parsePrometheusText(await telemetry.scrape());
     expect([...families.keys()].toSorted()).toEqual(DEFINITIONS.map(({ name }) => name).toSorted());

@@ -316,7 +316,9 @@ export class ShareHolder {
     if (share === undefined) return;
     const isCrowded =
       2 * this.#shares.size > REPORT_BOUNDS.shares || 2 * this.#textLength > REPORT_BOUNDS.shareText;
-    const isOld = nowMs - share.calledAtMs >= (isCrowded ? CROWDED_FORGET_MS : FORGET_MS);
+    // Its owner forgets no key of which a sidecar has a share.
+    const isBrief = isCrowded || share.equal.rule.idleMs !== undefined;
+    const isOld = nowMs - share.calledAtMs >= (isBrief ? CROWDED_FORGET_MS : FORGET_MS);
     if (isOld && !this.#isOpen(share.name.slot)) this.#close(share, nowMs);
   }
 

@@ -351,8 +351,9 @@ spec:
                             minLength: 1
                             maxLength: 64
                           resetAfterIdle:
-                            description: "A key, such as a session, that had no call for this long is forgotten, and starts at 0 if it comes back.
-                              From 1m to 744h; only with period Total. Default: never."
+                            description: "A key, such as a session, that had no call under this limit for this long, allowed or denied, is
+                              forgotten, and starts at 0 if it comes back. From 1m to 744h; only with period Total.
+                              Default: never."
                             type: string
                             pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                             minLength: 1
@@ -1207,8 +1208,9 @@ spec:
                             minLength: 1
                             maxLength: 64
                           resetAfterIdle:
-                            description: "A key, such as a session, that had no call for this long is forgotten, and starts at 0 if it comes back.
-                              From 1m to 744h; only with period Total. Default: never."
+                            description: "A key, such as a session, that had no call under this limit for this long, allowed or denied, is
+                              forgotten, and starts at 0 if it comes back. From 1m to 744h; only with period Total.
+                              Default: never."
                             type: string
                             pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                             minLength: 1

@@ -33,7 +33,11 @@ class Person {
     this.expectWithin(world);
     const user = pick(USERS);
     const of = this.#acts.findLast((each) => each.user === user)?.act.id ?? 'none';
-    const change = pick<BudgetChange>([{ kind: 'add', units: between(1, 3 * LIMIT) }, { kind: 'reset' }, { kind: 'undo', of }]);
+    const change = pick<BudgetChange>([
+      { kind: 'add', units: between(1, 3 * LIMIT) },
+      { kind: 'reset' },
+      { kind: 'undo', of },
+    ]);
     this.#acts.push({ user, act: actOn(user, change), units: 0 });
     const isSaved = between(0, 1) === 0;
     for (const each of this.#acts.slice(-8)) {
@@ -48,8 +52,12 @@ class Person {
 
   expectWithin({ calls }: SharedWorld): void {
     for (const user of USERS) {
-      const extra = this.#acts.filter((each) => each.user === user).reduce((sum, { units }) => sum + units, 0);
-      expect(unitsOf(allowedOf(calls).filter((call) => call.user === user))).toBeLessThanOrEqual(LIMIT + extra);
+      const extra = this.#acts
+        .filter((each) => each.user === user)
+        .reduce((sum, { units }) => sum + units, 0);
+      expect(unitsOf(allowedOf(calls).filter((call) => call.user === user))).toBeLessThanOrEqual(
+        LIMIT + extra,
+      );
     }
   }
 }
@@ -77,6 +85,17 @@ it('sidecars that were denied go on at once, and spend all of an extra that is l
   expect(new Set(allowedOf(world.run(500)).map(({ sidecar }) => sidecar)).size).toBe(3);
   world.run(20_000);
   expect(unitsOf(allowedOf(world.calls))).toBe(4 * LIMIT);
+});
+
+it('a call that is larger than the limit passes with an extra', () => {
+  const world = new SharedWorld({ seed: 1, rule: RULE, sidecars: 1 });
+  const reasons = [0, LIMIT].map((units) => {
+    if (units > 0) world.changeBudget(actOn('ann', { kind: 'add', units }), true);
+    world.run(1_000);
+    world.call(0, { user: 'ann', units: LIMIT + 1 });
+    return world.run(3_000)[0]?.reason;
+  });
+  expect(reasons).toEqual(['REQUEST_EXCEEDS_LIMIT', '']);
 });
 
 it('an undo takes back what sidecars were lent of an extra, too', () => {

@@ -3,12 +3,14 @@ import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { TYPICAL } from '../../../core/cost.ts';
 import type { DecideRequest } from '../../../core/decide-request.ts';
+import { bucketOfCall } from '../../../core/extra/budget-name.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { UNIT_INDEX } from '../../../core/unit.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { SharedBudgets } from '../../../sidecar/usage-store/shared-budgets.ts';
 import { listUse } from '../../../sidecar/usage-store/use-list.ts';
 import { budgetOf, HOUR_MS, ruleOf } from '../../core/crashing-process.ts';
+import { budgetAct } from '../../core/extra/acts.ts';
 import { amounts, costOf, createCall, createRule } from '../../core/sample-rules.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
@@ -322,6 +324,44 @@ describe('a budget that several processes spend', () => {
     process.governor.settle(open, amounts({ TotalTokens: 0 }));
     process.call(1);
     expect(savedUse()).toEqual([1]);
+  });
+
+  it('has the extra amount that another process was given, once', () => {
+    const rule = ruleOf('day', budgetOf(100));
+    const [first, second] = [new Process([rule]), new Process([rule])];
+    second.governor.settle(second.call(100) ?? -1, undefined);
+    const bucket = bucketOfCall(rule, createCall({ user: 'ada' }));
+    const act = budgetAct(bucket, { kind: 'add', units: 150 }, { atMs: clock.wallMs() });
+    expect([first, second].map(({ governor }) => governor.changeBudget(act).outcome)).toEqual([
+      'done',
+      'repeated',
+    ]);
+    expect([second.call(151), second.call(150), new Process([rule]).call(1)]).toEqual([
+      undefined,
+      expect.any(Number),
+      undefined,
+    ]);
+  });
+
+  it('forgets a key once it was idle at every process, and leaves no row of it', () => {
+    vi.useFakeTimers();
+    const shape = { ...budgetOf(100), calendar: { period: 'Total', timeZone: 'UTC' } } as const;
+    const rules = [{ ...ruleOf('total', shape), idleMs: HOUR_MS }];
+    const pass = (ms: number): void => {
+      clock.advance(ms);
+      vi.advanceTimersByTime(5_000);
+    };
+    const [first, second] = [new Process(rules), new Process(rules)];
+    first.governor.settle(first.call(100) ?? -1, undefined);
+    pass(0);
+    pass(HOUR_MS - 1);
+    expect(second.call(1)).toBeUndefined();
+    pass(0);
+    pass(HOUR_MS - 1);
+    expect(savedUse()).toEqual([100]);
+    pass(HOUR_MS / 8);
+    expect(savedUse()).toEqual([]);
+    expect([first.call(100), second.call(1)]).toEqual([expect.any(Number), undefined]);
   });
 
   it('is not spent by a process that cannot look what the others have used', () => {
