@@ -43,10 +43,10 @@ export class BudgetPace {
     }
     const turnMs = buckets.waitMs(slot, amount, nowMs);
     if (turnMs === Number.POSITIVE_INFINITY) return turnMs;
-    const { used, mostAllowed, wallMs } = buckets.useOf(slot, nowMs);
+    const { used, mostAllowed, extras, wallMs } = buckets.useOf(slot, nowMs);
     const { capacity } = rule.shape;
     // A debt that leaves too little of one period is paid by it.
-    const afterDebt = capacity - (Math.max(0, used - mostAllowed) % capacity);
+    const afterDebt = capacity - (Math.max(0, used - mostAllowed - (extras?.units ?? 0)) % capacity);
     const period = periodOf(rule, wallMs + turnMs);
     const spareThen = Math.max(0, (afterDebt < amount ? capacity : afterDebt) - amount);
     return turnMs + Math.max(0, Number(period.lengthMs) - leftMsAt(period, spareThen));

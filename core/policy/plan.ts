@@ -211,25 +211,32 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
     revision,
     limit: limit.name,
     unit: limit.unit,
-    ...(limit.argument !== undefined && { argument: limit.argument }),
     unitIndex: positionOf(limit),
     per: limit.per,
     match: limit.match,
     agentTools: policy.agentTools ?? 'Named',
     shape,
-    ...(limit.headStartPercent !== undefined && { headStartPercent: limit.headStartPercent }),
-    ...(limit.cheaperModels && { cheaperModels: limit.cheaperModels }),
     quota,
     strict,
     reserve: strict || limit.unit === 'ArgumentSum' ? 'Strict' : limit.reserve,
     ...holdsOf(limit.onLimit),
-    ...(limit.bound.kind === 'budget' && limit.bound.idleMs !== undefined && { idleMs: limit.bound.idleMs }),
+    ...optionsOf(limit),
     warnAt: limit.warnAt,
     shadow: limit.mode === 'Shadow',
     shared,
     failureMode: limit.bound.kind === 'budget' ? 'Closed' : policy.failureMode,
     ...(policy.adaptive !== undefined && at === adaptingAt(limit) && { adaptive: policy.adaptive }),
   }));
+}
+
+/** What few limits have. */
+function optionsOf({ argument, headStartPercent, cheaperModels, bound }: Limit): Partial<LimitRule> {
+  return {
+    ...(argument !== undefined && { argument }),
+    ...(headStartPercent !== undefined && { headStartPercent }),
+    ...(cheaperModels !== undefined && { cheaperModels }),
+    ...(bound.kind === 'budget' && bound.idleMs !== undefined && { idleMs: bound.idleMs }),
+  };
 }
 
 function positionOf({ unit, countsCacheReads }: Limit): number {

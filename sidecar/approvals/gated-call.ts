@@ -18,12 +18,12 @@ import type { Refusal } from '../../core/refusal.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { CountedCalls } from '../call/counted-calls.ts';
 import type { Governor, Hold } from '../call/governor.ts';
+import type { CallRequest } from '../call/pending-call.ts';
 import { AT_ONCE, type Cause, type Waited } from '../call/waited.ts';
 import { toCallQuestion } from './call-question.ts';
 import type { ParkedCall, ParkedCalls } from './parked-calls.ts';
 
-/** `target`: path and query of a plain HTTP call. */
-export type GatedRequest = DecideRequest & { readonly target?: string | undefined };
+export type GatedRequest = DecideRequest & Pick<CallRequest, 'target' | 'review'>;
 
 /** `giveBack`: for an allowed call that is never made, and whose caller does not know that it was allowed. */
 export type GatedDecision = FinalDecision & { readonly giveBack?: (() => void) | undefined };
@@ -197,7 +197,9 @@ export class GatedCall implements Hold, ParkedCall {
     const { budgets, clock } = this.#gate;
     const question = toBudgetQuestion(budgets, this.#request.call, refusal, clock.wallMs());
     const [binding] = refusal.violations;
-    if (question === undefined || binding === undefined) this.#refuse(refusal, waited);
+    // Nobody is asked while a cheaper model may fit.
+    if (question === undefined || binding === undefined || this.#request.review?.hasOtherFor(refusal))
+      this.#refuse(refusal, waited);
     else this.#park(question, { policy: binding.policy, violations: [binding] }, refusal);
   }
 

@@ -27,6 +27,8 @@ export type CallRequest = Omit<DecideRequest, 'callerHash' | 'countedBy' | 'term
 export interface ModelReview {
   /** Undefined while it has its own, and would without Shadow too. */
   readonly change: ModelChange | undefined;
+  /** Another model would be tried after this denial. */
+  hasOtherFor(refusal: Refusal): boolean;
   /** Hears a decision first. True: it is void, and a call for another model has taken the place of this one. */
   isReplaced(decision: FinalDecision, waited: Waited): boolean;
 }

@@ -12,7 +12,7 @@ import {
 import { STRICT } from '../../core/cost.ts';
 import type { FinalDecision, Preview } from '../../core/decision.ts';
 import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
-import { policyLabel } from '../../core/refusal.ts';
+import { policyLabel, type Refusal } from '../../core/refusal.ts';
 import { UNSENT } from '../../core/settlement.ts';
 import { WITH_CACHE_READS } from '../../core/unit.ts';
 import type { CallRequest, ModelReview } from '../call/pending-call.ts';
@@ -87,6 +87,10 @@ class ModelChoice implements ModelReview {
       );
     }
     this.#decide(this.#findDue());
+  }
+
+  hasOtherFor(refusal: Refusal): boolean {
+    return this.#find(offersInsteadOf(refusal, this.#offers)) !== undefined;
   }
 
   isReplaced(decision: FinalDecision, { heldMs }: Waited): boolean {

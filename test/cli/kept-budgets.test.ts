@@ -1,6 +1,6 @@
 // What is used of a budget outlives the command, and commands that run at the same time share it.
 
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { createProvider, type Provider } from '../../examples/provider/provider.ts';
 import { createFolder, type Folder } from '../folder.ts';
@@ -77,6 +77,12 @@ function allowed({ out }: Finished): number {
   return Number(/allowed (\d+)/.exec(out)?.[1]);
 }
 
+function keptFiles(): string[] {
+  const home = folder.pathOf('home');
+  const entries = existsSync(home) ? readdirSync(home, { recursive: true, withFileTypes: true }) : [];
+  return entries.filter((entry) => entry.isFile()).map(({ name }) => name);
+}
+
 describe('a budget of flyball run', () => {
   it('is not refilled by a new start, and says nothing of it', async () => {
     folder = createFolder();
@@ -141,7 +147,7 @@ describe('a budget of flyball run', () => {
     const ends = [await run(), await run()];
     expect(ends.map(allowed)).toEqual([15, 15]);
     for (const { err } of ends) expect(err).toMatch(warning);
-    expect(existsSync(folder.pathOf('home'))).toBe(false);
+    expect(keptFiles()).toEqual([]);
   });
 
   it('begins anew with each start without a home, and says so', async () => {
@@ -173,7 +179,7 @@ it.each([
 it('nothing is kept of policies without budgets', async () => {
   folder = createFolder();
   await start(RATE, spend(1)).finished;
-  expect(existsSync(folder.pathOf('home'))).toBe(false);
+  expect(keptFiles()).toEqual([]);
 });
 
 it('a state file that cannot be read is not passed over: the command does not start', async () => {

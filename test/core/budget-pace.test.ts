@@ -7,11 +7,13 @@ import type { DecideRequest } from '../../core/decide-request.ts';
 import type { Decision } from '../../core/decision.ts';
 import { BUDGET_WINDOW_MS } from '../../core/engine/bucket-shape.ts';
 import type { UseRecord } from '../../core/engine/durable-use.ts';
+import { bucketOfCall } from '../../core/extra/budget-name.ts';
 import type { Calendar } from '../../core/policy/calendar.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import { toMessage } from '../../core/signal/message.ts';
 import { UNIT_INDEX } from '../../core/unit.ts';
 import { createChoices } from '../../scripts/corpus/random.ts';
+import { budgetAct } from './extra/acts.ts';
 import { amounts, costOf, createCall, createRule } from './sample-rules.ts';
 import { allowedOf } from './share/meter.ts';
 import { SharedWorld } from './share/shared-world.ts';
@@ -94,6 +96,20 @@ describe('a budget with a pace', () => {
     process.spend(100);
     expect(process.open(500, unknown(500)).kind).toBe('admit');
     expect(process.refusalOf(5_500)).toMatchObject({ reason: 'PACE_EXCEEDED', waitMs: 50 * MINUTE_MS });
+  });
+
+  it('has an extra amount due at once, and takes it for no debt when it is spent', () => {
+    const rule = pacedOf();
+    const process = new Process(rule);
+    process.spend(600);
+    process.decider.budgets.change(
+      budgetAct(bucketOfCall(rule, createCall()), { kind: 'add', units: 3_000 }),
+      0,
+    );
+    expect(process.spend(3_000)).toBe(true);
+    process.pass(59 * MINUTE_MS);
+    expect(process.spend(5_400)).toBe(true);
+    expect(process.refusalOf(600).waitMs).toBe(MINUTE_MS);
   });
 
   it.each([1, 2, 3])('tells waits that are true to the millisecond, with debts too: seed %i', (seed) => {

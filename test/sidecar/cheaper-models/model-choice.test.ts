@@ -207,6 +207,14 @@ describe('a call under a budget with cheaper models', () => {
     expect(sumUsage(governed.sidecar.usage()).refused).toBe(0);
   });
 
+  it('gets a model that fits before a person is asked for more', async () => {
+    const budget = budgetOf(LADDER, 'reserve: Strict, onLimit: {action: Ask}');
+    const governed = await start([budget], { settings: { strictCaps: 'keep' } });
+    await spend(governed, 28);
+    expect(await modelOf(ask(governed, OPUS, { max_tokens: 35_000 }))).toBe(SONNET);
+    expect(await readMetric(governed, 'flyball_approval_requests_total')).toBe(0);
+  });
+
   it('is denied once, when no model fits', async () => {
     const governed = await start([budgetOf(LADDER)]);
     for (const cents of [50, 50]) await spend(governed, cents);
