@@ -37,3 +37,17 @@ it('a lifted stop stays lifted until it is made again, whatever older readings c
   guarded.follow([STOP, RESUME, STOP]);
   expect(guarded.stops).toEqual([STOP]);
 });
+
+it.each([60_000, 60_001])('a stop that ends no sooner replaces that of its target: at %i', (untilMs) => {
+  const [other, again] = [actOf({ agent: 'other' }), { ...STOP, untilMs, reason: 'again' }];
+  const guarded = new GuardedStops([other, STOP]);
+  guarded.follow([other, STOP, again]);
+  expect(guarded.stops).toEqual([other, again]);
+});
+
+it('to lift a stop leaves those of other targets', () => {
+  const other = actOf({ agent: 'other' });
+  const guarded = new GuardedStops([STOP, other]);
+  guarded.lift(STOP.target);
+  expect(guarded.stops).toEqual([other]);
+});
