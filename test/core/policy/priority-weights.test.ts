@@ -1,0 +1,16 @@
+import { expect, it } from 'vitest';
+import { highestIn, isPriority, type PriorityRule, weightUnder } from '../../../core/policy/priority.ts';
+
+it('only the names of priorities are priorities', () => {
+  expect(['Low', 'low', 'toString', ['Low'], undefined].filter(isPriority)).toEqual(['Low']);
+});
+
+it('an agent has one weight under limits of its namespace and another under those of the cluster', () => {
+  const priorities = { namespace: 'Critical', cluster: 'Low' } as const;
+  expect(['team', undefined].map((namespace) => weightUnder(priorities, { namespace }))).toEqual([16, 2]);
+});
+
+it('an owner believes no more of a sidecar than a policy without selectors gives to all', () => {
+  const rule: PriorityRule = { namespace: undefined, selector: [], namespaceSelector: [], priority: 'Low' };
+  expect(highestIn('team', [rule])).toEqual({ namespace: 'Low', cluster: 'Low' });
+});
