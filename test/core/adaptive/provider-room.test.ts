@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ProviderRoom } from '../../../core/adaptive/provider-room.ts';
+import { isLow, ProviderRoom } from '../../../core/adaptive/provider-room.ts';
 
 /** Of limits whose readings are a second apart. */
 function roomOf(...limits: (readonly [perMinute: number, before: number, after: number])[]): number {
@@ -29,5 +29,40 @@ describe('the room at a provider', () => {
 
   it('is the least of the limits of several models, which are not mixed', () => {
     expect(roomOf([600_000, 590_000, 590_000], [6_000, 700, 600], [60_000, 6_000, 6_000])).toBeCloseTo(0.5);
+  });
+
+  it('is a ceiling from half of the limit on, unless more comes back than is used', () => {
+    expect([3_000, 3_001].map((remaining) => isLow({ name: 'tokens', perMinute: 6_000, remaining }))).toEqual(
+      [true, false],
+    );
+    expect(roomOf([6_000, 3_100, 3_000])).toBeCloseTo(340 / 200);
+    expect(roomOf([60_000, 100, 2_100])).toBe(Number.POSITIVE_INFINITY);
+  });
+
+  it('is told by readings that are 300 ms apart, each pair once', () => {
+    const room = new ProviderRoom();
+    const rooms = [
+      [630, 1_000],
+      [610, 1_299],
+      [600, 1_300],
+      [500, 1_400],
+    ].map(([remaining = 0, nowMs = 0]) => {
+      room.tell({ name: 'tokens', perMinute: 6_000, remaining }, nowMs);
+      return room.take();
+    });
+    expect(rooms).toEqual([
+      Number.POSITIVE_INFINITY,
+      Number.POSITIVE_INFINITY,
+      expect.closeTo(0.5),
+      Number.POSITIVE_INFINITY,
+    ]);
+  });
+
+  it('is known of 32 limits at most', () => {
+    const others = (length: number) => Array.from({ length }, (_, at) => [at, at, at] as const);
+    expect([31, 32].map((count) => roomOf([6_000, 700, 600], ...others(count)))).toEqual([
+      expect.closeTo(0.5),
+      Number.POSITIVE_INFINITY,
+    ]);
   });
 });

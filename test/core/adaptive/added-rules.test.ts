@@ -1,0 +1,50 @@
+import { expect, it } from 'vitest';
+import { isAdded, isOnlyReported, toPausedRule, toShrunkRule } from '../../../core/adaptive/added-rules.ts';
+import { UNIT_INDEX } from '../../../core/unit.ts';
+import { createRule } from '../sample-rules.ts';
+
+const RATE = createRule({
+  shape: { capacity: 600, limit: 600, windowMs: 60_000 },
+  unit: 'TotalTokens',
+  match: { upstreams: ['*'], models: ['m'] },
+  ...{ per: ['user'], warnAt: [80], strict: true, shared: true },
+  adaptive: { targets: [], minPercent: 5, mode: 'Enforce' },
+});
+const MAX = createRule({ shape: { capacity: 50, limit: 0, windowMs: 0 }, unit: 'Concurrency' });
+
+it('an added rule counts the calls of all callers to one upstream, in this process alone', () => {
+  const { adaptive, ...written } = RATE;
+  expect(toShrunkRule(RATE, 'openai', 20)).toStrictEqual({
+    ...written,
+    ...{ id: `${RATE.id}/openai:shrunk`, limit: 'limit:shrunk' },
+    ...{ unit: 'Requests', unitIndex: UNIT_INDEX.Requests, quota: 200 },
+    shape: { capacity: 5, limit: 200, windowMs: 10_000 },
+    match: { upstreams: ['openai'], models: ['m'] },
+    ...{ per: [], warnAt: [], strict: false, shared: false },
+  });
+});
+
+it('a shrunk rule rounds up, and allows one call at least', () => {
+  expect([0, 0.11].map((calls) => toShrunkRule(RATE, 'u', calls).quota)).toEqual([1, 2]);
+  expect([0, 2.1].map((calls) => toShrunkRule(MAX, 'u', calls))).toMatchObject(
+    [1, 3].map((quota) => ({ unit: 'Concurrency', quota, shape: { capacity: quota, windowMs: 0 } })),
+  );
+});
+
+it('a pause earns one call a millisecond, also beside a max', () => {
+  expect(toPausedRule(MAX, 'u')).toMatchObject({
+    unit: 'Requests',
+    shape: { limit: 1_000, windowMs: 1_000 },
+  });
+});
+
+it('added rules are known by their names', () => {
+  const rules = [RATE, toShrunkRule(RATE, 'u', 1), toPausedRule(RATE, 'u')];
+  expect(rules.map(({ limit }) => isAdded(limit))).toEqual([false, true, true]);
+});
+
+it('added rules only report where the policy or its adaptive part is in Shadow', () => {
+  const adaptive = { targets: [], minPercent: 5, mode: 'Shadow' } as const;
+  const rules = [RATE, { ...RATE, shadow: true }, { ...RATE, adaptive }];
+  expect(rules.map(isOnlyReported)).toEqual([false, true, true]);
+});

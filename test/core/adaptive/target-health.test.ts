@@ -1,0 +1,332 @@
+import { describe, expect, it } from 'vitest';
+import type { Seen } from '../../../core/adaptive/pace.ts';
+import { type SentCall, TargetHealth } from '../../../core/adaptive/target-health.ts';
+import type { AdaptiveTarget } from '../../../core/policy/policy.ts';
+
+const OBJECTIVE = { latency: { objectiveMs: 200, percentile: 95 } };
+
+/** A target, its calls and a clock that begins at 10 s. */
+class Watched {
+  nowMs = 10_000;
+  readonly health: TargetHealth;
+
+  constructor(target: Partial<AdaptiveTarget> = {}) {
+    const plain = { upstreams: ['*'], latency: undefined, errorPercent: undefined };
+    this.health = new TargetHealth({ ...plain, ...target }, this.nowMs);
+  }
+
+  send(count: number, kind = 'find'): SentCall[] {
+    return Array.from({ length: count }, () => {
+      const call = { kind, sentMs: this.nowMs };
+      this.health.sent(this.nowMs);
+      this.health.time(call);
+      return call;
+    });
+  }
+
+  serve(calls: readonly SentCall[], afterMs: number, isTimed = true): this {
+    this.nowMs += afterMs;
+    for (const call of calls) {
+      this.health.served(call, isTimed, this.nowMs);
+      this.health.ended(call);
+    }
+    return this;
+  }
+
+  fail(calls: readonly SentCall[]): this {
+    for (const call of calls) {
+      this.health.failed(call);
+      this.health.ended(call);
+    }
+    return this;
+  }
+
+  /** Calls that leave together and take so long. */
+  answer(count: number, latencyMs: number, kind?: string): this {
+    return this.serve(this.send(count, kind), latencyMs);
+  }
+
+  /** Calls that fail at once, one after the other. */
+  refuse(count: number): this {
+    for (let i = 0; i < count; i++) this.fail(this.send(1));
+    return this;
+  }
+
+  /** 200 ms become usual, with a spread of so much; slow is 1.5 times their sum. */
+  learn(kind?: string, spreadMs = 0): this {
+    for (let i = 0; i < 100; i++) this.answer(1, 200 + (i % 2 === 0 ? spreadMs : -spreadMs), kind);
+    this.step();
+    return this;
+  }
+
+  /** The clock goes on by a millisecond afterwards. */
+  step(afterMs = 400, isAtOnce = false): Omit<Seen, 'room'> | undefined {
+    this.nowMs += afterMs + 1;
+    return this.health.step(isAtOnce, this.nowMs - 1);
+  }
+
+  verdict(afterMs?: number): Seen['verdict'] | undefined {
+    return this.step(afterMs)?.verdict;
+  }
+}
+
+describe('a step', () => {
+  it.each([
+    ['400 ms with six answers', 400, (target: Watched) => target.answer(6, 0)],
+    ['400 ms with six answers and failures', 400, (target: Watched) => target.answer(5, 0).refuse(1)],
+    ['400 ms with trouble', 400, (target: Watched) => target.refuse(5)],
+    ['5 s with five answers', 5_000, (target: Watched) => target.answer(5, 0)],
+  ])('is due after %s', (_, dueMs, play) => {
+    expect([dueMs - 1, dueMs].map((ms) => play(new Watched()).step(ms)?.ms)).toEqual([undefined, dueMs]);
+  });
+
+  it.each([
+    [false, 500],
+    [true, 2_500],
+  ])('begins with its first call, unless the limit is shrunk: %s', (isShrunk, ms) => {
+    const target = new Watched();
+    target.health.isShrunk = isShrunk;
+    target.nowMs += 2_000;
+    expect(target.answer(3, 100).answer(3, 100).step(300)?.ms).toBe(ms);
+  });
+
+  it.each([
+    [false, 20, 16],
+    [true, 6, 6],
+  ])('counts calls a second, or the most at once (%s)', (isAtOnce, sent, served) => {
+    const target = new Watched(OBJECTIVE).answer(6, 100).answer(2, 20);
+    target.send(2);
+    expect(target.step(380, isAtOnce)).toMatchObject({ sent, served, latencyMs: 80, gradient: 200 / 80 });
+    expect(target.step(5_000, isAtOnce)).toMatchObject({ sent: isAtOnce ? 2 : 0, latencyMs: 0, gradient: 0 });
+  });
+
+  it('has no latency of answers that are not timed, and calls none of them slow', () => {
+    const target = new Watched(OBJECTIVE);
+    const calls = target.send(6);
+    for (const call of calls) target.health.served(call, false, target.nowMs + 900);
+    expect(target.step(900)).toMatchObject({ verdict: 'well', latencyMs: 0, gradient: 1, isQueueing: false });
+  });
+
+  it.each([
+    [0, 214, false],
+    [0, 215, true],
+    [30, 223, false],
+    [30, 225, true],
+  ])('finds a queue 7 percent and chance above the usual 200 ± %i ms: nine of %i ms, %s', (spreadMs, ms, isQueueing) => {
+    expect(new Watched().learn('find', spreadMs).answer(9, ms).step()?.isQueueing).toBe(isQueueing);
+  });
+});
+
+describe('a target is failing', () => {
+  it.each([
+    [undefined, 5],
+    [50, 20],
+  ])('with an objective of %s percent after %i failures in a row', (errorPercent, count) => {
+    const verdictOf = (failures: number) => new Watched({ errorPercent }).refuse(failures).verdict(5_000);
+    expect([count - 1, count].map(verdictOf)).toEqual(['well', 'failing']);
+  });
+
+  it('only after more failures while other calls are open', () => {
+    const verdictOf = (open: number) => {
+      const target = new Watched();
+      target.send(open);
+      return target.refuse(5).verdict(5_000);
+    };
+    expect([1, 2].map(verdictOf)).toEqual(['failing', 'well']);
+  });
+
+  it('with the next answer, once the open calls have left', () => {
+    const target = new Watched();
+    const open = target.send(2);
+    target.refuse(5);
+    for (const call of open) target.health.ended(call);
+    expect(target.answer(1, 0).verdict()).toBe('failing');
+  });
+
+  it('not where answers between its failures make up for them', () => {
+    expect(new Watched().refuse(4).answer(80, 0).refuse(4).verdict()).toBe('well');
+  });
+
+  it('and not slow where it is both', () => {
+    expect(new Watched(OBJECTIVE).answer(5, 201).refuse(5).verdict()).toBe('failing');
+  });
+});
+
+describe('a target is slow', () => {
+  it.each([
+    [95, 5],
+    [50, 20],
+  ])('with an objective for %i percent after %i answers beyond it, of whatever tools', (percentile, count) => {
+    const verdictOf = (answers: number, ms: number) => {
+      const target = new Watched({ latency: { objectiveMs: 200, percentile } });
+      for (let i = 0; i < answers; i++) target.answer(1, ms, `tool${i % 2}`);
+      return target.verdict(5_000);
+    };
+    expect([verdictOf(count, 201), verdictOf(count, 200), verdictOf(count - 1, 201)]).toEqual([
+      'slow',
+      'well',
+      'well',
+    ]);
+  });
+
+  it('once calls have waited too long, before any is answered', () => {
+    const target = new Watched({ latency: { objectiveMs: 1_000, percentile: 95 } });
+    target.send(5);
+    expect([target.verdict(1_000), target.verdict(0)]).toEqual([undefined, 'slow']);
+  });
+
+  it('not for calls whose callers have left', () => {
+    const target = new Watched(OBJECTIVE);
+    for (const call of target.send(5)) target.health.ended(call);
+    expect(target.verdict(5_000)).toBe('well');
+  });
+
+  it('not where the slow calls of a burst are few, although they come in a row', () => {
+    const target = new Watched(OBJECTIVE);
+    const calls = target.send(200);
+    const slow = calls.filter((_, at) => at % 25 === 0);
+    target.serve(
+      calls.filter((call) => !slow.includes(call)),
+      100,
+    );
+    target.step(0);
+    expect(target.serve(slow, 300).verdict()).toBe('well');
+  });
+
+  it('by what is usual for each tool', () => {
+    const verdictOf = (ms: number, tool: string) => new Watched().learn().answer(6, ms, tool).verdict();
+    expect([verdictOf(301, 'find'), verdictOf(300, 'find'), verdictOf(9_000, 'report')]).toEqual([
+      'slow',
+      'well',
+      'well',
+    ]);
+  });
+
+  it('not for calls that left before anything was usual', () => {
+    const target = new Watched();
+    const early = target.send(6);
+    expect(target.learn().serve(early, 0).verdict()).toBe('well');
+  });
+
+  it('by 64 tools at most', () => {
+    const verdictBehind = (others: number) => {
+      const target = new Watched();
+      for (let i = 0; i < others; i++) target.answer(1, 0, `tool${i}`);
+      return target.learn().answer(6, 301).verdict();
+    };
+    expect([63, 64].map(verdictBehind)).toEqual(['slow', 'well']);
+  });
+
+  it('by an objective for any number of tools', () => {
+    const target = new Watched(OBJECTIVE);
+    for (let i = 0; i < 64; i++) target.answer(1, 0, `tool${i}`);
+    expect(target.answer(5, 201).verdict()).toBe('slow');
+  });
+
+  it('by the newest 10,000 calls that wait at most', () => {
+    const verdictBefore = (others: number) => {
+      const target = new Watched(OBJECTIVE);
+      target.send(5);
+      const later = target.send(others);
+      target.step(0);
+      return target.serve(later, 0).verdict();
+    };
+    expect([9_995, 9_996].map(verdictBefore)).toEqual(['slow', 'well']);
+  });
+
+  it.each([
+    ['its limit is shrunk', (target: Watched) => Object.assign(target.health, { isShrunk: true })],
+    ['it is found slow', (target: Watched) => target.answer(5, 301).step(0)],
+  ])('by what was usual before %s', (_, trouble) => {
+    const target = new Watched().learn();
+    trouble(target);
+    expect(target.answer(100, 2_000).step()?.gradient).toBeLessThan(0.2);
+  });
+});
+
+describe('a trouble', () => {
+  /** It has just been found failing. */
+  function troubled(): Watched {
+    const target = new Watched(OBJECTIVE).refuse(5);
+    target.step();
+    return target;
+  }
+
+  it.each([
+    ['a tenth of new calls fail', 'well', (target: Watched) => target.answer(9, 0).refuse(1)],
+    ['more fail', 'unsure', (target: Watched) => target.answer(8, 0).refuse(1)],
+    ['a tenth are slow', 'well', (target: Watched) => target.answer(9, 0).answer(1, 201)],
+    ['more are slow', 'unsure', (target: Watched) => target.answer(8, 0).answer(1, 201)],
+    ['no call has ended', 'unsure', (target: Watched) => target.health.sent(target.nowMs)],
+    ['nobody calls', 'well', () => undefined],
+  ])('after which %s leaves the target %s', (_, verdict, play) => {
+    const target = troubled();
+    play(target);
+    expect(target.verdict(5_000)).toBe(verdict);
+  });
+
+  it('is not over while it is unsure, and once it is, one failure is no new one', () => {
+    const target = troubled();
+    const verdicts = [1, 1, 0, 1].map((failures) => target.refuse(failures).verdict(5_000));
+    expect(verdicts).toEqual(['unsure', 'unsure', 'well', 'well']);
+  });
+
+  it('adds up its failures while it is unsure', () => {
+    const target = troubled();
+    expect([3, 2].map((failures) => target.refuse(failures).verdict(5_000))).toEqual(['unsure', 'failing']);
+  });
+
+  it.each([
+    ['fail', (target: Watched, calls: SentCall[]) => target.fail(calls)],
+    ['are slow', (target: Watched, calls: SentCall[]) => target.serve(calls, 900)],
+    ['are served', (target: Watched, calls: SentCall[]) => target.serve(calls, 0)],
+  ])('is neither renewed nor ended by calls that left before it was found and %s', (_, end) => {
+    const target = new Watched(OBJECTIVE).answer(5, 400);
+    const old = target.send(20);
+    expect(target.verdict(0)).toBe('slow');
+    expect(end(target, old).verdict(5_000)).toBe('unsure');
+  });
+});
+
+describe('a slower latency is accepted', () => {
+  type Step = readonly [afterMs: number, latencyMs: number, verdict: Seen['verdict']];
+
+  /** A letter for each step: A where it is accepted. */
+  function accepts(steps: readonly Step[], target = new Watched()): string {
+    const seen = { ms: 400, sent: 1, served: 1, gradient: 1, isQueueing: true };
+    return steps
+      .map(([afterMs, latencyMs, verdict]) =>
+        target.health.acceptsLatency({ ...seen, verdict, latencyMs }, target.nowMs + afterMs) ? 'A' : '.',
+      )
+      .join('');
+  }
+  const at = (afterMs: number, latencyMs = 600, verdict: Seen['verdict'] = 'slow'): Step => [
+    afterMs,
+    latencyMs,
+    verdict,
+  ];
+
+  it.each([
+    ['after 5 s, and then counts anew', [at(0), at(4_999), at(5_000), at(5_001)], '..A.'],
+    ['after the time of four answers', [at(0, 2_000), at(7_999, 2_000), at(8_000, 2_000)], '..A'],
+    ['within a factor of 1.5', [at(0), at(1, 401), at(5_000, 900)], '..A'],
+    ['5 s after it rose by more', [at(0), at(5_000, 901), at(10_000, 901)], '..A'],
+    ['not while it falls by more', [at(0), at(5_000, 399)], '..'],
+    ['not across a good step', [at(0), at(1, 600, 'well'), at(5_000)], '...'],
+    ['not across failures', [at(0), at(1, 600, 'failing'), at(5_000)], '...'],
+    ['across steps that tell nothing', [at(0), at(1, 0), at(5_000, 600, 'unsure'), at(5_001)], '...A'],
+  ])('%s', (_, steps, letters) => {
+    expect(accepts(steps)).toBe(letters);
+  });
+
+  it('never against an objective', () => {
+    expect(accepts([at(0), at(5_000)], new Watched(OBJECTIVE))).toBe('..');
+  });
+
+  it('as the usual one, which ends the trouble', () => {
+    const target = new Watched().learn();
+    expect(target.answer(10, 600).verdict()).toBe('slow');
+    accepts([at(0), at(5_000)], target);
+    expect(target.answer(6, 900).refuse(1).verdict()).toBe('well');
+  });
+});

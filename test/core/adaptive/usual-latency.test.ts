@@ -1,0 +1,91 @@
+import { describe, expect, it } from 'vitest';
+import { UsualLatency } from '../../../core/adaptive/usual-latency.ts';
+
+const UNKNOWN = Number.POSITIVE_INFINITY;
+
+/** Answers that all take so long, and come now. */
+function answer(usual: UsualLatency, count: number, latencyMs: number, nowMs: number): void {
+  for (let i = 0; i < count; i++) usual.add(latencyMs, true, nowMs);
+}
+
+/** It has had so many batches, the last at 10 s. */
+function learned(batches: number, latencyMs: number): UsualLatency {
+  const usual = new UsualLatency();
+  answer(usual, 1, latencyMs, latencyMs);
+  answer(usual, 50 * batches - 1, latencyMs, 10_000);
+  return usual;
+}
+
+describe('the usual latency', () => {
+  it('is known after 100 answers', () => {
+    const usual = learned(1, 200);
+    answer(usual, 49, 200, 10_000);
+    expect([usual.slowMs, usual.meanMs]).toEqual([UNKNOWN, UNKNOWN]);
+    answer(usual, 1, 200, 10_000);
+    expect([usual.slowMs, usual.meanMs]).toEqual([300, 200]);
+  });
+
+  it('makes nothing slow that is less than 50 ms later', () => {
+    expect(learned(2, 10).slowMs).toBe(60);
+  });
+
+  it('is the 95th percentile, which lies above the mean by the spread', () => {
+    const usual = new UsualLatency();
+    for (let i = 0; i < 100; i++) usual.add(10 * (1 + ((7 * i) % 50)), true, 1_000 * i);
+    expect([usual.slowMs, usual.meanMs, usual.spreadMs]).toEqual([1.5 * 480, 255, 480 - 255]);
+  });
+
+  it('has no spread where a few very slow answers lift the mean above it', () => {
+    const usual = learned(1, 200);
+    answer(usual, 49, 200, 10_000);
+    answer(usual, 1, 5_200, 10_000);
+    expect([usual.slowMs, usual.meanMs, usual.spreadMs]).toEqual([300, 250, 0]);
+  });
+
+  it.each([
+    [1_799, UNKNOWN],
+    [1_800, 300],
+  ])('is learned only once calls were made for four times as long: from 1000 to %i', (nowMs, slowMs) => {
+    const usual = new UsualLatency();
+    answer(usual, 1, 200, 1_200);
+    answer(usual, 99, 200, nowMs);
+    expect(usual.slowMs).toBe(slowMs);
+  });
+
+  it('is not learned from a target in trouble', () => {
+    const usual = learned(2, 200);
+    for (let i = 0; i < 100; i++) usual.add(900, false, 20_000);
+    expect(usual.slowMs).toBe(300);
+  });
+
+  it.each([
+    ['by its part among the first ten', 3, 10_000, 1 / 4],
+    ['by its part as the tenth', 9, 10_000, 1 / 10],
+    ['by its part of five minutes later on', 10, 13_000, 1 / 100],
+    ['by a tenth at most, however late it comes', 10, 900_000, 1 / 10],
+  ])('follows a batch of 50 answers %s', (_, batches, nowMs, weight) => {
+    const usual = learned(batches, 200);
+    answer(usual, 50, 1_200, nowMs);
+    expect(usual.meanMs).toBeCloseTo(200 + weight * 1_000);
+    expect(usual.slowMs).toBeCloseTo(1.5 * usual.meanMs);
+  });
+});
+
+describe('a latency that is accepted', () => {
+  it.each([
+    [900, 900],
+    [100, 200],
+  ])('is that of the newest answers, unless they are faster: %i ms', (latencyMs, usualMs) => {
+    const usual = learned(20, 200);
+    for (let i = 0; i < 50; i++) usual.add(latencyMs, false, 10_000);
+    usual.accept();
+    expect([usual.slowMs, usual.meanMs]).toEqual([1.5 * usualMs, usualMs]);
+  });
+
+  it('is corrected as fast as one that was just learned', () => {
+    const usual = learned(20, 900);
+    usual.accept();
+    answer(usual, 50, 300, 10_000);
+    expect(usual.meanMs).toBeCloseTo(700);
+  });
+});

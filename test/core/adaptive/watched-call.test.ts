@@ -1,0 +1,238 @@
+import { describe, expect, it } from 'vitest';
+import { TargetWatch } from '../../../core/adaptive/target-watch.ts';
+import { type TargetAnswer, WatchedCall } from '../../../core/adaptive/watched-call.ts';
+import type { Call } from '../../../core/call.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { amounts, createCall, createRule } from '../sample-rules.ts';
+
+const TARGET = { upstreams: ['u'], latency: { objectiveMs: 200, percentile: 95 }, errorPercent: undefined };
+const answerOf = (status: number, more: Partial<TargetAnswer> = {}): TargetAnswer => ({
+  status,
+  retryAfterMs: 0,
+  limits: [],
+  ...more,
+});
+
+/** Under a limit of 100 a second, of which a tenth is always left. */
+function createWatch(rule: Partial<LimitRule> = {}): TargetWatch {
+  const shape = { capacity: 200, limit: 200, windowMs: 2_000 };
+  const adaptive = { targets: [TARGET], minPercent: 10, mode: 'Enforce' } as const;
+  return new TargetWatch(createRule({ shape, adaptive, ...rule }), 'u', TARGET, 0);
+}
+
+/** Ten calls leave at 0, one after the other. Returns the pauses that they ask for. */
+function call(watch: TargetWatch, play: (call: WatchedCall) => void, given: Partial<Call> = {}): number[] {
+  const pausesMs: number[] = [];
+  for (let i = 0; i < 10; i++)
+    play(new WatchedCall(createCall({ kind: 'HTTP', ...given }), [watch], (_, ms) => pausesMs.push(ms), 0));
+  return pausesMs;
+}
+
+const answered =
+  (answer: TargetAnswer, atMs = 0) =>
+  (call: WatchedCall): void => {
+    call.answered(answer, 1, atMs);
+    call.end('served', undefined, atMs);
+  };
+
+function causeAfter(play: (call: WatchedCall) => void, given?: Partial<Call>, watch = createWatch()) {
+  call(watch, play, given);
+  watch.step(1_000);
+  return watch.adaptation.cause;
+}
+
+describe('a watched call', () => {
+  it.each([
+    [200, 'slow', 0],
+    [399, 'slow', 0],
+    [400, undefined, 0],
+    [429, 'failing', 10],
+    [499, undefined, 0],
+    [500, 'failing', 10],
+  ])('that gets %i late makes its target %s, and its Retry-After counts %i times of 10', (status, cause, pauses) => {
+    const play = answered(answerOf(status, { retryAfterMs: 7 }), 900);
+    expect(causeAfter(play)).toBe(cause);
+    expect(call(createWatch(), play)).toEqual(Array(pauses).fill(7));
+  });
+
+  it('asks for no pause without Retry-After', () => {
+    expect(call(createWatch(), answered(answerOf(503)))).toEqual([]);
+  });
+
+  it.each([
+    ['served', 'slow'],
+    ['failed', 'failing'],
+    ['left', undefined],
+  ] as const)('that ends late as %s makes its target %s', (ending, cause) => {
+    expect(causeAfter((call) => call.end(ending, undefined, 900))).toBe(cause);
+  });
+
+  it('of a model is timed only where it streams, and until its first token', () => {
+    const streaming = (firstMs: number) => (call: WatchedCall) => {
+      call.time();
+      call.served(firstMs);
+      call.end('served', undefined, 900);
+    };
+    const plays = [answered(answerOf(200), 900), streaming(200), streaming(201)];
+    expect(plays.map((play) => causeAfter(play, { kind: 'LLM' }))).toEqual([undefined, undefined, 'slow']);
+  });
+
+  it('of a model that is not timed tells no latency, also beside one that is', () => {
+    const watch = createWatch();
+    call(watch, answered(answerOf(200), 900), { kind: 'LLM' });
+    call(watch, answered(answerOf(200), 100));
+    call(watch, answered(answerOf(200), 900), { kind: 'LLM' });
+    expect(watch.health.step(false, 1_000)?.latencyMs).toBe(100);
+  });
+
+  it('is known by its model or its tool', () => {
+    const kindOf = (kind: Call['kind']) =>
+      new WatchedCall(createCall({ kind, tool: 't' }), [], () => undefined, 0).kind;
+    expect([kindOf('LLM'), kindOf('HTTP')]).toEqual(['m', 't']);
+  });
+
+  it('fails once, however often that is told', () => {
+    const watch = createWatch();
+    const failing = new WatchedCall(createCall(), [watch], () => undefined, 0);
+    for (let i = 0; i < 10; i++) failing.fail();
+    expect(watch.step(5_000)).toBe(false);
+  });
+
+  it.each([
+    [200, 429, undefined],
+    [400, 429, 'failing'],
+    [200, 500, 'failing'],
+  ])('beside another key that got %i, with %i makes its target %s', (other, status, cause) => {
+    const watch = createWatch();
+    call(watch, (call) => {
+      call.answered(answerOf(other), 2, 0);
+      call.end('left', undefined, 0);
+    });
+    const limits = status === 429 ? [] : [{ name: 'tokens', perMinute: 6_000, remaining: 0 }];
+    expect(causeAfter(answered(answerOf(status, { limits })), {}, watch)).toBe(cause);
+  });
+
+  it.each([
+    ['alone', false, 'ceiling'],
+    ['beside a key with room', true, undefined],
+  ])('tells that little is left of one of its limits: %s', (_, hasOther, cause) => {
+    const watch = createWatch();
+    if (hasOther) watch.keys.hasRoom(2, 0);
+    const plenty = { name: 'requests', perMinute: 60, remaining: 60 };
+    const leaving = (remaining: number, atMs: number) =>
+      answered(answerOf(200, { limits: [plenty, { name: 'tokens', perMinute: 6_000, remaining }] }), atMs);
+    call(watch, leaving(700, 0), { kind: 'LLM' });
+    expect(causeAfter(leaving(600, 1_000), { kind: 'LLM' }, watch)).toBe(cause);
+  });
+});
+
+describe('a watch', () => {
+  /** Ten calls in a second have failed. */
+  function failed(watch = createWatch()): TargetWatch {
+    causeAfter(answered(answerOf(500)), {}, watch);
+    return watch;
+  }
+  const quotasOf = ({ addedRules }: TargetWatch) => addedRules.map(({ limit, quota }) => `${limit} ${quota}`);
+
+  it('adds nothing while all is well', () => {
+    const watch = createWatch();
+    expect([watch.step(100), watch.step(5_000), watch.health.isShrunk]).toEqual([false, false, false]);
+    expect([watch.addedRules, watch.takeNews(), watch.adaptation.share]).toEqual([[], undefined, 1]);
+  });
+
+  it.each<[string, Partial<LimitRule>, number, number]>([
+    ['a rate', {}, 100, 0.1],
+    ['a rate for each upstream and pod', { per: ['upstream', 'pod'], quota: 10 }, 20, 2 / 5],
+    ['a rate for each user, by the use before', { per: ['upstream', 'user'], quota: 10 }, 20, 2 / 10],
+    ['a shared rate, by the use before', { shared: true }, 20, 2 / 10],
+    ['a max', { unit: 'Concurrency', shape: { capacity: 50, limit: 0, windowMs: 0 } }, 5, 0.1],
+  ])('tells what is left of %s', (_, rule, quota, share) => {
+    const watch = failed(createWatch(rule));
+    expect(quotasOf(watch)).toEqual([`limit:shrunk ${quota}`]);
+    expect([watch.adaptation.share, watch.health.isShrunk]).toEqual([share, true]);
+  });
+
+  it.each<[string, [number, boolean][], number]>([
+    [
+      'the last guess, while no cost is known',
+      [
+        [4, true],
+        [2, true],
+        [0, true],
+      ],
+      50,
+    ],
+    [
+      'the mean of true costs',
+      [
+        [9, true],
+        [1, false],
+        [3, false],
+        [0, false],
+        [9, true],
+      ],
+      50,
+    ],
+    ['a fiftieth of a new cost, after many', [...Array(100).fill([1, false]), [51, false]], 50],
+  ])('turns a limit into calls by %s', (_, costs, quota) => {
+    const watch = createWatch();
+    for (const [units, isGuess] of costs) watch.cost(units, isGuess);
+    expect(quotasOf(failed(watch))).toEqual([`limit:shrunk ${quota}`]);
+  });
+
+  it.each([
+    ['served', 50],
+    ['left', 100],
+  ] as const)('learns costs only from served calls: %s', (ending, quota) => {
+    const watch = createWatch({ unit: 'TotalTokens' });
+    call(watch, (call) => call.end(ending, amounts({ TotalTokens: 2 }), 0));
+    watch.cost(1, true);
+    call(watch, answered(answerOf(500)));
+    watch.step(5_000);
+    expect(quotasOf(watch)).toEqual([`limit:shrunk ${quota}`]);
+  });
+
+  it('tells a pause once, and once that it is over', () => {
+    const watch = createWatch();
+    watch.pausedUntilMs = 300;
+    expect([watch.step(299), quotasOf(watch)]).toEqual([false, ['limit:paused 0']]);
+    const of = { rule: watch.rule, upstream: 'u', isShadow: false };
+    expect([watch.takeNews(), watch.takeNews()]).toEqual([{ ...of, share: 0, cause: 'paused' }, undefined]);
+    expect(watch.step(300)).toBe(true);
+    expect([watch.takeNews(), watch.takeNews()]).toEqual([{ ...of, share: 1, cause: undefined }, undefined]);
+  });
+
+  it('says that its rules change when its pace does', () => {
+    const watch = createWatch();
+    call(watch, answered(answerOf(500)));
+    expect(watch.step(1_000)).toBe(true);
+  });
+
+  it('counts calls at once under a max, not those of a second', () => {
+    const watch = createWatch({ unit: 'Concurrency', shape: { capacity: 5, limit: 0, windowMs: 0 } });
+    expect(quotasOf(failed(watch))).toEqual(['limit:shrunk 1']);
+  });
+
+  it('has a share of 1 at most, where more than the written limit was used', () => {
+    expect(failed(createWatch({ quota: 2 })).adaptation).toMatchObject({ share: 1, cause: 'failing' });
+  });
+
+  it('keeps minPercent of a limit for each user that is above the use', () => {
+    expect(quotasOf(failed(createWatch({ per: ['user'] })))).toEqual(['limit:shrunk 100']);
+  });
+
+  it('gives the limit back once a slower latency is accepted', () => {
+    const watch = createWatch();
+    watch.health.target = { ...TARGET, latency: undefined };
+    const causes = Array.from({ length: 25 }, (_, second) => {
+      const sentMs = 1_000 * second + 1;
+      for (let i = 0; i < 10; i++) {
+        const sent = new WatchedCall(createCall({ kind: 'HTTP' }), [watch], () => undefined, sentMs);
+        sent.end('served', undefined, sentMs + (second < 15 ? 200 : 600));
+      }
+      watch.step(sentMs + 999);
+      return watch.adaptation.cause?.[0] ?? '.';
+    });
+    expect(causes.slice(14).join('')).toBe('.sssss.....');
+  });
+});

@@ -1,0 +1,159 @@
+import { describe, expect, it } from 'vitest';
+import { AdaptiveLimits } from '../../../core/adaptive/adaptive-limits.ts';
+import type { WatchedCall } from '../../../core/adaptive/watched-call.ts';
+import type { Call } from '../../../core/call.ts';
+import type { Decision } from '../../../core/decision.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import type { AdaptiveTarget } from '../../../core/policy/policy.ts';
+import { createDecider } from '../obedient-callers.ts';
+import { costOf, createCall, createRule } from '../sample-rules.ts';
+
+const COST = costOf({ Requests: 1, TotalTokens: 20 });
+const SHAPE = { capacity: 2_000, limit: 2_000, windowMs: 1_000 };
+const PLAIN = createRule({ shape: SHAPE, limit: 'plain' });
+
+const targetOf = (upstream: string, errorPercent?: number): AdaptiveTarget => ({
+  upstreams: ['unused', upstream],
+  latency: undefined,
+  errorPercent,
+});
+
+/** 100 calls a second, of which a tenth is always left. */
+function adapting(targets = [targetOf('*')], minPercent = 10): LimitRule {
+  const adaptive = { targets, minPercent, mode: 'Enforce' } as const;
+  return createRule({ shape: SHAPE, unit: 'TotalTokens', match: { upstreams: ['open*'] }, adaptive });
+}
+
+/** Adaptive limits with their decider, and a clock. */
+class Process {
+  nowMs = 0;
+  readonly decider = createDecider([]);
+  readonly limits = new AdaptiveLimits(this.decider);
+
+  constructor(...rules: LimitRule[]) {
+    this.apply(...rules);
+  }
+
+  /** The name and the quota of each rule. */
+  get enforced(): string[] | undefined {
+    return this.decider.policySet?.rules.map(({ limit, quota }) => `${limit} ${quota}`);
+  }
+
+  apply(...rules: LimitRule[]): void {
+    this.limits.apply({ revision: 1, rules, tools: [] }, this.nowMs);
+  }
+
+  decide(call = createCall()): Decision {
+    const request = { call, cost: COST, metering: 'complete', maxHoldMs: 0, callerHash: () => 0 } as const;
+    return this.decider.decide(request, this.nowMs);
+  }
+
+  send(given: Partial<Call> = {}): WatchedCall | undefined {
+    const call = createCall(given);
+    const decision = this.decide(call);
+    if (decision.kind !== 'admit') throw new Error('it was not allowed');
+    return this.limits.watch(call, decision.chain, COST, this.nowMs);
+  }
+
+  /** Five calls fail, and a second passes. True if other rules hold then. */
+  fail(): boolean {
+    for (let i = 0; i < 5; i++) this.send()?.end('failed', undefined, this.nowMs);
+    this.nowMs += 1_000;
+    return this.limits.step(this.nowMs);
+  }
+}
+
+describe('a call is watched', () => {
+  it('only while a limit adapts', () => {
+    const processes = [new Process(PLAIN), new Process(PLAIN, adapting())];
+    expect(processes.map(({ limits }) => limits.isOn)).toEqual([false, true]);
+    expect(processes.map((process) => process.send() !== undefined)).toEqual([false, true]);
+  });
+
+  it.each<[string, Partial<Call>]>([
+    ['no target has its upstream', { upstream: 'openrouter' }],
+    ['the limit does not name its upstream', { upstream: 'other' }],
+    ['its upstream would be a glob', { upstream: 'opena*' }],
+  ])('not where %s', (_, call) => {
+    expect(new Process(PLAIN, adapting([targetOf('opena*'), targetOf('other')])).send(call)).toBeUndefined();
+  });
+
+  it('not where a model asks for it in an answer', () => {
+    const process = new Process(adapting());
+    const decision = process.decide();
+    if (decision.kind !== 'admit') throw new Error('it was not allowed');
+    expect(process.limits.watch(createCall({ isFromModel: true }), decision.chain, COST, 0)).toBeUndefined();
+  });
+
+  it('for 64 upstreams of a limit at most', () => {
+    const process = new Process(adapting());
+    for (let i = 0; i < 65; i++) process.send({ upstream: `open${i}` });
+    expect(process.limits.adaptations.map(({ upstream }) => upstream).slice(63)).toEqual(['open63']);
+  });
+});
+
+describe('trouble', () => {
+  it('adds a rule for its upstream to the written ones, and is told once', () => {
+    const process = new Process(PLAIN, adapting());
+    const told: unknown[] = [];
+    process.limits.onChange(({ upstream, cause }) => told.push([upstream, cause]));
+    process.send({ upstream: 'openrouter' });
+    expect([process.fail(), process.limits.step(1_100)]).toEqual([true, false]);
+    expect(process.enforced).toEqual(['plain 2000', 'limit 2000', 'limit:shrunk 100']);
+    expect(told).toEqual([['openai', 'failing']]);
+  });
+
+  it.each([
+    ['stays with a new policy that still has its target', adapting(), ['limit:shrunk 100']],
+    ['ends with one that has not', adapting([targetOf('other')]), []],
+  ])('%s', (_, rule, added) => {
+    const process = new Process(adapting());
+    process.fail();
+    process.apply(rule);
+    expect(process.enforced?.slice(1)).toEqual(added);
+  });
+
+  it.each([
+    ['objective', adapting([targetOf('*', 90)]), []],
+    ['minPercent', adapting(undefined, 50), ['limit:shrunk 500']],
+  ])('is judged by the %s of the newest policy', (_, rule, added) => {
+    const process = new Process(adapting());
+    process.send()?.end('left', undefined, 0);
+    process.apply(rule);
+    process.fail();
+    expect(process.enforced?.slice(1)).toEqual(added);
+  });
+});
+
+describe('a pause', () => {
+  const ask = (call: WatchedCall | undefined, retryAfterMs: number, nowMs: number): void =>
+    call?.answered({ status: 503, retryAfterMs, limits: [] }, 1, nowMs);
+
+  it.each([
+    ['as long as was asked', [2_000], 2_000],
+    ['until the latest end', [2_000, 3_000, 1_000], 3_000],
+    ['30 s at most', [86_400_000], 30_000],
+  ])('lasts %s', (_, askedMs, pauseMs) => {
+    const process = new Process(adapting());
+    const calls = askedMs.map(() => process.send());
+    for (const [at, ms] of askedMs.entries()) ask(calls[at], ms, 0);
+    process.nowMs = pauseMs - 1;
+    process.limits.step(process.nowMs);
+    expect(process.decide().kind).toBe('refuse');
+    process.nowMs = pauseMs + 1;
+    expect(process.decide().kind).toBe('admit');
+    process.limits.step(process.nowMs);
+    expect(process.enforced).toEqual(['limit 2000']);
+  });
+
+  it.each([
+    ['no limit', PLAIN],
+    ['no target', adapting([targetOf('other')])],
+  ])('is not made for a call that was open while a policy came with %s for it', (_, rule) => {
+    const process = new Process(adapting());
+    const open = process.send();
+    process.apply(rule);
+    ask(open, 2_000, 0);
+    expect(process.decide().kind).toBe('admit');
+  });
+});
