@@ -32,14 +32,14 @@ it('a shrunk rule rounds up, and allows one call at least', () => {
 });
 
 it('a pause earns one call a millisecond, also beside a max', () => {
-  expect(toPausedRule(MAX, 'u')).toMatchObject({
+  expect(toPausedRule(MAX, 'u', 0)).toMatchObject({
     unit: 'Requests',
     shape: { limit: 1_000, windowMs: 1_000 },
   });
 });
 
 it('added rules are known by their names', () => {
-  const rules = [RATE, toShrunkRule(RATE, 'u', 1), toPausedRule(RATE, 'u')];
+  const rules = [RATE, toShrunkRule(RATE, 'u', 1), toPausedRule(RATE, 'u', 0)];
   expect(rules.map(({ limit }) => isAdded(limit))).toEqual([false, true, true]);
 });
 

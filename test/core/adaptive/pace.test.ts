@@ -13,7 +13,7 @@ const WELL: Seen = {
   latencyMs: 200,
   room: Number.POSITIVE_INFINITY,
 };
-const BOUNDS: PaceBounds = { isAtOnce: false, written: 1_000, scope: 'these', minPercent: 0 };
+const BOUNDS: PaceBounds = { isAtOnce: false, written: 1_000, scope: 'these', minPercent: 0, depth: 1 };
 const AT_ONCE = { isAtOnce: true };
 
 /** Leaves 50 of 100 calls. */

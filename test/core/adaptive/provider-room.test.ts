@@ -47,7 +47,7 @@ describe('the room at a provider', () => {
       [600, 1_300],
       [500, 1_400],
     ].map(([remaining = 0, nowMs = 0]) => {
-      room.tell({ name: 'tokens', perMinute: 6_000, remaining }, nowMs);
+      room.tell('m', { name: 'tokens', perMinute: 6_000, remaining }, nowMs);
       return room.take();
     });
     expect(rooms).toEqual([
@@ -58,9 +58,9 @@ describe('the room at a provider', () => {
     ]);
   });
 
-  it('is known of 32 limits at most', () => {
+  it('is known of 256 limits at most', () => {
     const others = (length: number) => Array.from({ length }, (_, at) => [at, at, at] as const);
-    expect([31, 32].map((count) => roomOf([6_000, 700, 600], ...others(count)))).toEqual([
+    expect([255, 256].map((count) => roomOf([6_000, 700, 600], ...others(count)))).toEqual([
       expect.closeTo(0.5),
       Number.POSITIVE_INFINITY,
     ]);

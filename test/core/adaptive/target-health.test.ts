@@ -83,9 +83,9 @@ describe('a step', () => {
   it.each([
     [false, 500],
     [true, 2_500],
-  ])('begins with its first call, unless the limit is shrunk: %s', (isShrunk, ms) => {
+  ])('begins with its first call, unless the limit is shrunk: %s', (isUnusual, ms) => {
     const target = new Watched();
-    target.health.isShrunk = isShrunk;
+    target.health.isUnusual = isUnusual;
     target.nowMs += 2_000;
     expect(target.answer(3, 100).answer(3, 100).step(300)?.ms).toBe(ms);
   });
@@ -235,7 +235,7 @@ describe('a target is slow', () => {
   });
 
   it.each([
-    ['its limit is shrunk', (target: Watched) => Object.assign(target.health, { isShrunk: true })],
+    ['its limit is shrunk', (target: Watched) => Object.assign(target.health, { isUnusual: true })],
     ['it is found slow', (target: Watched) => target.answer(5, 301).step(0)],
   ])('by what was usual before %s', (_, trouble) => {
     const target = new Watched().learn();

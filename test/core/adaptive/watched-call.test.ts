@@ -3,6 +3,7 @@ import { TargetWatch } from '../../../core/adaptive/target-watch.ts';
 import { type TargetAnswer, WatchedCall } from '../../../core/adaptive/watched-call.ts';
 import type { Call } from '../../../core/call.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
+import { NORMAL } from '../../../core/policy/priority.ts';
 import { amounts, createCall, createRule } from '../sample-rules.ts';
 
 const TARGET = { upstreams: ['u'], latency: { objectiveMs: 200, percentile: 95 }, errorPercent: undefined };
@@ -37,7 +38,7 @@ const answered =
 
 function causeAfter(play: (call: WatchedCall) => void, given?: Partial<Call>, watch = createWatch()) {
   call(watch, play, given);
-  watch.step(1_000);
+  watch.step(NORMAL, 1_000);
   return watch.adaptation.cause;
 }
 
@@ -95,7 +96,7 @@ describe('a watched call', () => {
     const watch = createWatch();
     const failing = new WatchedCall(createCall(), [watch], () => undefined, 0);
     for (let i = 0; i < 10; i++) failing.fail();
-    expect(watch.step(5_000)).toBe(false);
+    expect(watch.step(NORMAL, 5_000)).toBe(false);
   });
 
   it.each([
@@ -136,7 +137,11 @@ describe('a watch', () => {
 
   it('adds nothing while all is well', () => {
     const watch = createWatch();
-    expect([watch.step(100), watch.step(5_000), watch.health.isShrunk]).toEqual([false, false, false]);
+    expect([watch.step(NORMAL, 100), watch.step(NORMAL, 5_000), watch.health.isUnusual]).toEqual([
+      false,
+      false,
+      false,
+    ]);
     expect([watch.addedRules, watch.takeNews(), watch.adaptation.share]).toEqual([[], undefined, 1]);
   });
 
@@ -149,7 +154,7 @@ describe('a watch', () => {
   ])('tells what is left of %s', (_, rule, quota, share) => {
     const watch = failed(createWatch(rule));
     expect(quotasOf(watch)).toEqual([`limit:shrunk ${quota}`]);
-    expect([watch.adaptation.share, watch.health.isShrunk]).toEqual([share, true]);
+    expect([watch.adaptation.share, watch.health.isUnusual]).toEqual([share, true]);
   });
 
   it.each<[string, [number, boolean][], number]>([
@@ -188,24 +193,24 @@ describe('a watch', () => {
     call(watch, (call) => call.end(ending, amounts({ TotalTokens: 2 }), 0));
     watch.cost(1, true);
     call(watch, answered(answerOf(500)));
-    watch.step(5_000);
+    watch.step(NORMAL, 5_000);
     expect(quotasOf(watch)).toEqual([`limit:shrunk ${quota}`]);
   });
 
   it('tells a pause once, and once that it is over', () => {
     const watch = createWatch();
     watch.pausedUntilMs = 300;
-    expect([watch.step(299), quotasOf(watch)]).toEqual([false, ['limit:paused 0']]);
+    expect([watch.step(NORMAL, 299), quotasOf(watch)]).toEqual([false, ['limit:paused 0']]);
     const of = { rule: watch.rule, upstream: 'u', isShadow: false };
     expect([watch.takeNews(), watch.takeNews()]).toEqual([{ ...of, share: 0, cause: 'paused' }, undefined]);
-    expect(watch.step(300)).toBe(true);
+    expect(watch.step(NORMAL, 300)).toBe(true);
     expect([watch.takeNews(), watch.takeNews()]).toEqual([{ ...of, share: 1, cause: undefined }, undefined]);
   });
 
   it('says that its rules change when its pace does', () => {
     const watch = createWatch();
     call(watch, answered(answerOf(500)));
-    expect(watch.step(1_000)).toBe(true);
+    expect(watch.step(NORMAL, 1_000)).toBe(true);
   });
 
   it('counts calls at once under a max, not those of a second', () => {
@@ -230,7 +235,7 @@ describe('a watch', () => {
         const sent = new WatchedCall(createCall({ kind: 'HTTP' }), [watch], () => undefined, sentMs);
         sent.end('served', undefined, sentMs + (second < 15 ? 200 : 600));
       }
-      watch.step(sentMs + 999);
+      watch.step(NORMAL, sentMs + 999);
       return watch.adaptation.cause?.[0] ?? '.';
     });
     expect(causes.slice(14).join('')).toBe('.sssss.....');

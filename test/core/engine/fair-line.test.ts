@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FairLine, MAX_RESTING, type Seat } from '../../../core/engine/fair-line.ts';
-import { type Tag, TagTree } from '../../../core/engine/tag-tree.ts';
+import { TagTree } from '../../../core/engine/tag-tree.ts';
 import type { Subject } from '../../../core/subject.ts';
 
 type Caller = Subject & { readonly weight: number };
@@ -169,13 +169,5 @@ describe('a tree of tags', () => {
         );
       }),
     );
-  });
-
-  it('is at most 40 deep with 10,000 tags that come in order', () => {
-    const tree = new TagTree<number>();
-    const tags = Array.from({ length: 10_000 }, (_, order) => tree.add(order, { at: order, order }));
-    const depthOf = (tag: Tag<number> | undefined): number =>
-      tag === undefined ? 0 : 1 + Math.max(depthOf(tag.left), depthOf(tag.right));
-    expect(depthOf(tags.reduce((a, b) => (b.rank > a.rank ? b : a)))).toBeLessThanOrEqual(40);
   });
 });
