@@ -8,7 +8,7 @@ import { PROVIDERS } from '../sidecar/protocol/providers.ts';
 import type { UsageRow } from '../sidecar/records/usage-totals.ts';
 import { DEFAULT_ORIGIN } from '../sidecar/settings.ts';
 import type { AboutView, UsageView } from '../sidecar/views/own-views.ts';
-import type { ProviderAddress } from '../wire/base-urls.ts';
+import { agentUrl, type ProviderAddress } from '../wire/base-urls.ts';
 import { ask } from './ask.ts';
 import { ownUpstreams } from './environment.ts';
 
@@ -73,6 +73,11 @@ export async function join(
       `the sidecar at ${base.origin} is flyball ${about.flyball}, this is ${version}: start it anew with this version`,
     );
   }
+  // Builds between two releases have one version.
+  if ((await ask(new URL(agentUrl(base.origin, agent, 'any')), '/v1/about')).kind === 'refused')
+    return refused(
+      `the sidecar at ${base.origin} is an earlier build of flyball: start it anew with this one`,
+    );
   const problems = PROVIDERS.flatMap((provider) =>
     divertedTo(about.upstreams[provider.name], provider, own.urls.get(provider.name) ?? provider.url),
   );

@@ -1,6 +1,9 @@
 // Joining a sidecar, without a process: what is asked of it before a command may trust it with prompts and keys.
 
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { type JoinResult, join, loopbackUrl } from '../../cli/join.ts';
 import { type Governed, policyOf, startGoverned } from '../sidecar/governed.ts';
 import { askChat, chatBody } from '../sidecar/http-proxy/chat.ts';
@@ -62,6 +65,21 @@ describe('joining', () => {
     expect(await joinAs('coder', { version: '0.0.1' })).toMatchObject({
       kind: 'refused',
       problems: [expect.stringContaining('is flyball 0.0.0, this is 0.0.1')],
+    });
+  });
+
+  it('is refused by an earlier build of this version, to which a base URL with a run leads nowhere', async () => {
+    const earlier = createServer(({ url }, response) =>
+      response
+        .writeHead(url === '/@coder/v1/about' ? 200 : 404)
+        .end(`{"flyball":"${VERSION}","upstreams":{}}`),
+    );
+    onTestFinished(() => void earlier.close());
+    await once(earlier.listen(0, '127.0.0.1'), 'listening');
+    const { port } = earlier.address() as AddressInfo; // It listens on a port.
+    expect(await join(new URL(`http://127.0.0.1:${port}`), 'coder', { env: {}, version: VERSION })).toEqual({
+      kind: 'refused',
+      problems: [expect.stringMatching(/is an earlier build .* start it anew/)],
     });
   });
 
