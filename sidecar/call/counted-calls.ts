@@ -14,7 +14,7 @@ export const MAX_COUNTED_CALLS = 10_000;
 /** Between the words of a name. */
 const SEPARATOR = /[-_.:/]/;
 
-type CountingRule = Pick<LimitRule, 'id' | 'per'>;
+type CountingRule = Pick<LimitRule, 'id' | 'per' | 'argument'>;
 
 type CountedCall = {
   /** The agent, and the last word of `name`. */
@@ -115,7 +115,10 @@ export class CountedCalls {
   }
 }
 
-/** A call that names another user or session than its model call did has not been counted for that one. */
+/**
+ * A call that names another user or session than its model call did has not been counted for that one. One without arguments is in no
+ * sum: it may say another amount where none is read.
+ */
 function rulesThatCounted({ rules, caller }: CountedCall, call: Call): string[] {
   const isOtherUser =
     call.user !== UNKNOWN && (call.user !== caller.user || call.userVerified !== caller.userVerified);
@@ -124,6 +127,7 @@ function rulesThatCounted({ rules, caller }: CountedCall, call: Call): string[] 
     .filter(
       ({ per }) => !(isOtherUser && per.includes('user')) && !(isOtherSession && per.includes('session')),
     )
+    .filter(({ argument }) => argument === undefined || call.args !== undefined)
     .map(({ id }) => id);
 }
 

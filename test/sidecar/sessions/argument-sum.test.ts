@@ -8,7 +8,9 @@ import { startControlled } from '../control/controlled.ts';
 import { type Governed, policyOf } from '../governed.ts';
 import { refused } from '../grpc-api/limits-client.ts';
 import { startWorld, TOOL } from '../grpc-api/world.ts';
+import { readUsed } from '../http-proxy/books.ts';
 import { ask, HEADERS, PLAIN, startScripted } from '../model-tools/forms.ts';
+import { until } from '../until.ts';
 
 const TOTAL = 'budget: {limit: 100, period: Total}';
 const sum = (argument: string, bound = TOTAL, per = ''): string =>
@@ -68,6 +70,17 @@ it('counts a call once that a model asks for and the agent sends, and withholds 
   expect([left('s'), left('one')]).toEqual([40, 100]);
 });
 
+it('denies a call without arguments, although a model has asked for one of that name', async () => {
+  const governed = await startScripted(policyOf([sum('amount')]));
+  void governed.answer({ content: [{ type: 'tool_use', id: 't', name: 'refund', input: { amount: 1 } }] });
+  await ask(governed, PLAIN.anthropic);
+  void governed.answer({});
+  const { headers } = await fetch(`${governed.url}/upstream/raw/refund?amount=5000`, { method: 'POST' });
+  expect(headers.get('flyball-reason')).toBe('ARGUMENT_NOT_SUMMED');
+  expect((await refund(governed, { amount: 1 }, 'raw')).status).toBe(200);
+  expect(await readUsed(governed)).toEqual({ amount: 1 });
+});
+
 it('records neither an argument nor what is left, from which it could be told', async () => {
   const world = await startWorld(policyOf([sum('amount')]), { upstreams });
   for (const amount of [61.25, 47.75, 813.5]) {
@@ -82,7 +95,9 @@ it('records neither an argument nor what is left, from which it could be told', 
 it.each([TOTAL, 'rates: [{limit: 100, window: 744h}]'])('holds for all pods together: %s', async (bound) => {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
-  const { address } = await world.start(policyOf([sum('amount', bound), sum('items', bound)]));
+  const { address } = await world.start(
+    policyOf([sum('amount', bound), sum('items', bound)], '  failureMode: Closed\n'),
+  );
   const one = await startControlled([address], { upstreams, workload: { pod: 'one' } });
   const two = await startControlled([address], { upstreams, workload: { pod: 'two' } });
   const statuses: number[] = [];
@@ -94,7 +109,13 @@ it.each([TOTAL, 'rates: [{limit: 100, window: 744h}]'])('holds for all pods toge
     [one, 0, 9],
     [one, 0, undefined],
     [two, 101, 0],
-  ] as const)
-    statuses.push((await refund(pod, { amount, items })).status);
+  ] as const) {
+    // On a machine that stands still for seconds an owner answers too late: the call was charged nowhere, and is repeated.
+    const { status } = await until(
+      () => refund(pod, { amount, items }),
+      (answer) => answer.status !== 503,
+    );
+    statuses.push(status);
+  }
   expect(statuses).toEqual([200, 429, 200, 429, 200, 403, 413]);
 });
