@@ -93,7 +93,7 @@ describe('the id in a base URL', () => {
       ['/@a', {}],
     ] as const)
       statuses.push((await post({ url: governed.url + path }, PLAIN.chat, {}, { headers })).status);
-    expect(statuses).toEqual([200, 429, 200, 200, 200, 200]);
+    expect(statuses).toEqual([200, 429, 200, 429, 200, 200]);
     const view = await (await fetch(`${governed.url}/run/one/@a/v1/limits`)).json();
     expect(view).toMatchObject({ limits: [{ key: { session: 'one' }, remaining: 0 }] });
   });
