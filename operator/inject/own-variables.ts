@@ -25,10 +25,10 @@ export function ownBaseUrls(
   sidecar: string,
 ): OwnVariables {
   const variables = variablesOf(container, baseUrlVariables);
-  const problem = firstProblem(variables, baseUrlProblem);
-  if (problem !== undefined) return { kind: 'unknown', problem };
   const values = variables.flatMap(([, definitions]) => definitions.flatMap(({ value }) => value ?? []));
   if (values.some((value) => value.startsWith(`${sidecar}/`))) return { kind: 'unknown', problem: undefined };
+  const problem = firstProblem(variables, baseUrlProblem);
+  if (problem !== undefined) return { kind: 'unknown', problem };
   if (new Set(values.map((value) => value.replace(/\/+$/, ''))).size <= 1)
     return { kind: 'known', variables };
   const names = variables.map(([name]) => name).join(' and ');

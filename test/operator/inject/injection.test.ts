@@ -40,8 +40,11 @@ describe('workloads get their sidecar, and a second time changes nothing', () =>
   });
 });
 
-it('a container that somebody led to the sidecar by hand stays with what it says', () => {
-  const env = [{ name: 'OPENAI_BASE_URL', value: 'http://127.0.0.1:15580/@writer/openai/v1' }];
+it.each([
+  '',
+  '/run/$(FLYBALL_RUN)',
+])('a container that is led to the sidecar already stays with what it says: %j', (run) => {
+  const env = [{ name: 'OPENAI_BASE_URL', value: `http://127.0.0.1:15580${run}/@writer/openai/v1` }];
   const pod: Pod = { metadata: { name: 'coder' }, spec: { containers: [{ name: 'agent', env }] } };
   const injection = injectSidecar(pod, PLACE, SETTINGS);
   expect(injection).toMatchObject({ kind: 'injected', warnings: [] });
