@@ -47,7 +47,7 @@ export function chooseModel(
   const { endpoint, decoded, facts } = own.read;
   const body = decoded ?? facts.body;
   const { call } = own.metered.request;
-  if (endpoint === undefined || body === undefined || call.kind !== 'LLM') {
+  if (endpoint === undefined || body === undefined || call.kind !== 'LLM' || facts.isTiedToModel) {
     decide(own, false);
     return;
   }

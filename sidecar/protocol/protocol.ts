@@ -69,6 +69,8 @@ export type RequestFacts = {
   readonly body: Buffer;
   /** What makes the body ask for usage in its stream; absent where the provider reports it anyway. */
   readonly usageSplice?: Splice | undefined;
+  /** It names something at the provider that no other model can use. */
+  readonly isTiedToModel?: boolean;
   /** Its cap on output tokens, to be lowered; absent where the body cannot be changed, or nothing is written. */
   readonly output?: OutputField | undefined;
 };

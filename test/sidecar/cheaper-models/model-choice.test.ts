@@ -307,6 +307,20 @@ describe('a call keeps its model', () => {
     expect(await modelOf(ask(governed, 'claude-opus-4-8', { speed: 'fast' }))).toBe('claude-opus-4-8');
   });
 
+  it('where it names content that Google has cached for its own', async () => {
+    const governed = await start([budgetOf([entry(1, 'gemini-*', 'gemini-4-hydrogen')])]);
+    await spend(governed, 1);
+    const modelFor = async (more: object): Promise<string | null> => {
+      const body = { contents: [{ role: 'user', parts: [{ text: 'hello' }] }], ...more };
+      const path = '/gemini/v1beta/models/gemini-4-argon:generateContent';
+      return (await post(governed, path, body, { 'x-goog-api-key': 'key' })).headers.get('flyball-model');
+    };
+    expect([await modelFor({}), await modelFor({ cachedContent: 'cachedContents/a' })]).toEqual([
+      'gemini-4-hydrogen',
+      null,
+    ]);
+  });
+
   it('where it is one of embeddings', async () => {
     const governed = await start([budgetOf([entry(1, 'text-*', 'text-embedding-3-small')])]);
     await spend(governed, 1);

@@ -61,6 +61,7 @@ class GenerateRequest implements RequestReader<Field> {
   /** Of one candidate, thoughts included: a thinking budget is spent within it. */
   private readonly cap: OutputFields;
   private candidates = 1;
+  private hasCachedContent = false;
   private toolsRunByProvider = 0;
   private tier: string | undefined = undefined;
 
@@ -92,7 +93,9 @@ class GenerateRequest implements RequestReader<Field> {
         break;
       case 'cachedContent':
       case 'cached_content':
-        if (readId(scan) !== undefined) input.noteReference();
+        if (readId(scan) === undefined) break;
+        input.noteReference();
+        this.hasCachedContent = true;
         break;
       case 'serviceTier':
       case 'service_tier':
@@ -115,7 +118,14 @@ class GenerateRequest implements RequestReader<Field> {
       session: undefined,
       features: this.input.features(),
     });
-    return { calls: [call], stream: this.stream, background: false, body: this.scan.bytes, output: cap };
+    const facts = {
+      calls: [call],
+      stream: this.stream,
+      background: false,
+      body: this.scan.bytes,
+      output: cap,
+    };
+    return this.hasCachedContent ? { ...facts, isTiedToModel: true } : facts;
   }
 
   private readConfig(): void {
