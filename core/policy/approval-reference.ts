@@ -24,7 +24,7 @@ A yes can replace a mistaken no.
 The terminal of \`run\` or \`serve\` names each request, \`flyball approvals\` lists them, and \`flyball approve ID\` or \`flyball deny ID\` answers. There that takes a
 code which only the terminal shows. On a cluster it takes \`kubectl flyball\` or a signed webhook.
 
-A call is held for up to 60 s, 20 s where its client is not known, and is then told to try again. Silence is never a yes. The request stays open for
+A call is held for minutes where its client waits so long, 20 s where that is not known, and is then told to try again. Silence is never a yes. The request stays open for
 24 hours, that of a budget no longer than its period, and an answer holds for the repeat of a call that has given up. In mode Shadow nobody is asked.
 More: [approvals](approvals.md).
 `;

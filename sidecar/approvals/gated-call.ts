@@ -23,7 +23,7 @@ import { AT_ONCE, type Cause, type Waited } from '../call/waited.ts';
 import { toCallQuestion } from './call-question.ts';
 import type { ParkedCall, ParkedCalls } from './parked-calls.ts';
 
-export type GatedRequest = DecideRequest & Pick<CallRequest, 'target' | 'review'>;
+export type GatedRequest = DecideRequest & Pick<CallRequest, 'target' | 'review' | 'personWaitMs'>;
 
 /** `giveBack`: for an allowed call that is never made, and whose caller does not know that it was allowed. */
 export type GatedDecision = FinalDecision & { readonly giveBack?: (() => void) | undefined };
@@ -56,8 +56,8 @@ type Parking = {
 };
 
 /** How long a call waits for a person. */
-export function longestWaitMs({ maxHoldMs, patienceMs, isPatient }: DecideRequest): number {
-  return Math.min(maxHoldMs, patienceMs ?? (isPatient ? maxHoldMs : USUAL_PATIENCE_MS));
+export function longestWaitMs({ maxHoldMs, personWaitMs }: GatedRequest): number {
+  return personWaitMs ?? Math.min(maxHoldMs, USUAL_PATIENCE_MS);
 }
 
 export class GatedCall implements Hold, ParkedCall {
@@ -176,8 +176,9 @@ export class GatedCall implements Hold, ParkedCall {
   }
 
   #askLimits(): void {
-    const { maxHoldMs, patienceMs } = this.#request;
-    const less = (ms: number): number => Math.max(0, ms - this.#waitedMs);
+    const { maxHoldMs, patienceMs, personWaitMs = 0 } = this.#request;
+    const less = (ms: number): number =>
+      Math.max(0, Math.min(ms, Math.max(ms, personWaitMs) - this.#waitedMs));
     const request = this.#wasParked
       ? { ...this.#request, maxHoldMs: less(maxHoldMs), patienceMs: patienceMs && less(patienceMs) }
       : this.#request;

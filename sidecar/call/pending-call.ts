@@ -21,6 +21,8 @@ export type CallRequest = Omit<DecideRequest, 'callerHash' | 'countedBy' | 'term
   readonly review?: ModelReview;
   /** Path and query of a plain HTTP call: a person's approval is for them too. */
   readonly target?: string | undefined;
+  /** How long it may wait for a person and its limits together, in milliseconds. Left out: nobody knows when its client gives up. */
+  readonly personWaitMs?: number | undefined;
 };
 
 /** Of a call that may get a cheaper model. */

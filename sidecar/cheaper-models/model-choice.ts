@@ -190,7 +190,9 @@ class ModelChoice implements ModelReview {
     }
     const { read, metered } = offered ?? own;
     const maxHoldMs = Math.max(0, metered.request.maxHoldMs - this.#heldMs);
-    const request = { ...metered.request, maxHoldMs, review: this };
+    const { personWaitMs: wholeMs } = metered.request;
+    const personWaitMs = wholeMs && Math.max(0, wholeMs - this.#heldMs);
+    const request = { ...metered.request, maxHoldMs, personWaitMs, review: this };
     decide({ read, metered: { ...metered, request } }, offered !== undefined);
   }
 

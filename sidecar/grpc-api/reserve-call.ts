@@ -7,7 +7,7 @@ import type { ReserveRequest, ReserveResponse } from '../../proto/gen/flyball/v1
 import type { AllowedCall } from '../call/allowed-call.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { Denial } from '../call/deny.ts';
-import { holdBoundMs } from '../call/hold-bound.ts';
+import { holdBoundMs, personWaitBoundMs } from '../call/hold-bound.ts';
 import type { OpenCall, OpenCalls } from '../call/open-calls.ts';
 import { PendingCall } from '../call/pending-call.ts';
 import { stopping } from '../call/refusals.ts';
@@ -60,7 +60,8 @@ export class ReserveCall implements OpenCall {
         cost,
         metering,
         toRepeatable,
-        maxHoldMs: this.#maxHoldMs(),
+        maxHoldMs: this.#waitMs(holdBoundMs),
+        personWaitMs: deadlineMs < Number.POSITIVE_INFINITY ? this.#waitMs(personWaitBoundMs) : undefined,
         isPatient: deadlineMs < Number.POSITIVE_INFINITY,
         isHeldFirst: deadlineMs < Number.POSITIVE_INFINITY,
       },
@@ -134,9 +135,9 @@ export class ReserveCall implements OpenCall {
     reply(toGrpcRefusal(refusal, { decisionId, attempt, remainingMs }));
   }
 
-  #maxHoldMs(): number {
+  #waitMs(boundOf: (patienceMs: number) => number): number {
     const { request, deadlineMs } = this.#given;
-    const boundMs = holdBoundMs(deadlineMs - this.#context.clock.wallMs());
+    const boundMs = boundOf(deadlineMs - this.#context.clock.wallMs());
     return Math.min(boundMs, request.maxHoldMs ?? boundMs);
   }
 }

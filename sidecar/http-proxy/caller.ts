@@ -2,7 +2,7 @@
 
 import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../core/call.ts';
 import { clientOfCall } from '../../wire/clients.ts';
-import { holdBoundMs, MAX_HOLD_MS } from '../call/hold-bound.ts';
+import { holdBoundMs, MAX_HOLD_MS, personWaitBoundMs } from '../call/hold-bound.ts';
 import type { CallRequest } from '../call/pending-call.ts';
 import type { Families } from '../identity/families.ts';
 import { agentOf, cleanId, userOf, type Workload } from '../identity/identity.ts';
@@ -103,20 +103,33 @@ export function patienceMs(
   return seconds > 0 ? seconds * 1_000 : Number.POSITIVE_INFINITY;
 }
 
+/** After so long without an answer the `fetch` of Node gives up, whatever deadline an SDK on it announces. Python has no such limit. */
+const FETCH_PATIENCE_MS = 300_000;
+
 /** How long the call may be held, and for what: by its client's own deadline, else by the table of clients. */
 export function holdOf(
   service: Pick<Service, 'timeoutHeaders'>,
   headers: ReadonlyMap<string, string>,
-): Pick<CallRequest, 'maxHoldMs' | 'isPatient' | 'isHeldFirst' | 'patienceMs'> {
+): Pick<CallRequest, 'maxHoldMs' | 'isPatient' | 'isHeldFirst' | 'patienceMs' | 'personWaitMs'> {
   const announcedMs = patienceMs(service, headers);
-  if (announcedMs < Number.POSITIVE_INFINITY)
-    return { maxHoldMs: holdBoundMs(announcedMs), isPatient: true, isHeldFirst: true };
-  const { holdMs, isHeldFirst } = clientOfCall(headers.get(CLIENT_HEADER)) ?? {};
-  return { maxHoldMs: MAX_HOLD_MS, isPatient: holdMs !== undefined, isHeldFirst, patienceMs: holdMs };
+  const userAgent = headers.get(CLIENT_HEADER);
+  if (announcedMs < Number.POSITIVE_INFINITY) {
+    const isCutShort = announcedMs > FETCH_PATIENCE_MS && !/python/i.test(userAgent ?? '');
+    const personWaitMs = personWaitBoundMs(isCutShort ? FETCH_PATIENCE_MS : announcedMs);
+    return { maxHoldMs: holdBoundMs(announcedMs), isPatient: true, isHeldFirst: true, personWaitMs };
+  }
+  const { holdMs, isHeldFirst } = clientOfCall(userAgent) ?? {};
+  const isPatient = holdMs !== undefined;
+  const personWaitMs = isPatient ? personWaitBoundMs(FETCH_PATIENCE_MS) : undefined;
+  return { maxHoldMs: MAX_HOLD_MS, isPatient, isHeldFirst, patienceMs: holdMs, personWaitMs };
 }
 
 /** The same for MCP, whose SDKs give up after 60 s. */
-export const MCP_HOLD: ReturnType<typeof holdOf> = { maxHoldMs: holdBoundMs(60_000), isPatient: true };
+export const MCP_HOLD: ReturnType<typeof holdOf> = {
+  maxHoldMs: holdBoundMs(60_000),
+  isPatient: true,
+  personWaitMs: personWaitBoundMs(60_000),
+};
 
 /** An upstream may be silent for so long where its caller does not say how long it waits. */
 const USUAL_SILENCE_MS = 20 * 60_000;

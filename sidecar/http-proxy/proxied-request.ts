@@ -158,6 +158,7 @@ export class ProxiedRequest {
         isPatient: hold.isPatient,
         isHeldFirst: hold.isHeldFirst,
         patienceMs: hold.patienceMs,
+        personWaitMs: hold.personWaitMs,
         output: metered?.output,
         isUnbounded: metered?.isUnbounded,
         target: this.mcp && (facts.kind === 'Tool' || facts.pathTool) ? undefined : this.target.pathAndQuery,

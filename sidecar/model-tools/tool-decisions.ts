@@ -35,7 +35,7 @@ const USUAL_PATIENCE_MS = 20_000;
 /** Who calls the model. */
 export type ModelCaller = {
   readonly call: Call;
-  readonly hold: Pick<CallRequest, 'maxHoldMs' | 'isPatient' | 'patienceMs'>;
+  readonly hold: Pick<CallRequest, 'maxHoldMs' | 'isPatient' | 'patienceMs' | 'personWaitMs'>;
   readonly connection: Messages['connection'];
 };
 
@@ -125,6 +125,7 @@ export class ToolDecisions {
       isHeldFirst: true,
       maxHoldMs: this.#isStopping ? 0 : Math.max(0, hold.maxHoldMs - this.#heldMs),
       patienceMs: Math.max(0, patienceMs - this.#heldMs),
+      personWaitMs: this.#isStopping ? 0 : Math.max(0, (hold.personWaitMs ?? patienceMs) - this.#heldMs),
       toRepeatable: () => ({ digest: digestOf(call), connection, repeats: undefined }),
     };
   }

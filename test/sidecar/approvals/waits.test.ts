@@ -1,0 +1,95 @@
+// How long calls wait for a person, and what they ask meanwhile. In virtual time.
+
+import { expect, it, onTestFinished, vi } from 'vitest';
+import type { Call } from '../../../core/call.ts';
+import { ApprovalGate } from '../../../sidecar/approvals/approval-gate.ts';
+import { LocalBooks } from '../../../sidecar/approvals/local-books.ts';
+import { Governor } from '../../../sidecar/call/governor.ts';
+import { holdOf, MCP_HOLD } from '../../../sidecar/http-proxy/caller.ts';
+import { OTHER_SERVICE } from '../../../sidecar/protocol/providers.ts';
+import { ApprovalKeeper } from '../../../wire/approvals/approval-keeper.ts';
+import { arriving, BOUNDS, planOf, requestOf } from '../../core/tools/tool-calls.ts';
+import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { SILENT } from '../../silent-log.ts';
+
+const STEP_MS = 250;
+const PAYMENTS = { requireApproval: [{ tools: ['pay'] }] };
+
+function holdWith(headers: Record<string, string>) {
+  return holdOf(OTHER_SERVICE, new Map(Object.entries(headers)));
+}
+
+/** `results`: of the calls that are decided, with the second of each. */
+function startGate(spec: object) {
+  vi.useFakeTimers();
+  const clock = createFakeClock();
+  const governor = new Governor(BOUNDS, clock);
+  onTestFinished(() => {
+    governor.close();
+    vi.useRealTimers();
+  });
+  const keeper = new ApprovalKeeper({
+    ...{ clock, books: new LocalBooks(undefined, SILENT), answered: () => undefined },
+    budgets: { act: (act) => governor.changeBudget(act) },
+  });
+  const opened: string[] = [];
+  const gate = new ApprovalGate({ governor, clock, desk: keeper, opened: (_, id) => opened.push(id) });
+  gate.apply(planOf(spec));
+  governor.apply(planOf(spec));
+  const results: [string, number][] = [];
+  const send = (hold = holdWith({ 'x-stainless-timeout': '600' }), call: Call = arriving('pay')): void => {
+    const decided: Parameters<ApprovalGate['decide']>[1] = (decision) =>
+      results.push([decision.kind === 'admit' ? 'allowed' : decision.refusal.reason, clock.nowMs() / 1_000]);
+    const atOnce = gate.decide({ ...requestOf(call), ...hold }, decided);
+    if ('kind' in atOnce) decided(atOnce, { heldMs: 0, askedMs: 0 });
+  };
+  const pass = async (seconds: number): Promise<void> => {
+    await vi.advanceTimersByTimeAsync(0);
+    for (let ms = 0; ms < seconds * 1_000; ms += STEP_MS) {
+      clock.advance(STEP_MS);
+      await vi.advanceTimersByTimeAsync(STEP_MS);
+    }
+  };
+  const approve = (): Promise<unknown> => keeper.answer({ id: opened.at(-1) ?? '', isYes: true, by: 'bob' });
+  return { clock, keeper, opened, results, send, pass, approve };
+}
+
+it.each([
+  [
+    'an SDK for Python',
+    holdWith({ 'user-agent': 'OpenAI/Python 3', 'x-stainless-read-timeout': '600' }),
+    450,
+  ],
+  ['an SDK on Node', holdWith({ 'user-agent': 'Anthropic/JS 1', 'x-stainless-timeout': '600' }), 225],
+  ['a client of the table', holdWith({ 'user-agent': 'OpenAI/JS 7' }), 225],
+  ['a deadline of a day', holdWith({ 'user-agent': 'python-httpx', 'x-stainless-timeout': '86400' }), 600],
+  ['a deadline of two minutes', holdWith({ 'user-agent': 'codex', 'x-stainless-timeout': '120' }), 60],
+  ['a deadline of 20 s', holdWith({ 'x-stainless-timeout': '20' }), 5],
+  ['MCP', MCP_HOLD, 15],
+  ['an unknown client', holdWith({ 'user-agent': 'curl/8' }), 20],
+])('a call waits for a person as long as its client survives: %s', async (_who, hold, seconds) => {
+  const { send, pass, results } = startGate(PAYMENTS);
+  const timers = vi.getTimerCount();
+  send(hold);
+  await pass(seconds + 1);
+  expect([results, vi.getTimerCount()]).toEqual([[['APPROVAL_PENDING', seconds]], timers]);
+});
+
+it('after a late yes a call is still held for its limits, until its time is over', async () => {
+  const limits = [{ name: 'slow', unit: 'ToolCalls', rates: [{ limit: 1, window: '30s' }] }];
+  const { send, pass, approve, results } = startGate({ ...PAYMENTS, limits });
+  send();
+  send();
+  for (const seconds of [120, 90]) {
+    await pass(seconds);
+    send(undefined, arriving('search'));
+    await approve();
+  }
+  await pass(30);
+  expect(results.map(([result, at]) => `${result} ${Math.floor(at)}`)).toEqual([
+    'allowed 120',
+    'allowed 150',
+    'allowed 210',
+    'TOOL_RATE_EXCEEDED 210',
+  ]);
+});
