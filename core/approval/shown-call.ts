@@ -4,7 +4,7 @@ import { isMap } from '../policy/finding.ts';
 import { MAX_SHOWN } from './approval.ts';
 
 /** Characters that a terminal would hide or obey. */
-const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/gu;
+const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}\p{DI}]/gu;
 
 /** Of each argument, however many there are. */
 const LEAST_SHOWN = 60;
@@ -31,7 +31,7 @@ export function showCall(
   );
   const start = line === '' ? '' : `${cut(toVisible(line), MAX_LINE)} `;
   try {
-    const fields = names.map((name) => `${toText(name)}:${toText(args[name])}`);
+    const fields = names.map((name) => toField(name, args[name]));
     return `${start}{${joinWithin(fields, MAX_SHOWN - start.length - 2)}}`;
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
@@ -39,12 +39,44 @@ export function showCall(
   }
 }
 
-function joinWithin(fields: readonly string[], room: number): string {
-  const lengthAt = (most: number): number =>
-    fields.reduce((sum, { length }) => sum + Math.min(length, most) + 1, -1);
-  let most = room;
-  while (most > LEAST_SHOWN && lengthAt(most) > room) most = Math.max(LEAST_SHOWN, Math.floor(most * 0.9));
-  return cut(fields.map((field) => cut(field, most)).join(','), room);
+/** One argument. `within` cuts the long texts in a list or object before that itself. */
+type Field = { readonly whole: string; within(most: number): string };
+
+function toField(name: string, value: unknown): Field {
+  const write = (change: (text: string) => string): string =>
+    `${toText(name)}:${typeof value === 'string' ? toText(value) : toText(value, change)}`;
+  const texts: number[] = [];
+  const whole = write((text) => {
+    if (text.length > LEAST_SHOWN) texts.push(text.length);
+    return text;
+  });
+  const within = (most: number): string => {
+    if (whole.length <= most || texts.length === 0) return cut(whole, most);
+    const longest = longestWithin(texts, most - whole.length + sumOf(texts, Number.POSITIVE_INFINITY));
+    return cut(
+      write((text) => cut(text, longest)),
+      most,
+    );
+  };
+  return { whole, within };
+}
+
+function joinWithin(fields: readonly Field[], room: number): string {
+  const lengths = fields.map(({ whole }) => whole.length);
+  const most = longestWithin(lengths, room - (fields.length - 1));
+  return cut(fields.map(({ within }) => within(most)).join(','), room);
+}
+
+/** How long each may stay so that all fit. */
+function longestWithin(lengths: readonly number[], room: number): number {
+  let most = Math.max(LEAST_SHOWN, room);
+  while (most > LEAST_SHOWN && sumOf(lengths, most) > room)
+    most = Math.max(LEAST_SHOWN, Math.floor(most * 0.9));
+  return most;
+}
+
+function sumOf(lengths: readonly number[], most: number): number {
+  return lengths.reduce((sum, length) => sum + Math.min(length, most), 0);
 }
 
 function cut(text: string, most: number): string {
@@ -53,10 +85,14 @@ function cut(text: string, most: number): string {
   return `${kept}[CUT: ${text.length - kept.length} characters]`;
 }
 
-function toText(value: unknown): string {
-  const sorted = (_: string, part: unknown): unknown =>
-    isMap(part) ? Object.fromEntries(Object.entries(part).sort(([a], [b]) => compare(a, b))) : part;
-  return toVisible(JSON.stringify(value ?? null, sorted));
+function toText(value: unknown, change = (text: string): string => text): string {
+  const toShown = (_: string, part: unknown): unknown => {
+    if (typeof part === 'string') return change(part);
+    // The tool may read digits that a double has lost.
+    if (typeof part === 'number' && Math.abs(part) > Number.MAX_SAFE_INTEGER) return `[ROUNDED: ${part}]`;
+    return isMap(part) ? Object.fromEntries(Object.entries(part).sort(([a], [b]) => compare(a, b))) : part;
+  };
+  return toVisible(JSON.stringify(value ?? null, toShown));
 }
 
 function toVisible(text: string): string {

@@ -17,6 +17,18 @@ it('a long argument is cut with a mark, and hides no short one', () => {
   );
 });
 
+it('a long text within an argument hides none of its neighbours', () => {
+  expect(showCall('', { payment: { memo: 'x'.repeat(5_000), sum: 500, to: ['eve'] } })).toMatch(
+    /^{"payment":{"memo":"x{400,}\[CUT: \d+ characters]","sum":500,"to":\["eve"]}}$/,
+  );
+});
+
+it('a number that may be another in the call is marked', () => {
+  expect(showCall('', JSON.parse('{"sum":1e999,"to":[12345678901234567891,9007199254740991]}'))).toBe(
+    '{"sum":"[ROUNDED: Infinity]","to":["[ROUNDED: 12345678901234567000]",9007199254740991]}',
+  );
+});
+
 it('no number of other arguments pushes out those that the rule reads', () => {
   const others = Object.fromEntries(Array.from({ length: 500 }, (_, at) => [`a${at}`, at]));
   expect(showCall('', { ...others, sum: 500 }, 'call.args.sum > 100')).toMatch(
@@ -26,6 +38,7 @@ it('no number of other arguments pushes out those that the rule reads', () => {
 
 it('what a terminal would hide or obey is spelled out', () => {
   expect(showCall('', { to: 'ann\u202e\u009b\u001b' })).toBe('{"to":"ann\\u{202e}\\u{9b}\\u001b"}');
+  expect(showCall('', { to: 'ann\u3164\u{e0100}' })).toBe('{"to":"ann\\u{3164}\\u{e0100}"}');
 });
 
 it('it is bounded for any call', () => {
