@@ -1,12 +1,13 @@
 // What a person is asked when a budget with `onLimit: {action: Ask}` is used up.
 
+import { sumsOf } from '../argument-sum.ts';
 import type { Call } from '../call.ts';
 import type { BudgetAct } from '../extra/budget-act.ts';
 import { bucketOfCall, partsOfRule } from '../extra/budget-name.ts';
 import { MAX_STEPS } from '../policy/amount.ts';
 import { periodAt } from '../policy/calendar.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
-import { policyLabel, type Refusal } from '../refusal.ts';
+import { policyLabel, type Refusal, type Violation } from '../refusal.ts';
 import { OVERFLOW_DETAIL } from '../refuse.ts';
 import type { Approval, AskedBudget, Question } from './approval.ts';
 import { MAX_WHAT } from './parse-approval.ts';
@@ -14,32 +15,54 @@ import { MAX_WHAT } from './parse-approval.ts';
 /** Of its limit: what a yes adds unless it names an amount. */
 const USUAL_SHARE = 0.25;
 
-/** Undefined unless one of these rules has denied the call because its budget is used up, and a yes could help. */
+/** Undefined unless one of these rules that asks has denied the call because its budget is used up, and a yes could help. */
 export function toBudgetQuestion(
   rules: readonly LimitRule[],
   call: Call,
-  { reason, violations: [binding], detail }: Refusal,
+  { reason, violations: [binding, ...others], detail }: Refusal,
   wallMs: number,
 ): Question | undefined {
   // Keys that share a bucket have none of their own to raise.
   if (reason !== 'BUDGET_EXHAUSTED' || binding === undefined || detail === OVERFLOW_DETAIL) return undefined;
-  const rule = rules.find(
-    (each) => each.limit === binding.limit && policyLabel(policyOf(each)) === policyLabel(binding.policy),
-  );
-  if (rule?.shape.calendar === undefined) return undefined;
+  const ruleOf = ({ limit, policy }: Violation): LimitRule | undefined =>
+    rules.find((each) => each.limit === limit && policyLabel(policyOf(each)) === policyLabel(policy));
+  const endOf = ({ shape: { calendar } }: LimitRule): number =>
+    calendar === undefined ? wallMs : periodAt(calendar, wallMs).endMs;
+  const rule = ruleOf(binding);
+  if (!rule?.needsApproval) return undefined;
+  const endMs = endOf(rule);
+  const isInVain = others.some((violation) => {
+    const other = ruleOf(violation);
+    // One with a pace may have room again long before its end.
+    return (
+      other !== undefined &&
+      !other.needsApproval &&
+      other.headStartPercent === undefined &&
+      endOf(other) >= endMs
+    );
+  });
+  if (isInVain) return undefined;
   const { key, payer } = bucketOfCall(rule, call);
-  const { endMs } = periodAt(rule.shape.calendar, wallMs);
-  const needed = binding.requested - binding.remaining;
   const budget = {
     rule: rule.id,
     key,
     payer,
     unit: rule.unit,
-    amount: Math.min(MAX_STEPS, Math.ceil(Math.max(rule.quota * USUAL_SHARE, needed))),
+    amount: Math.min(MAX_STEPS, Math.ceil(amountFor(rule, call, binding))),
     ...(Number.isFinite(endMs) && { endMs }),
   };
   const { tenant: namespace, agent, user } = call;
   return { namespace, agent, user, ...describeBudget(budget), digest: '', shown: '', budget };
+}
+
+/** Of a sum in whole shares: the amount is printed and recorded, and an argument never is. */
+function amountFor(rule: LimitRule, call: Call, { requested, remaining }: Violation): number {
+  const share = rule.quota * USUAL_SHARE;
+  const summand = sumsOf([rule], call)?.[rule.id];
+  return Math.max(
+    share,
+    summand === undefined ? requested - remaining : share * Math.ceil((summand - remaining) / share),
+  );
 }
 
 /** From the id of its rule and its key alone. */

@@ -6,7 +6,7 @@ import { refuseUnseen } from '../../core/approval/approval-words.ts';
 import type { Call } from '../../core/call.ts';
 import type { DecideRequest } from '../../core/decide-request.ts';
 import type { Preview } from '../../core/decision.ts';
-import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
+import type { PolicySet } from '../../core/policy/plan.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ApprovalDesk } from '../../wire/approvals/approval-keeper.ts';
 import { CountedCalls } from '../call/counted-calls.ts';
@@ -29,7 +29,7 @@ export class ApprovalGate implements Gate {
   readonly clock: Clock;
   readonly parked: ParkedCalls;
   readonly allowedCalls: CountedCalls;
-  budgets: readonly LimitRule[] = [];
+  #asksForBudgets = false;
   #rules: readonly ApprovalRule[] = [];
 
   constructor({ governor, clock, desk, opened }: GateParts) {
@@ -41,13 +41,13 @@ export class ApprovalGate implements Gate {
 
   /** Otherwise calls need not pass it. */
   get isOn(): boolean {
-    return this.#rules.length > 0 || this.budgets.length > 0;
+    return this.#rules.length > 0 || this.#asksForBudgets;
   }
 
   /** Takes over other policies, for parked calls too. */
   apply({ rules, tools }: PolicySet): void {
     this.#rules = approvalRulesOf(tools);
-    this.budgets = rules.filter(({ needsApproval, shadow }) => needsApproval && !shadow);
+    this.#asksForBudgets = rules.some(({ needsApproval, shadow }) => needsApproval && !shadow);
   }
 
   ruleOf(call: Call): ApprovalRule | undefined {

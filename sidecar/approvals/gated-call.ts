@@ -13,7 +13,6 @@ import { toBudgetQuestion } from '../../core/approval/budget-question.ts';
 import type { Call } from '../../core/call.ts';
 import type { DecideRequest } from '../../core/decide-request.ts';
 import type { FinalDecision } from '../../core/decision.ts';
-import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Refusal } from '../../core/refusal.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { CountedCalls } from '../call/counted-calls.ts';
@@ -34,8 +33,6 @@ export type Gate = {
   readonly parked: ParkedCalls;
   /** Tool calls that a person has allowed in the answer of a model, and that may still arrive. */
   readonly allowedCalls: CountedCalls;
-  /** Enforced ones with `action: Ask`. */
-  readonly budgets: readonly LimitRule[];
   ruleOf(call: Call): ApprovalRule | undefined;
 };
 
@@ -52,6 +49,8 @@ type Parking = {
   /** Of the budget that it waits for. */
   readonly refusal: Refusal | undefined;
   readonly sinceMs: number;
+  /** When the period of that budget ends, by the wall clock. */
+  readonly endMs: number | undefined;
   leave(): void;
 };
 
@@ -108,12 +107,11 @@ export class GatedCall implements Hold, ParkedCall {
   look(): void {
     const parking = this.#parking;
     if (parking === undefined) return;
-    const { governor, clock } = this.#gate;
-    const stopped = governor.stops.refusalOf(this.#request.call);
+    const stopped = this.#gate.governor.stops.refusalOf(this.#request.call);
     if (stopped !== undefined) this.#refuse(stopped);
     else if (this.#hasHeard && this.#waitedMs >= longestWaitMs(this.#request))
       this.#refuse(refuseWaiting(parking.asker, this.#verdict));
-    else if (parking.refusal ? clock.nowMs() - parking.sinceMs >= RETRY_MS : !this.#needsYes) this.#advance();
+    else if (this.#mayPass(parking)) this.#advance();
   }
 
   hear(verdict: Verdict | undefined, giveBack?: () => void): void {
@@ -135,8 +133,11 @@ export class GatedCall implements Hold, ParkedCall {
     return this.#gate.clock.nowMs() - this.#sinceMs;
   }
 
-  get #needsYes(): boolean {
-    return this.#gate.ruleOf(this.#request.call)?.isShadow === false;
+  /** Without an answer. */
+  #mayPass({ refusal, sinceMs, endMs = Number.POSITIVE_INFINITY }: Parking): boolean {
+    const { clock } = this.#gate;
+    if (refusal === undefined) return this.#gate.ruleOf(this.#request.call)?.isShadow !== false;
+    return clock.nowMs() - sinceMs >= RETRY_MS || clock.wallMs() >= endMs;
   }
 
   #advance(): void {
@@ -195,8 +196,8 @@ export class GatedCall implements Hold, ParkedCall {
       return;
     }
     const { refusal } = decision;
-    const { budgets, clock } = this.#gate;
-    const question = toBudgetQuestion(budgets, this.#request.call, refusal, clock.wallMs());
+    const { governor, clock } = this.#gate;
+    const question = toBudgetQuestion(governor.rules, this.#request.call, refusal, clock.wallMs());
     const [binding] = refusal.violations;
     // Nobody is asked while a cheaper model may fit.
     if (question === undefined || binding === undefined || this.#request.review?.hasOtherFor(refusal))
@@ -220,7 +221,14 @@ export class GatedCall implements Hold, ParkedCall {
     const leave = this.#gate.parked.park(question, this);
     this.#wasParked = true;
     if (leave === undefined) this.#refuse(refuseWaiting(asker, FULL));
-    else this.#parking = { asker, refusal, leave, sinceMs: this.#gate.clock.nowMs() };
+    else
+      this.#parking = {
+        asker,
+        refusal,
+        leave,
+        sinceMs: this.#gate.clock.nowMs(),
+        endMs: question.budget?.endMs,
+      };
   }
 
   #unpark(): void {

@@ -15,7 +15,8 @@ export type ParkedCall = {
 };
 
 type Group = {
-  readonly question: Question;
+  /** As the newest call has asked it: the period of a budget may have changed. */
+  question: Question;
   /** In the order in which they came. */
   readonly calls: Set<ParkedCall>;
   /** Stays until it has taken a yes: one whose reply was lost is then found again. */
@@ -50,6 +51,7 @@ export class ParkedCalls {
     if (known === undefined && this.#groups.size >= MAX_OPEN) return undefined;
     const group = known ?? { question, calls: new Set(), claim: randomUUID(), isConsulting: false };
     this.#groups.set(subject, group);
+    group.question = question;
     group.calls.add(call);
     this.#timer ??= setInterval(() => this.#look(), LOOK_MS).unref();
     if (known === undefined) void this.#consult(subject, group);
@@ -58,9 +60,10 @@ export class ParkedCalls {
 
   #look(): void {
     for (const [subject, group] of this.#groups) {
-      if (group.calls.size === 0 && !group.isConsulting) this.#groups.delete(subject);
-      else if (!group.isConsulting) void this.#consult(subject, group);
       forEach(group.calls, (call) => call.look());
+      if (group.isConsulting) continue;
+      if (group.calls.size === 0) this.#groups.delete(subject);
+      else void this.#consult(subject, group);
     }
     if (this.#groups.size > 0) return;
     clearInterval(this.#timer);

@@ -93,3 +93,62 @@ it('after a late yes a call is still held for its limits, until its time is over
     'TOOL_RATE_EXCEEDED 210',
   ]);
 });
+
+function budgetOf(name: string, period: string, action: string) {
+  return { name, unit: 'ToolCalls', budget: { limit: 1, period }, onLimit: { action } };
+}
+
+it('calls that a new period has no room for wait for one request of that period', async () => {
+  const { clock, keeper, send, pass, approve, opened, results } = startGate({
+    limits: [budgetOf('day', 'Day', 'Ask')],
+  });
+  for (let calls = 0; calls < 3; calls += 1) send();
+  await pass(1.25);
+  clock.suspend(24 * 3_600_000);
+  await pass(10);
+  expect([opened.length, await keeper.list()]).toMatchObject([2, [{ id: opened[1] }]]);
+  await approve();
+  await pass(1);
+  expect(results.map(([result]) => result)).toEqual(Array(3).fill('allowed'));
+});
+
+it.each([
+  ['is asked about one after the other', budgetOf('second', 'Day', 'Ask'), 2, 'allowed'],
+  [
+    'is not asked about where the other denies it for as long',
+    budgetOf('second', 'Day', 'Deny'),
+    0,
+    'BUDGET_EXHAUSTED',
+  ],
+  [
+    'is asked about where the other comes back sooner',
+    budgetOf('second', 'Hour', 'Deny'),
+    1,
+    'BUDGET_EXHAUSTED',
+  ],
+])('a call that two budgets lack %s', async (_what, second, requests, result) => {
+  const { send, pass, approve, opened, results } = startGate({
+    limits: [budgetOf('first', 'Day', 'Ask'), second],
+  });
+  send();
+  send();
+  for (let answers = 0; answers < 2; answers += 1) {
+    await pass(1);
+    await approve();
+  }
+  await pass(1);
+  expect([opened.length, results[1]?.[0]]).toEqual([requests, result]);
+});
+
+it('one yes is enough for what a call lacks of a sum, and its amount does not give the argument away', async () => {
+  const sum = { unit: 'ArgumentSum', argument: 'amount', match: { tools: ['pay'] } };
+  const { keeper, send, pass, approve, results } = startGate({
+    limits: [{ ...budgetOf('paid', 'Day', 'Ask'), ...sum, budget: { limit: 1_000, period: 'Day' } }],
+  });
+  for (const amount of [800, 876]) send(undefined, arriving('pay', { amount }));
+  await pass(1);
+  expect(await keeper.list()).toMatchObject([{ budget: { amount: 750_000_000 } }]);
+  await approve();
+  await pass(1);
+  expect(results.map(([result]) => result)).toEqual(['allowed', 'allowed']);
+});
