@@ -1,7 +1,7 @@
 // The budgets of this user on this machine. A running process changes those that it enforces, for its confirmation code; all others are
 // changed in their state folder.
 
-import { resolve } from 'node:path';
+import { realpathSync } from 'node:fs';
 import type { BudgetAct, BudgetRecord } from '../../core/extra/budget-act.ts';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
 import {
@@ -74,14 +74,23 @@ async function findRunning(
   search: BudgetSearch,
   state: string | undefined,
 ): Promise<Running[]> {
-  const found = findLocalSidecars(env).map(async (sidecar) => {
+  const found = findLocalSidecars(env, state).map(async (sidecar) => {
     const asked = await askRaw(sidecar.origin, searchPath(search));
     if (asked.kind !== 'answered') return [];
-    return [{ ...toFound(asked.body), sidecar, folder: String(mapOf(asked.body).folder) }];
+    const folder = String(mapOf(asked.body).folder);
+    return [{ ...toFound(asked.body), sidecar, folder: folder && realPathOf(folder) }];
   });
   return (await Promise.all(found))
     .flat()
-    .filter(({ folder }) => state === undefined || folder === resolve(state));
+    .filter(({ folder }) => state === undefined || folder === realPathOf(state));
+}
+
+function realPathOf(folder: string): string {
+  try {
+    return realpathSync(folder);
+  } catch {
+    return folder;
+  }
 }
 
 function atProcesses(named: readonly Running[], terminal: Terminal): Kept {

@@ -13,7 +13,7 @@ const MAX_NAME = 128;
 
 /** Lists this process, where that is possible. Returns what takes it off the list. */
 export function listThisProcess(env: NodeJS.ProcessEnv, port: number, name: string): () => void {
-  const folder = folderOf(env);
+  const folder = folderOf(userStateFolder(env));
   if (folder === undefined) return () => undefined;
   const file = join(folder, `${process.pid}-${port}`);
   try {
@@ -26,9 +26,13 @@ export function listThisProcess(env: NodeJS.ProcessEnv, port: number, name: stri
   }
 }
 
-/** Those whose process is there. */
-export function findLocalSidecars(env: NodeJS.ProcessEnv): LocalSidecar[] {
-  const folder = folderOf(env);
+/** Those whose process is there. `other`: a folder that may be the state folder of some, whatever the variables say here. */
+export function findLocalSidecars(env: NodeJS.ProcessEnv, other?: string): LocalSidecar[] {
+  const listed = [userStateFolder(env), other].flatMap((state) => listedIn(folderOf(state)));
+  return [...new Map(listed.map((sidecar) => [sidecar.origin.port + sidecar.name, sidecar])).values()];
+}
+
+function listedIn(folder: string | undefined): LocalSidecar[] {
   if (folder === undefined) return [];
   return orNone(() => readdirSync(folder)).flatMap((file) =>
     orNone(() => {
@@ -44,8 +48,7 @@ export function findLocalSidecars(env: NodeJS.ProcessEnv): LocalSidecar[] {
   );
 }
 
-function folderOf(env: NodeJS.ProcessEnv): string | undefined {
-  const state = userStateFolder(env);
+function folderOf(state: string | undefined): string | undefined {
   return state === undefined ? undefined : join(state, 'running');
 }
 

@@ -1,6 +1,6 @@
 // `flyball budget` on one machine and at a control plane, as processes.
 
-import { readdirSync } from 'node:fs';
+import { readdirSync, symlinkSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../examples/provider/provider.ts';
 import { createFolder, type Folder } from '../folder.ts';
@@ -8,7 +8,7 @@ import { ControlWorld } from '../operator/control-world.ts';
 import { call, startControlled } from '../sidecar/control/controlled.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { until } from '../sidecar/until.ts';
-import { flyball, startOnTerminal } from './flyball.ts';
+import { FLYBALL, flyball, nodeCommand, runWords, startOnTerminal } from './flyball.ts';
 import { createKubectl } from './kubectl.ts';
 
 const POLICY = policyOf(['{name: all, per: [agent], unit: Requests, budget: {limit: 1, period: Total}}']);
@@ -57,6 +57,22 @@ it('a running process gives more only for its code, and the extra is there when 
   expect(history.out).toMatch(
     /add +default\/test\/all --agent a +5 Requests +gift.*\n.*undo gift .* 4 Requests/,
   );
+});
+
+it('the command of a run cannot give itself more under another name for the state folder', async () => {
+  const provider = await createProvider({});
+  onTestFinished(() => provider.close());
+  symlinkSync(folder.pathOf('flyball'), folder.pathOf('link'));
+  const script = `
+    import { spawnSync } from 'node:child_process';
+    const call = async () => (await fetch(process.env.OPENAI_BASE_URL + '/models')).status;
+    const env = { ...process.env, XDG_STATE_HOME: ${JSON.stringify(folder.pathOf('other'))} };
+    const words = ['budget', 'add', 'test/all', '5', '--state', ${JSON.stringify(folder.pathOf('link'))}];
+    console.log(await call(), spawnSync(${JSON.stringify(FLYBALL)}, words, { env }).status, await call());`;
+  const { out } = await flyball(runWords(folder.pathOf('p.yaml'), [], nodeCommand(script)), {
+    env: { XDG_STATE_HOME: folder.path, OPENAI_BASE_URL: provider.openaiBaseUrl },
+  });
+  expect(out).toBe('200 125 429\n');
 });
 
 it('a control plane finds the key that is named, and keeps who gave what', async () => {
