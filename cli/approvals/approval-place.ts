@@ -5,10 +5,11 @@ import { parseApprovals } from '../../core/approval/parse-approval.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { readAnswers } from '../../sidecar/approvals/local-books.ts';
 import { toAnswerPath } from '../../wire/approvals/approval-routes.ts';
-import { type Asked, ask, askToDo } from '../ask.ts';
+import { ask, askToDo } from '../ask.ts';
 import type { Terminal } from '../command.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { findLocalSidecars } from '../confirm/local-sidecars.ts';
+import { replicaBody } from '../replica-answer.ts';
 import { userStateFolder } from '../state-folder.ts';
 import { describeApproval } from './approval-lines.ts';
 
@@ -52,26 +53,11 @@ export function machinePlace(terminal: Terminal): ApprovalPlace {
 /** A control plane, by the health address of one of its replicas. */
 export function controlPlace(control: URL): ApprovalPlace {
   const list = async (path: string): Promise<Approval[]> =>
-    parseApprovals(bodyOf(await ask(control, path), control));
+    parseApprovals(replicaBody(await ask(control, path), control, 'approvals'));
   return {
     name: 'at the control plane',
     list: () => list('/v1/approvals'),
     history: () => list('/v1/approvals/history'),
-    answer: async (said) => bodyOf(await askToDo(control, toAnswerPath(said)), control),
+    answer: async (said) => replicaBody(await askToDo(control, toAnswerPath(said)), control, 'approvals'),
   };
-}
-
-/** Why a health port answers with this status. */
-const CAUSES: Readonly<Record<number, string>> = {
-  403: 'answers only programs on its machine: run this there, with 127.0.0.1 in the URL',
-  404: 'knows no approvals: give the --health address of a control replica, or upgrade it',
-  500: 'could not do it: does etcd answer? Its log says why',
-};
-
-const SILENT = 'gives no answer: do the replica and its etcd run, and is this the address of its --health?';
-
-function bodyOf(asked: Asked, { origin }: URL): unknown {
-  if (asked.kind === 'answered') return asked.body;
-  const cause = asked.kind === 'refused' ? CAUSES[asked.status] : undefined;
-  throw new Problem('UNAVAILABLE', `${origin} ${cause ?? SILENT}`);
 }

@@ -11,7 +11,8 @@ import { parseBucketName } from '../../core/extra/budget-name.ts';
 import type { BudgetSearch, FoundBudgets } from '../../core/extra/budget-search.ts';
 import { listOf, mapOf } from '../../core/policy/finding.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { type Asked, askRaw, askToDo } from '../ask.ts';
+import { askRaw, askToDo } from '../ask.ts';
+import { replicaBody } from '../replica-answer.ts';
 
 /** Budgets that were found, and how to change them. */
 export type Kept = FoundBudgets & {
@@ -33,16 +34,19 @@ export function controlBudgets(control: URL): BudgetKeeper {
     const asked = await askToDo(control, actPath(act));
     // The replica may have stored it before it failed.
     const isUnsure = asked.kind === 'silent' || (asked.kind === 'refused' && asked.status === 500);
-    return { act, result: isUnsure ? { outcome: 'pending' } : toResult(bodyOf(asked, control)) };
+    return {
+      act,
+      result: isUnsure ? { outcome: 'pending' } : toResult(replicaBody(asked, control, 'budgets')),
+    };
   };
   return {
     find: async (search) => ({
-      ...toFound(bodyOf(await askRaw(control, searchPath(search)), control)),
+      ...toFound(replicaBody(await askRaw(control, searchPath(search)), control, 'budgets')),
       place: 'at the control plane',
       act: (acts) => Promise.all(acts.map(actOn)),
     }),
     history: async () => {
-      const body = bodyOf(await askRaw(control, '/v1/budgets/history'), control);
+      const body = replicaBody(await askRaw(control, '/v1/budgets/history'), control, 'budgets');
       return listOf(body).flatMap((data) => parseBudgetRecord(data) ?? []);
     },
   };
@@ -72,19 +76,4 @@ export function toResult(body: unknown): BudgetResult {
   const result = parseBudgetResult(body);
   if (result !== undefined) return result;
   throw new Problem('UNAVAILABLE', 'this was not understood there: use the flyball of the same version');
-}
-
-/** Why a health port answers with this status. */
-const CAUSES: Readonly<Record<number, string>> = {
-  403: 'answers only programs on its machine: run this there, with 127.0.0.1 in the URL',
-  404: 'cannot change budgets: give the --health address of a control replica, or upgrade it',
-  500: 'cannot read the budgets: does etcd answer? Try again',
-};
-
-const SILENT = 'gives no answer: do the replica and its etcd run, and is this the address of its --health?';
-
-function bodyOf(asked: Asked, { origin }: URL): unknown {
-  if (asked.kind === 'answered') return asked.body;
-  const cause = asked.kind === 'refused' ? CAUSES[asked.status] : undefined;
-  throw new Problem('UNAVAILABLE', `${origin} ${cause ?? SILENT}`);
 }

@@ -5,10 +5,11 @@ import { hasEffect, isSameTarget, parseActs, type StopAct, toActData } from '../
 import { type ActOutcome, MAX_STOPS } from '../../operator/stops/stop-register.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { replay, StopFile } from '../../sidecar/stops/stop-file.ts';
-import { type Asked, ask, askToDo } from '../ask.ts';
+import { ask, askToDo } from '../ask.ts';
 import type { Terminal } from '../command.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
+import { replicaBody } from '../replica-answer.ts';
 import { userStateFolder } from '../state-folder.ts';
 
 /** Every method rejects with a Problem that says what to do. */
@@ -84,14 +85,16 @@ function toQuery(act: StopAct): URLSearchParams {
 /** The stops of a control plane, by the health address of one of its replicas. */
 export function controlKeeper(control: URL): StopKeeper {
   const list = async (path: string): Promise<StopAct[]> =>
-    parseActs(bodyOf(await ask(control, path), control));
+    parseActs(replicaBody(await ask(control, path), control, 'stops'));
   return {
     reach: 'for every sidecar of the control plane',
     place: 'at the control plane',
     stops: () => list('/v1/stops'),
     history: () => list('/v1/stops/history'),
     act: async (act) => {
-      const { outcome } = mapOf(bodyOf(await askToDo(control, `/v1/stop?${toQuery(act)}`), control));
+      const { outcome } = mapOf(
+        replicaBody(await askToDo(control, `/v1/stop?${toQuery(act)}`), control, 'stops'),
+      );
       if (outcome === ('full' satisfies ActOutcome))
         throw new Problem('EXHAUSTED', `${MAX_STOPS} stops are active: resume some, or name many by a glob`);
       if (outcome !== 'done' && outcome !== 'unchanged')
@@ -102,19 +105,4 @@ export function controlKeeper(control: URL): StopKeeper {
       return outcome === 'done';
     },
   };
-}
-
-/** Why a health port answers with this status. */
-const CAUSES: Readonly<Record<number, string>> = {
-  403: 'answers only programs on its machine: run this there, with 127.0.0.1 in the URL',
-  404: 'knows no stops: give the --health address of a control replica, or upgrade it',
-  500: 'cannot read or write the stops: does etcd answer? Try again',
-};
-
-const SILENT = 'gives no answer: do the replica and its etcd run, and is this the address of its --health?';
-
-function bodyOf(asked: Asked, { origin }: URL): unknown {
-  if (asked.kind === 'answered') return asked.body;
-  const cause = asked.kind === 'refused' ? CAUSES[asked.status] : undefined;
-  throw new Problem('UNAVAILABLE', `${origin} ${cause ?? SILENT}`);
 }
