@@ -18,7 +18,8 @@ export type Asked =
   | { readonly kind: 'answered'; readonly body: unknown }
   /** Somebody answers, but not this: the status. */
   | { readonly kind: 'refused'; readonly status: number }
-  | { readonly kind: 'silent' };
+  /** `isLate`: it was not turned away, and no answer came in time. */
+  | { readonly kind: 'silent'; readonly isLate?: true };
 
 type Sent = { readonly method?: 'POST'; readonly headers?: Readonly<Record<string, string>> };
 
@@ -49,8 +50,8 @@ async function askFor(
     if (status === 200) return { kind: 'answered', body: JSON.parse(await text(response), revive) };
     response.destroy();
     return { kind: 'refused', status };
-  } catch {
-    return { kind: 'silent' };
+  } catch (error) {
+    return { kind: 'silent', ...((error as Error).name === 'AbortError' && { isLate: true }) };
   }
 }
 

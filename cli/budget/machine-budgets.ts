@@ -17,7 +17,7 @@ import { changeSavedUse, isRunning, listUse } from '../../sidecar/usage-store/us
 import { askRaw } from '../ask.ts';
 import type { Terminal } from '../command.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
-import { findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
+import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
 import { userStateFolder } from '../state-folder.ts';
 import { actPath, type BudgetKeeper, type Kept, searchPath, toFound, toResult } from './budget-keeper.ts';
 
@@ -76,6 +76,7 @@ async function findRunning(
 ): Promise<Running[]> {
   const found = findLocalSidecars(env, state).map(async (sidecar) => {
     const asked = await askRaw(sidecar.origin, searchPath(search));
+    checkAnswered(sidecar, asked);
     if (asked.kind !== 'answered') return [];
     const folder = String(mapOf(asked.body).folder);
     return [{ ...toFound(asked.body), sidecar, folder: folder && realPathOf(folder) }];

@@ -3,6 +3,8 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { toPrintable } from '../../runtime/printable.ts';
+import { Problem } from '../../runtime/problem.ts';
+import type { Asked } from '../ask.ts';
 import { userStateFolder } from '../state-folder.ts';
 
 /** `name` is for people: `flyball run of coder (pid 412)`. */
@@ -30,6 +32,15 @@ export function listThisProcess(env: NodeJS.ProcessEnv, port: number, name: stri
 export function findLocalSidecars(env: NodeJS.ProcessEnv, other?: string): LocalSidecar[] {
   const listed = [userStateFolder(env), other].flatMap((state) => listedIn(folderOf(state)));
   return [...new Map(listed.map((sidecar) => [sidecar.origin.port + sidecar.name, sidecar])).values()];
+}
+
+/** Throws a Problem where it is there and does not answer: it keeps its stops and budgets, whatever is done without it. */
+export function checkAnswered({ name }: LocalSidecar, asked: Asked): void {
+  if (asked.kind === 'silent' && asked.isLate)
+    throw new Problem(
+      'UNAVAILABLE',
+      `${name} does not answer: if it is suspended, continue it with fg, and try again`,
+    );
 }
 
 function listedIn(folder: string | undefined): LocalSidecar[] {

@@ -8,7 +8,7 @@ import { replay, StopFile } from '../../sidecar/stops/stop-file.ts';
 import { ask, askToDo } from '../ask.ts';
 import type { Terminal } from '../command.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
-import { findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
+import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
 import { replicaBody } from '../replica-answer.ts';
 import { userStateFolder } from '../state-folder.ts';
 
@@ -73,6 +73,7 @@ async function findHolders(act: StopAct, { env }: Terminal): Promise<LocalSideca
     isSameTarget(target, act.target) && (act.kind === 'resume' || untilMs > act.untilMs + 1_000);
   const found = findLocalSidecars(env).map(async (sidecar) => {
     const asked = await ask(sidecar.origin, '/v1/stops');
+    if (act.kind === 'resume') checkAnswered(sidecar, asked);
     return asked.kind === 'answered' && parseActs(asked.body).some(isLoosened) ? [sidecar] : [];
   });
   return (await Promise.all(found)).flat();

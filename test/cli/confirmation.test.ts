@@ -89,6 +89,15 @@ it('where the output is a file no code is shown, and the stop lasts as long as t
   expect((await resume('')).code).toBe(0);
 });
 
+it('a suspended process is not taken for one that has ended', async () => {
+  const serving = await startServe(['--policies', folder.pathOf('p.yaml')], env);
+  onTestFinished(() => void serving.process.kill('SIGKILL'));
+  await flyball(['stop', '--everything'], { env });
+  serving.process.kill('SIGSTOP');
+  const ends = await Promise.all([resume(''), flyball(['budget', 'reset', 'test/calls'], { env })]);
+  for (const end of ends) expect(end).toMatchObject({ code: 125, err: expect.stringContaining('suspended') });
+});
+
 it('a run that a stop does not concern needs no code', async () => {
   const script = `
     import { spawnSync } from 'node:child_process';
