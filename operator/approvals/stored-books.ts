@@ -5,8 +5,10 @@
 
 import type { Approval } from '../../core/approval/approval.ts';
 import { type Book, type Step, withoutEnded } from '../../core/approval/approval-book.ts';
+import { toExtraAmount } from '../../core/approval/budget-question.ts';
 import { parseApprovals } from '../../core/approval/parse-approval.ts';
 import type { BookStore } from '../../wire/approvals/approval-keeper.ts';
+import { toAsked } from '../budgets/budget-register.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { type Change, type Entry, KEY_PREFIX, type Store } from '../store/store.ts';
 
@@ -94,17 +96,19 @@ export class StoredBooks implements BookStore {
             ? { kind: 'absent', key }
             : { kind: 'unchanged', key, modRevision: entry.modRevision },
         ],
-        answered === undefined ? [change] : [change, toRecord(answered)],
+        answered === undefined ? [change] : [change, ...toChanges(answered)],
       );
       if (kind === 'written') return result;
     }
   }
 }
 
-function toRecord(answered: Approval): Change {
+/** The amount of a yes goes into the same write: a yes that is stored cannot be given again, so it must not depend on this replica. */
+function toChanges(answered: Approval): Change[] {
   const { answeredMs, id, state } = answered;
   const key = `${ANSWERS}${String(answeredMs).padStart(15, '0')}-${id}-${state}`;
-  return { kind: 'put', key, value: JSON.stringify(answered) };
+  const extra = toExtraAmount(answered);
+  return [{ kind: 'put', key, value: JSON.stringify(answered) }, ...(extra ? [toAsked(extra)] : [])];
 }
 
 function toBook(entry: Entry | undefined): Book {

@@ -14,7 +14,7 @@ import {
 } from '../../core/extra/budget-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { parseJsonMap } from '../store/json-map.ts';
-import { type Condition, type Entry, KEY_PREFIX, type Store } from '../store/store.ts';
+import { type Change, type Condition, type Entry, KEY_PREFIX, type Store } from '../store/store.ts';
 
 const ASKED_PREFIX = `${KEY_PREFIX}v1/budgets/asked/`;
 const ACTS_PREFIX = `${KEY_PREFIX}v1/budgets/acts/`;
@@ -25,6 +25,11 @@ const LOOK_MS = 20;
 
 /** An act that waits for its owner. */
 export type AskedAct = { readonly act: BudgetAct; readonly entry: Entry };
+
+/** Leaves an act for the owner of its budget. */
+export function toAsked(act: BudgetAct): Change {
+  return { kind: 'put', key: ASKED_PREFIX + act.id, value: JSON.stringify(act) };
+}
 
 /** Every method rejects with the Problems of the store. */
 export class BudgetRegister {
@@ -54,9 +59,8 @@ export class BudgetRegister {
       const result = entry && toRecord(entry)?.result;
       if (result !== undefined && isAsked) return result;
       if (result !== undefined && isDone(result)) return { ...result, outcome: 'repeated' };
-      const asked = { kind: 'put', key: askedKey, value: JSON.stringify(act) } as const;
       const conditions = [isAsRead(askedKey, undefined), isAsRead(actKey, entry)];
-      isAsked = (await this.#store.write(conditions, [asked])).kind === 'written';
+      isAsked = (await this.#store.write(conditions, [toAsked(act)])).kind === 'written';
     } while (this.#clock.nowMs() < untilMs);
     return { outcome: 'pending' };
   }

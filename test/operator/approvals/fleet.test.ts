@@ -5,6 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { REQUEST_MS } from '../../../core/approval/approval.ts';
 import { answerApprovalRequest } from '../../../operator/approvals/approval-requests.ts';
 import { StoredBooks } from '../../../operator/approvals/stored-books.ts';
+import { BudgetRegister } from '../../../operator/budgets/budget-register.ts';
 import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import { ApprovalRequestSchema } from '../../../proto/gen/flyball/v1/approval_pb.ts';
@@ -24,6 +25,14 @@ const QUESTION = {
   digest: 'd',
   shown: 'secret',
 };
+
+const BUDGET = {
+  rule: 'RateLimitPolicy/a/p/day/USD/agent/Day',
+  key: ['trusted', '', 'coder'],
+  payer: '',
+  unit: 'USD',
+  amount: 1,
+} as const;
 
 function createKeeper(keys = new MemoryKeys()) {
   const clock = createClock();
@@ -123,4 +132,13 @@ it('a sidecar asks in its own namespace alone, and cannot give a budget another 
   ]);
   const [, { id = '' } = {}] = await keeper.list();
   expect(await keeper.answer({ id, isYes: true, by: 'bob' })).toMatchObject({ outcome: 'failed' });
+});
+
+it('the amount of a yes waits for the owner of its budget, also where the replica gets no further than storing the yes', async () => {
+  const { keeper, store } = createKeeper();
+  const { id } = await keeper.consult({ ...QUESTION, budget: BUDGET }, 'first');
+  await keeper.answer({ id, isYes: true, by: 'bob', amount: '2.00' });
+  expect(await new BudgetRegister(store, createClock()).asked()).toMatchObject([
+    { act: { kind: 'add', id: `approval-${id}`, units: 2_000_000, by: 'bob' } },
+  ]);
 });
