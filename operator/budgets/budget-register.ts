@@ -45,7 +45,9 @@ export class BudgetRegister {
    * Has the owner of the budget do it, whichever replica that is. An id that was done is never done again. After `pending`, or a
    * rejection, it may still happen.
    */
-  async act(act: BudgetAct): Promise<BudgetResult> {
+  async act(given: BudgetAct): Promise<BudgetResult> {
+    // Once its key has forgotten an act, all that are older count as expired: after one from the future, every one.
+    const act = { ...given, atMs: Math.min(given.atMs, Math.floor(this.#clock.wallMs())) };
     const [askedKey, actKey] = [ASKED_PREFIX + act.id, ACTS_PREFIX + act.id];
     const untilMs = this.#clock.nowMs() + WAIT_MS;
     let isAsked = false;
@@ -77,12 +79,15 @@ export class BudgetRegister {
     return this.#store.follow(ASKED_PREFIX, ({ entries }) => changed(entries.length > 0));
   }
 
-  /** The acts that wait, the oldest first. */
+  /** The acts that wait, the oldest first. What is no act is deleted: every replica would wait for it for ever. */
   async asked(): Promise<AskedAct[]> {
-    return inOrder((await this.#store.read(ASKED_PREFIX)).entries).flatMap((entry) => {
+    const asked: AskedAct[] = [];
+    for (const entry of inOrder((await this.#store.read(ASKED_PREFIX)).entries)) {
       const act = parseBudgetAct(parseJsonMap(entry.value));
-      return act === undefined ? [] : [{ act, entry }];
-    });
+      if (act !== undefined) asked.push({ act, entry });
+      else await this.#store.write([isAsRead(entry.key, entry)], [{ kind: 'delete', key: entry.key }]);
+    }
+    return asked;
   }
 
   /** Ends the wait of an act, if `fence` holds. False where it does not, or somebody else has. */

@@ -2,7 +2,12 @@
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { BucketName } from '../../../core/engine/durable-use.ts';
-import { type BudgetAct, type BudgetResult, isDone } from '../../../core/extra/budget-act.ts';
+import {
+  type BudgetAct,
+  type BudgetRecord,
+  type BudgetResult,
+  isDone,
+} from '../../../core/extra/budget-act.ts';
 import { budgetAct } from '../../core/extra/acts.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';
@@ -71,4 +76,21 @@ it('an act on a budget that is not in force is refused, and its id stays free', 
   const wrong = { ...act, bucket: { ...BUCKET, ruleId: 'ClusterRateLimitPolicy/other/all/Requests//Total' } };
   expect(await post(replica, wrong)).toEqual({ outcome: 'unknown' });
   expect(await post(replica, act)).toMatchObject({ extra: 1 });
+});
+
+it('a damaged act is deleted instead of being waited for', async () => {
+  const replica = await world.start(POLICY);
+  const key = '/flyball/v1/budgets/asked/damaged';
+  world.keys.write([], [{ kind: 'put', key, value: '{' }]);
+  expect(isDone(await post(replica, budgetAct(BUCKET, { kind: 'reset' })))).toBe(true);
+  expect(world.keys.read(key).entries).toEqual([]);
+});
+
+it('an act from a clock that is ahead counts as made now', async () => {
+  const replica = await world.start(POLICY);
+  const atMs = 2 * Date.now();
+  await post(replica, budgetAct(BUCKET, { kind: 'reset' }, { atMs }));
+  const history = await fetch(`http://127.0.0.1:${replica.healthPort}/v1/budgets/history`);
+  const [record] = (await history.json()) as BudgetRecord[];
+  expect(record?.act.atMs).toBeLessThan(atMs);
 });
