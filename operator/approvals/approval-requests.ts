@@ -1,8 +1,10 @@
 // What a sidecar asks about approvals. The namespace is that of its stream, whatever the request says.
 
 import { create } from '@bufbuild/protobuf';
-import type { Verdict } from '../../core/approval/approval.ts';
+import type { AskedBudget, Verdict } from '../../core/approval/approval.ts';
 import { parseQuestion } from '../../core/approval/parse-approval.ts';
+import { partsOfRule } from '../../core/extra/budget-name.ts';
+import { valuesOf } from '../../core/extra/budget-search.ts';
 import { namespaceOfRule } from '../../core/policy/plan.ts';
 import {
   type ApprovalReply,
@@ -41,7 +43,19 @@ async function perform(
   const question =
     Buffer.byteLength(json) > MAX_QUESTION_BYTES ? undefined : parseQuestion(parseJsonMap(json));
   if (question === undefined) throw new Problem('INVALID', 'question is no question');
-  if ((namespaceOfRule(question.budget?.rule ?? '') ?? namespace) !== namespace)
-    throw new Problem('FORBIDDEN', 'the budget is that of another namespace');
+  if (question.budget !== undefined) checkBudget(question.budget, namespace);
   return desk.consult({ ...question, namespace }, claim);
+}
+
+/** Throws a Problem unless the budget is one of this namespace, and a yes would add what a person is shown. */
+function checkBudget({ rule, key, unit }: AskedBudget, namespace: string): void {
+  const parts = partsOfRule(rule);
+  const owners = [parts.namespace, valuesOf(parts.per, key).tenant];
+  if (owners.some((owner) => owner !== undefined && owner !== namespace))
+    throw new Problem('FORBIDDEN', 'the budget is that of another namespace');
+  if (parts.namespace !== namespaceOfRule(rule) || parts.unit !== unit)
+    throw new Problem(
+      'INVALID',
+      'question is no question: its rule is of no known kind, or has another unit',
+    );
 }

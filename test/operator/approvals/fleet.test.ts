@@ -142,3 +142,26 @@ it('the amount of a yes waits for the owner of its budget, also where the replic
     { act: { kind: 'add', id: `approval-${id}`, units: 2_000_000, by: 'bob' } },
   ]);
 });
+
+it.each([
+  ['another unit than its rule has', { rule: 'RateLimitPolicy/a/p/day/Requests/agent/Day' }, 'no question'],
+  ['a rule of no known kind', { rule: 'Other/b/p/day/USD/agent/Day' }, 'another namespace'],
+  [
+    'the key of another namespace in a budget of the cluster',
+    { rule: 'ClusterRateLimitPolicy/p/day/USD/tenant/Day', key: ['trusted', '', 'b'] },
+    'another namespace',
+  ],
+])('a sidecar cannot ask about %s', async (_name, changed, problem) => {
+  const { keeper } = createKeeper();
+  const ask = (budget: object) => {
+    const question = JSON.stringify({ ...QUESTION, budget: { ...BUDGET, ...budget } });
+    return answerApprovalRequest(
+      keeper,
+      'a',
+      create(ApprovalRequestSchema, { claim: 'c'.repeat(16), question }),
+    );
+  };
+  expect((await ask(changed)).problem).toContain(problem);
+  const own = { rule: 'ClusterRateLimitPolicy/p/day/USD/tenant/Day', key: ['trusted', '', 'a'] };
+  expect((await ask(own)).verdict).toBe('open');
+});
