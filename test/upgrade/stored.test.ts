@@ -3,10 +3,15 @@
 
 import { copyFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import type { UseRecord } from '../../core/engine/durable-use.ts';
+import type { BudgetResult } from '../../core/extra/budget-act.ts';
 import { entriesOf, readAuditLog, verifyAuditLog } from '../../operator/registry/audit-log.ts';
 import { createMemoryStore } from '../../operator/store/memory-store.ts';
 import { createClock } from '../../runtime/clock.ts';
+import { openSqliteUseStore } from '../../sidecar/usage-store/sqlite-use-store.ts';
+import { budgetAct } from '../core/extra/acts.ts';
 import { ControlWorld } from '../operator/control-world.ts';
 import { callMany, startControlled } from '../sidecar/control/controlled.ts';
 import { type Governed, startGoverned } from '../sidecar/governed.ts';
@@ -41,6 +46,13 @@ async function allowedOf(sidecar: Governed, calls: number): Promise<number> {
   return (await callMany(sidecar, calls)).filter((status) => status === 200).length;
 }
 
+const BUCKET = {
+  ruleId: 'RateLimitPolicy/default/kept/calls/Requests/agent/Total',
+  kind: 'key',
+  key: ['trusted', '', 'kept'],
+  payer: '',
+} as const;
+
 describe('what the released version left in etcd', () => {
   it('has the same policies in the same revision, and an audit log that goes on unbroken', async () => {
     const { store, replica } = await startOnReleased();
@@ -59,6 +71,17 @@ describe('what the released version left in etcd', () => {
     await until(replica.view, ({ policies }) => policies?.revision === 3);
     expect(await allowedOf(await startControlled([replica.address], { workload }), 45)).toBe(40);
   });
+
+  it('takes an extra amount', async () => {
+    const { replica } = await startOnReleased();
+    const query = new URLSearchParams({ act: JSON.stringify(budgetAct(BUCKET, { kind: 'add', units: 5 })) });
+    const url = `http://127.0.0.1:${replica.healthPort}/v1/budget?${query}`;
+    const result = await until(
+      async () => (await (await fetch(url, { method: 'POST' })).json()) as BudgetResult,
+      ({ outcome }) => outcome !== 'pending',
+    );
+    expect(result).toMatchObject({ limit: 90, extra: 5, spent: 50, left: 45 });
+  });
 });
 
 it('a state folder of the released version leaves of a budget of 90 calls the 27 that were not used', async () => {
@@ -67,4 +90,33 @@ it('a state folder of the released version leaves of a budget of 90 calls the 27
   const sidecar = await startGoverned({ policies: KEPT, workload, settings: { state } });
   onTestFinished(() => sidecar.close());
   expect(await allowedOf(sidecar, 30)).toBe(27);
+});
+
+it('a state folder of the released version takes extras and idle times, and that version can still write it', () => {
+  const state = temporaryFolder();
+  copyFileSync(new URL('released/use.db', import.meta.url), join(state, 'use.db'));
+  const load = (): UseRecord | undefined => {
+    const store = openSqliteUseStore(state);
+    const found = store.load().find(({ ruleId }) => ruleId === BUCKET.ruleId);
+    store.close();
+    return found;
+  };
+  const before = load() as UseRecord;
+  expect(before).toMatchObject({ ...BUCKET, used: 63 });
+  const extras = { units: 5, resetUnits: 0, fromMs: 0, entries: [] };
+  const record = { ...before, extras, idleEnd: { afterMs: 60_000, atMs: before.wallMs + 60_000 } };
+  const store = openSqliteUseStore(state);
+  store.save({ records: [record], forgotten: [] });
+  store.close();
+  expect(load()).toEqual(record);
+
+  // What the released version looks at, and the columns that it writes.
+  const database = new DatabaseSync(join(state, 'use.db'));
+  expect(database.prepare('PRAGMA user_version').get()).toEqual({ user_version: 1 });
+  database.exec(`
+    INSERT INTO bucket_use (rule_id, kind, key, payer, used, wall_ms, most_allowed, period_end_ms)
+    SELECT rule_id, kind, key, payer, used + 1, wall_ms + 1, most_allowed, period_end_ms FROM bucket_use WHERE true
+    ON CONFLICT DO UPDATE SET used = excluded.used, wall_ms = excluded.wall_ms`);
+  database.close();
+  expect(load()).toEqual({ ...before, used: 64, wallMs: before.wallMs + 1, extras });
 });
