@@ -7,6 +7,7 @@ import type { Log } from '../runtime/log.ts';
 import { ReplicaApprovals } from './approvals/replica-approvals.ts';
 import { BudgetClerk } from './budgets/budget-clerk.ts';
 import { BudgetRegister } from './budgets/budget-register.ts';
+import { PRUNE_MS, pruneHistories } from './histories.ts';
 import type { ControlMetrics } from './metrics.ts';
 import { Publisher } from './registry/publisher.ts';
 import type { Registry, RegistryState } from './registry/registry.ts';
@@ -48,6 +49,7 @@ export class ControlReplica implements ClaimUser {
   readonly hub: SidecarHub;
   /** Takes extra amounts and resets, whichever replica owns the budget. */
   readonly budgets: BudgetRegister;
+  #pruneAtMs = 0;
   #endClerk: (() => void) | undefined;
   readonly #options: ControlReplicaOptions;
   readonly #shards: OwnedShards;
@@ -263,6 +265,10 @@ export class ControlReplica implements ClaimUser {
     const { store, clock, log } = this.#options;
     this.#logStore();
     this.#tasks.sweep().catch((error: unknown) => log.debug('expired tasks were not deleted', { error }));
+    if (this.#publisher.isActive && clock.nowMs() >= this.#pruneAtMs) {
+      this.#pruneAtMs = clock.nowMs() + PRUNE_MS;
+      pruneHistories(store).catch((error: unknown) => log.debug('old records were not deleted', { error }));
+    }
     for (const sidecar of this.#register.sweep()) this.#shards.gone(sidecar);
     // What a replica had registered that was down meanwhile shows later.
     this.#buryForgotten();

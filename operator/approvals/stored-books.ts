@@ -13,7 +13,7 @@ import { parseJsonMap } from '../store/json-map.ts';
 import { type Change, type Entry, KEY_PREFIX, type Store } from '../store/store.ts';
 
 const BOOKS = `${KEY_PREFIX}v1/approvals/books/`;
-const ANSWERS = `${KEY_PREFIX}v1/approvals/answers/`;
+export const ANSWERS = `${KEY_PREFIX}v1/approvals/answers/`;
 
 /** Ends each name, so that none is the prefix of another. */
 const END = '/';

@@ -17,7 +17,7 @@ import { parseJsonMap } from '../store/json-map.ts';
 import { type Change, type Condition, type Entry, KEY_PREFIX, type Store } from '../store/store.ts';
 
 const ASKED_PREFIX = `${KEY_PREFIX}v1/budgets/asked/`;
-const ACTS_PREFIX = `${KEY_PREFIX}v1/budgets/acts/`;
+export const ACTS_PREFIX = `${KEY_PREFIX}v1/budgets/acts/`;
 
 /** Less than a command waits for its answer. */
 const WAIT_MS = 3_500;

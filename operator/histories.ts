@@ -1,0 +1,26 @@
+// Bounds the records of answers and of acts on budgets in etcd: a webhook that answers by itself adds one for every call.
+
+import { ANSWERS } from './approvals/stored-books.ts';
+import { ACTS_PREFIX } from './budgets/budget-register.ts';
+import { MAX_WRITE_CHANGES, type Store } from './store/store.ts';
+
+/** Records that are kept of each. */
+export const MAX_RECORDS = 10_000;
+
+/** All records are read for it, so it is done seldom. */
+export const PRUNE_MS = 600_000;
+
+/** Deletes all but the newest. Rejects with the Problems of the store. */
+export async function pruneHistories(store: Store): Promise<void> {
+  for (const prefix of [ANSWERS, ACTS_PREFIX]) {
+    const { entries } = await store.read(prefix);
+    const old = entries.toSorted((a, b) => b.modRevision - a.modRevision).slice(MAX_RECORDS);
+    while (old.length > 0) {
+      const part = old.splice(-MAX_WRITE_CHANGES);
+      await store.write(
+        part.map(({ key, modRevision }) => ({ kind: 'unchanged', key, modRevision })),
+        part.map(({ key }) => ({ kind: 'delete', key })),
+      );
+    }
+  }
+}
