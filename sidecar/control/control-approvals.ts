@@ -1,10 +1,13 @@
 // The requests for approval of a sidecar with a control plane: any replica keeps them for it.
 
 import type { Question, Verdict } from '../../core/approval/approval.ts';
+import { MAX_OPEN } from '../../core/approval/approval-book.ts';
 import type { ApprovalReply } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import { Problem } from '../../runtime/problem.ts';
-import type { ApprovalDesk } from '../../wire/approvals/approval-keeper.ts';
+import { type ApprovalDesk, subjectOf } from '../../wire/approvals/approval-keeper.ts';
 import type { ReplicaStream } from './replica-stream.ts';
+
+type Stream = Pick<ReplicaStream, 'isFull' | 'send'>;
 
 /** Longer than a replica waits for etcd. */
 const TIMEOUT_MS = 5_000;
@@ -12,21 +15,30 @@ const TIMEOUT_MS = 5_000;
 const KINDS: readonly Verdict['kind'][] = ['open', 'yes', 'no', 'full'];
 
 export class ControlApprovals implements ApprovalDesk {
-  readonly #streams: () => readonly ReplicaStream[];
+  readonly #streams: () => readonly Stream[];
   readonly #sent = new Map<number, (reply: ApprovalReply | undefined) => void>();
+  /** By subject, the newest: claims that got no verdict, and may have taken a yes all the same. */
+  readonly #unheard = new Map<string, string>();
   #number = 0;
   /** Which of the streams is used: the next one after a failure. */
   #choice = Math.floor(Math.random() * 1_000);
 
   /** `streams`: to the replicas that keep requests. */
-  constructor(streams: () => readonly ReplicaStream[]) {
+  constructor(streams: () => readonly Stream[]) {
     this.#streams = streams;
   }
 
+  /** One at a time for each question. A new claim says that no call waits for the verdict on the one before. */
   async consult(question: Question, claim: string): Promise<Verdict> {
+    const subject = subjectOf(question);
+    const earlier = this.#unheard.get(subject) ?? claim;
+    if (earlier !== claim) await this.giveBack(question.namespace, earlier);
+    const [oldest = ''] = this.#unheard.set(subject, claim).keys();
+    if (this.#unheard.size > 2 * MAX_OPEN) this.#unheard.delete(oldest);
     const { verdict, id, by } = await this.#ask(JSON.stringify(question), claim);
     const kind = KINDS.find((known) => known === verdict);
     if (kind === undefined) throw new Problem('UNAVAILABLE', 'the verdict of the replica is not known here');
+    this.#unheard.delete(subject);
     return { kind, id, by };
   }
 

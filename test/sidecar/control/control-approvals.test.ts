@@ -1,0 +1,47 @@
+// Approvals of a sidecar whose control plane stores a step and cannot say so.
+
+import { create } from '@bufbuild/protobuf';
+import { expect, it } from 'vitest';
+import { answerApprovalRequest } from '../../../operator/approvals/approval-requests.ts';
+import { ApprovalRequestSchema } from '../../../proto/gen/flyball/v1/approval_pb.ts';
+import { createClock } from '../../../runtime/clock.ts';
+import { LocalBooks } from '../../../sidecar/approvals/local-books.ts';
+import { ControlApprovals } from '../../../sidecar/control/control-approvals.ts';
+import type { ReplicaStream } from '../../../sidecar/control/replica-stream.ts';
+import { ApprovalKeeper } from '../../../wire/approvals/approval-keeper.ts';
+import { SILENT } from '../../silent-log.ts';
+
+const QUESTION = {
+  namespace: 'a',
+  agent: 'b',
+  user: 'c',
+  policy: 'a/p',
+  what: 'pay',
+  digest: 'd',
+  shown: '',
+};
+const [FIRST, SECOND, THIRD] = ['1'.repeat(16), '2'.repeat(16), '3'.repeat(16)];
+
+it.each([
+  ['its call', FIRST],
+  ['the repeat of its call', SECOND],
+])('a yes whose reply was lost goes to %s, and to no other', async (_name, claim) => {
+  const keeper = new ApprovalKeeper({
+    books: new LocalBooks(undefined, SILENT),
+    clock: createClock(),
+    budgets: { act: () => ({ outcome: 'unknown' }) },
+    answered: () => undefined,
+  });
+  const problems = ['', 'etcd does not answer'];
+  const send: ReplicaStream['send'] = async ({ message }) => {
+    if (message?.case !== 'approvalRequest') return;
+    const reply = await answerApprovalRequest(keeper, 'a', create(ApprovalRequestSchema, message.value));
+    desk.take({ ...reply, problem: problems.shift() ?? '' });
+  };
+  const desk = new ControlApprovals(() => [{ isFull: false, send }]);
+  const { id } = await desk.consult(QUESTION, FIRST);
+  await keeper.answer({ id, isYes: true, by: 'bob' });
+  await expect(desk.consult(QUESTION, FIRST)).rejects.toThrow('etcd');
+  expect(await desk.consult(QUESTION, claim)).toMatchObject({ kind: 'yes', id });
+  expect(await desk.consult(QUESTION, THIRD)).toMatchObject({ kind: 'open' });
+});
