@@ -54,8 +54,10 @@ export function consult(stored: Book, asked: Consultation, wallMs: number): Step
 
 function openRequest(book: Book, { question, subject, id }: Consultation, wallMs: number): Step<Verdict> {
   const open = book.filter(({ state }) => state === 'open');
+  // Budgets of the cluster have one book for all namespaces, each of which can name many agents.
+  const isOfCluster = question.budget !== undefined && question.policy.startsWith('/');
   const ofAgent = open.filter(
-    ({ namespace, agent }) => namespace === question.namespace && agent === question.agent,
+    ({ namespace, agent }) => namespace === question.namespace && (isOfCluster || agent === question.agent),
   );
   if (open.length >= MAX_OPEN || ofAgent.length >= MAX_OPEN_OF_AGENT)
     return { book, result: { kind: 'full', id: '', by: '' } };

@@ -103,7 +103,10 @@ export class ApprovalKeeper implements ApprovalDesk {
     const extra = toExtraAmount(result.approval);
     const added = extra && (await budgets.act(extra));
     if (added === undefined || isDone(added)) return result;
-    const problem = `the budget has not taken the amount (${added.outcome}): where calls still wait, they open a new request`;
+    const problem =
+      added.outcome === 'pending'
+        ? 'the amount is added only once the budget has an owner and can be saved: do not give it again'
+        : `the budget has not taken the amount (${added.outcome}): where calls still wait, they open a new request`;
     return { outcome: 'failed', problem };
   }
 

@@ -169,3 +169,11 @@ it('one agent cannot take the room of all, and a book is bounded', () => {
   keeper.answer(String(MAX_OPEN + 1), false);
   expect(keeper.book).toHaveLength(MAX_ANSWERED);
 });
+
+it('one namespace cannot take the room of all under a budget of the cluster', () => {
+  const keeper = new Keeper();
+  const ask = (namespace: string, agent: string): string =>
+    keeper.consult('c', { ...budgetUntil(undefined), policy: '/all', namespace, agent }, agent);
+  for (let agent = 0; agent < MAX_OPEN; agent += 1) ask('a', String(agent));
+  expect(ask('b', 'other')).toBe(`open ${MAX_OPEN_OF_AGENT + 1}`);
+});
