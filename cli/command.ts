@@ -9,6 +9,8 @@ export type Terminal = {
   out(text: string): void;
   /** Everything said to a person beside the result. */
   err(text: string): void;
+  /** In place of `err` for what waits for the person, where `err` may keep a text for later. */
+  alert?(text: string): void;
   /** Whether what is said to a person goes to a screen, and not into a file or a pipe. */
   isErrOnScreen(): boolean;
   /** The next line of standard input; '' at its end. The question is shown where somebody types. */

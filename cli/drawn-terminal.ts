@@ -8,6 +8,9 @@ const MAX_KEPT = 100;
 /** Asking the terminal starts a process, so a yes is good for a moment. A no is not: the command may begin to draw at any time. */
 const REUSE_MS = 200;
 
+/** A notification of the desktop (OSC 9), which terminals that do not know it ignore, and the bell. Neither changes the picture. */
+const RING = '\x1b]9;flyball: a call waits for you. In another terminal: flyball approvals\x07\x07';
+
 /** Writes texts for people at once, or after the command where it draws. */
 export class DrawnTerminal {
   readonly #write: (text: string) => void;
@@ -33,6 +36,12 @@ export class DrawnTerminal {
       this.#write(text);
     } else if (this.#kept.length < MAX_KEPT) this.#kept.push(text);
     else this.#dropped += 1;
+  }
+
+  /** The same of a call that waits for the person: where the text is kept, the terminal rings. */
+  alert(text: string): void {
+    this.say(text);
+    if (this.#isDrawn) this.#write(RING);
   }
 
   /** The command has ended: writes what was kept. */

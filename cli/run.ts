@@ -95,7 +95,11 @@ export const run: Command<typeof TABLE> = {
     const client = leadClients(invocation.rest, terminal, { ...invocation.settings, isShared });
     const settings = { ...invocation.settings, ...client.settings };
     const screen = new DrawnTerminal(terminal.err);
-    const beside = { ...terminal, err: (text: string) => screen.say(text) };
+    const beside = {
+      ...terminal,
+      err: (text: string) => screen.say(text),
+      alert: (text: string) => screen.alert(text),
+    };
     const governor = await findGovernor({ ...invocation, settings, terminal: beside }, agent);
     if (governor.kind === 'none') {
       screen.end();

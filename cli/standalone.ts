@@ -57,6 +57,7 @@ export async function startStandalone(standalone: Standalone): Promise<Started> 
   const announce = announcePolicies(standalone);
   const state = standalone.settings.state === NO_STATE ? undefined : standalone.settings.state;
   const confirmation = confirmationOf(standalone);
+  const alert = standalone.terminal.alert ?? standalone.terminal.err;
   let failure: unknown;
   for (const ports of standalone.ports) {
     try {
@@ -65,7 +66,7 @@ export async function startStandalone(standalone: Standalone): Promise<Started> 
         budgets: standalone.budgets,
         confirmation,
         approvalAsked: (asked) =>
-          standalone.terminal.err(`flyball: ${describeWaiting(asked, standalone.settings, confirmation)}\n`),
+          alert(`flyball: ${describeWaiting(asked, standalone.settings, confirmation)}\n`),
       };
       const sidecar = await startSidecar({ ...standalone.settings, state, ...ports }, parts);
       return { kind: 'started', sidecar: confirmation ? offer(sidecar, confirmation, standalone) : sidecar };

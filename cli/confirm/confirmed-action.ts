@@ -29,7 +29,7 @@ export async function postConfirmed(
     if (open.length === 0 || done.length >= needed) break;
     if (code !== '-' && open.length === before) terminal.err('that is not the code\n');
     const line = await terminal.readLine(
-      `code that ${open.map(({ name }) => name).join(' or ')} showed at its start: `,
+      `code that ${open.map(({ name }) => name).join(' or ')} showed at its start (if its agent hides it: Ctrl-Z there, then fg): `,
     );
     code = line.replaceAll(/[^0-9A-Za-z]/g, '').slice(0, 64);
   }

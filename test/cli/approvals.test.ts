@@ -39,6 +39,26 @@ it('the terminal of run says how to answer, and a yes needs its code', async () 
   expect(out + history.out).not.toContain('secret');
 });
 
+it('a request rings the terminal of a command that draws the whole screen, and prints nothing into it', async () => {
+  const folder = createFolder({ 'p.yaml': payments() });
+  onTestFinished(folder.remove);
+  const bank = await startRecorder((response) => response.end());
+  const script = `
+    process.stdin.setRawMode(true);
+    console.log('drawing');
+    const pay = () => fetch(process.env.FLYBALL_URL + '/upstream/bank/make_payment', { method: 'POST', body: '{"amount":500}' });
+    while ((await pay()).status === 429);`;
+  const running = startOnTerminal(
+    runWords(folder.pathOf('p.yaml'), ['--upstream', `bank=${bank.url}`], nodeCommand(script)),
+    { XDG_STATE_HOME: folder.path },
+  );
+  onTestFinished(() => void running.process.kill());
+  const screen = await running.printed('\x07\x07');
+  expect(screen.split('drawing')[1]?.trim()).toBe(
+    '\x1b]9;flyball: a call waits for you. In another terminal: flyball approvals\x07\x07',
+  );
+});
+
 it('a control plane is answered by flyball with --control, and by kubectl flyball', async () => {
   const { sidecars, replicas, person } = await startFleet(
     payments(['{name: a, unit: Concurrency, per: [pod], max: 9}']),
