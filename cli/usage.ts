@@ -60,7 +60,8 @@ export const usage: Command<typeof TABLE> = {
       return EXIT.ok;
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
-      terminal.err(`flyball usage: ${error.message}\n`);
+      const inUse = `a running flyball has ${folder} to itself: flyball top shows its budgets, and flyball budget changes them`;
+      terminal.err(`flyball usage: ${error.code === 'CONFLICT' ? inUse : error.message}\n`);
       return EXIT.failed;
     }
   },

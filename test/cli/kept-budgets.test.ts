@@ -132,6 +132,17 @@ describe('a budget of flyball run', () => {
     expect((await first.finished).out).toContain(`again ${LIMIT}`);
   });
 
+  it('is not shown by usage while a process has its --state DIR, which says where to look', async () => {
+    folder = createFolder();
+    const state = ['--state', folder.pathOf('own')];
+    const command = spend(1, 'setInterval(() => {}, 1000);');
+    const first = start(BUDGET, command, state);
+    await first.printed('allowed');
+    expect((await flyball(['usage', ...state])).err).toContain('flyball top');
+    first.process.kill();
+    await first.finished;
+  });
+
   it.each([
     ['--state none', ['--state', 'none'], /^$/],
     [
