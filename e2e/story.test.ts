@@ -1,10 +1,22 @@
 // The user's story on a real cluster, from nothing. Each line builds on those before it.
 
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { AgentsUnderLimit } from './agents-under-limit.ts';
 import { Installation } from './installation.ts';
 
 const OPERATOR = 'app.kubernetes.io/component=operator';
+
+/** Prints its base URL, then the status of each call. Like an SDK it comes back after a 429. */
+const TWO_CALLS_OF_ANN = `
+  const { OPENAI_BASE_URL: url, OPENAI_API_KEY: key } = process.env;
+  const body = JSON.stringify({ model: 'gpt-5-mini', user: 'ann', messages: [{ role: 'user', content: 'Hello' }] });
+  const headers = { authorization: 'Bearer ' + key, 'content-type': 'application/json' };
+  console.log(url);
+  for (let left = 2; left > 0; ) {
+    const { status } = await fetch(url + '/chat/completions', { method: 'POST', headers, body });
+    if (status === 429) await new Promise((resolve) => setTimeout(resolve, 1000));
+    else { console.log(String(status)); left -= 1; }
+  }`;
 
 let flyball: Installation;
 
@@ -13,6 +25,13 @@ beforeAll(async () => {
 }, 240_000);
 
 afterAll(() => flyball?.cluster.stop());
+
+/** Pods from before the restart may still be ending. */
+async function findNewestPod(): Promise<string> {
+  const byAge = '--sort-by=.metadata.creationTimestamp';
+  const names = await flyball.kubectl('get', 'pods', '-n', 'agents', byAge, '-o', 'name');
+  return names.trim().split('\n').at(-1) ?? '';
+}
 
 describe('a user of a cluster', () => {
   it('installs Flyball with helm', async () => {
@@ -51,7 +70,7 @@ describe('a user of a cluster', () => {
   }, 240_000);
 
   it('stops the agents with one command, and resumes them', async () => {
-    const [pod = ''] = (await flyball.kubectl('get', 'pods', '-n', 'agents', '-o', 'name')).split('\n');
+    const pod = await findNewestPod();
     const ask =
       'fetch("http://127.0.0.1:15580/openai/v1/models").then((answer) => answer.text()).then(console.log)';
     const call = () =>
@@ -66,10 +85,28 @@ describe('a user of a cluster', () => {
     );
   }, 120_000);
 
+  it('is asked when a budget is used up, and a yes lets the call of the pod go on', async () => {
+    await flyball.apply('ask.yaml');
+    await flyball.waitFor('Enforced=True');
+    const pod = await findNewestPod();
+    const inAgent = ['exec', pod, '-n', 'agents', '-c', 'agent', '--', '/usr/local/bin/node', '-e'];
+    const called = flyball.kubectl(...inAgent, TWO_CALLS_OF_ANN).catch(String);
+    const id = await vi.waitUntil(
+      async () =>
+        /^(\w+) +open .*agents\/code-review/.exec(await flyball.kubectl('flyball', 'approvals'))?.[1],
+      60_000,
+    );
+    await flyball.kubectl('flyball', 'approve', id);
+    const [baseUrl, ...statuses] = (await called).trim().split('\n');
+    expect(statuses).toEqual(['200', '200']);
+    expect(baseUrl).toContain(`/run/${pod.replace('pod/', '')}/`);
+    expect(await flyball.kubectl('flyball', 'budget', 'history')).toContain(`approval-${id}`);
+  }, 120_000);
+
   it('keeps a ready pod whose sidecar starts again while no control replica runs', async () => {
     await flyball.kubectl('scale', 'deployment/flyball', '-n', 'flyball', '--replicas=0');
     await flyball.kubectl('wait', 'pod', '-n', 'flyball', '-l', OPERATOR, '--for=delete', '--timeout=60s');
-    const [pod = ''] = (await flyball.kubectl('get', 'pods', '-n', 'agents', '-o', 'name')).split('\n');
+    const pod = await findNewestPod();
     const inSidecar = ['exec', pod, '-n', 'agents', '-c', 'flyball', '--', '/usr/local/bin/node', '-e'];
     await flyball.kubectl(...inSidecar, 'process.kill(1)');
     const path =
