@@ -14,6 +14,7 @@ import type { SidecarSettings } from '../sidecar/settings.ts';
 import { type Sidecar, type SidecarParts, startSidecar } from '../sidecar/sidecar.ts';
 import type { BudgetFolder } from '../sidecar/usage-store/kept-use.ts';
 import { describeAnswer, describeWaiting } from './approvals/approval-lines.ts';
+import { describeChange } from './budget/budget-words.ts';
 import type { Terminal } from './command.ts';
 import { listThisProcess } from './confirm/local-sidecars.ts';
 import { type ConfirmationSetting, chooseConfirmation, describeCode } from './confirm/shown-code.ts';
@@ -124,6 +125,7 @@ function toParts(
         `flyball: ${isLifted ? `the stop of ${describeTarget(stop.target)} is lifted` : describeStop(stop)}\n`,
       ),
     approvalAnswered: (approval) => terminal.err(`flyball: ${describeAnswer(approval)}\n`),
+    budgetChanged: (act, done) => terminal.err(`flyball: ${describeChange(act, done)}\n`),
     runawayNoticed: (sentences) => terminal.err(`flyball: ${sentences}\n`),
     policiesChanged,
   };

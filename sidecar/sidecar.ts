@@ -2,6 +2,7 @@
 
 import { resolve } from 'node:path';
 import type { Approval, Question } from '../core/approval/approval.ts';
+import type { BudgetAct, BudgetDone } from '../core/extra/budget-act.ts';
 import { planPolicySet, planStops } from '../core/policy/plan.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import { planAnomaly } from '../core/runaway/anomaly-plan.ts';
@@ -75,6 +76,8 @@ export type SidecarParts = {
   readonly confirmation?: Confirmation | undefined;
   /** Told of each stop that a command has made or lifted, and at the start of those that are active. */
   stopChanged?(stop: StopAct, isLifted: boolean): void;
+  /** Told of each extra amount, reset and undo that was done here. */
+  budgetChanged?(act: BudgetAct, done: BudgetDone): void;
   /** Told once of each runaway, and again when it is stopped: sentences for people. */
   runawayNoticed?(sentences: string): void;
   /** Told once of each approval request that a call waits for, without its arguments. */

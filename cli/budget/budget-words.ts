@@ -48,6 +48,11 @@ export function describeDone({ bucket, kind, id }: BudgetAct, done: BudgetDone):
   return `${first}\n${partsOfRule(bucket.ruleId).unit}: limit ${limit}, extra ${extra}, spent ${spent}, left ${left}`;
 }
 
+/** The same in one line, with who did it. */
+export function describeChange(act: BudgetAct, done: BudgetDone): string {
+  return toPrintable(`by ${act.by}: ${describeDone(act, done).replace('\n', '; ')}`, MAX_LINE);
+}
+
 /** `default/team/day --agent coder`, for a POSIX shell. */
 export function describeBucket({ ruleId, kind, key }: BucketName): string {
   const { name, per } = partsOfRule(ruleId);

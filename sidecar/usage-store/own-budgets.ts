@@ -1,7 +1,11 @@
 // Extra amounts and resets at a sidecar that keeps its budgets itself: alone, or with the other runs of its user.
 
-import { type BudgetAct, type BudgetResult, parseBudgetAct } from '../../core/extra/budget-act.ts';
-import { partsOfRule } from '../../core/extra/budget-name.ts';
+import {
+  type BudgetAct,
+  type BudgetDone,
+  type BudgetResult,
+  parseBudgetAct,
+} from '../../core/extra/budget-act.ts';
 import { findBudgets, toSearch } from '../../core/extra/budget-search.ts';
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import type { Log } from '../../runtime/log.ts';
@@ -16,11 +20,12 @@ export type OwnBudgetsOptions = {
   readonly kept: Pick<KeptUse, 'folder' | 'spending'>;
   readonly metrics: Pick<Metrics, 'budgetActs'>;
   readonly log: Log;
-  /** The state folder of the user, which has the history; undefined = only the log has it. */
+  /** The state folder of the user, which has the history; undefined = there is none. */
   readonly stopFolder?: string | undefined;
+  budgetChanged?(act: BudgetAct, done: BudgetDone): void;
 };
 
-/** Each act that is done is counted, logged and recorded. */
+/** Each act that is done is counted, reported and recorded. */
 export class OwnBudgets {
   readonly #options: OwnBudgetsOptions;
 
@@ -34,8 +39,7 @@ export class OwnBudgets {
     const result = governor.changeBudget(act);
     if (result.outcome !== 'done') return result;
     metrics.budgetActs.at({ act: act.kind }).add(1);
-    const limit = partsOfRule(act.bucket.ruleId).name;
-    log.warn('a budget was changed', { command: act.kind, name: act.by, value: result.units, limit });
+    this.#options.budgetChanged?.(act, result);
     try {
       if (stopFolder !== undefined) appendBudgetHistory(stopFolder, [{ act, result }]);
     } catch (error) {

@@ -46,6 +46,7 @@ it('a running process gives more only for its code, and the extra is there when 
       'To take back what is unspent: flyball budget undo default/test/all --agent a gift\n',
   );
   expect([await isAllowed('a'), await isAllowed('b')]).toEqual([true, false]);
+  await serving.printed('default/test/all --agent a has 5 more; Requests: limit 1');
 
   process.kill(Number(readdirSync(folder.pathOf('flyball/running'))[0]?.split('-')[0]), 'SIGTERM');
   await serving.finished;
