@@ -8,7 +8,7 @@ import { PROVIDERS } from '../sidecar/protocol/providers.ts';
 import type { UsageRow } from '../sidecar/records/usage-totals.ts';
 import { DEFAULT_ORIGIN } from '../sidecar/settings.ts';
 import type { AboutView, UsageView } from '../sidecar/views/own-views.ts';
-import { agentUrl, type ProviderAddress } from '../wire/base-urls.ts';
+import { agentUrl, type ProviderAddress, RUN_ID, RUN_PREFIX } from '../wire/base-urls.ts';
 import { ask } from './ask.ts';
 import { ownUpstreams } from './environment.ts';
 
@@ -31,7 +31,11 @@ export function loopbackUrl(): SettingParser<URL> {
       const problem = `is not on this machine; prompts and keys go to no other: write ${hint}`;
       return { kind: 'invalid', problem };
     }
-    const isBare = pathname === '/' && search === '' && hash === '';
+    // What is left of FLYBALL_URL without the agent.
+    const isOfRun =
+      pathname.startsWith(RUN_PREFIX) && RUN_ID.test(pathname.slice(RUN_PREFIX.length).replace(/\/$/, ''));
+    const isBare = (pathname === '/' || isOfRun) && search === '' && hash === '';
+    parsed.value.pathname = '/';
     parsed.value.hostname = LOOPBACK;
     return isBare
       ? parsed

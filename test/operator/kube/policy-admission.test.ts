@@ -90,7 +90,7 @@ describe('a policy', () => {
   const PROBLEMS =
     'the policy is not valid:\n' +
     '- spec.limits[0].unit = "Request": must be one of Requests, ToolCalls, InputTokens, OutputTokens, TotalTokens, ' +
-    'ComputeSeconds, Concurrency, Sessions, USD: did you mean Requests?\n' +
+    'ComputeSeconds, Concurrency, Sessions, USD, ArgumentSum: did you mean Requests?\n' +
     '- spec.limits[0].rates[0].limit = -1: must be an amount such as 500, 50k or 2M (dollars: a quoted decimal string ' +
     'such as "25.00")';
 
