@@ -177,3 +177,21 @@ it('one namespace cannot take the room of all under a budget of the cluster', ()
   for (let agent = 0; agent < MAX_OPEN; agent += 1) ask('a', String(agent));
   expect(ask('b', 'other')).toBe(`open ${MAX_OPEN_OF_AGENT + 1}`);
 });
+
+it('a yes is given back by its own claim alone, and then goes to the next', () => {
+  const keeper = new Keeper();
+  keeper.consult('a');
+  keeper.answer('1', true);
+  keeper.consult('a');
+  expect(giveBack(keeper.book, 'b')).toBe(keeper.book);
+  keeper.book = giveBack(keeper.book, 'a');
+  expect([keeper.consult('b'), keeper.consult('a')]).toEqual(['yes 1', 'open 2']);
+});
+
+it('answered requests leave their room to new ones', () => {
+  const keeper = new Keeper();
+  for (let at = 0; at < MAX_OPEN_OF_AGENT; at += 1) keeper.consult('c', CALL, String(at));
+  expect(keeper.consult('c')).toBe('full ');
+  keeper.answer('1', false);
+  expect(keeper.consult('c')).toBe(`open ${MAX_OPEN_OF_AGENT + 1}`);
+});
