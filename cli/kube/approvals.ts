@@ -11,12 +11,10 @@ import {
 } from '../approvals/approval-commands.ts';
 import { controlPlace } from '../approvals/approval-place.ts';
 import type { Invocation } from '../command.ts';
-import { systemUser } from '../stop/stop-actions.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
 import { withReadyOperator } from './ready-operator.ts';
 
-/** Answers as the user whom the cluster knows. */
 async function answer(
   {
     settings,
@@ -29,9 +27,7 @@ async function answer(
 ): Promise<number> {
   const id = readId([...words, ...rest]);
   const kubectl = new Kubectl(settings);
-  const by = await kubectl
-    .run('auth', 'whoami', '-o', 'jsonpath={.status.userInfo.username}')
-    .catch(systemUser);
+  const by = await kubectl.currentUser();
   return withReadyOperator(kubectl, (health) =>
     answerApproval(controlPlace(health), { id, isYes, amount, by }, terminal),
   );

@@ -3,7 +3,6 @@
 import { string } from '../../runtime/setting-parsers.ts';
 import { BUDGET_DESCRIPTION, BUDGET_FLAGS, doWish, readWish, toUsage } from '../budget/budget-actions.ts';
 import { controlBudgets } from '../budget/budget-keeper.ts';
-import { systemUser } from '../stop/stop-actions.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
 import { withReadyOperator } from './ready-operator.ts';
@@ -32,7 +31,7 @@ export const clusterBudget = clusterCommand({
     const kubectl = new Kubectl(settings);
     const [namespace, by] = await Promise.all([
       settings.namespace ?? kubectl.currentNamespace(),
-      kubectl.run('auth', 'whoami', '-o', 'jsonpath={.status.userInfo.username}').catch(systemUser),
+      kubectl.currentUser(),
     ]);
     const limit = wish.limit.split('/').length === 2 ? `${namespace}/${wish.limit}` : wish.limit;
     const toCommand = (typed: string): string => `kubectl flyball budget ${typed}`;

@@ -5,6 +5,7 @@ import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
+import { systemUser } from '../stop/stop-actions.ts';
 
 /** Which cluster, in the words of kubectl. */
 export const KUBECTL_SETTINGS = {
@@ -63,6 +64,11 @@ export class Kubectl {
   async list<Item>(types: readonly string[], ...words: readonly string[]): Promise<readonly Item[]> {
     const text = await this.run('get', types.join(','), '--all-namespaces', '-o', 'json', ...words);
     return (JSON.parse(text) as { readonly items: readonly Item[] }).items; // The API server's form.
+  }
+
+  /** The user as the cluster knows them, or else as this machine does. Never rejects. */
+  currentUser(): Promise<string> {
+    return this.run('auth', 'whoami', '-o', 'jsonpath={.status.userInfo.username}').catch(systemUser);
   }
 
   /** The namespace of the context. */

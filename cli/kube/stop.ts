@@ -4,7 +4,7 @@ import type { StopTarget } from '../../core/stop/stop.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean } from '../../runtime/setting-parsers.ts';
 import type { Invocation } from '../command.ts';
-import { type Actor, LIST_FLAGS, liftStop, listStops, makeStop, systemUser } from '../stop/stop-actions.ts';
+import { type Actor, LIST_FLAGS, liftStop, listStops, makeStop } from '../stop/stop-actions.ts';
 import { END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from '../stop/stop-flags.ts';
 import { controlKeeper } from '../stop/stop-keeper.ts';
 import { toTargetFlags } from '../stop/stop-words.ts';
@@ -45,7 +45,7 @@ async function actOn(
   const isPlaced = settings.everything || settings.allNamespaces || named.namespace !== undefined;
   const [target, by] = await Promise.all([
     isPlaced ? named : kubectl.currentNamespace().then((namespace) => ({ ...named, namespace })),
-    kubectl.run('auth', 'whoami', '-o', 'jsonpath={.status.userInfo.username}').catch(systemUser),
+    kubectl.currentUser(),
   ]);
   return withReadyOperator(kubectl, (health) =>
     act({ by, keeper: controlKeeper(health), terminal, toResume }, target),

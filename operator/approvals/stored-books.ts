@@ -10,7 +10,7 @@ import { parseApprovals } from '../../core/approval/parse-approval.ts';
 import type { BookStore } from '../../wire/approvals/approval-keeper.ts';
 import { toAsked } from '../budgets/budget-register.ts';
 import { parseJsonMap } from '../store/json-map.ts';
-import { type Change, type Entry, KEY_PREFIX, type Store } from '../store/store.ts';
+import { type Change, type Entry, isAsRead, KEY_PREFIX, type Store } from '../store/store.ts';
 
 const BOOKS = `${KEY_PREFIX}v1/approvals/books/`;
 export const ANSWERS = `${KEY_PREFIX}v1/approvals/answers/`;
@@ -91,11 +91,7 @@ export class StoredBooks implements BookStore {
           ? { kind: 'delete', key }
           : { kind: 'put', key, value: JSON.stringify({ requests: book }) };
       const { kind } = await this.#store.write(
-        [
-          entry === undefined
-            ? { kind: 'absent', key }
-            : { kind: 'unchanged', key, modRevision: entry.modRevision },
-        ],
+        [isAsRead(key, entry)],
         answered === undefined ? [change] : [change, ...toChanges(answered)],
       );
       if (kind === 'written') return result;

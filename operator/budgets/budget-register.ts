@@ -14,7 +14,7 @@ import {
 } from '../../core/extra/budget-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { parseJsonMap } from '../store/json-map.ts';
-import { type Change, type Condition, type Entry, KEY_PREFIX, type Store } from '../store/store.ts';
+import { type Change, type Condition, type Entry, isAsRead, KEY_PREFIX, type Store } from '../store/store.ts';
 
 const ASKED_PREFIX = `${KEY_PREFIX}v1/budgets/asked/`;
 export const ACTS_PREFIX = `${KEY_PREFIX}v1/budgets/acts/`;
@@ -113,10 +113,4 @@ function toRecord({ value }: Entry): BudgetRecord | undefined {
 
 function inOrder(entries: readonly Entry[]): Entry[] {
   return entries.toSorted((a, b) => a.modRevision - b.modRevision);
-}
-
-function isAsRead(key: string, entry: Entry | undefined): Condition {
-  return entry === undefined
-    ? { kind: 'absent', key }
-    : { kind: 'unchanged', key, modRevision: entry.modRevision };
 }

@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../runtime/clock.ts';
 import { toProblem } from '../../runtime/problem.ts';
-import type { Condition, Store } from '../store/store.ts';
+import { type Condition, isAsRead, type Store } from '../store/store.ts';
 import { readDocuments } from './policy-document.ts';
 import { planPublication } from './publication.ts';
 import { auditKey, HEAD_KEY } from './registry-layout.ts';
@@ -96,9 +96,7 @@ export class Registry {
     const fence: readonly Condition[] = [
       ...conditions,
       { kind: 'absent', key: auditKey(revision) },
-      reading === undefined
-        ? { kind: 'absent', key: HEAD_KEY }
-        : { kind: 'unchanged', key: HEAD_KEY, modRevision: reading.modRevision },
+      isAsRead(HEAD_KEY, reading),
     ];
     for (const write of writes) {
       const { kind } = await this.#store.write(fence, write);

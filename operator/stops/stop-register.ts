@@ -16,7 +16,7 @@ import {
 import { formatStopList, NO_STOPS, parseStopList, type StopList } from '../../core/stop/stop-list.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { parseJsonMap } from '../store/json-map.ts';
-import { type Condition, KEY_PREFIX, type Reading, type Store } from '../store/store.ts';
+import { isAsRead, KEY_PREFIX, type Reading, type Store } from '../store/store.ts';
 
 const ACTIVE_KEY = `${KEY_PREFIX}v1/stops/active`;
 const ACTS_PREFIX = `${KEY_PREFIX}v1/stops/acts/`;
@@ -64,7 +64,7 @@ export class StopRegister {
       if (after.stops.filter(({ target }) => !isSameTarget(target, {})).length > MAX_STOPS) return 'full';
       const actKey = ACTS_PREFIX + String(after.revision).padStart(15, '0');
       const { kind } = await this.#store.write(
-        [isAsRead(reading)],
+        [isAsRead(ACTIVE_KEY, reading.entries[0])],
         [
           { kind: 'put', key: ACTIVE_KEY, value: formatStopList(after) },
           { kind: 'put', key: actKey, value: JSON.stringify(toActData(act)) },
@@ -78,10 +78,4 @@ export class StopRegister {
 /** A list that cannot be read has revision 0, which lifts nothing at any sidecar. */
 function toList({ entries: [entry] }: Reading): StopList {
   return parseStopList(entry?.value ?? '') ?? NO_STOPS;
-}
-
-function isAsRead({ entries: [entry] }: Reading): Condition {
-  return entry === undefined
-    ? { kind: 'absent', key: ACTIVE_KEY }
-    : { kind: 'unchanged', key: ACTIVE_KEY, modRevision: entry.modRevision };
 }

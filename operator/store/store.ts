@@ -15,6 +15,13 @@ export type Condition =
   /** It is still as it was written at this revision. */
   | { readonly kind: 'unchanged'; readonly key: string; readonly modRevision: number };
 
+/** Holds while the key is as it was read. `entry` is undefined where it was not there. */
+export function isAsRead(key: string, entry: Pick<Entry, 'modRevision'> | undefined): Condition {
+  return entry === undefined
+    ? { kind: 'absent', key }
+    : { kind: 'unchanged', key, modRevision: entry.modRevision };
+}
+
 /** One change of a write. A key with a lease goes when the lease does; one that is put again has the lease of the last put. */
 export type Change =
   | { readonly kind: 'put'; readonly key: string; readonly value: string; readonly lease?: StoreLease }
