@@ -190,7 +190,7 @@ export class ControlReplica implements ClaimUser {
     });
   }
 
-  /** The budgets in force, whoever owns them. */
+  /** The active budgets, whoever owns them. */
   get budgetRules(): readonly LimitRule[] {
     return this.#shards.allBudgets;
   }

@@ -42,7 +42,7 @@ export function toShrunkRule(written: LimitRule, upstream: string, calls: number
 
 /**
  * Earns one call a millisecond: so its debt is the length of a pause, and calls are held or told to wait as under any limit. `sinceMs`:
- * when the watch began. A bucket outlives its rule, and the debt of an earlier watch is not that of this one.
+ * when the watch began. A bucket lasts longer than its rule, and the debt of an earlier watch is not that of this one.
  */
 export function toPausedRule(written: LimitRule, upstream: string, sinceMs: number): LimitRule {
   return toAddedRule({ ...written, id: `${written.id}/${sinceMs}` }, upstream, PAUSED, {

@@ -19,7 +19,7 @@ export function isIdleEnd(data: unknown): data is IdleEnd {
 
 /** Time is whole monotonic milliseconds. */
 export class IdleBudgets {
-  /** Does any rule in force have the field? Otherwise nobody need tell of calls. */
+  /** Does any active rule have the field? Otherwise nobody need tell of calls. */
   isOn = false;
   /** Calls may have been made that are not known here yet: nothing is forgotten. */
   isInDoubt = false;
@@ -55,7 +55,7 @@ export class IdleBudgets {
     this.#called.clear();
   }
 
-  /** Makes the bucket as new if its time has come. That begins anew when the field is edited. */
+  /** Makes the bucket as new if its time has come. That begins again when the field is edited. */
   sweep(slot: Slot, { idleMs }: LimitRule, nowMs: number): void {
     if (!this.#buckets.isBudget(slot)) return;
     const end = this.#buckets.idleEndOf(slot);

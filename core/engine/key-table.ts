@@ -161,7 +161,7 @@ export class KeyTable {
     return this.#own(keys, key, nowMs) ?? this.#overflow(keys, key, nowMs);
   }
 
-  /** The rule in force with this id. */
+  /** The active rule with this id. */
   ruleOf(id: string): LimitRule | undefined {
     const keys = this.#rules.get(id);
     return keys?.live ? keys.rule : undefined;

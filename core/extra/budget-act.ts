@@ -36,7 +36,7 @@ export type BudgetFigures = {
 /**
  * Why nothing has changed.
  *
- * - unknown: no such budget is in force. - forbidden: its limit is 0, which no amount lifts.
+ * - unknown: no such budget is active. - forbidden: its limit is 0, which no amount lifts.
  * - overflow: the key has found no room for a bucket of its own. - too-large: it could not be counted exactly.
  * - expired: the act is of an earlier period, or older than those that are remembered.
  * - no-such-act: an undo names nothing that was given in this period. - spent: nothing of that is left.

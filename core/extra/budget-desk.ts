@@ -5,7 +5,7 @@ import type { BucketName, DurableUse } from '../engine/durable-use.ts';
 import type { KeyTable } from '../engine/key-table.ts';
 import type { Standings } from '../standing.ts';
 import type { BudgetAct, BudgetResult } from './budget-act.ts';
-import { type BudgetState, changeExtras, wantsLent } from './extras.ts';
+import { type BudgetState, changeExtras, wantsLeased } from './extras.ts';
 
 /** What a decider keeps its budgets in. */
 export type BudgetTables = {
@@ -52,12 +52,12 @@ export class BudgetDesk {
     return result;
   }
 
-  /** See `wantsLent`. */
-  wantsLent(slot: Slot, act: BudgetAct, nowMs: number): boolean {
-    return wantsLent(this.#stateOf(slot, nowMs), act);
+  /** See `wantsLeased`. */
+  wantsLeased(slot: Slot, act: BudgetAct, nowMs: number): boolean {
+    return wantsLeased(this.#stateOf(slot, nowMs), act);
   }
 
-  /** Do all acts on this bucket outlive the process, as far as anything does? */
+  /** Do all acts on this bucket persist across restarts, as far as anything does? */
   isSaved(name: BucketName, nowMs: number): boolean {
     const slot = this.find(name, nowMs);
     return typeof slot === 'string' || this.#tables.durable?.hasUnsavedExtras(slot) !== true;
@@ -65,11 +65,11 @@ export class BudgetDesk {
 
   #stateOf(slot: Slot, nowMs: number): BudgetState {
     const { buckets, standings, returnableOf } = this.#tables;
-    const [held, lent] = [returnableOf(slot), standings.elsewhereOf(slot)];
+    const [held, leased] = [returnableOf(slot), standings.elsewhereOf(slot)];
     const taken = buckets.capacityOf(slot) - buckets.levelOf(slot);
     return {
-      ...{ held, lent, limit: buckets.limitOf(slot), extras: buckets.extrasOf(slot) },
-      spent: Math.max(0, taken - held - lent),
+      ...{ held, leased, limit: buckets.limitOf(slot), extras: buckets.extrasOf(slot) },
+      spent: Math.max(0, taken - held - leased),
       startMs: buckets.periodStartMs(slot, nowMs),
     };
   }

@@ -32,9 +32,9 @@ const NO_EXTRAS: Extras = { units: 0, resetUnits: 0, fromMs: 0, entries: [] };
 /** One key of a budget, as an act finds it. */
 export type BudgetState = Omit<BudgetFigures, 'extra' | 'left'> & {
   readonly extras: Extras | undefined;
-  /** Units that are not spent yet: those that open calls hold, and those that were lent to sidecars. */
+  /** Units that are not spent yet: those that open calls hold, and those that were leased to sidecars. */
   readonly held: number;
-  readonly lent: number;
+  readonly leased: number;
   /** When its period began, by the wall clock. */
   readonly startMs: number;
 };
@@ -42,7 +42,7 @@ export type BudgetState = Omit<BudgetFigures, 'extra' | 'left'> & {
 /** `extras`: those from now on; absent where nothing changes. */
 export type Changed = { readonly result: BudgetResult; readonly extras?: Extras };
 
-/** What an act does. Nothing is taken back that is spent, held or lent, and later gifts are spent last. */
+/** What an act does. Nothing is taken back that is spent, held or leased, and later gifts are spent last. */
 export function changeExtras(state: BudgetState, act: BudgetAct): Changed {
   const { extras: before = NO_EXTRAS, limit, spent } = state;
   const known = before.entries.find(({ id }) => id === act.id);
@@ -57,10 +57,10 @@ export function changeExtras(state: BudgetState, act: BudgetAct): Changed {
   return done(state, raise(before, entry, units), entry);
 }
 
-/** Would an undo take back more once sidecars have returned what they were lent? */
-export function wantsLent(state: BudgetState, act: BudgetAct): boolean {
+/** Would an undo take back more once sidecars have returned what was leased to them? */
+export function wantsLeased(state: BudgetState, act: BudgetAct): boolean {
   const takenOf = ({ result }: Changed): number => (result.outcome === 'done' ? result.units : 0);
-  return takenOf(changeExtras({ ...state, lent: 0 }, act)) > takenOf(changeExtras(state, act));
+  return takenOf(changeExtras({ ...state, leased: 0 }, act)) > takenOf(changeExtras(state, act));
 }
 
 function undo(state: BudgetState, before: Extras, { id, atMs, of }: BudgetAct & { kind: 'undo' }): Changed {
@@ -68,7 +68,7 @@ function undo(state: BudgetState, before: Extras, { id, atMs, of }: BudgetAct & 
   const given = before.entries[at];
   if (given === undefined) return { result: { outcome: 'no-such-act' } };
   const later = before.entries.slice(at + 1).reduce((sum, { kept }) => sum + kept, 0);
-  const units = Math.min(given.kept, figuresOf(state, before).left - state.lent - later);
+  const units = Math.min(given.kept, figuresOf(state, before).left - state.leased - later);
   if (units <= 0) return { result: { outcome: 'spent' } };
   const entries = before.entries.with(at, { ...given, kept: given.kept - units });
   return done(

@@ -43,7 +43,7 @@ type OpenAsk = {
   /** How the call knows it. */
   readonly id: number;
   readonly wanted: Wanted;
-  /** When the call asked: its hold counts from then, however often and of whom it is asked. */
+  /** When the call asked: its hold counts from then, however often and wherever it is asked. */
   readonly sinceMs: number;
   /** As it is sent. Another owner is sent another one. */
   ask: Ask;

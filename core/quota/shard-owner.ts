@@ -195,7 +195,7 @@ export class ShardOwner {
     const { budgets } = this.#decider;
     const slot = budgets.find(act.bucket, nowMs);
     if (typeof slot === 'string') return { outcome: slot };
-    if (mayWait && budgets.wantsLent(slot, act, nowMs) && this.#shares.recallAll(slot, nowMs))
+    if (mayWait && budgets.wantsLeased(slot, act, nowMs) && this.#shares.recallAll(slot, nowMs))
       return { outcome: 'pending' };
     const result = budgets.change(act, nowMs);
     this.#shares.tellHolders(slot);

@@ -45,7 +45,7 @@ export class OwnedShards implements LimitsSource {
     return [...this.#shards.values()].flatMap(({ rules }) => rules);
   }
 
-  /** The budgets in force, whoever owns them. */
+  /** The active budgets, whoever owns them. */
   get allBudgets(): readonly LimitRule[] {
     return (this.#planned?.policies ?? []).flatMap((policy) =>
       policy.limits.flatMap((limit) =>

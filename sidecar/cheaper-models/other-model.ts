@@ -15,7 +15,7 @@ export type ModelRequest = {
   readonly body: Buffer;
 };
 
-/** It was read anew: its facts are those of the bytes that the provider gets. */
+/** It was read again: its facts are those of the bytes that the provider gets. */
 export type ChangedRequest = Pick<ModelRequest, 'target' | 'endpoint'> & {
   readonly facts: RequestFacts;
   readonly call: CallFacts;

@@ -103,7 +103,7 @@ export class ProxiedRequest {
     this.headers = headers;
   }
 
-  /** It is made anew, for the model that it asked for. */
+  /** It is made again, for the model that it asked for. */
   restoreModel(): void {
     this.target = this.#changed?.askedTarget ?? this.target;
     this.#changed = undefined;

@@ -56,7 +56,7 @@ function change({ database, file }: UseDatabase, act: BudgetAct, wallMs: number)
   const open = `SELECT total(held) AS held FROM open_call WHERE abs(? - seen_ms) < ${GONE_MS} AND ${OF_BUCKET}`;
   const held = Math.min(record.used, Number(database.prepare(open).get(wallMs, ...bucket)?.held));
   const state = { limit: record.mostAllowed, extras: record.extras, spent: record.used - held, held };
-  const { result, extras } = changeExtras({ ...state, lent: 0, startMs: 0 }, act);
+  const { result, extras } = changeExtras({ ...state, leased: 0, startMs: 0 }, act);
   if (extras !== undefined) database.prepare(UPSERT).run(...toRow({ ...record, extras }));
   return result;
 }

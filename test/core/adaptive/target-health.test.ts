@@ -307,7 +307,7 @@ describe('a slower latency is accepted', () => {
   ];
 
   it.each([
-    ['after 5 s, and then counts anew', [at(0), at(4_999), at(5_000), at(5_001)], '..A.'],
+    ['after 5 s, and then counts again', [at(0), at(4_999), at(5_000), at(5_001)], '..A.'],
     ['after the time of four answers', [at(0, 2_000), at(7_999, 2_000), at(8_000, 2_000)], '..A'],
     ['within a factor of 1.5', [at(0), at(1, 401), at(5_000, 900)], '..A'],
     ['5 s after it rose by more', [at(0), at(5_000, 901), at(10_000, 901)], '..A'],

@@ -8,7 +8,7 @@ const BUCKET = { ruleId: 'r', kind: 'key', key: [], payer: '' } as const;
 /** The extras of a budget of 100 that is spent, after these acts with the ids 0, 1, and so on. */
 function after(changes: readonly BudgetChange[], given: Partial<BudgetState> = {}): Extras | undefined {
   return changes.reduce<Extras | undefined>((extras, change, at) => {
-    const state = { limit: 100, spent: 100, held: 0, lent: 0, startMs: 0, ...given, extras };
+    const state = { limit: 100, spent: 100, held: 0, leased: 0, startMs: 0, ...given, extras };
     return changeExtras(state, budgetAct(BUCKET, change, { id: String(at) })).extras ?? extras;
   }, undefined);
 }
@@ -16,7 +16,7 @@ function after(changes: readonly BudgetChange[], given: Partial<BudgetState> = {
 const ADD = { kind: 'add', units: 50 } as const;
 const UNDO = { kind: 'undo', of: '0' } as const;
 
-it.each([{ held: 20 }, { lent: 20 }, { spent: 120 }])('an undo leaves what is %o', (given) => {
+it.each([{ held: 20 }, { leased: 20 }, { spent: 120 }])('an undo leaves what is %o', (given) => {
   expect(after([ADD, UNDO], given)?.units).toBe(20);
 });
 

@@ -98,7 +98,7 @@ it('a call that is larger than the limit passes with an extra', () => {
   expect(reasons).toEqual(['REQUEST_EXCEEDS_LIMIT', '']);
 });
 
-it('an undo takes back what sidecars were lent of an extra, too', () => {
+it('an undo takes back what of an extra was leased to sidecars, too', () => {
   const world = createBusyWorld();
   world.run(10_000);
   const gift = actOn('ann', { kind: 'add', units: LIMIT });

@@ -70,7 +70,7 @@ it('a sidecar that was denied goes on at once after a reset', async () => {
   expect(await spend(sidecar)).toBeGreaterThan(0);
 });
 
-it('an act on a budget that is not in force is refused, and its id stays free', async () => {
+it('an act on a budget that is not active is refused, and its id stays free', async () => {
   const replica = await world.start(POLICY);
   const act = budgetAct(BUCKET, { kind: 'add', units: 1 });
   const wrong = { ...act, bucket: { ...BUCKET, ruleId: 'ClusterRateLimitPolicy/other/all/Requests//Total' } };
