@@ -1,0 +1,54 @@
+// The port of the page: what it reads and does, the same in one process and on a control plane.
+
+import type { Approval, PersonAnswer } from '../approval/approval.ts';
+import type { AnswerOutcome } from '../approval/approval-book.ts';
+import type { BudgetAct, BudgetRecord, BudgetResult } from '../extra/budget-act.ts';
+import type { BudgetSearch, FoundBudgets } from '../extra/budget-search.ts';
+import type { HistoryReader } from '../history/usage-history.ts';
+import type { MostUsed } from '../limit-view.ts';
+import type { Stop } from '../stop/stop.ts';
+import type { StopAct } from '../stop/stop-act.ts';
+import type { AgentActivity } from './agent-activity.ts';
+
+/** How everything stands, in all namespaces. */
+export type PageState = MostUsed & {
+  /** Of the active policies. */
+  readonly revision: number;
+  /** `silent`: they do not report. `behind`: connected, and not at that revision. */
+  readonly sidecars: { readonly connected: number; readonly silent: number; readonly behind: number };
+  /** Each agent once, whatever number of sidecars it has. */
+  readonly agents: readonly AgentActivity[];
+  /** Active ones: of people and of rules for runaways, which are `StopAct`s, and of policies. */
+  readonly stops: readonly (Stop | StopAct)[];
+  /** Open requests. */
+  readonly approvals: readonly Approval[];
+};
+
+/** A change of one policy. `policy`: see `policyLabel`. */
+export type PolicyEdit = {
+  readonly atMs: number;
+  readonly by: string;
+  readonly policy: string;
+  readonly change: 'created' | 'changed' | 'deleted';
+  readonly revision: number;
+};
+
+/** What was done, as far as it is kept; each list has the oldest first. */
+export type PastActs = {
+  readonly stops: readonly StopAct[];
+  readonly answers: readonly Approval[];
+  readonly budgets: readonly BudgetRecord[];
+  readonly policies: readonly PolicyEdit[];
+};
+
+/** It checks no rights: the page does. Each method rejects with a Problem where its store does not answer. */
+export interface PageSource {
+  readonly history: HistoryReader;
+  state(): Promise<PageState>;
+  acts(): Promise<PastActs>;
+  /** unchanged: a resume found no stop with its target. full: there are too many others. */
+  stop(act: StopAct): Promise<'done' | 'unchanged' | 'full'>;
+  answer(answer: PersonAnswer): Promise<AnswerOutcome>;
+  findBudgets(search: BudgetSearch): Promise<FoundBudgets>;
+  changeBudget(act: BudgetAct): Promise<BudgetResult>;
+}
