@@ -1,1 +1,140 @@
-export {};
+// SQLite on a thread of its own: no call of an agent waits for a disk, a lock or a long query.
+
+import type { DatabaseSync, SQLInputValue } from 'node:sqlite';
+import type { Worker } from 'node:worker_threads';
+
+/** A statement, run once for each list of values; without any, once. */
+export type SqlStep = { readonly sql: string; readonly values?: readonly (readonly SQLInputValue[])[] };
+
+export type SqlRow = Readonly<Record<string, unknown>>;
+
+/** `schema` is run in a file that has no tables. */
+export type SqlFile = {
+  /** `:memory:` for none. */
+  readonly path: string;
+  readonly applicationId: number;
+  readonly version: number;
+  readonly schema: string;
+};
+
+/** Why a transaction has changed nothing. foreign: the file is another program's. version: it has that format. */
+export type SqlFailure =
+  | { readonly kind: 'foreign' }
+  | { readonly kind: 'version'; readonly version: number }
+  /** `code`: the primary result code of sqlite.org/rescode.html; 0 where SQLite gave none. */
+  | { readonly kind: 'error'; readonly code: number; readonly message: string };
+
+/** The rows of the last step. */
+export type SqlResult = { readonly kind: 'done'; readonly rows: SqlRow[] } | SqlFailure;
+
+type Transaction = { readonly isWrite: boolean; readonly steps: readonly SqlStep[] };
+
+/** It starts with the first transaction, and keeps the process alive only while one is open. */
+export class SqlThread {
+  readonly #file: SqlFile;
+  #worker: Worker | undefined;
+  readonly #waiting: ((result: SqlResult) => void)[] = [];
+
+  constructor(file: SqlFile) {
+    this.#file = file;
+  }
+
+  /** Transactions run in the order in which they are given. Never rejects. */
+  run(transaction: Transaction): Promise<SqlResult> {
+    this.#worker ??= this.#start();
+    this.#worker.ref();
+    this.#worker.postMessage(transaction);
+    return new Promise((resolve) => this.#waiting.push(resolve));
+  }
+
+  /** Open transactions fail. */
+  async close(): Promise<void> {
+    await this.#worker?.terminate();
+  }
+
+  #start(): Worker {
+    const { Worker } = process.getBuiltinModule('node:worker_threads');
+    // As text, since the image has all code in one file, which is the whole program.
+    const code = `(${serve})(${open}, ${transact})`;
+    const worker = new Worker(code, { eval: true, execArgv: [], env: {}, workerData: this.#file });
+    let message = 'it is closed';
+    worker.on('message', (result: SqlResult) => {
+      this.#waiting.shift()?.(result);
+      if (this.#waiting.length === 0) worker.unref();
+    });
+    worker.on('error', (error: Error) => {
+      message = error.message;
+    });
+    worker.on('exit', () => {
+      this.#worker = undefined;
+      for (const resolve of this.#waiting.splice(0)) resolve({ kind: 'error', code: 0, message });
+    });
+    return worker;
+  }
+}
+
+// The functions below run in the thread: they use nothing of this module.
+
+function serve(openFile: typeof open, runSteps: typeof transact): void {
+  const { parentPort, workerData } = process.getBuiltinModule('node:worker_threads');
+  const file = workerData as SqlFile;
+  let database: DatabaseSync | undefined;
+  const answer = (transaction: Transaction): SqlResult => {
+    const opened = database ?? openFile(file);
+    if ('kind' in opened) return opened;
+    database = opened;
+    return { kind: 'done', rows: runSteps(opened, transaction) };
+  };
+  parentPort?.on('message', (transaction: Transaction) => {
+    try {
+      parentPort.postMessage(answer(transaction));
+    } catch (error) {
+      // The file may have been replaced.
+      if (file.path !== ':memory:') {
+        database?.close();
+        database = undefined;
+      }
+      const { errcode = 0, message } = error as Error & { errcode?: number };
+      parentPort.postMessage({ kind: 'error', code: errcode & 0xff, message });
+    }
+  });
+}
+
+function open({ path, applicationId, version, schema }: SqlFile): DatabaseSync | SqlFailure {
+  const { DatabaseSync } = process.getBuiltinModule('node:sqlite');
+  const database = new DatabaseSync(path, { timeout: 5_000 });
+  const read = (sql: string): unknown => Object.values(database.prepare(sql).get() ?? {})[0];
+  const isEmpty = (): boolean => read('SELECT count(*) FROM sqlite_schema') === 0;
+  let isOurs = false;
+  try {
+    // A container may have no place for files to sort in.
+    database.exec('PRAGMA temp_store = MEMORY');
+    if (isEmpty()) {
+      database.exec('BEGIN IMMEDIATE');
+      if (isEmpty())
+        database.exec(`${schema} PRAGMA application_id = ${applicationId}; PRAGMA user_version = ${version}`);
+      database.exec('COMMIT');
+    }
+    if (read('PRAGMA application_id') !== applicationId) return { kind: 'foreign' };
+    const found = Number(read('PRAGMA user_version'));
+    isOurs = found === version;
+    return isOurs ? database : { kind: 'version', version: found };
+  } finally {
+    if (!isOurs) database.close();
+  }
+}
+
+function transact(database: DatabaseSync, { isWrite, steps }: Transaction): SqlRow[] {
+  database.exec(isWrite ? 'BEGIN IMMEDIATE' : 'BEGIN');
+  try {
+    let rows: SqlRow[] = [];
+    for (const { sql, values = [[]] } of steps) {
+      const statement = database.prepare(sql);
+      rows = values.flatMap((each) => statement.all(...each));
+    }
+    database.exec('COMMIT');
+    return rows;
+  } finally {
+    if (database.isTransaction) database.exec('ROLLBACK');
+  }
+}

@@ -3,11 +3,13 @@
 import { resolve } from 'node:path';
 import type { Approval, Question } from '../core/approval/approval.ts';
 import type { BudgetAct, BudgetDone } from '../core/extra/budget-act.ts';
+import type { HistoryReader } from '../core/history/usage-history.ts';
 import { planPolicySet, planStops } from '../core/policy/plan.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import { planAnomaly } from '../core/runaway/anomaly-plan.ts';
 import type { Warning } from '../core/standing.ts';
 import type { StopAct } from '../core/stop/stop-act.ts';
+import { historyRoutes } from '../history/history-routes.ts';
 import { type Clock, createClock } from '../runtime/clock.ts';
 import { createHealthServer, joinRoutes } from '../runtime/health-server.ts';
 import { observeProcess } from '../runtime/instruments.ts';
@@ -27,6 +29,7 @@ import type { ControlPlane, ControlPlaneOptions } from './control/control-plane.
 import { lockState } from './control/state-lock.ts';
 import type { GrpcContext } from './grpc-api/grpc-context.ts';
 import { HttpProxy } from './http-proxy/http-proxy.ts';
+import type { PersonRoutes } from './http-proxy/person-routes.ts';
 import { agentLabels } from './identity/agent-labels.ts';
 import { AgentRoster } from './identity/agent-roster.ts';
 import type { Confirmation } from './identity/confirmation.ts';
@@ -138,7 +141,7 @@ async function start(
   const userTokens = await openUserTokens(settings, clock);
   const records = openCallRecords({
     ...{ clock, lifecycle, governor, metrics, closeGraceMs: CLOSE_GRACE_MS },
-    ...{ decisionLog: settings.decisionLog, told: parts },
+    ...toRecordPlaces(settings, parts),
     allowed: (call) => governed.runaways.allowed(call),
   });
   await followPolicies(settings, parts, { ...governed, metrics, lifecycle, kept });
@@ -158,7 +161,7 @@ async function start(
     ...{ priceOf, userTokens, upstreams, providers: parts.providers, log: parts.log, own: views },
     maxBodyBytes: settings.maxBody,
     runaways: governed.runaways,
-    person: governed.person,
+    person: withHistory(governed.person, records.history),
     withheld: new RecordStore(placeOfWithheld(settings, parts), clock, parts.log),
     ...openTasks(settings, control?.tasks, { clock, lifecycle, metrics, log: parts.log }),
     headersTimeoutMs: settings.headersTimeout,
@@ -211,12 +214,22 @@ async function openGovernor(
   return { governor, control, stops, runaways, approvals, person };
 }
 
+function withHistory(person: PersonRoutes | undefined, history: HistoryReader | undefined) {
+  return person && history ? { ...person, ...joinRoutes(person, historyRoutes(history)) } : person;
+}
+
 /** A control plane keeps the use of its limits itself. */
 function placeOfUse(
   { control, state }: SidecarSettings,
   { budgets }: SidecarParts,
 ): Parameters<typeof openKeptUse>[0] {
   return control === undefined ? (state ?? budgets) : undefined;
+}
+
+/** The usage history lies beside what is kept of budgets, and is a control plane's where those are. */
+function toRecordPlaces({ decisionLog, control, state }: SidecarSettings, parts: SidecarParts) {
+  const historyPlace = control === undefined ? { folder: state ?? parts.budgets?.path } : undefined;
+  return { decisionLog, historyPlace, namespace: parts.workload.tenant, log: parts.log, told: parts };
 }
 
 /** Under `flyball run` they are kept for a later run, which may resume the session. */

@@ -19,7 +19,7 @@ export type HistoryRow = Amounts & Partial<Pick<HourSum, Dimension | 'hourMs'>>;
 export interface HistoryReader {
   /** In no order; no row where nothing was used. Every grouping of one span has the same total. */
   query(query: HistoryQuery): Promise<HistoryRow[]>;
-  /** For each span a number that changes whenever its sums do, and is 0 where it has none. Cheap: answers can be kept by it. */
+  /** For each span a number that changes whenever its sums do, and is 0 where it never had any. Cheap: answers can be kept by it. */
   revisions(spans: readonly Span[]): Promise<number[]>;
 }
 

@@ -6,13 +6,7 @@ import type { ModelChange } from '../../core/cheaper-models.ts';
 import type { Chain } from '../../core/engine/chain.ts';
 import { policyOf } from '../../core/policy/plan.ts';
 import type { Priorities } from '../../core/policy/priority.ts';
-import {
-  type PolicyName,
-  policyLabel,
-  type Reason,
-  type Refusal,
-  type Violation,
-} from '../../core/refusal.ts';
+import { policyLabel, type Reason, type Refusal, type Violation } from '../../core/refusal.ts';
 import { toViolation } from '../../core/refuse.ts';
 import type { Standing, Warning } from '../../core/standing.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -26,6 +20,7 @@ import type {
 import type { Waited } from '../call/waited.ts';
 import type { EstimateError } from '../meter/meter.ts';
 import { BAD_INPUT_REASONS, type Metrics, toStatusClass } from '../metrics.ts';
+import type { Binding, CallHistory } from './call-history.ts';
 import type { Ledger } from './ledger.ts';
 import type { DecisionOutcome, SettleOutcome } from './ledger-line.ts';
 import { ModelCounters } from './model-counters.ts';
@@ -54,6 +49,7 @@ export type Records = {
   readonly ledger: Ledger;
   readonly metrics: Metrics;
   readonly totals: UsageTotals;
+  readonly history: Pick<CallHistory, 'decided' | 'settled'>;
   readonly clock: Clock;
   /** The limits of a chain that have newly reached a band of their `warnAt`. */
   warnings(chain: Chain): readonly Warning[];
@@ -144,6 +140,7 @@ function recordDecision(records: Records, decided: DecidedCall, { wallMs, tighte
   const binding = bindingOf(refusal, waited, tightest);
   countDecision(records.metrics, decided, { refusal, outcome, binding });
   records.totals.decided(call, decided.refusal?.class, waited.heldMs);
+  records.history.decided(decided, wallMs, binding);
   if (decided.refusal === undefined) records.allowed?.(call);
   if (refusal !== undefined) {
     const { id, shadow } = decided;
@@ -204,9 +201,6 @@ type Outcome = {
   readonly outcome: DecisionOutcome;
   readonly binding: Binding | undefined;
 };
-
-/** What decided: a limit, or a policy without one. */
-type Binding = { readonly policy: PolicyName; readonly limit?: string };
 
 function bindingOf(
   refusal: Refusal | undefined,
@@ -282,6 +276,7 @@ function recordSettlement(
   if (usage !== undefined) counters.add(call, usage, spendMicros);
   if (settled.isCut) metrics.cutAnswers.at({ agent: call.agent, upstream: call.upstream }).add(1);
   totals.settled(call, usage, spendMicros);
+  records.history.settled(settled, wallMs);
   ledger.settle({
     id: settled.id,
     wallMs,

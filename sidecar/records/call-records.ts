@@ -1,12 +1,19 @@
 // Where calls are recorded: the decision log, the metrics and the totals, behind one recorder.
 
+import type { HourSums } from '../../core/history/hour-sums.ts';
+import type { HistoryReader } from '../../core/history/usage-history.ts';
+import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import type { Warning } from '../../core/standing.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { createLineWriter } from '../../runtime/line-writer.ts';
+import type { Log } from '../../runtime/log.ts';
 import type { Governor } from '../call/governor.ts';
 import type { Metrics } from '../metrics.ts';
+import type { OpenCount } from '../views/top-view.ts';
+import { CallHistory } from './call-history.ts';
 import { CallRecorder, type LimitedCall, type Records } from './call-recorder.ts';
+import { type HistoryPlace, keepHistory } from './kept-history.ts';
 import { createLedger, type Ledger, type LedgerEntry } from './ledger.ts';
 import { type UsageRow, UsageTotals } from './usage-totals.ts';
 
@@ -18,13 +25,23 @@ export type CallRecords = {
   readonly recorder: CallRecorder;
   usage(): readonly UsageRow[];
   decision(id: string): LedgerEntry | undefined;
+  /** Sums per hour that no store has yet. Under a control plane it is for the reporter to take them. */
+  readonly sums: HourSums;
+  /** With every call so far; undefined where a control plane keeps it. */
+  readonly history: HistoryReader | undefined;
+  /** Of each agent that has called. */
+  activity(openByAgent: ReadonlyMap<string, OpenCount>): AgentActivity[];
 };
 
 /** What records are made with. */
 export type RecordsContext = {
   /** Undefined = decisions are remembered, and not written down. */
   readonly decisionLog: string | undefined;
+  /** Undefined where a control plane keeps the history. */
+  readonly historyPlace: HistoryPlace | undefined;
+  readonly namespace: string;
   readonly clock: Clock;
+  readonly log: Log;
   readonly governor: Governor;
   readonly metrics: Metrics;
   readonly lifecycle: Lifecycle;
@@ -44,10 +61,14 @@ export function openCallRecords(context: RecordsContext): CallRecords {
   const { clock, governor, metrics, lifecycle } = context;
   const ledger = openLedger(context);
   const totals = new UsageTotals();
-  const recorder = new CallRecorder({
+  const calls = new CallHistory(context.namespace);
+  const { historyPlace } = context;
+  const history = historyPlace && keepHistory(calls.sums, historyPlace, context, () => recorder.flush());
+  const recorder: CallRecorder = new CallRecorder({
     ledger,
     metrics,
     totals,
+    history: calls,
     clock,
     priorities: () => governor.priorities,
     tightest: (chain) => governor.tightest(chain),
@@ -58,7 +79,11 @@ export function openCallRecords(context: RecordsContext): CallRecords {
   });
   lifecycle.onStop('call recorder', () => recorder.flush(), 0);
   return {
-    recorder,
+    ...{ recorder, history, sums: calls.sums },
+    activity: (openByAgent) => {
+      recorder.flush();
+      return calls.activity(openByAgent);
+    },
     usage: () => {
       recorder.flush();
       return totals.rows();

@@ -6,6 +6,7 @@ import { createClock } from '../../../runtime/clock.ts';
 import { createTelemetry } from '../../../runtime/telemetry.ts';
 import type { SettledCall } from '../../../sidecar/call/call-observer.ts';
 import { createMetrics } from '../../../sidecar/metrics.ts';
+import { CallHistory } from '../../../sidecar/records/call-history.ts';
 import { CallRecorder } from '../../../sidecar/records/call-recorder.ts';
 import { UsageTotals } from '../../../sidecar/records/usage-totals.ts';
 import { CALL } from './ledger-samples.ts';
@@ -45,6 +46,7 @@ function record(): { recorder: CallRecorder; lines: string[] } {
     },
     metrics: createMetrics(createTelemetry(clock)),
     totals: new UsageTotals(),
+    history: new CallHistory('default'),
     clock,
     warnings: () => [],
     warned: () => undefined,

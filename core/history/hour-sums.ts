@@ -1,0 +1,92 @@
+// Sums per hour that are not in a store yet. Callers choose many of the names, so the rows are bounded: what finds no room loses names, never amounts.
+
+import {
+  AMOUNTS,
+  type Amounts,
+  DIMENSIONS,
+  type Dimension,
+  HOUR_MS,
+  type HourSum,
+  NO_AMOUNTS,
+  OTHERS,
+} from './hour-sum.ts';
+
+type Names = Readonly<Record<Dimension, string>>;
+type Row = Names & { readonly hourMs: number } & { -readonly [Name in keyof Amounts]: number };
+
+/** Given up one after the other, each with a quarter more of room. */
+const COARSER: readonly Partial<Names>[] = [
+  {},
+  { session: OTHERS },
+  { user: OTHERS, tool: OTHERS },
+  { model: OTHERS, upstream: OTHERS },
+];
+
+/** See above. It has at most twice `maxRows` rows, and one more for each hour and namespace. */
+export class HourSums {
+  readonly #maxRows: number;
+  #rows = new Map<string, Row>();
+  /** Most calls are like the one before. */
+  #last: Row | undefined;
+
+  constructor(maxRows = 4_000) {
+    this.#maxRows = maxRows;
+  }
+
+  get size(): number {
+    return this.#rows.size;
+  }
+
+  /** Adds a sum, such as one that a store has not taken. */
+  add(sum: HourSum): void {
+    const row = this.at(sum, sum.hourMs);
+    for (const name of AMOUNTS) row[name] += sum[name];
+  }
+
+  /** The amounts to add to, until the next `take`. */
+  at(names: Names, wallMs: number): { -readonly [Name in keyof Amounts]: number } {
+    const hourMs = wallMs - (wallMs % HOUR_MS);
+    if (this.#last?.hourMs !== hourMs || !isSame(this.#last, names)) this.#last = this.#find(names, hourMs);
+    return this.#last;
+  }
+
+  /** All of them; it is empty afterwards. */
+  take(): HourSum[] {
+    const rows = [...this.#rows.values()];
+    this.#rows = new Map();
+    this.#last = undefined;
+    return rows;
+  }
+
+  #find(given: Names, hourMs: number): Row {
+    const known = this.#rows.get(keyOf(given, hourMs));
+    if (known !== undefined) return known;
+    let names = given;
+    for (const [step, fewer] of COARSER.entries()) {
+      names = { ...names, ...fewer };
+      const hasRoom = this.#rows.size < this.#maxRows * (1 + step / 4);
+      if (hasRoom || this.#rows.has(keyOf(names, hourMs))) return this.#row(names, hourMs);
+    }
+    return this.#row({ ...names, agent: OTHERS }, hourMs);
+  }
+
+  #row(names: Names, hourMs: number): Row {
+    const key = keyOf(names, hourMs);
+    const { namespace, agent, user, session, tool, model, upstream } = names;
+    const row = this.#rows.get(key) ?? {
+      ...{ hourMs, namespace, agent, user, session, tool, model, upstream },
+      ...NO_AMOUNTS,
+    };
+    this.#rows.set(key, row);
+    return row;
+  }
+}
+
+function isSame(a: Names, b: Names): boolean {
+  return DIMENSIONS.every((name) => a[name] === b[name]);
+}
+
+/** No name has a control character. */
+function keyOf({ namespace, agent, user, session, tool, model, upstream }: Names, hourMs: number): string {
+  return `${hourMs}\n${namespace}\n${agent}\n${user}\n${session}\n${tool}\n${model}\n${upstream}`;
+}

@@ -1,0 +1,115 @@
+// The tables of the usage history, in format 1 of docs/compatibility.md, and the statements on them.
+
+import {
+  AMOUNTS,
+  DIMENSIONS,
+  type Dimension,
+  HOUR_MS,
+  type HourSum,
+  OTHERS,
+} from '../core/history/hour-sum.ts';
+import type { HistoryQuery, Span } from '../core/history/usage-history.ts';
+import type { SqlFile, SqlStep } from './sql-thread.ts';
+
+export const DAY_MS = 24 * HOUR_MS;
+
+const KEY = ['hourMs', ...DIMENSIONS] as const;
+const COLUMNS = [...KEY, ...AMOUNTS] as const;
+
+/** `hour.grain`: how many of `GRAINS` were applied to it. */
+export const FORMAT: Omit<SqlFile, 'path'> = {
+  // "Flyh"
+  applicationId: 0x46_6c_79_68,
+  version: 1,
+  schema: `
+    CREATE TABLE hour_sum (
+      hourMs INTEGER NOT NULL,
+      ${DIMENSIONS.map((name) => `${name} TEXT NOT NULL`)},
+      ${AMOUNTS.map((name) => `${name} REAL NOT NULL`)},
+      PRIMARY KEY (${KEY})
+    ) STRICT, WITHOUT ROWID;
+    CREATE TABLE hour (hourMs INTEGER PRIMARY KEY, revision INTEGER NOT NULL, grain INTEGER NOT NULL) STRICT;`,
+};
+
+/** What a day loses, step by step, as it ages or room gets short. Its hours become its noon, which is of that day in nearly every time zone. */
+export const GRAINS: readonly {
+  readonly afterDays: number;
+  readonly joins: readonly (Dimension | 'hourMs')[];
+}[] = [
+  { afterDays: 62, joins: ['session'] },
+  { afterDays: 100, joins: ['hourMs'] },
+  { afterDays: Number.POSITIVE_INFINITY, joins: ['user', 'tool'] },
+  { afterDays: Number.POSITIVE_INFINITY, joins: ['agent'] },
+];
+
+const ADD_UP = `ON CONFLICT DO UPDATE SET ${AMOUNTS.map((name) => `${name} = ${name} + excluded.${name}`)}`;
+const SUMS = AMOUNTS.map((name) => `total(${name}) AS ${name}`);
+const IN_SPAN = 'hourMs >= ? AND hourMs < ?';
+const TOUCH =
+  'INSERT INTO hour VALUES (?, 1, 0) ON CONFLICT DO UPDATE SET revision = revision + 1, grain = 0';
+
+export function toAdding(sums: readonly HourSum[]): SqlStep[] {
+  return [
+    {
+      sql: `INSERT INTO hour_sum VALUES (${COLUMNS.map(() => '?')}) ${ADD_UP}`,
+      values: sums.map((sum) => COLUMNS.map((name) => sum[name])),
+    },
+    { sql: TOUCH, values: [...new Set(sums.map(({ hourMs }) => hourMs))].map((hourMs) => [hourMs]) },
+  ];
+}
+
+export function toQuerying({ fromMs, toMs, by, where = {} }: HistoryQuery): SqlStep {
+  const groups = KEY.filter((name) => by.includes(name));
+  const named = DIMENSIONS.filter((name) => where[name] !== undefined);
+  const conditions = [IN_SPAN, ...named.map((name) => `${name} IN (SELECT value FROM json_each(?))`)];
+  const grouping = groups.length === 0 ? 'HAVING count(*) > 0' : `GROUP BY ${groups}`;
+  return {
+    sql: `SELECT ${[...groups, ...SUMS]} FROM hour_sum WHERE ${conditions.join(' AND ')} ${grouping}`,
+    values: [[fromMs, toMs, ...named.map((name) => JSON.stringify(where[name]))]],
+  };
+}
+
+/** One row for each span. */
+export function toRevisions(spans: readonly Span[]): SqlStep {
+  return {
+    sql: `SELECT total(revision) AS revision FROM hour WHERE ${IN_SPAN}`,
+    values: spans.map(({ fromMs, toMs }) => [fromMs, toMs]),
+  };
+}
+
+/** A row for each day of UTC, the oldest first. */
+export const DAYS: SqlStep = {
+  sql: `SELECT hourMs - hourMs % ${DAY_MS} AS dayMs, min(grain) AS grain FROM hour GROUP BY 1 ORDER BY 1`,
+};
+
+export const ROW_COUNT: SqlStep = { sql: 'SELECT count(*) AS count FROM hour_sum' };
+
+export function toForgetting(beforeMs: number): SqlStep[] {
+  return ['hour_sum', 'hour'].map((table) => ({
+    sql: `DELETE FROM ${table} WHERE hourMs < ?`,
+    values: [[beforeMs]],
+  }));
+}
+
+/** Applies the first so many of `GRAINS` to a day of UTC. Its totals stay. */
+export function toCoarsening(dayMs: number, grain: number): SqlStep[] {
+  const joined = GRAINS.slice(0, grain).flatMap(({ joins }) => joins);
+  const noonMs = dayMs + DAY_MS / 2;
+  const key = KEY.map((name) => {
+    if (!joined.includes(name)) return name;
+    return name === 'hourMs' ? String(noonMs) : `'${OTHERS}'`;
+  });
+  const values = [[dayMs, dayMs + DAY_MS]];
+  const grouping = KEY.map((_, at) => at + 1);
+  return [
+    {
+      sql: `CREATE TEMP TABLE coarse AS SELECT ${[...key, ...SUMS]} FROM hour_sum WHERE ${IN_SPAN} GROUP BY ${grouping}`,
+      values,
+    },
+    { sql: `DELETE FROM hour_sum WHERE ${IN_SPAN}`, values },
+    { sql: 'INSERT INTO hour_sum SELECT * FROM coarse' },
+    { sql: 'DROP TABLE coarse' },
+    ...(joined.includes('hourMs') ? [{ sql: TOUCH, values: [[noonMs]] }] : []),
+    { sql: `UPDATE hour SET revision = revision + 1, grain = ${grain} WHERE ${IN_SPAN}`, values },
+  ];
+}

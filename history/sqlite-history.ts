@@ -1,0 +1,137 @@
+// The usage history in SQLite. Several processes may add to one file.
+
+import { mkdir, writeFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { HOUR_MS, type HourSum } from '../core/history/hour-sum.ts';
+import type { HistoryQuery, HistoryRow, Span, UsageHistory } from '../core/history/usage-history.ts';
+import { Problem } from '../runtime/problem.ts';
+import {
+  DAY_MS,
+  DAYS,
+  FORMAT,
+  GRAINS,
+  ROW_COUNT,
+  toAdding,
+  toCoarsening,
+  toForgetting,
+  toQuerying,
+  toRevisions,
+} from './history-sql.ts';
+import { type SqlFailure, type SqlRow, type SqlStep, SqlThread } from './sql-thread.ts';
+
+/** Its name in a state folder. */
+export const HISTORY_FILE = 'usage.db';
+
+/** Last year can be read until this one is over. */
+const KEPT_DAYS = 800;
+
+const MAX_ROWS = 500_000;
+
+export type OpenHistory = UsageHistory & {
+  /** What is not added by then is lost. */
+  close(): Promise<void>;
+};
+
+/**
+ * The history in this file, or without one in memory. Its first use makes the file, for its
+ * owner alone. Old days, and others where there are more than `maxRows` rows, lose detail (`GRAINS`).
+ */
+export function openHistory(file: string | undefined, maxRows = MAX_ROWS): OpenHistory {
+  return new SqliteHistory(file, maxRows);
+}
+
+type Day = { readonly dayMs: number; grain: number };
+
+class SqliteHistory implements OpenHistory {
+  readonly #file: string | undefined;
+  readonly #maxRows: number;
+  readonly #thread: SqlThread;
+  /** The newest hour, and the rows that were added, since it was last pruned. */
+  #pruned = { hourMs: 0, added: 0 };
+
+  constructor(file: string | undefined, maxRows: number) {
+    this.#file = file;
+    this.#maxRows = maxRows;
+    this.#thread = new SqlThread({ ...FORMAT, path: file ?? ':memory:' });
+  }
+
+  async add(sums: readonly HourSum[]): Promise<void> {
+    if (sums.length === 0) return;
+    await this.#run(true, toAdding(sums));
+    const hourMs = sums.reduce((newest, sum) => Math.max(newest, sum.hourMs), this.#pruned.hourMs);
+    this.#pruned.added += sums.length;
+    if (hourMs < this.#pruned.hourMs + HOUR_MS && this.#pruned.added < this.#maxRows / 20) return;
+    this.#pruned = { hourMs, added: 0 };
+    // The sums are added: a caller that saw a failure would add them again.
+    await this.#prune(Math.min(hourMs, Date.now())).catch(() => undefined);
+  }
+
+  async query(query: HistoryQuery): Promise<HistoryRow[]> {
+    return (await this.#run(false, [toQuerying(query)])) as HistoryRow[];
+  }
+
+  async revisions(spans: readonly Span[]): Promise<number[]> {
+    return (await this.#run(false, [toRevisions(spans)])).map(({ revision }) => Number(revision));
+  }
+
+  close(): Promise<void> {
+    return this.#thread.close();
+  }
+
+  async #prune(nowMs: number): Promise<void> {
+    const days = (await this.#run(true, [...toForgetting(nowMs - KEPT_DAYS * DAY_MS), DAYS])) as Day[];
+    const coarsen = (day: Day, grain: number): Promise<unknown> => {
+      day.grain = grain;
+      return this.#run(true, toCoarsening(day.dayMs, grain));
+    };
+    for (const day of days) {
+      const due = GRAINS.filter(({ afterDays }) => nowMs - day.dayMs > (afterDays + 1) * DAY_MS).length;
+      if (day.grain < due) await coarsen(day, due);
+    }
+    for (let grain = 1; grain <= GRAINS.length; grain++) {
+      for (const day of days.filter((each) => each.grain < grain)) {
+        const [{ count } = {}] = await this.#run(false, [ROW_COUNT]);
+        if (Number(count) <= this.#maxRows) return;
+        await coarsen(day, grain);
+      }
+    }
+  }
+
+  async #run(isWrite: boolean, steps: readonly SqlStep[]): Promise<SqlRow[]> {
+    if (this.#file !== undefined) await makeFile(this.#file, isWrite);
+    const result = await this.#thread.run({ isWrite, steps });
+    if (result.kind === 'done') return result.rows;
+    throw toProblem(result, `the usage history${this.#file === undefined ? '' : ` ${this.#file}`}`);
+  }
+}
+
+/** SQLite would make it readable for all, and it names users. Who only reads may have no right to write. */
+async function makeFile(file: string, isNeeded: boolean): Promise<void> {
+  try {
+    await mkdir(dirname(file), { recursive: true, mode: 0o700 });
+    // Never opened where it is there: closing it would drop the locks that SQLite has on it.
+    await writeFile(file, '', { mode: 0o600, flag: 'wx' });
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (isNeeded && code !== 'EEXIST')
+      throw new Problem('UNAVAILABLE', `the usage history ${file} cannot be written (${code})`, error);
+  }
+}
+
+/** SQLITE_CORRUPT and SQLITE_NOTADB. */
+const DAMAGED: readonly number[] = [11, 26];
+
+const MOVE_AWAY = 'move it away, and a new one begins; budgets are kept elsewhere';
+
+function toProblem(failure: SqlFailure, name: string): Problem {
+  if (failure.kind === 'foreign')
+    return new Problem('INVALID', `${name} is of another program: ${MOVE_AWAY}`);
+  if (failure.kind === 'version')
+    return new Problem(
+      'INVALID',
+      `${name} has format ${failure.version}, and this flyball reads ${FORMAT.version}: upgrade it`,
+    );
+  return DAMAGED.includes(failure.code)
+    ? new Problem('INVALID', `${name} is damaged: ${MOVE_AWAY}`)
+    : new Problem('UNAVAILABLE', `${name} cannot be used: ${failure.message}`);
+}

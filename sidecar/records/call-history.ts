@@ -1,0 +1,91 @@
+// What the usage history and the page learn of each call: its amounts in the sums of its hour, and the last denials and holds of its agent.
+
+import type { Call } from '../../core/call.ts';
+import { wholeInputTokens } from '../../core/estimate/counted-tokens.ts';
+import { HourSums } from '../../core/history/hour-sums.ts';
+import type { AgentActivity, LimitedDecision } from '../../core/page/agent-activity.ts';
+import { type PolicyName, policyLabel } from '../../core/refusal.ts';
+import type { DecidedCall, SettledCall } from '../call/call-observer.ts';
+import type { OpenCount } from '../views/top-view.ts';
+
+/** What decided: a limit, or a policy without one. */
+export type Binding = { readonly policy: PolicyName; readonly limit?: string };
+
+type Agent = { lastAllowedMs: number; readonly decisions: LimitedDecision[] };
+
+const MAX_DECISIONS = 50;
+
+/** See above. The roster bounds the number of agents. */
+export class CallHistory {
+  readonly sums = new HourSums();
+  readonly #namespace: string;
+  readonly #agents = new Map<string, Agent>();
+
+  constructor(namespace: string) {
+    this.#namespace = namespace;
+  }
+
+  decided(decided: DecidedCall, wallMs: number, binding: Binding | undefined): void {
+    const { call, refusal, waited } = decided;
+    const [amounts, agent] = [this.#amountsOf(call, wallMs), this.#agentOf(call.agent)];
+    if (refusal !== undefined) amounts.denied += 1;
+    else if (call.isFromModel) amounts.askedTools += 1;
+    else {
+      amounts.calls += 1;
+      amounts.held += waited.heldMs > 0 ? 1 : 0;
+      agent.lastAllowedMs = wallMs;
+    }
+    if (refusal === undefined && waited.heldMs === 0) return;
+    if (agent.decisions.push(toLimited(decided, wallMs, binding)) > MAX_DECISIONS) agent.decisions.shift();
+  }
+
+  settled({ call, usage, spendMicros = 0 }: SettledCall, wallMs: number): void {
+    if (usage === undefined && spendMicros === 0) return;
+    const amounts = this.#amountsOf(call, wallMs);
+    amounts.inputTokens += usage === undefined ? 0 : wholeInputTokens(usage);
+    amounts.outputTokens += usage?.outputTokens ?? 0;
+    amounts.spendMicros += spendMicros;
+  }
+
+  /** Of each agent that has called, or does now. */
+  activity(openByAgent: ReadonlyMap<string, OpenCount>): AgentActivity[] {
+    return [...new Set([...this.#agents.keys(), ...openByAgent.keys()])].map((agent) => {
+      const { lastAllowedMs = 0, decisions = [] } = this.#agents.get(agent) ?? {};
+      const { open = 0, held = 0 } = openByAgent.get(agent) ?? {};
+      return {
+        ...{ namespace: this.#namespace, agent, lastAllowedMs },
+        ...{ openCalls: open, heldCalls: held, decisions: decisions.toReversed() },
+      };
+    });
+  }
+
+  #amountsOf({ tenant: namespace, agent, user, session, tool, model, upstream }: Call, wallMs: number) {
+    return this.sums.at({ namespace, agent, user, session, tool, model, upstream }, wallMs);
+  }
+
+  #agentOf(name: string): Agent {
+    const known = this.#agents.get(name);
+    if (known !== undefined) return known;
+    const agent = { lastAllowedMs: 0, decisions: [] };
+    this.#agents.set(name, agent);
+    return agent;
+  }
+}
+
+function toLimited(decided: DecidedCall, atMs: number, binding: Binding | undefined): LimitedDecision {
+  const { id, call, refusal, waited } = decided;
+  return {
+    id,
+    atMs,
+    outcome: refusal === undefined ? 'hold' : 'deny',
+    user: call.user,
+    session: call.session,
+    subject: call.kind === 'LLM' ? call.model : call.tool,
+    reason: refusal?.reason,
+    waitMs: refusal?.waitMs ?? waited.heldMs,
+    policy: binding === undefined ? '' : policyLabel(binding.policy),
+    limit: binding?.limit ?? '',
+    violation: refusal?.violations[0],
+    detail: refusal?.detail ?? '',
+  };
+}

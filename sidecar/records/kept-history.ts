@@ -1,0 +1,62 @@
+// Brings the sums of a sidecar without a control plane into its usage history. No call waits for that, or fails with it.
+
+import { resolve } from 'node:path';
+import type { HourSums } from '../../core/history/hour-sums.ts';
+import type { HistoryReader } from '../../core/history/usage-history.ts';
+import { HISTORY_FILE, openHistory } from '../../history/sqlite-history.ts';
+import type { Lifecycle } from '../../runtime/lifecycle.ts';
+import type { Log } from '../../runtime/log.ts';
+import { toProblem } from '../../runtime/problem.ts';
+
+/** Without a folder it ends with the process. */
+export type HistoryPlace = { readonly folder: string | undefined };
+
+type Context = { readonly lifecycle: Lifecycle; readonly log: Log; readonly closeGraceMs: number };
+
+/** What a crash loses. */
+const SAVE_MS = 2_000;
+
+/** A history in memory takes a thread, which is not started before somebody reads or so many rows wait. */
+const WAITING_ROWS = 1_000;
+
+/** `record` adds to `sums` what has happened and is not in them yet. Sums that cannot be saved are kept, and tried again. */
+export function keepHistory(
+  sums: HourSums,
+  { folder }: HistoryPlace,
+  { lifecycle, log, closeGraceMs }: Context,
+  record: () => void,
+): HistoryReader {
+  const history = openHistory(folder === undefined ? undefined : resolve(folder, HISTORY_FILE));
+  let isFailing = false;
+  const add = async (): Promise<void> => {
+    record();
+    const taken = sums.take();
+    try {
+      await history.add(taken);
+      isFailing = false;
+    } catch (error) {
+      for (const sum of taken) sums.add(sum);
+      if (!isFailing)
+        log.warn('usage is not saved; limits still hold', { problem: toProblem(error).message });
+      isFailing = true;
+    }
+  };
+  let saving = Promise.resolve();
+  const save = (): Promise<void> => {
+    saving = saving.then(add);
+    return saving;
+  };
+  const timer = setInterval(() => {
+    if (sums.size > (folder === undefined ? WAITING_ROWS : 0)) void save();
+  }, SAVE_MS).unref();
+  const close = async (): Promise<void> => {
+    clearInterval(timer);
+    if (folder !== undefined) await save();
+    await history.close();
+  };
+  lifecycle.onStop('usage history', close, closeGraceMs);
+  return {
+    query: (query) => save().then(() => history.query(query)),
+    revisions: (spans) => save().then(() => history.revisions(spans)),
+  };
+}

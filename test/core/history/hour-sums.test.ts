@@ -1,0 +1,49 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { DIMENSIONS, HOUR_MS, OTHERS, sumAmounts } from '../../../core/history/hour-sum.ts';
+import { HourSums } from '../../../core/history/hour-sums.ts';
+import { answerOf, anySum, EVER, START_MS, sorted, sumOf } from '../../history/sums.ts';
+
+it('with room, each hour and combination of names has one row with its sum', () => {
+  fc.assert(
+    fc.property(fc.array(anySum), (all) => {
+      const sums = new HourSums();
+      for (const sum of [...all, ...all]) sums.add(sum);
+      const expected = answerOf([...all, ...all], { ...EVER, by: [...DIMENSIONS, 'hourMs'] });
+      expect(sorted(sums.take())).toEqual(sorted(expected));
+      expect(sums.take()).toEqual([]);
+    }),
+  );
+});
+
+it('without room no amount is lost, nor moved to another hour or namespace', () => {
+  fc.assert(
+    fc.property(fc.array(anySum, { minLength: 30, maxLength: 200 }), (all) => {
+      const sums = new HourSums(4);
+      for (const sum of all) sums.add(sum);
+      const query = { ...EVER, by: ['hourMs', 'namespace'] } as const;
+      const [rows, expected] = [sums.take(), answerOf(all, query)];
+      expect(sorted(answerOf(rows, query))).toEqual(sorted(expected));
+      expect(rows.length).toBeLessThanOrEqual(8 + expected.length);
+    }),
+  );
+});
+
+it('a flood of made-up sessions loses the sessions, and nobody their agent, user or model', () => {
+  const sums = new HourSums(100);
+  for (let at = 0; at < 10_000; at++) sums.add(sumOf({ session: `s${at}` }));
+  sums.add(sumOf({ agent: 'late', user: 'sre' }));
+  const rows = sums.take();
+  expect(rows).toHaveLength(102);
+  expect(rows.at(-1)).toEqual(sumOf({ agent: 'late', user: 'sre', session: OTHERS }));
+  expect(sumAmounts(rows).calls).toBe(10_001);
+});
+
+it('a call counts in the hour in which it happens, also right after one like it', () => {
+  const sums = new HourSums();
+  for (const ms of [0, HOUR_MS - 1, HOUR_MS]) sums.at(sumOf(), START_MS + ms).calls += 1;
+  expect(sums.take().map(({ hourMs, calls }) => [hourMs - START_MS, calls])).toEqual([
+    [0, 2],
+    [HOUR_MS, 1],
+  ]);
+});

@@ -1,0 +1,137 @@
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import fc from 'fast-check';
+import { expect, it, onTestFinished } from 'vitest';
+import { DIMENSIONS, HOUR_MS, type HourSum, OTHERS, sumAmounts } from '../../core/history/hour-sum.ts';
+import { type OpenHistory, openHistory } from '../../history/sqlite-history.ts';
+import { answerOf, anyQuery, anySum, DAY_MS, EVER, START_MS, sorted, sumOf } from './sums.ts';
+
+const ALL = { ...EVER, by: [...DIMENSIONS, 'hourMs'] } as const;
+
+function open(file?: string, maxRows?: number): OpenHistory {
+  const history = openHistory(file, maxRows);
+  onTestFinished(() => history.close());
+  return history;
+}
+
+function newFile(): string {
+  const folder = mkdtempSync(join(tmpdir(), 'flyball-history-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  return join(folder, 'usage.db');
+}
+
+it('every query is answered as the reference model does', async () => {
+  const history = open();
+  const added: HourSum[] = [];
+  await fc.assert(
+    fc.asyncProperty(fc.array(anySum), anyQuery, async (sums, query) => {
+      await history.add(sums);
+      added.push(...sums);
+      expect(sorted(await history.query(query))).toEqual(sorted(answerOf(added, query)));
+    }),
+    { endOnFailure: true },
+  );
+});
+
+it('the revision of a span changes with its sums, and with no others', async () => {
+  const history = open();
+  const days = [0, 1, 2].map((day) => ({
+    fromMs: START_MS + day * DAY_MS,
+    toMs: START_MS + (day + 1) * DAY_MS,
+  }));
+  await history.add([sumOf(), sumOf({ hourMs: START_MS + DAY_MS })]);
+  const before = await history.revisions(days);
+  await history.add([sumOf()]);
+  const after = await history.revisions(days);
+  expect(after.map((revision, at) => revision === before[at])).toEqual([false, true, true]);
+  expect(after[2]).toBe(0);
+});
+
+it('several writers that begin one file at once lose nothing, and only its owner can read it', async () => {
+  const file = newFile();
+  const writers = [open(file), open(file), open(file)].map(async (history) => {
+    for (let round = 0; round < 5; round++) await history.add([sumOf()]);
+  });
+  await Promise.all(writers);
+  expect(await open(file).query({ ...EVER, by: [] })).toMatchObject([{ calls: 15, spendMicros: 1_500 }]);
+  expect(statSync(file).mode & 0o077).toBe(0);
+});
+
+it('days lose their sessions after two months, their hours after 100 days, and go after 800', async () => {
+  const history = open();
+  const ago = (days: number, hour: number): number => START_MS - days * DAY_MS + hour * HOUR_MS;
+  const twice = (days: number) =>
+    [1, 2].map((hour) => sumOf({ hourMs: ago(days, hour), session: `s${hour}` }));
+  await history.add([802, 799, 64, 61, 0].flatMap(twice));
+  expect(sorted(await history.query(ALL))).toEqual(
+    sorted([
+      sumOf({ hourMs: ago(799, 12), session: OTHERS, calls: 2, spendMicros: 200 }),
+      ...twice(64).map((sum) => ({ ...sum, session: OTHERS })),
+      ...[61, 0].flatMap(twice),
+    ]),
+  );
+});
+
+it('when room is short the oldest sessions go first, and every day keeps its total', async () => {
+  const history = open(undefined, 250);
+  const day = (at: number) =>
+    Array.from({ length: 100 }, (_, session) =>
+      sumOf({ hourMs: START_MS + at * DAY_MS, session: `s${session}` }),
+    );
+  const first = [{ fromMs: START_MS, toMs: START_MS + DAY_MS }];
+  await history.add([...day(0), ...day(1)]);
+  const before = await history.revisions(first);
+  await history.add(day(2));
+  const rows = await history.query(ALL);
+  expect(rows.filter(({ session }) => session === OTHERS)).toMatchObject([{ hourMs: START_MS, calls: 100 }]);
+  expect(rows).toHaveLength(201);
+  expect(await history.revisions(first)).not.toEqual(before);
+});
+
+it('however many names there are, the rows stay bounded and each namespace keeps its total', async () => {
+  const history = open(undefined, 50);
+  const sums = fc
+    .sample(anySum, { numRuns: 2_000, seed: 1 })
+    .map((sum) => ({ ...sum, model: 'm', upstream: 'u' }));
+  for (let at = 0; at < sums.length; at += 200) await history.add(sums.slice(at, at + 200));
+  const query = { ...EVER, by: ['namespace'] } as const;
+  expect((await history.query(ALL)).length).toBeLessThanOrEqual(50);
+  expect(sorted(await history.query(query))).toEqual(sorted(answerOf(sums, query)));
+});
+
+it('a sum from a clock that is years ahead makes nothing else be forgotten', async () => {
+  const history = open();
+  const hourMs = Math.floor(Date.now() / HOUR_MS) * HOUR_MS;
+  await history.add([sumOf({ hourMs }), sumOf({ hourMs: hourMs + 5_000 * DAY_MS })]);
+  expect(sumAmounts(await history.query(ALL)).calls).toBe(2);
+});
+
+it.each([
+  [
+    'is damaged: move it away',
+    (file: string) => writeFileSync(file, 'no database, and long enough. '.repeat(20)),
+  ],
+  ['is of another program', (file: string) => run(file, 'CREATE TABLE theirs (a)')],
+  [
+    'has format 2, and this flyball reads 1',
+    (file: string) =>
+      run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 2'),
+  ],
+])('a file that %s is left as it is, and a new one is used once it is gone', async (words, write) => {
+  const file = newFile();
+  write(file);
+  const [history, bytes] = [open(file), readFileSync(file)];
+  await expect(history.add([sumOf()])).rejects.toThrow(`the usage history ${file} ${words}`);
+  expect(readFileSync(file)).toEqual(bytes);
+  rmSync(file);
+  await history.add([sumOf()]);
+  expect(await history.query(ALL)).toEqual([sumOf()]);
+});
+
+function run(file: string, sql: string): void {
+  const database = new DatabaseSync(file);
+  database.exec(sql);
+  database.close();
+}
