@@ -10,6 +10,8 @@ import { ask } from './ask.ts';
 import { type Command, EXIT, type Terminal } from './command.ts';
 import { controlPlanePage } from './control-plane-page.ts';
 import { askControlPlane } from './control-plane-view.ts';
+import { controlHistory, sidecarHistory } from './history/history-place.ts';
+import { askSpentToday, type SpentToday, withSpentToday } from './history/spent-today.ts';
 import { takeScreen } from './screen.ts';
 import { untilStopped } from './stop-signal.ts';
 import { topPage } from './top-page.ts';
@@ -104,9 +106,17 @@ export function watchSidecar(base: URL, asJson: boolean): () => Promise<Seen> {
     if (asked.kind !== 'answered' || !isTopView(asked.body)) return { kind: 'silent' };
     const view = asked.body;
     rates.add(view);
-    if (!asJson) return { kind: 'seen', lines: topPage(view, (agent) => rates.of(agent)) };
+    const today = await askSpentToday(sidecarHistory(root));
+    if (!asJson)
+      return {
+        kind: 'seen',
+        lines: withSpentToday(
+          topPage(view, (agent) => rates.of(agent)),
+          today,
+        ),
+      };
     const agents = view.agents.map((agent) => ({ ...agent, ...rates.of(agent.agent) }));
-    return { kind: 'seen', lines: [JSON.stringify({ ...view, agents })] };
+    return { kind: 'seen', lines: [JSON.stringify({ ...view, agents, today })] };
   };
 }
 
@@ -122,7 +132,10 @@ export async function lookAtCluster(
 ): Promise<Seen> {
   const view = await askControlPlane(addresses);
   if (view === undefined) return { kind: 'silent' };
-  return { kind: 'seen', lines: asJson ? [JSON.stringify(view)] : controlPlanePage(view, control) };
+  let today: SpentToday | undefined;
+  for (const address of addresses) today ??= await askSpentToday(controlHistory(address));
+  if (asJson) return { kind: 'seen', lines: [JSON.stringify({ ...view, today })] };
+  return { kind: 'seen', lines: withSpentToday(controlPlanePage(view, control), today) };
 }
 
 function noSidecar({ origin }: URL): string {

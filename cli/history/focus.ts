@@ -1,0 +1,75 @@
+// Usage in the columns of FOCUS 1.2, the FinOps Foundation's format for cost data (focus.finops.org).
+
+import { UNKNOWN } from '../../core/call.ts';
+import { type Now, parseSpan } from '../../core/history/time-span.ts';
+import type { Group, ReportRow } from '../../core/history/usage-report.ts';
+import { toUsd } from '../../core/policy/usd.ts';
+import { toTimestamp } from '../../core/stop/stop.ts';
+import { toCsv } from './csv.ts';
+
+/** One charge for each of these. */
+export const FOCUS_GROUPS: readonly Group[] = [
+  'day',
+  'namespace',
+  'agent',
+  'user',
+  'upstream',
+  'model',
+  'tool',
+];
+
+const NOTHING = { calls: 0, inputTokens: 0, outputTokens: 0, spendMicros: 0 };
+
+/** `rows` are grouped by FOCUS_GROUPS. Those in which nothing was allowed are no charges. */
+export function toFocusCsv(rows: readonly ReportRow[], now: Now): string {
+  const known = new Map<string, readonly string[]>();
+  const boundsOf = (label: string): readonly string[] => {
+    const bounds = known.get(label) ?? toBounds(label, now);
+    known.set(label, bounds);
+    return bounds;
+  };
+  const charges = rows
+    .filter(
+      ({ amounts }) => amounts.calls + amounts.inputTokens + amounts.outputTokens + amounts.spendMicros > 0,
+    )
+    .map(({ values, amounts }) => Object.values(toCharge(values, amounts, boundsOf)));
+  return toCsv([Object.keys(toCharge([], NOTHING, () => [])), ...charges]);
+}
+
+function toBounds(label: string, now: Now): readonly string[] {
+  const { fromMs = 0, toMs = 0 } = parseSpan(label, now) ?? {};
+  return [toTimestamp(fromMs), toTimestamp(toMs)];
+}
+
+function toCharge(
+  [day = '', namespace = '', agent = '', user = '', upstream = '', model = '', tool = '']: readonly string[],
+  { calls, inputTokens, outputTokens, spendMicros }: Readonly<typeof NOTHING>,
+  boundsOf: (label: string) => readonly string[],
+): Record<string, string> {
+  const [ChargePeriodStart = '', ChargePeriodEnd = ''] = boundsOf(day);
+  const [BillingPeriodStart = '', BillingPeriodEnd = ''] = boundsOf(day.slice(0, 7));
+  const [cost, tokens, isModel] = [toUsd(spendMicros), inputTokens + outputTokens, model !== UNKNOWN];
+  const [quantity, unit] = tokens > 0 ? [String(tokens), 'Tokens'] : [String(calls), 'Requests'];
+  const tags = Object.entries({ agent, user }).filter(([, value]) => value !== UNKNOWN);
+  return {
+    ...{ BillingPeriodStart, BillingPeriodEnd, ChargePeriodStart, ChargePeriodEnd },
+    ...{
+      BilledCost: cost,
+      EffectiveCost: cost,
+      ListCost: cost,
+      ContractedCost: cost,
+      BillingCurrency: 'USD',
+    },
+    ...{ BillingAccountId: upstream, BillingAccountName: upstream },
+    ...{ SubAccountId: namespace, SubAccountName: namespace },
+    ...{ ProviderName: upstream, PublisherName: upstream, InvoiceIssuerName: upstream },
+    ServiceCategory: isModel ? 'AI and Machine Learning' : 'Other',
+    ServiceName: isModel ? model : tool,
+    ...{ ResourceId: `${namespace}/${agent}`, ResourceName: agent, ResourceType: 'Agent' },
+    ...{ ChargeCategory: 'Usage', ChargeClass: '', ChargeFrequency: 'Usage-Based' },
+    ChargeDescription: `Calls of ${agent} to ${isModel ? model : tool}`,
+    ...{ ConsumedQuantity: quantity, ConsumedUnit: unit, PricingQuantity: quantity, PricingUnit: unit },
+    Tags: JSON.stringify(Object.fromEntries(tags)),
+    ...{ x_Calls: String(calls), x_InputTokens: String(inputTokens), x_OutputTokens: String(outputTokens) },
+  };
+}

@@ -1,0 +1,79 @@
+// The flags that ask who spent what, the same for this machine and for a cluster.
+
+import { DIMENSIONS } from '../../core/history/hour-sum.ts';
+import { type Now, parseSpan, SPAN_HINT, spanAt, TIME_STEPS } from '../../core/history/time-span.ts';
+import type { Span } from '../../core/history/usage-history.ts';
+import type { Group } from '../../core/history/usage-report.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { boolean, type SettingParser, string } from '../../runtime/setting-parsers.ts';
+import type { SettingsOf } from '../../runtime/settings.ts';
+import { FOCUS_GROUPS } from './focus.ts';
+
+const GROUPS: readonly Group[] = [...DIMENSIONS, ...TIME_STEPS];
+
+function groupList(): SettingParser<readonly Group[]> {
+  const hint = `some of ${GROUPS.join(', ')}, with commas`;
+  return {
+    ...{ form: 'NAME,...', hint, secret: false },
+    parse: (text) => {
+      const named = [...new Set(text.split(',').map((name) => name.trim().toLowerCase()))];
+      const value = named.flatMap((name) => GROUPS.filter((group) => group === name));
+      return value.length === named.length
+        ? { kind: 'valid', value }
+        : { kind: 'invalid', problem: `is unknown; write ${hint}` };
+    },
+  };
+}
+
+const FLAG = { parser: boolean(), default: 'false' } as const;
+
+export const HISTORY_FLAGS = {
+  since: {
+    flag: '--since',
+    parser: string('TIME'),
+    doc: `Who spent what from the start of this time until now: ${SPAN_HINT}. By default 7d.`,
+  },
+  period: { flag: '--period', parser: string('TIME'), doc: 'Or within this time alone.' },
+  by: { flag: '--by', parser: groupList(), doc: `One row for each: ${GROUPS.join(', ')}. By default agent.` },
+  json: { flag: '--json', ...FLAG, doc: 'Print it as JSON.' },
+  csv: { flag: '--csv', ...FLAG, doc: 'Print it as CSV.' },
+  focus: {
+    flag: '--focus',
+    ...FLAG,
+    doc: 'Print it as CSV with the columns of FOCUS, for tools that read cloud bills.',
+  },
+} as const;
+
+export type HistoryFlags = SettingsOf<typeof HISTORY_FLAGS>;
+
+const FORMS = ['json', 'csv', 'focus'] as const;
+
+export type HistoryWish = {
+  readonly span: Span;
+  readonly groups: readonly Group[];
+  readonly form: (typeof FORMS)[number] | 'table';
+};
+
+/** Throws a Problem (INVALID) that names the flag and the fix. */
+export function readHistoryFlags(flags: HistoryFlags, now: Now): HistoryWish {
+  const [form = 'table', second] = FORMS.filter((name) => flags[name]);
+  if (second !== undefined) throw conflict(`--${form}`, `--${second}`);
+  if (flags.since !== undefined && flags.period !== undefined) throw conflict('--since', '--period');
+  if (form === 'focus' && flags.by !== undefined) throw conflict('--focus', '--by');
+  const groups = form === 'focus' ? FOCUS_GROUPS : (flags.by ?? ['agent']);
+  if (flags.period !== undefined) return { form, groups, span: readSpan('--period', flags.period, now) };
+  const { fromMs } = readSpan('--since', flags.since ?? '7d', now);
+  return { form, groups, span: { fromMs, toMs: spanAt('day', now).toMs } };
+}
+
+function readSpan(flag: string, text: string, now: Now): Span {
+  const span = parseSpan(text, now);
+  if (span === undefined)
+    throw new Problem('INVALID', `${flag} ${JSON.stringify(text)} is no time: write ${SPAN_HINT}`);
+  if (span.fromMs > now.wallMs) throw new Problem('INVALID', `${flag} ${text} has not begun yet`);
+  return { fromMs: span.fromMs, toMs: span.toMs };
+}
+
+function conflict(one: string, other: string): Problem {
+  return new Problem('INVALID', `${one} does not go with ${other}: give one of them`);
+}

@@ -1,0 +1,67 @@
+// Where commands read the usage history: in a state folder, or at a process that keeps it.
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { AMOUNTS } from '../../core/history/hour-sum.ts';
+import type { HistoryQuery, HistoryRow } from '../../core/history/usage-history.ts';
+import { isMap } from '../../core/policy/finding.ts';
+import { toHistoryPath } from '../../history/history-routes.ts';
+import { HISTORY_FILE, openHistory } from '../../history/sqlite-history.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { type Asked, ask } from '../ask.ts';
+import { replicaBody } from '../replica-answer.ts';
+
+export type HistoryPlace = {
+  /** For people: `in DIR`, `at URL`. */
+  readonly name: string;
+  /** Rejects with a Problem that says what to do. */
+  query(query: HistoryQuery): Promise<readonly HistoryRow[]>;
+};
+
+/** It makes no file. */
+export function folderHistory(folder: string): HistoryPlace {
+  const file = join(folder, HISTORY_FILE);
+  return {
+    name: `in ${folder}`,
+    query: async (query) => {
+      if (!existsSync(file)) return [];
+      const history = openHistory(file);
+      return history.query(query).finally(() => history.close());
+    },
+  };
+}
+
+/** By the health address of a replica. */
+export function controlHistory(control: URL): HistoryPlace {
+  const bodyOf = (asked: Asked): unknown => replicaBody(asked, control, 'usage history');
+  return { name: 'at the control plane', query: (query) => askRows(control, query, bodyOf) };
+}
+
+/** Of a `flyball serve` or `run`. */
+export function sidecarHistory(sidecar: URL): HistoryPlace {
+  const bodyOf = (asked: Asked): unknown => {
+    if (asked.kind === 'answered') return asked.body;
+    const cause =
+      asked.kind === 'silent'
+        ? 'gives no answer: does flyball serve run there?'
+        : 'has no usage history to show: see its terminal, and for a sidecar of a control plane give --control URL';
+    throw new Problem('UNAVAILABLE', `${sidecar.origin} ${cause}`);
+  };
+  return { name: `at ${sidecar.origin}`, query: (query) => askRows(new URL('/', sidecar), query, bodyOf) };
+}
+
+async function askRows(
+  base: URL,
+  query: HistoryQuery,
+  bodyOf: (asked: Asked) => unknown,
+): Promise<HistoryRow[]> {
+  const body = bodyOf(await ask(base, toHistoryPath(query)));
+  const isRow = (row: unknown): row is HistoryRow =>
+    isMap(row) &&
+    AMOUNTS.every((name) => typeof row[name] === 'number') &&
+    query.by.every((name) => (name === 'hourMs' ? isTime(row[name]) : typeof row[name] === 'string'));
+  const isTime = (ms: unknown): boolean =>
+    Number.isInteger(ms) && Number(ms) >= query.fromMs && Number(ms) < query.toMs;
+  if (Array.isArray(body) && body.every(isRow)) return body;
+  throw new Problem('UNAVAILABLE', `${base.origin} answers with something else than usage: is it flyball?`);
+}

@@ -1,0 +1,104 @@
+// Prints who spent what: as a table, JSON or CSV.
+
+import { type Amounts, sumAmounts } from '../../core/history/hour-sum.ts';
+import { type Now, spanAt } from '../../core/history/time-span.ts';
+import type { HistoryQuery } from '../../core/history/usage-history.ts';
+import { type ReportRow, toHistoryGroups, toReport } from '../../core/history/usage-report.ts';
+import { isTimeZone } from '../../core/policy/calendar.ts';
+import { toUsd } from '../../core/policy/usd.ts';
+import { toTimestamp } from '../../core/stop/stop.ts';
+import { EXIT, type Terminal } from '../command.ts';
+import { tableLines } from '../table.ts';
+import { toCsv } from './csv.ts';
+import { toFocusCsv } from './focus.ts';
+import { type HistoryFlags, type HistoryWish, readHistoryFlags } from './history-flags.ts';
+import type { HistoryPlace } from './history-place.ts';
+
+/** By their names in JSON and CSV. */
+const TITLES = {
+  ...{ calls: 'calls', held: 'held', denied: 'denied', askedTools: 'tools asked by model' },
+  ...{ inputTokens: 'input tokens', outputTokens: 'output tokens', usd: 'USD' },
+} as const;
+
+/** Rows of a table; a screen has fewer, and a file is CSV. */
+const MAX_TABLE_ROWS = 1_000;
+
+/** In the time zone of this machine, which `TZ` sets. */
+export function readNow(): Now {
+  const { timeZone = 'UTC' } = Intl.DateTimeFormat().resolvedOptions();
+  return { wallMs: Date.now(), timeZone: isTimeZone(timeZone) ? timeZone : 'UTC' };
+}
+
+/** Resolves to the exit code. Rejects with a Problem: INVALID for the flags, others as the place does. */
+export async function showHistory(
+  place: HistoryPlace,
+  flags: HistoryFlags,
+  terminal: Terminal,
+  where?: HistoryQuery['where'],
+): Promise<number> {
+  const now = readNow();
+  const wish = readHistoryFlags(flags, now);
+  const found = await place.query({ ...wish.span, by: toHistoryGroups(wish.groups), where });
+  const rows = toReport(found, wish.groups, now.timeZone);
+  if (wish.form === 'focus') terminal.out(toFocusCsv(rows, now));
+  else if (wish.form === 'json') terminal.out(toJson(rows, wish, now));
+  else if (wish.form === 'csv')
+    terminal.out(toCsv([[...wish.groups, ...Object.keys(TITLES)], ...rows.map(toCells)]));
+  else {
+    const time = describeSpan(wish, now);
+    terminal.out(
+      rows.length === 0 ? `No call is recorded ${place.name} ${time}.\n` : toTable(rows, wish, time),
+    );
+  }
+  return EXIT.ok;
+}
+
+/** Dollars as an exact decimal string. */
+function toFigures({ calls, held, denied, askedTools, inputTokens, outputTokens, spendMicros }: Amounts) {
+  return { calls, held, denied, askedTools, inputTokens, outputTokens, usd: toUsd(spendMicros) };
+}
+
+function toCells({ values, amounts }: ReportRow): string[] {
+  return [...values, ...Object.values(toFigures(amounts)).map(String)];
+}
+
+function totalOf(rows: readonly ReportRow[]): Amounts {
+  return sumAmounts(rows.map(({ amounts }) => amounts));
+}
+
+function toJson(rows: readonly ReportRow[], { span, groups }: HistoryWish, { timeZone }: Now): string {
+  const toData = (amounts: Amounts) => ({ ...toFigures(amounts), spendMicros: amounts.spendMicros });
+  const report = {
+    ...{ from: toTimestamp(span.fromMs), to: toTimestamp(span.toMs), timeZone, by: groups },
+    rows: rows.map(({ values, amounts }) => ({
+      ...Object.fromEntries(groups.map((group, at) => [group, values[at]])),
+      ...toData(amounts),
+    })),
+    total: toData(totalOf(rows)),
+  };
+  // JSON leaves the controls of C1 as they are, which a terminal obeys.
+  const text = JSON.stringify(report).replace(/\p{Cc}/gu, (c) => `\\u00${c.charCodeAt(0).toString(16)}`);
+  return `${text}\n`;
+}
+
+function describeSpan({ span }: HistoryWish, now: Now): string {
+  const isWholeDays = spanAt('day', { ...now, wallMs: span.fromMs }).fromMs === span.fromMs;
+  const from = spanAt(isWholeDays ? 'day' : 'hour', { ...now, wallMs: span.fromMs }).label;
+  const last = spanAt(isWholeDays ? 'day' : 'hour', { ...now, wallMs: span.toMs - 1 }).label;
+  return `from ${from} ${span.toMs > now.wallMs ? 'until now' : `through ${last}`} (${now.timeZone})`;
+}
+
+function toTable(rows: readonly ReportRow[], { groups }: HistoryWish, time: string): string {
+  const total = { values: groups.map((_, at) => (at === 0 ? 'total' : '')), amounts: totalOf(rows) };
+  const head = [...groups, ...Object.values(TITLES)];
+  const isShown = (_: string, at: number): boolean =>
+    head[at] !== TITLES.askedTools || total.amounts.askedTools > 0;
+  const shown = [...rows.slice(0, MAX_TABLE_ROWS), ...(rows.length > 1 ? [total] : [])];
+  const lines = tableLines(
+    { head: head.filter(isShown), words: groups.length },
+    shown.map((row) => toCells(row).filter(isShown)),
+  );
+  const more = rows.length - MAX_TABLE_ROWS;
+  const note = more > 0 ? [`The total has ${more} more rows: --csv prints all.`] : [];
+  return `${[`Usage ${time}`, '', ...lines, ...note].join('\n')}\n`;
+}

@@ -1,0 +1,53 @@
+// What `top` shows of the usage history: today, restarts included.
+
+import { sumAmounts } from '../../core/history/hour-sum.ts';
+import { spanAt } from '../../core/history/time-span.ts';
+import { toReport } from '../../core/history/usage-report.ts';
+import { toUsd } from '../../core/policy/usd.ts';
+import { toPrintable } from '../../runtime/printable.ts';
+import type { HistoryPlace } from './history-place.ts';
+import { readNow } from './show-history.ts';
+
+export type SpentToday = {
+  readonly calls: number;
+  readonly spendMicros: number;
+  /** Those that spent most. */
+  readonly agents: readonly {
+    readonly namespace: string;
+    readonly agent: string;
+    readonly spendMicros: number;
+  }[];
+};
+
+const MAX_AGENTS = 3;
+const MAX_NAME = 40;
+
+/** Undefined where the place has no history. */
+export async function askSpentToday(place: HistoryPlace): Promise<SpentToday | undefined> {
+  const now = readNow();
+  const [{ fromMs, toMs }, by] = [spanAt('day', now), ['namespace', 'agent'] as const];
+  const rows = await place.query({ fromMs, toMs, by }).catch(() => undefined);
+  if (rows === undefined) return undefined;
+  const { calls, spendMicros } = sumAmounts(rows);
+  const agents = toReport(rows, by, now.timeZone)
+    .slice(0, MAX_AGENTS)
+    .map(({ values: [namespace = '', agent = ''], amounts }) => ({
+      namespace,
+      agent,
+      spendMicros: amounts.spendMicros,
+    }));
+  return { calls, spendMicros, agents };
+}
+
+/** The lines of a page, with one more in its head where something was spent. */
+export function withSpentToday(lines: readonly string[], today: SpentToday | undefined): readonly string[] {
+  if (today === undefined || today.spendMicros === 0) return lines;
+  const most = today.agents.map(
+    ({ agent, spendMicros }) => `${toPrintable(agent, MAX_NAME)} $${toUsd(spendMicros)}`,
+  );
+  return lines.toSpliced(
+    lines.indexOf(''),
+    0,
+    `Spent today: $${toUsd(today.spendMicros)}; most by ${most.join(', ')}`,
+  );
+}

@@ -1,0 +1,93 @@
+// Times as people name them when they ask who spent what. All of them are of one time zone.
+
+import { HOUR_MS } from './hour-sum.ts';
+import type { Span } from './usage-history.ts';
+
+/** What sums can be grouped by in time. A week begins on Monday. */
+export const TIME_STEPS = ['hour', 'day', 'week', 'month', 'quarter', 'year'] as const;
+export type TimeStep = (typeof TIME_STEPS)[number];
+
+/** The moment that words such as `today` go by. */
+export type Now = { readonly wallMs: number; readonly timeZone: string };
+
+/** `label` sorts as time does: `2026-12-26T14:00+01:00`, `2026-12-26` (also a week, by its Monday), `2026-12`, `2026-Q4`, `2026`. */
+export type NamedSpan = Span & { readonly label: string };
+
+const LENGTHS = {
+  day: { days: 1 },
+  week: { weeks: 1 },
+  month: { months: 1 },
+  quarter: { months: 3 },
+  year: { years: 1 },
+} as const;
+
+/** The step that this moment is in. Hours are those of UTC, as in the history. */
+export function spanAt(step: TimeStep, { wallMs, timeZone }: Now): NamedSpan {
+  const zoned = (ms: number) => Temporal.Instant.fromEpochMilliseconds(ms).toZonedDateTimeISO(timeZone);
+  if (step !== 'hour') return spanOf(step, zoned(wallMs).toPlainDate(), timeZone);
+  const fromMs = wallMs - (wallMs % HOUR_MS);
+  const label = zoned(fromMs).toString({ smallestUnit: 'minute', timeZoneName: 'never' });
+  return { fromMs, toMs: fromMs + HOUR_MS, label };
+}
+
+function spanOf(step: keyof typeof LENGTHS, date: Temporal.PlainDate, timeZone: string): NamedSpan {
+  const quarter = Math.ceil(date.month / 3);
+  const first = {
+    day: date,
+    week: date.subtract({ days: date.dayOfWeek - 1 }),
+    month: date.with({ day: 1 }),
+    quarter: date.with({ day: 1, month: 3 * quarter - 2 }),
+    year: date.with({ day: 1, month: 1 }),
+  }[step];
+  const day = first.toString();
+  const labels = {
+    day,
+    week: day,
+    month: day.slice(0, 7),
+    quarter: `${first.year}-Q${quarter}`,
+    year: `${first.year}`,
+  };
+  const startOf = (start: Temporal.PlainDate): number => start.toZonedDateTime(timeZone).epochMilliseconds;
+  return { fromMs: startOf(first), toMs: startOf(first.add(LENGTHS[step])), label: labels[step] };
+}
+
+/** How `parseSpan` wants it. */
+export const SPAN_HINT =
+  '24h, 7d, today, yesterday, week, month, quarter, year, last-month, 2026-12-01, 2026-12, 2026-Q4 or 2026';
+
+/** `7d` is today and the six days before it, `24h` this hour and the 23 before it. Undefined for what is no span. */
+export function parseSpan(text: string, now: Now): Span | undefined {
+  const words = text
+    .toLowerCase()
+    .replace(/^today$/, 'day')
+    .replace(/^yesterday$/, 'last-day');
+  const [, count, unit] = /^([1-9]\d{0,3})([hd])$/.exec(words) ?? [];
+  if (count !== undefined) return lastOnes(Number(count), unit === 'h' ? 'hour' : 'day', now);
+  const step = TIME_STEPS.find((each) => words === each || words === `last-${each}`);
+  if (step === undefined) return parseDated(words, now.timeZone);
+  const running = spanAt(step, now);
+  return words === step ? running : spanAt(step, { ...now, wallMs: running.fromMs - 1 });
+}
+
+function lastOnes(count: number, step: 'hour' | 'day', now: Now): Span {
+  const { fromMs, toMs, label } = spanAt(step, now);
+  if (step === 'hour') return { fromMs: fromMs - (count - 1) * HOUR_MS, toMs };
+  const first = Temporal.PlainDate.from(label).subtract({ days: count - 1 });
+  return { fromMs: spanOf('day', first, now.timeZone).fromMs, toMs };
+}
+
+function parseDated(text: string, timeZone: string): Span | undefined {
+  const [, year, quarter, month, day] = /^(2\d{3})(?:-q([1-4])|-(\d\d)(?:-(\d\d))?)?$/.exec(text) ?? [];
+  if (year === undefined) return undefined;
+  const step = (day && 'day') || (month && 'month') || (quarter && 'quarter') || 'year';
+  const fields = {
+    year: Number(year),
+    month: Number(month ?? 3 * Number(quarter ?? 1)),
+    day: Number(day ?? 1),
+  };
+  try {
+    return spanOf(step, Temporal.PlainDate.from(fields, { overflow: 'reject' }), timeZone);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,58 @@
+// Who spent what, grouped as a person has asked for it.
+
+import { type Amounts, type Dimension, sumAmounts } from './hour-sum.ts';
+import { type NamedSpan, spanAt, TIME_STEPS, type TimeStep } from './time-span.ts';
+import type { HistoryQuery, HistoryRow } from './usage-history.ts';
+
+export type Group = Dimension | TimeStep;
+
+/** `values`: one for each group, in their order. */
+export type ReportRow = { readonly values: readonly string[]; readonly amounts: Amounts };
+
+/** What the history must group by for this. */
+export function toHistoryGroups(groups: readonly Group[]): HistoryQuery['by'] {
+  return [...new Set(groups.map((group) => (isTimeStep(group) ? 'hourMs' : group)))];
+}
+
+/** The earliest first, then those that spent most, then by name. */
+export function toReport(
+  rows: readonly HistoryRow[],
+  groups: readonly Group[],
+  timeZone: string,
+): ReportRow[] {
+  const readers = groups.map((group) =>
+    isTimeStep(group) ? labelReader(group, timeZone) : (row: HistoryRow) => row[group] ?? '',
+  );
+  const found = new Map<string, ReportRow>();
+  for (const row of rows.toSorted((a, b) => (a.hourMs ?? 0) - (b.hourMs ?? 0))) {
+    const values = readers.map((read) => read(row));
+    const key = JSON.stringify(values);
+    const known = found.get(key);
+    found.set(key, { values, amounts: sumAmounts(known === undefined ? [row] : [known.amounts, row]) });
+  }
+  const timeOf = ({ values }: ReportRow): string => values.filter((_, at) => isTimeStep(groups[at])).join();
+  // By their first hour, not by label: an hour on the clock comes twice where summer time ends.
+  const times = new Map([...new Set([...found.values()].map(timeOf))].map((time, at) => [time, at]));
+  return [...found.values()]
+    .map((row) => ({ row, time: times.get(timeOf(row)) ?? 0 }))
+    .sort((a, b) => a.time - b.time || bySpend(a.row, b.row))
+    .map(({ row }) => row);
+}
+
+function bySpend(a: ReportRow, b: ReportRow): number {
+  const more = b.amounts.spendMicros - a.amounts.spendMicros || b.amounts.calls - a.amounts.calls;
+  return more || (a.values.join() < b.values.join() ? -1 : 1);
+}
+
+/** For rows in the order of time. */
+function labelReader(step: TimeStep, timeZone: string): (row: HistoryRow) => string {
+  let span: NamedSpan | undefined;
+  return ({ hourMs: wallMs = 0 }) => {
+    if (span === undefined || wallMs >= span.toMs) span = spanAt(step, { wallMs, timeZone });
+    return span.label;
+  };
+}
+
+function isTimeStep(group: Group | undefined): group is TimeStep {
+  return TIME_STEPS.some((step) => step === group);
+}
