@@ -106,7 +106,7 @@ export function watchSidecar(base: URL, asJson: boolean): () => Promise<Seen> {
     if (asked.kind !== 'answered' || !isTopView(asked.body)) return { kind: 'silent' };
     const view = asked.body;
     rates.add(view);
-    const today = await askSpentToday(sidecarHistory(root));
+    const today = view.hasHistory ? await askSpentToday(sidecarHistory(root)) : undefined;
     if (!asJson)
       return {
         kind: 'seen',

@@ -151,8 +151,8 @@ async function start(
   const shared = shareForCalls(parts.workload, { governor, clock, approvals, observer: records.recorder });
   const views = createOwnViews({
     ...{ version: parts.version, governor, workload: parts.workload, clock, upstreams },
-    usage: records.usage,
-    decision: records.decision,
+    ...{ usage: records.usage, decision: records.decision },
+    hasHistory: (governed.person && records.history) !== undefined,
     openByAgent: () => proxy.openByAgent(),
   });
   const proxy = new HttpProxy({

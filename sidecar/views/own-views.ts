@@ -46,6 +46,7 @@ export type ViewSources = {
   readonly workload: Workload;
   readonly clock: Clock;
   readonly upstreams: ReadonlyMap<string, Upstream>;
+  readonly hasHistory: boolean;
   usage(): readonly UsageRow[];
   decision(id: string): LedgerEntry | undefined;
   openByAgent(): ReadonlyMap<string, OpenCount>;
@@ -97,7 +98,8 @@ export function createOwnViews(sources: ViewSources): OwnViews {
   };
 }
 
-function toTop({ version, governor, workload, usage, openByAgent }: ViewSources, atMs: number): TopView {
+function toTop(sources: ViewSources, atMs: number): TopView {
+  const { version, governor, workload, usage, openByAgent, hasHistory } = sources;
   return {
     flyball: version,
     namespace: workload.tenant,
@@ -105,5 +107,6 @@ function toTop({ version, governor, workload, usage, openByAgent }: ViewSources,
     atMs,
     ...toAllLimits(governor),
     agents: toAgentViews(usage(), openByAgent()),
+    hasHistory,
   };
 }

@@ -23,6 +23,8 @@ export type TopView = MostUsed & {
   /** Monotonic milliseconds of the sidecar, to measure rates between two views. */
   readonly atMs: number;
   readonly agents: readonly AgentView[];
+  /** It answers `GET /v1/history`. Others count that as a call of an agent, and deny it. */
+  readonly hasHistory?: boolean;
 };
 
 /** Every agent that has called, by name. */

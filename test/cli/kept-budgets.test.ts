@@ -187,10 +187,10 @@ it.each([
   );
 });
 
-it('nothing is kept of policies without budgets', async () => {
+it('of policies without budgets only the usage history is kept', async () => {
   folder = createFolder();
   await start(RATE, spend(1)).finished;
-  expect(keptFiles()).toEqual([]);
+  expect(keptFiles()).toEqual(['usage.db']);
 });
 
 it('a state file that cannot be read is not passed over: the command does not start', async () => {

@@ -1,6 +1,6 @@
 // `flyball usage --since`: who spent what, judged by the books of the mock provider.
 
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { DIMENSIONS } from '../../core/history/hour-sum.ts';
 import { createProvider, type Provider } from '../../examples/provider/provider.ts';
@@ -175,6 +175,7 @@ describe('flyball serve', () => {
 });
 
 it('a damaged history stops no call and is said by run and by usage', async () => {
+  mkdirSync(folder.pathOf('broken/flyball'), { recursive: true });
   folder.write('broken/flyball/usage.db', 'no database, and long enough. '.repeat(20));
   const { code, out, err } = await run('coder', ['lead'], folder.pathOf('broken'));
   expect([code, out]).toEqual([0, '200\n']);
