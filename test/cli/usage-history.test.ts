@@ -179,7 +179,7 @@ it('a damaged history stops no call and is said by run and by usage', async () =
   folder.write('broken/flyball/usage.db', 'no database, and long enough. '.repeat(20));
   const { code, out, err } = await run('coder', ['lead'], folder.pathOf('broken'));
   expect([code, out]).toEqual([0, '200\n']);
-  expect(err).toMatch(/usage is not saved.*is damaged: move it away/);
+  expect(err).toMatch(/is damaged: move it away.*usage is not saved/);
   const read = await usage('--since 7d', { XDG_STATE_HOME: folder.pathOf('broken') });
   expect([read.code, read.err]).toEqual([125, expect.stringContaining('usage.db is damaged: move it away')]);
 });
