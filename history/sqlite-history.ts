@@ -88,12 +88,11 @@ class SqliteHistory implements OpenHistory {
       const due = GRAINS.filter(({ afterDays }) => nowMs - day.dayMs > (afterDays + 1) * DAY_MS).length;
       if (day.grain < due) await coarsen(day, due);
     }
-    for (let grain = 1; grain <= GRAINS.length; grain++) {
-      for (const day of days.filter((each) => each.grain < grain)) {
-        const [{ count } = {}] = await this.#run(false, [ROW_COUNT]);
-        if (Number(count) <= this.#maxRows) return;
-        await coarsen(day, grain);
-      }
+    for (const { day, grain } of inOrderOfLoss(days, nowMs)) {
+      if (day.grain >= grain) continue;
+      const [{ count } = {}] = await this.#run(false, [ROW_COUNT]);
+      if (Number(count) <= this.#maxRows) return;
+      await coarsen(day, grain);
     }
   }
 
@@ -103,6 +102,14 @@ class SqliteHistory implements OpenHistory {
     if (result.kind === 'done') return result.rows;
     throw toProblem(result, `the usage history${this.#file === undefined ? '' : ` ${this.#file}`}`);
   }
+}
+
+/** What is given up first where room is short. "Today" of any time zone lies in the last two days, so these lose only sessions before all others. */
+function inOrderOfLoss(days: readonly Day[], nowMs: number): { day: Day; grain: number }[] {
+  const steps = GRAINS.flatMap((_, at) => days.map((day) => ({ day, grain: at + 1 })));
+  const isLast = ({ day, grain }: (typeof steps)[number]): boolean =>
+    grain > 1 && nowMs - day.dayMs < 2 * DAY_MS;
+  return [...steps.filter((step) => !isLast(step)), ...steps.filter(isLast)];
 }
 
 /** SQLite would make it readable for all, and it names users. Who only reads may have no right to write. */

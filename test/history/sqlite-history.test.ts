@@ -90,6 +90,15 @@ it('when room is short the oldest sessions go first, and every day keeps its tot
   expect(await history.revisions(first)).not.toEqual(before);
 });
 
+it('the last two days keep their hours while older ones have anything to give up', async () => {
+  const history = open(undefined, 150);
+  const hour = (hourMs: number) => Array.from({ length: 50 }, (_, at) => sumOf({ hourMs, agent: `a${at}` }));
+  const today = [START_MS, START_MS + HOUR_MS].flatMap(hour);
+  await history.add([...hour(START_MS - 4 * DAY_MS), ...hour(START_MS - 3 * DAY_MS), ...today]);
+  const rows = await history.query({ ...EVER, fromMs: START_MS, by: ['hourMs', 'agent'] });
+  expect(rows).toHaveLength(100);
+});
+
 it('however many names there are, the rows stay bounded and each namespace keeps its total', async () => {
   const history = open(undefined, 50);
   const sums = fc
