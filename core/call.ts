@@ -85,4 +85,6 @@ export type Call = {
    * known. Matched, never recorded. What expressions look at is bounded by themselves (`core/policy/when/json.ts`).
    */
   readonly args: Readonly<Record<string, unknown>> | undefined;
+  /** Where the call is traced: what its observers need for its span. No decision looks at it. */
+  readonly trace?: object | undefined;
 };

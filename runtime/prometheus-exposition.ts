@@ -3,20 +3,11 @@
 // the SDK keeps no second copy of every series (docs/adr/0004-metrics-producer.md has the figures).
 
 import { setImmediate } from 'node:timers/promises';
-import { ValueType } from '@opentelemetry/api';
 import { PrometheusSerializer } from '@opentelemetry/exporter-prometheus';
-import {
-  AggregationTemporality,
-  type CollectionResult,
-  type DataPoint,
-  DataPointType,
-  type Histogram,
-  MeterProvider,
-  type MetricData,
-  MetricReader,
-} from '@opentelemetry/sdk-metrics';
+import { type CollectionResult, MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics';
 import type { Clock } from './clock.ts';
-import type { HistogramSeries, MetricSnapshot } from './telemetry.ts';
+import { toMetricData, toMoment } from './metric-data.ts';
+import type { MetricSnapshot } from './telemetry.ts';
 
 const SCOPE = { name: 'flyball' };
 
@@ -28,7 +19,6 @@ const IGNORED_RESOURCE: Resource = {
 };
 
 type Resource = CollectionResult['resourceMetrics']['resource'];
-type Moment = [seconds: number, nanos: number];
 
 class ScrapeReader extends MetricReader {
   protected override onShutdown(): Promise<void> {
@@ -71,51 +61,4 @@ export function createExposition(
     }
     return text;
   };
-}
-
-function toMetricData(
-  { definition, points }: MetricSnapshot,
-  startTime: Moment,
-  endTime: Moment,
-): MetricData {
-  const base = {
-    descriptor: {
-      name: definition.name,
-      description: definition.doc,
-      unit: definition.unit,
-      valueType: ValueType.DOUBLE,
-    },
-    aggregationTemporality: AggregationTemporality.CUMULATIVE,
-  };
-  const numbers = (): DataPoint<number>[] =>
-    points.flatMap(({ labels, value }) =>
-      typeof value === 'number' ? [{ startTime, endTime, attributes: labels, value }] : [],
-    );
-  switch (definition.type) {
-    case 'counter':
-      return { ...base, dataPointType: DataPointType.SUM, isMonotonic: true, dataPoints: numbers() };
-    case 'gauge':
-      return { ...base, dataPointType: DataPointType.GAUGE, dataPoints: numbers() };
-    case 'histogram': {
-      const dataPoints = points.flatMap(({ labels, value }) =>
-        typeof value === 'number'
-          ? []
-          : [{ startTime, endTime, attributes: labels, value: toHistogram(value) }],
-      );
-      return { ...base, dataPointType: DataPointType.HISTOGRAM, dataPoints };
-    }
-  }
-}
-
-function toHistogram(series: HistogramSeries): Histogram {
-  const counts = [...series.counts];
-  return {
-    buckets: { boundaries: [...series.bounds], counts },
-    count: counts.reduce((sum, inBucket) => sum + inBucket, 0),
-    sum: series.sum,
-  };
-}
-
-function toMoment(wallMs: number): Moment {
-  return [Math.floor(wallMs / 1_000), (wallMs % 1_000) * 1_000_000];
 }

@@ -1,5 +1,5 @@
 // Metrics whose recording costs nanoseconds: counters and buckets are plain numbers of ours, and OpenTelemetry sees
-// them only when somebody scrapes. They reach its MetricReader through a MetricProducer (prometheus-exposition.ts),
+// them only at a scrape or an export (otlp/). They reach its MetricReader through a MetricProducer (prometheus-exposition.ts),
 // which is loaded at the first scrape, so that a process nobody scrapes never pays for the SDK.
 
 import type { Clock } from './clock.ts';
@@ -86,6 +86,8 @@ export interface Telemetry {
    * between metrics, so that a full table does not block calls. Rejects only if the SDK cannot be loaded.
    */
   scrape(): Promise<string>;
+  /** The metrics as they stand now, without the one of this name. Histograms are not copied: read them at once. */
+  snapshot(without?: string): MetricSnapshot[];
 }
 
 type Source = { readonly definition: MetricDefinition; read(): MetricSnapshot['points'] };
@@ -97,8 +99,10 @@ export function createTelemetry(clock: Clock, maxSeries: number = MAX_SERIES): T
     if (sources.has(definition.name)) throw new Error(`metric ${definition.name} is defined twice`);
     sources.set(definition.name, { definition, read });
   };
-  const snapshot = (): MetricSnapshot[] =>
-    [...sources.values()].map(({ definition, read }) => ({ definition, points: read() }));
+  const snapshot = (without?: string): MetricSnapshot[] =>
+    [...sources.values()]
+      .filter(({ definition }) => definition.name !== without)
+      .map(({ definition, read }) => ({ definition, points: read() }));
 
   let exposition: Promise<() => Promise<string>> | undefined;
   let running: Promise<string> | undefined;
@@ -126,6 +130,7 @@ export function createTelemetry(clock: Clock, maxSeries: number = MAX_SERIES): T
       startAtZero(definition, table);
       return table;
     },
+    snapshot,
     async scrape() {
       exposition ??= load().catch((error: unknown) => {
         exposition = undefined;

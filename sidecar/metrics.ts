@@ -301,6 +301,13 @@ export const METRICS = {
     labels: {},
     doc: 'Changes of policies that were not taken because they were broken; the last good revision stays in force',
   },
+  spansDropped: {
+    name: 'flyball_spans_dropped_total',
+    type: 'counter',
+    unit: '',
+    labels: { cause: ['queue_full', 'export_failed'] },
+    doc: 'Spans that were given up, because the OpenTelemetry collector was too slow, unavailable, or rejected them',
+  },
   ledgerLinesDropped: {
     name: 'flyball_ledger_lines_dropped_total',
     type: 'counter',

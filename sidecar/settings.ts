@@ -2,6 +2,7 @@
 
 import { NAMESPACE_NAME_LABEL } from '../core/policy/selector.ts';
 import { name, names, pairs, upstreams } from '../runtime/name-parsers.ts';
+import { OTLP_SETTINGS } from '../runtime/otlp/otlp-settings.ts';
 import {
   bytes,
   count,
@@ -264,6 +265,7 @@ export const SIDECAR_SETTINGS = {
     parser: string('FILE'),
     doc: 'Append every decision as a JSON line to this file; `flyball explain --from` reads it.',
   },
+  ...OTLP_SETTINGS,
   maxBody: {
     flag: '--max-body',
     env: 'FLYBALL_MAX_BODY',

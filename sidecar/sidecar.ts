@@ -38,6 +38,7 @@ import { createPriceLookup } from './meter/price-lookup.ts';
 import { ToolMeter } from './meter/tool-meter.ts';
 import { createMetrics, type Metrics } from './metrics.ts';
 import { RecordStore } from './model-tools/record-store.ts';
+import { type Observed, type OtlpContext, openOtlp } from './otlp/open-otlp.ts';
 import type { Provider } from './protocol/providers.ts';
 import type { LimitedCall } from './records/call-recorder.ts';
 import { openCallRecords } from './records/call-records.ts';
@@ -133,7 +134,7 @@ async function start(
   const { metrics, telemetry } = createMetricsFor(clock);
   const kept = openKeptUse(placeOfUse(settings, parts), { clock, lifecycle, log: parts.log, metrics });
   const governed = await openGovernor(settings, parts, { clock, lifecycle, metrics, kept });
-  const { governor, control, stops, approvals } = governed;
+  const { governor, control, stops } = governed;
   const prices = await readPrices(settings.prices);
   const userTokens = await openUserTokens(settings, clock);
   const records = openCallRecords({
@@ -145,7 +146,7 @@ async function start(
   const { upstreams, close: closeUpstreams } = openUpstreams(settings, parts.providers, parts.upstreams);
   lifecycle.onStop('upstreams', closeUpstreams, CLOSE_GRACE_MS);
   const priceOf = createPriceLookup(prices, settings.unpricedModels, parts.log);
-  const shared = shareForCalls(parts.workload, { governor, clock, approvals, observer: records.recorder });
+  const shared = await shareForCalls(settings, parts, { ...governed, clock, lifecycle, telemetry, records });
   const views = createOwnViews({
     ...{ version: parts.version, governor, workload: parts.workload, clock, upstreams },
     usage: records.usage,
@@ -208,7 +209,7 @@ async function openGovernor(
   const approvals = openApprovals(parts, { governor, clock, metrics, budgets }, control?.approvals);
   const routes = joinRoutes(stops.routes, approvals.routes, budgets.routes);
   const person = parts.confirmation && { confirmation: parts.confirmation, ...routes };
-  return { governor, control, stops, runaways, approvals, person };
+  return { governor, control, stops, runaways, approvals, person, metrics };
 }
 
 /** A control plane keeps the use of its limits itself. */
@@ -229,15 +230,20 @@ function placeOfWithheld({ state }: SidecarSettings, { budgets }: SidecarParts):
 type SharedForCalls = Pick<
   GrpcContext,
   'governor' | 'clock' | 'observer' | 'workload' | 'tools' | 'roster' | 'nextDecisionId' | 'approvals'
->;
+> &
+  Observed;
 
-function shareForCalls(
-  workload: Workload,
-  given: Pick<SharedForCalls, 'governor' | 'clock' | 'observer' | 'approvals'>,
-): SharedForCalls {
-  const ids = createDecisionIds(given.clock.wallMs());
+async function shareForCalls(
+  settings: SidecarSettings,
+  parts: SidecarParts,
+  given: OtlpContext & { readonly approvals: ApprovalGate },
+): Promise<SharedForCalls> {
+  const { governor, clock, approvals } = given;
+  const { workload } = parts;
+  const ids = createDecisionIds(clock.wallMs());
   return {
-    ...given,
+    ...{ governor, clock, approvals },
+    ...(await openOtlp(settings, parts, given)),
     workload,
     tools: new ToolMeter(),
     roster: new AgentRoster(workload.agents),

@@ -5,6 +5,7 @@ import type { ApprovalGate } from '../approvals/approval-gate.ts';
 import type { Workload } from '../identity/identity.ts';
 import type { ToolMeter } from '../meter/tool-meter.ts';
 import type { CallObserver } from './call-observer.ts';
+import type { CallTracing } from './call-tracing.ts';
 import type { Governor } from './governor.ts';
 import type { RefusedCallers } from './refused-callers.ts';
 
@@ -13,6 +14,8 @@ export type CallContext = {
   readonly governor: Governor;
   readonly approvals?: ApprovalGate;
   readonly observer: CallObserver;
+  /** Undefined unless spans are exported. */
+  readonly tracing?: CallTracing | undefined;
   readonly clock: Clock;
   readonly workload: Workload;
   readonly tools: ToolMeter;

@@ -92,10 +92,11 @@ function reserve(
     return;
   }
   context.roster.take(read.requested.call.agent);
+  const trace = context.tracing?.ofReserve((name) => rpc.metadata.get(name).join(',') || undefined);
   const call = new ReserveCall(context, {
     connection,
     request,
-    requested: read.requested,
+    requested: trace ? { ...read.requested, call: { ...read.requested.call, trace } } : read.requested,
     deadlineMs: Number(rpc.getDeadline()),
     libraryRetries: () => retriesOf(rpc.metadata),
     reply,

@@ -11,6 +11,7 @@ import { silenceMs } from './caller.ts';
 import { CLIENT_LIMITS, restoreKey } from './client-limits.ts';
 import { ForwardedCall } from './forwarded-call.ts';
 import { Forwarding } from './forwarding.ts';
+import { withForwarded } from './header-pass.ts';
 import type { ProxyContext } from './http-proxy.ts';
 import type { KnownFacts, MeteredRequest, ProxiedRequest, ReadRequest } from './proxied-request.ts';
 import { askingForUsage, toUpstreamRequest } from './upstream-request.ts';
@@ -25,7 +26,7 @@ export type AllowedRequest = {
 /** Nothing is sent before it is started. */
 export function createForwarding(
   context: ProxyContext,
-  { messages, upstream, target, headers }: ProxiedRequest,
+  { messages, upstream, target, headers, trace }: ProxiedRequest,
   { read, calls, result, toAnswer }: AllowedRequest,
 ): Forwarding {
   const { facts, endpoint, job } = read;
@@ -33,8 +34,9 @@ export function createForwarding(
   const cap = sentCapOf(facts, allowed);
   const keyPlace = headers.single.get(CLIENT_LIMITS);
   if (keyPlace !== undefined) restoreKey(headers.forwarded, keyPlace);
+  const isTraced = trace !== undefined && allowed.length > 0;
   const sent = {
-    headers,
+    headers: isTraced ? withForwarded(headers, trace.passOn(decisionId, headers.forwarded)) : headers,
     body: facts.body,
     splices: cap?.splices ?? [],
     silenceMs: silenceMs(upstream.service, headers.single),

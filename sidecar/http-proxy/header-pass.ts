@@ -86,7 +86,11 @@ const OF_THE_BODY = ['content-encoding', 'content-md5', 'content-digest', 'diges
 
 /** The headers of the same request with another body, which is not compressed. */
 export function forOtherBody(headers: RequestHeaders): RequestHeaders {
-  const forwarded = withoutFields(headers.forwarded, OF_THE_BODY);
+  return withForwarded(headers, withoutFields(headers.forwarded, OF_THE_BODY));
+}
+
+/** The headers of the same request, of which the upstream gets these. */
+export function withForwarded(headers: RequestHeaders, forwarded: string[]): RequestHeaders {
   const nameAt = forwarded.findIndex((name, at) => at % 2 === 0 && name.toLowerCase() === 'accept-encoding');
   return { ...headers, forwarded, acceptEncodingAt: nameAt < 0 ? -1 : nameAt + 1 };
 }

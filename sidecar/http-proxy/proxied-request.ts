@@ -5,6 +5,7 @@ import { createReportCost, createRequestCost, LEARNED } from '../../core/cost.ts
 import { hashString } from '../../core/hash-string.ts';
 import { UNIT_INDEX } from '../../core/unit.ts';
 import { clientOfCall } from '../../wire/clients.ts';
+import type { CallTrace } from '../call/call-tracing.ts';
 import type { Denial } from '../call/deny.ts';
 import type { CallRequest } from '../call/pending-call.ts';
 import type { RepeatableCall } from '../call/refused-callers.ts';
@@ -70,6 +71,8 @@ export class ProxiedRequest {
   verifiedUser: string | undefined;
   /** Undefined unless the request is MCP. */
   mcp: McpBody | undefined;
+  /** Undefined unless it is sampled. */
+  trace: CallTrace | undefined;
   readonly #context: ProxyContext;
   /** Undefined while it has the model that it asked for. */
   #changed: { readonly model: string; readonly askedTarget: UpstreamTarget } | undefined;
@@ -84,6 +87,7 @@ export class ProxiedRequest {
       context.headerRoles,
       context.userTokens.header,
     );
+    this.trace = context.tracing?.ofRequest(messages.request.fields, upstream);
   }
 
   get agent(): string {
@@ -116,6 +120,8 @@ export class ProxiedRequest {
     new ToolRequestReader(this.#context, { messages, upstream, target, pathNames, identify }).read((read) => {
       this.mcp = read.mcp;
       if (read.mcp !== undefined) this.target = toMcpTarget(messages, upstream, target);
+      if (read.mcp !== undefined)
+        this.trace = this.#context.tracing?.ofRequest(messages.request.fields, upstream, read.mcp);
       if (read.edit !== undefined)
         this.editResponse(new EditedResponse(messages.response, read.edit, this.#context.maxBodyBytes));
       done(read);
@@ -172,7 +178,8 @@ export class ProxiedRequest {
     const { agent, run, upstream, path } = this.target;
     const { service } = this.upstream;
     const target = { agent, run, upstream, service, method: this.messages.request.method, path };
-    return identify(this.#context, this.headers.single, target, content);
+    const call = identify(this.#context, this.headers.single, target, content);
+    return this.trace === undefined ? call : { ...call, trace: this.trace };
   }
 
   /** A denial in the protocol of its caller. */

@@ -27,6 +27,8 @@ export type Service = {
   readonly repeatsHeader: string;
   /** Hosts that keep calls in one region, which costs a surcharge. Where answers say it themselves, none. */
   readonly regionalHosts?: RegExp;
+  /** Its `gen_ai.provider.name` in OpenTelemetry, where that is not its name. */
+  readonly genAiName?: string;
 };
 
 /** A service that SDKs are led away from, to the sidecar. */
@@ -92,6 +94,7 @@ export const PROVIDERS: readonly Provider[] = [
     keyHeaders: ['x-goog-api-key', 'authorization'],
     timeoutHeaders: ['x-server-timeout'],
     repeatsHeader: STAINLESS.repeatsHeader,
+    genAiName: 'gcp.gemini',
     protocol: gemini,
   },
 ];

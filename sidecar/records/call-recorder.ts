@@ -208,7 +208,8 @@ type Outcome = {
 /** What decided: a limit, or a policy without one. */
 type Binding = { readonly policy: PolicyName; readonly limit?: string };
 
-function bindingOf(
+/** Undefined where no limit and no policy applies. */
+export function bindingOf(
   refusal: Refusal | undefined,
   { heldBy, heldFor }: Waited,
   tightest: Violation | undefined,
@@ -250,13 +251,18 @@ function recordWarning(records: Records, warning: Warning): void {
   records.warned(warning);
 }
 
-function outcomeOf(decided: DecidedCall, refused: boolean): DecisionOutcome {
+/** `refused`: it has a refusal, enforced or not. */
+export function outcomeOf(decided: DecidedCall, refused: boolean): DecisionOutcome {
   if (decided.refusal !== undefined) return 'deny';
   if (refused) return 'shadow';
   return decided.waited.heldMs > 0 ? 'hold' : 'allow';
 }
 
-function toTightest(records: Records, charged: NonNullable<DecidedCall['charged']>): Violation | undefined {
+/** The limit of an allowed call with the least room now. */
+export function toTightest(
+  records: Pick<Records, 'tightest'>,
+  charged: NonNullable<DecidedCall['charged']>,
+): Violation | undefined {
   const tightest = records.tightest(charged.chain);
   if (tightest === undefined) return undefined;
   const { at, standing } = tightest;

@@ -1,0 +1,62 @@
+// Our numbers as the metric data of OpenTelemetry. Only loaded by a scrape or an export.
+
+import { ValueType } from '@opentelemetry/api';
+import {
+  AggregationTemporality,
+  type DataPoint,
+  DataPointType,
+  type Histogram,
+  type MetricData,
+} from '@opentelemetry/sdk-metrics';
+import type { HistogramSeries, MetricSnapshot } from './telemetry.ts';
+
+type Moment = [seconds: number, nanos: number];
+
+/** Cumulative since `startTime`. */
+export function toMetricData(
+  { definition, points }: MetricSnapshot,
+  startTime: Moment,
+  endTime: Moment,
+): MetricData {
+  const base = {
+    descriptor: {
+      name: definition.name,
+      description: definition.doc,
+      unit: definition.unit,
+      valueType: ValueType.DOUBLE,
+    },
+    aggregationTemporality: AggregationTemporality.CUMULATIVE,
+  };
+  const numbers = (): DataPoint<number>[] =>
+    points.flatMap(({ labels, value }) =>
+      typeof value === 'number' ? [{ startTime, endTime, attributes: labels, value }] : [],
+    );
+  switch (definition.type) {
+    case 'counter':
+      return { ...base, dataPointType: DataPointType.SUM, isMonotonic: true, dataPoints: numbers() };
+    case 'gauge':
+      return { ...base, dataPointType: DataPointType.GAUGE, dataPoints: numbers() };
+    case 'histogram': {
+      const dataPoints = points.flatMap(({ labels, value }) =>
+        typeof value === 'number'
+          ? []
+          : [{ startTime, endTime, attributes: labels, value: toHistogram(value) }],
+      );
+      return { ...base, dataPointType: DataPointType.HISTOGRAM, dataPoints };
+    }
+  }
+}
+
+function toHistogram(series: HistogramSeries): Histogram {
+  const counts = [...series.counts];
+  return {
+    buckets: { boundaries: [...series.bounds], counts },
+    count: counts.reduce((sum, inBucket) => sum + inBucket, 0),
+    sum: series.sum,
+  };
+}
+
+/** `wallMs` may have fractions. */
+export function toMoment(wallMs: number): Moment {
+  return [Math.floor(wallMs / 1_000), Math.floor((wallMs % 1_000) * 1_000_000)];
+}

@@ -1,0 +1,63 @@
+// The settings of the export to an OpenTelemetry collector. No OTEL_ variable switches it on: under `flyball run` those are the agent's.
+
+import { oneOf, type SettingParser, url } from '../setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../settings.ts';
+
+/** A number from 0 to 1. */
+export function ratio(): SettingParser<number> {
+  const hint = 'a number from 0 to 1, such as 0.01';
+  return {
+    ...{ form: 'RATIO', hint, secret: false },
+    parse: (text) =>
+      /^(?:\d+\.?\d*|\.\d+)(?:e-\d+)?$/i.test(text) && Number(text) <= 1
+        ? { kind: 'valid', value: Number(text) }
+        : { kind: 'invalid', problem: `is not a ratio; write ${hint}` },
+  };
+}
+
+/** What `/v1/traces` and `/v1/metrics` are appended to. */
+function collectorUrl(): SettingParser<URL> {
+  const inner = url('http://localhost:4318');
+  return {
+    ...inner,
+    parse: (text) => {
+      const parsed = inner.parse(text);
+      if (parsed.kind === 'invalid') return parsed;
+      if (parsed.value.search !== '' || parsed.value.hash !== '')
+        return {
+          kind: 'invalid',
+          problem: 'has a query or a fragment; put keys into OTEL_EXPORTER_OTLP_HEADERS',
+        };
+      return /\/v1\/(?:traces|metrics)\/?$/.test(parsed.value.pathname)
+        ? {
+            kind: 'invalid',
+            problem: 'names one signal; leave out /v1/traces and /v1/metrics, which are appended',
+          }
+        : parsed;
+    },
+  };
+}
+
+export const OTLP_SETTINGS = {
+  otlpEndpoint: {
+    flag: '--otlp-endpoint',
+    env: 'FLYBALL_OTLP_ENDPOINT',
+    parser: collectorUrl(),
+    doc: 'Export traces and metrics to this OpenTelemetry collector, by OTLP over HTTP (usually port 4318): docs/opentelemetry.md.',
+  },
+  otlpSignals: {
+    flag: '--otlp-signals',
+    env: 'FLYBALL_OTLP_SIGNALS',
+    parser: oneOf(['all', 'traces', 'metrics']),
+    default: 'all',
+    doc: 'What is exported there.',
+  },
+  traceRatio: {
+    flag: '--trace-ratio',
+    env: 'FLYBALL_TRACE_RATIO',
+    parser: ratio(),
+    doc: 'The share of calls without a traceparent that are traced; others follow their caller. By default as OTEL_TRACES_SAMPLER says, or 1.',
+  },
+} as const satisfies SettingsTable;
+
+export type OtlpSettings = SettingsOf<typeof OTLP_SETTINGS>;

@@ -1,0 +1,38 @@
+// A model call in the words of the semantic conventions for generative AI, which its span and its metrics share.
+
+import { type Call, UNKNOWN } from '../../core/call.ts';
+import type { Usage } from '../../core/usage.ts';
+import type { SettledCall } from '../call/call-observer.ts';
+import type { Provider } from '../protocol/providers.ts';
+
+export const OPERATIONS = ['chat', 'text_completion', 'generate_content', 'embeddings'] as const;
+
+/** By the end of its path. A reservation does not say, and counts as a chat. */
+export function operationOf({ path }: Call): (typeof OPERATIONS)[number] {
+  if (path.endsWith('/chat/completions')) return 'chat';
+  if (path.endsWith('/completions')) return 'text_completion';
+  if (path.endsWith('enerateContent')) return 'generate_content';
+  return /(?:\/embeddings|mbedContents?)$/.test(path) ? 'embeddings' : 'chat';
+}
+
+export function providerOf({ upstream }: Call, providers: readonly Provider[]): string {
+  return providers.find(({ name }) => name === upstream)?.genAiName ?? upstream;
+}
+
+/** Undefined for a name that the call does not carry. */
+export function known(name: string): string | undefined {
+  return name === UNKNOWN ? undefined : name;
+}
+
+/** The conventions count cached tokens as input. */
+export function inputTokensOf(usage: Usage): number {
+  return usage.inputTokens + usage.cacheReadTokens + usage.cacheWriteTokens;
+}
+
+/** `error.type` of an allowed call; undefined where it went well. */
+export function errorOf({ outcome, status, failure }: SettledCall): string | undefined {
+  if (failure !== undefined) return failure;
+  if (status >= 400) return String(status);
+  if (outcome === 'complete') return undefined;
+  return outcome === 'client-abort' || outcome === 'shutdown' ? 'aborted' : 'failed';
+}

@@ -1,0 +1,82 @@
+// Spans and metrics of a sidecar on their way to a collector, put together.
+
+import { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-proto';
+import type { ReadableSpan } from '@opentelemetry/sdk-trace';
+import { Collector } from '../../runtime/otlp/collector.ts';
+import { exportMetrics } from '../../runtime/otlp/metric-export.ts';
+import type { OtlpSettings } from '../../runtime/otlp/otlp-settings.ts';
+import { createTelemetry } from '../../runtime/telemetry.ts';
+import type { CallObserver } from '../call/call-observer.ts';
+import { CallSpans } from './call-spans.ts';
+import { GenAiMetrics } from './gen-ai-metrics.ts';
+import type { Observed, OtlpContext, OtlpParts } from './open-otlp.ts';
+import { createTracing } from './request-trace.ts';
+import { chooseSampler } from './sampler.ts';
+import { SpanQueue } from './span-queue.ts';
+
+/** One signal while it is exported. `end` sends what is left. */
+type Exported = Observed & { end(): Promise<void> };
+
+/** Starts the signals of the settings; the lifecycle ends them. */
+export function startExport(
+  { otlpEndpoint, otlpSignals, traceRatio }: OtlpSettings & { readonly otlpEndpoint: URL },
+  parts: OtlpParts,
+  context: OtlpContext,
+): Observed {
+  const { version, workload, log } = parts;
+  const { recorder } = context.records;
+  const reporter = {
+    'service.name': 'flyball',
+    'service.version': version,
+    'flyball.namespace': workload.tenant,
+    'flyball.pod': workload.pod,
+  };
+  const collector = new Collector(otlpEndpoint, reporter, log);
+  const traces = otlpSignals === 'metrics' ? undefined : startTraces(collector, traceRatio, parts, context);
+  const metrics = otlpSignals === 'traces' ? undefined : startMetrics(collector, parts, context);
+  const close = (): Promise<void> => {
+    recorder.flush();
+    return collector.close([traces?.end(), metrics?.end()]);
+  };
+  context.lifecycle.onStop('otlp export', close, 2 * collector.timeoutMs);
+  const observers = [recorder, traces?.observer, metrics?.observer].filter((each) => each !== undefined);
+  return { observer: joinObservers(observers), tracing: traces?.tracing };
+}
+
+function startTraces(
+  collector: Collector,
+  ratio: number | undefined,
+  { providers }: OtlpParts,
+  { clock, governor, metrics }: OtlpContext,
+): Exported {
+  const tracing = createTracing(chooseSampler(ratio, process.env), clock);
+  const send = collector.open<ReadableSpan[]>('traces', OTLPTraceExporter);
+  const queue = new SpanQueue(send, (cause, spans) => metrics.spansDropped.at({ cause }).add(spans));
+  const observer = new CallSpans({ providers, governor, resource: collector.resource, queue });
+  return { observer, tracing, end: () => queue.flush() };
+}
+
+function startMetrics(
+  collector: Collector,
+  { providers }: OtlpParts,
+  { clock, telemetry }: OtlpContext,
+): Exported {
+  // A table of their own: /metrics has the same numbers under other names.
+  const genAi = createTelemetry(clock);
+  const observer = new GenAiMetrics(genAi, providers);
+  return { observer, end: exportMetrics(collector, [telemetry, genAi], clock) };
+}
+
+function joinObservers(observers: readonly CallObserver[]): CallObserver {
+  return {
+    decided: (call) => {
+      for (const observer of observers) observer.decided(call);
+    },
+    abandoned: (call) => {
+      for (const observer of observers) observer.abandoned(call);
+    },
+    settled: (call) => {
+      for (const observer of observers) observer.settled(call);
+    },
+  };
+}
