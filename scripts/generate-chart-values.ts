@@ -34,6 +34,11 @@ const QUANTITY = {
 const TYPES: Readonly<Record<string, { readonly words: string; readonly schema: Schema }>> = {
   quantity: { words: 'amount', schema: QUANTITY },
   limit: { words: 'amount', schema: { ...QUANTITY, pattern: `^$|${QUANTITY.pattern}` } },
+  // `--set` makes a text of a fraction.
+  ratio: {
+    words: '0 to 1',
+    schema: { type: ['number', 'string'], minimum: 0, maximum: 1, pattern: '^(0(\\.[0-9]+)?|1(\\.0+)?)$' },
+  },
   texts: { words: 'list of texts', schema: list(TEXT) },
   strings: { words: 'texts by name', schema: mapOf(TEXT) },
   ports: { words: 'list of ports', schema: list({ ...INTEGER, minimum: 1, maximum: 65_535 }) },

@@ -65,6 +65,15 @@ sidecar:
   # Its user id. No container of an agent should have it. [1..2147483647]
   uid: 15580
 
+# Traces and metrics of sidecars, and the metrics of operators, to an OpenTelemetry collector: see docs/opentelemetry.md.
+otlp:
+  # Its address for OTLP over HTTP, such as http://collector.monitoring:4318. Pods that run already keep what they have.
+  endpoint: ''
+  # What is exported. [all|traces|metrics]
+  signals: all
+  # The share of calls without a traceparent that are traced; others follow their caller. [ratio]
+  traceRatio: 1
+
 webhook:
   # Ignore: pods start without a sidecar while no replica answers. Fail: they do not start. [Ignore|Fail]
   failurePolicy: Ignore

@@ -1,5 +1,6 @@
 // What an installation decides for every injected sidecar.
 
+import { OTLP_SETTINGS } from '../../runtime/otlp/otlp-settings.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { count, oneOf, string, urls } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
@@ -59,6 +60,23 @@ export const INJECTION_SETTINGS = {
     parser: quantity(),
     default: '512Mi',
     doc: 'Memory at which an injected sidecar is ended and started anew.',
+  },
+  otlpEndpoint: {
+    ...OTLP_SETTINGS.otlpEndpoint,
+    flag: '--sidecar-otlp-endpoint',
+    env: 'FLYBALL_SIDECAR_OTLP_ENDPOINT',
+    doc: 'The OpenTelemetry collector of injected sidecars; the operator sends its own metrics there too: docs/opentelemetry.md.',
+  },
+  otlpSignals: {
+    ...OTLP_SETTINGS.otlpSignals,
+    flag: '--sidecar-otlp-signals',
+    env: 'FLYBALL_SIDECAR_OTLP_SIGNALS',
+  },
+  traceRatio: {
+    ...OTLP_SETTINGS.traceRatio,
+    flag: '--sidecar-trace-ratio',
+    env: 'FLYBALL_SIDECAR_TRACE_RATIO',
+    doc: 'The share of calls without a traceparent that they trace; by default all.',
   },
 } as const satisfies SettingsTable;
 

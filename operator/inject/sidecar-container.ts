@@ -65,7 +65,7 @@ export function sidecarContainer(
     imagePullPolicy: settings.imagePullPolicy,
     args: ['serve'],
     restartPolicy: 'Always',
-    env: [...ownVariables(settings), ...env],
+    env: [...ownVariables(settings), ...otlpVariables(settings), ...env],
     ports: [{ name: 'flyball-metrics', containerPort: HEALTH_PORT }],
     // The sidecar answers within 5 s, without a control plane too, so no agent waits for one.
     startupProbe: { ...probe('/healthz'), periodSeconds: 1, failureThreshold: 60 },
@@ -99,6 +99,15 @@ export function webhookVariables(urls: readonly URL[] | undefined): EnvVariable[
   return [
     { name: 'FLYBALL_TASK_WEBHOOKS', value: urls.join(',') },
     { name: 'FLYBALL_TASK_WEBHOOK_KEYS', valueFrom: { secretKeyRef } },
+  ];
+}
+
+function otlpVariables({ otlpEndpoint, otlpSignals, traceRatio }: InjectionSettings): EnvVariable[] {
+  if (otlpEndpoint === undefined) return [];
+  return [
+    { name: 'FLYBALL_OTLP_ENDPOINT', value: otlpEndpoint.href },
+    { name: 'FLYBALL_OTLP_SIGNALS', value: otlpSignals },
+    { name: 'FLYBALL_TRACE_RATIO', value: String(traceRatio ?? 1) },
   ];
 }
 

@@ -23,6 +23,7 @@ import { EtcdCertificates } from './etcd-certificates.ts';
 import { Events } from './events.ts';
 import { OPERATOR_METRICS, type OperatorMetrics } from './metrics.ts';
 import type { OperatorSettings } from './operator-settings.ts';
+import { exportOwnMetrics } from './own-metrics.ts';
 import { ownSecrets, readOwner } from './owner.ts';
 import { PodAccess } from './pod-access.ts';
 import { PodIdentities } from './pod-identity.ts';
@@ -91,6 +92,7 @@ async function start(parts: OperatorParts, lifecycle: Lifecycle): Promise<string
   const events = new Events(client, clock, log);
   const telemetry = createTelemetry(clock);
   const metrics = createInstruments(OPERATOR_METRICS, telemetry);
+  await exportOwnMetrics(parts, telemetry, foundation);
   // Nobody is ready who does not answer the API server.
   const known = { certificates, owner, access, watch, policies, deletions, events, metrics };
   await serveWebhooks({ ...parts, ...foundation, ...known });

@@ -3,8 +3,11 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SHARDS } from '../../core/quota/shard.ts';
+import { INJECTION_SETTINGS, toInjectionSettings } from '../../operator/inject/injection-settings.ts';
+import { sidecarContainer, sidecarVolumes } from '../../operator/inject/sidecar-container.ts';
 import { OPERATOR_SETTINGS } from '../../operator/kube/operator-settings.ts';
 import { type Right, rightsOf } from '../../operator/kube/rights.ts';
+import { OTLP_SETTINGS } from '../../runtime/otlp/otlp-settings.ts';
 import { readSettings } from '../../runtime/settings.ts';
 import { find, hasHelm, type Manifest, render, template } from './chart.ts';
 
@@ -145,6 +148,37 @@ describe.skipIf(!hasHelm())('the chart', () => {
     const [requests, limits] = [{ memory: '128Mi' }, { memory: '512Mi' }];
     expect(limitsOf()).toEqual(['', { requests: { ...requests, cpu: '50m' }, limits }]);
     expect(limitsOf('sidecar.cpuLimit=1')).toEqual(['1', { requests, limits: { ...limits, cpu: '1' } }]);
+  });
+
+  it('leads injected sidecars to the collector, and lets operators reach it', () => {
+    const exportedBy = (...values: string[]) => {
+      const env = podsOf(render(...values)).get('limits')?.spec.containers[0]?.env as {
+        name: string;
+        value: string;
+      }[];
+      const read = readSettings(INJECTION_SETTINGS, {
+        flag: new Map(),
+        env: new Map(env.map(({ name, value }) => [name, value])),
+      });
+      if (read.kind === 'invalid') throw new Error(read.problems.join('\n'));
+      const sidecar = sidecarContainer(toInjectionSettings(read.settings, []), sidecarVolumes([]), []);
+      const given = new Map(sidecar.env.map(({ name, value }) => [name, value]));
+      return readSettings(OTLP_SETTINGS, { flag: new Map(), env: given });
+    };
+    const endpoint = 'otlp.endpoint=http://collector.monitoring:4318';
+    expect(exportedBy()).toMatchObject({ settings: { otlpEndpoint: undefined } });
+    expect(exportedBy(endpoint, 'otlp.traceRatio=0')).toMatchObject({
+      settings: { otlpSignals: 'all', traceRatio: 0 },
+    });
+    expect(exportedBy(endpoint, 'otlp.signals=traces', 'otlp.traceRatio=0.05')).toMatchObject({
+      settings: {
+        otlpEndpoint: new URL('http://collector.monitoring:4318'),
+        otlpSignals: 'traces',
+        traceRatio: 0.05,
+      },
+    });
+    const { egress } = find(render(endpoint, 'networkPolicy.enabled=true'), 'NetworkPolicy', 'limits').spec;
+    expect(egress).toContainEqual({ ports: [{ port: 4318 }] });
   });
 
   it.each(['10.0.0.5', 'fd00::5'])('makes a replica with the address %s reachable', (address) => {

@@ -45,6 +45,7 @@ function injected(pod: Pod, change: Fields = {}, labels: Labels = {}): Pod {
     ...injectionSettings(),
     image: 'flyball.dev/flyball:0.1.0',
     control: [new URL('https://limits.governance.svc:15590')],
+    otlpEndpoint: new URL('http://collector.monitoring:4318'),
   };
   const injection = injectSidecar(pod, { ...PLACE, namespaceLabels: { ...LABELS, ...labels } }, settings);
   if (injection.kind !== 'injected') throw new Error(`it was ${injection.kind}`);

@@ -21,7 +21,7 @@ spec:
   - name: names
     expression: >-
       '^FLYBALL_(CONTROL|CONTROL_CA|CONTROL_TOKEN|POD_STATE|POD|NAMESPACE|NAMESPACE_LABELS|HEALTH_HOST|PORT|GRPC_PORT|HEALTH_PORT|AGENT|AGENTS|' +
-      'LABELS|UPSTREAMS|CONTAINERS|TASK_WEBHOOKS|TASK_WEBHOOK_KEYS|[0-9]+_.*)$'
+      'LABELS|UPSTREAMS|CONTAINERS|TASK_WEBHOOKS|TASK_WEBHOOK_KEYS|OTLP_ENDPOINT|OTLP_SIGNALS|TRACE_RATIO|[0-9]+_.*)$'
   - name: labels
     expression: >-
       namespaceObject.metadata.labels.map(k, k != 'kubernetes.io/metadata.name', k + '=' + namespaceObject.metadata.labels[k])

@@ -57,6 +57,11 @@ spec:
         - {name: FLYBALL_SIDECAR_CPU_LIMIT, value: {{ .Values.sidecar.cpuLimit | quote }}}
         - {name: FLYBALL_SIDECAR_MEMORY, value: {{ .Values.sidecar.memory | quote }}}
         - {name: FLYBALL_SIDECAR_MEMORY_LIMIT, value: {{ .Values.sidecar.memoryLimit | quote }}}
+        {{- with (.Values.otlp).endpoint }}
+        - {name: FLYBALL_SIDECAR_OTLP_ENDPOINT, value: {{ quote . }}}
+        - {name: FLYBALL_SIDECAR_OTLP_SIGNALS, value: {{ $.Values.otlp.signals | default "all" }}}
+        - {name: FLYBALL_SIDECAR_TRACE_RATIO, value: {{ quote $.Values.otlp.traceRatio | default "''" }}}
+        {{- end }}
         {{- if (.Values.approvals).keySecret }}
         - {name: FLYBALL_APPROVAL_KEY_FILE, value: /etc/approvals/keys}
         - {name: FLYBALL_APPROVAL_LISTEN, value: '*:15596'}
