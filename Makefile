@@ -85,6 +85,10 @@ fuzz: build ## random input for the parsers, ten minutes a file; MINUTES=1, SEED
 etcd:
 	@scripts/etcd >/dev/null
 
+.PHONY: otel-test
+otel-test: build ## the tests of traces and metrics against the OpenTelemetry Collector, which is built once with Go: some minutes
+	program=$$(scripts/otelcol) && OTELCOL_BIN=$$program vitest run --project parts test/sidecar/otlp
+
 # The Python SDKs for the matrix.
 .venv/.installed: test/sdk/requirements.txt
 	@python3 -c 'import ensurepip, venv' || { echo "Python 3 with venv is needed for the SDK matrix, on Debian: apt-get install python3-venv"; exit 1; }

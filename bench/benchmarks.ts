@@ -11,6 +11,7 @@ export const SIDECAR = [
   'recording',
   'proxy',
   'mcp',
+  'tracing',
   'grpc',
   'streams',
   'model-tools',
