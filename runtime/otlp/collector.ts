@@ -102,7 +102,8 @@ function toFailure(error: Error): ExportResult {
 
 /** An HTTP status or the system's code. Not the collector's own words, which may quote a key. */
 function causeOf(error: (Error & { readonly code?: number | string }) | undefined): string {
-  return String(error?.code ?? 'no answer in time, or one that says to try later');
+  const { code = 'ABORT_ERR' } = error ?? {};
+  return code === 'ABORT_ERR' ? 'no answer in time, or one that says to try later' : String(code);
 }
 
 /** Options for the connections replace those that an exporter makes of these variables. */
