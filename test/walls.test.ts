@@ -18,6 +18,8 @@ const COPIED = [
   'proto',
   'runtime',
   'wire',
+  'history',
+  'page',
   'sidecar',
   'operator',
   'cli',
