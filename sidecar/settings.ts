@@ -14,13 +14,13 @@ import {
   urls,
 } from '../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
+import { webhookKeys } from '../runtime/webhook-keys.ts';
 import { CALL_PORT, HEALTH_PORT } from '../wire/ports.ts';
 import { controlUrls } from './control/control-addresses.ts';
 import { createHeaderRoles } from './http-proxy/header-pass.ts';
 import { STRICT_CAPS } from './meter/model-meter.ts';
 import { UNPRICED_MODELS } from './meter/price-lookup.ts';
 import { OTHER_SERVICE, PROVIDERS } from './protocol/providers.ts';
-import { webhookKeys } from './tasks/webhook-keys.ts';
 
 /** Where a sidecar is asked that was not told other ports. */
 export const DEFAULT_ORIGIN = `http://127.0.0.1:${CALL_PORT}`;

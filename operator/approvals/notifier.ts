@@ -4,6 +4,7 @@ import type { Approval } from '../../core/approval/approval.ts';
 import { toAmountOf } from '../../core/policy/amount.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
+import { postWebhook, type WebhookResult } from '../../runtime/webhook.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { StoredBooks } from './stored-books.ts';
 import type { WebhookSigner } from './webhook-signer.ts';
@@ -63,8 +64,11 @@ export class Notifier {
     const { id } = approval;
     this.#sending += 1;
     this.#attempts.set(id, { nextMs: Number.POSITIVE_INFINITY, pauseMs });
-    const { status, error } = await this.#post(approval).catch((error: unknown) => ({ status: 0, error }));
-    const isDelivered = status >= 200 && status < 300;
+    const { isDelivered, status, error } = await this.#post(approval).catch((error: unknown) => ({
+      isDelivered: false,
+      status: 0,
+      error,
+    }));
     metrics.approvalWebhooks.at({ outcome: isDelivered ? 'delivered' : 'failed' }).add(1);
     this.#sending -= 1;
     if (isDelivered)
@@ -81,17 +85,14 @@ export class Notifier {
     }
   }
 
-  async #post(approval: Approval): Promise<{ status: number; error?: unknown }> {
+  async #post(approval: Approval): Promise<WebhookResult> {
     const { url, signer } = this.#parts;
     const body = JSON.stringify(toEvent(approval));
     const headers = {
       'content-type': 'application/cloudevents+json',
       ...(await signer.sign(approval.id, body)),
     };
-    const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), this.#closed.signal]);
-    const response = await fetch(url, { method: 'POST', headers, body, redirect: 'manual', signal });
-    await response.body?.cancel();
-    return { status: response.status };
+    return postWebhook(url, { headers, body, timeoutMs: TIMEOUT_MS, signal: this.#closed.signal });
   }
 }
 

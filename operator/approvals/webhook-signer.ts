@@ -1,12 +1,12 @@
 // Signatures as Standard Webhooks 1.0 says: https://www.standardwebhooks.com
 
-import { createHmac, timingSafeEqual } from 'node:crypto';
+import { timingSafeEqual } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
-
-const KEY = /^whsec_[A-Za-z0-9+/]{32,86}={0,2}$/;
+import { signWebhook, toSignatures } from '../../runtime/webhook.ts';
+import { parseWebhookKeys } from '../../runtime/webhook-keys.ts';
 
 /** How far the time of a message may be from ours. */
 const TOLERANCE_S = 300;
@@ -23,9 +23,7 @@ export class WebhookSigner {
 
   /** The headers of a message. */
   async sign(id: string, body: string): Promise<Record<string, string>> {
-    const seconds = String(Math.floor(this.#clock.wallMs() / 1_000));
-    const signatures = await this.#signatures(id, seconds, body);
-    return { 'webhook-id': id, 'webhook-timestamp': seconds, 'webhook-signature': signatures.join(' ') };
+    return signWebhook(await this.#keys(), id, body, this.#clock.wallMs());
   }
 
   /** Was it signed with one of the keys, and of late? */
@@ -37,7 +35,7 @@ export class WebhookSigner {
     } = headers;
     const isRecent = Math.abs(Number(seconds) - this.#clock.wallMs() / 1_000) <= TOLERANCE_S;
     if (!isRecent) return false;
-    const right = (await this.#signatures(String(id), String(seconds), body)).map((each) =>
+    const right = toSignatures(await this.#keys(), String(id), String(seconds), body).map((each) =>
       Buffer.from(each),
     );
     return String(given)
@@ -46,15 +44,13 @@ export class WebhookSigner {
       .some((each) => right.some((one) => one.length === each.length && timingSafeEqual(one, each)));
   }
 
-  async #signatures(id: string, seconds: string, body: string): Promise<string[]> {
-    const keys = (await readFile(this.#file, 'utf8').catch(() => '')).trim().split(/\s+/);
-    if (!keys.every((key) => KEY.test(key)))
+  async #keys(): Promise<Buffer[]> {
+    const keys = parseWebhookKeys((await readFile(this.#file, 'utf8').catch(() => '')).trim().split(/\s+/));
+    if (keys === undefined)
       throw new Problem(
         'INVALID',
         `--approval-key-file ${this.#file} must be readable and hold keys, one a line: whsec_ and the output of openssl rand -base64 32`,
       );
-    return keys
-      .map((key) => createHmac('sha256', Buffer.from(key.slice('whsec_'.length), 'base64')))
-      .map((hmac) => `v1,${hmac.update(`${id}.${seconds}.${body}`).digest('base64')}`);
+    return keys;
   }
 }

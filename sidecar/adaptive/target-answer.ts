@@ -2,6 +2,7 @@
 
 import type { ProviderLimit } from '../../core/adaptive/provider-room.ts';
 import type { TargetAnswer } from '../../core/adaptive/watched-call.ts';
+import { parseRetryAfterMs } from '../../runtime/retry-after.ts';
 import { type Fields, fieldValue } from '../http1/fields.ts';
 
 /** Names of the headers of each limit. OpenAI and Anthropic both count these by the minute. */
@@ -33,10 +34,7 @@ export function toTargetAnswer(status: number, fields: Fields, wallMs: number): 
 
 /** Of `Retry-After`: seconds, or a date (RFC 9110, 10.2.3). 0 where it is absent, over or cannot be read. */
 export function retryAfterMs(fields: Fields, wallMs: number): number {
-  const value = fieldValue(fields, 'retry-after') ?? '';
-  if (NUMBER.test(value)) return 1_000 * Number(value);
-  const ms = value.endsWith(' GMT') ? Date.parse(value) - wallMs : 0;
-  return ms > 0 ? ms : 0;
+  return parseRetryAfterMs(fieldValue(fields, 'retry-after'), wallMs);
 }
 
 function numberOf(fields: Fields, name: string): number | undefined {

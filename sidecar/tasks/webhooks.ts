@@ -1,10 +1,10 @@
 // Notifies of the end of tasks, at least once: CloudEvents 1.0 in JSON, signed as Standard Webhooks 1.0 says. Any sidecar that allows
 // the URL takes over from one that is dead.
 
-import { createHmac } from 'node:crypto';
 import { claim, isOpen, MIN_NOTIFY_GAP_MS, notified, type Task } from '../../core/task/task.ts';
 import type { StoredTask } from '../../core/task/task-store.ts';
 import type { Secret } from '../../runtime/secret.ts';
+import { postWebhook, signWebhook, type WebhookResult } from '../../runtime/webhook.ts';
 import type { RecordsContext } from './store/task-records.ts';
 import type { Tasks } from './tasks.ts';
 
@@ -81,8 +81,7 @@ export class Webhooks {
     if (url === undefined || next === undefined) return;
     const claimed = await records.write('claim', { task: next, revision });
     if (claimed === undefined) return;
-    const { status, error } = await this.#post(url, next).catch((error: unknown) => ({ status: 0, error }));
-    const isDelivered = status >= 200 && status < 300;
+    const { isDelivered, status, error } = await this.#post(url, next);
     metrics.taskWebhooks.at({ outcome: isDelivered ? 'delivered' : 'failed' }).add(1);
     if (!isDelivered)
       log.warn('a webhook of a task was not delivered', {
@@ -95,23 +94,15 @@ export class Webhooks {
     if (isDelivered || status === 410) await records.change('notified', claimed, notified);
   }
 
-  async #post(url: string, task: Task): Promise<{ status: number; error?: unknown }> {
+  #post(url: string, task: Task): Promise<WebhookResult> {
     const { keys, clock, namespace } = this.#options;
     const event = toEvent(task, namespace);
     const body = JSON.stringify(event);
-    const seconds = Math.floor(clock.wallMs() / 1_000);
-    const sign = (key: Buffer): string =>
-      `v1,${createHmac('sha256', key).update(`${event.id}.${seconds}.${body}`).digest('base64')}`;
     const headers = {
       'content-type': 'application/cloudevents+json',
-      'webhook-id': event.id,
-      'webhook-timestamp': String(seconds),
-      'webhook-signature': keys.reveal().map(sign).join(' '),
+      ...signWebhook(keys.reveal(), event.id, body, clock.wallMs()),
     };
-    const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), this.#closed.signal]);
-    const response = await fetch(url, { method: 'POST', headers, body, redirect: 'manual', signal });
-    await response.body?.cancel();
-    return { status: response.status };
+    return postWebhook(url, { headers, body, timeoutMs: TIMEOUT_MS, signal: this.#closed.signal });
   }
 }
 

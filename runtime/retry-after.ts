@@ -1,0 +1,9 @@
+// The header `Retry-After` of a response.
+
+/** Of seconds, or of a date (RFC 9110, 10.2.3). 0 where it is absent, over or cannot be read. */
+export function parseRetryAfterMs(value: string | undefined, wallMs: number): number {
+  if (value === undefined) return 0;
+  if (/^\d{1,15}(\.\d+)?$/.test(value)) return 1_000 * Number(value);
+  const ms = value.endsWith(' GMT') ? Date.parse(value) - wallMs : 0;
+  return ms > 0 ? ms : 0;
+}

@@ -1,0 +1,27 @@
+// The keys of webhooks, and the setting that holds them.
+
+import type { SettingParser } from './setting-parsers.ts';
+
+/** Standard Webhooks: 24 to 64 bytes. */
+const KEY = /^whsec_[A-Za-z0-9+/]{32,86}={0,2}$/;
+
+const HINT =
+  'whsec_ and 24 to 64 random bytes in base64, as from `openssl rand -base64 32`; several with commas';
+
+/** Undefined where one of them is no key. */
+export function parseWebhookKeys(texts: readonly string[]): Buffer[] | undefined {
+  if (!texts.every((key) => KEY.test(key))) return undefined;
+  return texts.map((key) => Buffer.from(key.slice('whsec_'.length), 'base64'));
+}
+
+export function webhookKeys(): SettingParser<readonly Buffer[]> {
+  return {
+    form: 'KEY,...',
+    hint: HINT,
+    secret: true,
+    parse: (text) => {
+      const value = parseWebhookKeys(text.split(',').map((key) => key.trim()));
+      return value ? { kind: 'valid', value } : { kind: 'invalid', problem: `is no key; write ${HINT}` };
+    },
+  };
+}
