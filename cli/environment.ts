@@ -3,6 +3,7 @@
 import { parseUpstreamUrl } from '../runtime/name-parsers.ts';
 import { PROVIDERS } from '../sidecar/protocol/providers.ts';
 import { addressOf, baseUrls, withLoopback } from '../wire/base-urls.ts';
+import { withoutNoticeSecrets } from '../wire/notices/notice-settings.ts';
 import { knownEnvironments } from '../wire/told-environment.ts';
 
 const BASE_URL_VARIABLES = PROVIDERS.flatMap(({ baseUrlVariables }) => baseUrlVariables);
@@ -62,10 +63,10 @@ export function allUpstreams(env: NodeJS.ProcessEnv, containers: number): OwnUps
   return problems.length > 0 ? { kind: 'invalid', problems } : { kind: 'found', urls };
 }
 
-/** The environment for the command: its own, with base URLs below `base` and loopback kept from any proxy. */
+/** The environment for the command: its own without the secrets of notices, with base URLs below `base` and loopback kept from any proxy. */
 export function governedEnvironment(env: NodeJS.ProcessEnv, base: string): NodeJS.ProcessEnv {
   return {
-    ...env,
+    ...withoutNoticeSecrets(env),
     ...baseUrls(PROVIDERS, base),
     NO_PROXY: withLoopback(env.NO_PROXY ?? env.no_proxy),
     no_proxy: withLoopback(env.no_proxy ?? env.NO_PROXY),

@@ -384,12 +384,19 @@ export class Decider {
 
   /** How every bucket of a rule stands, or those that this call could use, with the values of `rule.per`. Charges nothing. */
   *standingsByKey(rule: LimitRule, nowMs: number, call?: Call): Iterable<KeyStanding> {
-    for (const { slot, ...entry } of this.#keys.entriesOf(rule, call))
+    for (const { slot, key, trust, verifiedUser, isOverflow } of this.#keys.entriesOf(rule, call)) {
+      const standing = this.#standings.of(rule, slot, nowMs);
+      const usedPerS = this.#standings.usedPerS(slot, nowMs);
       yield {
-        ...entry,
-        standing: this.#standings.of(rule, slot, nowMs),
-        usedPerS: this.#standings.usedPerS(slot, nowMs),
+        key,
+        trust,
+        verifiedUser,
+        isOverflow,
+        standing,
+        usedPerS,
+        budget: this.#standings.budgetOf(slot, standing),
       };
+    }
   }
 
   #wholeChainOf({ call, terms, countedBy }: ChainRequest, nowMs: number): Chain {
@@ -515,8 +522,12 @@ export class Decider {
   }
 
   #refuseUntil(chain: Chain, shortages: readonly Demand[], waitMs: number): Refusal {
-    const slot = shortages[0]?.slot;
-    return refuseUntil(chain, shortages, waitMs, slot !== undefined && this.#keys.isOverflow(slot));
+    const [binding] = shortages;
+    const isOverflow = binding !== undefined && this.#keys.isOverflow(binding.slot);
+    const refusal = refuseUntil(chain, shortages, waitMs, isOverflow);
+    if (binding && refusal.reason === 'BUDGET_EXHAUSTED')
+      this.#standings.denied(binding.slot, binding.amount);
+    return refusal;
   }
 
   /** A held call once more. Policies and levels have moved on: it may be short of what its limit does not hold for. */

@@ -28,6 +28,15 @@ export type KeyStanding = Omit<KeyEntry, 'slot'> & {
   readonly standing: Standing;
   /** Units that calls used per second of late, where that is counted: at owners. */
   readonly usedPerS: number;
+  /** Of a budget that this process keeps. */
+  readonly budget?: BudgetState | undefined;
+};
+
+type BudgetState = {
+  /** End of the running period by the wall clock; Infinity for `Total`. */
+  readonly endMs: number;
+  /** At least half of it is spent, and the call that it denied last would still not fit. */
+  readonly isUsedUp: boolean;
 };
 
 /** A limit that has newly reached a band of its `warnAt`, in percent. */
@@ -46,6 +55,8 @@ export class Standings {
   /** Units that others have of a bucket of which this process has, or keeps, only a part. */
   readonly #elsewhere = new Map<Slot, number | 'unknown'>();
   readonly #use = new UseRate();
+  /** The last call that a budget denied for being used up: what it asked for, and in which period. */
+  readonly #denied = new Map<Slot, { readonly amount: number; readonly endMs: number }>();
 
   /** `returnableOf`: units of a bucket that open calls may give back. */
   constructor(buckets: BucketTable, returnableOf: (slot: Slot) => number) {
@@ -92,6 +103,22 @@ export class Standings {
       usedPercent: this.#usedPercent(rule, slot),
       resetMs: this.#resetMs(rule, slot, nowMs),
       ...(extra > 0 && { extra }),
+    };
+  }
+
+  /** This budget is too far spent for a call of this amount. */
+  denied(slot: Slot, amount: number): void {
+    this.#denied.set(slot, { amount, endMs: this.#buckets.periodEndMs(slot) });
+  }
+
+  /** Of a bucket that stands so; undefined where it is no budget of this process. */
+  budgetOf(slot: Slot, { remaining, usedPercent }: Standing): BudgetState | undefined {
+    if (!this.#buckets.isBudget(slot)) return undefined;
+    const endMs = this.#buckets.periodEndMs(slot);
+    const denied = this.#denied.get(slot);
+    return {
+      endMs: endMs === Number.MAX_SAFE_INTEGER ? Number.POSITIVE_INFINITY : endMs,
+      isUsedUp: denied?.endMs === endMs && remaining < denied.amount && usedPercent >= 50,
     };
   }
 
@@ -146,6 +173,7 @@ export class Standings {
     this.#bands.forget(slot);
     this.#elsewhere.delete(slot);
     this.#use.forget(slot);
+    this.#denied.delete(slot);
   }
 
   #leftOf({ shape }: LimitRule, slot: Slot): number {

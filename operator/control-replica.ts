@@ -9,6 +9,7 @@ import { BudgetClerk } from './budgets/budget-clerk.ts';
 import { BudgetRegister } from './budgets/budget-register.ts';
 import { PRUNE_MS, pruneHistories } from './histories.ts';
 import type { ControlMetrics } from './metrics.ts';
+import { ReplicaNotices } from './notices/replica-notices.ts';
 import { Publisher } from './registry/publisher.ts';
 import type { Registry, RegistryState } from './registry/registry.ts';
 import type { ReplicaState } from './replica-state.ts';
@@ -58,6 +59,7 @@ export class ControlReplica implements ClaimUser {
   readonly #publisher: Publisher;
   readonly #tasks: SharedTasks;
   readonly approvals: ReplicaApprovals;
+  readonly notices: ReplicaNotices;
   #membership: Membership | undefined;
   #cluster: Cluster | undefined;
   #registry: RegistryState | undefined;
@@ -90,6 +92,7 @@ export class ControlReplica implements ClaimUser {
       findSidecars: () => this.#reconciler.expected(),
       send: (sidecar, reply) => this.hub.send(sidecar, reply),
     });
+    this.notices = new ReplicaNotices(options, this.#shards);
     this.#tasks = new SharedTasks(store, clock);
     this.approvals = new ReplicaApprovals({
       ...options,
@@ -99,6 +102,7 @@ export class ControlReplica implements ClaimUser {
     this.hub = new SidecarHub({
       ...{ replica, log, metrics, register: this.#register, tasks: this.#tasks },
       approvals: this.approvals.keeper,
+      notices: this.notices,
       quarantines: new QuarantineDesk(new StopRegister(store, clock), clock, log),
       take: (sidecar, report) => this.#shards.take(sidecar, report),
       ownersTaken: (...taken) => this.#shards.ownersTaken(...taken),

@@ -2,6 +2,7 @@
 
 import { hostPort, string } from '../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
+import { NOTICE_SETTINGS } from '../wire/notices/notice-settings.ts';
 import { WEBHOOK_SETTINGS } from './approvals/webhook-settings.ts';
 
 export const CONTROL_SETTINGS = {
@@ -68,6 +69,7 @@ export const CONTROL_SETTINGS = {
     doc: 'Tokens, one a line: only sidecars that send one of them may connect. Whoever has one can pose as any sidecar.',
   },
   ...WEBHOOK_SETTINGS,
+  ...NOTICE_SETTINGS,
 } as const satisfies SettingsTable;
 
 export type ControlSettings = SettingsOf<typeof CONTROL_SETTINGS>;

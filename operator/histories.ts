@@ -1,7 +1,8 @@
-// Bounds the records of answers and of acts on budgets in etcd: a webhook that answers by itself adds one for every call.
+// Bounds the records of answers, of acts on budgets and of sent notices in etcd: a webhook that answers by itself adds one for every call.
 
 import { ANSWERS } from './approvals/stored-books.ts';
 import { ACTS_PREFIX } from './budgets/budget-register.ts';
+import { NOTICES_PREFIX } from './notices/stored-sent.ts';
 import { MAX_WRITE_CHANGES, type Store } from './store/store.ts';
 
 /** Records that are kept of each. */
@@ -12,7 +13,7 @@ export const PRUNE_MS = 600_000;
 
 /** Deletes all but the newest. Rejects with the Problems of the store. */
 export async function pruneHistories(store: Store): Promise<void> {
-  for (const prefix of [ANSWERS, ACTS_PREFIX]) {
+  for (const prefix of [ANSWERS, ACTS_PREFIX, NOTICES_PREFIX]) {
     const { entries } = await store.read(prefix);
     const old = entries.toSorted((a, b) => b.modRevision - a.modRevision).slice(MAX_RECORDS);
     while (old.length > 0) {

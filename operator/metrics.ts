@@ -1,6 +1,7 @@
 // Every metric of a control replica in one table. docs/metrics.md is made from it (scripts/generate-metrics-docs.ts).
 
 import { type Instruments, type MetricsTable, PROCESS_METRICS } from '../runtime/instruments.ts';
+import { NOTICE_METRICS } from '../wire/notices/notice-metrics.ts';
 
 export const CONTROL_METRICS = {
   sidecars: {
@@ -80,6 +81,7 @@ export const CONTROL_METRICS = {
     labels: { outcome: ['delivered', 'failed'] },
     doc: 'Attempts to send an approval request to `--approval-url`',
   },
+  ...NOTICE_METRICS,
   storeSilence: {
     name: 'flyball_control_store_silence_seconds',
     type: 'gauge',

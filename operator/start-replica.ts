@@ -15,6 +15,7 @@ import type { Log } from '../runtime/log.ts';
 import { type HostPort, writeHostPort } from '../runtime/setting-parsers.ts';
 import { createTelemetry, type Telemetry } from '../runtime/telemetry.ts';
 import { approvalRoutes } from '../wire/approvals/approval-routes.ts';
+import type { NoticeSettings } from '../wire/notices/notice-settings.ts';
 import type { WebhookSettings } from './approvals/webhook-settings.ts';
 import { budgetRoutes } from './budgets/budget-routes.ts';
 import { ControlReplica } from './control-replica.ts';
@@ -48,6 +49,7 @@ export type ReplicaParts = {
 
 /** What is used of the settings here. */
 export type ReplicaSettings = Pick<ControlSettings, 'listen' | 'advertise' | 'health'> &
+  NoticeSettings &
   WebhookSettings & {
     readonly name: string;
     readonly actor: string;
@@ -135,6 +137,7 @@ async function start(
     0,
   );
   replica.hub.resumeAt = { healthPort: health.port, isOnCluster: settings.isOnCluster === true };
+  replica.notices.start(settings, health.port, lifecycle);
   const server = new ControlServer(replica.hub, access);
   const port = await server.listen(settings.listen);
   // Sidecars are served until others own what this replica had.

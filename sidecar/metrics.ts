@@ -14,6 +14,7 @@ import {
   PROCESS_METRICS,
 } from '../runtime/instruments.ts';
 import type { Telemetry } from '../runtime/telemetry.ts';
+import { NOTICE_METRICS } from '../wire/notices/notice-metrics.ts';
 import { ASK_OUTCOMES } from './control/ask-outcome.ts';
 import { DECISION_OUTCOMES, SETTLE_OUTCOMES } from './records/ledger-line.ts';
 
@@ -266,6 +267,7 @@ export const METRICS = {
     labels: { write: TASK_WRITES, outcome: ['written', 'conflict', 'failed'] },
     doc: 'Writes to the store of tasks; `conflict`: another write came first; `failed`: the store is full or unavailable',
   },
+  ...NOTICE_METRICS,
   taskWebhooks: {
     name: 'flyball_task_webhooks_total',
     type: 'counter',

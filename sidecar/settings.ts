@@ -15,6 +15,7 @@ import {
 } from '../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
 import { webhookKeys } from '../runtime/webhook-keys.ts';
+import { NOTICE_SETTINGS } from '../wire/notices/notice-settings.ts';
 import { CALL_PORT, HEALTH_PORT } from '../wire/ports.ts';
 import { controlUrls } from './control/control-addresses.ts';
 import { createHeaderRoles } from './http-proxy/header-pass.ts';
@@ -205,6 +206,7 @@ export const SIDECAR_SETTINGS = {
     parser: secret(webhookKeys()),
     doc: 'The keys that these notifications are signed with.',
   },
+  ...NOTICE_SETTINGS,
   prices: {
     flag: '--prices',
     env: 'FLYBALL_PRICES',

@@ -38,6 +38,7 @@ import { createPriceLookup } from './meter/price-lookup.ts';
 import { ToolMeter } from './meter/tool-meter.ts';
 import { createMetrics, type Metrics } from './metrics.ts';
 import { RecordStore } from './model-tools/record-store.ts';
+import { openNotices } from './notices/open-notices.ts';
 import type { Provider } from './protocol/providers.ts';
 import type { LimitedCall } from './records/call-recorder.ts';
 import { openCallRecords } from './records/call-records.ts';
@@ -202,7 +203,15 @@ async function openGovernor(
   reportAdaptations(governor, metrics, parts.log);
   const stops = new StopSources(governor, clock, parts, control);
   await stops.followMachine(lifecycle);
-  const runaways = new RunawayWatch({ clock, metrics, governor, stops, noticed: parts.runawayNoticed });
+  const reported = openNotices(settings, parts, { clock, lifecycle, metrics, governor, stops, control });
+  const runaways = new RunawayWatch({
+    clock,
+    metrics,
+    governor,
+    stops,
+    reported,
+    noticed: parts.runawayNoticed,
+  });
   observeGovernor(metrics, governor, runaways.held);
   const budgets = new OwnBudgets({ ...parts, governor, kept, metrics });
   const approvals = openApprovals(parts, { governor, clock, metrics, budgets }, control?.approvals);

@@ -12,8 +12,8 @@ import { partsOfRule } from '../../core/extra/budget-name.ts';
 import { valuesOf } from '../../core/extra/budget-search.ts';
 import { toAmountOf } from '../../core/policy/amount.ts';
 import { toTimestamp } from '../../core/stop/stop.ts';
+import { quoted } from '../../core/stop/target-words.ts';
 import { toPrintable } from '../../runtime/printable.ts';
-import { quoted } from '../stop/stop-words.ts';
 
 const MAX_LINE = 2_048;
 

@@ -2,6 +2,7 @@
 
 import { hostPort, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
+import { NOTICE_SETTINGS, type NoticeSettings } from '../../wire/notices/notice-settings.ts';
 import { WEBHOOK_SETTINGS, type WebhookSettings } from '../approvals/webhook-settings.ts';
 import { CONTROL_SETTINGS } from '../control-settings.ts';
 
@@ -40,7 +41,12 @@ export const OPERATOR_SETTINGS = {
     doc: 'The Service of an etcd that the chart brings, and the Secret with the certificates of its members, which are made here.',
   },
   ...WEBHOOK_SETTINGS,
+  ...NOTICE_SETTINGS,
 } as const satisfies SettingsTable;
 
-export type OperatorSettings = Omit<SettingsOf<typeof OPERATOR_SETTINGS>, keyof WebhookSettings> &
-  WebhookSettings;
+export type OperatorSettings = Omit<
+  SettingsOf<typeof OPERATOR_SETTINGS>,
+  keyof WebhookSettings | keyof NoticeSettings
+> &
+  WebhookSettings &
+  NoticeSettings;

@@ -1,5 +1,6 @@
 // All sidecars that are connected to this replica: who they are, what they are told, and to which shard their reports go.
 
+import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
 import type { Reply, Report } from '../../core/quota/messages.ts';
 import type { Quarantine } from '../../core/runaway/quarantine.ts';
 import type { Death } from '../../core/share/owner/share-book.ts';
@@ -14,6 +15,7 @@ import type { ApprovalDesk } from '../../wire/approvals/approval-keeper.ts';
 import { toReplyMessage } from '../../wire/reply-message.ts';
 import { answerApprovalRequest } from '../approvals/approval-requests.ts';
 import type { ControlMetrics } from '../metrics.ts';
+import type { ReplicaNotices } from '../notices/replica-notices.ts';
 import type { PolicySet } from '../registry/registry-reader.ts';
 import type { Cluster } from '../shards/cluster-layout.ts';
 import type { QuarantineDesk } from '../stops/quarantine-desk.ts';
@@ -42,6 +44,7 @@ export type HubOptions = {
   readonly register: SidecarRegister;
   readonly tasks: SharedTasks;
   readonly approvals: ApprovalDesk;
+  readonly notices: Pick<ReplicaNotices, 'runaway'>;
   readonly quarantines: Pick<QuarantineDesk, 'take'>;
   /** Takes a report to its shard. False when this replica does not own it. */
   take(sidecar: string, report: Report): boolean;
@@ -187,6 +190,10 @@ export class SidecarHub implements StreamListener {
 
   answerApproval({ namespace }: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply> {
     return answerApprovalRequest(this.#options.approvals, namespace, request);
+  }
+
+  runaway({ namespace }: SidecarIdentity, report: RunawayReport): void {
+    this.#options.notices.runaway(namespace, report);
   }
 
   quarantine({ namespace }: SidecarIdentity, quarantine: Quarantine): void {

@@ -3,6 +3,7 @@
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { type ServerDuplexStream, status } from '@grpc/grpc-js';
+import { NOTICED_RULES, type RunawayReport } from '../../core/notice/runaway-notices.ts';
 import type { Report } from '../../core/quota/messages.ts';
 import { SHARDS } from '../../core/quota/shard.ts';
 import { type Quarantine, RUNAWAY_ID } from '../../core/runaway/quarantine.ts';
@@ -13,8 +14,10 @@ import {
   type ConnectResponse,
   ConnectResponseSchema,
   type Hello,
+  type Runaway,
 } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v1/task_store_pb.ts';
+import { toPrintable } from '../../runtime/printable.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import { readList, readWhole } from '../../wire/field.ts';
 import { checkFields, readReport } from '../../wire/report-message.ts';
@@ -51,6 +54,7 @@ export interface StreamListener {
   answerTask(sidecar: SidecarIdentity, request: TaskStoreRequest): Promise<TaskStoreReply>;
   /** Never rejects. */
   answerApproval(sidecar: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply>;
+  runaway(sidecar: SidecarIdentity, report: RunawayReport): void;
   quarantine(sidecar: SidecarIdentity, quarantine: Quarantine): void;
   /** It reads again. */
   drained(stream: SidecarStream): void;
@@ -68,6 +72,8 @@ const MAX_TASK_REQUESTS = 16;
 const MAX_APPROVAL_REQUESTS = 128;
 
 const MAX_POLICY_NAME = 253;
+const MAX_AGENT = 256;
+const MAX_SENTENCES = 512;
 
 /** See above. */
 export class SidecarStream implements Worker {
@@ -172,6 +178,9 @@ export class SidecarStream implements Worker {
       case 'approvalRequest':
         void this.#answerApproval(sidecar, message.value);
         return;
+      case 'runaway':
+        this.#runaway(sidecar, message.value);
+        return;
       case 'quarantine':
         this.#quarantine(sidecar, message.value);
         return;
@@ -196,6 +205,18 @@ export class SidecarStream implements Worker {
     const value = await this.#listener.answerTask(sidecar, request);
     this.tell(toResponse({ case: 'taskReply', value }), () => {
       this.#taskRequests -= 1;
+    });
+  }
+
+  /** One of a rule that only later versions have is left out. */
+  #runaway(sidecar: SidecarIdentity, message: Runaway): void {
+    const rule = NOTICED_RULES.find((known) => known === message.rule);
+    if (rule === undefined) return;
+    const agent = toPrintable(message.agent, MAX_AGENT);
+    this.#listener.runaway(sidecar, {
+      rule,
+      agent,
+      sentences: toPrintable(message.sentences, MAX_SENTENCES),
     });
   }
 

@@ -1,6 +1,7 @@
 // The control plane as a sidecar sees it: its policies come from there, and the limits that it shares are kept there.
 
 import { randomUUID } from 'node:crypto';
+import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
 import { policyOf } from '../../core/policy/plan.ts';
 import { NORMAL } from '../../core/policy/priority.ts';
 import { shardOf } from '../../core/quota/shard.ts';
@@ -153,6 +154,11 @@ export class ControlPlane {
   /** Asks it to keep this as a stop. Nothing happens while no replica can be reached. */
   quarantine(value: Quarantine): void {
     this.#link?.anyStream?.send({ message: { case: 'quarantine', value } });
+  }
+
+  /** For its notices. Nothing happens while no replica can be reached. */
+  reportRunaway(value: RunawayReport): void {
+    this.#link?.anyStream?.send({ message: { case: 'runaway', value } });
   }
 
   /** The command that lifts the stop with these flags, on the machine of a replica. `URL` stands for an address that none has told. */

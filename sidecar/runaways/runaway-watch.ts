@@ -1,6 +1,7 @@
 // Watches the calls of a sidecar for runaways, and does what the action of its policies says.
 
 import type { Call } from '../../core/call.ts';
+import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
 import { policyLabel, type Refusal } from '../../core/refusal.ts';
 import type { AnomalyPlan } from '../../core/runaway/anomaly-plan.ts';
 import { CreepWatch, targetOf } from '../../core/runaway/creep-watch.ts';
@@ -26,6 +27,8 @@ export type WatchParts = {
   readonly stops: Pick<StopSources, 'mayQuarantine' | 'quarantine' | 'toResume'>;
   /** Tells people. */
   readonly noticed: ((sentences: string) => void) | undefined;
+  /** Takes those that are not stopped, for notices: of a quarantine its stop says enough. */
+  readonly reported: ((report: RunawayReport) => void) | undefined;
 };
 
 /** What becomes of a call that a rule has met. `note` is for the model; `waitedMs` of a hold have passed already. */
@@ -128,13 +131,15 @@ export class RunawayWatch {
   /** Counts an allowed call of any kind for low and slow use, which is only ever told. */
   allowed(call: Call): void {
     const { plan } = this;
-    const { clock, metrics, noticed } = this.#parts;
+    const { clock, metrics, noticed, reported } = this.#parts;
     const creep = plan && this.#creeps.count(call, clock.nowMs());
     if (plan === undefined || creep === undefined) return;
     const { kind, upstream } = call;
     metrics.creeps.at({ policy: policyLabel(plan.policy), upstream, kind }).add(1);
     const target = `the ${kind === 'LLM' ? 'model' : 'tool'} ${toPlainName(targetOf(call))} at ${toPlainName(upstream)}`;
-    noticed?.(toCreepSentences(creep, target));
+    const sentences = toCreepSentences(creep, target);
+    noticed?.(sentences);
+    reported?.({ rule: 'creep', agent: '', sentences });
   }
 
   /** The provider has answered a call with this head. */
@@ -151,7 +156,7 @@ export class RunawayWatch {
 
   /** Returns the sentences for people; none for a note. */
   #report({ agent }: Call, verdict: Verdict, { action, policy }: AnomalyPlan): string {
-    const { metrics, clock, stops, noticed } = this.#parts;
+    const { metrics, clock, stops, noticed, reported } = this.#parts;
     const { rule, act } = verdict;
     metrics.runawayCalls.at({ policy: policyLabel(policy), action, rule, act }).add(1);
     if (act === 'note') return '';
@@ -162,7 +167,10 @@ export class RunawayWatch {
       wallMs: clock.wallMs(),
       isEnforced: action !== 'Alert',
     });
-    if (verdict.isFirst) noticed?.(rule === 'hammering' ? `${agent}: ${sentences}` : sentences);
+    if (!verdict.isFirst) return sentences;
+    const named = rule === 'hammering' ? `${agent}: ${sentences}` : sentences;
+    noticed?.(named);
+    if (act !== 'stop') reported?.({ rule, agent, sentences: named });
     return sentences;
   }
 }

@@ -45,6 +45,11 @@ export class StopSources {
     this.#control = control;
   }
 
+  /** The stops of commands and the quarantines; not those of policies. Some may have ended. */
+  get acts(): readonly StopAct[] {
+    return [...this.#unconfirmed, ...[...this.#acts.values()].flat()];
+  }
+
   /** There is room for one more. */
   get mayQuarantine(): boolean {
     return (this.#quarantines.at(-MAX_QUARANTINES)?.untilMs ?? 0) <= this.#clock.wallMs();

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file flyball/v1/control_service.proto.
  */
 export const file_flyball_v1_control_service: GenFile = /*@__PURE__*/
-  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSLxAgoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIABIsCgpxdWFyYW50aW5lGDwgASgLMhYuZmx5YmFsbC52MS5RdWFyYW50aW5lSAASNwoQYXBwcm92YWxfcmVxdWVzdBhQIAEoCzIbLmZseWJhbGwudjEuQXBwcm92YWxSZXF1ZXN0SABCCQoHbWVzc2FnZSI9CgpRdWFyYW50aW5lEg8KB3J1bmF3YXkYASABKAkSDgoGcG9saWN5GAIgASgJEg4KBnJlYXNvbhgDIAEoCSLIAgoPQ29ubmVjdFJlc3BvbnNlEiYKB3dlbGNvbWUYASABKAsyEy5mbHliYWxsLnYxLldlbGNvbWVIABIoCghwb2xpY2llcxgCIAEoCzIULmZseWJhbGwudjEuUG9saWNpZXNIABIkCgZvd25lcnMYAyABKAsyEi5mbHliYWxsLnYxLk93bmVyc0gAEicKBXJlcGx5GAQgASgLMhYuZmx5YmFsbC52MS5TaGFyZFJlcGx5SAASMAoKdGFza19yZXBseRgFIAEoCzIaLmZseWJhbGwudjEuVGFza1N0b3JlUmVwbHlIABIiCgVzdG9wcxgGIAEoCzIRLmZseWJhbGwudjEuU3RvcHNIABIzCg5hcHByb3ZhbF9yZXBseRhQIAEoCzIZLmZseWJhbGwudjEuQXBwcm92YWxSZXBseUgAQgkKB21lc3NhZ2UijAEKBUhlbGxvEhAKCGluc3RhbmNlGAEgASgJEgwKBG5hbWUYAiABKAkSEQoJbmFtZXNwYWNlGAMgASgJEg0KBWFnZW50GAQgASgJEg8KB3ZlcnNpb24YBSABKAkSDwoHbGluZWFnZRgGIAEoCRIQCghyZXZpc2lvbhgHIAEoAxINCgVwbGFjZRgIIAEoCSKGAQoHV2VsY29tZRIPCgdyZXBsaWNhGAEgASgJEg8KB2xpbmVhZ2UYAiABKAkSFAoMc3RvcmVzX3Rhc2tzGAMgASgIEhcKD2tlZXBzX2FwcHJvdmFscxhQIAEoCBITCgtoZWFsdGhfcG9ydBhuIAEoDRIVCg1pc19vbl9jbHVzdGVyGG8gASgIIj8KCFBvbGljaWVzEhAKCHJldmlzaW9uGAEgASgDEg4KBmRpZ2VzdBgCIAEoCRIRCglkb2N1bWVudHMYAyADKAkiFQoFU3RvcHMSDAoEbGlzdBgBIAEoCSI0Cg9Qb2xpY2llc0FwcGxpZWQSEAoIcmV2aXNpb24YASABKAMSDwoHcHJvYmxlbRgCIAEoCSJoCgZPd25lcnMSEAoIcmV2aXNpb24YASABKAMSJQoIcmVwbGljYXMYAiADKAsyEy5mbHliYWxsLnYxLlJlcGxpY2ESJQoGc2hhcmRzGAMgAygLMhUuZmx5YmFsbC52MS5Pd25lcnNoaXAiLgoLT3duZXJzVGFrZW4SEAoIcmV2aXNpb24YASABKAMSDQoFYXNrZWQYAiADKA0iKAoHUmVwbGljYRIMCgRuYW1lGAEgASgJEg8KB2FkZHJlc3MYAiABKAkiOgoJT3duZXJzaGlwEg0KBXNoYXJkGAEgASgNEg8KB3JlcGxpY2EYAiABKAkSDQoFZXBvY2gYAyABKAMiwAMKC1NoYXJkUmVwb3J0Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SCwoDc2VxGAQgASgDEg8KB2RlY2lkZWQYBSADKAMSEwoLZW5kZWRfYmVsb3cYBiABKAMSHQoEYXNrcxgHIAMoCzIPLmZseWJhbGwudjEuQXNrEiAKBGVuZHMYCCADKAsyEi5mbHliYWxsLnYxLkFza0VuZBIlCgd0b3BfdXBzGAkgAygLMhQuZmx5YmFsbC52MS5Bc2tUb3BVcBInCgZsZWFzZXMYCiADKAsyFy5mbHliYWxsLnYxLkxlYXNlUmVwb3J0Eg8KB2xlYXZpbmcYCyABKAgSEAoIcmV2aXNpb24YDCABKAMSFAoMdG9sZF9ydW5uaW5nGA0gASgIEicKBnNoYXJlcxgOIAMoCzIXLmZseWJhbGwudjEuU2hhcmVSZXBvcnQSMAoLZXF1YWxfcGFydHMYDyADKAsyGy5mbHliYWxsLnYxLkVxdWFsUGFydFJlcG9ydBIQCghwcmlvcml0eRgoIAEoCRIYChBjbHVzdGVyX3ByaW9yaXR5GCkgASgJIoQBCg9FcXVhbFBhcnRSZXBvcnQSDAoEcnVsZRgBIAEoCRIPCgdzZXNzaW9uGAIgASgDEg0KBWFja2VkGAMgASgDEgwKBHBhcnQYBCABKAESDAoEaWRsZRgFIAEoCBIRCglzaWxlbnRfbXMYBiABKAMSFAoMc3BlbnRfYmVmb3JlGAcgASgDIo8DCgtTaGFyZVJlcG9ydBIOCgZidWNrZXQYASABKAMSHQoEY2FsbBgCIAEoCzIPLmZseWJhbGwudjEuQXNrEg8KB3Nlc3Npb24YAyABKAMSDQoFYWNrZWQYBCABKAMSFAoMbGVhc2VkX3RvdGFsGAUgASgDEhAKCHJldHVybmVkGAYgASgDEg0KBWxldmVsGAcgASgDEhAKCHJlZnVuZGVkGAggASgDEhUKDXJlZnVuZF9hZ2VfbXMYCSABKAMSDAoEcGFydBgKIAEoARIPCgd0eXBpY2FsGAsgASgBEgwKBGlkbGUYDCABKAgSDAoEb3ZlchgNIAEoCBIPCgdsYXJnZXN0GA4gASgBEhUKDXBlcmlvZF9lbmRfbXMYDyABKAMSCwoDc2VxGBEgASgDEhAKCHJlZmlsbGVkGBIgASgDEhYKDnJlZmlsbGVkX2tub3duGBMgASgDEhUKDXNwZW50X3Vua25vd24YFCABKAMSEAoIcGVyc2lzdHMYFSABKAhKBAgQEBFSCGFsb25lX21zIpUDCgNBc2sSCgoCaWQYASABKAMSDQoFcnVsZXMYAiADKAkSDgoGdGVuYW50GAMgASgJEg0KBWFnZW50GAQgASgJEhQKDGFnZW50X2xpc3RlZBgFIAEoCBIMCgR1c2VyGAYgASgJEhUKDXVzZXJfdmVyaWZpZWQYByABKAgSDwoHc2Vzc2lvbhgIIAEoCRIMCgR0b29sGAkgASgJEg0KBW1vZGVsGAogASgJEhAKCHVwc3RyZWFtGAsgASgJEgsKA3BvZBgMIAEoCRIPCgdjb3N0X2F0GA0gAygNEhQKDGNvc3RfYW1vdW50cxgOIAMoARIQCghtZXRlcmluZxgPIAEoCRITCgttYXhfaG9sZF9tcxgQIAEoDRITCgtjYWxsZXJfaGFzaBgRIAEoBxIPCgdydW5uaW5nGBIgASgIEg8KB3BhdGllbnQYEyABKAgSJQoGb3V0cHV0GBQgASgLMhUuZmx5YmFsbC52MS5PdXRwdXRDYXASEgoKaGVsZF9maXJzdBgVIAEoCBIMCgRzdW1zGFogAygBIoQBCglPdXRwdXRDYXASDgoGdG9rZW5zGAEgASgBEg0KBWxlYXN0GAIgASgBEhQKDGxlYXN0X2Jlc2lkZRgDIAEoARIMCgRrZXB0GAQgASgIEhQKDGlucHV0X21pY3JvcxgFIAEoARIeChZvdXRwdXRfbWljcm9zX3Blcl9tdG9rGAYgASgBIiIKBkFza0VuZBIKCgJpZBgBIAEoAxIMCgR1c2VkGAIgAygBIjkKCEFza1RvcFVwEgoKAmlkGAEgASgDEhMKC3VzZWRfc29fZmFyGAIgAygBEgwKBGhlbGQYAyADKAEiMAoKQnVja2V0UGFydBITCgttaWxsaV9wZXJfcxgBIAEoAxINCgVidXJzdBgCIAEoAyJ3CglIZWxkTGVhc2USHQoEY2FsbBgBIAEoCzIPLmZseWJhbGwudjEuQXNrEiQKBHBhcnQYAiABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSJQoFZmxvb3IYAyABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQiwQEKC0xlYXNlUmVwb3J0Eg4KBmJ1Y2tldBgBIAEoAxIlCgZiZWZvcmUYAiABKAsyFS5mbHliYWxsLnYxLkhlbGRMZWFzZRIRCglsZWFzZV9zZXEYAyABKAMSEAoIcmV0dXJuZWQYBCABKAMSGgoSZGVtYW5kX21pbGxpX3Blcl9zGAUgASgDEhgKEHN1cmVfbWlsbGlfcGVyX3MYBiABKAMSEQoJY2FsbF9zaXplGAcgASgDEg0KBWxldmVsGAggASgDIpoCCgpTaGFyZFJlcGx5Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SEwoLaW5fcmVwbHlfdG8YBCABKAMSJgoHYW5zd2VycxgFIAMoCzIVLmZseWJhbGwudjEuQXNrQW5zd2VyEg0KBWVuZGVkGAYgAygDEiEKBmxlYXNlcxgHIAMoCzIRLmZseWJhbGwudjEuTGVhc2USIQoGc2hhcmVzGAggAygLMhEuZmx5YmFsbC52MS5TaGFyZRIPCgdzcHJlYWRzGAkgASgIEioKC2VxdWFsX3BhcnRzGAogAygLMhUuZmx5YmFsbC52MS5FcXVhbFBhcnQSDgoGY2xvc2VkGAsgAygDInoKCUVxdWFsUGFydBIMCgRydWxlGAEgASgJEg8KB3Nlc3Npb24YAiABKAMSDgoGbnVtYmVyGAMgASgDEgwKBHBhcnQYBCABKAESDwoHZ29vZF9tcxgFIAEoAxIMCgRjYWxtGAYgASgIEhEKCXNpbGVudF9tcxgHIAEoAyL7AQoFU2hhcmUSDgoGYnVja2V0GAEgASgDEg8KB3Nlc3Npb24YAiABKAMSDgoGbnVtYmVyGAMgASgDEhQKDGxlYXNlZF90b3RhbBgEIAEoAxIMCgRwYXJ0GAUgASgBEg0KBXNoYXJlGAYgASgDEgwKBGNhbG0YByABKAgSDwoHZ29vZF9tcxgIIAEoAxIRCgllbHNld2hlcmUYCSABKAMSFAoMZGVuaWVkX3VuaXRzGAogASgDEg8KB2RlbnlfbXMYCyABKAMSFQoNcGVyaW9kX2VuZF9tcxgMIAEoAxINCgVhc19vZhgNIAEoAxIPCgd0dXJuX21zGA4gASgDItABCglBc2tBbnN3ZXISCgoCaWQYASABKAMSFQoNcmVmdXNlZF9jbGFzcxgCIAEoCRIOCgZyZWFzb24YAyABKAkSDwoHd2FpdF9tcxgEIAEoAxIlCgZsaW1pdHMYBSADKAsyFS5mbHliYWxsLnYxLkxpbWl0TGVmdBIPCgdoZWxkX21zGAYgASgDEg0KBWFzX29mGAcgASgDEhcKCm91dHB1dF9jYXAYCCABKAFIAIgBARIQCghvdmVyZmxvdxgJIAEoCEINCgtfb3V0cHV0X2NhcCI/CglMaW1pdExlZnQSDAoEcnVsZRgBIAEoCRIRCglyZW1haW5pbmcYAiABKAESEQoJcmVxdWVzdGVkGAMgASgBIqMBCgVMZWFzZRIOCgZidWNrZXQYASABKAMSEQoJbGVhc2Vfc2VxGAIgASgDEiQKBHBhcnQYAyABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSJQoFZmxvb3IYBCABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSFwoPYXNrX21pbGxpX3Blcl9zGAUgASgDEhEKCWVsc2V3aGVyZRgGIAEoAzJYCg5Db250cm9sU2VydmljZRJGCgdDb25uZWN0EhouZmx5YmFsbC52MS5Db25uZWN0UmVxdWVzdBobLmZseWJhbGwudjEuQ29ubmVjdFJlc3BvbnNlKAEwAWIGcHJvdG8z", [file_flyball_v1_approval, file_flyball_v1_task_store]);
+  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSKaAwoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIABIsCgpxdWFyYW50aW5lGDwgASgLMhYuZmx5YmFsbC52MS5RdWFyYW50aW5lSAASJwoHcnVuYXdheRiMASABKAsyEy5mbHliYWxsLnYxLlJ1bmF3YXlIABI3ChBhcHByb3ZhbF9yZXF1ZXN0GFAgASgLMhsuZmx5YmFsbC52MS5BcHByb3ZhbFJlcXVlc3RIAEIJCgdtZXNzYWdlIjkKB1J1bmF3YXkSDAoEcnVsZRgBIAEoCRINCgVhZ2VudBgCIAEoCRIRCglzZW50ZW5jZXMYAyABKAkiPQoKUXVhcmFudGluZRIPCgdydW5hd2F5GAEgASgJEg4KBnBvbGljeRgCIAEoCRIOCgZyZWFzb24YAyABKAkiyAIKD0Nvbm5lY3RSZXNwb25zZRImCgd3ZWxjb21lGAEgASgLMhMuZmx5YmFsbC52MS5XZWxjb21lSAASKAoIcG9saWNpZXMYAiABKAsyFC5mbHliYWxsLnYxLlBvbGljaWVzSAASJAoGb3duZXJzGAMgASgLMhIuZmx5YmFsbC52MS5Pd25lcnNIABInCgVyZXBseRgEIAEoCzIWLmZseWJhbGwudjEuU2hhcmRSZXBseUgAEjAKCnRhc2tfcmVwbHkYBSABKAsyGi5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcGx5SAASIgoFc3RvcHMYBiABKAsyES5mbHliYWxsLnYxLlN0b3BzSAASMwoOYXBwcm92YWxfcmVwbHkYUCABKAsyGS5mbHliYWxsLnYxLkFwcHJvdmFsUmVwbHlIAEIJCgdtZXNzYWdlIowBCgVIZWxsbxIQCghpbnN0YW5jZRgBIAEoCRIMCgRuYW1lGAIgASgJEhEKCW5hbWVzcGFjZRgDIAEoCRINCgVhZ2VudBgEIAEoCRIPCgd2ZXJzaW9uGAUgASgJEg8KB2xpbmVhZ2UYBiABKAkSEAoIcmV2aXNpb24YByABKAMSDQoFcGxhY2UYCCABKAkihgEKB1dlbGNvbWUSDwoHcmVwbGljYRgBIAEoCRIPCgdsaW5lYWdlGAIgASgJEhQKDHN0b3Jlc190YXNrcxgDIAEoCBIXCg9rZWVwc19hcHByb3ZhbHMYUCABKAgSEwoLaGVhbHRoX3BvcnQYbiABKA0SFQoNaXNfb25fY2x1c3RlchhvIAEoCCI/CghQb2xpY2llcxIQCghyZXZpc2lvbhgBIAEoAxIOCgZkaWdlc3QYAiABKAkSEQoJZG9jdW1lbnRzGAMgAygJIhUKBVN0b3BzEgwKBGxpc3QYASABKAkiNAoPUG9saWNpZXNBcHBsaWVkEhAKCHJldmlzaW9uGAEgASgDEg8KB3Byb2JsZW0YAiABKAkiaAoGT3duZXJzEhAKCHJldmlzaW9uGAEgASgDEiUKCHJlcGxpY2FzGAIgAygLMhMuZmx5YmFsbC52MS5SZXBsaWNhEiUKBnNoYXJkcxgDIAMoCzIVLmZseWJhbGwudjEuT3duZXJzaGlwIi4KC093bmVyc1Rha2VuEhAKCHJldmlzaW9uGAEgASgDEg0KBWFza2VkGAIgAygNIigKB1JlcGxpY2ESDAoEbmFtZRgBIAEoCRIPCgdhZGRyZXNzGAIgASgJIjoKCU93bmVyc2hpcBINCgVzaGFyZBgBIAEoDRIPCgdyZXBsaWNhGAIgASgJEg0KBWVwb2NoGAMgASgDIsADCgtTaGFyZFJlcG9ydBINCgVzaGFyZBgBIAEoDRINCgVlcG9jaBgCIAEoAxIPCgdzZXNzaW9uGAMgASgNEgsKA3NlcRgEIAEoAxIPCgdkZWNpZGVkGAUgAygDEhMKC2VuZGVkX2JlbG93GAYgASgDEh0KBGFza3MYByADKAsyDy5mbHliYWxsLnYxLkFzaxIgCgRlbmRzGAggAygLMhIuZmx5YmFsbC52MS5Bc2tFbmQSJQoHdG9wX3VwcxgJIAMoCzIULmZseWJhbGwudjEuQXNrVG9wVXASJwoGbGVhc2VzGAogAygLMhcuZmx5YmFsbC52MS5MZWFzZVJlcG9ydBIPCgdsZWF2aW5nGAsgASgIEhAKCHJldmlzaW9uGAwgASgDEhQKDHRvbGRfcnVubmluZxgNIAEoCBInCgZzaGFyZXMYDiADKAsyFy5mbHliYWxsLnYxLlNoYXJlUmVwb3J0EjAKC2VxdWFsX3BhcnRzGA8gAygLMhsuZmx5YmFsbC52MS5FcXVhbFBhcnRSZXBvcnQSEAoIcHJpb3JpdHkYKCABKAkSGAoQY2x1c3Rlcl9wcmlvcml0eRgpIAEoCSKEAQoPRXF1YWxQYXJ0UmVwb3J0EgwKBHJ1bGUYASABKAkSDwoHc2Vzc2lvbhgCIAEoAxINCgVhY2tlZBgDIAEoAxIMCgRwYXJ0GAQgASgBEgwKBGlkbGUYBSABKAgSEQoJc2lsZW50X21zGAYgASgDEhQKDHNwZW50X2JlZm9yZRgHIAEoAyKPAwoLU2hhcmVSZXBvcnQSDgoGYnVja2V0GAEgASgDEh0KBGNhbGwYAiABKAsyDy5mbHliYWxsLnYxLkFzaxIPCgdzZXNzaW9uGAMgASgDEg0KBWFja2VkGAQgASgDEhQKDGxlYXNlZF90b3RhbBgFIAEoAxIQCghyZXR1cm5lZBgGIAEoAxINCgVsZXZlbBgHIAEoAxIQCghyZWZ1bmRlZBgIIAEoAxIVCg1yZWZ1bmRfYWdlX21zGAkgASgDEgwKBHBhcnQYCiABKAESDwoHdHlwaWNhbBgLIAEoARIMCgRpZGxlGAwgASgIEgwKBG92ZXIYDSABKAgSDwoHbGFyZ2VzdBgOIAEoARIVCg1wZXJpb2RfZW5kX21zGA8gASgDEgsKA3NlcRgRIAEoAxIQCghyZWZpbGxlZBgSIAEoAxIWCg5yZWZpbGxlZF9rbm93bhgTIAEoAxIVCg1zcGVudF91bmtub3duGBQgASgDEhAKCHBlcnNpc3RzGBUgASgISgQIEBARUghhbG9uZV9tcyKVAwoDQXNrEgoKAmlkGAEgASgDEg0KBXJ1bGVzGAIgAygJEg4KBnRlbmFudBgDIAEoCRINCgVhZ2VudBgEIAEoCRIUCgxhZ2VudF9saXN0ZWQYBSABKAgSDAoEdXNlchgGIAEoCRIVCg11c2VyX3ZlcmlmaWVkGAcgASgIEg8KB3Nlc3Npb24YCCABKAkSDAoEdG9vbBgJIAEoCRINCgVtb2RlbBgKIAEoCRIQCgh1cHN0cmVhbRgLIAEoCRILCgNwb2QYDCABKAkSDwoHY29zdF9hdBgNIAMoDRIUCgxjb3N0X2Ftb3VudHMYDiADKAESEAoIbWV0ZXJpbmcYDyABKAkSEwoLbWF4X2hvbGRfbXMYECABKA0SEwoLY2FsbGVyX2hhc2gYESABKAcSDwoHcnVubmluZxgSIAEoCBIPCgdwYXRpZW50GBMgASgIEiUKBm91dHB1dBgUIAEoCzIVLmZseWJhbGwudjEuT3V0cHV0Q2FwEhIKCmhlbGRfZmlyc3QYFSABKAgSDAoEc3VtcxhaIAMoASKEAQoJT3V0cHV0Q2FwEg4KBnRva2VucxgBIAEoARINCgVsZWFzdBgCIAEoARIUCgxsZWFzdF9iZXNpZGUYAyABKAESDAoEa2VwdBgEIAEoCBIUCgxpbnB1dF9taWNyb3MYBSABKAESHgoWb3V0cHV0X21pY3Jvc19wZXJfbXRvaxgGIAEoASIiCgZBc2tFbmQSCgoCaWQYASABKAMSDAoEdXNlZBgCIAMoASI5CghBc2tUb3BVcBIKCgJpZBgBIAEoAxITCgt1c2VkX3NvX2ZhchgCIAMoARIMCgRoZWxkGAMgAygBIjAKCkJ1Y2tldFBhcnQSEwoLbWlsbGlfcGVyX3MYASABKAMSDQoFYnVyc3QYAiABKAMidwoJSGVsZExlYXNlEh0KBGNhbGwYASABKAsyDy5mbHliYWxsLnYxLkFzaxIkCgRwYXJ0GAIgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EiUKBWZsb29yGAMgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0IsEBCgtMZWFzZVJlcG9ydBIOCgZidWNrZXQYASABKAMSJQoGYmVmb3JlGAIgASgLMhUuZmx5YmFsbC52MS5IZWxkTGVhc2USEQoJbGVhc2Vfc2VxGAMgASgDEhAKCHJldHVybmVkGAQgASgDEhoKEmRlbWFuZF9taWxsaV9wZXJfcxgFIAEoAxIYChBzdXJlX21pbGxpX3Blcl9zGAYgASgDEhEKCWNhbGxfc2l6ZRgHIAEoAxINCgVsZXZlbBgIIAEoAyKaAgoKU2hhcmRSZXBseRINCgVzaGFyZBgBIAEoDRINCgVlcG9jaBgCIAEoAxIPCgdzZXNzaW9uGAMgASgNEhMKC2luX3JlcGx5X3RvGAQgASgDEiYKB2Fuc3dlcnMYBSADKAsyFS5mbHliYWxsLnYxLkFza0Fuc3dlchINCgVlbmRlZBgGIAMoAxIhCgZsZWFzZXMYByADKAsyES5mbHliYWxsLnYxLkxlYXNlEiEKBnNoYXJlcxgIIAMoCzIRLmZseWJhbGwudjEuU2hhcmUSDwoHc3ByZWFkcxgJIAEoCBIqCgtlcXVhbF9wYXJ0cxgKIAMoCzIVLmZseWJhbGwudjEuRXF1YWxQYXJ0Eg4KBmNsb3NlZBgLIAMoAyJ6CglFcXVhbFBhcnQSDAoEcnVsZRgBIAEoCRIPCgdzZXNzaW9uGAIgASgDEg4KBm51bWJlchgDIAEoAxIMCgRwYXJ0GAQgASgBEg8KB2dvb2RfbXMYBSABKAMSDAoEY2FsbRgGIAEoCBIRCglzaWxlbnRfbXMYByABKAMi+wEKBVNoYXJlEg4KBmJ1Y2tldBgBIAEoAxIPCgdzZXNzaW9uGAIgASgDEg4KBm51bWJlchgDIAEoAxIUCgxsZWFzZWRfdG90YWwYBCABKAMSDAoEcGFydBgFIAEoARINCgVzaGFyZRgGIAEoAxIMCgRjYWxtGAcgASgIEg8KB2dvb2RfbXMYCCABKAMSEQoJZWxzZXdoZXJlGAkgASgDEhQKDGRlbmllZF91bml0cxgKIAEoAxIPCgdkZW55X21zGAsgASgDEhUKDXBlcmlvZF9lbmRfbXMYDCABKAMSDQoFYXNfb2YYDSABKAMSDwoHdHVybl9tcxgOIAEoAyLQAQoJQXNrQW5zd2VyEgoKAmlkGAEgASgDEhUKDXJlZnVzZWRfY2xhc3MYAiABKAkSDgoGcmVhc29uGAMgASgJEg8KB3dhaXRfbXMYBCABKAMSJQoGbGltaXRzGAUgAygLMhUuZmx5YmFsbC52MS5MaW1pdExlZnQSDwoHaGVsZF9tcxgGIAEoAxINCgVhc19vZhgHIAEoAxIXCgpvdXRwdXRfY2FwGAggASgBSACIAQESEAoIb3ZlcmZsb3cYCSABKAhCDQoLX291dHB1dF9jYXAiPwoJTGltaXRMZWZ0EgwKBHJ1bGUYASABKAkSEQoJcmVtYWluaW5nGAIgASgBEhEKCXJlcXVlc3RlZBgDIAEoASKjAQoFTGVhc2USDgoGYnVja2V0GAEgASgDEhEKCWxlYXNlX3NlcRgCIAEoAxIkCgRwYXJ0GAMgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EiUKBWZsb29yGAQgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EhcKD2Fza19taWxsaV9wZXJfcxgFIAEoAxIRCgllbHNld2hlcmUYBiABKAMyWAoOQ29udHJvbFNlcnZpY2USRgoHQ29ubmVjdBIaLmZseWJhbGwudjEuQ29ubmVjdFJlcXVlc3QaGy5mbHliYWxsLnYxLkNvbm5lY3RSZXNwb25zZSgBMAFiBnByb3RvMw", [file_flyball_v1_approval, file_flyball_v1_task_store]);
 
 /**
  * From a sidecar.
@@ -79,6 +79,14 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
     case: "quarantine";
   } | {
     /**
+     * When the sidecar has noticed a runaway that it does not stop.
+     *
+     * @generated from field: flyball.v1.Runaway runaway = 140;
+     */
+    value: Runaway;
+    case: "runaway";
+  } | {
+    /**
      * To a replica that keeps approvals.
      *
      * @generated from field: flyball.v1.ApprovalRequest approval_request = 80;
@@ -94,6 +102,41 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
  */
 export const ConnectRequestSchema: GenMessage<ConnectRequest> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 0);
+
+/**
+ * For the notices of the control plane, in the namespace of the sidecar. It has no answer.
+ *
+ * @generated from message flyball.v1.Runaway
+ */
+export type Runaway = Message<"flyball.v1.Runaway"> & {
+  /**
+   * The rule that has met it: nothing_new, hammering, explosion, ignored_wait or creep. With any other it is ignored.
+   *
+   * @generated from field: string rule = 1;
+   */
+  rule: string;
+
+  /**
+   * Empty for a creep; cut to 256 characters.
+   *
+   * @generated from field: string agent = 2;
+   */
+  agent: string;
+
+  /**
+   * What was seen and what follows; cut to 512 characters.
+   *
+   * @generated from field: string sentences = 3;
+   */
+  sentences: string;
+};
+
+/**
+ * Describes the message flyball.v1.Runaway.
+ * Use `create(RunawaySchema)` to create a new message.
+ */
+export const RunawaySchema: GenMessage<Runaway> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 1);
 
 /**
  * Asks for a stop of ten minutes, in the namespace of the sidecar. It has no answer but `stops`.
@@ -128,7 +171,7 @@ export type Quarantine = Message<"flyball.v1.Quarantine"> & {
  * Use `create(QuarantineSchema)` to create a new message.
  */
 export const QuarantineSchema: GenMessage<Quarantine> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 1);
+  messageDesc(file_flyball_v1_control_service, 2);
 
 /**
  * From a control replica.
@@ -205,7 +248,7 @@ export type ConnectResponse = Message<"flyball.v1.ConnectResponse"> & {
  * Use `create(ConnectResponseSchema)` to create a new message.
  */
 export const ConnectResponseSchema: GenMessage<ConnectResponse> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 2);
+  messageDesc(file_flyball_v1_control_service, 3);
 
 /**
  * Who connects. Where the certificate names a sidecar, namespace and name must be the same: its URI is
@@ -277,7 +320,7 @@ export type Hello = Message<"flyball.v1.Hello"> & {
  * Use `create(HelloSchema)` to create a new message.
  */
 export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 3);
+  messageDesc(file_flyball_v1_control_service, 4);
 
 /**
  * The replica takes the sidecar.
@@ -334,7 +377,7 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
  * Use `create(WelcomeSchema)` to create a new message.
  */
 export const WelcomeSchema: GenMessage<Welcome> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 4);
+  messageDesc(file_flyball_v1_control_service, 5);
 
 /**
  * All policies that are in force.
@@ -369,7 +412,7 @@ export type Policies = Message<"flyball.v1.Policies"> & {
  * Use `create(PoliciesSchema)` to create a new message.
  */
 export const PoliciesSchema: GenMessage<Policies> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 5);
+  messageDesc(file_flyball_v1_control_service, 6);
 
 /**
  * What `flyball stop` has stopped. Whole each time.
@@ -390,7 +433,7 @@ export type Stops = Message<"flyball.v1.Stops"> & {
  * Use `create(StopsSchema)` to create a new message.
  */
 export const StopsSchema: GenMessage<Stops> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 6);
+  messageDesc(file_flyball_v1_control_service, 7);
 
 /**
  * What became of policies.
@@ -418,7 +461,7 @@ export type PoliciesApplied = Message<"flyball.v1.PoliciesApplied"> & {
  * Use `create(PoliciesAppliedSchema)` to create a new message.
  */
 export const PoliciesAppliedSchema: GenMessage<PoliciesApplied> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 7);
+  messageDesc(file_flyball_v1_control_service, 8);
 
 /**
  * Who owns what. Whole each time.
@@ -453,7 +496,7 @@ export type Owners = Message<"flyball.v1.Owners"> & {
  * Use `create(OwnersSchema)` to create a new message.
  */
 export const OwnersSchema: GenMessage<Owners> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 8);
+  messageDesc(file_flyball_v1_control_service, 9);
 
 /**
  * The sidecar has heard who owns what. So a new owner knows who has nothing of an earlier one.
@@ -481,7 +524,7 @@ export type OwnersTaken = Message<"flyball.v1.OwnersTaken"> & {
  * Use `create(OwnersTakenSchema)` to create a new message.
  */
 export const OwnersTakenSchema: GenMessage<OwnersTaken> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 9);
+  messageDesc(file_flyball_v1_control_service, 10);
 
 /**
  * One control replica.
@@ -509,7 +552,7 @@ export type Replica = Message<"flyball.v1.Replica"> & {
  * Use `create(ReplicaSchema)` to create a new message.
  */
 export const ReplicaSchema: GenMessage<Replica> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 10);
+  messageDesc(file_flyball_v1_control_service, 11);
 
 /**
  * One shard that is owned.
@@ -544,7 +587,7 @@ export type Ownership = Message<"flyball.v1.Ownership"> & {
  * Use `create(OwnershipSchema)` to create a new message.
  */
 export const OwnershipSchema: GenMessage<Ownership> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 11);
+  messageDesc(file_flyball_v1_control_service, 12);
 
 /**
  * To the owner of a shard. Sent when there is something to say, at least once a second while anything is asked, open or leased,
@@ -680,7 +723,7 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
  * Use `create(ShardReportSchema)` to create a new message.
  */
 export const ShardReportSchema: GenMessage<ShardReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 12);
+  messageDesc(file_flyball_v1_control_service, 13);
 
 /**
  * The part that a sidecar has of every bucket of a rate, also of those that it has never used. It lives on it when it is cut off.
@@ -743,7 +786,7 @@ export type EqualPartReport = Message<"flyball.v1.EqualPartReport"> & {
  * Use `create(EqualPartReportSchema)` to create a new message.
  */
 export const EqualPartReportSchema: GenMessage<EqualPartReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 13);
+  messageDesc(file_flyball_v1_control_service, 14);
 
 /**
  * What a sidecar holds of a token bucket that spreads out over sidecars. Units are whole, and amounts are totals since it began.
@@ -897,7 +940,7 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
  * Use `create(ShareReportSchema)` to create a new message.
  */
 export const ShareReportSchema: GenMessage<ShareReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 14);
+  messageDesc(file_flyball_v1_control_service, 15);
 
 /**
  * One call asks for limits of one shard, all or none.
@@ -1069,7 +1112,7 @@ export type Ask = Message<"flyball.v1.Ask"> & {
  * Use `create(AskSchema)` to create a new message.
  */
 export const AskSchema: GenMessage<Ask> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 15);
+  messageDesc(file_flyball_v1_control_service, 16);
 
 /**
  * How long the answer to a call may get. Lengths are output tokens, over all of its answers.
@@ -1125,7 +1168,7 @@ export type OutputCap = Message<"flyball.v1.OutputCap"> & {
  * Use `create(OutputCapSchema)` to create a new message.
  */
 export const OutputCapSchema: GenMessage<OutputCap> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 16);
+  messageDesc(file_flyball_v1_control_service, 17);
 
 /**
  * A call is over. Repeated until acknowledged.
@@ -1153,7 +1196,7 @@ export type AskEnd = Message<"flyball.v1.AskEnd"> & {
  * Use `create(AskEndSchema)` to create a new message.
  */
 export const AskEndSchema: GenMessage<AskEnd> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 17);
+  messageDesc(file_flyball_v1_control_service, 18);
 
 /**
  * A call goes on.
@@ -1188,7 +1231,7 @@ export type AskTopUp = Message<"flyball.v1.AskTopUp"> & {
  * Use `create(AskTopUpSchema)` to create a new message.
  */
 export const AskTopUpSchema: GenMessage<AskTopUp> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 18);
+  messageDesc(file_flyball_v1_control_service, 19);
 
 /**
  * A part of a token bucket.
@@ -1216,7 +1259,7 @@ export type BucketPart = Message<"flyball.v1.BucketPart"> & {
  * Use `create(BucketPartSchema)` to create a new message.
  */
 export const BucketPartSchema: GenMessage<BucketPart> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 19);
+  messageDesc(file_flyball_v1_control_service, 20);
 
 /**
  * What the sidecar holds of a bucket, as an earlier owner lent it.
@@ -1251,7 +1294,7 @@ export type HeldLease = Message<"flyball.v1.HeldLease"> & {
  * Use `create(HeldLeaseSchema)` to create a new message.
  */
 export const HeldLeaseSchema: GenMessage<HeldLease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 20);
+  messageDesc(file_flyball_v1_control_service, 21);
 
 /**
  * How a bucket stands at a sidecar that has a lease of it, or so many calls for it that a lease may be worth it.
@@ -1321,7 +1364,7 @@ export type LeaseReport = Message<"flyball.v1.LeaseReport"> & {
  * Use `create(LeaseReportSchema)` to create a new message.
  */
 export const LeaseReportSchema: GenMessage<LeaseReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 21);
+  messageDesc(file_flyball_v1_control_service, 22);
 
 /**
  * From the owner of a shard.
@@ -1413,7 +1456,7 @@ export type ShardReply = Message<"flyball.v1.ShardReply"> & {
  * Use `create(ShardReplySchema)` to create a new message.
  */
 export const ShardReplySchema: GenMessage<ShardReply> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 22);
+  messageDesc(file_flyball_v1_control_service, 23);
 
 /**
  * The part that a sidecar has of every bucket of a rate. Those of all sidecars add up to a half at most.
@@ -1476,7 +1519,7 @@ export type EqualPart = Message<"flyball.v1.EqualPart"> & {
  * Use `create(EqualPartSchema)` to create a new message.
  */
 export const EqualPartSchema: GenMessage<EqualPart> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 23);
+  messageDesc(file_flyball_v1_control_service, 24);
 
 /**
  * What a sidecar is to hold of a token bucket.
@@ -1589,7 +1632,7 @@ export type Share = Message<"flyball.v1.Share"> & {
  * Use `create(ShareSchema)` to create a new message.
  */
 export const ShareSchema: GenMessage<Share> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 24);
+  messageDesc(file_flyball_v1_control_service, 25);
 
 /**
  * The answer to an ask.
@@ -1667,7 +1710,7 @@ export type AskAnswer = Message<"flyball.v1.AskAnswer"> & {
  * Use `create(AskAnswerSchema)` to create a new message.
  */
 export const AskAnswerSchema: GenMessage<AskAnswer> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 25);
+  messageDesc(file_flyball_v1_control_service, 26);
 
 /**
  * How one limit stands at its owner.
@@ -1702,7 +1745,7 @@ export type LimitLeft = Message<"flyball.v1.LimitLeft"> & {
  * Use `create(LimitLeftSchema)` to create a new message.
  */
 export const LimitLeftSchema: GenMessage<LimitLeft> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 26);
+  messageDesc(file_flyball_v1_control_service, 27);
 
 /**
  * A part of a bucket, lent until a time after the sending of the report that is answered.
@@ -1758,7 +1801,7 @@ export type Lease = Message<"flyball.v1.Lease"> & {
  * Use `create(LeaseSchema)` to create a new message.
  */
 export const LeaseSchema: GenMessage<Lease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 27);
+  messageDesc(file_flyball_v1_control_service, 28);
 
 /**
  * One control replica.

@@ -1,0 +1,156 @@
+// The notices of budgets: one for each key at the highest band of `warnAt` that it has reached, or that it is used up.
+
+import type { LimitsSource } from '../limit-view.ts';
+import type { PeriodName } from '../policy/calendar.ts';
+import { type LimitRule, policyOf } from '../policy/plan.ts';
+import { policyLabel } from '../refusal.ts';
+import { toWords } from '../signal/amount.ts';
+import { UNIT_LABELS } from '../signal/unit-label.ts';
+import { type KeyStanding, toKeyByPart } from '../standing.ts';
+import { toTimestamp } from '../stop/stop.ts';
+import type { Notice, ToCommand } from './notice.ts';
+import { MAX_SINGLE, stepOf, toExamples, withCommas } from './storm.ts';
+
+export type BudgetContext = {
+  /** Tells these budgets from those of the same name that are kept elsewhere. */
+  readonly keeper: string;
+  readonly wallMs: number;
+  readonly toCommand: ToCommand;
+};
+
+/** The level above all bands. */
+const USED_UP = 100;
+
+const PERIOD_WORDS: Readonly<Record<PeriodName, string>> = {
+  Hour: 'for this hour',
+  Day: 'for today',
+  Week: 'for this week',
+  Month: 'for this month',
+  Total: 'in total',
+};
+
+/** The keys at one level: how many, and the first of them. */
+type Level = { readonly percent: number; count: number; readonly first: KeyStanding[] };
+
+/** The budgets that deny calls. */
+export function enforcedBudgets(rules: readonly LimitRule[]): LimitRule[] {
+  return rules.filter(({ shape, shadow }) => shape.calendar !== undefined && shape.capacity > 0 && !shadow);
+}
+
+/** Reads every key of every budget. A level has one notice for all where more than MAX_SINGLE keys have reached it. */
+export function toBudgetNotices(source: LimitsSource, context: BudgetContext): Notice[] {
+  return enforcedBudgets(source.rules).flatMap((rule) => {
+    // Keys that have gone on count too: else a storm would begin again, one by one, for those that come late.
+    let reached = 0;
+    return toLevels(source, rule, context.wallMs).flatMap((level) => {
+      reached += level.count;
+      const [first] = level.first;
+      if (first === undefined) return [];
+      if (reached > MAX_SINGLE) return [toSummary(first, { ...level, count: reached }, context)];
+      return level.first.map((entry) => toNotice(entry, level.percent, context));
+    });
+  });
+}
+
+/** The highest first. */
+function toLevels(source: LimitsSource, rule: LimitRule, wallMs: number): Level[] {
+  const percents = [...new Set([...rule.warnAt, USED_UP])].reverse();
+  const levels = percents.map((percent): Level => ({ percent, count: 0, first: [] }));
+  for (const entry of source.standingsByKey(rule)) {
+    // Its keeper is about to begin the next period.
+    if (untilOf(entry) <= wallMs) continue;
+    // Without bands `usedPercent` counts what open calls may give back.
+    const usedPercent = rule.warnAt.length === 0 ? 0 : entry.standing.usedPercent;
+    const level = entry.budget?.isUsedUp ? levels[0] : levels.find(({ percent }) => usedPercent >= percent);
+    if (level === undefined) continue;
+    level.count += 1;
+    if (level.first.length < MAX_SINGLE) level.first.push(entry);
+  }
+  return levels;
+}
+
+function toNotice(entry: KeyStanding, percent: number, context: BudgetContext): Notice {
+  const { rule, remaining, extra = 0 } = entry.standing;
+  const whole = rule.shape.capacity + extra;
+  const common = toCommon(entry, percent, context);
+  const { verifiedUser } = entry;
+  const used = `${toNumber(rule, whole - remaining)} of ${toAmount(rule, whole)} ${periodOf(rule)}`;
+  const whose = rule.per.length === 0 ? '' : ` of ${nameOf(entry)}`;
+  const state = percent === USED_UP ? 'is used up' : `has reached ${percent} %`;
+  return {
+    ...common,
+    labels: {
+      ...common.labels,
+      ...toKeyByPart(rule, entry.key),
+      ...(verifiedUser && { verified_user: verifiedUser }),
+    },
+    // Who was given more and has spent that too is news again.
+    occasion: `${common.occasion} ${whole}`,
+    cause: `The budget ${budgetOf(rule)}${whose} ${state}: ${used}.`,
+  };
+}
+
+function toSummary(first: KeyStanding, level: Level, context: BudgetContext): Notice {
+  const { rule } = first.standing;
+  const common = toCommon(first, level.percent, context);
+  const state = level.percent === USED_UP ? 'used up' : `reached ${level.percent} % of`;
+  const budget = `${budgetOf(rule)} (${toAmount(rule, rule.shape.capacity)} each ${periodOf(rule)})`;
+  const who = rule.per.length === 1 ? `${rule.per[0]}s` : 'keys';
+  return {
+    ...common,
+    isSummary: true,
+    occasion: `${common.occasion} ${rule.shape.capacity} ${stepOf(level.count)}`,
+    cause: `${withCommas(level.count)} ${who} have ${state} the budget ${budget}: ${toExamples(level.first.map(nameOf), level.count)}.`,
+  };
+}
+
+function toCommon(
+  entry: KeyStanding,
+  percent: number,
+  { keeper, toCommand }: BudgetContext,
+): Omit<Notice, 'cause'> {
+  const { rule } = entry.standing;
+  const untilMs = untilOf(entry);
+  const isUsedUp = percent === USED_UP;
+  const end = Number.isFinite(untilMs) ? `until ${toTimestamp(untilMs)}, or ` : '';
+  const when = isUsedUp ? '' : ' once it is used up,';
+  return {
+    kind: isUsedUp ? 'FlyballBudgetUsedUp' : 'FlyballBudgetWarning',
+    labels: {
+      ...(rule.namespace !== undefined && { namespace: rule.namespace }),
+      ...{ policy: policyLabel(policyOf(rule)), limit: rule.limit },
+      ...(!isUsedUp && { band: String(percent) }),
+    },
+    occasion: `${keeper} ${rule.id} ${untilMs}`,
+    wayOut: `Calls ${rule.needsApproval ? 'wait for a person' : 'are denied'}${when} ${end}until you allow more with \`${toCommand('budget add')}\`.`,
+    untilMs,
+    group: rule.id,
+  };
+}
+
+function untilOf({ budget }: KeyStanding): number {
+  return budget?.endMs ?? Number.POSITIVE_INFINITY;
+}
+
+function budgetOf(rule: LimitRule): string {
+  return `${policyLabel(policyOf(rule))}/${rule.limit}`;
+}
+
+function periodOf({ shape }: LimitRule): string {
+  return PERIOD_WORDS[shape.calendar?.period ?? 'Total'];
+}
+
+/** `agent coder, user ann`. */
+function nameOf({ key, standing }: KeyStanding): string {
+  return standing.rule.per.map((part, at) => `${part} ${key[at]}`).join(', ');
+}
+
+function toNumber({ unit }: LimitRule, steps: number): string {
+  return `${unit === 'USD' ? '$' : ''}${toWords(unit, steps)}`;
+}
+
+function toAmount(rule: LimitRule, steps: number): string {
+  const { unit } = rule;
+  const hasWords = unit !== 'USD' && unit !== 'ArgumentSum';
+  return `${toNumber(rule, steps)}${hasWords ? ` ${UNIT_LABELS[unit].words}` : ''}`;
+}

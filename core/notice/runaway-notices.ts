@@ -1,0 +1,51 @@
+// The notices of runaways that are not stopped. No state says that one goes on, so each lasts for a while after its last report.
+
+import { RUNAWAY_RULES } from '../runaway/runaway-rules.ts';
+import type { Notice } from './notice.ts';
+import { hourOf, sumUpRunaways } from './storm.ts';
+
+/** `creep`: many callers together. */
+export const NOTICED_RULES = [...RUNAWAY_RULES, 'creep'] as const;
+
+export type RunawayReport = {
+  readonly rule: (typeof NOTICED_RULES)[number];
+  /** '' for a creep. */
+  readonly agent: string;
+  /** What was seen and what follows. */
+  readonly sentences: string;
+};
+
+export const RUNAWAY_NOTICE_MS = 900_000;
+
+/** Of one namespace. */
+const MAX_REPORTS = 1_000;
+
+const WAY_OUT = 'Look at what the agent does, and stop it if that is not meant.';
+
+/** One notice an hour for an agent and a rule, however many conversations and sidecars report it. */
+export class RunawayNotices {
+  readonly #byNamespace = new Map<string, Map<string, Notice>>();
+
+  add(namespace: string, { rule, agent, sentences }: RunawayReport, wallMs: number): void {
+    const notices = this.#byNamespace.get(namespace) ?? new Map<string, Notice>();
+    this.#byNamespace.set(namespace, notices);
+    const key = `${rule} ${agent}`;
+    if (notices.size >= MAX_REPORTS && !notices.has(key)) return;
+    notices.set(key, {
+      kind: 'FlyballRunaway',
+      labels: { namespace, ...(agent !== '' && { agent }), rule },
+      occasion: String(hourOf(wallMs)),
+      ...{ cause: sentences, wayOut: WAY_OUT, untilMs: wallMs + RUNAWAY_NOTICE_MS },
+    });
+  }
+
+  /** Those that are active. The others are forgotten. */
+  at(wallMs: number): Notice[] {
+    for (const [namespace, notices] of this.#byNamespace) {
+      for (const [key, { untilMs }] of notices) if (untilMs <= wallMs) notices.delete(key);
+      if (notices.size === 0) this.#byNamespace.delete(namespace);
+    }
+    const all = [...this.#byNamespace.values()].flatMap((notices) => [...notices.values()]);
+    return sumUpRunaways(all, { words: 'runaways were noticed', wayOut: WAY_OUT }, wallMs);
+  }
+}

@@ -1,0 +1,35 @@
+// The notices of stops that people or rules for runaways have made.
+
+import { toTimestamp } from '../stop/stop.ts';
+import { activeAt, type StopAct } from '../stop/stop-act.ts';
+import { partsOf, targetAsFlags, targetInWords } from '../stop/target-words.ts';
+import type { Notice, ToCommand } from './notice.ts';
+import { sumUpRunaways } from './storm.ts';
+
+/** One for each stop that is active. Many quarantines are summed up; what people did never is. */
+export function toStopNotices(stops: readonly StopAct[], toCommand: ToCommand, wallMs: number): Notice[] {
+  const notices = activeAt(stops, wallMs).map((stop) => toNotice(stop, toCommand));
+  const quarantines = notices.filter(({ kind }) => kind === 'FlyballRunawayStopped');
+  const wayOut = `Each resumes by itself. \`${toCommand('stops')}\` lists them.`;
+  return [
+    ...notices.filter(({ kind }) => kind === 'FlyballStop'),
+    ...sumUpRunaways(quarantines, { words: 'runaways are stopped', wayOut }, wallMs),
+  ];
+}
+
+function toNotice({ target, by, reason, atMs, untilMs }: StopAct, toCommand: ToCommand): Notice {
+  const what = targetInWords(target);
+  const resume = `\`${toCommand(`resume ${targetAsFlags(target)}`)}\``;
+  return {
+    kind: target.runaway === undefined ? 'FlyballStop' : 'FlyballRunawayStopped',
+    labels: Object.fromEntries(partsOf(target)),
+    // Whole seconds, as a stop is stored.
+    occasion: `${Math.floor(atMs / 1_000)} ${Math.ceil(untilMs / 1_000)} ${by} ${reason}`,
+    cause: `Stopped by ${by}: ${what}.${reason === '' ? '' : ` Reason: ${reason.replace(/\.$/, '')}.`}`,
+    wayOut: Number.isFinite(untilMs)
+      ? `It resumes at ${toTimestamp(untilMs)}, or now with ${resume}.`
+      : `It has no end, and goes on when somebody resumes it with ${resume}.`,
+    untilMs,
+    ending: `The stop of ${what} is over.`,
+  };
+}

@@ -1,0 +1,59 @@
+// Many notices of one group become one, which is news again each time that their number has another digit.
+
+import type { Notice } from './notice.ts';
+
+/** So many of a group are sent one by one. */
+export const MAX_SINGLE = 10;
+
+const NAMED = 3;
+const HOUR_MS = 3_600_000;
+
+/** The same for 11 to 99, for 100 to 999, and so on. */
+export function stepOf(count: number): number {
+  return String(count).length;
+}
+
+/** The hour in which something that goes on is news once. */
+export function hourOf(wallMs: number): number {
+  return Math.floor(wallMs / HOUR_MS);
+}
+
+/** `a; b; c and 9,997 more`. */
+export function toExamples(names: readonly string[], count: number): string {
+  const named = names.slice(0, NAMED);
+  return `${named.join('; ')} and ${withCommas(count - named.length)} more`;
+}
+
+export function withCommas(count: number): string {
+  return String(count).replace(/\B(?=(\d{3})+$)/g, ',');
+}
+
+/** Notices of runaways, with one for all of a namespace that has many. `words`: what follows their number. */
+export function sumUpRunaways(
+  notices: readonly Notice[],
+  { words, wayOut }: { readonly words: string; readonly wayOut: string },
+  wallMs: number,
+): Notice[] {
+  const byNamespace = new Map<string | undefined, Notice[]>();
+  for (const notice of notices) {
+    const { namespace } = notice.labels;
+    if (byNamespace.get(namespace)?.push(notice) === undefined) byNamespace.set(namespace, [notice]);
+  }
+  return [...byNamespace].flatMap(([namespace, all]): Notice[] => {
+    const [first] = all;
+    if (first === undefined) return [];
+    const { kind } = first;
+    const group = `${kind} ${namespace}`;
+    if (all.length <= MAX_SINGLE) return all.map((notice) => ({ ...notice, group }));
+    const where = namespace === undefined ? '' : ` in ${namespace}`;
+    return [
+      {
+        ...{ kind, group, isSummary: true, wayOut },
+        labels: namespace === undefined ? {} : { namespace },
+        occasion: `${hourOf(wallMs)} ${stepOf(all.length)}`,
+        cause: `${withCommas(all.length)} ${words}${where}. One of them: ${first.cause}`,
+        untilMs: Math.max(...all.map(({ untilMs }) => untilMs)),
+      },
+    ];
+  });
+}

@@ -1,0 +1,72 @@
+// The notices of a replica: of the budgets that it owns, of all stops, and of the runaways that sidecars report to it.
+
+import { readBudgetUse } from '../../core/notice/budget-use.ts';
+import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
+import type { StopAct } from '../../core/stop/stop-act.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Lifecycle } from '../../runtime/lifecycle.ts';
+import type { Log } from '../../runtime/log.ts';
+import { NoticeSender } from '../../wire/notices/notice-sender.ts';
+import { hasReceivers, type NoticeSettings } from '../../wire/notices/notice-settings.ts';
+import type { ControlMetrics } from '../metrics.ts';
+import type { OwnedShards } from '../shards/owned-shards.ts';
+import { StopRegister } from '../stops/stop-register.ts';
+import type { Store } from '../store/store.ts';
+import { StoredSent } from './stored-sent.ts';
+
+export type NoticeParts = {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: ControlMetrics;
+};
+
+export class ReplicaNotices {
+  readonly #parts: NoticeParts;
+  readonly #shards: OwnedShards;
+  #sender: NoticeSender | undefined;
+
+  constructor(parts: NoticeParts, shards: OwnedShards) {
+    this.#parts = parts;
+    this.#shards = shards;
+    parts.metrics.budgetUse.observe((set) => readBudgetUse(shards, set));
+  }
+
+  /** `healthPort`: where the commands of people reach this replica outside a cluster. */
+  start(
+    settings: NoticeSettings & { readonly isOnCluster?: boolean },
+    healthPort: number,
+    lifecycle: Lifecycle,
+  ): void {
+    if (!hasReceivers(settings)) return;
+    const { store, clock, log, metrics } = this.#parts;
+    const limits = this.#shards;
+    let stops: readonly StopAct[] = [];
+    const end = new StopRegister(store, clock).follow((list) => {
+      // A list that cannot be read lifts no stop.
+      if (list.revision > 0) stops = list.stops;
+    });
+    lifecycle.onStop('stops of notices', end, 0);
+    this.#sender = new NoticeSender(settings, {
+      ...{ clock, log, metrics, limits, source: 'flyball', keeper: '' },
+      sent: new StoredSent(store, clock),
+      elsewhere: () => toElsewhere(limits),
+      stops: () => stops,
+      toCommand: (words) =>
+        settings.isOnCluster
+          ? `kubectl flyball ${words}`
+          : `flyball ${words} --control http://127.0.0.1:${healthPort}`,
+    });
+    this.#sender.start(lifecycle);
+  }
+
+  runaway(namespace: string, report: RunawayReport): void {
+    this.#sender?.runaway(namespace, report);
+  }
+}
+
+function toElsewhere({ allBudgets, rules }: OwnedShards): Set<string> {
+  const ids = new Set(allBudgets.map(({ id }) => id));
+  for (const { id } of rules) ids.delete(id);
+  return ids;
+}

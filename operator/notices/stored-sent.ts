@@ -1,0 +1,36 @@
+// The notices that the replicas have sent, in etcd below /flyball/v1/notices/: a key for each, which holds `sent`, or while somebody is
+// sending it the end of that claim by the wall clock.
+
+import type { Clock } from '../../runtime/clock.ts';
+import { CLAIM_MS, type Claim, type SentNotices } from '../../wire/notices/sent-notices.ts';
+import { isAsRead, KEY_PREFIX, type Store } from '../store/store.ts';
+
+export const NOTICES_PREFIX = `${KEY_PREFIX}v1/notices/`;
+
+const SENT = 'sent';
+
+export class StoredSent implements SentNotices {
+  readonly #store: Store;
+  readonly #clock: Pick<Clock, 'wallMs'>;
+
+  constructor(store: Store, clock: Pick<Clock, 'wallMs'>) {
+    this.#store = store;
+    this.#clock = clock;
+  }
+
+  async claim(name: string): Promise<Claim> {
+    const key = NOTICES_PREFIX + name;
+    const [entry] = (await this.#store.read(key)).entries;
+    if (entry?.value === SENT) return 'sent';
+    const wallMs = this.#clock.wallMs();
+    if (Number(entry?.value) > wallMs) return 'busy';
+    const value = String(wallMs + CLAIM_MS);
+    const { kind } = await this.#store.write([isAsRead(key, entry)], [{ kind: 'put', key, value }]);
+    return kind === 'written' ? 'claimed' : 'busy';
+  }
+
+  async settle(name: string, isSent: boolean): Promise<void> {
+    const key = NOTICES_PREFIX + name;
+    await this.#store.write([], [isSent ? { kind: 'put', key, value: SENT } : { kind: 'delete', key }]);
+  }
+}

@@ -1,0 +1,52 @@
+// The notices of a sidecar. With a control plane they are that one's to send.
+
+import { randomUUID } from 'node:crypto';
+import { hostname } from 'node:os';
+import { resolve } from 'node:path';
+import { readBudgetUse } from '../../core/notice/budget-use.ts';
+import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Lifecycle } from '../../runtime/lifecycle.ts';
+import { NoticeSender } from '../../wire/notices/notice-sender.ts';
+import { hasReceivers } from '../../wire/notices/notice-settings.ts';
+import { SentInMemory } from '../../wire/notices/sent-notices.ts';
+import type { Governor } from '../call/governor.ts';
+import type { ControlPlane } from '../control/control-plane.ts';
+import type { Metrics } from '../metrics.ts';
+import type { SidecarSettings } from '../settings.ts';
+import type { SidecarParts } from '../sidecar.ts';
+import type { StopSources } from '../stops/stop-sources.ts';
+import { SentFiles } from './sent-files.ts';
+
+type Context = {
+  readonly clock: Clock;
+  readonly lifecycle: Lifecycle;
+  readonly metrics: Metrics;
+  readonly governor: Governor;
+  readonly stops: StopSources;
+  readonly control: ControlPlane | undefined;
+};
+
+/** Returns who takes reports of runaways; undefined where nobody is notified. */
+export function openNotices(
+  settings: SidecarSettings,
+  { budgets, stopFolder, workload, log }: SidecarParts,
+  { clock, lifecycle, metrics, governor, stops, control }: Context,
+): ((report: RunawayReport) => void) | undefined {
+  if (control !== undefined) return (report) => control.reportRunaway(report);
+  metrics.budgetUse.observe((set) => readBudgetUse(governor, set));
+  if (!hasReceivers(settings)) return undefined;
+  const place = settings.state ?? budgets?.path;
+  const folder = stopFolder ?? place;
+  const sender = new NoticeSender(settings, {
+    ...{ clock, log, metrics, limits: governor, source: hostname() },
+    // Budgets that are kept nowhere begin again with each process.
+    keeper: place === undefined ? randomUUID() : resolve(place),
+    sent: folder === undefined ? new SentInMemory() : new SentFiles(resolve(folder, 'notices'), clock),
+    elsewhere: () => new Set(),
+    stops: () => stops.acts,
+    toCommand: (words) => `flyball ${words}`,
+  });
+  sender.start(lifecycle);
+  return (report) => sender.runaway(workload.tenant, report);
+}

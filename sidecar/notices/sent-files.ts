@@ -1,0 +1,58 @@
+// The notices that the processes of one machine have sent: a file for each, empty while somebody is sending it.
+
+import { mkdir, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Clock } from '../../runtime/clock.ts';
+import {
+  CLAIM_MS,
+  type Claim,
+  MAX_SENT,
+  SentInMemory,
+  type SentNotices,
+} from '../../wire/notices/sent-notices.ts';
+
+/** Where the folder cannot be used, this process knows only what it has sent itself. Never rejects. */
+export class SentFiles implements SentNotices {
+  readonly #folder: string;
+  readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #own = new SentInMemory();
+
+  constructor(folder: string, clock: Pick<Clock, 'wallMs'>) {
+    this.#folder = folder;
+    this.#clock = clock;
+  }
+
+  async claim(key: string): Promise<Claim> {
+    if ((await this.#own.claim(key)) === 'sent') return 'sent';
+    return this.#claim(join(this.#folder, key)).catch(() => 'claimed');
+  }
+
+  async settle(key: string, isSent: boolean): Promise<void> {
+    const path = join(this.#folder, key);
+    await this.#own.settle(key, isSent);
+    await (isSent ? writeFile(path, 'sent\n').then(() => this.#prune()) : rm(path)).catch(() => undefined);
+  }
+
+  async #claim(path: string): Promise<Claim> {
+    await mkdir(this.#folder, { recursive: true, mode: 0o700 });
+    const found = await stat(path).catch(() => undefined);
+    if (found !== undefined && found.size > 0) return 'sent';
+    if (found !== undefined && Math.abs(this.#clock.wallMs() - found.mtimeMs) < CLAIM_MS) return 'busy';
+    try {
+      await writeFile(path, '', { flag: found === undefined ? 'wx' : 'w', mode: 0o600 });
+      return 'claimed';
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'EEXIST') return 'busy';
+      throw error;
+    }
+  }
+
+  /** Half of them at once, so that their times are seldom read. */
+  async #prune(): Promise<void> {
+    const paths = (await readdir(this.#folder)).map((name) => join(this.#folder, name));
+    if (paths.length <= MAX_SENT) return;
+    const files = await Promise.all(paths.map(async (path) => ({ path, atMs: (await stat(path)).mtimeMs })));
+    for (const { path } of files.sort((a, b) => b.atMs - a.atMs).slice(MAX_SENT / 2))
+      await rm(path, { force: true });
+  }
+}

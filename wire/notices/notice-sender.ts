@@ -1,0 +1,130 @@
+// Reads the notices of a process again and again, and takes what has changed to every receiver. No call waits for it.
+
+import { once } from 'node:events';
+import type { LimitsSource } from '../../core/limit-view.ts';
+import { type BudgetContext, toBudgetNotices } from '../../core/notice/budget-notices.ts';
+import { NoticeBoard } from '../../core/notice/notice-board.ts';
+import { RunawayNotices, type RunawayReport } from '../../core/notice/runaway-notices.ts';
+import { toStopNotices } from '../../core/notice/stop-notices.ts';
+import type { StopAct } from '../../core/stop/stop-act.ts';
+import type { Lifecycle } from '../../runtime/lifecycle.ts';
+import { AlertmanagerChannel, toAlertsUrl } from './alertmanager-channel.ts';
+import type { Channel } from './channel.ts';
+import type { NoticeSettings } from './notice-settings.ts';
+import { Receiver, type ReceiverParts } from './receiver.ts';
+import type { SentNotices } from './sent-notices.ts';
+import { SlackChannel } from './slack-channel.ts';
+
+export type SenderParts = Pick<ReceiverParts, 'clock' | 'log' | 'metrics'> &
+  Pick<BudgetContext, 'keeper' | 'toCommand'> & {
+    /** Where the settings name none. */
+    readonly source: string;
+    readonly sent: SentNotices;
+    /** Those that this process keeps. */
+    readonly limits: LimitsSource;
+    /** Ids of the budgets that other processes keep. */
+    elsewhere(): ReadonlySet<string>;
+    stops(): readonly StopAct[];
+  };
+
+const TICK_MS = 250;
+const LOOK_MS = 1_000;
+
+/** The pause after reading budgets is so many times as long as that took. */
+const REST = 200;
+const MAX_REST_MS = 30_000;
+
+/** For the last attempts of a process that stops. */
+export const CLOSE_MS = 2_000;
+
+export class NoticeSender {
+  readonly #parts: SenderParts;
+  readonly #channels: readonly Channel[];
+  readonly #board = new NoticeBoard();
+  readonly #runaways = new RunawayNotices();
+  readonly #sending = new Map<Channel, Promise<void>>();
+  readonly #closed = new AbortController();
+  #budgets = {
+    notices: [] as ReturnType<typeof toBudgetNotices>,
+    elsewhere: new Set() as ReadonlySet<string>,
+    dueMs: 0,
+  };
+  #lookMs = 0;
+
+  constructor(settings: NoticeSettings, parts: SenderParts) {
+    const shared = {
+      ...parts,
+      ...{ source: settings.noticeSource ?? parts.source, runbook: settings.noticeRunbook },
+      ...{ keys: settings.noticeKeys?.reveal() ?? [], signal: this.#closed.signal },
+    };
+    this.#parts = parts;
+    this.#channels = [
+      ...(settings.noticeSlack?.reveal() ?? []).map(
+        (url) => new SlackChannel(new Receiver('slack', url, shared), shared),
+      ),
+      ...(settings.noticeAlertmanager?.reveal() ?? []).map(
+        (url) => new AlertmanagerChannel(new Receiver('alertmanager', toAlertsUrl(url), shared), shared),
+      ),
+    ];
+  }
+
+  /** Goes on by itself until the lifecycle stops. */
+  start(lifecycle: Lifecycle): void {
+    const timer = setInterval(() => void this.tick(), TICK_MS).unref();
+    const stop = (): Promise<void> => {
+      clearInterval(timer);
+      return this.close();
+    };
+    lifecycle.onStop('notices', stop, 2 * CLOSE_MS);
+  }
+
+  runaway(namespace: string, report: RunawayReport): void {
+    this.#runaways.add(namespace, report, this.#parts.clock.wallMs());
+  }
+
+  /** Reads and sends what is due. Resolves when the attempts under way have ended; never rejects. */
+  async tick(): Promise<void> {
+    if (this.#parts.clock.nowMs() >= this.#lookMs) this.#look();
+    for (const channel of this.#channels) {
+      if (this.#sending.has(channel)) continue;
+      this.#sending.set(
+        channel,
+        channel.send(false).finally(() => this.#sending.delete(channel)),
+      );
+    }
+    await Promise.all(this.#sending.values());
+  }
+
+  /** Reads once more, and sends for CLOSE_MS at most. */
+  async close(): Promise<void> {
+    const timer = setTimeout(() => this.#closed.abort(), CLOSE_MS);
+    const timeUp = once(this.#closed.signal, 'abort');
+    this.#budgets.dueMs = 0;
+    this.#look();
+    const sendLast = async (channel: Channel): Promise<void> => {
+      await this.#sending.get(channel);
+      await channel.send(true);
+    };
+    await Promise.race([Promise.all(this.#channels.map(sendLast)), timeUp]);
+    clearTimeout(timer);
+    this.#closed.abort();
+  }
+
+  #look(): void {
+    const { clock, limits, elsewhere, stops, toCommand } = this.#parts;
+    const [startMs, wallMs] = [clock.nowMs(), clock.wallMs()];
+    this.#lookMs = startMs + LOOK_MS;
+    if (startMs >= this.#budgets.dueMs) {
+      const notices = toBudgetNotices(limits, { ...this.#parts, wallMs });
+      const dueMs = startMs + Math.min(MAX_REST_MS, REST * (clock.nowMs() - startMs));
+      this.#budgets = { notices, elsewhere: elsewhere(), dueMs };
+    }
+    const all = [
+      ...toStopNotices(stops(), toCommand, wallMs),
+      ...this.#runaways.at(wallMs),
+      ...this.#budgets.notices,
+    ];
+    const changes = this.#board.take(all, this.#budgets.elsewhere);
+    for (const channel of this.#channels) channel.take(changes, this.#board.active);
+  }
+}

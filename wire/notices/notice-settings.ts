@@ -1,0 +1,64 @@
+// The settings of notices, the same for a sidecar without a control plane and for a replica.
+
+import { type SettingParser, secret, string, url } from '../../runtime/setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
+import { webhookKeys } from '../../runtime/webhook-keys.ts';
+
+/** As `urls`, but a user and a password are welcome: the setting is secret. */
+function receivers(example: string): SettingParser<readonly URL[]> {
+  const hint = `an http or https URL such as ${example}, with USER:PASSWORD@ where it needs them; several with commas`;
+  return {
+    ...{ form: 'RECEIVER,...', hint, secret: true },
+    parse: (text) => {
+      const parsed = text.split(',').map((each) => URL.parse(each.trim()));
+      const value = parsed.filter((each): each is URL => /^https?:$/.test(each?.protocol ?? ''));
+      return value.length === parsed.length
+        ? { kind: 'valid', value }
+        : { kind: 'invalid', problem: `is no URL; write ${hint}` };
+    },
+  };
+}
+
+/** Secrets have no flags: everybody on a machine can read those. */
+export const NOTICE_SETTINGS = {
+  noticeSlack: {
+    env: 'FLYBALL_NOTICE_SLACK',
+    parser: secret(receivers('https://hooks.slack.com/services/T0/B0/XXXX')),
+    doc: 'Slack-compatible webhooks that are notified of budgets, runaways and stops: docs/notices.md. With --control the control plane sends notices.',
+  },
+  noticeAlertmanager: {
+    env: 'FLYBALL_NOTICE_ALERTMANAGER',
+    parser: secret(receivers('http://alertmanager:9093')),
+    doc: 'Alertmanagers that get the same as alerts; name each member of a cluster.',
+  },
+  noticeKeys: {
+    env: 'FLYBALL_NOTICE_KEYS',
+    parser: secret(webhookKeys()),
+    doc: 'The keys that notices are signed with; without any they are not signed.',
+  },
+  noticeSource: {
+    env: 'FLYBALL_NOTICE_SOURCE',
+    parser: string('NAME'),
+    doc: 'Where notices say that they come from; by default the host name, and for a control plane flyball.',
+  },
+  noticeRunbook: {
+    env: 'FLYBALL_NOTICE_RUNBOOK',
+    parser: url('https://wiki.example.com/flyball/notices'),
+    doc: 'Where people read docs/notices.md, or your own version of it. Notices link to its sections.',
+  },
+} as const satisfies SettingsTable;
+
+export type NoticeSettings = Partial<SettingsOf<typeof NOTICE_SETTINGS>>;
+
+/** There is somebody to send notices to. */
+export function hasReceivers({ noticeSlack, noticeAlertmanager }: NoticeSettings): boolean {
+  return noticeSlack !== undefined || noticeAlertmanager !== undefined;
+}
+
+/** The environment without the secrets of notices, for a governed command. */
+export function withoutNoticeSecrets(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const secrets = Object.values(NOTICE_SETTINGS).flatMap(({ env, parser }): string[] =>
+    parser.secret ? [env] : [],
+  );
+  return Object.fromEntries(Object.entries(env).filter(([name]) => !secrets.includes(name)));
+}
