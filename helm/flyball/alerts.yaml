@@ -1,4 +1,4 @@
-# Alerts for the PrometheusRule of the chart, and for any other Prometheus.
+# Alerts for the PrometheusRule of the chart, and for any other Prometheus. The chart puts notices.runbookUrl in place of docs/notices.md.
 groups:
 - name: flyball
   rules:
@@ -8,7 +8,8 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: etcd does not answer the control plane of Flyball
-      description: Sidecars live on their parts of rates and budgets; calls under strict windows, sessions and concurrency are refused until it answers. Look at the pods of etcd and their volumes.
+      description: Sidecars live on their parts of rates and budgets; calls under strict windows, sessions and concurrency are denied until it answers. Look at the pods of etcd and their volumes.
+      runbook_url: docs/notices.md#flyballwithoutetcd
   - alert: FlyballShardsWithoutOwner
     # Where no replica runs there is no series to sum.
     expr: 64 - (sum(flyball_control_shards{state="serving"}) or vector(0)) > 0
@@ -16,7 +17,8 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: '{{ $value }} of 64 parts of the shared limits are served by no replica'
-      description: Sidecars live on their parts of rates and budgets; calls under strict windows, sessions and concurrency are refused. Look at the pods of the control plane.
+      description: Sidecars live on their parts of rates and budgets; calls under strict windows, sessions and concurrency are denied. Look at the pods of the control plane.
+      runbook_url: docs/notices.md#flyballshardswithoutowner
   - alert: FlyballSidecarsWithoutOwner
     expr: count(count by (instance) (flyball_ownerless_limits)) > 0
     for: 2m
@@ -24,13 +26,53 @@ groups:
     annotations:
       summary: '{{ $value }} sidecars reach no owner of a shared limit'
       description: They stay ready and live on their parts of rates and budgets; failureMode decides about other calls. kubectl flyball doctor says why.
+      runbook_url: docs/notices.md#flyballsidecarswithoutowner
+  - alert: FlyballAgentsDenied
+    # A takeover is over within the window, and so before the alert fires.
+    expr: sum by (namespace) (rate(flyball_decisions_total{outcome="deny",class="UNAVAILABLE"}[2m])) > 0
+    for: 3m
+    labels: {severity: critical}
+    annotations:
+      summary: 'Agents in {{ $labels.namespace }} are denied because their limits cannot be checked'
+      description: No limit is reached. A shared limit has no owner, a sidecar has no policies, or use cannot be saved. kubectl flyball doctor says which.
+      runbook_url: docs/notices.md#flyballagentsdenied
+  - alert: FlyballPolicyNotEnforced
+    expr: max by (policy, reason) (flyball_operator_unready_policies) > 0
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: 'The policy {{ $labels.policy }} is not enforced: {{ $labels.reason }}'
+      description: Agents may run without its limits. kubectl describe of the policy names the pods and the fix.
+      runbook_url: docs/notices.md#flyballpolicynotenforced
+  - alert: FlyballBudgetNearlySpent
+    expr: max by (policy, limit) (flyball_budget_used_ratio) >= 0.9
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $value | humanizePercentage }} of the budget {{ $labels.policy }}/{{ $labels.limit }} is spent'
+      description: That is its fullest key, whose calls are denied once it is used up. kubectl flyball top says whose it is.
+      runbook_url: docs/notices.md#flyballbudgetnearlyspent
+  - alert: FlyballWebhookFailing
+    # Attempts come up to five minutes apart. A notice that was dropped is not tried again, so one is enough.
+    expr: >-
+      sum by (receiver) (increase(flyball_notices_total{outcome="failed"}[10m])) > 0
+      or sum by (receiver) (increase(flyball_notices_total{outcome="dropped"}[30m])) > 0
+      or label_replace(sum(increase(flyball_control_approval_webhooks_total{outcome="failed"}[10m])), "receiver", "approvals", "", "") > 0
+      or label_replace(sum(increase(flyball_task_webhooks_total{outcome="failed"}[10m])), "receiver", "tasks", "", "") > 0
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Messages of Flyball do not reach the receiver for {{ $labels.receiver }}'
+      description: Limits hold, but nobody may be notified. The log line "was not delivered" has the host and the status.
+      runbook_url: docs/notices.md#flyballwebhookfailing
   - alert: FlyballWithoutPublisher
-    expr: sum(flyball_control_publisher) < 1
+    expr: (sum(flyball_control_publisher) or vector(0)) < 1
     for: 2m
     labels: {severity: warning}
     annotations:
       summary: No replica publishes policies
-      description: Changes of policies wait; what is in force stays in force.
+      description: Changes of policies wait; those that are active stay so. Look at the pods of the control plane and of etcd.
+      runbook_url: docs/notices.md#flyballwithoutpublisher
   - alert: FlyballSidecarsBehind
     expr: sum(flyball_control_sidecars{policies=~"older|refused"}) > 0
     for: 5m
@@ -38,13 +80,15 @@ groups:
     annotations:
       summary: '{{ $value }} sidecars do not enforce the newest policies'
       description: kubectl get ratelimitpolicies.flyball.dev -A says which policies are concerned.
+      runbook_url: docs/notices.md#flyballsidecarsbehind
   - alert: FlyballUseNotSaved
     expr: sum(increase(flyball_control_use_writes_total{outcome="failed"}[5m])) > 0
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: The use of budgets cannot be saved
-      description: Calls under budgets are refused meanwhile. Is etcd full?
+      description: Calls under budgets are denied meanwhile. Is etcd full?
+      runbook_url: docs/notices.md#flyballusenotsaved
   - alert: FlyballEtcdNearlyFull
     expr: etcd_mvcc_db_total_size_in_bytes{pod=~".+-etcd-[0-9]+"} / etcd_server_quota_backend_bytes{pod=~".+-etcd-[0-9]+"} > 0.8
     for: 10m
@@ -52,6 +96,7 @@ groups:
     annotations:
       summary: 'The etcd {{ $labels.pod }} has used {{ $value | humanizePercentage }} of what it may keep'
       description: Once it is full, policies and budgets cannot be written.
+      runbook_url: docs/notices.md#flyballetcdnearlyfull
 # Low and slow use over all sidecars: docs/runaways.md.
 - name: flyball-creep
   interval: 15m
@@ -77,3 +122,4 @@ groups:
     annotations:
       summary: 'Many callers together use {{ $labels.upstream }} {{ $labels.model }} far more than a week ago'
       description: The 4 heaviest are left out, so no single one explains it. The series subject:flyball_use:increase1d says who uses how much.
+      runbook_url: docs/notices.md#flyballusecreeps

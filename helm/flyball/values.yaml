@@ -78,6 +78,17 @@ approvals:
   # For keySecret: where each new request is sent.
   url: ''
 
+# Notices of budgets, runaways and stops: see docs/notices.md.
+notices:
+  # A Secret with the entries `slack` and `alertmanager`, each URLs with commas, and `keys` to sign with. Any may be missing.
+  secret: ''
+  # Where notices say that they come from, such as the name of the cluster.
+  source: ''
+  # Where people read docs/notices.md, or your own version of it. Notices and alerts link to its sections.
+  runbookUrl: ''
+  # For networkPolicy: the ports of these receivers. [ports]
+  ports: [443, 9093]
+
 crds:
   # Without them, somebody else must apply those of the folder crds/.
   enabled: true

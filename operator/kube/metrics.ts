@@ -33,6 +33,13 @@ export const OPERATOR_METRICS = {
     labels: { enforced: ['True', 'False', 'Unknown'] },
     doc: 'Policies of the cluster by their condition `Enforced`, as the API server has it; each replica tells of all',
   },
+  unreadyPolicies: {
+    name: 'flyball_operator_unready_policies',
+    type: 'gauge',
+    unit: '',
+    labels: { policy: 'open', reason: 'open' },
+    doc: '1 for each policy whose condition `Ready` is false, with its reason: it is not enforced, and not because of mode Shadow',
+  },
 } as const satisfies MetricsTable;
 
 /** An instrument for each row of the table. */

@@ -1,6 +1,7 @@
 // An operator as a process runs it: a control replica whose policies and sidecars are those of a cluster, and which answers the API
 // server's questions about pods.
 
+import { policyLabel } from '../../core/refusal.ts';
 import { createClock } from '../../runtime/clock.ts';
 import type { ReadinessCheck } from '../../runtime/health-server.ts';
 import { createInstruments } from '../../runtime/instruments.ts';
@@ -123,6 +124,12 @@ function observePolicies(metrics: OperatorMetrics, policies: ClusterPolicies): v
     const told = policies.resources.map(({ status }) => conditionOf(status, 'Enforced').status ?? 'Unknown');
     for (const enforced of OPERATOR_METRICS.policies.labels.enforced)
       set({ enforced }, told.filter((each) => each === enforced).length);
+  });
+  metrics.unreadyPolicies.observe((set) => {
+    for (const resource of policies.resources) {
+      const { status, reason } = conditionOf(resource.status, 'Ready');
+      if (status === 'False') set({ policy: policyLabel(resource), reason: String(reason) }, 1);
+    }
   });
 }
 

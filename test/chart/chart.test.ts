@@ -6,6 +6,7 @@ import { SHARDS } from '../../core/quota/shard.ts';
 import { OPERATOR_SETTINGS } from '../../operator/kube/operator-settings.ts';
 import { type Right, rightsOf } from '../../operator/kube/rights.ts';
 import { readSettings } from '../../runtime/settings.ts';
+import { NOTICE_SETTINGS } from '../../wire/notices/notice-settings.ts';
 import { find, hasHelm, type Manifest, render, template } from './chart.ts';
 
 const VALUES_HA = new URL('../../helm/flyball/values-ha.yaml', import.meta.url).pathname;
@@ -217,8 +218,33 @@ describe.skipIf(!hasHelm())('the chart', () => {
     expect(rule?.spec).toMatchObject({ groups: [{ rules }, { name: 'flyball-creep' }] });
   });
 
+  it('gives the receivers of notices by a Secret, lets them be reached, and links alerts to the runbook', () => {
+    const manifests = render(
+      ...EVERYTHING,
+      'notices.secret=hooks',
+      'notices.runbookUrl=https://wiki.example.com/f',
+    );
+    const { env } = find(manifests, 'Deployment', 'limits').spec.template.spec.containers[0];
+    const { noticeSlack, noticeAlertmanager, noticeKeys, noticeRunbook } = NOTICE_SETTINGS;
+    const from = (key: string) => ({ secretKeyRef: { name: 'hooks', key, optional: true } });
+    expect(env).toEqual(
+      expect.arrayContaining([
+        { name: noticeSlack.env, valueFrom: from('slack') },
+        { name: noticeAlertmanager.env, valueFrom: from('alertmanager') },
+        { name: noticeKeys.env, valueFrom: from('keys') },
+        { name: noticeRunbook.env, value: 'https://wiki.example.com/f' },
+      ]),
+    );
+    expect(find(manifests, 'NetworkPolicy', 'limits').spec.egress).toContainEqual({
+      ports: [{ port: 9093 }],
+    });
+    expect(find(manifests, 'PrometheusRule', 'limits').spec.groups[0].rules[0].annotations.runbook_url).toBe(
+      'https://wiki.example.com/f#flyballwithoutetcd',
+    );
+  });
+
   it('asks only for metrics that there are', () => {
-    const known = ['metrics', 'control-metrics'].flatMap((page) => {
+    const known = ['metrics', 'control-metrics', 'operator-metrics'].flatMap((page) => {
       const text = readFileSync(new URL(`../../docs/${page}.md`, import.meta.url), 'utf8');
       return [...text.matchAll(/^\| `(flyball_\w+)`/gm)].map(([, name]) => name);
     });

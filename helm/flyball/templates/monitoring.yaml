@@ -34,7 +34,7 @@ kind: PrometheusRule
 metadata:
   name: {{ $.Release.Name }}
   labels: {{- $labels | nindent 4 }}
-spec: {{- $.Files.Get "alerts.yaml" | nindent 2 }}
+spec: {{- $.Files.Get "alerts.yaml" | replace "docs/notices.md#" (printf "%s#" (($.Values.notices).runbookUrl | default "docs/notices.md")) | nindent 2 }}
 {{- end }}
 {{- if .dashboard }}
 ---

@@ -25,6 +25,11 @@ spec:
   {{- with (.Values.approvals).url }}
   - ports: [{port: {{ (urlParse .).host | regexFind ":[0-9]+$" | trimPrefix ":" | default (ternary 443 80 (hasPrefix "https:" .)) }}}]
   {{- end }}
+  {{- if (.Values.notices).secret }}
+  {{- range .Values.notices.ports }}
+  - ports: [{port: {{ . }}}]
+  {{- end }}
+  {{- end }}
   - ports: [{{ range $i, $port := .Values.networkPolicy.apiServerPorts }}{{ if $i }}, {{ end }}{port: {{ $port }}}{{ end }}]
   {{- range .Values.etcd.endpoints }}
   - ports: [{port: {{ (urlParse .).host | regexFind ":[0-9]+$" | trimPrefix ":" | default (ternary 443 80 (hasPrefix "https:" .)) }}}]

@@ -65,6 +65,17 @@ spec:
         {{- if not ($.Values.approvals).keySecret }}{{ fail "approvals.url needs approvals.keySecret" }}{{ end }}
         - {name: FLYBALL_APPROVAL_URL, value: {{ quote . }}}
         {{- end }}
+        {{- with $secret := (.Values.notices).secret }}
+        {{- range list "slack" "alertmanager" "keys" }}
+        - {name: FLYBALL_NOTICE_{{ upper . }}, valueFrom: {secretKeyRef: {name: {{ $secret }}, key: {{ . }}, optional: true}}}
+        {{- end }}
+        {{- end }}
+        {{- with (.Values.notices).source }}
+        - {name: FLYBALL_NOTICE_SOURCE, value: {{ quote . }}}
+        {{- end }}
+        {{- with (.Values.notices).runbookUrl }}
+        - {name: FLYBALL_NOTICE_RUNBOOK, value: {{ quote . }}}
+        {{- end }}
         {{- with .Values.extraEnv }}{{ toYaml . | nindent 8 }}{{ end }}
         ports:
         - {name: control, containerPort: 15590}

@@ -1,0 +1,159 @@
+// Each alert fires for its cause and for no other, as promtool plays it.
+
+import { readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { NOTICE_KINDS } from '../../core/notice/notice.ts';
+import { GROUPS, playRules } from './alert-rules.ts';
+
+const SILENCE = 'flyball_control_store_silence_seconds';
+const SERVING = 'flyball_control_shards{state="serving"}';
+const OWNERLESS = 'flyball_ownerless_limits{instance="a"}';
+const DENIED = 'flyball_decisions_total{namespace="team",outcome="deny",class="UNAVAILABLE"}';
+const UNREADY = 'flyball_operator_unready_policies{policy="team/a",reason="PodsNotInjected"}';
+const BUDGET = 'flyball_budget_used_ratio{policy="team/a",limit="day"}';
+const FAILED = 'flyball_notices_total{receiver="slack",outcome="failed"}';
+const BEHIND = 'flyball_control_sidecars{policies="older"}';
+const UNSAVED = 'flyball_control_use_writes_total{outcome="failed"}';
+const ETCD = 'etcd_mvcc_db_total_size_in_bytes{pod="flyball-etcd-0"}';
+
+/** A value a minute, for 40 minutes. */
+const WELL: Record<string, string> = {
+  ...{ [SILENCE]: '0x40', [SERVING]: '64x40', flyball_control_publisher: '1x40', [BUDGET]: '0.89x40' },
+  ...{ [ETCD]: '79x40', 'etcd_server_quota_backend_bytes{pod="flyball-etcd-0"}': '100x40' },
+  'flyball_decisions_total{namespace="team",outcome="deny",class="THROTTLED"}': '0+9x40',
+};
+
+const ONCE = '0x5 9x35';
+const GONE = '_x5';
+const webhook = (receiver: string) =>
+  ({
+    FlyballWebhookFailing: [`Messages of Flyball do not reach the receiver for ${receiver}`, { receiver }],
+  }) as const;
+
+type Fired = Record<string, readonly [summary: string, labels?: Record<string, string>]>;
+
+const CASES: readonly (readonly [name: string, series: Record<string, string>, fired: Fired])[] = [
+  ['all is well', {}, {}],
+  [
+    'a takeover, a rollout and one failed attempt',
+    {
+      ...{
+        [SERVING]: '64x5 32 64x34',
+        [SILENCE]: '0x5 40 0x34',
+        [OWNERLESS]: '_x5 1 stale',
+        [UNREADY]: '1x5 stale',
+      },
+      ...{ [DENIED]: ONCE, [FAILED]: ONCE, [UNSAVED]: ONCE, [BEHIND]: '3x2 0x38' },
+    },
+    {},
+  ],
+  [
+    'everything is gone',
+    Object.fromEntries(Object.keys(WELL).map((name) => [name, GONE])),
+    {
+      FlyballShardsWithoutOwner: ['64 of 64 parts of the shared limits are served by no replica'],
+      FlyballWithoutPublisher: ['No replica publishes policies'],
+    },
+  ],
+  [
+    'etcd is away',
+    { [SILENCE]: '0+60x40' },
+    { FlyballWithoutEtcd: ['etcd does not answer the control plane of Flyball'] },
+  ],
+  [
+    'a sidecar is cut off',
+    { [OWNERLESS]: '1x40' },
+    { FlyballSidecarsWithoutOwner: ['1 sidecars reach no owner of a shared limit'] },
+  ],
+  [
+    'agents are denied',
+    { [DENIED]: '0+1x40' },
+    {
+      FlyballAgentsDenied: [
+        'Agents in team are denied because their limits cannot be checked',
+        { namespace: 'team' },
+      ],
+    },
+  ],
+  [
+    'pods have no sidecar',
+    { [UNREADY]: '1x40' },
+    {
+      FlyballPolicyNotEnforced: [
+        'The policy team/a is not enforced: PodsNotInjected',
+        { policy: 'team/a', reason: 'PodsNotInjected' },
+      ],
+    },
+  ],
+  [
+    'a budget is nearly spent',
+    { [BUDGET]: '0.9x40' },
+    {
+      FlyballBudgetNearlySpent: ['90% of the budget team/a/day is spent', { policy: 'team/a', limit: 'day' }],
+    },
+  ],
+  ['Slack is down', { [FAILED]: '0+1x40' }, webhook('slack')],
+  ['one notice is dropped', { [FAILED.replace('failed', 'dropped')]: ONCE }, webhook('slack')],
+  [
+    'approvals fail',
+    { 'flyball_control_approval_webhooks_total{outcome="failed"}': '0+1x40' },
+    webhook('approvals'),
+  ],
+  ['tasks fail', { 'flyball_task_webhooks_total{outcome="failed"}': '0+1x40' }, webhook('tasks')],
+  [
+    'sidecars are behind',
+    { [BEHIND]: '3x40' },
+    { FlyballSidecarsBehind: ['3 sidecars do not enforce the newest policies'] },
+  ],
+  ['writes fail', { [UNSAVED]: '0+1x40' }, { FlyballUseNotSaved: ['The use of budgets cannot be saved'] }],
+  [
+    'etcd fills up',
+    { [ETCD]: '81x40' },
+    {
+      FlyballEtcdNearlyFull: [
+        'The etcd flyball-etcd-0 has used 81% of what it may keep',
+        { pod: 'flyball-etcd-0' },
+      ],
+    },
+  ],
+];
+
+const RULES = GROUPS.flatMap(({ rules }) => rules).filter(({ alert }) => alert !== undefined);
+
+function toTest([name, series, fired]: (typeof CASES)[number]): object {
+  return {
+    name,
+    interval: '1m',
+    input_series: Object.entries({ ...WELL, ...series }).map(([series, values]) => ({ series, values })),
+    promql_expr_test: [
+      {
+        expr: 'group by (alertname) (count_over_time(ALERTS{alertstate="firing"}[40m]))',
+        eval_time: '40m',
+        exp_samples: Object.keys(fired).map((alert) => ({ labels: `{alertname="${alert}"}`, value: 1 })),
+      },
+    ],
+    alert_rule_test: Object.entries(fired).map(([alertname, [summary, labels]]) => {
+      const rule = RULES.find(({ alert }) => alert === alertname);
+      const alert = {
+        exp_labels: { ...rule?.labels, ...labels },
+        exp_annotations: { ...rule?.annotations, summary },
+      };
+      return { alertname, eval_time: '25m', exp_alerts: [alert] };
+    }),
+  };
+}
+
+it('each alert fires for its cause, names it, and stays silent for what passes by itself', async () => {
+  expect(await playRules('flyball', '1m', CASES.map(toTest))).toContain('SUCCESS');
+  const played = new Set([...CASES.flatMap(([, , fired]) => Object.keys(fired)), 'FlyballUseCreeps']);
+  expect(played).toEqual(new Set(RULES.map(({ alert }) => alert)));
+});
+
+it('each alert and each notice has a section of the runbook', () => {
+  const page = readFileSync(new URL('../../docs/notices.md', import.meta.url), 'utf8');
+  const sections = [...page.matchAll(/^### (Flyball\w+)$/gm)].map(([, name]) => name);
+  expect(sections.sort()).toEqual([...RULES.map(({ alert }) => alert), ...Object.keys(NOTICE_KINDS)].sort());
+  expect(RULES.map(({ annotations }) => annotations?.runbook_url)).toEqual(
+    RULES.map(({ alert }) => `docs/notices.md#${alert?.toLowerCase()}`),
+  );
+});

@@ -1,0 +1,132 @@
+// The queries of dashboard and alerts on a real Prometheus, which scrapes a sidecar, a replica and etcd.
+
+import { readFileSync } from 'node:fs';
+import { setTimeout as pause } from 'node:timers/promises';
+import { expect, it, onTestFinished } from 'vitest';
+import { Secret } from '../../runtime/secret.ts';
+import { createFolder } from '../folder.ts';
+import { startSlack } from '../notices/mock-slack.ts';
+import { startPrometheus } from '../notices/monitoring.ts';
+import { ControlWorld } from '../operator/control-world.ts';
+import { startEtcd } from '../operator/store/etcd.ts';
+import { call, startControlled } from '../sidecar/control/controlled.ts';
+import { policyOf } from '../sidecar/governed.ts';
+import { askChat, chatBody } from '../sidecar/http-proxy/chat.ts';
+import { until } from '../sidecar/until.ts';
+import { GROUPS } from './alert-rules.ts';
+
+type Dashboard = {
+  readonly templating: { readonly list: readonly { readonly name: string; readonly query: string }[] };
+  readonly panels: readonly {
+    readonly targets: readonly { readonly expr: string; readonly legendFormat: string }[];
+  }[];
+};
+type Sample = {
+  readonly metric: Readonly<Record<string, string>>;
+  readonly value: readonly [number, string];
+};
+
+const DASHBOARD: Dashboard = JSON.parse(
+  readFileSync(new URL('../../helm/flyball/dashboard.json', import.meta.url), 'utf8'),
+);
+
+const POLICY = policyOf([
+  '{name: money, unit: USD, budget: {limit: 1000, period: Total}}',
+  '{name: slots, unit: Concurrency, max: 1, onLimit: {maxWait: 5s}}',
+  '{name: once, unit: Requests, match: {models: [gpt-5]}, budget: {limit: 1, period: Total}}',
+]);
+
+/** What needs an API server, a full etcd or a failing webhook of another kind. */
+const WITHOUT_SERIES = [
+  'flyball_operator_unready_policies',
+  'flyball_control_approval_webhooks_total{outcome="failed"}',
+  'flyball_task_webhooks_total{outcome="failed"}',
+  'flyball_control_use_writes_total{outcome="failed"}',
+];
+
+async function startScraped() {
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  const [etcd, slack] = await Promise.all([startEtcd(), startSlack()]);
+  onTestFinished(() => etcd.stop());
+  const replica = await world.start(POLICY, { settings: { noticeSlack: new Secret([slack.url]) } });
+  const governed = await startControlled([replica.address], {
+    provider: { behaviour: { thinkMs: 20 } },
+    upstreams: { tools: '/tools' },
+  });
+  // Without their own intervals, so that every rule runs at once.
+  const folder = createFolder({
+    rules: JSON.stringify({ groups: GROUPS.map(({ name, rules }) => ({ name, rules })) }),
+  });
+  onTestFinished(folder.remove);
+  const target = (port: number | string, namespace: string, pod: string) => ({
+    targets: [`127.0.0.1:${port}`],
+    labels: { namespace, pod },
+  });
+  const targets = [
+    target(governed.sidecar.healthPort, 'team', 'agent-0'),
+    target(replica.healthPort, 'flyball', 'flyball-0'),
+    target(etcd.url.port, 'flyball', 'flyball-etcd-0'),
+  ];
+  const ask = await startPrometheus({
+    global: { scrape_interval: '1s', evaluation_interval: '500ms' },
+    rule_files: [folder.pathOf('rules')],
+    scrape_configs: [{ job_name: 'pods', static_configs: targets }],
+  });
+  const query = async (expr: string) => (await ask<{ result: Sample[] }>('query', { query: expr })).result;
+  return { replica, governed, ask, query };
+}
+
+it('every query of the dashboard and of the alerts finds its series, and alerts begin when the control plane is gone', async () => {
+  const { replica, governed, ask, query } = await startScraped();
+  const targets = DASHBOARD.panels.flatMap(({ targets }) => targets);
+  const findEmpty = async (): Promise<string[]> => {
+    await Promise.all(
+      ['gpt-5-mini', 'gpt-5-mini', 'gpt-5'].map((model) => askChat(governed, chatBody({ model }))),
+    );
+    await (await fetch(`${governed.url}/upstream/tools/search`, { method: 'POST', body: '{}' })).text();
+    const empty: string[] = [];
+    for (const { expr, legendFormat } of targets) {
+      const samples = await query(
+        expr.replaceAll('$namespace', 'team').replace(/\$__(rate_interval|range)/g, '5m'),
+      );
+      const labels = [...legendFormat.matchAll(/{{(\w+)}}/g)].map(([, label = '']) => label);
+      // Of these only a failure or a single event makes more than 0.
+      const least = /silence|notices/.test(expr) ? 0 : Number.MIN_VALUE;
+      if (
+        !samples.some(
+          ({ metric, value }) => Number(value[1]) >= least && labels.every((label) => label in metric),
+        )
+      )
+        empty.push(expr);
+    }
+    if (empty.length > 0) await pause(250);
+    return empty;
+  };
+  await until(findEmpty, (empty) => empty.length === 0);
+  const [, metric = '', label = ''] =
+    /label_values\((\w+), (\w+)\)/.exec(DASHBOARD.templating.list[1]?.query ?? '') ?? [];
+  expect(await ask(`label/${label}/values`, { 'match[]': metric })).toEqual(['team']);
+
+  const findAlerts = async (): Promise<string> => {
+    await call(governed);
+    await pause(250);
+    const alerts = await query('ALERTS');
+    return String(alerts.map(({ metric }) => metric.alertname?.replace('Flyball', '')).sort());
+  };
+  await until(findAlerts, (names) => names.includes('BudgetNearlySpent') && !names.includes('Without'));
+  await replica.close();
+  await until(findAlerts, (names) =>
+    /AgentsDenied.*ShardsWithoutOwner.*SidecarsWithoutOwner.*WithoutPublisher/.test(names),
+  );
+  const exprs = GROUPS.flatMap(({ rules }) => rules.map(({ expr }) => expr)).join(' ');
+  const findMissing = async (): Promise<string[]> => {
+    const missing: string[] = [];
+    for (const selector of new Set(exprs.match(/\b(\w+:)?(flyball|etcd)_[\w:]+({.*?})?/g)))
+      if ((await query(`count_over_time(${selector}[10m])`)).length === 0) missing.push(selector);
+    return missing;
+  };
+  await until(findMissing, (missing) => missing.every((selector) => WITHOUT_SERIES.includes(selector)));
+  const { groups } = await ask<{ groups: { rules: { name: string; health: string }[] }[] }>('rules');
+  expect(groups.flatMap(({ rules }) => rules).filter(({ health }) => health !== 'ok')).toEqual([]);
+});
