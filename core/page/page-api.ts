@@ -49,7 +49,10 @@ export type Blocked = {
   readonly id: string;
   /** The first three. */
   readonly agents: readonly { readonly name: string; readonly namespace: string }[];
+  /** 0 for a stop that meets no agent at the moment, or only a tool. */
   readonly count: number;
+  /** Of a stop: what it names, in words. */
+  readonly target?: string;
   readonly state: 'asks' | 'denied' | 'stopped';
   readonly by:
     | null

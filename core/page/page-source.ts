@@ -48,6 +48,7 @@ export interface PageSource {
   acts(): Promise<PastActs>;
   /** unchanged: a resume found no stop with its target. full: there are too many others. */
   stop(act: StopAct): Promise<'done' | 'unchanged' | 'full'>;
+  /** The first answer counts: a request that has one keeps it, and is `unchanged`. */
   answer(answer: PersonAnswer): Promise<AnswerOutcome>;
   findBudgets(search: BudgetSearch): Promise<FoundBudgets>;
   changeBudget(act: BudgetAct): Promise<BudgetResult>;

@@ -2,9 +2,9 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { SessionReply } from '../../core/page/page-api.ts';
+import type { Reach } from '../../core/page/sight.ts';
 
-/** Some namespaces, or all with what belongs to none: the policies and stops of a cluster. */
-export type Reach = 'all' | ReadonlySet<string>;
+export type { Reach };
 
 export type Viewer = {
   /** As acts are recorded. */

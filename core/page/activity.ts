@@ -1,0 +1,108 @@
+// What people, policies and rules for runaways have done, as lines.
+
+import type { Approval } from '../approval/approval.ts';
+import { type BudgetRecord, isDone } from '../extra/budget-act.ts';
+import { partsOfRule } from '../extra/budget-name.ts';
+import { valuesOf } from '../extra/budget-search.ts';
+import { matchesGlob } from '../policy/glob.ts';
+import type { StopAct } from '../stop/stop-act.ts';
+import { type Named, namespaceOfStop } from './causes.ts';
+import type { ActRow } from './page-api.ts';
+import type { PastActs, PolicyEdit } from './page-source.ts';
+import { describeAmount, describeTarget, describeTime, fromAuthor } from './sentences.ts';
+import { namespaceOfPolicy, type Sight, sees, toTime } from './sight.ts';
+
+/** An act, whose words are made only if it is shown. */
+type Entry = {
+  readonly atMs: number;
+  readonly namespace: string | undefined;
+  /** A glob; undefined where it is about no agent. */
+  readonly agent: string | undefined;
+  toLine(): Omit<ActRow, 'at'>;
+};
+
+/** The acts in sight from `offset` on, the newest first, and how many there are. With `agent`: those about it. */
+export function toActRows(
+  past: PastActs,
+  sight: Sight,
+  { offset, count, agent }: { readonly offset: number; readonly count: number; readonly agent?: Named },
+): { readonly rows: ActRow[]; readonly total: number } {
+  const isAbout = (entry: Entry): boolean =>
+    agent === undefined ||
+    (entry.agent !== undefined &&
+      (entry.namespace ?? agent.namespace) === agent.namespace &&
+      matchesGlob(entry.agent, agent.name));
+  const entries = [
+    ...past.policies.map(ofPolicy),
+    ...past.answers.map(ofAnswer),
+    // The answer stands for the amount that it gave.
+    ...past.budgets.filter(({ act }) => !act.id.startsWith('approval-')).flatMap(ofBudget),
+    ...past.stops.map((act) => ofStop(act, sight)),
+  ]
+    .filter((entry) => sees(sight, entry.namespace) && isAbout(entry))
+    .reverse()
+    .sort((a, b) => b.atMs - a.atMs);
+  const rows = entries
+    .slice(offset, offset + count)
+    .map(({ atMs, toLine }) => ({ at: toTime(atMs), ...toLine() }));
+  return { rows, total: entries.length };
+}
+
+function ofStop(act: StopAct, sight: Sight): Entry {
+  const { atMs, target, kind, untilMs, reason, by } = act;
+  const toLine = () => {
+    const until = Number.isFinite(untilMs) ? ` until ${describeTime(untilMs, sight)}` : '';
+    const what = `${kind === 'stop' ? 'stopped' : 'resumed'} ${describeTarget(target)}${until}`;
+    return kind === 'stop' && target.runaway !== undefined && by.startsWith('the policy ')
+      ? { who: 'Flyball', way: 'policy', what, on: by.slice('the policy '.length), reason }
+      : { ...toAuthor(by), what, on: '', reason };
+  };
+  return { atMs, namespace: namespaceOfStop(act), agent: target.agent, toLine };
+}
+
+function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, what }: Approval): Entry {
+  const toLine = () => {
+    const more =
+      budget && (state === 'denied' ? 'more' : `${describeAmount(budget.unit, budget.amount)} more`);
+    return {
+      ...{ ...toAuthor(by), on: budget ? partsOfRule(budget.rule).name : policy, reason: '' },
+      what: `${state === 'denied' ? 'denied' : 'allowed'} ${agent} ${more ?? `a call of ${what}`}`,
+    };
+  };
+  return { atMs: answeredMs, namespace, agent, toLine };
+}
+
+function ofBudget({ act, result }: BudgetRecord): Entry[] {
+  if (!isDone(result)) return [];
+  const { name, namespace, per, unit = 'Requests' } = partsOfRule(act.bucket.ruleId);
+  const values = valuesOf(per, act.bucket.key);
+  const toLine = () => {
+    const [whom, amount] = [describeKey(values), describeAmount(unit, result.units)];
+    const what = {
+      add: `allowed ${whom} ${amount} more`,
+      reset: `reset the budget of ${whom}`,
+      undo: `took back ${amount} from ${whom}`,
+    }[act.kind];
+    return { ...toAuthor(act.by), what, on: name, reason: act.reason };
+  };
+  return [{ atMs: act.atMs, namespace: namespace ?? values.tenant, agent: values.agent, toLine }];
+}
+
+function ofPolicy({ atMs, by, policy, change, revision }: PolicyEdit): Entry {
+  const line = { who: by || 'Somebody', what: `${change} a policy (revision ${revision})`, on: policy };
+  const toLine = () => ({ ...line, reason: '', way: 'policy' });
+  return { atMs, namespace: namespaceOfPolicy(policy), agent: undefined, toLine };
+}
+
+/** `coder`, `user ann`, `all agents`. */
+export function describeKey(values: Readonly<Record<string, string>>): string {
+  const parts = Object.entries(values).map(([part, value]) =>
+    part === 'agent' ? value : `${part} ${value}`,
+  );
+  return parts.join(', ') || 'all agents';
+}
+
+function toAuthor(by: string): Pick<ActRow, 'who' | 'way'> {
+  const { who, isPage } = fromAuthor(by);
+  return { who, way: isPage ? 'page' : /\bwebhook\b/.test(by) ? 'webhook' : 'command' };
+}

@@ -1,0 +1,75 @@
+// One agent: how it stands, what it used today, and what was done to it.
+
+import { UNKNOWN } from '../call.ts';
+import type { HistoryRow } from '../history/usage-history.ts';
+import { hasWildcard } from '../policy/glob.ts';
+import { toActRows } from './activity.ts';
+import { toBlocked } from './blocked.ts';
+import { type Cause, findCauses, type Named } from './causes.ts';
+import type { AgentReply, AgentState, PartRow } from './page-api.ts';
+import type { PastActs } from './page-source.ts';
+import type { Scene } from './scene.ts';
+import { toDecisionSentence } from './sentences.ts';
+import { reaches, toPlace, toTime } from './sight.ts';
+import { type Tally, toSpendRow } from './spend-table.ts';
+
+const MAX_LINES = 50;
+const MAX_PARTS = 20;
+
+const SENTENCES: Readonly<Partial<Record<AgentState, string>>> = {
+  running: 'It is running, and nothing blocks it.',
+  held: 'A call of it waits for a limit, and passes by itself when there is room.',
+  idle: 'It has made no call in the last 5 minutes, and nothing blocks it.',
+};
+
+/** What it used today, by each of these. */
+export type AgentParts = Readonly<Record<'model' | 'tool' | 'session', readonly HistoryRow[]>>;
+
+export function toAgentView(tally: Tally, parts: AgentParts, past: PastActs, scene: Scene): AgentReply {
+  const { namespace, name } = tally;
+  const { sight } = scene;
+  const row = toSpendRow(tally, 'agent', scene);
+  const cause = findOwnCause(tally, scene);
+  const blocked = cause === undefined ? null : toBlocked(cause, sight);
+  const decisions = scene.agents.get(toPlace(namespace, name))?.decisions ?? [];
+  return {
+    ...{ ...row, blocked, sentence: blocked?.sentence ?? SENTENCES[row.state ?? 'idle'] ?? '' },
+    mayStop: reaches(sight.acts, namespace) && !hasWildcard(name),
+    limits: scene.limitsOf(namespace, name).slice(0, MAX_LINES),
+    ...{
+      models: toParts(parts, 'model'),
+      tools: toParts(parts, 'tool'),
+      sessions: toParts(parts, 'session'),
+    },
+    decisions: decisions.slice(0, MAX_LINES).map((each) => ({
+      ...{ id: each.id, at: toTime(each.atMs), outcome: each.outcome },
+      ...{ call: each.subject, why: toDecisionSentence(each) },
+    })),
+    acts: toActRows(past, sight, { offset: 0, count: MAX_LINES, agent: tally }).rows,
+  };
+}
+
+/** With its own request and its own key, where others have the same cause. A stop stays whole: Resume lifts it for all. */
+function findOwnCause({ namespace, name }: Named, { blocked, agents, state, limits, sight }: Scene) {
+  const place = toPlace(namespace, name);
+  const cause: Cause | undefined = blocked.get(place);
+  if (cause === undefined || cause.state === 'stopped') return cause;
+  const activity = agents.get(place);
+  const approvals = state.approvals.filter((each) => each.namespace === namespace && each.agent === name);
+  const own = findCauses(
+    { ...state, stops: [], approvals, limits, agents: activity ? [activity] : [] },
+    sight,
+  );
+  return own.find((each) => each.state === cause.state) ?? cause;
+}
+
+function toParts(parts: AgentParts, by: keyof AgentParts): PartRow[] {
+  return parts[by]
+    .map((row) => ({
+      ...{ name: row[by] ?? UNKNOWN, today: row.spendMicros },
+      calls: row.calls + (by === 'tool' ? row.askedTools : 0),
+    }))
+    .filter(({ name }) => name !== UNKNOWN)
+    .sort((a, b) => b.today - a.today || b.calls - a.calls || (a.name < b.name ? -1 : 1))
+    .slice(0, MAX_PARTS);
+}

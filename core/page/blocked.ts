@@ -1,0 +1,113 @@
+// A cause as a line of "Blocked now".
+
+import type { Approval } from '../approval/approval.ts';
+import { partsOfRule } from '../extra/budget-name.ts';
+import {
+  type Cause,
+  groupOfRequest,
+  idOfTarget,
+  isWhole,
+  namespaceOfRequest,
+  namespaceOfStop,
+} from './causes.ts';
+import type { Blocked } from './page-api.ts';
+import {
+  describeTarget,
+  fromAuthor,
+  type Telling,
+  toAsksSentence,
+  toDeniedSentence,
+  toStoppedSentence,
+} from './sentences.ts';
+import { reaches, type Sight, toIso } from './sight.ts';
+
+const NOTHING = { by: null, limit: null, since: null, until: null, answerBy: null, asks: null };
+
+type Line = Omit<Blocked, 'agents' | 'count' | 'state'>;
+type Of<State> = Extract<Cause, { readonly state: State }>;
+
+export function toBlocked(cause: Cause, sight: Sight): Blocked {
+  const { agents, state } = cause;
+  const telling = { ...sight, isMany: agents.length > 1 };
+  return { agents: agents.slice(0, 3), count: agents.length, state, ...toLine(cause, telling) };
+}
+
+/** Questions first, then the soonest end. */
+export function compareCauses(a: Cause, b: Cause): number {
+  const rank = ({ state, agents }: Cause): number => (state === 'asks' ? 0 : agents.length > 0 ? 1 : 2);
+  return rank(a) - rank(b) || (a.untilMs === b.untilMs ? 0 : a.untilMs - b.untilMs);
+}
+
+/** The requests that the id of a line stands for, answered or not. None that was asked after the line was made. */
+export function requestsOf(id: string, all: readonly Approval[], { toId }: Sight): Approval[] {
+  const [group, from, to] = id.split('.');
+  return all.filter((each) =>
+    from === undefined
+      ? each.id === id
+      : Number(from) <= each.askedMs && each.askedMs <= Number(to) && toId(groupOfRequest(each)) === group,
+  );
+}
+
+function toLine(cause: Cause, sight: Sight & Telling): Line {
+  switch (cause.state) {
+    case 'stopped':
+      return toStopped(cause, sight);
+    case 'asks':
+      return toAsks(cause, sight);
+    case 'denied':
+      return toDenied(cause, sight);
+  }
+}
+
+function toStopped({ stop, agents }: Of<'stopped'>, sight: Sight & Telling): Line {
+  const { by, target } = stop;
+  const id = idOfTarget(target, sight);
+  const line = {
+    ...{ ...NOTHING, reason: 'STOPPED', until: toIso(stop.untilMs), target: describeTarget(target) },
+    sentence: toStoppedSentence(stop, isWhole(target) && agents.length > 0, sight),
+  };
+  if (typeof by !== 'string')
+    return {
+      ...line,
+      id: sight.toId(`${by.namespace}/${by.name}/${id}`),
+      by: { policy: by.name },
+      mayAct: false,
+    };
+  return {
+    ...{ ...line, id, since: 'atMs' in stop ? toIso(stop.atMs) : null },
+    by: target.runaway === undefined ? { person: fromAuthor(by).who } : { detector: by },
+    mayAct: reaches(sight.acts, namespaceOfStop(stop)),
+  };
+}
+
+function toAsks({ requests, limit, untilMs }: Of<'asks'>, sight: Sight & Telling): Line {
+  const [first] = requests;
+  const { budget } = first;
+  const asked = requests.map(({ askedMs }) => askedMs);
+  const [fromMs, toMs] = [Math.min(...asked), Math.max(...asked)];
+  const isShared = budget !== undefined && !partsOfRule(budget.rule).per.includes('agent');
+  const amount = requests.reduce((sum, each) => sum + (each.budget?.amount ?? 0), 0);
+  return {
+    ...{ ...NOTHING, reason: 'APPROVAL_PENDING', since: toIso(fromMs), answerBy: toIso(untilMs) },
+    id: requests.length === 1 ? first.id : [sight.toId(groupOfRequest(first)), fromMs, toMs].join('.'),
+    sentence: toAsksSentence(first, limit && { ...limit.row, isShared }, sight),
+    limit: limit?.row ?? null,
+    asks: budget === undefined ? null : { unit: budget.unit, amount },
+    mayAct: reaches(sight.acts, namespaceOfRequest(first)),
+  };
+}
+
+function toDenied({ denial, limit, untilMs, agents }: Of<'denied'>, sight: Sight & Telling): Line {
+  const { violation, reason = 'BUDGET_EXHAUSTED' } = denial;
+  const isShared = violation?.per.includes('agent') !== true;
+  const allowance = violation && { ...violation, quota: limit?.row.quota ?? violation.quota, isShared };
+  const hasOneKey = agents.length === 1 || violation?.per.length === 0;
+  return {
+    ...{ ...NOTHING, reason, since: toIso(denial.atMs), until: toIso(untilMs) },
+    id: sight.toId([reason, denial.policy, denial.limit].join('\n')),
+    sentence: toDeniedSentence({ ...denial, untilMs }, allowance, sight),
+    limit: limit?.row ?? null,
+    // More is given to one key: each of many agents has the button in its own view.
+    mayAct: hasOneKey && limit?.row.mayAdd === true,
+  };
+}

@@ -1,0 +1,190 @@
+// What blocks which agents now: stops, open requests, and denials that have not ended.
+
+import type { Approval } from '../approval/approval.ts';
+import { partsOfRule } from '../extra/budget-name.ts';
+import { valuesOf } from '../extra/budget-search.ts';
+import { hasWildcard, matchesGlob } from '../policy/glob.ts';
+import type { Reason } from '../refusal.ts';
+import { type Stop, type StopTarget, TARGET_PARTS } from '../stop/stop.ts';
+import { activeAt, type StopAct } from '../stop/stop-act.ts';
+import type { AgentActivity, LimitedDecision } from './agent-activity.ts';
+import type { PageState } from './page-source.ts';
+import { countsAll, type ShownLimit, type ShownLimits } from './shown-limits.ts';
+import { namespaceOfPolicy, reaches, type Sight, sees, toPlace } from './sight.ts';
+
+export type Named = { readonly name: string; readonly namespace: string };
+
+/** `untilMs`: the soonest end, Infinity where there is none. A stop may block nobody, and is a cause all the same: it can be lifted. */
+export type Cause = { readonly agents: readonly Named[]; readonly untilMs: number } & (
+  | { readonly state: 'stopped'; readonly stop: Stop | StopAct }
+  | {
+      readonly state: 'asks';
+      readonly requests: readonly [Approval, ...Approval[]];
+      readonly limit: ShownLimit | undefined;
+    }
+  | { readonly state: 'denied'; readonly denial: LimitedDecision; readonly limit: ShownLimit | undefined }
+);
+
+/** What a look at the state has found of it. */
+export type Seen = Pick<PageState, 'agents' | 'stops' | 'approvals' | 'omittedKeys'> & {
+  readonly limits: ShownLimits;
+};
+
+/** These deny the next call too. Any other reason is about one call: its tool, its size, its form. */
+const BLOCKING: ReadonlySet<Reason | undefined> = new Set<Reason>([
+  ...['REQUEST_RATE_EXCEEDED', 'TOOL_RATE_EXCEEDED', 'TOKEN_RATE_EXCEEDED', 'SPEND_RATE_EXCEEDED'],
+  ...['COMPUTE_RATE_EXCEEDED', 'CONCURRENCY_EXCEEDED', 'SESSIONS_EXCEEDED', 'SUM_RATE_EXCEEDED'],
+  ...['BUDGET_EXHAUSTED', 'PACE_EXCEEDED', 'LIMIT_IS_ZERO', 'PROVIDER_REFUSES', 'LOOPING'],
+  ...['OWNER_MISSING', 'POLICIES_MISSING', 'STATE_NOT_SAVED', 'APPROVAL_UNAVAILABLE'],
+] as Reason[]); // Spread lists are inferred as strings.
+
+/** Stops, then requests, then denials: an agent is in the state of its first cause. `seen.agents` are those in sight. */
+export function findCauses(seen: Seen, sight: Sight): Cause[] {
+  const first = [...findStops(seen, sight), ...findRequests(seen, sight)];
+  const taken = new Set(
+    first.flatMap(({ agents }) => agents.map((each) => toPlace(each.namespace, each.name))),
+  );
+  const free = seen.agents.filter(
+    ({ namespace, agent, decisions }) => decisions.length > 0 && !taken.has(toPlace(namespace, agent)),
+  );
+  return [...first, ...findDenials({ ...seen, agents: free }, sight)];
+}
+
+/** The one namespace that it can stop; undefined where there may be more. */
+export function namespaceOfStop({ by, target: { namespace } }: Pick<Stop, 'by' | 'target'>) {
+  const own = typeof by === 'string' ? undefined : by.namespace;
+  return own ?? (namespace === undefined || hasWildcard(namespace) ? undefined : namespace);
+}
+
+/** Who may answer it: a budget of the cluster belongs to no namespace. */
+export function namespaceOfRequest({ budget, policy, namespace }: Approval): string | undefined {
+  return budget === undefined ? namespace : namespaceOfPolicy(policy);
+}
+
+/** The same for requests that one answer can be for. Each tool call has an answer of its own. */
+export function groupOfRequest({ budget, id }: Approval): string {
+  return budget?.rule ?? id;
+}
+
+/** The same for the same target. */
+export function idOfTarget(target: StopTarget, { toId }: Pick<Sight, 'toId'>): string {
+  return toId(JSON.stringify(TARGET_PARTS.map((part) => target[part])));
+}
+
+/** It stops every call of the agents that it names. */
+export function isWhole({ user, session, tool, runaway }: StopTarget): boolean {
+  return (user ?? session ?? tool ?? runaway) === undefined;
+}
+
+function findStops({ stops, agents }: Seen, sight: Sight): Cause[] {
+  const byName = groupBy(stops.length === 0 ? [] : agents, ({ agent }) => agent);
+  const denied = agents.filter(({ decisions }) => decisions[0]?.reason === 'STOPPED');
+  return activeAt(stops, sight.wallMs).flatMap((stop): Cause[] => {
+    const { agent: glob = '*' } = stop.target;
+    const namespace = namespaceOfStop(stop);
+    const pool = isWhole(stop.target) ? agents : denied;
+    const met = (hasWildcard(glob) ? pool : (byName.get(glob) ?? [])).filter((each) => meets(stop, each));
+    if (met.length === 0 && !sees(sight, namespace)) return [];
+    const isOfOne = met.length === 0 && isWhole(stop.target) && !hasWildcard(glob) && namespace;
+    const named = isOfOne ? [{ name: glob, namespace }] : met.map(toNamed);
+    return [{ state: 'stopped', stop, agents: named, untilMs: stop.untilMs }];
+  });
+}
+
+/** A stop of a user, a session or a runaway blocks an agent whose last call it has denied. One of a tool blocks none. */
+function meets(stop: Stop, { namespace, agent, decisions: [last], lastAllowedMs }: AgentActivity): boolean {
+  const { target } = stop;
+  const isNamed =
+    matchesGlob(namespaceOfStop(stop) ?? target.namespace ?? '*', namespace) &&
+    matchesGlob(target.agent ?? '*', agent);
+  if (!isNamed || isWhole(target)) return isNamed;
+  if (target.tool !== undefined || last?.reason !== 'STOPPED' || last.atMs < lastAllowedMs) return false;
+  return (
+    matchesGlob(target.user ?? '*', last.user) &&
+    matchesGlob(target.session ?? '*', last.session) &&
+    last.detail.includes(stop.reason)
+  );
+}
+
+function findRequests({ approvals, agents, limits }: Seen, { shown, wallMs }: Sight): Cause[] {
+  const open = approvals.filter(
+    ({ state, untilMs, namespace }) => state === 'open' && untilMs > wallMs && reaches(shown, namespace),
+  );
+  // One request stands for all agents that share its budget. Their denials name it.
+  const waiting = groupBy(
+    agents.filter(({ decisions }) => decisions[0]?.reason === 'APPROVAL_PENDING'),
+    ({ decisions }) => /request (\w+)/.exec(decisions[0]?.detail ?? '')?.[1] ?? '',
+  );
+  return [...groupBy(open, groupOfRequest).values()].map((requests): Cause => {
+    const named = requests.flatMap((each) => [each, ...(waiting.get(each.id) ?? [])]);
+    const distinct = groupBy(named, ({ namespace, agent }) => toPlace(namespace, agent));
+    const [{ budget, policy }] = requests;
+    const rule = budget && partsOfRule(budget.rule);
+    return {
+      ...{ state: 'asks', requests, agents: [...distinct.values()].map(([each]) => toNamed(each)) },
+      untilMs: Math.min(...requests.map(({ untilMs }) => untilMs)),
+      limit: rule && limits.find(policy, rule.limit, valuesOf(rule.per, budget.key)),
+    };
+  });
+}
+
+function findDenials(seen: Seen, sight: Sight): Cause[] {
+  const denied = seen.agents.flatMap((activity) => {
+    const denial = activity.decisions.find(({ reason }) => BLOCKING.has(reason));
+    if (denial === undefined || denial.atMs < activity.lastAllowedMs) return [];
+    const isForGood = denial.reason === 'BUDGET_EXHAUSTED' || denial.reason === 'LIMIT_IS_ZERO';
+    const untilMs = denial.waitMs === 0 && isForGood ? Number.POSITIVE_INFINITY : denial.atMs + denial.waitMs;
+    if (untilMs <= sight.wallMs) return [];
+    const limit = limitOfDecision(seen.limits, activity, denial);
+    const isGone = limit === undefined && isForGood && isRemoved(denial, seen, sight);
+    return isGone || hasRoom(denial, limit) ? [] : [{ activity, denial, limit, untilMs }];
+  });
+  const groups = groupBy(denied, ({ denial }) => [denial.reason, denial.policy, denial.limit].join('\n'));
+  return [...groups.values()].map((group): Cause => {
+    const { denial, untilMs, limit } = group.reduce((a, b) => (b.untilMs < a.untilMs ? b : a));
+    return {
+      state: 'denied',
+      denial,
+      untilMs,
+      limit,
+      agents: group.map(({ activity }) => toNamed(activity)),
+    };
+  });
+}
+
+/** The key that decided, where it is in sight. */
+export function limitOfDecision(
+  limits: ShownLimits,
+  { namespace: tenant, agent }: AgentActivity,
+  { policy, limit, user, session, subject }: LimitedDecision,
+): ShownLimit | undefined {
+  return limits.find(policy, limit, { tenant, agent, user, session, tool: subject, model: subject });
+}
+
+/** Its limit is in no policy any more. */
+function isRemoved({ policy, limit }: LimitedDecision, { limits, omittedKeys }: Seen, sight: Sight): boolean {
+  return omittedKeys === 0 && sees(sight, namespaceOfPolicy(policy)) && !limits.has(policy, limit);
+}
+
+/** More was given since, by a person or by the policy. A limit of 0 on tools or on some calls forbids these alone. */
+function hasRoom({ reason, violation }: LimitedDecision, limit: ShownLimit | undefined): boolean {
+  if (limit === undefined || violation === undefined) return reason === 'LIMIT_IS_ZERO';
+  const { quota, used, unit, isShadow } = limit.row;
+  if (isShadow) return true;
+  if (reason === 'LIMIT_IS_ZERO') return quota > 0 || unit === 'ToolCalls' || !countsAll(limit.view);
+  const left = quota - used;
+  return reason === 'BUDGET_EXHAUSTED' && left > violation.remaining && left >= violation.requested;
+}
+
+function toNamed({ agent: name, namespace }: { readonly agent: string; readonly namespace: string }): Named {
+  return { name, namespace };
+}
+
+function groupBy<T>(all: readonly T[], keyOf: (each: T) => string): Map<string, [T, ...T[]]> {
+  const groups = new Map<string, [T, ...T[]]>();
+  for (const each of all) {
+    const key = keyOf(each);
+    if (groups.get(key)?.push(each) === undefined) groups.set(key, [each]);
+  }
+  return groups;
+}

@@ -1,0 +1,32 @@
+// The days that the page shows, on the viewer's calendar.
+
+import type { Span } from '../history/usage-history.ts';
+import type { Moment } from './sight.ts';
+
+export type Day = Span & { readonly isWeekend: boolean };
+
+export type Days = {
+  readonly month: Span;
+  readonly today: Day;
+  /** The 30 before today, yesterday last: no month has begun earlier. */
+  readonly past: readonly Day[];
+  /** From today to the last of the month. */
+  readonly coming: readonly Day[];
+};
+
+/** Throws a RangeError for a zone that does not exist. */
+export function daysAt({ wallMs, timeZone }: Moment): Days {
+  const date = Temporal.Instant.fromEpochMilliseconds(wallMs).toZonedDateTimeISO(timeZone).toPlainDate();
+  const startOf = (days: number): number => date.add({ days }).toZonedDateTime(timeZone).epochMilliseconds;
+  const dayAt = (days: number): Day => ({
+    ...{ fromMs: startOf(days), toMs: startOf(days + 1) },
+    isWeekend: date.add({ days }).dayOfWeek > 5,
+  });
+  const left = date.daysInMonth - date.day + 1;
+  return {
+    month: { fromMs: startOf(1 - date.day), toMs: startOf(left) },
+    today: dayAt(0),
+    past: Array.from({ length: 30 }, (_, at) => dayAt(at - 30)),
+    coming: Array.from({ length: left }, (_, at) => dayAt(at)),
+  };
+}

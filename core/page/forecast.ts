@@ -1,0 +1,65 @@
+// What the rest of a month will cost: replays of past days (a bootstrap; Efron and Tibshirani, 1993).
+
+import type { Forecast } from './page-api.ts';
+
+const REPLAYS = 1_000;
+const HISTORY_DAYS = 28;
+const MIN_DAYS = 3;
+const MIN_CHANGE = 0.1;
+/** After a week of next to nothing the change says nothing more. */
+const MAX_CHANGE = 1;
+
+export type PastDay = { readonly spent: number; readonly isWeekend: boolean };
+
+/** `share`: how much of it is still to come. */
+export type ComingDay = { readonly share: number; readonly isWeekend: boolean };
+
+/**
+ * What will have been spent from now to the end of each coming day. `past`: yesterday last. The first day with any spending is left out
+ * with those before it, for it was no full day. Null with fewer than 3 days. The same input gives the same answer.
+ */
+export function forecastRest(past: readonly PastDay[], coming: readonly ComingDay[]): Forecast | null {
+  const first = past.findIndex(({ spent }) => spent > 0);
+  const history = first < 0 ? [] : past.slice(first + 1).slice(-HISTORY_DAYS);
+  if (history.length < MIN_DAYS) return null;
+  const random = createRandom();
+  const change = weeklyChange(history);
+  const kinds = [false, true].map((isWeekend) => {
+    const alike = history.filter((day) => day.isWeekend === isWeekend);
+    return (alike.length > 0 ? alike : history).map(({ spent }) => spent);
+  });
+  const draw = (days: readonly number[] = []): number => days[Math.floor(random() * days.length)] ?? 0;
+  const ends = coming.map(() => new Float64Array(REPLAYS));
+  for (let replay = 0; replay < REPLAYS; replay++) {
+    // Box and Muller: normally distributed.
+    const factor = Math.exp(change * Math.sqrt(-2 * Math.log(random())) * Math.cos(2 * Math.PI * random()));
+    const own = kinds.map((days) => days.map(() => draw(days)));
+    let sum = 0;
+    coming.forEach(({ share, isWeekend }, at) => {
+      sum += share * factor * draw(own[Number(isWeekend)]);
+      ends[at]?.fill(sum, replay, replay + 1);
+    });
+  }
+  for (const sums of ends) sums.sort();
+  const percentile = (share: number): number[] => ends.map((sums) => Math.round(sums[share * REPLAYS] ?? 0));
+  return { low: percentile(0.1), mid: percentile(0.5), high: percentile(0.9) };
+}
+
+/** The root mean square of the logarithm of each whole week against the one before. */
+function weeklyChange(history: readonly PastDay[]): number {
+  const weeks: number[] = [];
+  for (let end = history.length; end >= 7; end -= 7)
+    weeks.push(history.slice(end - 7, end).reduce((sum, { spent }) => sum + spent, 1));
+  const squares = weeks.slice(1).map((week, at) => Math.log(week / (weeks[at] ?? week)) ** 2);
+  const change = Math.sqrt(squares.reduce((sum, each) => sum + each, 0) / Math.max(1, squares.length));
+  return Math.min(MAX_CHANGE, Math.max(MIN_CHANGE, change));
+}
+
+/** Park and Miller's generator, always from one seed: numbers between 0 and 1, both excluded. */
+function createRandom(): () => number {
+  let state = 123_456_789;
+  return () => {
+    state = (state * 48_271) % 2_147_483_647;
+    return state / 2_147_483_647;
+  };
+}

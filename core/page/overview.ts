@@ -1,0 +1,91 @@
+// The first screen of the page.
+
+import { compareCauses, toBlocked } from './blocked.ts';
+import type { Days } from './days.ts';
+import type { Forecast, Overview } from './page-api.ts';
+import type { Scene } from './scene.ts';
+import { countsAll, isCommon, type ShownLimit } from './shown-limits.ts';
+import { toTime } from './sight.ts';
+
+/** Lines of "Blocked now". */
+const MAX_LINES = 12;
+
+/** A budget is the month's where it has counted so much of what was spent: a policy may be for some agents, or younger than the month. */
+const COVERED = 0.9;
+
+/** What the history says in the same sight. */
+export type Spending = Pick<Overview, 'agents' | 'namespaces' | 'hours'> & {
+  readonly days: Days;
+  /** Spent on each of `days.past`. */
+  readonly past: readonly number[];
+  /** See `forecastRest`. */
+  readonly rest: Forecast | null;
+};
+
+export function toOverview(scene: Scene, spending: Spending): Overview {
+  const { sight, state, causes, blocked } = scene;
+  const listed = causes.toSorted(compareCauses).slice(0, MAX_LINES);
+  const isListed = new Set(listed);
+  const firsts = [...blocked.values()];
+  const mayAct = sight.acts === 'all' || sight.acts.size > 0;
+  return {
+    at: toTime(sight.wallMs),
+    sidecars: { connected: state.sidecars.connected, silent: state.sidecars.silent },
+    may: { answer: mayAct, stop: mayAct },
+    ...{ namespaces: spending.namespaces, agents: spending.agents, hours: spending.hours },
+    limits: scene.limits.count,
+    headline: { blocked: blocked.size, asking: firsts.filter((cause) => cause.state === 'asks').length },
+    month: toMonth(scene, spending),
+    blocked: listed.map((cause) => toBlocked(cause, sight)),
+    blockedNotListed: firsts.filter((cause) => !isListed.has(cause)).length,
+    next: toNext(scene.limits.all),
+  };
+}
+
+function toMonth(scene: Scene, { days: { month, past }, ...spending }: Spending): Overview['month'] {
+  const { rest } = spending;
+  const before = spending.past.filter((_, at) => (past[at]?.fromMs ?? 0) >= month.fromMs);
+  const days = [...before, sumOf(spending.hours)];
+  const spent = sumOf(days);
+  const onTop = (amounts: readonly number[]): number[] => amounts.map((amount) => spent + amount);
+  return {
+    ...{ from: toTime(month.fromMs), to: toTime(month.toMs), spent, days },
+    budget: findBudget(scene, spent),
+    forecast: rest && { low: onTop(rest.low), mid: onTop(rest.mid), high: onTop(rest.high) },
+  };
+}
+
+/** The smaller of the cluster's budget and of those of the namespaces together. */
+function findBudget({ limits, sight }: Scene, spent: number): number | null {
+  const smallest = new Map<string | undefined, ShownLimit['row']>();
+  for (const { row, view, namespace } of limits.all) {
+    const isFit =
+      row.unit === 'USD' && row.period === 'Month' && !row.isShadow && isCommon(row) && countsAll(view);
+    if (isFit && row.quota < (smallest.get(namespace)?.quota ?? Number.POSITIVE_INFINITY))
+      smallest.set(namespace, row);
+  }
+  const ofCluster = sight.shown === 'all' ? smallest.get(undefined) : undefined;
+  smallest.delete(undefined);
+  const quotas = [ofCluster ? [ofCluster] : [], [...smallest.values()]]
+    .filter((rows) => rows.length > 0 && sumOf(rows.map(({ used }) => used)) >= COVERED * spent)
+    .map((rows) => sumOf(rows.map(({ quota }) => quota)));
+  return quotas.length === 0 ? null : Math.min(...quotas);
+}
+
+function toNext(limits: readonly ShownLimit[]): Overview['next'] {
+  let next: Overview['next'] = null;
+  for (const { row, namespace } of limits) {
+    const { usedUpAt: at, key, isShadow } = row;
+    if (at === null || isShadow || (next !== null && next.at <= at)) continue;
+    next = {
+      name: key.agent ?? (Object.values(key).join(', ') || (namespace ?? 'the cluster')),
+      limit: row,
+      at,
+    };
+  }
+  return next;
+}
+
+function sumOf(amounts: readonly number[]): number {
+  return amounts.reduce((sum, each) => sum + each, 0);
+}

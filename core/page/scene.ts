@@ -1,0 +1,64 @@
+// How everything stands in one sight: what all views of one second are made from.
+
+import type { AgentActivity } from './agent-activity.ts';
+import { type Cause, findCauses, limitOfDecision } from './causes.ts';
+import type { AgentState, LimitRow } from './page-api.ts';
+import type { PageState } from './page-source.ts';
+import { isCommon, ShownLimits, shareOf } from './shown-limits.ts';
+import { reaches, type Sight, toPlace } from './sight.ts';
+import type { UseTrend } from './use-trend.ts';
+
+/** An agent runs for so long after its last call. */
+const RUNNING_MS = 5 * 60_000;
+
+export class Scene {
+  readonly sight: Sight;
+  /** Of all namespaces: views take from it only what belongs to none. */
+  readonly state: PageState;
+  readonly limits: ShownLimits;
+  readonly causes: readonly Cause[];
+  /** By `toPlace`. */
+  readonly agents = new Map<string, AgentActivity>();
+  /** The first cause of each agent that is blocked, by `toPlace`. */
+  readonly blocked = new Map<string, Cause>();
+  readonly #inNamespace = new Map<string, number>();
+
+  constructor(state: PageState, sight: Sight, trend: UseTrend) {
+    const agents = state.agents.filter(({ namespace }) => reaches(sight.shown, namespace));
+    this.sight = sight;
+    this.state = state;
+    this.limits = new ShownLimits({ limits: state.limits, agents }, sight, trend);
+    this.causes = findCauses({ ...state, agents, limits: this.limits }, sight);
+    for (const each of agents) {
+      this.agents.set(toPlace(each.namespace, each.agent), each);
+      this.#inNamespace.set(each.namespace, (this.#inNamespace.get(each.namespace) ?? 0) + 1);
+    }
+    for (const cause of this.causes.toReversed())
+      for (const { namespace, name } of cause.agents) this.blocked.set(toPlace(namespace, name), cause);
+  }
+
+  stateOf(namespace: string, name: string): AgentState {
+    const place = toPlace(namespace, name);
+    const blocked = this.blocked.get(place);
+    if (blocked !== undefined) return blocked.state;
+    const { heldCalls = 0, openCalls = 0, lastAllowedMs = 0 } = this.agents.get(place) ?? {};
+    if (heldCalls > 0) return 'held';
+    return openCalls > 0 || lastAllowedMs > this.sight.wallMs - RUNNING_MS ? 'running' : 'idle';
+  }
+
+  /**
+   * The limits that are known to count its calls, the fullest first: those with its name in their key, those that have denied or held it,
+   * and the common ones of a namespace in which it is alone.
+   */
+  limitsOf(namespace: string, name: string): LimitRow[] {
+    const { limits } = this;
+    const activity = this.agents.get(toPlace(namespace, name));
+    const isAlone = activity !== undefined && this.#inNamespace.get(namespace) === 1;
+    const found = new Set([
+      ...limits.withValue('agent', name, namespace),
+      ...(activity?.decisions.flatMap((each) => limitOfDecision(limits, activity, each) ?? []) ?? []),
+      ...(isAlone ? limits.all.filter((each) => each.namespace === namespace && isCommon(each.row)) : []),
+    ]);
+    return [...found].map(({ row }) => row).sort((a, b) => shareOf(b) - shareOf(a));
+  }
+}

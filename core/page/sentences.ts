@@ -1,0 +1,175 @@
+// Why an agent cannot go on, in words for people: what happened, then the way out. Only budgets can be given more.
+
+import type { Approval } from '../approval/approval.ts';
+import type { PeriodName } from '../policy/calendar.ts';
+import type { Reason, Violation } from '../refusal.ts';
+import { toWords } from '../signal/amount.ts';
+import { UNIT_LABELS } from '../signal/unit-label.ts';
+import { type Stop, type StopTarget, TARGET_PARTS } from '../stop/stop.ts';
+import type { Unit } from '../unit.ts';
+import type { LimitedDecision } from './agent-activity.ts';
+import type { Moment } from './sight.ts';
+
+/** A limit, as far as sentences name it. */
+export type Allowance = Pick<Violation, 'unit' | 'quota' | 'windowSeconds'> & {
+  readonly period?: PeriodName | null;
+  /** Other agents use it too. */
+  readonly isShared: boolean;
+};
+
+/** `isMany`: the sentence is about several agents. */
+export type Telling = Moment & { readonly isMany?: boolean };
+
+const ON_PAGE = ' (page)';
+const MONTHS = 'Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec'.split(' ');
+const PERIOD_WORDS: Readonly<Partial<Record<PeriodName, string>>> = { Day: 'for today', Total: 'in total' };
+const WINDOWS = [
+  ['day', 86_400],
+  ['hour', 3_600],
+  ['minute', 60],
+  ['second', 1],
+] as const;
+
+const FAILURES: Readonly<Partial<Record<Reason, string>>> = {
+  OWNER_MISSING: 'cannot be checked at the moment',
+  POLICIES_MISSING: 'has not arrived yet',
+  STATE_NOT_SAVED: 'cannot be saved at the moment',
+};
+
+/** `by` of what this person does on the page. */
+export function toPageAuthor(name: string): string {
+  return name + ON_PAGE;
+}
+
+/** The person in any `by`, and whether they used the page. */
+export function fromAuthor(by: string): { readonly who: string; readonly isPage: boolean } {
+  const isPage = by.endsWith(ON_PAGE);
+  return { who: isPage ? by.slice(0, -ON_PAGE.length) : by, isPage };
+}
+
+/** `$25.00`, `2M tokens`. Dollars are rounded to cents, unless they are less than one. */
+export function describeAmount(unit: Unit, steps: number): string {
+  if (unit === 'USD')
+    return `$${withCommas(toWords(unit, steps < 10_000 ? steps : Math.round(steps / 10_000) * 10_000))}`;
+  const amount = toWords(unit, steps);
+  if (unit === 'ArgumentSum') return withCommas(amount);
+  const short = /^\d+000000$/.test(amount) ? `${amount.slice(0, -6)}M` : withCommas(amount);
+  const words = unit === 'TotalTokens' ? 'tokens' : UNIT_LABELS[unit].words;
+  return `${short} ${amount === '1' ? words.slice(0, -1) : words}`;
+}
+
+/** `14:50` up to the coming midnight, else `14:50 on 3 Jan`. */
+export function describeTime(atMs: number, { wallMs, timeZone }: Moment): string {
+  const zoned = (ms: number) =>
+    Temporal.Instant.fromEpochMilliseconds(Math.floor(ms)).toZonedDateTimeISO(timeZone);
+  const [at, now] = [zoned(atMs), zoned(wallMs)];
+  const clock = at.toPlainTime().toString({ smallestUnit: 'minute' });
+  const day = atMs > wallMs ? at.subtract({ minutes: 1 }) : at;
+  if ([at, day].some((each) => each.toPlainDate().equals(now.toPlainDate()))) return clock;
+  return `${clock} on ${at.day} ${MONTHS[at.month - 1]}${at.year === now.year ? '' : ` ${at.year}`}`;
+}
+
+/** `agent coder, tool Bash`, or `everything`. */
+export function describeTarget(target: StopTarget): string {
+  const parts = TARGET_PARTS.filter((part) => target[part] !== undefined);
+  const named = parts.length > 1 ? parts.filter((part) => part !== 'namespace') : parts;
+  if (named.join() === 'agent') return target.agent ?? '';
+  return named.map((part) => `${part} ${target[part]}`).join(', ') || 'everything';
+}
+
+/** Of a denial that blocks. `untilMs`: Infinity where no wait helps. */
+export function toDeniedSentence(
+  denial: Pick<LimitedDecision, 'reason' | 'detail'> & { readonly untilMs: number },
+  limit: Allowance | undefined,
+  telling: Telling,
+): string {
+  const { reason, untilMs, detail } = denial;
+  const { it, its, goes } = wordsFor(telling);
+  const failure = reason && FAILURES[reason];
+  if (failure)
+    return `${capital(its)} limit ${failure}, so ${its} calls are denied. Flyball retries by itself.`;
+  const at = Number.isFinite(untilMs) ? describeTime(untilMs, telling) : undefined;
+  if (reason === 'LIMIT_IS_ZERO')
+    return `${capital(its)} limit is 0. ${it} ${goes} on if the policy changes.`;
+  if (limit === undefined) return at === undefined ? detail : `${detail} The next call can pass at ${at}.`;
+  if (reason === 'BUDGET_EXHAUSTED')
+    return `${toUsedUp(limit, telling)} ${it} ${goes} on ${at ? `at ${at}, or now ` : ''}if you allow more.`;
+  const next = at === undefined ? '' : ` The next call fits at ${at}.`;
+  if (reason === 'PACE_EXCEEDED')
+    return `${capital(its)} calls are ahead of the pace of ${describeAllowance(limit)}.${next}`;
+  if (limit.windowSeconds === 0 || limit.period)
+    return `Open calls hold all that is left of ${describeAllowance(limit)}. ${it} ${goes} on when one ends.`;
+  return toUsedUp(limit, telling) + next;
+}
+
+/** Of an open request. The arguments of a tool call are in no sentence. */
+export function toAsksSentence(
+  { what, budget }: Pick<Approval, 'what' | 'budget'>,
+  limit: Allowance | undefined,
+  telling: Telling,
+): string {
+  if (budget === undefined)
+    return `It wants to call ${what}. Its run waits for an answer; the command approvals shows the arguments.`;
+  const waits = telling.isMany
+    ? 'Their runs wait, and go on where they were'
+    : 'Its run waits, and goes on where it was';
+  return `${limit ? toUsedUp(limit, telling) : 'A budget is used up.'} ${waits} if you allow more.`;
+}
+
+/** `isWhole`: it stops all calls of the agents that the sentence is about. */
+export function toStoppedSentence(
+  stop: Stop & { readonly atMs?: number },
+  isWhole: boolean,
+  telling: Telling,
+): string {
+  const { by, untilMs, target, reason, atMs } = stop;
+  const { it, them, goes } = isWhole ? wordsFor(telling) : { ...wordsFor({}), them: describeTarget(target) };
+  const at = Number.isFinite(untilMs) ? describeTime(untilMs, telling) : undefined;
+  const why = reason === '' ? '' : `: ${reason.replace(/\.$/, '')}`;
+  if (typeof by !== 'string')
+    return `The policy ${by.name} stops ${them}${why}. ${it} ${goes} on ${at ? `at ${at}, or ` : ''}when the policy changes.`;
+  const resume = isWhole ? them : 'it';
+  const end = at ? `at ${at}, or now if you resume ${resume}` : `when somebody resumes ${resume}`;
+  if (target.runaway !== undefined && reason !== '') return `${reason}. ${it} ${goes} on ${end}.`;
+  const when = atMs === undefined ? '' : ` at ${describeTime(atMs, telling)}`;
+  return `${fromAuthor(by).who} stopped ${them}${when}${at ? '' : ' and set no end'}${why}. ${it} ${goes} on ${end}.`;
+}
+
+/** Why one call was denied or held. */
+export function toDecisionSentence(decision: LimitedDecision): string {
+  const { outcome, reason, violation, detail, waitMs, limit } = decision;
+  if (outcome === 'hold')
+    return `It waited ${(waitMs / 1_000).toFixed(1)} s${limit === '' ? '' : ` for the limit ${limit}`}.`;
+  if (violation === undefined || (reason && FAILURES[reason])) return detail || `Denied: ${reason}.`;
+  const named = `the limit ${limit} (${describeAllowance(violation)})`;
+  if (reason === 'REQUEST_EXCEEDS_LIMIT') return `The call is too large ever to fit ${named}.`;
+  return `It did not fit ${named}. ${detail}`.trim();
+}
+
+function toUsedUp(limit: Allowance, telling: Telling): string {
+  if (limit.isShared) return `The shared limit of ${describeAllowance(limit)} is used up.`;
+  const verb = limit.unit === 'USD' && limit.period ? 'has spent' : 'used';
+  return `${telling.isMany ? 'Each' : 'It'} ${verb} its ${describeAllowance(limit)}.`;
+}
+
+function describeAllowance({ unit, quota, period, windowSeconds }: Omit<Allowance, 'isShared'>): string {
+  const amount = describeAmount(unit, quota);
+  if (period) return `${amount} ${PERIOD_WORDS[period] ?? `for this ${period.toLowerCase()}`}`;
+  if (windowSeconds === 0) return amount;
+  const [name, seconds] = WINDOWS.find(([, each]) => windowSeconds % each === 0) ?? ['second', 1];
+  return `${amount} per ${windowSeconds === seconds ? name : `${windowSeconds / seconds} ${name}s`}`;
+}
+
+function wordsFor({ isMany }: Pick<Telling, 'isMany'>) {
+  return isMany
+    ? { it: 'They', its: 'their', them: 'them', goes: 'go' }
+    : { it: 'It', its: 'its', them: 'it', goes: 'goes' };
+}
+
+function capital(word: string): string {
+  return word.charAt(0).toUpperCase() + word.slice(1);
+}
+
+function withCommas(decimal: string): string {
+  return decimal.replace(/^\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ','));
+}

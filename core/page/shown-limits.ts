@@ -1,0 +1,133 @@
+// The limits that a viewer sees, and which of them belong to a row or to a call.
+
+import type { KeyView } from '../limit-view.ts';
+import { toAmountOf } from '../policy/amount.ts';
+import { PERIODS, type Period, periodAt } from '../policy/calendar.ts';
+import { UNITS, type Unit } from '../unit.ts';
+import type { AgentActivity } from './agent-activity.ts';
+import type { LimitRow } from './page-api.ts';
+import type { PageState } from './page-source.ts';
+import { namespaceOfPolicy, reaches, type Sight, sees, toIso, toPlace } from './sight.ts';
+import { TREND_MS, type UseTrend } from './use-trend.ts';
+
+export type ShownLimit = {
+  readonly row: LimitRow;
+  readonly view: KeyView;
+  /** Whose use it counts; undefined where that may be of any namespace. */
+  readonly namespace: string | undefined;
+};
+
+/** The parts of a key that a decision tells. */
+const TOLD_PARTS = ['tenant', 'agent', 'user', 'session', 'tool', 'model'];
+
+export class ShownLimits {
+  /** The fullest first. */
+  readonly all: readonly ShownLimit[];
+  readonly #byName = new Map<string, { readonly parts: string[]; readonly keys: Map<string, ShownLimit> }>();
+  readonly #byValue = new Map<string, ShownLimit[]>();
+
+  constructor(state: Pick<PageState, 'limits' | 'agents'>, sight: Sight, trend: UseTrend) {
+    const expect = createExpectation(state.agents, sight, trend);
+    this.all = state.limits
+      .map((view) => ({ view, namespace: namespaceOfPolicy(view.policy) ?? view.key.tenant }))
+      .filter(({ namespace }) => sees(sight, namespace))
+      .map((found) => ({ ...found, row: expect({ ...found, row: toRow(found.view, sight) }) }))
+      .sort((a, b) => shareOf(b.row) - shareOf(a.row));
+    for (const limit of this.all) this.#index(limit);
+  }
+
+  /** Different limits, whatever number of keys each has. */
+  get count(): number {
+    return this.#byName.size;
+  }
+
+  has(policy: string, name: string): boolean {
+    return this.#byName.has(toPlace(policy, name));
+  }
+
+  /** The key of a limit that has these values; the fullest where several have. */
+  find(policy: string, name: string, values: Readonly<Record<string, string>>): ShownLimit | undefined {
+    const named = this.#byName.get(toPlace(policy, name));
+    return named?.keys.get(named.parts.map((part) => values[part]).join('\n'));
+  }
+
+  /** Those with this value in their key, the fullest first. `namespace`: '' for any. */
+  withValue(part: string, value: string, namespace: string): readonly ShownLimit[] {
+    const found = this.#byValue.get(toPlace(part, value)) ?? [];
+    return namespace === '' ? found : found.filter((each) => (each.namespace ?? namespace) === namespace);
+  }
+
+  #index(limit: ShownLimit): void {
+    const { policy, name, key } = limit.row;
+    const named = this.#byName.get(toPlace(policy, name)) ?? {
+      parts: TOLD_PARTS.filter((part) => part in key),
+      keys: new Map<string, ShownLimit>(),
+    };
+    this.#byName.set(toPlace(policy, name), named);
+    const values = named.parts.map((part) => key[part]).join('\n');
+    if (!named.keys.has(values)) named.keys.set(values, limit);
+    const owner = isCommon(limit.row) ? { namespace: limit.namespace ?? '' } : {};
+    for (const [part, value] of Object.entries({ ...key, ...owner })) {
+      const list = this.#byValue.get(toPlace(part, value)) ?? [];
+      if (list.push(limit) === 1) this.#byValue.set(toPlace(part, value), list);
+    }
+  }
+}
+
+/** How much of it is used: 1 is all. */
+export function shareOf({ used, quota }: LimitRow): number {
+  return quota > 0 ? used / quota : 1;
+}
+
+/** All agents of a namespace, or of all, have one key. A limit without a key and without use may be one that nobody has met yet. */
+export function isCommon({ key, used }: LimitRow): boolean {
+  const parts = Object.keys(key);
+  return parts.length === 0 ? used > 0 : parts.join() === 'tenant';
+}
+
+/** It counts calls of every kind, model and tool. */
+export function countsAll({ match }: KeyView): boolean {
+  return Object.values(match).every((value) => value === undefined);
+}
+
+function toRow(view: KeyView, { acts, toId }: Sight): LimitRow {
+  const { policy, limit: name, key, windowSeconds } = view;
+  const unit = UNITS.find((known) => known === view.unit) ?? 'Requests';
+  const period = PERIODS.find((known) => known === view.period) ?? null;
+  const steps = (amount: number | string = 0): number => toSteps(unit, amount);
+  const quota = steps(view.burst) + steps(view.extra);
+  const used = Math.max(0, quota - steps(view.remaining));
+  const isShadow = view.mode === 'Shadow';
+  const hasKey = used > 0 || Object.keys(key).length > 0;
+  return {
+    id: toId(JSON.stringify([policy, name, key, view.verifiedUser])),
+    ...{ policy, name, key, unit, period, windowSeconds, isShadow, usedUpAt: null },
+    // A rate with a burst is shown by its rate, as full as its bucket is.
+    ...(period === null && quota > 0
+      ? { quota: steps(view.quota), used: Math.round((used / quota) * steps(view.quota)) }
+      : { quota, used }),
+    mayAdd: period !== null && !isShadow && quota > 0 && hasKey && reaches(acts, namespaceOfPolicy(policy)),
+  };
+}
+
+function toSteps(unit: Unit, amount: number | string): number {
+  return Math.round(Number(amount) / Number(toAmountOf(unit, 1)));
+}
+
+/** Sets `usedUpAt` of a budget whose agents have called of late. */
+function createExpectation(agents: readonly AgentActivity[], { wallMs }: Sight, trend: UseTrend) {
+  const active = new Set<string>();
+  for (const { namespace, agent, lastAllowedMs } of agents)
+    if (lastAllowedMs > wallMs - TREND_MS)
+      for (const each of [namespace, '']) active.add(toPlace(each, agent)).add(toPlace(each, ''));
+  const periods = new Map<string, Period>();
+  return ({ row, view: { timeZone = 'UTC' }, namespace = '' }: ShownLimit): LimitRow => {
+    const { period, id, used, quota } = row;
+    if (period === null) return row;
+    const span = periods.get(period + timeZone) ?? periodAt({ period, timeZone }, wallMs);
+    periods.set(period + timeZone, span);
+    const endMs = trend.usedUpMs(id, { atMs: wallMs, used, quota }, span);
+    const isUsed = active.has(toPlace(namespace, row.key.agent ?? ''));
+    return endMs !== undefined && isUsed ? { ...row, usedUpAt: toIso(endMs) } : row;
+  };
+}

@@ -1,0 +1,142 @@
+// Who spends what: the rows of one grouping, searched, ordered and cut into pages.
+
+import type { AgentState, Grouping, LimitRow, ORDERS, RowsReply, SpendRow } from './page-api.ts';
+import type { Scene } from './scene.ts';
+import { shareOf } from './shown-limits.ts';
+import { toPlace } from './sight.ts';
+
+export const PAGE_ROWS = 50;
+
+/** Days before today that a row shows. */
+export const PAST_DAYS = 13;
+
+/** What a name has spent before today. `namespace` is '' unless it is an agent. */
+export type PastSpend = {
+  readonly namespace: string;
+  readonly name: string;
+  readonly days: number[];
+  month: number;
+};
+
+/** What a name has used in one span. */
+export type Use = Pick<SpendRow, 'namespace' | 'name' | 'calls' | 'denied'> & { readonly spent: number };
+
+export type Tally = Pick<SpendRow, 'namespace' | 'name' | 'today' | 'week' | 'month' | 'calls' | 'denied'> & {
+  readonly past: readonly number[];
+};
+
+export type RowsQuery = {
+  readonly by: Grouping;
+  readonly order: (typeof ORDERS)[number];
+  readonly isDescending: boolean;
+  readonly search: string;
+  /** Rows to leave out. */
+  readonly offset: number;
+};
+
+const NO_DAYS: readonly number[] = new Array(PAST_DAYS).fill(0);
+const STATES: readonly AgentState[] = ['asks', 'stopped', 'denied', 'held', 'running', 'idle'];
+
+/** Adds a span before today to the rows, which are known by `toPlace`. `day`: its place among the PAST_DAYS, if it is one of them. */
+export function addPast(
+  rows: Map<string, PastSpend>,
+  uses: readonly Use[],
+  { day, isInMonth }: { readonly day: number | undefined; readonly isInMonth: boolean },
+): void {
+  for (const { namespace, name, spent } of uses) {
+    const place = toPlace(namespace, name);
+    const row = rows.get(place) ?? { namespace, name, days: [...NO_DAYS], month: 0 };
+    rows.set(place, row);
+    if (day !== undefined) row.days[day] = spent;
+    if (isInMonth) row.month += spent;
+  }
+}
+
+/** One for each name in any of them. */
+export function toTallies(past: ReadonlyMap<string, PastSpend>, today: readonly Use[]): Map<string, Tally> {
+  const tallies = new Map<string, Tally>();
+  for (const use of today) {
+    const place = toPlace(use.namespace, use.name);
+    tallies.set(place, toTally(use, past.get(place)));
+  }
+  for (const [place, row] of past) if (!tallies.has(place)) tallies.set(place, toTally(toUnused(row), row));
+  return tallies;
+}
+
+/** Of a name that has no use today. */
+export function toUnused({ namespace, name }: Pick<Use, 'namespace' | 'name'>): Use {
+  return { namespace, name, spent: 0, calls: 0, denied: 0 };
+}
+
+export function toTally({ namespace, name, spent, calls, denied }: Use, before?: PastSpend): Tally {
+  const past = before?.days ?? NO_DAYS;
+  let week = spent;
+  for (let day = PAST_DAYS - 6; day < PAST_DAYS; day++) week += past[day] ?? 0;
+  return { namespace, name, today: spent, week, month: spent + (before?.month ?? 0), calls, denied, past };
+}
+
+/** Agents that run and have used nothing yet have a row too. */
+export function toRows(tallies: ReadonlyMap<string, Tally>, query: RowsQuery, scene: Scene): RowsReply {
+  const { by, offset } = query;
+  const all = [...tallies.values()];
+  if (by === 'agent')
+    for (const [place, { namespace, agent: name }] of scene.agents)
+      if (!tallies.has(place)) all.push(toTally(toUnused({ namespace, name })));
+  const search = query.search.trim().toLowerCase();
+  const has = (text: string): boolean => text.toLowerCase().includes(search);
+  const found = search === '' ? all : all.filter(({ name, namespace }) => has(name) || has(namespace));
+  const end = offset + PAGE_ROWS;
+  return {
+    count: found.length,
+    sum: toSum(found),
+    rows: toOrdered(found, query, scene)
+      .slice(offset, end)
+      .map((tally) => toSpendRow(tally, by, scene)),
+    after: end < found.length ? String(end) : null,
+  };
+}
+
+export function toSpendRow({ past, ...tally }: Tally, by: Grouping, scene: Scene): SpendRow {
+  return {
+    ...{ ...tally, days: [...past, tally.today], limit: fullestOf(tally, by, scene) ?? null },
+    state: by === 'agent' ? scene.stateOf(tally.namespace, tally.name) : null,
+  };
+}
+
+function fullestOf({ namespace, name }: Pick<Tally, 'namespace' | 'name'>, by: Grouping, scene: Scene) {
+  return by === 'agent' ? scene.limitsOf(namespace, name)[0] : scene.limits.withValue(by, name, '')[0]?.row;
+}
+
+function toOrdered(found: readonly Tally[], { by, order, isDescending }: RowsQuery, scene: Scene): Tally[] {
+  const fill = (limit: LimitRow | undefined): number => (limit === undefined ? -1 : shareOf(limit));
+  const rankOf = (tally: Tally): number => {
+    if (order === 'state') return STATES.indexOf(scene.stateOf(tally.namespace, tally.name));
+    if (order === 'limit') return fill(fullestOf(tally, by, scene));
+    return order === 'name' ? 0 : tally[order];
+  };
+  const sign = isDescending ? -1 : 1;
+  const byName = order === 'name' ? sign : 1;
+  return found
+    .map((tally) => ({ tally, rank: rankOf(tally) }))
+    .sort((a, b) => sign * (a.rank - b.rank) || byName * compareNames(a.tally, b.tally))
+    .map(({ tally }) => tally);
+}
+
+function compareNames(a: Tally, b: Tally): number {
+  if (a.name !== b.name) return a.name < b.name ? -1 : 1;
+  return a.namespace < b.namespace ? -1 : 1;
+}
+
+function toSum(tallies: readonly Tally[]): SpendRow {
+  const sum = { today: 0, week: 0, month: 0, calls: 0, denied: 0 };
+  const past = [...NO_DAYS];
+  for (const tally of tallies) {
+    sum.today += tally.today;
+    sum.week += tally.week;
+    sum.month += tally.month;
+    sum.calls += tally.calls;
+    sum.denied += tally.denied;
+    for (let day = 0; day < PAST_DAYS; day++) past[day] = (past[day] ?? 0) + (tally.past[day] ?? 0);
+  }
+  return { name: '', namespace: '', state: null, limit: null, ...sum, days: [...past, sum.today] };
+}

@@ -1,0 +1,38 @@
+// When a budget will be used up, if it goes on as of late.
+
+import type { Period } from '../policy/calendar.ts';
+
+/** Use of a shorter time says too little. */
+export const TREND_MS = 15 * 60_000;
+
+const SAMPLE_MS = 60_000;
+const MAX_KEYS = 2_000;
+
+type Sample = { readonly atMs: number; readonly used: number };
+
+/** Remembers what it is told, one sample a minute. The start of a period is a sample too: nothing was used then. */
+export class UseTrend {
+  readonly #samples = new Map<string, { readonly startMs: number; readonly samples: Sample[] }>();
+
+  /** By the pace since the newest sample that is 15 minutes old; undefined without one, and where the budget is used up or lasts. */
+  usedUpMs(id: string, now: Sample & { readonly quota: number }, period: Period): number | undefined {
+    const samples = this.#samplesOf(id, period);
+    const { atMs, used, quota } = now;
+    if (atMs - (samples.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) >= SAMPLE_MS) samples.push({ atMs, used });
+    while ((samples[1]?.atMs ?? atMs) <= atMs - TREND_MS) samples.shift();
+    const [first = now] = samples;
+    if (atMs - first.atMs < TREND_MS || used <= first.used || used >= quota) return undefined;
+    const endMs = atMs + ((quota - used) * (atMs - first.atMs)) / (used - first.used);
+    return endMs < period.endMs ? Math.ceil(endMs / SAMPLE_MS) * SAMPLE_MS : undefined;
+  }
+
+  #samplesOf(id: string, { startMs }: Period): Sample[] {
+    const known = this.#samples.get(id);
+    const first = Number.isFinite(startMs) ? [{ atMs: startMs, used: 0 }] : [];
+    const kept = known?.startMs === startMs ? known : { startMs, samples: first };
+    this.#samples.delete(id);
+    this.#samples.set(id, kept);
+    if (this.#samples.size > MAX_KEYS) this.#samples.delete(this.#samples.keys().next().value ?? '');
+    return kept.samples;
+  }
+}

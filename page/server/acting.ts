@@ -1,0 +1,24 @@
+// What all acts of the page share.
+
+import type { PageSource } from '../../core/page/page-source.ts';
+import { describeTime, fromAuthor } from '../../core/page/sentences.ts';
+import { reaches, type Sight } from '../../core/page/sight.ts';
+import { Problem } from '../../runtime/problem.ts';
+
+/** `by`: as acts record the viewer. */
+export type Acting = { readonly source: PageSource; readonly sight: Sight; readonly by: string };
+
+/** Throws a Problem (FORBIDDEN). `namespace`: undefined for what belongs to none. */
+export function checkRight({ sight }: Acting, namespace: string | undefined): void {
+  if (reaches(sight.acts, namespace)) return;
+  const where = namespace === undefined ? 'on what concerns all namespaces' : 'in this namespace';
+  throw new Problem('FORBIDDEN', `You may not act ${where}: ask somebody who may.`);
+}
+
+/** "ben was first, and allowed it at 13:40." */
+export function toLate({ sight }: Acting, by: string, did: string, atMs: number): Problem {
+  return new Problem(
+    'CONFLICT',
+    `${fromAuthor(by).who} was first, and ${did} at ${describeTime(atMs, sight)}.`,
+  );
+}

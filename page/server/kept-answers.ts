@@ -1,0 +1,67 @@
+// Answers that are kept as long as what they were made from stays the same.
+
+type Entry<T> = {
+  readonly version: string;
+  readonly madeMs: number;
+  readonly answer: Promise<T>;
+  weight: number;
+};
+
+/** An answer is used again if it has this `version`, and was begun at `notBeforeMs` or later. */
+export type Freshness = { readonly version?: string; readonly nowMs?: number; readonly notBeforeMs?: number };
+
+/** Who asks while an answer is being made waits for the same one. A failure is not kept. */
+export class KeptAnswers<T> {
+  readonly #entries = new Map<string, Entry<T>>();
+  readonly #maxWeight: number;
+  readonly #weigh: (answer: T) => number;
+  #weight = 0;
+
+  /** Beyond `maxWeight` those go that were not asked for the longest. The newest stays, whatever it weighs. */
+  constructor(maxWeight: number, weigh: (answer: T) => number = () => 1) {
+    this.#maxWeight = maxWeight;
+    this.#weigh = weigh;
+  }
+
+  get(
+    key: string,
+    { version = '', nowMs = 0, notBeforeMs = 0 }: Freshness,
+    make: () => Promise<T>,
+  ): Promise<T> {
+    const known = this.#entries.get(key);
+    this.#drop(key);
+    const isFresh = known?.version === version && known.madeMs >= notBeforeMs;
+    const entry = isFresh ? known : { version, madeMs: nowMs, answer: make(), weight: 1 };
+    this.#keep(key, entry);
+    if (!isFresh) void this.#settle(key, entry);
+    return entry.answer;
+  }
+
+  clear(): void {
+    this.#entries.clear();
+    this.#weight = 0;
+  }
+
+  async #settle(key: string, entry: Entry<T>): Promise<void> {
+    const weight = await entry.answer.then(this.#weigh, () => undefined);
+    if (this.#entries.get(key) !== entry) return;
+    this.#drop(key);
+    if (weight === undefined) return;
+    entry.weight = weight;
+    this.#keep(key, entry);
+  }
+
+  #keep(key: string, entry: Entry<T>): void {
+    this.#entries.set(key, entry);
+    this.#weight += entry.weight;
+    for (const oldest of this.#entries.keys()) {
+      if (this.#weight <= this.#maxWeight || oldest === key) return;
+      this.#drop(oldest);
+    }
+  }
+
+  #drop(key: string): void {
+    this.#weight -= this.#entries.get(key)?.weight ?? 0;
+    this.#entries.delete(key);
+  }
+}

@@ -1,0 +1,46 @@
+// What the page's server answers, and how that is sent.
+
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { ProblemReply } from '../../core/page/page-api.ts';
+import { toId } from './page-input.ts';
+
+export type PageReply = {
+  readonly status: number;
+  readonly body: string;
+  readonly headers: Readonly<Record<string, string>>;
+};
+
+const HEADERS = {
+  'content-security-policy':
+    "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; " +
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+  'x-content-type-options': 'nosniff',
+  'referrer-policy': 'same-origin',
+  'cross-origin-resource-policy': 'same-origin',
+  'cache-control': 'no-store',
+};
+
+const JSON_TYPE = 'application/json; charset=utf-8';
+
+export function toJsonReply(data: unknown, headers: PageReply['headers'] = {}): PageReply {
+  return { status: 200, body: JSON.stringify(data), headers: { 'content-type': JSON_TYPE, ...headers } };
+}
+
+export function toProblemReply({ status, detail }: ProblemReply): PageReply {
+  return { ...toJsonReply({ status, detail }), status };
+}
+
+/** A browser may keep it, and asks each time whether it still holds. */
+export function withTag(reply: PageReply): PageReply {
+  const headers = { etag: `"${toId(reply.body)}"`, 'cache-control': 'private, no-cache' };
+  return { ...reply, headers: { ...reply.headers, ...headers } };
+}
+
+export function sendReply(request: IncomingMessage, response: ServerResponse, reply: PageReply): void {
+  const { etag } = reply.headers;
+  // A proxy that compresses makes the tag weak.
+  const isKnown = etag !== undefined && request.headers['if-none-match']?.includes(etag) === true;
+  const length = isKnown ? {} : { 'content-length': Buffer.byteLength(reply.body) };
+  response.writeHead(isKnown ? 304 : reply.status, { ...HEADERS, ...reply.headers, ...length });
+  response.end(isKnown ? undefined : reply.body);
+}

@@ -1,0 +1,143 @@
+// The routes under /v1/page/: who asks, then what they may read or do.
+
+import type { IncomingMessage } from 'node:http';
+import type { ActReply, SessionReply } from '../../core/page/page-api.ts';
+import type { PageSource } from '../../core/page/page-source.ts';
+import { toPageAuthor } from '../../core/page/sentences.ts';
+import type { Sight } from '../../core/page/sight.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { Problem } from '../../runtime/problem.ts';
+import type { PageAccess } from './access.ts';
+import type { Acting } from './acting.ts';
+import { answer, undoAnswers } from './answer-acts.ts';
+import { allowMore, takeBack } from './budget-acts.ts';
+import { KeptAnswers } from './kept-answers.ts';
+import { checkOrigin, readBody } from './own-request.ts';
+import {
+  type Body,
+  parseAnswer,
+  parseOffset,
+  parseRowsQuery,
+  parseSegment,
+  parseSight,
+  parseSteps,
+  parseStop,
+} from './page-input.ts';
+import { type PageReply, toJsonReply, toProblemReply, withTag } from './page-reply.ts';
+import { forASecond, keyOfSight, PageViews } from './page-views.ts';
+import { resume, stop, undoStop } from './stop-acts.ts';
+import { parseUndoToken } from './undo-token.ts';
+
+const MAX_KEPT_BYTES = 4 * 1_024 * 1_024;
+
+/** `id`: the part of the path behind the name of the route. */
+type Asked = { readonly views: PageViews; readonly id: string; readonly query: URLSearchParams };
+
+const VIEWS = new Map<string, (sight: Sight, asked: Asked) => Promise<object>>([
+  ['overview', (sight, { views }) => views.overview(sight)],
+  ['rows', (sight, { views, query }) => views.rows(sight, parseRowsQuery(query))],
+  ['agents/', (sight, { views, id }) => views.agent(sight, id)],
+  ['limits', (sight, { views, query }) => views.limits(sight, parseOffset(query))],
+  ['activity', (sight, { views, query }) => views.activity(sight, parseOffset(query))],
+]);
+
+const ACTS = new Map<string, (acting: Acting, body: Body, asked: Asked) => Promise<ActReply>>([
+  ['POST answers/', (acting, body, { id }) => answer(acting, id, parseAnswer(body))],
+  ['POST stops', (acting, body) => stop(acting, parseStop(body, acting.sight.wallMs))],
+  ['DELETE stops/', (acting, _, { id }) => resume(acting, id)],
+  ['POST extras', addExtra],
+  ['POST undo', undo],
+]);
+
+export type RouteParts = { readonly source: PageSource; readonly access: PageAccess; readonly clock: Clock };
+
+export class PageRoutes {
+  readonly #parts: RouteParts;
+  readonly #views: PageViews;
+  readonly #replies = new KeptAnswers<PageReply>(MAX_KEPT_BYTES, ({ body }) => body.length + 20_000);
+  /** Acts are done one after the other, so the second of two finds what the first has done. */
+  #lastAct: Promise<unknown> = Promise.resolve();
+
+  constructor(parts: RouteParts) {
+    this.#parts = parts;
+    this.#views = new PageViews(parts.source, parts.clock);
+  }
+
+  /** `path`: behind /v1/page/. Rejects with a Problem. */
+  async reply(request: IncomingMessage, path: string, query: URLSearchParams): Promise<PageReply> {
+    const { access, clock } = this.#parts;
+    const [, route = '', id = ''] = /^([^/]*\/?)(.*)$/.exec(path) ?? [];
+    const asked = { views: this.#views, id: parseSegment(id), query };
+    if (request.method !== 'GET') checkOrigin(request);
+    if (route === 'session') return this.#session(request);
+    const view = request.method === 'GET' ? VIEWS.get(route) : undefined;
+    if (view === undefined) return this.#act(request, route, asked);
+    const viewer = await access.viewer(request);
+    if ('status' in viewer) return toProblemReply(viewer);
+    const sight = parseSight(viewer, query, clock.wallMs());
+    return this.#replies.get([keyOfSight(sight), path, query].join('\n'), forASecond(clock), async () =>
+      withTag(toJsonReply(await view(sight, asked))),
+    );
+  }
+
+  async #act(request: IncomingMessage, route: string, asked: Asked): Promise<PageReply> {
+    const { access, source, clock } = this.#parts;
+    const act = ACTS.get(`${request.method} ${route}`);
+    if (act === undefined) throw toUnknownRoute();
+    const actor = await access.actor(request);
+    if ('status' in actor) return toProblemReply(actor);
+    const body = await readBody(request);
+    const done = this.#lastAct
+      .then(() => {
+        const sight = parseSight(actor, asked.query, clock.wallMs());
+        return act({ source, sight, by: toPageAuthor(actor.name) }, body, asked);
+      })
+      .finally(() => {
+        this.#views.forget();
+        this.#replies.clear();
+      });
+    this.#lastAct = done.catch(() => undefined);
+    return toJsonReply(await done);
+  }
+
+  async #session(request: IncomingMessage): Promise<PageReply> {
+    const { access } = this.#parts;
+    const { proof } = access;
+    if (request.method === 'GET') {
+      const viewer = await access.viewer(request);
+      // Signing in would not help.
+      if ('status' in viewer && viewer.status > 403) return toProblemReply(viewer);
+      const name = 'status' in viewer ? null : viewer.name || null;
+      return toJsonReply({ name, mayRead: !('status' in viewer), proof } satisfies SessionReply);
+    }
+    const isPost = request.method === 'POST';
+    if (access.signIn === undefined || !(isPost || request.method === 'DELETE')) throw toUnknownRoute();
+    const { token } = await readBody(request);
+    if (isPost && typeof token !== 'string') throw new Problem('INVALID', '"token" must be a text.');
+    const cookie = await access.signIn(request, isPost ? String(token) : undefined);
+    if (typeof cookie !== 'string') return toProblemReply(cookie);
+    const reply: ActReply = { message: isPost ? 'Signed in.' : 'Signed out.', undo: null };
+    return toJsonReply(reply, { 'set-cookie': cookie });
+  }
+}
+
+export function toUnknownRoute(): Problem {
+  return new Problem('NOT_FOUND', 'There is no such route: docs/page.md lists them.');
+}
+
+async function addExtra(acting: Acting, { limit, amount }: Body, { views }: Asked): Promise<ActReply> {
+  const units = parseSteps(amount);
+  const { limits } = await views.scene(acting.sight);
+  return allowMore(
+    acting,
+    limits.all.find(({ row }) => row.id === limit),
+    units,
+  );
+}
+
+async function undo(acting: Acting, body: Body): Promise<ActReply> {
+  const token = parseUndoToken(body.undo);
+  if (token.of === 'answers') return undoAnswers(acting, token.ids);
+  if (token.of === 'extra') return takeBack(acting, [token]);
+  return { ...(await undoStop(acting, token)), undo: null };
+}

@@ -1,0 +1,178 @@
+// The views of the page, from its source. What they share is read at most once a second, whatever number of pages is open.
+
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { toActRows } from '../../core/page/activity.ts';
+import { toAgentView } from '../../core/page/agent-view.ts';
+import { type Days, daysAt } from '../../core/page/days.ts';
+import { forecastRest } from '../../core/page/forecast.ts';
+import { toOverview } from '../../core/page/overview.ts';
+import type {
+  ActivityReply,
+  AgentReply,
+  Forecast,
+  LimitsReply,
+  Overview,
+  RowsReply,
+} from '../../core/page/page-api.ts';
+import type { PageSource, PageState, PastActs } from '../../core/page/page-source.ts';
+import { Scene } from '../../core/page/scene.ts';
+import { type Sight, toPlace } from '../../core/page/sight.ts';
+import { PAGE_ROWS, type RowsQuery, toRows, toTally, toUnused } from '../../core/page/spend-table.ts';
+import { UseTrend } from '../../core/page/use-trend.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { type Freshness, KeptAnswers } from './kept-answers.ts';
+import { keyOfReach, SpendReader } from './spend-reader.ts';
+
+const REUSE_MS = 1_000;
+const MAX_NAMESPACES = 200;
+
+/** Every offset of a time zone is a multiple of it, so no day ends within one. */
+const QUARTER_MS = 15 * 60_000;
+
+/** Counting more agents than this reads so many rows that it is done only every ten seconds. */
+const MANY_AGENTS = 1_000;
+
+/** Good for one second from now. */
+export function forASecond(clock: Clock, seconds = 1): Freshness {
+  const nowMs = clock.nowMs();
+  return { nowMs, notBeforeMs: nowMs - seconds * REUSE_MS + 1 };
+}
+
+/** The same for sights that see the same. */
+export function keyOfSight({ reads, acts, shown, timeZone }: Sight): string {
+  return [...[reads, acts, shown].map(keyOfReach), timeZone].join('\n');
+}
+
+/** Methods reject with a Problem. */
+export class PageViews {
+  readonly #source: PageSource;
+  readonly #clock: Clock;
+  readonly #spend: SpendReader;
+  readonly #trend = new UseTrend();
+  readonly #state = new KeptAnswers<PageState>(1);
+  readonly #acts = new KeptAnswers<PastActs>(1);
+  readonly #scenes = new KeptAnswers<Scene>(16);
+  readonly #days = new KeptAnswers<Days>(64);
+  readonly #forecasts = new KeptAnswers<Forecast | null>(256);
+  readonly #counts = new KeptAnswers<Overview['agents']>(256);
+
+  constructor(source: PageSource, clock: Clock) {
+    this.#source = source;
+    this.#clock = clock;
+    this.#spend = new SpendReader(source.history);
+  }
+
+  /** Something was done: the next views read the state again. */
+  forget(): void {
+    for (const kept of [this.#state, this.#acts, this.#scenes]) kept.clear();
+  }
+
+  scene(sight: Sight): Promise<Scene> {
+    const fresh = forASecond(this.#clock);
+    return this.#scenes.get(keyOfSight(sight), fresh, async () => {
+      const state = await this.#state.get('', fresh, () => this.#source.state());
+      await nextTurn();
+      const scene = new Scene(state, sight, this.#trend);
+      await nextTurn();
+      return scene;
+    });
+  }
+
+  async overview(sight: Sight): Promise<Overview> {
+    const [scene, days] = await Promise.all([this.scene(sight), this.#daysOf(sight)]);
+    const [totals, agents, namespaces] = await Promise.all([
+      this.#spend.totals(sight.shown, days, sight.wallMs),
+      this.#countAgents(scene, days),
+      this.#namespacesOf(scene, days),
+    ]);
+    const rest = await this.#forecast(sight, days, totals.past);
+    return toOverview(scene, { ...totals, days, agents, namespaces, rest });
+  }
+
+  async rows(sight: Sight, query: RowsQuery): Promise<RowsReply> {
+    const tallies = await this.#spend.tallies({ reach: sight.shown }, query.by, await this.#daysOf(sight));
+    const scene = await this.scene(sight);
+    await nextTurn();
+    return toRows(tallies, query, scene);
+  }
+
+  /** The name must be of one agent among the namespaces that are shown. */
+  async agent(sight: Sight, name: string): Promise<AgentReply> {
+    const [scene, days, past] = await Promise.all([this.scene(sight), this.#daysOf(sight), this.#pastActs()]);
+    const tallies = await this.#spend.tallies({ reach: sight.shown, agent: name }, 'agent', days);
+    const running = [...scene.agents.values()].filter(({ agent }) => agent === name);
+    const blocked = scene.causes.flatMap(({ agents }) => agents.filter((each) => each.name === name));
+    const [namespace, other] = new Set(
+      [...tallies.values(), ...running, ...blocked].map((each) => each.namespace),
+    );
+    if (namespace === undefined)
+      throw new Problem('NOT_FOUND', 'No agent of this name has called this month or in the last 14 days.');
+    if (other !== undefined)
+      throw new Problem('INVALID', 'Several namespaces have an agent of this name: choose one namespace.');
+    const tally = tallies.get(toPlace(namespace, name)) ?? toTally(toUnused({ namespace, name }));
+    return toAgentView(tally, await this.#spend.parts(tally, days.today), past, scene);
+  }
+
+  async limits(sight: Sight, offset: number): Promise<LimitsReply> {
+    const { state, limits } = await this.scene(sight);
+    return {
+      revision: state.revision,
+      sidecars: { connected: state.sidecars.connected, behind: state.sidecars.behind },
+      limits: limits.all.slice(offset, offset + PAGE_ROWS).map(({ row }) => row),
+      after: toAfter(offset, limits.all.length),
+    };
+  }
+
+  async activity(sight: Sight, offset: number): Promise<ActivityReply> {
+    const { rows, total } = toActRows(await this.#pastActs(), sight, { offset, count: PAGE_ROWS });
+    return { acts: rows, after: toAfter(offset, total) };
+  }
+
+  #pastActs(): Promise<PastActs> {
+    return this.#acts.get('', forASecond(this.#clock), () => this.#source.acts());
+  }
+
+  #daysOf(sight: Sight): Promise<Days> {
+    const version = String(Math.floor(sight.wallMs / QUARTER_MS));
+    return this.#days.get(sight.timeZone, { version }, async () => daysAt(sight));
+  }
+
+  #forecast({ shown, timeZone, wallMs }: Sight, days: Days, spent: readonly number[]) {
+    const fromMs = wallMs - (wallMs % QUARTER_MS);
+    return this.#forecasts.get(keyOfReach(shown) + timeZone, { version: [fromMs, spent].join() }, async () =>
+      forecastRest(
+        days.past.map(({ isWeekend }, at) => ({ isWeekend, spent: spent[at] ?? 0 })),
+        days.coming.map((day) => ({
+          ...day,
+          share: Math.min(1, (day.toMs - fromMs) / (day.toMs - day.fromMs)),
+        })),
+      ),
+    );
+  }
+
+  #countAgents({ sight, agents }: Scene, days: Days): Promise<Overview['agents']> {
+    const fresh = forASecond(this.#clock, agents.size > MANY_AGENTS ? 10 : 1);
+    return this.#counts.get(keyOfReach(sight.shown) + sight.timeZone, fresh, async () => {
+      const tallies = await this.#spend.tallies({ reach: sight.shown }, 'agent', days);
+      const all = [...agents.values()].map(({ namespace, agent: name }) => ({ namespace, name }));
+      for (const [place, { namespace, name, month, calls, denied }] of tallies)
+        if (month + calls + denied > 0 && !agents.has(place)) all.push({ namespace, name });
+      return { count: all.length, only: all.length === 1 ? (all[0] ?? null) : null };
+    });
+  }
+
+  async #namespacesOf({ sight: { reads }, state }: Scene, days: Days): Promise<string[]> {
+    const names = new Set(reads === 'all' ? [] : reads);
+    if (reads === 'all') {
+      for (const { name } of (await this.#spend.tallies({ reach: reads }, 'namespace', days)).values())
+        names.add(name);
+      for (const { namespace } of state.agents) names.add(namespace);
+    }
+    return [...names].sort().slice(0, MAX_NAMESPACES);
+  }
+}
+
+function toAfter(offset: number, total: number): string | null {
+  return offset + PAGE_ROWS < total ? String(offset + PAGE_ROWS) : null;
+}

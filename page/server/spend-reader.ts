@@ -1,0 +1,134 @@
+// Reads the usage history for the page. A span is summed again only when its revision has changed, and calls are decided between two steps.
+
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { HOUR_MS } from '../../core/history/hour-sum.ts';
+import type { HistoryQuery, HistoryReader, HistoryRow, Span } from '../../core/history/usage-history.ts';
+import type { AgentParts } from '../../core/page/agent-view.ts';
+import type { Named } from '../../core/page/causes.ts';
+import type { Days } from '../../core/page/days.ts';
+import type { Grouping } from '../../core/page/page-api.ts';
+import type { Reach } from '../../core/page/sight.ts';
+import {
+  addPast,
+  PAST_DAYS,
+  type PastSpend,
+  type Tally,
+  toTallies,
+  type Use,
+} from '../../core/page/spend-table.ts';
+import { KeptAnswers } from './kept-answers.ts';
+
+/** Rows that are kept, of each kind. An answer weighs a few more than it has. */
+const MAX_ROWS = 200_000;
+const OVERHEAD = 20;
+
+/** Which sums. With `agent`: those of that name alone. */
+export type Selection = { readonly reach: Reach; readonly agent?: string };
+
+type Question = Selection & Pick<HistoryQuery, 'by'>;
+
+/** Methods reject as the history does. */
+export class SpendReader {
+  readonly #history: HistoryReader;
+  readonly #rows = new KeptAnswers<readonly HistoryRow[]>(MAX_ROWS, ({ length }) => length + OVERHEAD);
+  readonly #past = new KeptAnswers<Map<string, PastSpend>>(MAX_ROWS / 2, ({ size }) => size + OVERHEAD);
+  readonly #tallies = new KeptAnswers<Map<string, Tally>>(MAX_ROWS / 2, ({ size }) => size + OVERHEAD);
+
+  constructor(history: HistoryReader) {
+    this.#history = history;
+  }
+
+  /** Spent on each past day, and in each hour of today up to `wallMs`. */
+  async totals(reach: Reach, { past, today }: Days, wallMs: number) {
+    const [ofToday = 0, ...revisions] = await this.#history.revisions([today, ...past]);
+    const days = past.map((day, at) => this.#query({ reach, by: [] }, day, revisions[at]));
+    const [rows, ...ofDays] = await Promise.all([
+      this.#query({ reach, by: ['hourMs'] }, today, ofToday),
+      ...days,
+    ]);
+    const hourOf = (ms: number): number => Math.floor((ms - today.fromMs) / HOUR_MS);
+    // The clock of a sidecar may be ahead.
+    const last = Math.max(hourOf(wallMs), ...rows.map(({ hourMs = 0 }) => hourOf(hourMs)));
+    const hours = new Array<number>(last + 1).fill(0);
+    for (const { hourMs = 0, spendMicros } of rows) hours[hourOf(hourMs)] = spendMicros;
+    return { past: ofDays.map(([row]) => row?.spendMicros ?? 0), hours };
+  }
+
+  /** Each name that has used anything in the month or in the last 14 days, by `toPlace`. */
+  async tallies(selection: Selection, grouping: Grouping, days: Days): Promise<ReadonlyMap<string, Tally>> {
+    const question: Question = {
+      ...selection,
+      by: grouping === 'agent' ? ['namespace', 'agent'] : [grouping],
+    };
+    const spans = toPastSpans(days);
+    const revisions = await this.#history.revisions([...spans, days.today]);
+    const key = keyOf(question, days.today);
+    const usesOf = async (span: Span, at: number): Promise<Use[]> =>
+      (await this.#query(question, span, revisions[at])).map((row) => toUse(row, grouping));
+    const sumPast = async (): Promise<Map<string, PastSpend>> => {
+      const rows = new Map<string, PastSpend>();
+      for (const [at, span] of spans.entries()) {
+        addPast(rows, await usesOf(span, at), span);
+        await nextTurn();
+      }
+      return rows;
+    };
+    return this.#tallies.get(key, { version: revisions.join() }, async () => {
+      const past = await this.#past.get(key, { version: revisions.slice(0, -1).join() }, sumPast);
+      const today = await usesOf(days.today, spans.length);
+      await nextTurn();
+      return toTallies(past, today);
+    });
+  }
+
+  async parts({ namespace, name: agent }: Named, today: Span): Promise<AgentParts> {
+    const [revision] = await this.#history.revisions([today]);
+    const by = (part: keyof AgentParts) =>
+      this.#query({ reach: new Set([namespace]), agent, by: [part] }, today, revision);
+    const [model, tool, session] = await Promise.all([by('model'), by('tool'), by('session')]);
+    return { model, tool, session };
+  }
+
+  async #query(question: Question, { fromMs, toMs }: Span, revision = 0): Promise<readonly HistoryRow[]> {
+    const { reach, agent, by } = question;
+    if (revision === 0 || (reach !== 'all' && reach.size === 0)) return [];
+    const where = {
+      ...(reach !== 'all' && { namespace: [...reach] }),
+      ...(agent !== undefined && { agent: [agent] }),
+    };
+    return this.#rows.get(keyOf(question, { fromMs, toMs }), { version: String(revision) }, () =>
+      this.#history.query({ fromMs, toMs, by, where }),
+    );
+  }
+}
+
+/** The same for the same namespaces. */
+export function keyOfReach(reach: Reach): string {
+  return reach === 'all' ? reach : JSON.stringify([...reach].sort());
+}
+
+function keyOf({ reach, agent, by }: Question, { fromMs, toMs }: Span): string {
+  return JSON.stringify([keyOfReach(reach), agent, by, fromMs, toMs]);
+}
+
+/** The days that a row shows, and as one span what the month has before them. */
+function toPastSpans({ past, month }: Days) {
+  const days = past
+    .slice(-PAST_DAYS)
+    .map((span, day) => ({ ...span, day, isInMonth: span.fromMs >= month.fromMs }));
+  const toMs = days[0]?.fromMs ?? month.fromMs;
+  return month.fromMs < toMs
+    ? [{ fromMs: month.fromMs, toMs, day: undefined, isInMonth: true }, ...days]
+    : days;
+}
+
+function toUse(row: HistoryRow, grouping: Grouping): Use {
+  const namespace = grouping === 'agent' ? (row.namespace ?? '') : '';
+  return {
+    namespace,
+    name: row[grouping] ?? '',
+    spent: row.spendMicros,
+    calls: row.calls,
+    denied: row.denied,
+  };
+}

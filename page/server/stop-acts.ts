@@ -1,0 +1,74 @@
+// Stop and resume on the page, and taking either back. Each rejects with a Problem.
+
+import { idOfTarget, namespaceOfStop } from '../../core/page/causes.ts';
+import type { ActReply } from '../../core/page/page-api.ts';
+import { describeTarget } from '../../core/page/sentences.ts';
+import { sees } from '../../core/page/sight.ts';
+import type { Stop } from '../../core/stop/stop.ts';
+import { activeAt, type StopAct } from '../../core/stop/stop-act.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { type Acting, checkRight, toLate } from './acting.ts';
+import { toUndoToken, type Undo } from './undo-token.ts';
+
+/** It replaces no stop with the same target. */
+export async function stop(acting: Acting, wanted: Omit<Stop, 'by'>): Promise<ActReply> {
+  const { source, sight, by } = acting;
+  const act: StopAct = { ...wanted, kind: 'stop', by, atMs: sight.wallMs };
+  checkRight(acting, namespaceOfStop(act));
+  const id = idOfTarget(act.target, sight);
+  const before = await findActive(acting, id);
+  if (before !== undefined) throw toLate(acting, before.by, 'stopped it', before.atMs);
+  if ((await source.stop(act)) === 'full')
+    throw new Problem('EXHAUSTED', 'There are too many stops: resume one first.');
+  const undo = toUndoToken({ of: 'stop', id, second: toSecond(act.atMs) });
+  return { message: `Stopped ${describeTarget(act.target)}.`, undo };
+}
+
+/** With `second`: only the stop that was made then. */
+export async function resume(acting: Acting, id: string, second?: number): Promise<ActReply> {
+  const { source, sight, by } = acting;
+  const found = await findActive(acting, id);
+  if (found === undefined) throw await toGone(acting, id);
+  checkRight(acting, namespaceOfStop(found));
+  if (second !== undefined && toSecond(found.atMs) !== second)
+    throw toLate(acting, found.by, 'stopped it again', found.atMs);
+  const { target } = found;
+  const act = { target, by, atMs: sight.wallMs, untilMs: Number.POSITIVE_INFINITY, reason: '' };
+  if ((await source.stop({ ...act, kind: 'resume' })) !== 'done') throw await toGone(acting, id);
+  const undo = toUndoToken({ of: 'resume', id, second: toSecond(found.atMs) });
+  return { message: `Resumed ${describeTarget(target)}.`, undo };
+}
+
+/** A stop that was lifted comes back with its end and its reason. */
+export async function undoStop(acting: Acting, { of, id, second }: Undo & { of: 'stop' | 'resume' }) {
+  if (of === 'stop') return resume(acting, id, second);
+  const lifted = (await actsOn(acting, id)).findLast(
+    (act) => act.kind === 'stop' && toSecond(act.atMs) === second,
+  );
+  if (lifted === undefined || lifted.untilMs <= acting.sight.wallMs)
+    throw new Problem('NOT_FOUND', 'That stop would have ended by now: make a new one.');
+  const { target, untilMs, reason } = lifted;
+  return stop(acting, { target, untilMs, reason });
+}
+
+async function findActive({ source, sight }: Acting, id: string): Promise<StopAct | undefined> {
+  return activeAt((await source.state()).stops, sight.wallMs)
+    .filter((each): each is StopAct => 'kind' in each)
+    .find((each) => sees(sight, namespaceOfStop(each)) && idOfTarget(each.target, sight) === id);
+}
+
+async function actsOn({ source, sight }: Acting, id: string): Promise<StopAct[]> {
+  const { stops } = await source.acts();
+  return stops.filter((act) => sees(sight, namespaceOfStop(act)) && idOfTarget(act.target, sight) === id);
+}
+
+async function toGone(acting: Acting, id: string): Promise<Problem> {
+  const last = (await actsOn(acting, id)).at(-1);
+  return last?.kind === 'resume'
+    ? toLate(acting, last.by, 'resumed it', last.atMs)
+    : new Problem('NOT_FOUND', 'There is no such stop. One in a policy is lifted by editing the policy.');
+}
+
+function toSecond(wallMs: number): number {
+  return Math.floor(wallMs / 1_000);
+}

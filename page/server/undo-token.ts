@@ -1,0 +1,41 @@
+// What takes an act back. It proves nothing: whoever sends one needs the right to do what it says, and any replica can read it.
+
+import type { BucketName } from '../../core/engine/durable-use.ts';
+import { ACT_ID } from '../../core/extra/budget-act.ts';
+import { parseBucketName } from '../../core/extra/budget-name.ts';
+import { isMap } from '../../core/policy/finding.ts';
+import { Problem } from '../../runtime/problem.ts';
+
+export type Undo =
+  /** `id`: of a target. `second`: when it was stopped or resumed, as that is stored. */
+  | { readonly of: 'stop' | 'resume'; readonly id: string; readonly second: number }
+  | { readonly of: 'extra'; readonly id: string; readonly bucket: BucketName }
+  | { readonly of: 'answers'; readonly ids: readonly string[] };
+
+export function toUndoToken(undo: Undo): string {
+  return Buffer.from(JSON.stringify(undo)).toString('base64url');
+}
+
+/** Throws a Problem (INVALID). */
+export function parseUndoToken(token: unknown): Undo {
+  const data = decode(token);
+  const { of, id, second, ids } = data;
+  const bucket = parseBucketName(data.bucket);
+  if ((of === 'stop' || of === 'resume') && isId(id) && typeof second === 'number') return { of, id, second };
+  if (of === 'extra' && isId(id) && bucket !== undefined) return { of, id, bucket };
+  if (of === 'answers' && Array.isArray(ids) && ids.every(isId)) return { of, ids };
+  throw new Problem('INVALID', '"undo" must be the text that the act has answered with.');
+}
+
+function decode(token: unknown): Readonly<Record<string, unknown>> {
+  try {
+    const data: unknown = JSON.parse(Buffer.from(String(token), 'base64url').toString());
+    return isMap(data) ? data : {};
+  } catch {
+    return {};
+  }
+}
+
+function isId(id: unknown): id is string {
+  return typeof id === 'string' && ACT_ID.test(id);
+}
