@@ -26,6 +26,8 @@ export type CommandGovernor =
       /** Where its gRPC API is; undefined where it serves none. */
       readonly grpcTarget: string | undefined;
       readonly heading: string;
+      /** Where it is this process's own. */
+      readonly sidecar?: Sidecar;
       /** After the command: lets go of it, and says who used what; undefined when that cannot be known. */
       leave(): Promise<readonly UsageRow[] | undefined>;
     }
@@ -100,6 +102,7 @@ async function joinOrStart(
     url: agentUrl(origin, agent, RUN_ID.test(pod) ? pod : undefined),
     grpcTarget: own.grpcTarget,
     heading: 'who spent what',
+    sidecar: own,
     leave: async () => {
       await own.close();
       kept.end();

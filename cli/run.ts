@@ -16,6 +16,7 @@ import { governedEnvironment, grpcEnvironment } from './environment.ts';
 import { geminiEnvironment } from './gemini-cli.ts';
 import { describeIdleToolRules } from './idle-tool-rules.ts';
 import { loopbackUrl } from './join.ts';
+import { OPEN, openPage, pageProblem } from './local-page.ts';
 import { settingsProblem } from './settings-problem.ts';
 import { renderSummary, SUMMARY } from './summary.ts';
 import { describeUngoverned } from './ungoverned.ts';
@@ -35,6 +36,7 @@ const TABLE = {
     default: 'false',
     doc: 'Claude Code shows how the limits stand. It then works as behind a gateway: docs/signals.md#clients.',
   },
+  open: OPEN,
   confirmation: CONFIRMATION,
   summary: SUMMARY,
 } as const;
@@ -106,6 +108,7 @@ export const run: Command<typeof TABLE> = {
       for (const each of governor.problems) terminal.err(`flyball run: ${each}\n`);
       return EXIT.failed;
     }
+    if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
     terminal.err(await describeIdleToolRules(settings));
     const environment = geminiEnvironment(invocation.rest, terminal, {
       ...governedEnvironment(terminal.env, governor.url),
@@ -125,7 +128,8 @@ function usageProblem({ settings, given, words, rest }: RunInvocation): string |
   if (words.length > 0) return `what is "${words[0]}"? The command to run stands behind --`;
   if (rest.length === 0)
     return 'which command? For example: flyball run --policies policies/ -- python agent.py';
-  if (settings.join === undefined) return settingsProblem(given);
+  if (settings.join === undefined)
+    return settingsProblem(given) ?? pageProblem(settings.open ? '--open' : undefined, given);
   const foreign = [...given].filter(([name]) => !(JOIN_SETTINGS as ReadonlySet<string>).has(name));
   if (foreign.length === 0) return undefined;
   const names = foreign.map(([, origin]) => origin).join(', ');

@@ -1,19 +1,27 @@
 // `flyball serve --policies PATH`: a sidecar alone, for as many agents as come.
 
 import { UNKNOWN } from '../core/call.ts';
+import { Problem } from '../runtime/problem.ts';
+import type { SettingsOf } from '../runtime/settings.ts';
 import { PROVIDERS } from '../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../sidecar/settings.ts';
 import type { Sidecar } from '../sidecar/sidecar.ts';
 import { agentUrl, baseUrls } from '../wire/base-urls.ts';
-import { type Command, EXIT } from './command.ts';
+import { type Command, EXIT, type Terminal } from './command.ts';
 import { CONFIRMATION } from './confirm/shown-code.ts';
 import { grpcEnvironment } from './environment.ts';
+import { PAGE_PORT, pageProblem, servePage } from './local-page.ts';
 import { settingsProblem } from './settings-problem.ts';
 import { podName, startStandalone } from './standalone.ts';
 import { untilStopped } from './stop-signal.ts';
 import { renderSummary, SUMMARY } from './summary.ts';
 
-const TABLE = { ...SIDECAR_SETTINGS, confirmation: CONFIRMATION, summary: SUMMARY } as const;
+const TABLE = {
+  ...SIDECAR_SETTINGS,
+  pagePort: PAGE_PORT,
+  confirmation: CONFIRMATION,
+  summary: SUMMARY,
+} as const;
 
 /** Governs every agent that calls. */
 export const serve: Command<typeof TABLE> = {
@@ -42,7 +50,9 @@ export const serve: Command<typeof TABLE> = {
       terminal.err(`flyball serve: what is "${word}"? To govern one command: flyball run -- ${word}\n`);
       return EXIT.usage;
     }
-    const problem = settingsProblem(given);
+    const problem =
+      settingsProblem(given) ??
+      pageProblem(settings.pagePort === 'off' ? undefined : given.get('pagePort'), given);
     if (problem !== undefined) {
       terminal.err(`flyball serve: ${problem}\n`);
       return EXIT.usage;
@@ -66,23 +76,36 @@ export const serve: Command<typeof TABLE> = {
       for (const problem of started.problems) terminal.err(`flyball serve: ${problem}\n`);
       return EXIT.failed;
     }
-    const { sidecar } = started;
-    const stopped = untilStopped();
-    terminal.err(describeServing(sidecar));
-    await stopped;
-    await sidecar.close();
-    terminal.err(
-      renderSummary(settings.summary, sidecar.usage(), { heading: 'who spent what', exitCode: EXIT.ok }),
-    );
-    return EXIT.ok;
+    return serveUntilStopped(started.sidecar, settings, terminal);
   },
 };
 
-function describeServing({ port, healthPort, grpcTarget }: Sidecar): string {
+/** Resolves to the exit code. */
+async function serveUntilStopped(
+  sidecar: Sidecar,
+  { pagePort, control, summary }: SettingsOf<typeof TABLE>,
+  terminal: Terminal,
+): Promise<number> {
+  const page = pagePort === 'off' || control !== undefined ? undefined : await servePage(sidecar, pagePort);
+  if (page instanceof Problem) {
+    await sidecar.close();
+    terminal.err(`flyball serve: ${page.message}; choose another --page-port (0 = any, off = no page)\n`);
+    return EXIT.failed;
+  }
+  const stopped = untilStopped();
+  terminal.err(describeServing(sidecar, page));
+  await stopped;
+  await sidecar.close();
+  terminal.err(renderSummary(summary, sidecar.usage(), { heading: 'who spent what', exitCode: EXIT.ok }));
+  return EXIT.ok;
+}
+
+function describeServing({ port, healthPort, grpcTarget }: Sidecar, page: string | undefined): string {
   const origin = `http://127.0.0.1:${port}`;
   const urls = baseUrls(PROVIDERS, agentUrl(origin, 'NAME'));
   return [
     `flyball serve: listening on ${origin}, metrics on http://127.0.0.1:${healthPort}/metrics`,
+    ...(page === undefined ? [] : [`The page is at ${page}`]),
     'Point an agent at it, NAME being its own:',
     `  flyball run --join ${origin} --agent NAME -- COMMAND`,
     ...PROVIDERS.map(({ baseUrlVariables: [name = ''] }) => `  ${name}=${urls[name]}`),

@@ -43,7 +43,7 @@ import { createMetrics, type Metrics } from './metrics.ts';
 import { RecordStore } from './model-tools/record-store.ts';
 import type { Provider } from './protocol/providers.ts';
 import type { LimitedCall } from './records/call-recorder.ts';
-import { openCallRecords } from './records/call-records.ts';
+import { type CallRecords, openCallRecords } from './records/call-records.ts';
 import type { LedgerEntry } from './records/ledger.ts';
 import type { UsageRow } from './records/usage-totals.ts';
 import { RunawayWatch } from './runaways/runaway-watch.ts';
@@ -54,7 +54,9 @@ import { openUpstreams } from './upstream/upstream-table.ts';
 import { type BudgetFolder, type KeptUse, openKeptUse } from './usage-store/kept-use.ts';
 import { OwnBudgets } from './usage-store/own-budgets.ts';
 import type { LimitsView, ViewQuery } from './views/limits-view.ts';
+import type { PageParts, PageWish } from './views/own-page.ts';
 import { createOwnViews } from './views/own-views.ts';
+import { PolicyEdits } from './views/policy-edits.ts';
 
 /** What a sidecar is made of beside its settings. */
 export type SidecarParts = {
@@ -104,6 +106,8 @@ export type Sidecar = {
   limits(query: ViewQuery): LimitsView;
   /** One of the last 10,000 decisions, and how its call ended. */
   decision(id: string): LedgerEntry | undefined;
+  /** Serves the page until it is closed, and resolves to its port. Rejects with a Problem: also under a control plane. */
+  servePage(wish: PageWish): Promise<number>;
   /** Drains within the grace of its settings and writes everything down. */
   close(): Promise<void>;
 };
@@ -181,9 +185,8 @@ async function start(
     get openCalls() {
       return proxy.openCalls + (grpc?.openCalls() ?? 0);
     },
-    usage: records.usage,
-    limits: views.limits,
-    decision: records.decision,
+    ...{ usage: records.usage, limits: views.limits, decision: records.decision },
+    servePage: (wish) => servePage(wish, lifecycle, { ...governed, parts, clock, records, proxy }),
     close: async () => {
       for (const { name, error } of await lifecycle.stop(settings.grace + 2 * CLOSE_GRACE_MS)) {
         parts.log.error('stop failed', { name, error });
@@ -211,7 +214,7 @@ async function openGovernor(
   const approvals = openApprovals(parts, { governor, clock, metrics, budgets }, control?.approvals);
   const routes = joinRoutes(stops.routes, approvals.routes, budgets.routes);
   const person = parts.confirmation && { confirmation: parts.confirmation, ...routes };
-  return { governor, control, stops, runaways, approvals, person };
+  return { governor, control, stops, runaways, approvals, person, budgets, edits: new PolicyEdits(clock) };
 }
 
 function withHistory(person: PersonRoutes | undefined, history: HistoryReader | undefined) {
@@ -272,6 +275,28 @@ async function serveGrpc(
   const port = await server.listen({ port: grpcPort, socket });
   const target = socket === undefined ? `127.0.0.1:${port}` : `unix:${socket}`;
   return { target, openCalls: () => server.openCalls };
+}
+
+/** Its code is loaded only now. */
+async function servePage(
+  wish: PageWish,
+  lifecycle: Lifecycle,
+  {
+    records,
+    proxy,
+    ...page
+  }: Omit<PageParts, 'history' | 'activity'> & { records: CallRecords; proxy: HttpProxy },
+): Promise<number> {
+  const { history } = records;
+  if (history === undefined) throw new Problem('UNSUPPORTED', 'the page is that of the control plane');
+  const { serveOwnPage } = await import('./views/own-page.ts');
+  const server = await serveOwnPage(wish, {
+    ...page,
+    history,
+    activity: () => records.activity(proxy.openByAgent()),
+  });
+  lifecycle.onStop('page', () => server.close(0), CLOSE_GRACE_MS);
+  return server.port;
 }
 
 async function serveHealth(
@@ -352,6 +377,7 @@ async function followPolicies(
     readonly stops: StopSources;
     readonly runaways: RunawayWatch;
     readonly approvals: ApprovalGate;
+    readonly edits: PolicyEdits;
   },
 ): Promise<void> {
   const { governor, metrics, lifecycle, control, kept, stops } = followers;
@@ -367,6 +393,7 @@ async function followPolicies(
       followers.approvals.apply(planned);
       governor.apply(planned);
       followers.runaways.follow(planAnomaly(load.policies, agent, revision, reach));
+      followers.edits.take(load, revision);
       logPriorities(log, before, governor.priorities);
     } else metrics.policyLoadFailures.at({}).add(1);
     policiesChanged(load, governor.revision);

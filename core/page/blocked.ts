@@ -85,23 +85,21 @@ function toAsks({ requests, limit, untilMs }: Of<'asks'>, sight: Sight & Telling
   const { budget } = first;
   const asked = requests.map(({ askedMs }) => askedMs);
   const [fromMs, toMs] = [Math.min(...asked), Math.max(...asked)];
-  const isShared = budget !== undefined && !partsOfRule(budget.rule).per.includes('agent');
+  const per = budget === undefined ? [] : partsOfRule(budget.rule).per;
   const amount = requests.reduce((sum, each) => sum + (each.budget?.amount ?? 0), 0);
   return {
     ...{ ...NOTHING, reason: 'APPROVAL_PENDING', since: toIso(fromMs), answerBy: toIso(untilMs) },
     id: requests.length === 1 ? first.id : [sight.toId(groupOfRequest(first)), fromMs, toMs].join('.'),
-    sentence: toAsksSentence(first, limit && { ...limit.row, isShared }, sight),
+    sentence: toAsksSentence(first, limit && { ...limit.row, per }, sight),
     limit: limit?.row ?? null,
     asks: budget === undefined ? null : { unit: budget.unit, amount },
     mayAct: reaches(sight.acts, namespaceOfRequest(first)),
   };
 }
 
-function toDenied({ denial, limit, untilMs, agents }: Of<'denied'>, sight: Sight & Telling): Line {
+function toDenied({ denial, limit, untilMs, hasOneKey }: Of<'denied'>, sight: Sight & Telling): Line {
   const { violation, reason = 'BUDGET_EXHAUSTED' } = denial;
-  const isShared = violation?.per.includes('agent') !== true;
-  const allowance = violation && { ...violation, quota: limit?.row.quota ?? violation.quota, isShared };
-  const hasOneKey = agents.length === 1 || violation?.per.length === 0;
+  const allowance = violation && { ...violation, quota: limit?.row.quota ?? violation.quota };
   return {
     ...{ ...NOTHING, reason, since: toIso(denial.atMs), until: toIso(untilMs) },
     id: sight.toId([reason, denial.policy, denial.limit].join('\n')),

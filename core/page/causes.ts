@@ -22,7 +22,12 @@ export type Cause = { readonly agents: readonly Named[]; readonly untilMs: numbe
       readonly requests: readonly [Approval, ...Approval[]];
       readonly limit: ShownLimit | undefined;
     }
-  | { readonly state: 'denied'; readonly denial: LimitedDecision; readonly limit: ShownLimit | undefined }
+  | {
+      readonly state: 'denied';
+      readonly denial: LimitedDecision;
+      readonly limit: ShownLimit | undefined;
+      readonly hasOneKey: boolean;
+    }
 );
 
 /** What a look at the state has found of it. */
@@ -132,12 +137,10 @@ function findDenials(seen: Seen, sight: Sight): Cause[] {
   const denied = seen.agents.flatMap((activity) => {
     const denial = activity.decisions.find(({ reason }) => BLOCKING.has(reason));
     if (denial === undefined || denial.atMs < activity.lastAllowedMs) return [];
-    const isForGood = denial.reason === 'BUDGET_EXHAUSTED' || denial.reason === 'LIMIT_IS_ZERO';
-    const untilMs = denial.waitMs === 0 && isForGood ? Number.POSITIVE_INFINITY : denial.atMs + denial.waitMs;
-    if (untilMs <= sight.wallMs) return [];
     const limit = limitOfDecision(seen.limits, activity, denial);
-    const isGone = limit === undefined && isForGood && isRemoved(denial, seen, sight);
-    return isGone || hasRoom(denial, limit) ? [] : [{ activity, denial, limit, untilMs }];
+    const untilMs = endOf(denial);
+    const isOver = untilMs <= sight.wallMs || hasRoom(denial, limit) || isRemoved(denial, seen, sight);
+    return isOver ? [] : [{ activity, denial, limit, untilMs }];
   });
   const groups = groupBy(denied, ({ denial }) => [denial.reason, denial.policy, denial.limit].join('\n'));
   return [...groups.values()].map((group): Cause => {
@@ -147,6 +150,7 @@ function findDenials(seen: Seen, sight: Sight): Cause[] {
       denial,
       untilMs,
       limit,
+      hasOneKey: group.every((each) => each.limit === limit),
       agents: group.map(({ activity }) => toNamed(activity)),
     };
   });
@@ -161,9 +165,19 @@ export function limitOfDecision(
   return limits.find(policy, limit, { tenant, agent, user, session, tool: subject, model: subject });
 }
 
-/** Its limit is in no policy any more. */
-function isRemoved({ policy, limit }: LimitedDecision, { limits, omittedKeys }: Seen, sight: Sight): boolean {
-  return omittedKeys === 0 && sees(sight, namespaceOfPolicy(policy)) && !limits.has(policy, limit);
+function endOf({ reason, atMs, waitMs }: LimitedDecision): number {
+  const isForGood = waitMs === 0 && (reason === 'BUDGET_EXHAUSTED' || reason === 'LIMIT_IS_ZERO');
+  return isForGood ? Number.POSITIVE_INFINITY : atMs + waitMs;
+}
+
+/** Its budget is in no policy any more. */
+function isRemoved(
+  { reason, policy, limit }: LimitedDecision,
+  { limits, omittedKeys }: Seen,
+  sight: Sight,
+): boolean {
+  const isKnown = omittedKeys === 0 && sees(sight, namespaceOfPolicy(policy));
+  return reason === 'BUDGET_EXHAUSTED' && isKnown && !limits.has(policy, limit);
 }
 
 /** More was given since, by a person or by the policy. A limit of 0 on tools or on some calls forbids these alone. */

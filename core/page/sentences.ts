@@ -13,8 +13,7 @@ import type { Moment } from './sight.ts';
 /** A limit, as far as sentences name it. */
 export type Allowance = Pick<Violation, 'unit' | 'quota' | 'windowSeconds'> & {
   readonly period?: PeriodName | null;
-  /** Other agents use it too. */
-  readonly isShared: boolean;
+  readonly per: readonly string[];
 };
 
 /** `isMany`: the sentence is about several agents. */
@@ -92,6 +91,16 @@ export function toDeniedSentence(
   if (reason === 'LIMIT_IS_ZERO')
     return `${capital(its)} limit is 0. ${it} ${goes} on if the policy changes.`;
   if (limit === undefined) return at === undefined ? detail : `${detail} The next call can pass at ${at}.`;
+  return toLimitSentence(reason, limit, at, telling);
+}
+
+function toLimitSentence(
+  reason: Reason | undefined,
+  limit: Allowance,
+  at: string | undefined,
+  telling: Telling,
+): string {
+  const { it, its, goes } = wordsFor(telling);
   if (reason === 'BUDGET_EXHAUSTED')
     return `${toUsedUp(limit, telling)} ${it} ${goes} on ${at ? `at ${at}, or now ` : ''}if you allow more.`;
   const next = at === undefined ? '' : ` The next call fits at ${at}.`;
@@ -147,12 +156,16 @@ export function toDecisionSentence(decision: LimitedDecision): string {
 }
 
 function toUsedUp(limit: Allowance, telling: Telling): string {
-  if (limit.isShared) return `The shared limit of ${describeAllowance(limit)} is used up.`;
+  const parts = limit.per.filter((part) => part !== 'tenant');
+  if (parts.join() !== 'agent') {
+    const each = parts.length === 0 ? '' : `, for each ${parts.join(' and ')},`;
+    return `The limit of ${describeAllowance(limit)}${each} is used up.`;
+  }
   const verb = limit.unit === 'USD' && limit.period ? 'has spent' : 'used';
   return `${telling.isMany ? 'Each' : 'It'} ${verb} its ${describeAllowance(limit)}.`;
 }
 
-function describeAllowance({ unit, quota, period, windowSeconds }: Omit<Allowance, 'isShared'>): string {
+function describeAllowance({ unit, quota, period, windowSeconds }: Allowance): string {
   const amount = describeAmount(unit, quota);
   if (period) return `${amount} ${PERIOD_WORDS[period] ?? `for this ${period.toLowerCase()}`}`;
   if (windowSeconds === 0) return amount;

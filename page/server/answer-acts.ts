@@ -32,11 +32,15 @@ export async function answer(
     const each = amount && String(toAmountOf(budget?.unit ?? 'Requests', Math.floor(amount / open.length)));
     outcomes.push(await source.answer({ id, isYes: allow, by, amount: each || undefined }));
   }
+  return toReply(acting, outcomes, allow);
+}
+
+function toReply(acting: Acting, outcomes: readonly AnswerOutcome[], allow: boolean): ActReply {
   const done = outcomes.flatMap((each) => (each.outcome === 'done' ? [each.approval] : []));
   const [first] = done;
   if (first === undefined) throw toFailure(acting, outcomes[0]);
   const others =
-    done.length < open.length ? ` ${open.length - done.length} could not be answered any more.` : '';
+    done.length < outcomes.length ? ` ${outcomes.length - done.length} could not be answered any more.` : '';
   const whom = done.length === 1 ? first.agent : `${done.length} requests`;
   // A no cannot be asked again, and a tool call goes at once.
   if (!allow || first.budget === undefined)

@@ -69,7 +69,7 @@ export class PageRoutes {
     const [, route = '', id = ''] = /^([^/]*\/?)(.*)$/.exec(path) ?? [];
     const asked = { views: this.#views, id: parseSegment(id), query };
     if (request.method !== 'GET') checkOrigin(request);
-    if (route === 'session') return this.#session(request);
+    if (route === 'session') return request.method === 'GET' ? this.#session(request) : this.#signIn(request);
     const view = request.method === 'GET' ? VIEWS.get(route) : undefined;
     if (view === undefined) return this.#act(request, route, asked);
     const viewer = await access.viewer(request);
@@ -102,14 +102,15 @@ export class PageRoutes {
 
   async #session(request: IncomingMessage): Promise<PageReply> {
     const { access } = this.#parts;
-    const { proof } = access;
-    if (request.method === 'GET') {
-      const viewer = await access.viewer(request);
-      // Signing in would not help.
-      if ('status' in viewer && viewer.status > 403) return toProblemReply(viewer);
-      const name = 'status' in viewer ? null : viewer.name || null;
-      return toJsonReply({ name, mayRead: !('status' in viewer), proof } satisfies SessionReply);
-    }
+    const viewer = await access.viewer(request);
+    // Signing in would not help.
+    if ('status' in viewer && viewer.status > 403) return toProblemReply(viewer);
+    const name = 'status' in viewer ? null : viewer.name || null;
+    return toJsonReply({ name, mayRead: !('status' in viewer), proof: access.proof } satisfies SessionReply);
+  }
+
+  async #signIn(request: IncomingMessage): Promise<PageReply> {
+    const { access } = this.#parts;
     const isPost = request.method === 'POST';
     if (access.signIn === undefined || !(isPost || request.method === 'DELETE')) throw toUnknownRoute();
     const { token } = await readBody(request);

@@ -21,7 +21,7 @@ export function openApprovals(
   parts: Pick<SidecarParts, 'log' | 'stopFolder' | 'approvalAsked' | 'approvalAnswered'>,
   { governor, clock, metrics, budgets }: Foundation,
   control: ApprovalDesk | undefined,
-): ApprovalGate & { readonly routes: PrivateRoutes } {
+): ApprovalGate & { readonly routes: PrivateRoutes; readonly keeper: ApprovalKeeper } {
   const own = new ApprovalKeeper({
     clock,
     books: new LocalBooks(parts.stopFolder, parts.log),
@@ -36,5 +36,5 @@ export function openApprovals(
     },
   });
   metrics.parkedCalls.observe((set) => set({}, gate.parked.size));
-  return Object.assign(gate, { routes: control === undefined ? approvalRoutes(own) : {} });
+  return Object.assign(gate, { keeper: own, routes: control === undefined ? approvalRoutes(own) : {} });
 }

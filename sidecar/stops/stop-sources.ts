@@ -9,6 +9,7 @@ import { activeAt, isSameTarget, parseAct, type StopAct, toActData } from '../..
 import type { Clock } from '../../runtime/clock.ts';
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
+import { Problem } from '../../runtime/problem.ts';
 import type { StopSource } from '../call/active-stops.ts';
 import type { Governor } from '../call/governor.ts';
 import { parseJson } from '../protocol/http/json-body.ts';
@@ -112,6 +113,22 @@ export class StopSources {
         },
       },
     };
+  }
+
+  /** Every act of this machine as it was last read, the oldest first. */
+  get machineActs(): readonly StopAct[] {
+    return this.#inFile;
+  }
+
+  /** Stores the act of a person who has confirmed it. It holds here when this resolves. Rejects with a Problem or the system's error. */
+  async actConfirmed(act: StopAct): Promise<void> {
+    const { stopFolder } = this.#parts;
+    if (stopFolder === undefined)
+      throw new Problem('UNAVAILABLE', 'There is no state folder for stops: set HOME or XDG_STATE_HOME.');
+    await new StopFile(stopFolder).append(act);
+    await this.#readFile();
+    if (act.kind === 'resume') this.#guarded?.lift(act.target);
+    this.#takeFile(this.#inFile);
   }
 
   /** A stop that was made a moment ago would else be found only after it was lifted. */

@@ -6,7 +6,12 @@ import {
   type BudgetResult,
   parseBudgetAct,
 } from '../../core/extra/budget-act.ts';
-import { findBudgets, toSearch } from '../../core/extra/budget-search.ts';
+import {
+  type BudgetSearch,
+  type FoundBudgets,
+  findBudgets,
+  toSearch,
+} from '../../core/extra/budget-search.ts';
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { Governor } from '../call/governor.ts';
@@ -54,7 +59,12 @@ export class OwnBudgets {
    */
   get routes(): PrivateRoutes {
     return {
-      views: { '/v1/budgets': (query) => this.#find(query) },
+      views: {
+        '/v1/budgets': (query) => ({
+          ...this.find(toSearch(query)),
+          folder: this.#options.kept.folder ?? '',
+        }),
+      },
       actions: {
         '/v1/budget': async (query) => {
           const act = parseBudgetAct(parseJson(Buffer.from(query.get('act') ?? '')));
@@ -64,12 +74,12 @@ export class OwnBudgets {
     };
   }
 
-  #find(query: URLSearchParams): object {
+  find(search: BudgetSearch): FoundBudgets {
     const { governor, kept } = this.#options;
     const rules = governor.rules.filter(({ shape, shared }) => shape.calendar !== undefined && !shared);
     // Other runs may have keys that this one has never seen.
     const known = (id: string) => [...governor.bucketNamesOf(id), ...(kept.spending?.load() ?? [])];
     const ids = rules.map(({ id }) => id);
-    return { ...findBudgets(ids, known, toSearch(query)), folder: kept.folder ?? '' };
+    return findBudgets(ids, known, search);
   }
 }

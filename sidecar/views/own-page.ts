@@ -1,0 +1,77 @@
+// The page of a sidecar without a control plane. Only a process that serves it loads this.
+
+import type { HistoryReader } from '../../core/history/usage-history.ts';
+import { toAllLimits } from '../../core/limit-view.ts';
+import type { AgentActivity } from '../../core/page/agent-activity.ts';
+import type { PageSource } from '../../core/page/page-source.ts';
+import { isSameTarget } from '../../core/stop/stop-act.ts';
+import { createPageServer, type PageServer } from '../../page/server/page-server.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { Problem } from '../../runtime/problem.ts';
+import type { ApprovalKeeper } from '../../wire/approvals/approval-keeper.ts';
+import type { Governor } from '../call/governor.ts';
+import { createLoopbackAccess } from '../identity/loopback-access.ts';
+import type { SidecarParts } from '../sidecar.ts';
+import { replay } from '../stops/stop-file.ts';
+import type { StopSources } from '../stops/stop-sources.ts';
+import { readBudgetHistory } from '../usage-store/budget-history.ts';
+import type { OwnBudgets } from '../usage-store/own-budgets.ts';
+import type { PolicyEdits } from './policy-edits.ts';
+
+/** `port`: 0 for any. `person`: in whose name acts are recorded. */
+export type PageWish = { readonly port: number; readonly person: string };
+
+export type PageParts = {
+  readonly parts: Pick<SidecarParts, 'log' | 'stopFolder' | 'confirmation'>;
+  readonly clock: Clock;
+  readonly governor: Governor;
+  readonly stops: StopSources;
+  readonly approvals: { readonly keeper: ApprovalKeeper };
+  readonly budgets: OwnBudgets;
+  readonly edits: PolicyEdits;
+  readonly history: HistoryReader;
+  activity(): readonly AgentActivity[];
+};
+
+/** On loopback. Rejects as `createPageServer` does. */
+export function serveOwnPage({ port, person }: PageWish, page: PageParts): Promise<PageServer> {
+  const { clock, parts } = page;
+  const access = createLoopbackAccess(parts.confirmation ?? { kind: 'unseen' }, person, clock);
+  return createPageServer({ host: '127.0.0.1', port, source: toSource(page), access, clock, log: parts.log });
+}
+
+function toSource(page: PageParts): PageSource {
+  const { governor, stops, budgets, history } = page;
+  const { stopFolder } = page.parts;
+  const { keeper } = page.approvals;
+  const orProblem = <T>(work: Promise<T>): Promise<T> =>
+    work.catch((error: NodeJS.ErrnoException) => {
+      const cause = `The state folder cannot be used (${error.code}): check its rights and the disk.`;
+      throw error instanceof Problem ? error : new Problem('UNAVAILABLE', cause, error);
+    });
+  const readActs = async () => ({
+    ...{ stops: stops.machineActs, policies: page.edits.all, answers: await keeper.history() },
+    budgets: stopFolder === undefined ? [] : readBudgetHistory(stopFolder),
+  });
+  return {
+    history,
+    state: async () => {
+      const { active } = governor.stops;
+      // The history has the agents of all runs of this user, and so the page has their stops.
+      const ofOthers = replay(stops.machineActs).filter(
+        ({ target }) => !active.some((own) => isSameTarget(own.target, target)),
+      );
+      return {
+        ...{ ...toAllLimits(governor), revision: governor.revision },
+        ...{ sidecars: { connected: 1, silent: 0, behind: 0 }, stops: [...active, ...ofOthers] },
+        agents: page.activity(),
+        approvals: (await keeper.list()).filter(({ state }) => state === 'open'),
+      };
+    },
+    acts: () => orProblem(readActs()),
+    stop: (act) => orProblem(stops.actConfirmed(act)).then(() => 'done'),
+    answer: (answer) => keeper.answer(answer, true),
+    findBudgets: async (search) => budgets.find(search),
+    changeBudget: async (act) => budgets.act(act),
+  };
+}
