@@ -1,15 +1,13 @@
 // The notices of budgets: one for each key at the highest band of `warnAt` that it has reached, or that it is used up.
 
 import type { LimitsSource } from '../limit-view.ts';
-import type { PeriodName } from '../policy/calendar.ts';
+import { describeAllowance, describeAmount, withCommas } from '../page/sentences.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
 import { policyLabel } from '../refusal.ts';
-import { toWords } from '../signal/amount.ts';
-import { UNIT_LABELS } from '../signal/unit-label.ts';
 import { type KeyStanding, toKeyByPart } from '../standing.ts';
 import { toTimestamp } from '../stop/stop.ts';
 import type { Notice, ToCommand } from './notice.ts';
-import { MAX_SINGLE, stepOf, toExamples, withCommas } from './storm.ts';
+import { MAX_SINGLE, stepOf, toExamples } from './storm.ts';
 
 export type BudgetContext = {
   /** Tells these budgets from those of the same name that are kept elsewhere. */
@@ -21,14 +19,6 @@ export type BudgetContext = {
 /** The level above all bands. */
 const USED_UP = 100;
 
-const PERIOD_WORDS: Readonly<Record<PeriodName, string>> = {
-  Hour: 'for this hour',
-  Day: 'for today',
-  Week: 'for this week',
-  Month: 'for this month',
-  Total: 'in total',
-};
-
 /** The keys at one level: how many, and the first of them. */
 type Level = { readonly percent: number; count: number; readonly first: KeyStanding[] };
 
@@ -37,26 +27,38 @@ export function enforcedBudgets(rules: readonly LimitRule[]): LimitRule[] {
   return rules.filter(({ shape, shadow }) => shape.calendar !== undefined && shape.capacity > 0 && !shadow);
 }
 
-/** Reads every key of every budget. A level has one notice for all where more than MAX_SINGLE keys have reached it. */
-export function toBudgetNotices(source: LimitsSource, context: BudgetContext): Notice[] {
-  return enforcedBudgets(source.rules).flatMap((rule) => {
-    // Keys that have gone on count too: else a storm would begin again, one by one, for those that come late.
-    let reached = 0;
-    return toLevels(source, rule, context.wallMs).flatMap((level) => {
-      reached += level.count;
-      const [first] = level.first;
-      if (first === undefined) return [];
-      if (reached > MAX_SINGLE) return [toSummary(first, { ...level, count: reached }, context)];
-      return level.first.map((entry) => toNotice(entry, level.percent, context));
-    });
+/** Reads every key of every budget, and says how many that were. */
+export function toBudgetNotices(
+  source: LimitsSource,
+  context: BudgetContext,
+): { readonly notices: Notice[]; readonly keys: number } {
+  const read = enforcedBudgets(source.rules).map((rule) => toLevels(source, rule, context.wallMs));
+  return {
+    notices: read.flatMap(({ levels }) => toNotices(levels, context)),
+    keys: read.reduce((sum, { keys }) => sum + keys, 0),
+  };
+}
+
+/** A level has one notice for all where more than MAX_SINGLE keys have reached it. */
+function toNotices(levels: readonly Level[], context: BudgetContext): Notice[] {
+  // Keys that have gone on count too: else a storm would begin again, one by one, for those that come late.
+  let reached = 0;
+  return levels.flatMap((level) => {
+    reached += level.count;
+    const [first] = level.first;
+    if (first === undefined) return [];
+    if (reached > MAX_SINGLE) return [toSummary(first, { ...level, count: reached }, context)];
+    return level.first.map((entry) => toNotice(entry, level.percent, context));
   });
 }
 
 /** The highest first. */
-function toLevels(source: LimitsSource, rule: LimitRule, wallMs: number): Level[] {
+function toLevels(source: LimitsSource, rule: LimitRule, wallMs: number): { levels: Level[]; keys: number } {
   const percents = [...new Set([...rule.warnAt, USED_UP])].reverse();
   const levels = percents.map((percent): Level => ({ percent, count: 0, first: [] }));
+  let keys = 0;
   for (const entry of source.standingsByKey(rule)) {
+    keys += 1;
     // Its keeper is about to begin the next period.
     if (untilOf(entry) <= wallMs) continue;
     // Without bands `usedPercent` counts what open calls may give back.
@@ -66,7 +68,7 @@ function toLevels(source: LimitsSource, rule: LimitRule, wallMs: number): Level[
     level.count += 1;
     if (level.first.length < MAX_SINGLE) level.first.push(entry);
   }
-  return levels;
+  return { levels, keys };
 }
 
 function toNotice(entry: KeyStanding, percent: number, context: BudgetContext): Notice {
@@ -74,7 +76,7 @@ function toNotice(entry: KeyStanding, percent: number, context: BudgetContext): 
   const whole = rule.shape.capacity + extra;
   const common = toCommon(entry, percent, context);
   const { verifiedUser } = entry;
-  const used = `${toNumber(rule, whole - remaining)} of ${toAmount(rule, whole)} ${periodOf(rule)}`;
+  const used = `${describeAmount(rule.unit, whole - remaining)} of ${toAllowance(rule, whole)}`;
   const whose = rule.per.length === 0 ? '' : ` of ${nameOf(entry)}`;
   const state = percent === USED_UP ? 'is used up' : `has reached ${percent} %`;
   return {
@@ -94,13 +96,13 @@ function toSummary(first: KeyStanding, level: Level, context: BudgetContext): No
   const { rule } = first.standing;
   const common = toCommon(first, level.percent, context);
   const state = level.percent === USED_UP ? 'used up' : `reached ${level.percent} % of`;
-  const budget = `${budgetOf(rule)} (${toAmount(rule, rule.shape.capacity)} each ${periodOf(rule)})`;
+  const budget = `${budgetOf(rule)} (each has ${toAllowance(rule, rule.shape.capacity)})`;
   const who = rule.per.length === 1 ? `${rule.per[0]}s` : 'keys';
   return {
     ...common,
     isSummary: true,
     occasion: `${common.occasion} ${rule.shape.capacity} ${stepOf(level.count)}`,
-    cause: `${withCommas(level.count)} ${who} have ${state} the budget ${budget}: ${toExamples(level.first.map(nameOf), level.count)}.`,
+    cause: `${withCommas(String(level.count))} ${who} have ${state} the budget ${budget}: ${toExamples(level.first.map(nameOf), level.count)}.`,
   };
 }
 
@@ -112,8 +114,8 @@ function toCommon(
   const { rule } = entry.standing;
   const untilMs = untilOf(entry);
   const isUsedUp = percent === USED_UP;
-  const end = Number.isFinite(untilMs) ? `until ${toTimestamp(untilMs)}, or ` : '';
-  const when = isUsedUp ? '' : ' once it is used up,';
+  const held = rule.needsApproval ? 'wait for a person' : 'are denied';
+  const end = Number.isFinite(untilMs) ? `at ${toTimestamp(untilMs)}, or ${isUsedUp ? 'now ' : ''}` : '';
   return {
     kind: isUsedUp ? 'FlyballBudgetUsedUp' : 'FlyballBudgetWarning',
     labels: {
@@ -122,7 +124,7 @@ function toCommon(
       ...(!isUsedUp && { band: String(percent) }),
     },
     occasion: `${keeper} ${rule.id} ${untilMs}`,
-    wayOut: `Calls ${rule.needsApproval ? 'wait for a person' : 'are denied'}${when} ${end}until you allow more with \`${toCommand('budget add')}\`.`,
+    wayOut: `${isUsedUp ? 'Calls' : 'Once it is used up, calls'} ${held}. They go on ${end}if you allow more: \`${toCommand('budget add')}\`.`,
     untilMs,
     group: rule.id,
   };
@@ -136,21 +138,11 @@ function budgetOf(rule: LimitRule): string {
   return `${policyLabel(policyOf(rule))}/${rule.limit}`;
 }
 
-function periodOf({ shape }: LimitRule): string {
-  return PERIOD_WORDS[shape.calendar?.period ?? 'Total'];
+function toAllowance({ unit, per, shape }: LimitRule, quota: number): string {
+  return describeAllowance({ unit, per, quota, windowSeconds: 0, period: shape.calendar?.period ?? 'Total' });
 }
 
 /** `agent coder, user ann`. */
 function nameOf({ key, standing }: KeyStanding): string {
   return standing.rule.per.map((part, at) => `${part} ${key[at]}`).join(', ');
-}
-
-function toNumber({ unit }: LimitRule, steps: number): string {
-  return `${unit === 'USD' ? '$' : ''}${toWords(unit, steps)}`;
-}
-
-function toAmount(rule: LimitRule, steps: number): string {
-  const { unit } = rule;
-  const hasWords = unit !== 'USD' && unit !== 'ArgumentSum';
-  return `${toNumber(rule, steps)}${hasWords ? ` ${UNIT_LABELS[unit].words}` : ''}`;
 }

@@ -10,7 +10,7 @@ import { sumUpRunaways } from './storm.ts';
 export function toStopNotices(stops: readonly StopAct[], toCommand: ToCommand, wallMs: number): Notice[] {
   const notices = activeAt(stops, wallMs).map((stop) => toNotice(stop, toCommand));
   const quarantines = notices.filter(({ kind }) => kind === 'FlyballRunawayStopped');
-  const wayOut = `Each resumes by itself. \`${toCommand('stops')}\` lists them.`;
+  const wayOut = `Each goes on by itself. \`${toCommand('stops')}\` lists them.`;
   return [
     ...notices.filter(({ kind }) => kind === 'FlyballStop'),
     ...sumUpRunaways(quarantines, { words: 'runaways are stopped', wayOut }, wallMs),
@@ -27,8 +27,8 @@ function toNotice({ target, by, reason, atMs, untilMs }: StopAct, toCommand: ToC
     occasion: `${Math.floor(atMs / 1_000)} ${Math.ceil(untilMs / 1_000)} ${by} ${reason}`,
     cause: `Stopped by ${by}: ${what}.${reason === '' ? '' : ` Reason: ${reason.replace(/\.$/, '')}.`}`,
     wayOut: Number.isFinite(untilMs)
-      ? `It resumes at ${toTimestamp(untilMs)}, or now with ${resume}.`
-      : `It has no end, and goes on when somebody resumes it with ${resume}.`,
+      ? `It goes on at ${toTimestamp(untilMs)}, or now if you resume it: ${resume}.`
+      : `It goes on when somebody resumes it: ${resume}.`,
     untilMs,
     ending: `The stop of ${what} is over.`,
   };

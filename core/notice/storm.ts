@@ -1,5 +1,6 @@
 // Many notices of one group become one, which is news again each time that their number has another digit.
 
+import { withCommas } from '../page/sentences.ts';
 import type { Notice } from './notice.ts';
 
 /** So many of a group are sent one by one. */
@@ -21,11 +22,7 @@ export function hourOf(wallMs: number): number {
 /** `a; b; c and 9,997 more`. */
 export function toExamples(names: readonly string[], count: number): string {
   const named = names.slice(0, NAMED);
-  return `${named.join('; ')} and ${withCommas(count - named.length)} more`;
-}
-
-export function withCommas(count: number): string {
-  return String(count).replace(/\B(?=(\d{3})+$)/g, ',');
+  return `${named.join('; ')} and ${withCommas(String(count - named.length))} more`;
 }
 
 /** Notices of runaways, with one for all of a namespace that has many. `words`: what follows their number. */
@@ -51,7 +48,7 @@ export function sumUpRunaways(
         ...{ kind, group, isSummary: true, wayOut },
         labels: namespace === undefined ? {} : { namespace },
         occasion: `${hourOf(wallMs)} ${stepOf(all.length)}`,
-        cause: `${withCommas(all.length)} ${words}${where}. One of them: ${first.cause}`,
+        cause: `${withCommas(String(all.length))} ${words}${where}. One of them: ${first.cause}`,
         untilMs: Math.max(...all.map(({ untilMs }) => untilMs)),
       },
     ];

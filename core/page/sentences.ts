@@ -165,7 +165,8 @@ function toUsedUp(limit: Allowance, telling: Telling): string {
   return `${telling.isMany ? 'Each' : 'It'} ${verb} its ${describeAllowance(limit)}.`;
 }
 
-function describeAllowance({ unit, quota, period, windowSeconds }: Allowance): string {
+/** `$25.00 for today`, `2M tokens per hour`. */
+export function describeAllowance({ unit, quota, period, windowSeconds }: Allowance): string {
   const amount = describeAmount(unit, quota);
   if (period) return `${amount} ${PERIOD_WORDS[period] ?? `for this ${period.toLowerCase()}`}`;
   if (windowSeconds === 0) return amount;
@@ -183,6 +184,7 @@ function capital(word: string): string {
   return word.charAt(0).toUpperCase() + word.slice(1);
 }
 
-function withCommas(decimal: string): string {
+/** `10,000` of `10000`. */
+export function withCommas(decimal: string): string {
   return decimal.replace(/^\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ','));
 }

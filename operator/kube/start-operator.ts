@@ -1,7 +1,6 @@
 // An operator as a process runs it: a control replica whose policies and sidecars are those of a cluster, and which answers the API
 // server's questions about pods.
 
-import { policyLabel } from '../../core/refusal.ts';
 import { createClock } from '../../runtime/clock.ts';
 import type { ReadinessCheck } from '../../runtime/health-server.ts';
 import { createInstruments } from '../../runtime/instruments.ts';
@@ -31,6 +30,7 @@ import { conditionOf } from './policy-status.ts';
 import { repeat } from './repeat.ts';
 import { checkRights } from './rights.ts';
 import { StatusWriter } from './status-writer.ts';
+import { observeUnreadyPolicies } from './unready-policies.ts';
 import { serveWebhooks, type WebhookParts } from './webhooks.ts';
 
 export type OperatorParts = {
@@ -125,12 +125,7 @@ function observePolicies(metrics: OperatorMetrics, policies: ClusterPolicies): v
     for (const enforced of OPERATOR_METRICS.policies.labels.enforced)
       set({ enforced }, told.filter((each) => each === enforced).length);
   });
-  metrics.unreadyPolicies.observe((set) => {
-    for (const resource of policies.resources) {
-      const { status, reason } = conditionOf(resource.status, 'Ready');
-      if (status === 'False') set({ policy: policyLabel(resource), reason: String(reason) }, 1);
-    }
-  });
+  observeUnreadyPolicies(metrics, policies);
 }
 
 /** What a pod had is free once it is known to have stopped, however it ended. */

@@ -67,7 +67,7 @@ it('a budget and a stop reach Slack and Alertmanager without a canary, and the s
     ...{ policy: 'default/test', limit: 'all', user: '<!channel>' },
   });
   expect(alert?.annotations).toMatchObject({
-    summary: 'The budget default/test/all of user <!channel> is used up: 1 of 1 requests in total.',
+    summary: 'The budget default/test/all of user <!channel> is used up: 1 request of 1 request in total.',
     runbook_url: 'https://wiki.example.com/flyball#flyballbudgetusedup',
   });
   expect(slack.attempts.map(({ id }) => id)).toContain(alert?.annotations.notice_id);

@@ -122,13 +122,13 @@ it('each band and the end of a budget is one notice in each period', async () =>
   spend('ann', 60);
   await pass(2);
   expect(causes().map((cause) => cause?.replace('The budget default/test/day of user ann ', ''))).toEqual([
-    'has reached 50 %: 50 of 100 total tokens for today.',
-    'has reached 80 %: 90 of 100 total tokens for today.',
-    'is used up: 90 of 100 total tokens for today.',
-    'has reached 50 %: 60 of 100 total tokens for today.',
+    'has reached 50 %: 50 tokens of 100 tokens for today.',
+    'has reached 80 %: 90 tokens of 100 tokens for today.',
+    'is used up: 90 tokens of 100 tokens for today.',
+    'has reached 50 %: 60 tokens of 100 tokens for today.',
   ]);
   expect(slack.texts[2]?.split('\n').slice(1)).toEqual([
-    'Calls are denied until 2027-03-11T00:00:00Z, or until you allow more with `flyball budget add`.',
+    'Calls are denied. They go on at 2027-03-11T00:00:00Z, or now if you allow more: `flyball budget add`.',
     'Runbook: https://wiki.example.com/flyball#flyballbudgetusedup',
   ]);
 });
@@ -151,11 +151,11 @@ it('10,000 users who use up their budgets are 14 notices', async () => {
   let users = 0;
   for (const count of [5, 10, 11, 50, 100, 500, 1_000, 5_000, 10_000]) {
     while (users < count) spend(`u${users++}`, 100);
-    await pass(count <= 10 ? 5 : 1);
+    await pass(5);
   }
   expect(causes()).toHaveLength(14);
   expect(causes().at(-1)).toBe(
-    '10,000 users have used up the budget default/test/day (100 total tokens each for today): user u0; user u1; user u2 and 9,997 more.',
+    '10,000 users have used up the budget default/test/day (each has 100 tokens for today): user u0; user u1; user u2 and 9,997 more.',
   );
 });
 
@@ -197,7 +197,7 @@ it('a stop ends when it is lifted or over, and not when it is replaced or summed
     '11 runaways are stopped. One of them: Stopped by the policy p: runaway 0. Reason: It loops.',
   ]);
   expect(slack.texts[1]).toContain(
-    'It resumes at 2027-03-10T12:00:05Z, or now with `flyball resume --agent coder`.',
+    'It goes on at 2027-03-10T12:00:05Z, or now if you resume it: `flyball resume --agent coder`.',
   );
 });
 

@@ -3,6 +3,7 @@
 import { once } from 'node:events';
 import type { LimitsSource } from '../../core/limit-view.ts';
 import { type BudgetContext, toBudgetNotices } from '../../core/notice/budget-notices.ts';
+import type { Notice } from '../../core/notice/notice.ts';
 import { NoticeBoard } from '../../core/notice/notice-board.ts';
 import { RunawayNotices, type RunawayReport } from '../../core/notice/runaway-notices.ts';
 import { toStopNotices } from '../../core/notice/stop-notices.ts';
@@ -27,11 +28,18 @@ export type SenderParts = Pick<ReceiverParts, 'clock' | 'log' | 'metrics'> &
     stops(): readonly StopAct[];
   };
 
+/** `dueMs`: when they are read again. */
+type BudgetReading = {
+  readonly notices: readonly Notice[];
+  readonly elsewhere: ReadonlySet<string>;
+  dueMs: number;
+};
+
 const TICK_MS = 250;
 const LOOK_MS = 1_000;
 
-/** The pause after reading budgets is so many times as long as that took. */
-const REST = 200;
+/** After reading budgets, for each key: calls wait while they are read. */
+const REST_MS = 0.3;
 const MAX_REST_MS = 30_000;
 
 /** For the last attempts of a process that stops. */
@@ -44,11 +52,7 @@ export class NoticeSender {
   readonly #runaways = new RunawayNotices();
   readonly #sending = new Map<Channel, Promise<void>>();
   readonly #closed = new AbortController();
-  #budgets = {
-    notices: [] as ReturnType<typeof toBudgetNotices>,
-    elsewhere: new Set() as ReadonlySet<string>,
-    dueMs: 0,
-  };
+  #budgets: BudgetReading = { notices: [], elsewhere: new Set(), dueMs: 0 };
   #lookMs = 0;
 
   constructor(settings: NoticeSettings, parts: SenderParts) {
@@ -110,15 +114,17 @@ export class NoticeSender {
     this.#closed.abort();
   }
 
+  #readBudgets(nowMs: number, wallMs: number): void {
+    const { notices, keys } = toBudgetNotices(this.#parts.limits, { ...this.#parts, wallMs });
+    const dueMs = nowMs + Math.min(MAX_REST_MS, REST_MS * keys);
+    this.#budgets = { notices, elsewhere: this.#parts.elsewhere(), dueMs };
+  }
+
   #look(): void {
-    const { clock, limits, elsewhere, stops, toCommand } = this.#parts;
-    const [startMs, wallMs] = [clock.nowMs(), clock.wallMs()];
-    this.#lookMs = startMs + LOOK_MS;
-    if (startMs >= this.#budgets.dueMs) {
-      const notices = toBudgetNotices(limits, { ...this.#parts, wallMs });
-      const dueMs = startMs + Math.min(MAX_REST_MS, REST * (clock.nowMs() - startMs));
-      this.#budgets = { notices, elsewhere: elsewhere(), dueMs };
-    }
+    const { clock, stops, toCommand } = this.#parts;
+    const [nowMs, wallMs] = [clock.nowMs(), clock.wallMs()];
+    this.#lookMs = nowMs + LOOK_MS;
+    if (nowMs >= this.#budgets.dueMs) this.#readBudgets(nowMs, wallMs);
     const all = [
       ...toStopNotices(stops(), toCommand, wallMs),
       ...this.#runaways.at(wallMs),
