@@ -88,6 +88,8 @@ describe('the metrics of a process', () => {
     metrics.openTasks.observe((set) => set({}, 1));
     metrics.tasksEnded.at({ state: 'failed' }).add(1);
     metrics.taskWrites.at({ write: 'end', outcome: 'written' }).add(1);
+    metrics.notices.at({ receiver: 'slack', outcome: 'failed' }).add(1);
+    metrics.budgetUse.observe((set) => set({ policy: 'agents/team', limit: 'day' }, 0.5));
     metrics.taskWebhooks.at({ outcome: 'delivered' }).add(1);
     metrics.budgetActs.at({ act: 'add' }).add(1);
 
