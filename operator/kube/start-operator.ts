@@ -31,6 +31,7 @@ import { conditionOf } from './policy-status.ts';
 import { repeat } from './repeat.ts';
 import { checkRights } from './rights.ts';
 import { StatusWriter } from './status-writer.ts';
+import { observeUnreadyPolicies } from './unready-policies.ts';
 import { serveWebhooks, type WebhookParts } from './webhooks.ts';
 
 export type OperatorParts = {
@@ -126,6 +127,7 @@ function observePolicies(metrics: OperatorMetrics, policies: ClusterPolicies): v
     for (const enforced of OPERATOR_METRICS.policies.labels.enforced)
       set({ enforced }, told.filter((each) => each === enforced).length);
   });
+  observeUnreadyPolicies(metrics, policies);
 }
 
 /** What a pod had is free once it is known to have stopped, however it ended. */
