@@ -330,14 +330,16 @@ spec:
                             minimum: 0
                             maximum: 9007199254740991
                           period:
-                            description: Calendar period after which the budget starts anew, less what was spent beyond it. Weeks begin on Monday;
-                              Total never ends.
+                            description: Calendar period after which the budget starts anew, less what was spent beyond it. Weeks begin on Monday,
+                              quarters on 1 January, April, July and October, years on 1 January; Total never ends.
                             type: string
                             enum:
                               - Hour
                               - Day
                               - Week
                               - Month
+                              - Quarter
+                              - Year
                               - Total
                           timeZone:
                             description: "IANA time zone whose calendar bounds the periods. Default: UTC."

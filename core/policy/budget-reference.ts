@@ -1,9 +1,28 @@
-// The part of the policy reference about `cheaperModels` and `budget.pace`.
+// The part of the policy reference about long periods, `cheaperModels` and `budget.pace`.
 
 import { API_VERSION } from './description.ts';
 
 /** As Markdown. */
-export const LASTING_BUDGETS = `## Budgets that last
+export const LASTING_BUDGETS = `## Quarters and years
+
+\`\`\`yaml
+apiVersion: ${API_VERSION}
+kind: RateLimitPolicy
+metadata: {name: finance}
+spec:
+  limits:
+  - {name: quarter, per: [agent], unit: USD, budget: {limit: "2500.00", period: Quarter, timeZone: America/New_York}}
+  - {name: year, unit: USD, budget: {limit: "40000.00", period: Year, timeZone: America/New_York, pace: {headStartPercent: 10}}}
+\`\`\`
+
+Each agent may spend $2,500 from 1 January to 31 March, and again from 1 April, 1 July and 1 October. All agents together may spend $40,000 from
+1 January to 31 December. Each period begins at midnight in \`timeZone\`.
+
+- These are calendar periods: a leap year has the same budget for one more day. A fiscal year that begins in another month cannot be written.
+- A budget that is added in the middle of a period has its whole \`limit\` for the rest of that period.
+- Upgrade the CRDs, the control plane and every sidecar first. An older version rejects the policy ([compatibility](compatibility.md)).
+
+## Budgets that last
 
 \`\`\`yaml
 apiVersion: ${API_VERSION}

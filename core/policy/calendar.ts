@@ -2,7 +2,7 @@
 // on the clock (midnight in some zones, once a year) the period begins with the first moment after it.
 
 /** After which time a budget starts anew. `Total` never does. */
-export const PERIODS = ['Hour', 'Day', 'Week', 'Month', 'Total'] as const;
+export const PERIODS = ['Hour', 'Day', 'Week', 'Month', 'Quarter', 'Year', 'Total'] as const;
 export type PeriodName = (typeof PERIODS)[number];
 
 /** Whose calendar bounds the periods: an IANA time zone. */
@@ -38,8 +38,19 @@ const LONGEST_MS: Readonly<Record<PeriodName, number>> = {
   Day: DAY_MS + 24 * HOUR_MS,
   Week: 8 * DAY_MS,
   Month: 32 * DAY_MS,
+  Quarter: 93 * DAY_MS,
+  Year: 367 * DAY_MS,
   Total: Number.POSITIVE_INFINITY,
 };
+
+/** Of the periods that consist of whole days. */
+const LENGTHS = {
+  Day: { days: 1 },
+  Week: { weeks: 1 },
+  Month: { months: 1 },
+  Quarter: { months: 3 },
+  Year: { months: 12 },
+} as const;
 
 /**
  * The last two periods found for a calendar, most often the running one and the next: one limit has a budget for each user, and at
@@ -62,16 +73,17 @@ function findPeriod({ period, timeZone }: Calendar, wallMs: number): Period {
   const moment = Temporal.Instant.fromEpochMilliseconds(Math.floor(wallMs)).toZonedDateTimeISO(timeZone);
   if (period === 'Hour') return hourAt(moment);
   const first = firstDayOf(period, moment.toPlainDate());
-  const next = first.add(period === 'Day' ? { days: 1 } : period === 'Week' ? { weeks: 1 } : { months: 1 });
-  return { startMs: startOf(first, timeZone), endMs: startOf(next, timeZone) };
+  return { startMs: startOf(first, timeZone), endMs: startOf(first.add(LENGTHS[period]), timeZone) };
 }
 
-/** Seconds by which a period is told to programs: its usual length, of a month the longest; 0 for `Total`. */
+/** Seconds by which a period is told to programs: its usual length, of a month, quarter or year the longest; 0 for `Total`. */
 export const NOMINAL_SECONDS: Readonly<Record<PeriodName, number>> = {
   Hour: 3_600,
   Day: 86_400,
   Week: 604_800,
   Month: 2_678_400,
+  Quarter: 7_948_800,
+  Year: 31_622_400,
   Total: 0,
 };
 
@@ -88,9 +100,10 @@ function hourAt(moment: Temporal.ZonedDateTime): Period {
   return { startMs, endMs: startMs + HOUR_MS };
 }
 
-function firstDayOf(period: 'Day' | 'Week' | 'Month', day: Temporal.PlainDate): Temporal.PlainDate {
+function firstDayOf(period: keyof typeof LENGTHS, day: Temporal.PlainDate): Temporal.PlainDate {
   if (period === 'Day') return day;
-  return period === 'Week' ? day.subtract({ days: day.dayOfWeek - 1 }) : day.with({ day: 1 });
+  if (period === 'Week') return day.subtract({ days: day.dayOfWeek - 1 });
+  return day.with({ month: day.month - ((day.month - 1) % LENGTHS[period].months), day: 1 });
 }
 
 function startOf(day: Temporal.PlainDate, timeZone: string): number {

@@ -69,7 +69,7 @@ const budget = z.strictObject({
   limit: required(amount, 'Amount that may be spent in one period; it is not refilled inside the period.'),
   period: required(
     z.enum(PERIODS),
-    'Calendar period after which the budget starts anew, less what was spent beyond it. Weeks begin on Monday; Total never ends.',
+    'Calendar period after which the budget starts anew, less what was spent beyond it. Weeks begin on Monday, quarters on 1 January, April, July and October, years on 1 January; Total never ends.',
   ),
   timeZone: defaulted(
     text('a time zone such as Europe/Paris', 64, /^[A-Za-z][A-Za-z0-9_+-]*(\/[A-Za-z0-9_+-]+)*$/),

@@ -38,6 +38,14 @@ const CASES: readonly (readonly [PeriodName, string, string, string, number])[] 
   ['Week', 'Europe/Paris', '2026-10-25T12:00:00Z', '2026-10-18T22:00:00Z', 169],
   ['Month', 'America/New_York', '2026-11-01T03:00:00Z', '2026-10-01T04:00:00Z', 744],
   ['Month', 'UTC', '2028-02-29T23:59:59Z', '2028-02-01T00:00:00Z', 29 * 24],
+  ['Quarter', 'UTC', '2027-03-31T23:59:59.999Z', '2027-01-01T00:00:00Z', 90 * 24],
+  ['Quarter', 'UTC', '2028-02-29T12:00:00Z', '2028-01-01T00:00:00Z', 91 * 24],
+  ['Quarter', 'Asia/Kolkata', '2027-06-30T18:30:00Z', '2027-06-30T18:30:00Z', 92 * 24],
+  ['Quarter', 'America/New_York', '2027-01-01T04:59:59Z', '2026-10-01T04:00:00Z', 92 * 24 + 1],
+  ['Year', 'America/New_York', '2027-01-01T04:59:59Z', '2026-01-01T05:00:00Z', 365 * 24],
+  ['Year', 'UTC', '2028-12-31T12:00:00Z', '2028-01-01T00:00:00Z', 366 * 24],
+  ['Year', 'UTC', '2100-06-01T00:00:00Z', '2100-01-01T00:00:00Z', 365 * 24],
+  ['Year', 'Pacific/Apia', '2011-06-01T00:00:00Z', '2011-01-01T10:00:00Z', 364 * 24],
   ['Hour', 'Asia/Kolkata', '2026-04-04T15:15:00Z', '2026-04-04T14:30:00Z', 1],
 ];
 
@@ -89,7 +97,7 @@ describe('a calendar period', () => {
     fc.assert(
       fc.property(
         fc.record({
-          period: fc.constantFrom('Hour', 'Day', 'Week', 'Month'),
+          period: fc.constantFrom(...PERIODS.filter((period) => period !== 'Total')),
           timeZone: fc.constantFrom(...ZONES),
         }),
         fc.integer({ min: Date.UTC(2005, 0), max: Date.UTC(2030, 0) }),

@@ -81,6 +81,8 @@ describe('toMessage', () => {
   it.each([
     ['Month', 2_678_400, 'dollars per month'],
     ['Day', 86_400, 'dollars per day'],
+    ['Quarter', 7_948_800, 'dollars per quarter'],
+    ['Year', 31_622_400, 'dollars per year'],
     ['Total', 0, 'dollars in total'],
   ] as const)('names the period of a budget of one %s, not its seconds', (period, windowSeconds, words) => {
     const budget = sampleViolation({ limit: 'budget', unit: 'USD', period, windowSeconds });

@@ -106,7 +106,7 @@ export type LimitStanding = Message<"flyball.v1.LimitStanding"> & {
   key: { [key: string]: string };
 
   /**
-   * Of budgets the calendar period: Hour, Day, Week, Month or Total.
+   * Of budgets the calendar period: Hour, Day, Week, Month, Quarter, Year or Total.
    *
    * @generated from field: string period = 13;
    */
