@@ -28,6 +28,7 @@ const COMMANDS = {
   usage: async () => (await import('./usage.ts')).usage,
   budget: async () => (await import('./budget/command.ts')).budget,
   suggest: async () => (await import('./suggest.ts')).suggest,
+  simulate: async () => (await import('./simulate/command.ts')).simulate,
   prices: async () => (await import('./prices.ts')).prices,
   audit: async () => (await import('./audit.ts')).audit,
 };

@@ -4,10 +4,12 @@ import { type SuggestedLimit, suggestLimits, unitsLeftOut } from '../core/sugges
 import type { ProfileCounts, UseProfile, UseSeen } from '../core/suggest/use-profile.ts';
 import type { Unit } from '../core/unit.ts';
 import { Problem } from '../runtime/problem.ts';
-import type { SettingParser } from '../runtime/setting-parsers.ts';
+import { boolean, type SettingParser } from '../runtime/setting-parsers.ts';
 import { mergeLedgerFiles } from '../sidecar/records/ledger-merge.ts';
-import { type Command, EXIT } from './command.ts';
+import type { SettingsOf } from '../runtime/settings.ts';
+import { type Command, EXIT, type Terminal } from './command.ts';
 import { type ObservedLog, observeLog } from './observed-log.ts';
+import { predictSuggested, suggestionMarkdown, withPrediction } from './suggestion-prediction.ts';
 import { isThin, suggestionYaml } from './suggestion-yaml.ts';
 
 /** Units that a log tells the use of. */
@@ -33,18 +35,25 @@ const TABLE = {
     default: 'Requests,TotalTokens,USD,Concurrency',
     doc: 'What to limit: some of these, InputTokens and OutputTokens.',
   },
+  markdown: {
+    flag: '--markdown',
+    parser: boolean(),
+    default: 'false',
+    doc: 'Print the policy and its predicted denials as Markdown, for a comment on a pull request.',
+  },
 } as const;
 
 /** Prints one policy for each namespace of the log. */
 export const suggest: Command<typeof TABLE> = {
   name: 'suggest',
   summary: 'limits to start with, from a decision log',
-  usage: ['suggest FILE... [--headroom FACTOR] [--units UNIT,...]'],
+  usage: ['suggest FILE... [--headroom FACTOR] [--units UNIT,...] [--markdown]'],
   description:
     'Reads decision logs (--decision-log of run and serve; parts of one log, or several, in any order) and prints a\n' +
     'policy that would have refused about one window in a hundred: for each agent, and each user, tool and model of an agent\n' +
     'where there are several, the 99th percentile of what was used in a minute, an hour and a day, times --headroom. Begin\n' +
-    'with a policy of mode Shadow, which refuses nothing; a log of enforced limits shows no more than they let through.',
+    'with a policy of mode Shadow, which refuses nothing; a log of enforced limits shows no more than they let through.\n' +
+    'Comments at the end say what the policy would have held and denied of the log, as flyball simulate finds it.',
   examples: [
     [
       'flyball suggest decisions.jsonl > policies/suggested.yaml',
@@ -58,33 +67,40 @@ export const suggest: Command<typeof TABLE> = {
       terminal.err('flyball suggest: which FILE? One that run or serve wrote with --decision-log\n');
       return EXIT.usage;
     }
-    let log: ObservedLog;
     try {
-      log = await observeLog(mergeLedgerFiles(words));
+      return await suggestFrom(words, settings, terminal);
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
       terminal.err(`flyball suggest: ${error.message}\n`);
       return EXIT.failed;
     }
-    const say = (warning: string): void => terminal.err(`flyball suggest: warning: ${warning}\n`);
-    const options = { ...settings, spanMs: log.lastMs - log.firstMs };
-    const documents: string[] = [];
-    for (const [tenant, profile] of log.profiles) {
-      const limits = suggestLimits(profile, options);
-      if (limits.length > 0) documents.push(suggestionYaml(tenant, limits, originOf(log, profile)));
-      for (const warning of doubtsOf(profile, limits)) say(warning);
-    }
-    if (documents.length === 0) {
-      terminal.err(
-        `flyball suggest: there is no admitted call in ${words.join(', ')}; give a file that --decision-log wrote while an agent worked\n`,
-      );
-      return EXIT.problems;
-    }
-    for (const warning of logDoubts(log)) say(warning);
-    terminal.out(documents.join('---\n'));
-    return EXIT.ok;
   },
 };
+
+/** Throws a Problem for a file that cannot be read. */
+async function suggestFrom(paths: readonly string[], settings: SettingsOf<typeof TABLE>, terminal: Terminal): Promise<number> {
+  const log = await observeLog(mergeLedgerFiles(paths));
+  const options = { ...settings, spanMs: log.lastMs - log.firstMs };
+  const documents = new Map<string, string>();
+  const warnings: string[] = [];
+  for (const [tenant, profile] of log.profiles) {
+    const limits = suggestLimits(profile, options);
+    if (limits.length > 0) documents.set(tenant, suggestionYaml(tenant, limits, originOf(log, profile)));
+    warnings.push(...doubtsOf(profile, limits));
+  }
+  if (documents.size > 0) warnings.push(...logDoubts(log));
+  for (const warning of warnings) terminal.err(`flyball suggest: warning: ${warning}\n`);
+  if (documents.size === 0) {
+    terminal.err(
+      `flyball suggest: there is no admitted call in ${paths.join(', ')}; give a file that --decision-log wrote while an agent worked\n`,
+    );
+    return EXIT.problems;
+  }
+  const yaml = [...documents.values()].join('---\n');
+  const prediction = await predictSuggested(documents, paths);
+  terminal.out(settings.markdown ? suggestionMarkdown(yaml, prediction, warnings) : withPrediction(yaml, prediction));
+  return EXIT.ok;
+}
 
 function originOf({ firstMs, lastMs }: ObservedLog, { counts }: UseProfile): string {
   const at = (ms: number): string => new Date(ms).toISOString().slice(0, 19);

@@ -132,6 +132,7 @@ function partsOf({ rules, tools }: PolicySet): readonly ChainPart[] {
   // Whether a call can be read stands in its model.
   if (rules.some(({ match }) => match.models !== undefined || match.kinds !== undefined)) parts.add('model');
   if (rules.some(({ match }) => match.upstreams !== undefined)) parts.add('upstream');
+  if (rules.some(({ countsTenant }) => countsTenant !== undefined)) parts.add('tenant');
   if (tools.some(({ allowed }) => allowed !== undefined)) parts.add('kind').add('tool').add('pathTool');
   if (tools.length > 0 || rules.some(({ match }) => match.tools !== undefined)) parts.add('toolNames');
   return [...parts];
@@ -144,6 +145,7 @@ function conditionsOf({ rules }: PolicySet): ReadonlyMap<string, Condition> {
 
 function matches(rule: LimitRule, call: Call): boolean {
   if (call.isFromModel === true && !countsAgentTools(rule, rule.agentTools)) return false;
+  if (rule.countsTenant?.(call.tenant) === false) return false;
   const { kinds, tools, models, upstreams } = rule.match;
   // What is unknown makes a limit apply: else a route that cannot be read would be the way around it.
   const isUnreadable = call.model === UNREADABLE_MODEL;

@@ -69,6 +69,8 @@ export type LimitRule = {
   readonly adaptive?: Adaptive;
   /** Of a budget with `resetAfterIdle`. */
   readonly idleMs?: number;
+  /** Where one decider has the calls of many namespaces, as in a simulation: those that it counts. Left out: all. */
+  readonly countsTenant?: (tenant: string) => boolean;
 };
 
 /** The policy that a rule comes from. */

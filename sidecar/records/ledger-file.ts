@@ -33,11 +33,18 @@ export async function readLedgerFile(path: string, id: string): Promise<LedgerEn
   return decision === undefined ? undefined : { decision, settle };
 }
 
-/** Every line of ours in a file, in its order. Throws a Problem (NOT_FOUND) for a file that cannot be read. */
-export async function* readLedgerLines(path: string): AsyncGenerator<LedgerLine> {
+/** How a line of ours begins. */
+const LINE_START = /"event":"(?:decision|settle)"/;
+
+/**
+ * Every line of ours in a file, in its order. `broken` is told of each that begins like one and cannot be read. Throws a Problem (NOT_FOUND)
+ * for a file that cannot be read.
+ */
+export async function* readLedgerLines(path: string, broken?: () => void): AsyncGenerator<LedgerLine> {
   for await (const line of linesWith(path, '"event":"')) {
     const parsed = parseLedgerLine(line);
     if (parsed !== undefined) yield parsed;
+    else if (LINE_START.test(line)) broken?.();
   }
 }
 

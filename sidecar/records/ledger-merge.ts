@@ -9,13 +9,16 @@ type Head = { readonly lines: AsyncGenerator<LedgerLine>; line: LedgerLine };
 
 /**
  * The lines of all files in the order of their times, each file being in order by itself. Throws a Problem (NOT_FOUND) for
- * a file that cannot be read.
+ * a file that cannot be read. `broken`: see `readLedgerLines`.
  */
-export async function* mergeLedgerFiles(paths: readonly string[]): AsyncGenerator<LedgerLine> {
+export async function* mergeLedgerFiles(
+  paths: readonly string[],
+  broken?: () => void,
+): AsyncGenerator<LedgerLine> {
   const heads: Head[] = [];
   try {
     for (const path of new Set(paths)) {
-      const lines = readLedgerLines(path);
+      const lines = readLedgerLines(path, broken);
       const first = await lines.next();
       if (first.done !== true) heads.push({ lines, line: first.value });
     }

@@ -11,6 +11,7 @@ const COMMANDS = [
   'forget',
   'usage',
   'suggest',
+  'simulate',
   'prices',
 ];
 

@@ -1,0 +1,163 @@
+// `flyball simulate POLICY`: what policies would do to the calls of a log, or to an agent that runs away.
+
+import type { Policy } from '../../core/policy/policy.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { boolean, count, duration, string } from '../../runtime/setting-parsers.ts';
+import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
+import { SIDECAR_SETTINGS } from '../../sidecar/settings.ts';
+import { describeProblems } from '../check.ts';
+import { type Command, EXIT, type Invocation } from '../command.ts';
+import { readPolicyFiles } from '../policy-directory.ts';
+import { SDK_TIMEOUT_MS } from './client-holds.ts';
+import { replayLogs } from './log-replay.ts';
+import { toReplayJson, toReplayReport } from './replay-report.ts';
+import { quoted, type Report, toMarkdown, toText } from './report.ts';
+import { playRunaway, toRunawayCall } from './runaway-agent.ts';
+import { toRunawayJson, toRunawayReport } from './runaway-report.ts';
+import { readSimulationPrices } from './simulation-prices.ts';
+
+const TABLE = {
+  from: {
+    flag: '--from',
+    parser: string('LOG'),
+    doc: 'A file that --decision-log of run or serve wrote. More may follow: rotated parts, or one for each sidecar.',
+  },
+  runaway: {
+    flag: '--runaway',
+    parser: boolean(),
+    default: 'false',
+    doc: 'Invent an agent that loops for 30 days, instead of reading a log.',
+  },
+  json: { flag: '--json', parser: boolean(), default: 'false', doc: 'Print JSON, with all rows.' },
+  markdown: {
+    flag: '--markdown',
+    parser: boolean(),
+    default: 'false',
+    doc: 'Print Markdown for a comment on a pull request.',
+  },
+  clientTimeoutMs: {
+    flag: '--client-timeout',
+    parser: duration(),
+    default: `${SDK_TIMEOUT_MS / 60_000}m`,
+    doc: 'The timeout that clients of models announce. A call is held for a quarter of it, at most 60 s. 0s: they announce none, and are held for 2 s.',
+  },
+  prices: SIDECAR_SETTINGS.prices,
+  model: {
+    flag: '--model',
+    parser: string('MODEL'),
+    default: 'claude-sonnet-4-5',
+    doc: 'With --runaway: the model that it calls.',
+  },
+  inputTokens: {
+    flag: '--input-tokens',
+    parser: count(1, 10_000_000),
+    default: '50000',
+    doc: 'With --runaway: the input of each call, none of it cached.',
+  },
+  outputTokens: {
+    flag: '--output-tokens',
+    parser: count(1, 1_000_000),
+    default: '1000',
+    doc: 'With --runaway: the output of each call.',
+  },
+  callMs: {
+    flag: '--call-time',
+    parser: duration(1_000, 3_600_000),
+    default: '15s',
+    doc: 'With --runaway: how long each call takes.',
+  },
+} as const;
+
+const OF_RUNAWAY = ['model', 'inputTokens', 'outputTokens', 'callMs'] as const;
+
+type Settings = Invocation<typeof TABLE>['settings'];
+
+type Result = { readonly report: Report; readonly json: object } | { readonly problem: string };
+
+/** Exit code 0 whatever would have been denied; 1 where there is nothing to simulate. */
+export const simulate: Command<typeof TABLE> = {
+  name: 'simulate',
+  summary: 'what a policy would have held or denied, and what a runaway would cost',
+  usage: [
+    'simulate POLICY --from LOG... [--json | --markdown]',
+    'simulate POLICY --runaway [--model MODEL] [--json | --markdown]',
+  ],
+  description:
+    'POLICY is a file or a directory of policies; those in mode Shadow count as enforced. Nothing is sent, and no budget is spent.\n' +
+    '--from decides the calls of decision logs again, at their own times: who would have been held or denied, and by which\n' +
+    'limit. A log has no prompts and no tool arguments; the rules that need them are listed as not judged.\n' +
+    '--runaway invents an agent that calls a model without end: when it is held, denied and stopped, and what it has cost.',
+  examples: [
+    ['flyball simulate policies/ --from decisions.jsonl*', 'a log with its rotated parts'],
+    ['flyball simulate policy.yaml --runaway', 'the most that one looping agent costs'],
+    ['flyball simulate policies/ --from week.jsonl --markdown | gh pr comment -F -', 'on a pull request'],
+  ],
+  table: TABLE,
+  run: async (invocation) => {
+    const { settings, words, terminal } = invocation;
+    const fail = (problem: string, code: number): number => {
+      terminal.err(`flyball simulate: ${problem}\n`);
+      return code;
+    };
+    const mistake = mistakeOf(invocation);
+    if (mistake !== undefined) return fail(mistake, EXIT.usage);
+    const [path = '', ...moreLogs] = words;
+    const load = await readPolicyFiles(path);
+    if (load.kind === 'broken') {
+      terminal.err(describeProblems(load.problems));
+      return EXIT.problems;
+    }
+    let result: Result;
+    try {
+      const priceOf = await readSimulationPrices(settings.prices);
+      result =
+        settings.from === undefined
+          ? ofRunaway(load.policies, settings, priceOf)
+          : await ofLogs([...settings.from.split(','), ...moreLogs], {
+              ...settings,
+              policies: load.policies,
+              priceOf,
+            });
+    } catch (error) {
+      if (!(error instanceof Problem)) throw error;
+      return fail(error.message, EXIT.failed);
+    }
+    if ('problem' in result) return fail(result.problem, EXIT.problems);
+    if (settings.json)
+      terminal.out(`${JSON.stringify(result.json, (_, value: unknown) => value ?? null, 2)}\n`);
+    else terminal.out((settings.markdown ? toMarkdown : toText)(result.report));
+    return EXIT.ok;
+  },
+};
+
+function mistakeOf({ settings, words, given }: Invocation<typeof TABLE>): string | undefined {
+  const { from, runaway, json, markdown } = settings;
+  if (words.length === 0)
+    return 'missing argument POLICY. For example: flyball simulate policy.yaml --runaway';
+  if (runaway === (from !== undefined)) return 'give either --from LOG or --runaway';
+  if (json && markdown) return 'give either --json or --markdown';
+  if (runaway) return words.length > 1 ? 'give one POLICY: a file, or a directory of several' : undefined;
+  const misplaced = OF_RUNAWAY.find((name) => given.has(name));
+  return misplaced && `${TABLE[misplaced].flag} describes the agent of --runaway; a log has its own calls`;
+}
+
+async function ofLogs(paths: readonly string[], options: Parameters<typeof replayLogs>[1]): Promise<Result> {
+  const replay = await replayLogs(paths, options);
+  if (replay !== undefined)
+    return { report: toReplayReport(replay, options), json: toReplayJson(replay, options) };
+  return {
+    problem: `there is no allowed call in ${paths.join(', ')}; give a file that --decision-log wrote while an agent worked, not compressed`,
+  };
+}
+
+function ofRunaway(policies: readonly Policy[], settings: Settings, priceOf: PriceLookup): Result {
+  const { model, inputTokens, outputTokens, callMs, clientTimeoutMs } = settings;
+  if (priceOf(model) === undefined)
+    return {
+      problem: `the model ${quoted(model)} has no price; choose one of flyball prices, or give its own with --prices`,
+    };
+  const runaway = { model, inputTokens, outputTokens, callMs, clientTimeoutMs };
+  const callMicros = toRunawayCall(runaway, priceOf).use.costMicros;
+  const played = { policies, runaway, callMicros, courses: playRunaway(policies, runaway, priceOf) };
+  return { report: toRunawayReport(played), json: toRunawayJson(played) };
+}

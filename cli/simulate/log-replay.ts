@@ -1,0 +1,169 @@
+// The calls of decision logs, decided again under other policies. Memory is bounded whatever the size of the logs.
+
+import { CALL_KINDS, type Call, UNKNOWN } from '../../core/call.ts';
+import { toAmount } from '../../core/cost.ts';
+import { hashString } from '../../core/hash-string.ts';
+import type { Reach } from '../../core/policy/plan.ts';
+import type { Policy } from '../../core/policy/policy.ts';
+import { type Arrival, ArrivalOrder } from '../../core/simulate/arrival-order.ts';
+import { OutcomeSums } from '../../core/simulate/outcome-sums.ts';
+import type { CallUse } from '../../core/simulate/simulated-call.ts';
+import { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
+import { namesOfTool } from '../../core/tool-name.ts';
+import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
+import type { DecisionLine, SettleLine } from '../../sidecar/records/ledger-line.ts';
+import { mergeLedgerFiles } from '../../sidecar/records/ledger-merge.ts';
+import { createClientHolds } from './client-holds.ts';
+import { SimulatedSidecar } from './simulated-sidecar.ts';
+
+export type ReplayOptions = {
+  readonly policies: readonly Policy[];
+  readonly priceOf: PriceLookup;
+  /** See `createClientHolds`. */
+  readonly clientTimeoutMs: number;
+};
+
+/** What the logs have beside whole calls. */
+export type LogCounts = {
+  /** Lines that begin like ours and cannot be read. */
+  brokenLines: number;
+  /** Calls that were denied, or given up while they were held: nobody knows what they would have used. Left out. */
+  neverSent: number;
+  /** Calls that stand far behind later ones. Left out. */
+  outOfOrder: number;
+  /** Calls whose end is missing. They count as requests. */
+  withoutEnd: number;
+  /** Tool calls in the answers of models. */
+  fromModels: number;
+};
+
+export type Replay = {
+  readonly sums: OutcomeSums;
+  readonly counts: LogCounts;
+  /** The first and the last arrival, by the wall clock. */
+  readonly firstMs: number;
+  readonly lastMs: number;
+  /** `process`: the logs have one namespace and no policy is of it, so they were applied as `flyball run` does. */
+  readonly reach: Reach;
+};
+
+/** A call that stands so far behind later ones arrives late; beyond that its file is not in order. */
+const MAX_LATE_MS = 60_000;
+
+/** No calendar is asked about later times. */
+const LAST_MS = Date.UTC(9000, 0);
+
+const NO_USE: CallUse = { usage: undefined, costMicros: 0, durationMs: 0, isSent: true };
+
+/** Undefined where the logs have no call that was allowed. Throws a Problem (NOT_FOUND) for a file that cannot be read. */
+export async function replayLogs(
+  paths: readonly string[],
+  options: ReplayOptions,
+): Promise<Replay | undefined> {
+  const counts = { brokenLines: 0, neverSent: 0, outOfOrder: 0, withoutEnd: 0, fromModels: 0 };
+  let player: Player | undefined;
+  const order = new ArrivalOrder((arrival) => {
+    player ??= new Player(options, counts, arrival);
+    player.play(arrival);
+  });
+  const broken = (): void => {
+    counts.brokenLines += 1;
+  };
+  for await (const line of mergeLedgerFiles(paths, broken)) {
+    const atMs = Math.floor(line.ts);
+    if (atMs < 0 || atMs > LAST_MS) broken();
+    else if (line.event === 'settle') order.ended(line.id, atMs, toUse(line));
+    else if (!CALL_KINDS.includes(line.kind)) broken();
+    else if (line.outcome === 'deny' || line.outcome === 'aborted') counts.neverSent += 1;
+    else order.allowed(line.id, toCall(line), atMs, toAmount(line.heldMs + line.askedMs, 0));
+  }
+  order.finish();
+  return player?.finish();
+}
+
+type Reading = { readonly reach: Reach; readonly sidecar: SimulatedSidecar; readonly sums: OutcomeSums };
+
+/** Plays calls in the order of their arrivals. */
+class Player {
+  readonly #counts: LogCounts;
+  readonly #first: Arrival;
+  readonly #holdOf: ReturnType<typeof createClientHolds>;
+  readonly #ofCluster: Reading;
+  /** While the logs may be those of one process, whose policies hold whatever their namespace is. */
+  #ofProcess: Reading | undefined;
+  #lastMs: number;
+  #callers = 0;
+
+  constructor({ policies, priceOf, clientTimeoutMs }: ReplayOptions, counts: LogCounts, first: Arrival) {
+    const read = (reach: Reach): Reading => ({
+      reach,
+      sidecar: new SimulatedSidecar(new SimulationPlan(policies, reach), priceOf, first.atMs),
+      sums: new OutcomeSums(),
+    });
+    const namespaces = policies.flatMap(({ namespace }) => namespace ?? []);
+    this.#counts = counts;
+    this.#first = first;
+    this.#lastMs = first.atMs;
+    this.#holdOf = createClientHolds(clientTimeoutMs);
+    this.#ofCluster = read('cluster');
+    if (namespaces.length > 0 && !namespaces.includes(first.call.tenant)) this.#ofProcess = read('process');
+  }
+
+  play({ atMs, call, use }: Arrival): void {
+    if (atMs < this.#lastMs - MAX_LATE_MS) {
+      this.#counts.outOfOrder += 1;
+      return;
+    }
+    if (use === undefined) this.#counts.withoutEnd += 1;
+    if (call.isFromModel) this.#counts.fromModels += 1;
+    if (call.tenant !== this.#first.call.tenant) this.#ofProcess = undefined;
+    this.#lastMs = Math.max(this.#lastMs, atMs);
+    const given = { call, use: use ?? NO_USE };
+    const number = this.#callers++;
+    const caller = { ...this.#holdOf(call), callerHash: () => hashString(`#${number}`) };
+    for (const { sidecar, sums } of this.#ofProcess
+      ? [this.#ofCluster, this.#ofProcess]
+      : [this.#ofCluster]) {
+      sidecar.runUntil(this.#lastMs);
+      sidecar.offer(given, caller, (outcome) => sums.add(given, atMs, outcome));
+    }
+  }
+
+  finish(): Replay {
+    const { reach, sidecar, sums } = this.#ofProcess ?? this.#ofCluster;
+    sidecar.decideHeld();
+    return { sums, reach, counts: this.#counts, firstMs: this.#first.atMs, lastMs: this.#lastMs };
+  }
+}
+
+function toCall(line: DecisionLine): Call {
+  const { kind, tenant, agent, user, userVerified, session, tool, model, upstream, pod } = line;
+  // Of a tool over HTTP the log does not say whether it was one of MCP: it gets the names of both.
+  const server = kind === 'HTTP' ? upstream : undefined;
+  return {
+    ...{ kind, tenant, agent, user, userVerified, session, tool, model, upstream, pod },
+    agentListed: true,
+    toolNames: tool === UNKNOWN ? [] : namesOfTool(tool, server),
+    pathTool: tool === UNKNOWN || server === undefined ? undefined : UNKNOWN,
+    isFromModel: line.fromModel === true,
+    method: '',
+    path: '',
+    inputTokens: 0,
+    maxOutputTokens: 0,
+    args: undefined,
+  };
+}
+
+function toUse(line: SettleLine): Omit<CallUse, 'durationMs'> {
+  const usage = {
+    inputTokens: toAmount(line.inputTokens, 0),
+    cacheReadTokens: toAmount(line.cacheReadTokens, 0),
+    cacheWriteTokens: toAmount(line.cacheWriteTokens, 0),
+    outputTokens: toAmount(line.outputTokens, 0),
+  };
+  return {
+    usage: Object.values(usage).some((tokens) => tokens > 0) ? usage : undefined,
+    costMicros: toAmount(line.costMicros, 0),
+    isSent: line.reason !== 'UPSTREAM_UNREACHABLE',
+  };
+}

@@ -1,0 +1,33 @@
+// What every simulation says of its policies.
+
+import type { Policy } from '../../core/policy/policy.ts';
+import { policyLabel } from '../../core/refusal.ts';
+import type { Cause } from '../../core/simulate/simulated-call.ts';
+import type { UnjudgedRule } from '../../core/simulate/unjudged-rules.ts';
+import { type Block, quoted } from './report.ts';
+
+/** None where every rule was judged. */
+export function unjudgedBlocks(rules: readonly UnjudgedRule[]): Block[] {
+  const items = rules.map(({ policy, rule, why }) => `${quoted(rule)} of ${quoted(policy)}. ${why}`);
+  return items.length === 0 ? [] : [{ kind: 'list', title: 'Not judged', items }];
+}
+
+export function shadowNotes(policies: readonly Policy[]): string[] {
+  const hasShadow = policies.some((policy) =>
+    [policy, ...policy.limits].some(({ mode }) => mode === 'Shadow'),
+  );
+  return hasShadow ? ['What is in mode Shadow was simulated as if it were enforced.'] : [];
+}
+
+/** The limits of these policies that are not among the used ones, by name. */
+export function unusedLimits(policies: readonly Policy[], used: readonly Cause[]): string[] {
+  const usedNames = new Set(used.map(({ policy, limit }) => `${policy}\n${limit}`));
+  return policies
+    .flatMap((policy) => policy.limits.map(({ name }) => ({ policy: policyLabel(policy), limit: name })))
+    .filter(({ policy, limit }) => !usedNames.has(`${policy}\n${limit}`))
+    .map(toName);
+}
+
+export function toName({ policy, limit }: Cause): string {
+  return `${quoted(limit)} of ${quoted(policy)}`;
+}

@@ -1,0 +1,205 @@
+// What a replay has found, for people and for programs.
+
+import { planPolicySet } from '../../core/policy/plan.ts';
+import type { Policy } from '../../core/policy/policy.ts';
+import { policyLabel } from '../../core/refusal.ts';
+import { type AgentName, byHarm, type Figures } from '../../core/simulate/outcome-sums.ts';
+import { holdsIn, NO_LABELS, toJudged } from '../../core/simulate/simulation-plan.ts';
+import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
+import { ToolPolicies } from '../../core/tools/tool-policies.ts';
+import { METERED_UNITS } from '../../core/unit.ts';
+import { toDuration } from '../duration.ts';
+import type { Replay, ReplayOptions } from './log-replay.ts';
+import { shadowNotes, unjudgedBlocks, unusedLimits } from './policy-notes.ts';
+import { type Block, counted, quoted, type Report, toCount, toDollars } from './report.ts';
+
+export function toReplayReport(replay: Replay, options: ReplayOptions): Report {
+  const { sums, firstMs, lastMs } = replay;
+  const { total, agents } = sums;
+  const span = `from ${toTime(firstMs)} to ${toTime(lastMs)} UTC`;
+  const unjudged = unjudgedRules(options.policies, 'logged');
+  const caveat = unjudged.length === 0 ? '' : `; ${counted(unjudged.length, 'rule')} not judged`;
+  return {
+    headline: `${toVerdict(total)}${caveat}`,
+    blocks: [
+      {
+        kind: 'text',
+        text: `${counted(agents.length, 'agent')} ${span}. ${toDollars(total.notSpentMicros)} of ${toDollars(total.costMicros)} would not have been spent.`,
+      },
+      ...tablesOf(replay),
+      ...unjudgedBlocks(unjudged),
+      { kind: 'list', title: 'Notes', items: notesOf(replay, options) },
+    ],
+  };
+}
+
+/** docs/simulate.md lists the fields. */
+export function toReplayJson(replay: Replay, options: ReplayOptions): object {
+  const { sums, counts, firstMs, lastMs } = replay;
+  const toJson = <Of extends Figures>({ firstMs: atMs, ...figures }: Of): object => ({
+    ...figures,
+    first: atMs === undefined ? null : new Date(atMs).toISOString(),
+  });
+  return {
+    from: new Date(firstMs).toISOString(),
+    to: new Date(lastMs).toISOString(),
+    total: toJson(sums.total),
+    agents: sums.agents.map(({ all, limits, ...name }) => ({
+      ...name,
+      ...toJson(all),
+      limits: limits.map(toJson),
+    })),
+    notJudged: unjudgedRules(options.policies, 'logged'),
+    log: counts,
+    notes: notesOf(replay, options),
+  };
+}
+
+/** `Of 120 calls, 3 would have been denied and 7 held`. */
+function toVerdict({ calls, denied, held, changed }: Figures): string {
+  const others =
+    changed === 0 ? ` and ${toCount(held)} held` : `, ${toCount(held)} held and ${toCount(changed)} changed`;
+  return `Of ${counted(calls, 'call')}, ${toCount(denied)} would have been denied${others}`;
+}
+
+/** Each agent, and then each limit that has held, denied or changed calls of one. */
+function tablesOf({ sums: { agents, total } }: Replay): Block[] {
+  const isAlone = agents.every(({ namespace }) => namespace === agents[0]?.namespace);
+  const nameOf = ({ namespace, agent }: AgentName): string =>
+    isAlone || namespace === '' ? agent : `${namespace}/${agent}`;
+  const changes = total.changed > 0;
+  const head = [
+    'calls',
+    'held',
+    'mean hold',
+    'longest',
+    'denied',
+    ...(changes ? ['changed'] : []),
+    'first (UTC)',
+    'not spent',
+  ];
+  const cells = ({
+    calls,
+    held,
+    heldMs,
+    longestHeldMs,
+    denied,
+    changed,
+    firstMs,
+    notSpentMicros,
+  }: Figures): string[] => [
+    toCount(calls),
+    toCount(held),
+    ...(held === 0 ? ['-', '-'] : [toDuration(heldMs / held), toDuration(longestHeldMs)]),
+    toCount(denied),
+    ...(changes ? [toCount(changed)] : []),
+    firstMs === undefined ? '-' : toTime(firstMs),
+    toDollars(notSpentMicros),
+  ];
+  const causes = agents
+    .flatMap((agent) =>
+      agent.limits.filter(({ firstMs }) => firstMs !== undefined).map((limit) => ({ agent, limit })),
+    )
+    .sort((a, b) => byHarm(a.limit, b.limit))
+    .map(({ agent, limit }) => [nameOf(agent), limit.policy, limit.limit, ...cells(limit)]);
+  const byAgent: Block = {
+    kind: 'table',
+    head: ['agent', ...head],
+    words: 1,
+    rows: agents.map((agent) => [nameOf(agent), ...cells(agent.all)]),
+  };
+  return causes.length === 0
+    ? [byAgent]
+    : [byAgent, { kind: 'table', head: ['agent', 'policy', 'limit', ...head], words: 3, rows: causes }];
+}
+
+/** What the figures rest on. */
+function notesOf(replay: Replay, { policies, clientTimeoutMs }: ReplayOptions): string[] {
+  const clients =
+    clientTimeoutMs === 0 ? 'announce no timeout' : `announce a timeout of ${toDuration(clientTimeoutMs)}`;
+  return [
+    ...logNotes(replay),
+    ...reachNotes(replay, policies),
+    ...shadowNotes(policies),
+    ...ruleNotes(replay, policies.map(toJudged)),
+    `Clients of models were taken to ${clients}, which bounds how long they are held (--client-timeout).`,
+    'Calls came at their logged times. A real agent that is held or denied calls later, retries or gives up.',
+  ];
+}
+
+function logNotes({ counts }: Replay): string[] {
+  const notes: readonly (readonly [count: number, noun: string, fate: string])[] = [
+    [
+      counts.neverSent,
+      'call',
+      'left out: denied or given up when the log was written, so their cost is not known.',
+    ],
+    [
+      counts.outOfOrder,
+      'call',
+      'left out: not in the order of time. Give the log of each sidecar as a file of its own.',
+    ],
+    [counts.brokenLines, 'line', 'left out: cut off or damaged.'],
+    [counts.withoutEnd, 'call', 'without an end in the log: counted as requests, without tokens or dollars.'],
+  ];
+  return notes.filter(([count]) => count > 0).map(([count, noun, fate]) => `${counted(count, noun)} ${fate}`);
+}
+
+/** Policies and limits that have seen no call. */
+function reachNotes({ sums: { agents }, reach }: Replay, policies: readonly Policy[]): string[] {
+  const namespaces = [...new Set(agents.map(({ namespace }) => namespace))];
+  const some = namespaces.slice(0, 3).map(quoted).join(', ') + (namespaces.length > 3 ? ' and others' : '');
+  const judged = policies.map(toJudged);
+  const applied = judged.filter((policy) =>
+    namespaces.some((namespace) => holdsIn(policy, namespace, reach)),
+  );
+  const used = agents.flatMap(({ limits }) => limits);
+  return [
+    ...(reach === 'process'
+      ? [
+          `No policy is of the log's namespace ${some}. They were applied to it as \`flyball run\` does; a cluster would not.`,
+        ]
+      : []),
+    ...judged
+      .filter((policy) => !applied.includes(policy))
+      .map(
+        (policy) =>
+          `The policy ${quoted(policyLabel(policy))} was applied to no call: the log has only the namespaces ${some}.`,
+      ),
+    ...unusedLimits(applied, used).map((name) => `The limit ${name} matches no call of the log.`),
+  ];
+}
+
+function ruleNotes({ counts, sums }: Replay, policies: readonly Policy[]): string[] {
+  const limits = policies.flatMap((policy) => policy.limits);
+  const seesAnswers = new ToolPolicies(
+    planPolicySet(
+      policies.map((policy) => ({ ...policy, namespaceSelector: [] })),
+      NO_LABELS,
+      1,
+    ),
+  ).seesModelTools;
+  const notes: readonly (readonly [applies: boolean, note: string])[] = [
+    [
+      limits.some(({ bound }) => bound.kind === 'budget'),
+      'Budgets began unspent at the first call: what was spent before the log is not known.',
+    ],
+    [
+      limits.some(({ unit, reserve }) => reserve === 'Strict' && METERED_UNITS.has(unit)),
+      'A log has no `max_tokens`: under `Strict` each call set aside the most that its model writes, so calls that overlap wait more than with a cap.',
+    ],
+    [
+      seesAnswers,
+      `Tools that run inside an agent are in a log only if a policy named tools when it was written. This log has ${counted(counts.fromModels, 'such call')}.`,
+    ],
+    [
+      sums.total.changed > 0,
+      'Changed calls got a cheaper model, taken to use the same tokens, or an answer that a strict limit cut.',
+    ],
+  ];
+  return notes.filter(([applies]) => applies).map(([, note]) => note);
+}
+
+function toTime(wallMs: number): string {
+  return new Date(wallMs).toISOString().slice(0, 19).replace('T', ' ');
+}

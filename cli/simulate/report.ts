@@ -1,0 +1,93 @@
+// A report for people, in a terminal or as a comment on a pull request. Text of others stands only in `quoted` and in the words of a table.
+
+import { toPrintable } from '../../runtime/printable.ts';
+import { type TableShape, tableLines } from '../table.ts';
+
+export type Block =
+  | { readonly kind: 'text'; readonly text: string }
+  | { readonly kind: 'list'; readonly title: string; readonly items: readonly string[] }
+  | (Omit<TableShape, 'lastWords'> & {
+      readonly kind: 'table';
+      readonly rows: readonly (readonly string[])[];
+      readonly isOwnText?: true;
+    });
+
+/** `headline` is the answer in one sentence. */
+export type Report = { readonly headline: string; readonly blocks: readonly Block[] };
+
+/** Rows of a table and items of a list that are shown. With names of MAX_NAME, a report stays below 32,000 characters. */
+const MAX_SHOWN = 25;
+const MAX_NAME = 80;
+
+/** A name that somebody else chose, as a code span: in one, Markdown makes no mention, link or HTML. */
+export function quoted(name: string): string {
+  // These would end the span or the cell of a table.
+  return `\`${
+    toPrintable(name, MAX_NAME)
+      .replaceAll(/[`|\\]/g, '?')
+      .trim() || '?'
+  }\``;
+}
+
+export function toText({ headline, blocks }: Report): string {
+  const parts = blocks.map((block) => {
+    if (block.kind === 'text') return [block.text];
+    if (block.kind === 'list')
+      return [`${block.title}:`, ...shown(block.items, (item) => `- ${item}`), ...rest(block.items)];
+    return [...tableLines(block, block.rows.slice(0, MAX_SHOWN)), ...rest(block.rows)];
+  });
+  return toParagraphs([[headline], ...parts]);
+}
+
+export function toMarkdown({ headline, blocks }: Report): string {
+  const parts = blocks.flatMap((block) => {
+    if (block.kind === 'text') return [[prose(block.text)]];
+    if (block.kind === 'list')
+      return [[`**${block.title}**`], shown(block.items, (item) => `- ${prose(item)}`), rest(block.items)];
+    const { head, words, rows, isOwnText } = block;
+    const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
+    const cell = (text: string, at: number): string =>
+      at < words && !isOwnText ? quoted(text) : prose(text);
+    const rule = line(head.map((_, at) => (at < words ? '---' : '---:')));
+    return [[line(head), rule, ...shown(rows, (row) => line(row.map(cell)))], rest(rows)];
+  });
+  return toParagraphs([[`### ${prose(headline)}`], ...parts]);
+}
+
+function shown<Item>(items: readonly Item[], write: (item: Item) => string): string[] {
+  return items.slice(0, MAX_SHOWN).map(write);
+}
+
+function rest({ length }: readonly unknown[]): string[] {
+  return length > MAX_SHOWN
+    ? [`And ${toCount(length - MAX_SHOWN)} more: \`flyball simulate --json\` has all.`]
+    : [];
+}
+
+/** Between two dollar signs GitHub sees a formula. */
+function prose(text: string): string {
+  return text.replaceAll(/`[^`]*`|\$/g, (found) => (found === '$' ? '\\$' : found));
+}
+
+function toParagraphs(parts: readonly (readonly string[])[]): string {
+  return parts
+    .filter((lines) => lines.length > 0)
+    .map((lines) => `${lines.join('\n')}\n`)
+    .join('\n');
+}
+
+/** `12,345`. */
+export function toCount(count: number): string {
+  return count.toLocaleString('en-US');
+}
+
+/** `1 call`, `12,345 calls`. */
+export function counted(count: number, noun: string): string {
+  return `${toCount(count)} ${noun}${count === 1 ? '' : 's'}`;
+}
+
+/** `$1,234.50`; less than a cent is never `$0.00`. */
+export function toDollars(micros: number): string {
+  const digits = micros > 0 && micros < 10_000 ? 6 : 2;
+  return `$${(micros / 1e6).toLocaleString('en-US', { minimumFractionDigits: 2, maximumFractionDigits: digits })}`;
+}

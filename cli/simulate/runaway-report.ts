@@ -1,0 +1,147 @@
+// What became of an invented agent, for people and for programs.
+
+import type { Policy } from '../../core/policy/policy.ts';
+import { toJudged } from '../../core/simulate/simulation-plan.ts';
+import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
+import { METERED_UNITS } from '../../core/unit.ts';
+import { toDuration } from '../duration.ts';
+import { shadowNotes, toName, unjudgedBlocks, unusedLimits } from './policy-notes.ts';
+import { type Block, counted, quoted, type Report, toCount, toDollars } from './report.ts';
+import type { Loop, Moment, Runaway, RunawayCourse } from './runaway-agent.ts';
+
+/** `courses` has one at least. */
+export type PlayedRunaway = {
+  readonly policies: readonly Policy[];
+  readonly runaway: Runaway;
+  readonly callMicros: number;
+  readonly courses: readonly RunawayCourse[];
+};
+
+const DAY_MS = 86_400_000;
+
+/** Of HORIZONS_MS. */
+const HORIZONS = ['after an hour', 'after a day', 'after 30 days'];
+
+const LOOPS: Readonly<Record<Loop, string>> = {
+  repeats: 'If it gets the same tool result again and again, which `anomaly` sees',
+  varies: 'If each of its calls brings something new, which `anomaly` does not see',
+};
+
+export function toRunawayReport(played: PlayedRunaway): Report {
+  const { policies, runaway, callMicros, courses } = played;
+  const { model, inputTokens, outputTokens, callMs } = runaway;
+  const worst = courses.reduce((a, b) => (costOf(b) > costOf(a) ? b : a));
+  const tokens = `${toCount(inputTokens)} input and ${toCount(outputTokens)} output tokens`;
+  const text =
+    `The agent calls ${quoted(model)} without end, one call at a time: ${tokens}, ${toDuration(callMs)} and ${toDollars(callMicros)} each.\n` +
+    'When it is denied, it waits as long as it is told and tries again.';
+  return {
+    headline: `A runaway agent ${toVerdict(worst)}`,
+    blocks: [
+      { kind: 'text', text },
+      ...courses.flatMap((course): Block[] => [
+        ...(courses.length > 1
+          ? [{ kind: 'text', text: `${LOOPS[course.loop]}, it ${toVerdict(course)}.` } as const]
+          : []),
+        tableOf(course, played),
+      ]),
+      ...unjudgedBlocks(unjudgedRules(policies, 'invented')),
+      { kind: 'list', title: 'Notes', items: notesOf(played) },
+    ],
+  };
+}
+
+/** docs/simulate.md lists the fields. */
+export function toRunawayJson(played: PlayedRunaway): object {
+  const { policies, runaway, callMicros, courses } = played;
+  return {
+    agent: { ...runaway, callMicros },
+    loops: courses.map(({ limits: _, ...course }) => course),
+    notJudged: unjudgedRules(policies, 'invented'),
+    notes: notesOf(played),
+  };
+}
+
+function costOf({ spent }: RunawayCourse): number {
+  return spent.at(-1)?.costMicros ?? 0;
+}
+
+function toVerdict(course: RunawayCourse): string {
+  const { stopped, held, denied, changed } = course;
+  const cost = toDollars(costOf(course));
+  if (stopped !== undefined) {
+    const { afterMs, resumesAfterMs } = stopped;
+    const when = afterMs === 0 ? 'at its first call' : `after ${toSpan(afterMs)}`;
+    return resumesAfterMs === undefined
+      ? `is stopped for good ${when}, and has cost ${cost}`
+      : `is stopped ${when}, has cost ${cost}, and can go on after ${toSpan(resumesAfterMs)}`;
+  }
+  const fate = denied
+    ? 'is denied at times but never stopped for good'
+    : held || changed
+      ? 'is slowed but never stopped'
+      : 'is never slowed or stopped';
+  return `${fate}: it costs ${cost} in 30 days`;
+}
+
+function tableOf(course: RunawayCourse, { runaway, callMicros }: PlayedRunaway): Block {
+  const row = (what: string, moment: Moment | undefined): string[] =>
+    moment === undefined
+      ? [what, '', 'never', '', '', '']
+      : [
+          what,
+          toName(moment),
+          toSpan(moment.afterMs),
+          toCount(moment.calls),
+          toDollars(moment.costMicros),
+          '',
+        ];
+  const unlimited = (afterMs: number): string => toDollars(Math.ceil(afterMs / runaway.callMs) * callMicros);
+  return {
+    kind: 'table',
+    head: ['what', 'by', 'after', 'calls', 'cost', 'without a policy'],
+    words: 2,
+    isOwnText: true,
+    rows: [
+      ...(course.noticed ? [row('people are told', course.noticed)] : []),
+      row('first held', course.held),
+      ...(course.changed ? [row('cheaper model or cut answer', course.changed)] : []),
+      row('first denied', course.denied),
+      row('stopped', course.stopped),
+      ...course.spent.map(({ afterMs, calls, costMicros }, at) => [
+        HORIZONS[at] ?? '',
+        '',
+        '',
+        toCount(calls),
+        toDollars(costMicros),
+        unlimited(afterMs),
+      ]),
+    ],
+  };
+}
+
+function notesOf({ policies, courses }: PlayedRunaway): string[] {
+  const judged = policies.map(toJudged);
+  const unused = unusedLimits(judged, courses[0]?.limits ?? []);
+  const isStrict = judged.some(({ limits }) =>
+    limits.some(({ unit, reserve }) => reserve === 'Strict' && METERED_UNITS.has(unit)),
+  );
+  return [
+    ...(unused.length === 0
+      ? []
+      : [
+          `${counted(unused.length, 'limit')} cannot match its calls, such as ${unused[0]}. It calls one model (--model) and no tools.`,
+        ]),
+    ...shadowNotes(policies),
+    ...(isStrict
+      ? ['It sets no `max_tokens`: under `Strict` each call sets aside the most that its model writes.']
+      : []),
+    'It begins on a Monday, 1 January, at 00:00 UTC with all limits unspent, and is the only agent.',
+    'It keeps one session and one user. An agent that begins new ones gets each limit `per` session or user again.',
+    'Change it with --model, --input-tokens, --output-tokens and --call-time.',
+  ];
+}
+
+function toSpan(ms: number): string {
+  return ms < 2 * DAY_MS ? toDuration(ms) : `${Math.round((10 * ms) / DAY_MS) / 10} days`;
+}

@@ -1,0 +1,270 @@
+// The decider of a sidecar in virtual time: it does what sidecar/call/governor.ts does with timers.
+
+import {
+  canTake,
+  isCheaper,
+  isDue,
+  type ModelOffer,
+  offersFor,
+  offersInsteadOf,
+} from '../../core/cheaper-models.ts';
+import { Decider } from '../../core/decide.ts';
+import type { DecideRequest } from '../../core/decide-request.ts';
+import type { Decision, FinalDecision } from '../../core/decision.ts';
+import type { HeldCall } from '../../core/engine/hold-queue.ts';
+import { wholeInputTokens } from '../../core/estimate/counted-tokens.ts';
+import { Agenda } from '../../core/simulate/agenda.ts';
+import {
+  type Cause,
+  causeOfRule,
+  type Outcome,
+  type SimulatedCall,
+} from '../../core/simulate/simulated-call.ts';
+import type { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
+import { DECIDER_BOUNDS } from '../../sidecar/bounds.ts';
+import { CountedCalls } from '../../sidecar/call/counted-calls.ts';
+import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
+import { type MeteredCall, SimulatedMeter } from './simulated-meter.ts';
+
+/** Who makes a call: how long it may be held, and by which number it is known when it comes back. */
+export type Caller = Pick<
+  DecideRequest,
+  'maxHoldMs' | 'isPatient' | 'isHeldFirst' | 'patienceMs' | 'callerHash'
+>;
+
+/** A call until it is decided. */
+type Attempt = {
+  readonly given: SimulatedCall;
+  readonly caller: Caller;
+  readonly arrivedMs: number;
+  readonly countedBy: readonly string[] | undefined;
+  readonly decided: (outcome: Outcome) => void;
+  metered: MeteredCall;
+  offers: readonly ModelOffer[];
+  heldBy: Cause | undefined;
+  changedBy: Cause | undefined;
+};
+
+/** A sweep changes decisions only under `resetAfterIdle`. Else it frees memory, and a week has many. */
+const SWEEP_MS = { withIdle: 5_000, usual: 60_000 };
+
+const CHARGE_MS = 1_000;
+
+/** Times are by a wall clock that only `runUntil` moves. */
+export class SimulatedSidecar {
+  readonly #plan: SimulationPlan;
+  readonly #priceOf: PriceLookup;
+  readonly #meter: SimulatedMeter;
+  readonly #decider = new Decider({ ...DECIDER_BOUNDS, spreads: false });
+  readonly #agenda = new Agenda<() => void>();
+  readonly #held = new Map<HeldCall, Attempt>();
+  readonly #counted = new CountedCalls({ nowMs: () => this.#nowMs, wallMs: () => this.wallMs });
+  readonly #startMs: number;
+  readonly #hasCheaperModels: boolean;
+  #nowMs = 0;
+  #sweepAtMs = 0;
+  #timedCalls = 0;
+  #isCharging = false;
+
+  constructor(plan: SimulationPlan, priceOf: PriceLookup, startMs: number) {
+    this.#plan = plan;
+    this.#priceOf = priceOf;
+    this.#meter = new SimulatedMeter(priceOf);
+    this.#startMs = startMs;
+    this.#hasCheaperModels = plan.limits.rules.some(({ cheaperModels }) => cheaperModels !== undefined);
+    this.#decider.tellTime(0, startMs);
+    this.#decider.apply(plan.limits, 0);
+  }
+
+  get wallMs(): number {
+    return this.#startMs + this.#nowMs;
+  }
+
+  /** Does something so long after now, behind the calls that end then. */
+  after(delayMs: number, act: () => void): void {
+    this.#agenda.add(this.#nowMs + delayMs, act);
+  }
+
+  /** Lets all happen that is due until then. Time never goes back. */
+  runUntil(wallMs: number): void {
+    const untilMs = wallMs - this.#startMs;
+    while (this.#nextMs() <= untilMs) this.#step();
+    this.#moveTo(untilMs);
+  }
+
+  /** Goes on until no call is held. */
+  decideHeld(): void {
+    while (this.#held.size > 0) this.#step();
+  }
+
+  /** A call arrives now. `decided` is called once, now or when time has moved on. */
+  offer(given: SimulatedCall, caller: Caller, decided: (outcome: Outcome) => void): void {
+    const attempt: Attempt = {
+      given,
+      caller,
+      decided,
+      arrivedMs: this.#nowMs,
+      countedBy: this.#counted.take(given.call)?.rules,
+      metered: this.#meter.open(given),
+      offers: [],
+      heldBy: undefined,
+      changedBy: undefined,
+    };
+    const refusal = this.#plan.refusalOf(given.call, this.wallMs);
+    if (refusal !== undefined) {
+      this.#conclude(attempt, { kind: 'refuse', refusal });
+      return;
+    }
+    if (this.#hasCheaperModels && given.call.kind === 'LLM') this.#findOffers(attempt);
+    this.#decide(attempt);
+  }
+
+  #nextMs(): number {
+    return Math.min(this.#agenda.nextMs, this.#wakeMs());
+  }
+
+  /** As a timer, never at once: what could be decided now has been. */
+  #wakeMs(): number {
+    return this.#held.size === 0
+      ? Number.POSITIVE_INFINITY
+      : Math.max(this.#nowMs + 1, Math.ceil(this.#decider.nextWakeMs()));
+  }
+
+  #step(): void {
+    this.#moveTo(this.#nextMs());
+    if (this.#agenda.nextMs <= this.#nowMs) this.#agenda.take()?.();
+    for (const { held, decision } of this.#decider.wake(this.#nowMs)) {
+      const attempt = this.#held.get(held);
+      if (attempt === undefined) throw new Error('a held call was decided that nobody waits for');
+      this.#held.delete(held);
+      this.#goOn(attempt, decision);
+    }
+  }
+
+  #moveTo(nowMs: number): void {
+    if (nowMs <= this.#nowMs) return;
+    const decider = this.#decider;
+    this.#nowMs = nowMs;
+    if (this.wallMs >= decider.nextTurnWallMs) decider.tellTime(nowMs, this.wallMs);
+    if (nowMs < this.#sweepAtMs) return;
+    this.#sweepAtMs = nowMs + (decider.idle.isOn ? SWEEP_MS.withIdle : SWEEP_MS.usual);
+    decider.sweep(nowMs);
+    this.#counted.sweep();
+  }
+
+  #toRequest(
+    { caller, countedBy, arrivedMs }: Attempt,
+    { call, cost, metering, output }: MeteredCall,
+  ): DecideRequest {
+    const { isPatient, isHeldFirst, patienceMs, callerHash } = caller;
+    const maxHoldMs = Math.max(0, caller.maxHoldMs - (this.#nowMs - arrivedMs));
+    return {
+      call,
+      cost,
+      metering,
+      output,
+      countedBy,
+      maxHoldMs,
+      isPatient,
+      isHeldFirst,
+      patienceMs,
+      callerHash,
+    };
+  }
+
+  #decide(attempt: Attempt): void {
+    this.#goOn(attempt, this.#decider.decide(this.#toRequest(attempt, attempt.metered), this.#nowMs));
+  }
+
+  #goOn(attempt: Attempt, decision: Decision): void {
+    if (decision.kind === 'ask') throw new Error('a simulation has no owners to ask');
+    if (decision.kind === 'hold') {
+      const { heldBy } = decision.held;
+      attempt.heldBy ??= heldBy && causeOfRule(heldBy);
+      this.#held.set(decision.held, attempt);
+    } else if (
+      decision.kind === 'refuse' &&
+      this.#takeOffer(attempt, offersInsteadOf(decision.refusal, attempt.offers))
+    )
+      this.#decide(attempt);
+    else this.#conclude(attempt, decision);
+  }
+
+  #conclude(attempt: Attempt, decision: FinalDecision): void {
+    const { given, metered, heldBy, decided } = attempt;
+    const heldMs = this.#nowMs - attempt.arrivedMs;
+    if (decision.kind === 'refuse') {
+      const { chain } = this.#decider.check(this.#toRequest(attempt, metered), this.#nowMs);
+      decided({ kind: 'denied', refusal: decision.refusal, rules: chain?.rules ?? [], heldMs, heldBy });
+      return;
+    }
+    const { rules, capped } = decision.chain;
+    const cap = decision.cap?.tokens;
+    const cutter =
+      cap !== undefined && cap < (given.use.usage?.outputTokens ?? 0) ? rules[capped[0] ?? 0] : undefined;
+    const changedBy = attempt.changedBy ?? (cutter && causeOfRule(cutter));
+    // Without arguments, a tool call that arrives is known by its name as the one that a model has asked for.
+    if (given.call.isFromModel) this.#counted.remember({ ...given.call, args: {} }, rules);
+    this.#run(attempt, decision);
+    decided({ kind: 'allowed', rules, heldMs, heldBy, changedBy, costMicros: metered.costMicros(cap) });
+  }
+
+  #run(
+    { given, metered }: Attempt,
+    { reservation, chain, cap }: Extract<FinalDecision, { kind: 'admit' }>,
+  ): void {
+    const { durationMs } = given.use;
+    const timed = chain.timed.length > 0 ? 1 : 0;
+    this.#decider.renew(reservation, durationMs + 1, this.#nowMs);
+    this.#timedCalls += timed;
+    this.after(durationMs, () => {
+      this.#timedCalls -= timed;
+      this.#decider.settle(reservation, metered.end(cap?.tokens), this.#nowMs);
+    });
+    this.#chargeSoon();
+  }
+
+  #chargeSoon(): void {
+    if (this.#isCharging || this.#timedCalls === 0) return;
+    this.#isCharging = true;
+    this.after(CHARGE_MS, () => {
+      this.#isCharging = false;
+      this.#decider.chargeRunning(this.#nowMs);
+      this.#chargeSoon();
+    });
+  }
+
+  /** See sidecar/cheaper-models/model-choice.ts. */
+  #findOffers(attempt: Attempt): void {
+    const preview = this.#decider.check(this.#toRequest(attempt, attempt.metered), this.#nowMs);
+    const { chain } = preview;
+    if (chain === undefined || (preview.kind === 'refuse' && preview.refusal.class === 'FORBIDDEN')) return;
+    attempt.offers = offersFor(attempt.given.call.model, chain.rules, (at) =>
+      this.#decider.spentPercent(chain, at),
+    );
+    this.#takeOffer(attempt, attempt.offers.filter(isDue));
+  }
+
+  /** Gives the call the first of these models that is cheaper than its last, can take it, and is not forbidden. */
+  #takeOffer(attempt: Attempt, offers: readonly ModelOffer[]): boolean {
+    const { call, use } = attempt.given;
+    for (const offer of offers) {
+      const [price, asked, last] = [offer.with, call.model, attempt.metered.call.model].map((model) =>
+        this.#priceOf(model),
+      );
+      const needs = {
+        inputTokens: use.usage ? wholeInputTokens(use.usage) : 0,
+        leastOutputTokens: 1,
+        tier: undefined,
+      };
+      if (!price || !asked || !last || !isCheaper(price, last) || !canTake(price, asked, needs)) continue;
+      const metered = this.#meter.open(attempt.given, offer.with);
+      const preview = this.#decider.check(this.#toRequest(attempt, metered), this.#nowMs);
+      if (preview.kind === 'refuse' && ['FORBIDDEN', 'TOO_LARGE'].includes(preview.refusal.class)) continue;
+      attempt.metered = metered;
+      attempt.changedBy = causeOfRule(offer.rule);
+      return true;
+    }
+    return false;
+  }
+}

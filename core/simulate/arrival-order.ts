@@ -1,0 +1,67 @@
+// A log has a call when it was decided, and its use when it ended. A simulation needs both when the call arrived.
+
+import type { Call } from '../call.ts';
+import { Agenda } from './agenda.ts';
+import type { CallUse } from './simulated-call.ts';
+
+/** `use` is undefined where the log does not tell it. Times are by the wall clock. */
+export type Arrival = { readonly atMs: number; readonly call: Call; readonly use: CallUse | undefined };
+
+/** The longest that a call waits for its decision: for a person. */
+const MAX_HELD_MS = 10 * 60_000;
+
+/** How long the end of a call is waited for, and how many calls are kept meanwhile, at about 1 KiB each. */
+export const MAX_OPEN_MS = 60 * 60_000;
+export const MAX_KEPT_CALLS = 100_000;
+
+type Kept = {
+  readonly id: string;
+  readonly atMs: number;
+  readonly decidedMs: number;
+  readonly call: Call;
+  use: CallUse | undefined;
+};
+
+/** Takes lines in the order of a log, and hands calls on in the order of their arrivals as far as its bounds allow. */
+export class ArrivalOrder {
+  readonly #take: (arrival: Arrival) => void;
+  readonly #byId = new Map<string, Kept>();
+  readonly #arrivals = new Agenda<Kept>();
+
+  constructor(take: (arrival: Arrival) => void) {
+    this.#take = take;
+  }
+
+  /** A call was allowed after it had waited so long. False for one that is known: files may overlap. */
+  allowed(id: string, call: Call, decidedMs: number, waitedMs: number): boolean {
+    if (this.#byId.has(id)) return false;
+    const kept = { id, atMs: decidedMs - Math.min(waitedMs, MAX_HELD_MS), decidedMs, call, use: undefined };
+    this.#byId.set(id, kept);
+    this.#arrivals.add(kept.atMs, kept);
+    this.#release(decidedMs);
+    return true;
+  }
+
+  /** A call has ended. One that is not kept is passed over. */
+  ended(id: string, endMs: number, use: Omit<CallUse, 'durationMs'>): void {
+    const kept = this.#byId.get(id);
+    if (kept === undefined) return;
+    const { usage, costMicros, isSent } = use;
+    kept.use = { usage, costMicros, isSent, durationMs: Math.max(0, endMs - kept.decidedMs) };
+  }
+
+  /** The log is at its end. */
+  finish(): void {
+    this.#release(Number.POSITIVE_INFINITY);
+  }
+
+  #release(nowMs: number): void {
+    for (let first = this.#arrivals.first; first !== undefined; first = this.#arrivals.first) {
+      const keptMs = first.use === undefined ? MAX_OPEN_MS : MAX_HELD_MS;
+      if (nowMs - first.atMs <= keptMs && this.#byId.size <= MAX_KEPT_CALLS) return;
+      this.#arrivals.take();
+      this.#byId.delete(first.id);
+      this.#take(first);
+    }
+  }
+}

@@ -1,0 +1,142 @@
+// What became of the calls of a simulation, by agent and by limit.
+
+import type { LimitRule } from '../policy/plan.ts';
+import {
+  type Cause,
+  causeOfRefusal,
+  causeOfRule,
+  type Outcome,
+  type SimulatedCall,
+} from './simulated-call.ts';
+
+export type Figures = {
+  calls: number;
+  /** Allowed after a wait, and these waits together and at most. */
+  held: number;
+  heldMs: number;
+  longestHeldMs: number;
+  denied: number;
+  /** Allowed with a cheaper model, or with an answer that was cut. */
+  changed: number;
+  /** When the first call arrived that was held, denied or changed, by the wall clock. */
+  firstMs: number | undefined;
+  /** What the calls cost as they were, and how much of that the denied and changed ones would not have. */
+  costMicros: number;
+  notSpentMicros: number;
+};
+
+export type AgentName = { readonly namespace: string; readonly agent: string };
+
+/** `calls` and `costMicros` of a limit are of all calls that it counts; the others of those for which it was the cause. */
+export type AgentSums = AgentName & { readonly all: Figures; readonly limits: (Cause & Figures)[] };
+
+/** Further agents share one row. */
+export const MAX_AGENTS = 1_000;
+const OTHERS: AgentName = { namespace: '', agent: '(other agents)' };
+
+type Row = AgentName & {
+  readonly all: Figures;
+  readonly byCause: Map<string, Cause & Figures>;
+  readonly byRule: Map<LimitRule, Figures>;
+};
+
+export class OutcomeSums {
+  readonly total = createFigures();
+  readonly #rows = new Map<string, Row>();
+
+  /** Those with the most denied calls first, then with the most held ones, then with the most calls. So are their limits. */
+  get agents(): AgentSums[] {
+    return [...this.#rows.values()]
+      .map(({ namespace, agent, all, byCause }) => ({
+        namespace,
+        agent,
+        all,
+        limits: [...byCause.values()].sort(byHarm),
+      }))
+      .sort((a, b) => byHarm(a.all, b.all));
+  }
+
+  /** A call that arrived at `atMs` is decided. */
+  add({ call, use }: SimulatedCall, atMs: number, outcome: Outcome): void {
+    const row = this.#rowOf({ namespace: call.tenant, agent: call.agent });
+    const counting = new Set([this.total, row.all]);
+    for (const rule of outcome.rules) counting.add(ofRule(row, rule));
+    const mark = (cause: Cause, change: (figures: Figures) => void): void => {
+      const own = ofCause(row, cause);
+      counting.add(own);
+      for (const figures of [this.total, row.all, own]) {
+        figures.firstMs = Math.min(figures.firstMs ?? atMs, atMs);
+        change(figures);
+      }
+    };
+    if (outcome.kind === 'denied') {
+      mark(causeOfRefusal(outcome.refusal), (figures) => {
+        figures.denied += 1;
+        figures.notSpentMicros += use.costMicros;
+      });
+    } else {
+      const { heldBy, heldMs, changedBy, costMicros } = outcome;
+      if (heldBy !== undefined && heldMs > 0) mark(heldBy, (figures) => addHold(figures, heldMs));
+      if (changedBy !== undefined)
+        mark(changedBy, (figures) => {
+          figures.changed += 1;
+          figures.notSpentMicros += Math.max(0, use.costMicros - costMicros);
+        });
+    }
+    for (const figures of counting) {
+      figures.calls += 1;
+      figures.costMicros += use.costMicros;
+    }
+  }
+
+  #rowOf(name: AgentName): Row {
+    const key = `${name.namespace}\n${name.agent}`;
+    const known = this.#rows.get(key);
+    if (known !== undefined) return known;
+    if (this.#rows.size >= MAX_AGENTS && name !== OTHERS) return this.#rowOf(OTHERS);
+    const row = { ...name, all: createFigures(), byCause: new Map(), byRule: new Map() };
+    this.#rows.set(key, row);
+    return row;
+  }
+}
+
+function addHold(figures: Figures, heldMs: number): void {
+  figures.held += 1;
+  figures.heldMs += heldMs;
+  figures.longestHeldMs = Math.max(figures.longestHeldMs, heldMs);
+}
+
+/** The rates of one limit have the same figures. */
+function ofRule(row: Row, rule: LimitRule): Figures {
+  const known = row.byRule.get(rule);
+  if (known !== undefined) return known;
+  const figures = ofCause(row, causeOfRule(rule));
+  row.byRule.set(rule, figures);
+  return figures;
+}
+
+function ofCause({ byCause }: Row, cause: Cause): Figures {
+  const key = `${cause.policy}\n${cause.limit}`;
+  const figures = byCause.get(key) ?? { ...cause, ...createFigures() };
+  byCause.set(key, figures);
+  return figures;
+}
+
+function createFigures(): Figures {
+  return {
+    calls: 0,
+    held: 0,
+    heldMs: 0,
+    longestHeldMs: 0,
+    denied: 0,
+    changed: 0,
+    firstMs: undefined,
+    costMicros: 0,
+    notSpentMicros: 0,
+  };
+}
+
+/** The order of `OutcomeSums.agents`. */
+export function byHarm(a: Figures, b: Figures): number {
+  return b.denied - a.denied || b.held - a.held || b.changed - a.changed || b.calls - a.calls;
+}

@@ -1,0 +1,53 @@
+// A call of a simulation, and what becomes of it.
+
+import type { Call } from '../call.ts';
+import type { LimitRule } from '../policy/plan.ts';
+import { type PolicyName, policyLabel, type Refusal } from '../refusal.ts';
+import type { Usage } from '../usage.ts';
+
+/** What a call uses if it is allowed as it is. */
+export type CallUse = {
+  /** Undefined where it uses no tokens. */
+  readonly usage: Usage | undefined;
+  readonly costMicros: number;
+  readonly durationMs: number;
+  /** False where its upstream cannot be reached: then it is charged nothing. */
+  readonly isSent: boolean;
+};
+
+export type SimulatedCall = { readonly call: Call; readonly use: CallUse };
+
+/** What has held, denied or changed a call: a limit by its name, or another part of a policy in brackets. */
+export type Cause = { readonly policy: string; readonly limit: string };
+
+export type Outcome = {
+  /** The limits that count the call. */
+  readonly rules: readonly LimitRule[];
+  readonly heldMs: number;
+  /** What it was held for at first. */
+  readonly heldBy: Cause | undefined;
+} & (
+  | {
+      readonly kind: 'allowed';
+      readonly costMicros: number;
+      /** What gave it a cheaper model, or cut its answer. */
+      readonly changedBy: Cause | undefined;
+    }
+  | { readonly kind: 'denied'; readonly refusal: Refusal }
+);
+
+export function causeOfRule({ namespace, policy, limit }: LimitRule): Cause {
+  return { policy: policyLabel({ namespace, name: policy }), limit };
+}
+
+/** The cause for a part of a policy that is no limit. */
+export function causeOfField(policy: Pick<PolicyName, 'namespace' | 'name'>, field: string): Cause {
+  return { policy: policyLabel(policy), limit: `(${field})` };
+}
+
+export function causeOfRefusal({ violations: [binding], policy, reason }: Refusal): Cause {
+  if (binding !== undefined) return { policy: policyLabel(binding.policy), limit: binding.limit };
+  if (policy === undefined) throw new Error('a call was denied by no policy');
+  if (reason === 'TOOL_RESTRICTED') return causeOfField(policy, 'restricted tool');
+  return causeOfField(policy, reason === 'STOPPED' ? 'stops' : 'sessions');
+}
