@@ -23,6 +23,11 @@ const JOIN_BOUNDS = { maxCalls: 65_536, maxMs: 30 * 60_000 };
 
 const MAX_TENANTS = 16;
 
+/** False for a damaged line whose time no calendar has. */
+export function hasTime({ ts }: LedgerLine): boolean {
+  return ts >= 0 && ts < Date.UTC(9000, 0);
+}
+
 /** Reads every line. Memory stays bounded whatever their number. */
 export async function observeLog(lines: AsyncIterable<LedgerLine>): Promise<ObservedLog> {
   const profiles = new Map<string, UseProfile>();
@@ -38,6 +43,7 @@ export async function observeLog(lines: AsyncIterable<LedgerLine>): Promise<Obse
     profile.add(joined);
   });
   for await (const line of lines) {
+    if (!hasTime(line)) continue;
     if (log.firstMs === 0) log.firstMs = line.ts;
     log.lastMs = Math.max(log.lastMs, line.ts);
     if (line.event === 'settle') join.ended(line.id, toUse(line));

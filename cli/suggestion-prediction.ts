@@ -13,10 +13,8 @@ import { readSimulationPrices } from './simulate/simulation-prices.ts';
 /** With a report, a comment stays below the 65,536 characters of GitHub. */
 const MAX_YAML = 30_000;
 
-const READ_ONCE: Report = {
-  headline: 'No denials were predicted',
-  blocks: [{ kind: 'text', text: 'The log could not be read a second time. Give it as a file, not as a pipe.' }],
-};
+const READ_ONCE = unpredicted('The log could not be read a second time. Give it as a file, not as a pipe.');
+const NOT_VALID = unpredicted('The log has amounts that no policy can have. `flyball check` names them.');
 
 /** `documents`: the YAML of one policy for each namespace. Throws a Problem for a file that cannot be read. */
 export async function predictSuggested(documents: ReadonlyMap<string, string>, paths: readonly string[]): Promise<Report> {
@@ -24,6 +22,7 @@ export async function predictSuggested(documents: ReadonlyMap<string, string>, p
   const files = await Promise.all(paths.map((path) => stat(path).catch(() => undefined)));
   if (!files.every((file) => file?.isFile())) return READ_ONCE;
   const policies = [...documents].map(([tenant, yaml]) => toPolicy(tenant, yaml));
+  if (!policies.every((policy) => policy !== undefined)) return NOT_VALID;
   const options = { policies, priceOf: await readSimulationPrices(undefined), clientTimeoutMs: SDK_TIMEOUT_MS };
   const replay = await replayLogs(paths, options);
   return replay === undefined ? READ_ONCE : toReplayReport(replay, options);
@@ -44,9 +43,12 @@ export function suggestionMarkdown(yaml: string, { headline, blocks }: Report, w
   return `${report}\n\`\`\`yaml\n${yaml}\`\`\`\n`;
 }
 
-function toPolicy(tenant: string, yaml: string): Policy {
+function toPolicy(tenant: string, yaml: string): Policy | undefined {
   const [parsed] = parsePolicies([parse(yaml)]);
-  if (parsed?.kind !== 'valid') throw new Error('a suggested policy is not valid');
-  // Also where the name of the namespace cannot stand in a policy.
-  return { ...parsed.policy, namespace: tenant };
+  // Its namespace is that of the log, also where that name cannot stand in a policy.
+  return parsed?.kind === 'valid' ? { ...parsed.policy, namespace: tenant } : undefined;
+}
+
+function unpredicted(why: string): Report {
+  return { headline: 'Denials could not be predicted', blocks: [{ kind: 'text', text: why }] };
 }

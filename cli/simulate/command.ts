@@ -89,7 +89,7 @@ export const simulate: Command<typeof TABLE> = {
     '--runaway invents an agent that calls a model without end: when it is held, denied and stopped, and what it has cost.',
   examples: [
     ['flyball simulate policies/ --from decisions.jsonl*', 'a log with its rotated parts'],
-    ['flyball simulate policy.yaml --runaway', 'the most that one looping agent costs'],
+    ['flyball simulate policy.yaml --runaway', 'what one looping agent costs'],
     ['flyball simulate policies/ --from week.jsonl --markdown | gh pr comment -F -', 'on a pull request'],
   ],
   table: TABLE,

@@ -13,6 +13,7 @@ import { namesOfTool } from '../../core/tool-name.ts';
 import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
 import type { DecisionLine, SettleLine } from '../../sidecar/records/ledger-line.ts';
 import { mergeLedgerFiles } from '../../sidecar/records/ledger-merge.ts';
+import { hasTime } from '../observed-log.ts';
 import { createClientHolds } from './client-holds.ts';
 import { SimulatedSidecar } from './simulated-sidecar.ts';
 
@@ -50,9 +51,6 @@ export type Replay = {
 /** A call that stands so far behind later ones arrives late; beyond that its file is not in order. */
 const MAX_LATE_MS = 60_000;
 
-/** No calendar is asked about later times. */
-const LAST_MS = Date.UTC(9000, 0);
-
 const NO_USE: CallUse = { usage: undefined, costMicros: 0, durationMs: 0, isSent: true };
 
 /** Undefined where the logs have no call that was allowed. Throws a Problem (NOT_FOUND) for a file that cannot be read. */
@@ -71,7 +69,7 @@ export async function replayLogs(
   };
   for await (const line of mergeLedgerFiles(paths, broken)) {
     const atMs = Math.floor(line.ts);
-    if (atMs < 0 || atMs > LAST_MS) broken();
+    if (!hasTime(line)) broken();
     else if (line.event === 'settle') order.ended(line.id, atMs, toUse(line));
     else if (!CALL_KINDS.includes(line.kind)) broken();
     else if (line.outcome === 'deny' || line.outcome === 'aborted') counts.neverSent += 1;

@@ -1,9 +1,14 @@
 // An invented agent that never ends: it calls a model again as soon as it has an answer, and retries whenever it is denied.
 
 import { type Call, UNKNOWN } from '../../core/call.ts';
+import { type PeriodName, periodAt } from '../../core/policy/calendar.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
+import type { Refusal } from '../../core/refusal.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { costMicros } from '../../core/price/bill.ts';
 import { type AnomalyPlan, planAnomaly } from '../../core/runaway/anomaly-plan.ts';
+import { fingerprintOf } from '../../core/runaway/fingerprint.ts';
+import { hashString } from '../../core/hash-string.ts';
 import { QUARANTINE_MS } from '../../core/runaway/quarantine.ts';
 import { RunawayRules, type SeenCall } from '../../core/runaway/runaway-rules.ts';
 import { announcedWait } from '../../core/signal/retry-after.ts';
@@ -50,6 +55,8 @@ export type RunawayCourse = {
   readonly denied: Moment | undefined;
   /** The denial after which no call is allowed within the month; `resumesAfterMs` where it names a later time. */
   readonly stopped: (Moment & { readonly resumesAfterMs: number | undefined }) | undefined;
+  /** Where it is not stopped: the first budget for more than a month that it would use up if it went on as it has. */
+  readonly outlook: (Cause & { readonly afterMs: number }) | undefined;
   /** At each of HORIZONS_MS. */
   readonly spent: readonly Spent[];
   /** The limits that count its calls. */
@@ -61,13 +68,16 @@ const DAY_MS = 24 * HOUR_MS;
 const MONTH_MS = 30 * DAY_MS;
 
 /** An hour, a day and a month. */
-export const HORIZONS_MS = [HOUR_MS, DAY_MS, MONTH_MS] as const;
+const HORIZONS_MS = [HOUR_MS, DAY_MS, MONTH_MS] as const;
 
-/** A Monday, 1 January: every period begins, and every stop that has an end is over. Fixed, so that results can be compared. */
-const START_MS = Date.UTC(2080, 0, 1);
+/** In a year that begins on a Monday, when every stop that has an end is over. Fixed, so that results can be compared. */
+const IN_THE_YEAR_MS = Date.UTC(2080, 5);
 
-/** After a denial that names no wait. */
-const RETRY_MS = 30_000;
+/** A budget of these periods that is used up has stopped the agent; shorter ones let it go on soon. */
+const LONG_PERIODS: readonly (PeriodName | undefined)[] = ['Month', 'Quarter', 'Year', 'Total'];
+
+/** Of the agent, its session and its pod. */
+const NAME = 'runaway';
 
 /** What one call of the agent is, and uses. */
 export function toRunawayCall(
@@ -83,18 +93,18 @@ export function toRunawayCall(
       ? 'gemini'
       : 'openai';
   const call: Call = {
-    ...{ kind: 'LLM', tenant: 'default', agent: 'runaway', agentListed: true, model, upstream },
-    ...{
-      user: UNKNOWN,
-      userVerified: false,
-      session: 'runaway',
-      pod: 'runaway',
-      tool: UNKNOWN,
-      toolNames: [],
-    },
+    ...{ kind: 'LLM', tenant: 'default', agent: NAME, agentListed: true, model, upstream },
+    ...{ user: UNKNOWN, userVerified: false, session: NAME, pod: NAME, tool: UNKNOWN, toolNames: [] },
     ...{ method: '', path: '', inputTokens, maxOutputTokens: 0, args: undefined },
   };
   return { call, use: { usage, costMicros: costMicros(price, usage), durationMs: callMs, isSent: true } };
+}
+
+/** The agent begins with a year, and so with every period, in this zone: that of the first budget. */
+export function timeZoneOf(policies: readonly Policy[]): string {
+  const bounds = policies.flatMap(({ limits }) => limits.map(({ bound }) => bound));
+  const calendars = bounds.flatMap((bound) => (bound.kind === 'budget' ? [bound.calendar] : []));
+  return calendars.find(({ period }) => period !== 'Total')?.timeZone ?? 'UTC';
 }
 
 /** A month of the agent under all of these policies, for each kind of loop that they tell apart. */
@@ -108,8 +118,9 @@ export function playRunaway(
   const given = toRunawayCall(runaway, priceOf);
   const caller = { ...createClientHolds(runaway.clientTimeoutMs)(given.call), callerHash: () => 1 };
   const loops: readonly Loop[] = anomaly === undefined ? ['repeats'] : ['repeats', 'varies'];
+  const { startMs } = periodAt({ period: 'Year', timeZone: timeZoneOf(policies) }, IN_THE_YEAR_MS);
   return loops.map((loop) => {
-    const sidecar = new SimulatedSidecar(new SimulationPlan(forAll, 'process'), priceOf, START_MS);
+    const sidecar = new SimulatedSidecar(new SimulationPlan(forAll, 'process'), priceOf, startMs);
     return new RunawayAgent({
       sidecar,
       given,
@@ -130,42 +141,58 @@ type World = {
 
 type Firsts = { -readonly [Name in 'noticed' | 'held' | 'changed' | 'denied']: RunawayCourse[Name] };
 
-const SAME_RESULT = [{ call: 1, result: 1, shape: 1, isFailure: false }];
+const SAME_RESULT = [{ ...fingerprintOf(['no new output']), call: hashString('poll'), isFailure: false }];
 
 class RunawayAgent {
   readonly #world: World;
   readonly #rules = new RunawayRules();
   readonly #firsts: Firsts = { noticed: undefined, held: undefined, changed: undefined, denied: undefined };
-  #limits: readonly Cause[] | undefined;
+  readonly #startMs: number;
+  readonly #limits = new Set<LimitRule>();
   #calls = 0;
   #costMicros = 0;
-  /** The first denial since the last call that was allowed, and when the latest one lets it go on; Infinity for never. */
-  #denial: { readonly moment: Moment; untilMs: number } | undefined;
+  /** The first denial since the last call that was allowed, and the latest one. */
+  #denial: { readonly first: Moment; readonly refusal: Refusal | undefined; readonly untilMs: number } | undefined;
 
   constructor(world: World) {
     this.#world = world;
+    this.#startMs = world.sidecar.wallMs;
   }
 
   play(): RunawayCourse {
     const { sidecar, loop } = this.#world;
     this.#call();
     const spent = HORIZONS_MS.map((afterMs) => {
-      sidecar.runUntil(START_MS + afterMs - 1);
+      sidecar.runUntil(this.#startMs + afterMs - 1);
       return { afterMs, calls: this.#calls, costMicros: this.#costMicros };
     });
-    return { loop, ...this.#firsts, stopped: this.#stopped(), spent, limits: this.#limits ?? [] };
+    const stopped = this.#stopped();
+    const outlook = stopped === undefined ? this.#outlook() : undefined;
+    return { loop, ...this.#firsts, stopped, outlook, spent, limits: [...this.#limits].map(causeOfRule) };
   }
 
-  /** A wait that ends with the month, as that of a daily budget does, is no stop. */
   #stopped(): RunawayCourse['stopped'] {
-    if (this.#denial === undefined) return undefined;
-    const { moment, untilMs } = this.#denial;
-    if (untilMs === Number.POSITIVE_INFINITY) return { ...moment, resumesAfterMs: undefined };
-    return moment.afterMs < HORIZONS_MS[2] - 7 * DAY_MS ? { ...moment, resumesAfterMs: untilMs } : undefined;
+    if (this.#denial?.refusal === undefined) return undefined;
+    const { first, refusal, untilMs } = this.#denial;
+    const moment = { ...first, ...causeOfRefusal(refusal) };
+    if (!Number.isFinite(untilMs)) return { ...moment, resumesAfterMs: undefined };
+    const isLong = refusal.reason === 'BUDGET_EXHAUSTED' && LONG_PERIODS.includes(refusal.violations[0]?.period);
+    return isLong ? { ...moment, resumesAfterMs: untilMs } : undefined;
+  }
+
+  #outlook(): RunawayCourse['outlook'] {
+    const ends = [...this.#limits].flatMap((rule) => {
+      const { calendar } = rule.shape;
+      // A pace spreads its budget to the end of the period.
+      if (calendar === undefined || rule.headStartPercent !== undefined || !LONG_PERIODS.includes(calendar.period)) return [];
+      const afterMs = Math.round(MONTH_MS / this.#world.sidecar.usedShare(rule));
+      return this.#startMs + afterMs < periodAt(calendar, this.#startMs).endMs ? [{ ...causeOfRule(rule), afterMs }] : [];
+    });
+    return ends.sort((a, b) => a.afterMs - b.afterMs)[0];
   }
 
   get #nowMs(): number {
-    return this.#world.sidecar.wallMs - START_MS;
+    return this.#world.sidecar.wallMs - this.#startMs;
   }
 
   #moment(cause: Cause, afterMs = this.#nowMs): Moment {
@@ -185,7 +212,7 @@ class RunawayAgent {
     const moment = this.#moment(causeOfField(anomaly.policy, 'anomaly'));
     this.#firsts.noticed ??= moment;
     if (anomaly.action === 'Alert') this.#offer();
-    else if (verdict.act === 'stop') this.#denied(moment, QUARANTINE_MS);
+    else if (verdict.act === 'stop') this.#denied(moment, undefined, QUARANTINE_MS);
     else {
       this.#firsts.held ??= moment;
       sidecar.after(Math.max(0, longestHoldMs(caller) - verdict.waitedMs), () => this.#offer());
@@ -200,10 +227,11 @@ class RunawayAgent {
   #decided(outcome: Outcome): void {
     const { sidecar, given } = this.#world;
     const { heldBy, heldMs, rules } = outcome;
-    this.#limits ??= rules.map(causeOfRule);
+    for (const rule of rules) this.#limits.add(rule);
     if (heldBy !== undefined && heldMs > 0) this.#firsts.held ??= this.#moment(heldBy, this.#nowMs - heldMs);
     if (outcome.kind === 'denied') {
-      this.#denied(this.#moment(causeOfRefusal(outcome.refusal)), announcedWait(outcome.refusal)?.ms);
+      const { refusal } = outcome;
+      this.#denied(this.#moment(causeOfRefusal(refusal)), refusal, announcedWait(refusal)?.ms ?? Number.POSITIVE_INFINITY);
       return;
     }
     if (outcome.changedBy !== undefined) this.#firsts.changed ??= this.#moment(outcome.changedBy);
@@ -213,10 +241,10 @@ class RunawayAgent {
     sidecar.after(given.use.durationMs, () => this.#call());
   }
 
-  #denied(moment: Moment, waitMs: number | undefined): void {
+  /** `refusal`: undefined for a quarantine, which always ends. One that names no wait would deny each retry too, so none is played. */
+  #denied(moment: Moment, refusal: Refusal | undefined, waitMs: number): void {
     this.#firsts.denied ??= moment;
-    this.#denial ??= { moment, untilMs: 0 };
-    this.#denial.untilMs = this.#nowMs + (waitMs ?? Number.POSITIVE_INFINITY);
-    this.#world.sidecar.after(waitMs ?? RETRY_MS, () => this.#call());
+    this.#denial = { first: this.#denial?.first ?? moment, refusal, untilMs: this.#nowMs + waitMs };
+    if (Number.isFinite(waitMs)) this.#world.sidecar.after(waitMs, () => this.#call());
   }
 }

@@ -7,7 +7,7 @@ import { METERED_UNITS } from '../../core/unit.ts';
 import { toDuration } from '../duration.ts';
 import { shadowNotes, toName, unjudgedBlocks, unusedLimits } from './policy-notes.ts';
 import { type Block, counted, quoted, type Report, toCount, toDollars } from './report.ts';
-import type { Loop, Moment, Runaway, RunawayCourse } from './runaway-agent.ts';
+import { type Loop, type Moment, type Runaway, type RunawayCourse, timeZoneOf } from './runaway-agent.ts';
 
 /** `courses` has one at least. */
 export type PlayedRunaway = {
@@ -67,7 +67,7 @@ function costOf({ spent }: RunawayCourse): number {
 }
 
 function toVerdict(course: RunawayCourse): string {
-  const { stopped, held, denied, changed } = course;
+  const { stopped, outlook } = course;
   const cost = toDollars(costOf(course));
   if (stopped !== undefined) {
     const { afterMs, resumesAfterMs } = stopped;
@@ -76,18 +76,21 @@ function toVerdict(course: RunawayCourse): string {
       ? `is stopped for good ${when}, and has cost ${cost}`
       : `is stopped ${when}, has cost ${cost}, and can go on after ${toSpan(resumesAfterMs)}`;
   }
-  const fate = denied
-    ? 'is denied at times but never stopped for good'
-    : held || changed
-      ? 'is slowed but never stopped'
-      : 'is never slowed or stopped';
-  return `${fate}: it costs ${cost} in 30 days`;
+  if (outlook !== undefined)
+    return `costs ${cost} in 30 days, and at that rate is stopped after about ${toSpan(outlook.afterMs)} by ${toName(outlook)}`;
+  return `${toFate(course)}: it costs ${cost} in 30 days`;
+}
+
+function toFate({ denied, held, changed }: RunawayCourse): string {
+  if (denied !== undefined) return 'is denied at times but never stopped for good';
+  if (held !== undefined) return 'is slowed but never stopped';
+  return changed === undefined ? 'is never slowed or stopped' : 'has calls made cheaper but is never stopped';
 }
 
 function tableOf(course: RunawayCourse, { runaway, callMicros }: PlayedRunaway): Block {
   const row = (what: string, moment: Moment | undefined): string[] =>
     moment === undefined
-      ? [what, '', 'never', '', '', '']
+      ? [what, '', 'not in 30 days', '', '', '']
       : [
           what,
           toName(moment),
@@ -130,14 +133,17 @@ function notesOf({ policies, courses }: PlayedRunaway): string[] {
     ...(unused.length === 0
       ? []
       : [
-          `${counted(unused.length, 'limit')} cannot match its calls, such as ${unused[0]}. It calls one model (--model) and no tools.`,
+          `Not counted by ${unused.slice(0, 3).join(', ')}${unused.length > 3 ? ` and ${counted(unused.length - 3, 'more limit')}` : ''}. It calls one model (--model) and no tools.`,
         ]),
+    ...(courses[0]?.stopped?.calls === 0
+      ? ['Not one of its calls is allowed. A smaller call or another model may be: try --input-tokens or --model.']
+      : []),
     ...shadowNotes(policies),
     ...(isStrict
       ? ['It sets no `max_tokens`: under `Strict` each call sets aside the most that its model writes.']
       : []),
-    'It begins on a Monday, 1 January, at 00:00 UTC with all limits unspent, and is the only agent.',
-    'It keeps one session and one user. An agent that begins new ones gets each limit `per` session or user again.',
+    `It begins on a Monday, 1 January, at midnight in ${quoted(timeZoneOf(policies))}, with all limits unspent. No other agent spends them.`,
+    'It keeps one session and one user. An agent that begins new ones, or pauses for a `resetAfterIdle`, gets those limits again.',
     'Change it with --model, --input-tokens, --output-tokens and --call-time.',
   ];
 }

@@ -1,17 +1,18 @@
 // What calls set aside and are charged in a simulation: the meters of a sidecar, which are told of bodies that they never see.
 
 import { type Call, UNREADABLE_MODEL } from '../../core/call.ts';
-import { createRequestCost, LEARNED, STRENGTHS } from '../../core/cost.ts';
+import { createRequestCost, LEARNED, toAmount } from '../../core/cost.ts';
 import type { DecideRequest } from '../../core/decide-request.ts';
 import { countedTokens, wholeInputTokens } from '../../core/estimate/counted-tokens.ts';
 import { Estimator } from '../../core/estimate/estimator.ts';
 import { costMicros as priced } from '../../core/price/bill.ts';
+import type { Price } from '../../core/price/price-table.ts';
 import { actualOf, UNSENT } from '../../core/settlement.ts';
 import type { CallUse, SimulatedCall } from '../../core/simulate/simulated-call.ts';
 import { type CostVector, UNIT_INDEX } from '../../core/unit.ts';
 import type { Usage } from '../../core/usage.ts';
 import { NOTHING_SAID } from '../../sidecar/http-proxy/caller.ts';
-import type { Meter, MeteredRequest } from '../../sidecar/meter/meter.ts';
+import type { MeteredProgress, MeteredRequest } from '../../sidecar/meter/meter.ts';
 import { createModelMeter } from '../../sidecar/meter/model-meter.ts';
 import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
 import { ToolMeter } from '../../sidecar/meter/tool-meter.ts';
@@ -20,6 +21,8 @@ import { ToolMeter } from '../../sidecar/meter/tool-meter.ts';
 export type MeteredCall = Pick<DecideRequest, 'call' | 'cost' | 'metering' | 'output'> & {
   /** What it costs with at most so many output tokens. */
   costMicros(cap: number | undefined): number;
+  /** Of a model call that has run so long and shown nothing yet. */
+  readonly progress?: (ranMs: number) => MeteredProgress;
   /** It has ended under this cap: what it is charged. The meter learns from it. */
   end(cap: number | undefined): CostVector;
 };
@@ -40,12 +43,11 @@ const COUNTED = actualOf({ kind: 'counted' });
 
 export class SimulatedMeter {
   readonly #priceOf: PriceLookup;
-  readonly #models: Meter;
+  readonly #estimator = new Estimator();
   readonly #tools = new ToolMeter();
 
   constructor(priceOf: PriceLookup) {
     this.#priceOf = priceOf;
-    this.#models = createModelMeter(new Estimator(), priceOf);
   }
 
   /** `model`: where it gets another one than it asks for, which then uses the same tokens at its own price. */
@@ -71,24 +73,23 @@ export class SimulatedMeter {
     const { usage, isSent } = use;
     const proseBytes = usage === undefined ? 0 : BYTES_PER_TOKEN * wholeInputTokens(usage);
     const features = { proseBytes, codeBytes: 0, nonAsciiBytes: 0, messages: 1, media: 0, tools: 0 };
-    const metered = this.#models.open({ ...NOTHING_SAID, kind: 'LLM', model, features }, REQUEST, call.agent);
-    const price = this.#priceOf(model);
-    const under = (cap: number | undefined): Usage | undefined =>
-      usage !== undefined && cap !== undefined && cap < usage.outputTokens
-        ? { ...usage, outputTokens: cap }
-        : usage;
+    const price = model === call.model ? priceAsLogged(this.#priceOf(model), use) : this.#priceOf(model);
+    const meter = createModelMeter(this.#estimator, () => price);
+    const metered = meter.open({ ...NOTHING_SAID, kind: 'LLM', model, features }, REQUEST, call.agent);
+    const under = (cap = Number.POSITIVE_INFINITY): Usage | undefined =>
+      usage !== undefined && cap < usage.outputTokens ? { ...usage, outputTokens: cap } : usage;
     const costMicros = (cap: number | undefined): number => {
       const used = under(cap);
-      // The log knows the tier, the searches and the prices of its time.
       const isAsLogged = used === usage && model === call.model && use.costMicros > 0;
       return isAsLogged || used === undefined || price === undefined ? use.costMicros : priced(price, used);
     };
-    const hadOwnPrice = price === undefined && use.costMicros > 0;
     return {
       call: { ...call, model, inputTokens: metered.cost[LEARNED + UNIT_INDEX.InputTokens] ?? 0 },
-      cost: hadOwnPrice ? withMicros(metered.cost, use.costMicros) : metered.cost,
-      metering: hadOwnPrice ? 'complete' : metered.metering,
+      cost: metered.cost,
+      // Of a call without usage nobody knows whether its model had a price.
+      metering: usage === undefined ? 'complete' : metered.metering,
       output: metered.output,
+      progress: (ranMs) => metered.progress(0, ranMs),
       costMicros,
       end: (cap) => {
         const used = under(cap);
@@ -104,8 +105,36 @@ function toActual(usage: Usage, spendMicros: number): CostVector {
   return actualOf({ kind: 'used', tokens: countedTokens(usage), spendMicros });
 }
 
-function withMicros(cost: ArrayLike<number>, micros: number): number[] {
-  const changed = Array.from(cost);
-  for (const block of STRENGTHS) changed[block + UNIT_INDEX.USD] = micros;
-  return changed;
+/** A dollar for a million tokens of any kind: only its proportions count. */
+const FLAT_PRICE: Price = {
+  inputMicrosPerMTok: 1e6,
+  cachedInputMicrosPerMTok: 1e6,
+  cacheWriteMicrosPerMTok: 1e6,
+  hourCacheWriteMicrosPerMTok: 1e6,
+  outputMicrosPerMTok: 1e6,
+  longContext: undefined,
+  tierInputMicrosPerMTok: new Map(),
+  regionalSurchargePercent: 0,
+  webSearchMicros: 0,
+  fileSearchMicros: 0,
+  maxOutputTokens: undefined,
+  maxInputTokens: undefined,
+};
+
+/** The price at which a call costs what the log says: its sidecar may have had other prices, or the call another tier. */
+function priceAsLogged(listed: Price | undefined, { usage, costMicros }: CallUse): Price | undefined {
+  if (usage === undefined || costMicros === 0) return listed;
+  const listedMicros = listed === undefined ? 0 : priced(listed, usage);
+  if (listedMicros === costMicros) return listed;
+  const price = { ...(listed === undefined || listedMicros === 0 ? FLAT_PRICE : listed), longContext: undefined };
+  const factor = costMicros / priced(price, usage);
+  const scaled = (micros: number): number => toAmount(micros * factor, 0);
+  return {
+    ...price,
+    inputMicrosPerMTok: scaled(price.inputMicrosPerMTok),
+    cachedInputMicrosPerMTok: scaled(price.cachedInputMicrosPerMTok),
+    cacheWriteMicrosPerMTok: scaled(price.cacheWriteMicrosPerMTok),
+    hourCacheWriteMicrosPerMTok: scaled(price.hourCacheWriteMicrosPerMTok),
+    outputMicrosPerMTok: scaled(price.outputMicrosPerMTok),
+  };
 }

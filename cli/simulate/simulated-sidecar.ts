@@ -11,8 +11,11 @@ import {
 import { Decider } from '../../core/decide.ts';
 import type { DecideRequest } from '../../core/decide-request.ts';
 import type { Decision, FinalDecision } from '../../core/decision.ts';
+import type { ReservationId } from '../../core/engine/engine.ts';
+import { actualOf } from '../../core/settlement.ts';
 import type { HeldCall } from '../../core/engine/hold-queue.ts';
 import { wholeInputTokens } from '../../core/estimate/counted-tokens.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
 import { Agenda } from '../../core/simulate/agenda.ts';
 import {
   type Cause,
@@ -48,6 +51,7 @@ type Attempt = {
 /** A sweep changes decisions only under `resetAfterIdle`. Else it frees memory, and a week has many. */
 const SWEEP_MS = { withIdle: 5_000, usual: 60_000 };
 
+/** How often calls that run are charged for their time and their tokens. */
 const CHARGE_MS = 1_000;
 
 /** Times are by a wall clock that only `runUntil` moves. */
@@ -58,11 +62,13 @@ export class SimulatedSidecar {
   readonly #decider = new Decider({ ...DECIDER_BOUNDS, spreads: false });
   readonly #agenda = new Agenda<() => void>();
   readonly #held = new Map<HeldCall, Attempt>();
+  readonly #running = new Map<ReservationId, { readonly metered: MeteredCall; readonly sinceMs: number }>();
   readonly #counted = new CountedCalls({ nowMs: () => this.#nowMs, wallMs: () => this.wallMs });
   readonly #startMs: number;
   readonly #hasCheaperModels: boolean;
   #nowMs = 0;
   #sweepAtMs = 0;
+  #toppedUpMs = 0;
   #timedCalls = 0;
   #isCharging = false;
 
@@ -92,6 +98,12 @@ export class SimulatedSidecar {
     this.#moveTo(untilMs);
   }
 
+  /** The largest share of this limit that one key has used, or holds. */
+  usedShare(rule: LimitRule): number {
+    const standings = [...this.#decider.standingsByKey(rule, this.#nowMs)];
+    return Math.max(0, ...standings.map(({ standing }) => 1 - standing.remaining / rule.quota));
+  }
+
   /** Goes on until no call is held. */
   decideHeld(): void {
     while (this.#held.size > 0) this.#step();
@@ -99,6 +111,7 @@ export class SimulatedSidecar {
 
   /** A call arrives now. `decided` is called once, now or when time has moved on. */
   offer(given: SimulatedCall, caller: Caller, decided: (outcome: Outcome) => void): void {
+    this.#topUp();
     const attempt: Attempt = {
       given,
       caller,
@@ -133,6 +146,7 @@ export class SimulatedSidecar {
   #step(): void {
     this.#moveTo(this.#nextMs());
     if (this.#agenda.nextMs <= this.#nowMs) this.#agenda.take()?.();
+    if (this.#held.size > 0) this.#topUp();
     for (const { held, decision } of this.#decider.wake(this.#nowMs)) {
       const attempt = this.#held.get(held);
       if (attempt === undefined) throw new Error('a held call was decided that nobody waits for');
@@ -148,6 +162,8 @@ export class SimulatedSidecar {
     if (this.wallMs >= decider.nextTurnWallMs) decider.tellTime(nowMs, this.wallMs);
     if (nowMs < this.#sweepAtMs) return;
     this.#sweepAtMs = nowMs + (decider.idle.isOn ? SWEEP_MS.withIdle : SWEEP_MS.usual);
+    // A sidecar renews the reservations of its open calls.
+    for (const reservation of this.#running.keys()) decider.renew(reservation, 1, nowMs);
     decider.sweep(nowMs);
     this.#counted.sweep();
   }
@@ -215,13 +231,27 @@ export class SimulatedSidecar {
   ): void {
     const { durationMs } = given.use;
     const timed = chain.timed.length > 0 ? 1 : 0;
-    this.#decider.renew(reservation, durationMs + 1, this.#nowMs);
     this.#timedCalls += timed;
+    this.#running.set(reservation, { metered, sinceMs: this.#nowMs });
     this.after(durationMs, () => {
+      this.#running.delete(reservation);
       this.#timedCalls -= timed;
       this.#decider.settle(reservation, metered.end(cap?.tokens), this.#nowMs);
     });
     this.#chargeSoon();
+  }
+
+  /** A sidecar does this every second. Here it is done for the last whole second, and only when somebody is to be decided. */
+  #topUp(): void {
+    const atMs = this.#nowMs - (this.#nowMs % CHARGE_MS);
+    if (atMs === this.#toppedUpMs) return;
+    this.#toppedUpMs = atMs;
+    for (const [reservation, { metered, sinceMs }] of this.#running) {
+      const progress = sinceMs < atMs ? metered.progress?.(atMs - sinceMs) : undefined;
+      if (progress === undefined) continue;
+      const { used, held } = progress;
+      this.#decider.topUp(reservation, actualOf({ kind: 'used', ...used }), this.#nowMs, actualOf({ kind: 'used', ...held }));
+    }
   }
 
   #chargeSoon(): void {

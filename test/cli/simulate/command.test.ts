@@ -1,0 +1,61 @@
+// `flyball simulate`, and the predictions of `flyball suggest`, as processes.
+
+import { describe, expect, it } from 'vitest';
+import { policyOf } from '../../sidecar/governed.ts';
+import { FLYBALL, flyball } from '../flyball.ts';
+import { createTraffic, logOf } from '../traffic.ts';
+import { fileOf } from './simulated.ts';
+
+const POLICY = policyOf(['{name: ten, unit: Requests, budget: {limit: 10, period: Total}}']);
+const TRAFFIC = createTraffic(1, 1);
+
+describe('flyball simulate', () => {
+  it('reads all files behind --from, as a shell names them', async () => {
+    const lines = logOf(TRAFFIC).split('\n');
+    const parts = [lines.slice(100), lines.slice(0, 100)].map((part) => fileOf(part.join('\n')));
+    const { code, out } = await flyball(['simulate', fileOf(POLICY, 'p.yaml'), '--from', ...parts, '--json']);
+    const { length } = TRAFFIC;
+    expect([code, JSON.parse(out)]).toMatchObject([0, { total: { calls: length, denied: length - 10 }, log: { withoutEnd: 0 }, notJudged: [] }]);
+  });
+
+  it('prints the agent that it invents, and null for what never happens', async () => {
+    const { code, out } = await flyball(['simulate', fileOf(POLICY, 'p.yaml'), '--runaway', '--call-time', '1m', '--json']);
+    const stopped = { afterMs: 600_000, calls: 10, costMicros: 1_650_000, limit: 'ten', resumesAfterMs: null };
+    expect([code, JSON.parse(out)]).toMatchObject([0, { agent: { model: 'claude-sonnet-4-5' }, loops: [{ held: null, stopped }] }]);
+  });
+
+  it.each([
+    [[], 2, 'give either --from LOG or --runaway'],
+    [['--from', 'EMPTY', '--model', 'gpt-5'], 2, '--model describes the agent of --runaway'],
+    [['--from', 'EMPTY'], 1, 'there is no allowed call in'],
+    [['--runaway', '--model', 'of-our-own'], 1, 'has no price'],
+  ])('with %j gives code %d and says how it is done', async (words, code, text) => {
+    const end = await flyball(['simulate', fileOf(POLICY, 'p.yaml'), ...words.map((word) => (word === 'EMPTY' ? fileOf('') : word))]);
+    expect([end.code, end.out, end.err]).toEqual([code, '', expect.stringContaining(text)]);
+  });
+});
+
+describe('flyball suggest', () => {
+  it('predicts in comments what simulate says of its policy, and has both as Markdown', async () => {
+    const log = fileOf(logOf(TRAFFIC));
+    const suggested = await flyball(['suggest', log, '--headroom', '1']);
+    const simulated = await flyball(['simulate', fileOf(suggested.out, 'p.yaml'), '--from', log]);
+    const [yaml, comments = ''] = suggested.out.split('\n\n');
+    expect(comments.replaceAll(/^# ?/gm, '')).toBe(simulated.out);
+    expect(simulated.out).toMatch(/^Of [\d,]+ calls, \d+ would have been denied and [1-9]\d* held\n/);
+    const { out } = await flyball(['suggest', log, '--headroom', '1', '--markdown']);
+    expect(out).toMatch(/^### Suggested limits\. Of .*\| `coder` \|.*\*\*Warnings\*\*/s);
+    expect(out.endsWith(`\`\`\`yaml\n${yaml}\n\`\`\`\n`)).toBe(true);
+  });
+
+  it('survives times and amounts that cannot be', async () => {
+    const log = logOf(TRAFFIC.slice(0, 9)).replace(/"ts":\d+/, '"ts":1e300').replaceAll(/"costMicros":\d+/g, '"costMicros":1e300');
+    const { code, out } = await flyball(['suggest', fileOf(log)]);
+    expect([code, out]).toEqual([0, expect.stringContaining('# The log has amounts that no policy can have.')]);
+  });
+
+  it('still reads a pipe, and says that it has predicted nothing', async () => {
+    const { code, out } = await flyball(['-c', 'cat "$1" | "$0" suggest /dev/stdin', FLYBALL, fileOf(logOf(TRAFFIC))], { file: 'sh' });
+    expect([code, out]).toEqual([0, expect.stringMatching(/kind: RateLimitPolicy.*# Denials could not be predicted/s)]);
+  });
+});

@@ -1,0 +1,151 @@
+// Logs of every shape, and what is said of them.
+
+import { fileURLToPath } from 'node:url';
+import { describe, expect, it } from 'vitest';
+import { toReplayReport } from '../../../cli/simulate/replay-report.ts';
+import { toMarkdown, toText } from '../../../cli/simulate/report.ts';
+import type { Call } from '../../../core/call.ts';
+import { ArrivalOrder, MAX_KEPT_CALLS, MAX_OPEN_MS } from '../../../core/simulate/arrival-order.ts';
+import { MAX_AGENTS } from '../../../core/simulate/outcome-sums.ts';
+import { createDecisionIds } from '../../../sidecar/call/decision-id.ts';
+import { LedgerFormat } from '../../../sidecar/records/ledger-format.ts';
+import type { Decision } from '../../../sidecar/records/ledger-line.ts';
+import { expectGolden } from '../../golden-file.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { CALL, decisionOf, settlementOf } from '../../sidecar/records/ledger-samples.ts';
+import { fileOf, replayOf } from './simulated.ts';
+
+const START_MS = Date.UTC(2027, 2, 1, 9);
+const ids = createDecisionIds(START_MS, 1);
+const format = new LedgerFormat();
+
+/** The two lines of a call that was decided so long after the start, ran for a second, and cost a cent. */
+function lines(atMs: number, call: Partial<Call> = {}, decided: Partial<Decision> = {}): string {
+  const [id, wallMs] = [ids.next(), START_MS + atMs];
+  return (
+    format.decision(decisionOf(id, { wallMs, call: { ...CALL, tenant: 'default', ...call }, ...decided })) +
+    format.settlement(settlementOf(id, { wallMs: wallMs + 1_000, costMicros: 10_000 }))
+  );
+}
+
+/** So many calls, one in two seconds. */
+function calls(count: number, call: Partial<Call> = {}, fromMs = 0): string {
+  return Array.from({ length: count }, (_, at) => lines(fromMs + 2_000 * at, call)).join('');
+}
+
+const toolCall = (tool: string, more: Partial<Call> = {}): Partial<Call> => ({ kind: 'HTTP', model: 'unknown', upstream: 'crm', tool, ...more });
+
+const three = (per = '[]'): string => `{name: three, per: ${per}, unit: Requests, budget: {limit: 3, period: Day}}`;
+const THREE = policyOf([three()]);
+
+async function textOf(yaml: string, log: string, write = toText): Promise<string> {
+  const replay = await replayOf(yaml, [fileOf(log)]);
+  return write(toReplayReport(replay, replay.options));
+}
+
+async function deniedBy(yaml: string, ...logs: string[]): Promise<Record<string, number>> {
+  const { sums } = await replayOf(yaml, logs.map((log) => fileOf(log)));
+  return Object.fromEntries(sums.agents.map(({ namespace, agent, all }) => [`${namespace}/${agent}`, all.denied]));
+}
+
+describe('a replay', () => {
+  it('says by agent and limit who is held and denied, from when, and what it could not judge', async () => {
+    const policy = policyOf(
+      [
+        '{name: day, per: [agent], unit: USD, budget: {limit: "0.065", period: Day}, onLimit: {action: Ask}}',
+        '{name: calls, per: [agent], unit: Requests, rates: [{limit: 20, window: 1m, burst: 1}, {limit: 1k, window: 1h}], mode: Shadow}',
+        '{name: claude, match: {models: ["claude-*"]}, unit: Requests, rates: [{limit: 1, window: 1h}]}',
+        `{name: posts, match: {when: 'call.method == "POST"'}, unit: Requests, budget: {limit: 0, period: Day}}`,
+        '{name: refunds, match: {tools: [refund]}, unit: ArgumentSum, argument: amount, budget: {limit: 1, period: Day}}',
+      ],
+      `  selector: {matchLabels: {team: a}}
+  restrictedActions: [DeleteFiles]
+  restrictedCalls: [{tools: [send], when: 'call.args.to == "all"'}, {tools: [send], when: 'call.agent == "mailer"'}]
+  requireApproval: [{tools: [pay]}]
+  sessions: {maxSubagentDepth: 1}
+  stops: [{agent: banned}]
+  anomaly: {action: Alert}\n`,
+    );
+    const tools = ['send', 'delete_file', 'bash', 'refund'].map((tool, at) => lines(30_000 + 5_000 * at, toolCall(tool, { agent: 'mailer' })));
+    const log = calls(10) + tools.join('') + lines(60_000, toolCall('send')) + lines(70_000, { agent: 'banned' });
+    expectGolden(import.meta.url, 'replay.txt', await textOf(policy, log));
+    expectGolden(import.meta.url, 'replay.md.txt', await textOf(policy, log, toMarkdown));
+  });
+
+  it('shares a limit among the logs of several sidecars, but one per pod, and takes a call that two files have once', async () => {
+    const [a, b] = [calls(3, { pod: 'a', agent: 'a' }), calls(3, { pod: 'b', agent: 'b' }, 500)];
+    expect(await deniedBy(THREE, b, a, a)).toEqual({ 'default/a': 1, 'default/b': 2 });
+    expect(await deniedBy(policyOf([three('[pod]')]), b, a)).toEqual({ 'default/a': 0, 'default/b': 0 });
+  });
+
+  it('applies a policy to its own namespace, and one of a cluster to those that it selects by name', async () => {
+    const log = ['default', 'b', 'c'].map((tenant, at) => calls(5, { tenant }, at * 10_000)).join('');
+    expect(await deniedBy(THREE, log)).toEqual({ 'default/reviewer': 2, 'b/reviewer': 0, 'c/reviewer': 0 });
+    const selector = '  namespaceSelector: {matchExpressions: [{key: kubernetes.io/metadata.name, operator: NotIn, values: [b]}]}\n';
+    const cluster = policyOf([three()], selector).replace('kind: ', 'kind: Cluster');
+    expect(await deniedBy(cluster, log)).toEqual({ 'default/reviewer': 2, 'b/reviewer': 0, 'c/reviewer': 5 });
+  });
+
+  it('applies policies of another namespace to a log of only one, and says when it has applied one to nobody', async () => {
+    const one = calls(5, { tenant: 'b' });
+    expect(await textOf(THREE, one)).toMatch(/^Of 5 calls, 2 would.*as `flyball run` does/s);
+    expect(await textOf(THREE, one + calls(1, { tenant: 'c' }, 20_000))).toMatch(/^Of 6 calls, 0 would.*`default\/test` was applied to no call/s);
+  });
+
+  it('lets a call that was held arrive when it did, before those that were decided meanwhile', async () => {
+    const log = calls(3, { agent: 'later' }, 10_000) + lines(50_000, { agent: 'first' }, { outcome: 'hold', waited: { heldMs: 45_000, askedMs: 0 } });
+    expect(await deniedBy(THREE, log)).toEqual({ 'default/first': 0, 'default/later': 1 });
+  });
+
+  it('counts a tool call once that a model asks for and that then arrives', async () => {
+    const policy = policyOf(['{name: t, match: {tools: [search]}, unit: ToolCalls, budget: {limit: 2, period: Day}}']);
+    const pair = (atMs: number): string => lines(atMs, toolCall('search', { kind: 'Tool', isFromModel: true })) + lines(atMs + 2_000, toolCall('search'));
+    expect(await deniedBy(policy, pair(0) + pair(5_000) + lines(10_000, toolCall('search')))).toEqual({ 'default/reviewer': 1 });
+  });
+
+  it.each(['gpt-4o', 'of-our-own'])('sets aside and charges the dollars of the log for %s, whatever the price table says', async (model) => {
+    const policy = policyOf(['{name: usd, unit: USD, budget: {limit: "0.035", period: Day}}']);
+    expect(await deniedBy(policy, calls(5, { model }))).toEqual({ 'default/reviewer': 2 });
+  });
+
+  it('reads the log of the released version', async () => {
+    const { sums } = await replayOf(THREE, [fileURLToPath(new URL('../../upgrade/released/decisions.jsonl', import.meta.url))]);
+    expect(sums.total).toMatchObject({ calls: 6, denied: 3, notSpentMicros: 3 * 42 });
+  });
+
+  it('reads a file from Windows, and counts what it leaves out', async () => {
+    const [unended] = lines(20_000).split('\n');
+    const damaged = [lines(21_000).slice(0, 90), '\nstarting up\n', lines(22_000).replace(/"ts":\d+/, '"ts":1e300'), lines(23_000).replace('LLM', 'x')];
+    const denied = format.decision(decisionOf(ids.next(), { wallMs: START_MS, outcome: 'deny' }));
+    const late = calls(2, {}, 2 * MAX_OPEN_MS) + calls(1, {}, 4 * MAX_OPEN_MS) + lines(0);
+    const log = `\uFEFF${calls(2)}${denied}${unended}\n${damaged.join('')}${late}`.replaceAll('\n', '\r\n');
+    const { sums, counts } = await replayOf(THREE, [fileOf(log)]);
+    expect([sums.total.calls, counts]).toEqual([6, { brokenLines: 3, neverSent: 1, outOfOrder: 1, withoutEnd: 1, fromModels: 0 }]);
+    expect(await textOf(THREE, log)).toMatch(/1 call left out: denied.*1 call left out: not in.*3 lines left out.*1 call without an end/s);
+  });
+
+  it('keeps a bounded number of calls whose end it waits for', () => {
+    let taken = 0;
+    const order = new ArrivalOrder(() => void taken++);
+    for (let at = 0; at < MAX_KEPT_CALLS + 5; at++) order.allowed(`${at}`, CALL, 0, 0);
+    expect(taken).toBe(5);
+    order.allowed('later', CALL, MAX_OPEN_MS + 1, 0);
+    expect(taken).toBe(MAX_KEPT_CALLS + 5);
+  });
+});
+
+describe('a comment for a pull request', () => {
+  it('has the names of others only in code spans that they cannot end', async () => {
+    const name = '@all `<b>`[x](//e) #1 \\| ';
+    const markdown = await textOf(THREE, lines(0, { agent: name, tenant: name }), toMarkdown);
+    expect(markdown).toContain('| `@all ?<b>?[x](//e) #1 ??` | 1 |');
+    expect(markdown.replaceAll(/`[^`\n]*`/g, '')).not.toMatch(/[@<`[]|#1/);
+  });
+
+  it('stays short and has the right sum, however many agents there are', async () => {
+    const many = Array.from({ length: MAX_AGENTS + 9 }, (_, at) => lines(at, { agent: `${at}`.padEnd(128, 'x') }));
+    const markdown = await textOf(THREE, many.join(''), toMarkdown);
+    expect(markdown).toMatch(/^### Of 1,009 calls, 1,006 would have been denied.*\| `\(other agents\)` \| 9 \|.*And 976 more/s);
+    expect(markdown.length).toBeLessThan(10_000);
+  });
+});
