@@ -5,8 +5,8 @@ import type { ProfileCounts, UseProfile, UseSeen } from '../core/suggest/use-pro
 import type { Unit } from '../core/unit.ts';
 import { Problem } from '../runtime/problem.ts';
 import { boolean, type SettingParser } from '../runtime/setting-parsers.ts';
-import { mergeLedgerFiles } from '../sidecar/records/ledger-merge.ts';
 import type { SettingsOf } from '../runtime/settings.ts';
+import { mergeLedgerFiles } from '../sidecar/records/ledger-merge.ts';
 import { type Command, EXIT, type Terminal } from './command.ts';
 import { type ObservedLog, observeLog } from './observed-log.ts';
 import { predictSuggested, suggestionMarkdown, withPrediction } from './suggestion-prediction.ts';
@@ -78,7 +78,11 @@ export const suggest: Command<typeof TABLE> = {
 };
 
 /** Throws a Problem for a file that cannot be read. */
-async function suggestFrom(paths: readonly string[], settings: SettingsOf<typeof TABLE>, terminal: Terminal): Promise<number> {
+async function suggestFrom(
+  paths: readonly string[],
+  settings: SettingsOf<typeof TABLE>,
+  terminal: Terminal,
+): Promise<number> {
   const log = await observeLog(mergeLedgerFiles(paths));
   const options = { ...settings, spanMs: log.lastMs - log.firstMs };
   const documents = new Map<string, string>();
@@ -98,7 +102,9 @@ async function suggestFrom(paths: readonly string[], settings: SettingsOf<typeof
   }
   const yaml = [...documents.values()].join('---\n');
   const prediction = await predictSuggested(documents, paths);
-  terminal.out(settings.markdown ? suggestionMarkdown(yaml, prediction, warnings) : withPrediction(yaml, prediction));
+  terminal.out(
+    settings.markdown ? suggestionMarkdown(yaml, prediction, warnings) : withPrediction(yaml, prediction),
+  );
   return EXIT.ok;
 }
 

@@ -17,13 +17,20 @@ const READ_ONCE = unpredicted('The log could not be read a second time. Give it 
 const NOT_VALID = unpredicted('The log has amounts that no policy can have. `flyball check` names them.');
 
 /** `documents`: the YAML of one policy for each namespace. Throws a Problem for a file that cannot be read. */
-export async function predictSuggested(documents: ReadonlyMap<string, string>, paths: readonly string[]): Promise<Report> {
+export async function predictSuggested(
+  documents: ReadonlyMap<string, string>,
+  paths: readonly string[],
+): Promise<Report> {
   // To open a named pipe again would wait for ever.
   const files = await Promise.all(paths.map((path) => stat(path).catch(() => undefined)));
   if (!files.every((file) => file?.isFile())) return READ_ONCE;
   const policies = [...documents].map(([tenant, yaml]) => toPolicy(tenant, yaml));
   if (!policies.every((policy) => policy !== undefined)) return NOT_VALID;
-  const options = { policies, priceOf: await readSimulationPrices(undefined), clientTimeoutMs: SDK_TIMEOUT_MS };
+  const options = {
+    policies,
+    priceOf: await readSimulationPrices(undefined),
+    clientTimeoutMs: SDK_TIMEOUT_MS,
+  };
   const replay = await replayLogs(paths, options);
   return replay === undefined ? READ_ONCE : toReplayReport(replay, options);
 }
@@ -35,10 +42,15 @@ export function withPrediction(yaml: string, prediction: Report): string {
 }
 
 /** `warnings` have no text of others. */
-export function suggestionMarkdown(yaml: string, { headline, blocks }: Report, warnings: readonly string[]): string {
+export function suggestionMarkdown(
+  yaml: string,
+  { headline, blocks }: Report,
+  warnings: readonly string[],
+): string {
   const doubts = warnings.length === 0 ? [] : [{ kind: 'list', title: 'Warnings', items: warnings } as const];
   const report = toMarkdown({ headline: `Suggested limits. ${headline}`, blocks: [...blocks, ...doubts] });
-  if (yaml.length > MAX_YAML) return `${report}\nThe policies are too long for a comment: \`flyball suggest\` prints them.\n`;
+  if (yaml.length > MAX_YAML)
+    return `${report}\nThe policies are too long for a comment: \`flyball suggest\` prints them.\n`;
   // Names of agents stand only behind a #, where they cannot end the fence.
   return `${report}\n\`\`\`yaml\n${yaml}\`\`\`\n`;
 }

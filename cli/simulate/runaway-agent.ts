@@ -1,14 +1,14 @@
 // An invented agent that never ends: it calls a model again as soon as it has an answer, and retries whenever it is denied.
 
 import { type Call, UNKNOWN } from '../../core/call.ts';
+import { hashString } from '../../core/hash-string.ts';
 import { type PeriodName, periodAt } from '../../core/policy/calendar.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import type { Refusal } from '../../core/refusal.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { costMicros } from '../../core/price/bill.ts';
+import type { Refusal } from '../../core/refusal.ts';
 import { type AnomalyPlan, planAnomaly } from '../../core/runaway/anomaly-plan.ts';
 import { fingerprintOf } from '../../core/runaway/fingerprint.ts';
-import { hashString } from '../../core/hash-string.ts';
 import { QUARANTINE_MS } from '../../core/runaway/quarantine.ts';
 import { RunawayRules, type SeenCall } from '../../core/runaway/runaway-rules.ts';
 import { announcedWait } from '../../core/signal/retry-after.ts';
@@ -152,7 +152,9 @@ class RunawayAgent {
   #calls = 0;
   #costMicros = 0;
   /** The first denial since the last call that was allowed, and the latest one. */
-  #denial: { readonly first: Moment; readonly refusal: Refusal | undefined; readonly untilMs: number } | undefined;
+  #denial:
+    | { readonly first: Moment; readonly refusal: Refusal | undefined; readonly untilMs: number }
+    | undefined;
 
   constructor(world: World) {
     this.#world = world;
@@ -176,7 +178,8 @@ class RunawayAgent {
     const { first, refusal, untilMs } = this.#denial;
     const moment = { ...first, ...causeOfRefusal(refusal) };
     if (!Number.isFinite(untilMs)) return { ...moment, resumesAfterMs: undefined };
-    const isLong = refusal.reason === 'BUDGET_EXHAUSTED' && LONG_PERIODS.includes(refusal.violations[0]?.period);
+    const isLong =
+      refusal.reason === 'BUDGET_EXHAUSTED' && LONG_PERIODS.includes(refusal.violations[0]?.period);
     return isLong ? { ...moment, resumesAfterMs: untilMs } : undefined;
   }
 
@@ -184,9 +187,16 @@ class RunawayAgent {
     const ends = [...this.#limits].flatMap((rule) => {
       const { calendar } = rule.shape;
       // A pace spreads its budget to the end of the period.
-      if (calendar === undefined || rule.headStartPercent !== undefined || !LONG_PERIODS.includes(calendar.period)) return [];
+      if (
+        calendar === undefined ||
+        rule.headStartPercent !== undefined ||
+        !LONG_PERIODS.includes(calendar.period)
+      )
+        return [];
       const afterMs = Math.round(MONTH_MS / this.#world.sidecar.usedShare(rule));
-      return this.#startMs + afterMs < periodAt(calendar, this.#startMs).endMs ? [{ ...causeOfRule(rule), afterMs }] : [];
+      return this.#startMs + afterMs < periodAt(calendar, this.#startMs).endMs
+        ? [{ ...causeOfRule(rule), afterMs }]
+        : [];
     });
     return ends.sort((a, b) => a.afterMs - b.afterMs)[0];
   }
@@ -231,7 +241,11 @@ class RunawayAgent {
     if (heldBy !== undefined && heldMs > 0) this.#firsts.held ??= this.#moment(heldBy, this.#nowMs - heldMs);
     if (outcome.kind === 'denied') {
       const { refusal } = outcome;
-      this.#denied(this.#moment(causeOfRefusal(refusal)), refusal, announcedWait(refusal)?.ms ?? Number.POSITIVE_INFINITY);
+      this.#denied(
+        this.#moment(causeOfRefusal(refusal)),
+        refusal,
+        announcedWait(refusal)?.ms ?? Number.POSITIVE_INFINITY,
+      );
       return;
     }
     if (outcome.changedBy !== undefined) this.#firsts.changed ??= this.#moment(outcome.changedBy);

@@ -136,7 +136,9 @@ function notesOf({ policies, courses }: PlayedRunaway): string[] {
           `Not counted by ${unused.slice(0, 3).join(', ')}${unused.length > 3 ? ` and ${counted(unused.length - 3, 'more limit')}` : ''}. It calls one model (--model) and no tools.`,
         ]),
     ...(courses[0]?.stopped?.calls === 0
-      ? ['Not one of its calls is allowed. A smaller call or another model may be: try --input-tokens or --model.']
+      ? [
+          'Not one of its calls is allowed. A smaller call or another model may be: try --input-tokens or --model.',
+        ]
       : []),
     ...shadowNotes(policies),
     ...(isStrict

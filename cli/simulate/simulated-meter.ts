@@ -126,7 +126,10 @@ function priceAsLogged(listed: Price | undefined, { usage, costMicros }: CallUse
   if (usage === undefined || costMicros === 0) return listed;
   const listedMicros = listed === undefined ? 0 : priced(listed, usage);
   if (listedMicros === costMicros) return listed;
-  const price = { ...(listed === undefined || listedMicros === 0 ? FLAT_PRICE : listed), longContext: undefined };
+  const price = {
+    ...(listed === undefined || listedMicros === 0 ? FLAT_PRICE : listed),
+    longContext: undefined,
+  };
   const factor = costMicros / priced(price, usage);
   const scaled = (micros: number): number => toAmount(micros * factor, 0);
   return {

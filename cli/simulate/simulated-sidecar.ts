@@ -12,10 +12,10 @@ import { Decider } from '../../core/decide.ts';
 import type { DecideRequest } from '../../core/decide-request.ts';
 import type { Decision, FinalDecision } from '../../core/decision.ts';
 import type { ReservationId } from '../../core/engine/engine.ts';
-import { actualOf } from '../../core/settlement.ts';
 import type { HeldCall } from '../../core/engine/hold-queue.ts';
 import { wholeInputTokens } from '../../core/estimate/counted-tokens.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
+import { actualOf } from '../../core/settlement.ts';
 import { Agenda } from '../../core/simulate/agenda.ts';
 import {
   type Cause,
@@ -250,7 +250,12 @@ export class SimulatedSidecar {
       const progress = sinceMs < atMs ? metered.progress?.(atMs - sinceMs) : undefined;
       if (progress === undefined) continue;
       const { used, held } = progress;
-      this.#decider.topUp(reservation, actualOf({ kind: 'used', ...used }), this.#nowMs, actualOf({ kind: 'used', ...held }));
+      this.#decider.topUp(
+        reservation,
+        actualOf({ kind: 'used', ...used }),
+        this.#nowMs,
+        actualOf({ kind: 'used', ...held }),
+      );
     }
   }
 

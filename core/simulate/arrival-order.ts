@@ -10,6 +10,9 @@ export type Arrival = { readonly atMs: number; readonly call: Call; readonly use
 /** The longest that a call waits for its decision: for a person. */
 const MAX_HELD_MS = 10 * 60_000;
 
+/** No upstream is waited for longer: a later end is a damaged line. */
+const MAX_CALL_MS = 24 * 60 * 60_000;
+
 /** How long the end of a call is waited for, and how many calls are kept meanwhile, at about 1 KiB each. */
 export const MAX_OPEN_MS = 60 * 60_000;
 export const MAX_KEPT_CALLS = 100_000;
@@ -47,7 +50,12 @@ export class ArrivalOrder {
     const kept = this.#byId.get(id);
     if (kept === undefined) return;
     const { usage, costMicros, isSent } = use;
-    kept.use = { usage, costMicros, isSent, durationMs: Math.max(0, endMs - kept.decidedMs) };
+    kept.use = {
+      usage,
+      costMicros,
+      isSent,
+      durationMs: Math.min(Math.max(0, endMs - kept.decidedMs), MAX_CALL_MS),
+    };
   }
 
   /** The log is at its end. */

@@ -32,13 +32,22 @@ function start(rule: LimitRule, startMs: number, saved: readonly UseRecord[] = [
   };
   return {
     spend: (tokens: number, wallMs: number): Decision => {
-      const request = { call: createCall(), cost: costOf({ OutputTokens: tokens }), maxHoldMs: 0, callerHash: () => 0 };
+      const request = {
+        call: createCall(),
+        cost: costOf({ OutputTokens: tokens }),
+        maxHoldMs: 0,
+        callerHash: () => 0,
+      };
       const decision = decider.decide({ ...request, metering: 'complete' }, at(wallMs));
-      if (decision.kind === 'admit') decider.settle(decision.reservation, amounts({ OutputTokens: tokens }), at(wallMs));
+      if (decision.kind === 'admit')
+        decider.settle(decision.reservation, amounts({ OutputTokens: tokens }), at(wallMs));
       return decision;
     },
     add: (units: number, wallMs: number) =>
-      decider.budgets.change(budgetAct(bucketOfCall(rule, createCall()), { kind: 'add', units }, { atMs: wallMs }), at(wallMs)),
+      decider.budgets.change(
+        budgetAct(bucketOfCall(rule, createCall()), { kind: 'add', units }, { atMs: wallMs }),
+        at(wallMs),
+      ),
     /** What it does not write again stays as it was saved. */
     save: (wallMs: number): readonly UseRecord[] => {
       const { records = [], forgotten = [] } = decider.exactUse(at(wallMs)) ?? {};
@@ -48,7 +57,10 @@ function start(rule: LimitRule, startMs: number, saved: readonly UseRecord[] = [
 }
 
 function nameOfPeriod({ period, timeZone }: Calendar, wallMs: number): string {
-  const [month = 0, year] = new Date(wallMs).toLocaleDateString('en-US', { timeZone, year: 'numeric', month: 'numeric' }).split('/').map(Number);
+  const [month = 0, year] = new Date(wallMs)
+    .toLocaleDateString('en-US', { timeZone, year: 'numeric', month: 'numeric' })
+    .split('/')
+    .map(Number);
   return period === 'Year' ? `${year}` : `${year} Q${Math.ceil(month / 3)}`;
 }
 
@@ -101,7 +113,10 @@ describe('a budget of a quarter or a year', () => {
     process.spend(LIMIT, newYearMs);
     const decision = process.spend(1, newYearMs);
     const refusal = decision.kind === 'refuse' ? decision.refusal : undefined;
-    expect(refusal).toMatchObject({ class: 'DEFERRED', violations: [{ period: 'Year', windowSeconds: 366 * 86_400 }] });
+    expect(refusal).toMatchObject({
+      class: 'DEFERRED',
+      violations: [{ period: 'Year', windowSeconds: 366 * 86_400 }],
+    });
     expect(Math.floor((refusal?.waitMs ?? 0) / DAY_MS)).toBe(366);
   });
 });

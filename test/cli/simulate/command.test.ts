@@ -15,13 +15,32 @@ describe('flyball simulate', () => {
     const parts = [lines.slice(100), lines.slice(0, 100)].map((part) => fileOf(part.join('\n')));
     const { code, out } = await flyball(['simulate', fileOf(POLICY, 'p.yaml'), '--from', ...parts, '--json']);
     const { length } = TRAFFIC;
-    expect([code, JSON.parse(out)]).toMatchObject([0, { total: { calls: length, denied: length - 10 }, log: { withoutEnd: 0 }, notJudged: [] }]);
+    expect([code, JSON.parse(out)]).toMatchObject([
+      0,
+      { total: { calls: length, denied: length - 10 }, log: { withoutEnd: 0 }, notJudged: [] },
+    ]);
   });
 
   it('prints the agent that it invents, and null for what never happens', async () => {
-    const { code, out } = await flyball(['simulate', fileOf(POLICY, 'p.yaml'), '--runaway', '--call-time', '1m', '--json']);
-    const stopped = { afterMs: 600_000, calls: 10, costMicros: 1_650_000, limit: 'ten', resumesAfterMs: null };
-    expect([code, JSON.parse(out)]).toMatchObject([0, { agent: { model: 'claude-sonnet-4-5' }, loops: [{ held: null, stopped }] }]);
+    const { code, out } = await flyball([
+      'simulate',
+      fileOf(POLICY, 'p.yaml'),
+      '--runaway',
+      '--call-time',
+      '1m',
+      '--json',
+    ]);
+    const stopped = {
+      afterMs: 600_000,
+      calls: 10,
+      costMicros: 1_650_000,
+      limit: 'ten',
+      resumesAfterMs: null,
+    };
+    expect([code, JSON.parse(out)]).toMatchObject([
+      0,
+      { agent: { model: 'claude-sonnet-4-5' }, loops: [{ held: null, stopped }] },
+    ]);
   });
 
   it.each([
@@ -30,7 +49,11 @@ describe('flyball simulate', () => {
     [['--from', 'EMPTY'], 1, 'there is no allowed call in'],
     [['--runaway', '--model', 'of-our-own'], 1, 'has no price'],
   ])('with %j gives code %d and says how it is done', async (words, code, text) => {
-    const end = await flyball(['simulate', fileOf(POLICY, 'p.yaml'), ...words.map((word) => (word === 'EMPTY' ? fileOf('') : word))]);
+    const end = await flyball([
+      'simulate',
+      fileOf(POLICY, 'p.yaml'),
+      ...words.map((word) => (word === 'EMPTY' ? fileOf('') : word)),
+    ]);
     expect([end.code, end.out, end.err]).toEqual([code, '', expect.stringContaining(text)]);
   });
 });
@@ -49,13 +72,24 @@ describe('flyball suggest', () => {
   });
 
   it('survives times and amounts that cannot be', async () => {
-    const log = logOf(TRAFFIC.slice(0, 9)).replace(/"ts":\d+/, '"ts":1e300').replaceAll(/"costMicros":\d+/g, '"costMicros":1e300');
+    const log = logOf(TRAFFIC.slice(0, 9))
+      .replace(/"ts":\d+/, '"ts":1e300')
+      .replaceAll(/"costMicros":\d+/g, '"costMicros":1e300');
     const { code, out } = await flyball(['suggest', fileOf(log)]);
-    expect([code, out]).toEqual([0, expect.stringContaining('# The log has amounts that no policy can have.')]);
+    expect([code, out]).toEqual([
+      0,
+      expect.stringContaining('# The log has amounts that no policy can have.'),
+    ]);
   });
 
   it('still reads a pipe, and says that it has predicted nothing', async () => {
-    const { code, out } = await flyball(['-c', 'cat "$1" | "$0" suggest /dev/stdin', FLYBALL, fileOf(logOf(TRAFFIC))], { file: 'sh' });
-    expect([code, out]).toEqual([0, expect.stringMatching(/kind: RateLimitPolicy.*# Denials could not be predicted/s)]);
+    const { code, out } = await flyball(
+      ['-c', 'cat "$1" | "$0" suggest /dev/stdin', FLYBALL, fileOf(logOf(TRAFFIC))],
+      { file: 'sh' },
+    );
+    expect([code, out]).toEqual([
+      0,
+      expect.stringMatching(/kind: RateLimitPolicy.*# Denials could not be predicted/s),
+    ]);
   });
 });

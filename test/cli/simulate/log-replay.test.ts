@@ -33,9 +33,16 @@ function calls(count: number, call: Partial<Call> = {}, fromMs = 0): string {
   return Array.from({ length: count }, (_, at) => lines(fromMs + 2_000 * at, call)).join('');
 }
 
-const toolCall = (tool: string, more: Partial<Call> = {}): Partial<Call> => ({ kind: 'HTTP', model: 'unknown', upstream: 'crm', tool, ...more });
+const toolCall = (tool: string, more: Partial<Call> = {}): Partial<Call> => ({
+  kind: 'HTTP',
+  model: 'unknown',
+  upstream: 'crm',
+  tool,
+  ...more,
+});
 
-const three = (per = '[]'): string => `{name: three, per: ${per}, unit: Requests, budget: {limit: 3, period: Day}}`;
+const three = (per = '[]'): string =>
+  `{name: three, per: ${per}, unit: Requests, budget: {limit: 3, period: Day}}`;
 const THREE = policyOf([three()]);
 
 async function textOf(yaml: string, log: string, write = toText): Promise<string> {
@@ -44,8 +51,13 @@ async function textOf(yaml: string, log: string, write = toText): Promise<string
 }
 
 async function deniedBy(yaml: string, ...logs: string[]): Promise<Record<string, number>> {
-  const { sums } = await replayOf(yaml, logs.map((log) => fileOf(log)));
-  return Object.fromEntries(sums.agents.map(({ namespace, agent, all }) => [`${namespace}/${agent}`, all.denied]));
+  const { sums } = await replayOf(
+    yaml,
+    logs.map((log) => fileOf(log)),
+  );
+  return Object.fromEntries(
+    sums.agents.map(({ namespace, agent, all }) => [`${namespace}/${agent}`, all.denied]),
+  );
 }
 
 describe('a replay', () => {
@@ -66,8 +78,11 @@ describe('a replay', () => {
   stops: [{agent: banned}]
   anomaly: {action: Alert}\n`,
     );
-    const tools = ['send', 'delete_file', 'bash', 'refund'].map((tool, at) => lines(30_000 + 5_000 * at, toolCall(tool, { agent: 'mailer' })));
-    const log = calls(10) + tools.join('') + lines(60_000, toolCall('send')) + lines(70_000, { agent: 'banned' });
+    const tools = ['send', 'delete_file', 'bash', 'refund'].map((tool, at) =>
+      lines(30_000 + 5_000 * at, toolCall(tool, { agent: 'mailer' })),
+    );
+    const log =
+      calls(10) + tools.join('') + lines(60_000, toolCall('send')) + lines(70_000, { agent: 'banned' });
     expectGolden(import.meta.url, 'replay.txt', await textOf(policy, log));
     expectGolden(import.meta.url, 'replay.md.txt', await textOf(policy, log, toMarkdown));
   });
@@ -81,7 +96,8 @@ describe('a replay', () => {
   it('applies a policy to its own namespace, and one of a cluster to those that it selects by name', async () => {
     const log = ['default', 'b', 'c'].map((tenant, at) => calls(5, { tenant }, at * 10_000)).join('');
     expect(await deniedBy(THREE, log)).toEqual({ 'default/reviewer': 2, 'b/reviewer': 0, 'c/reviewer': 0 });
-    const selector = '  namespaceSelector: {matchExpressions: [{key: kubernetes.io/metadata.name, operator: NotIn, values: [b]}]}\n';
+    const selector =
+      '  namespaceSelector: {matchExpressions: [{key: kubernetes.io/metadata.name, operator: NotIn, values: [b]}]}\n';
     const cluster = policyOf([three()], selector).replace('kind: ', 'kind: Cluster');
     expect(await deniedBy(cluster, log)).toEqual({ 'default/reviewer': 2, 'b/reviewer': 0, 'c/reviewer': 5 });
   });
@@ -89,39 +105,64 @@ describe('a replay', () => {
   it('applies policies of another namespace to a log of only one, and says when it has applied one to nobody', async () => {
     const one = calls(5, { tenant: 'b' });
     expect(await textOf(THREE, one)).toMatch(/^Of 5 calls, 2 would.*as `flyball run` does/s);
-    expect(await textOf(THREE, one + calls(1, { tenant: 'c' }, 20_000))).toMatch(/^Of 6 calls, 0 would.*`default\/test` was applied to no call/s);
+    expect(await textOf(THREE, one + calls(1, { tenant: 'c' }, 20_000))).toMatch(
+      /^Of 6 calls, 0 would.*`default\/test` was applied to no call/s,
+    );
   });
 
   it('lets a call that was held arrive when it did, before those that were decided meanwhile', async () => {
-    const log = calls(3, { agent: 'later' }, 10_000) + lines(50_000, { agent: 'first' }, { outcome: 'hold', waited: { heldMs: 45_000, askedMs: 0 } });
+    const log =
+      calls(3, { agent: 'later' }, 10_000) +
+      lines(50_000, { agent: 'first' }, { outcome: 'hold', waited: { heldMs: 45_000, askedMs: 0 } });
     expect(await deniedBy(THREE, log)).toEqual({ 'default/first': 0, 'default/later': 1 });
   });
 
   it('counts a tool call once that a model asks for and that then arrives', async () => {
-    const policy = policyOf(['{name: t, match: {tools: [search]}, unit: ToolCalls, budget: {limit: 2, period: Day}}']);
-    const pair = (atMs: number): string => lines(atMs, toolCall('search', { kind: 'Tool', isFromModel: true })) + lines(atMs + 2_000, toolCall('search'));
-    expect(await deniedBy(policy, pair(0) + pair(5_000) + lines(10_000, toolCall('search')))).toEqual({ 'default/reviewer': 1 });
+    const policy = policyOf([
+      '{name: t, match: {tools: [search]}, unit: ToolCalls, budget: {limit: 2, period: Day}}',
+    ]);
+    const pair = (atMs: number): string =>
+      lines(atMs, toolCall('search', { kind: 'Tool', isFromModel: true })) +
+      lines(atMs + 2_000, toolCall('search'));
+    expect(await deniedBy(policy, pair(0) + pair(5_000) + lines(10_000, toolCall('search')))).toEqual({
+      'default/reviewer': 1,
+    });
   });
 
-  it.each(['gpt-4o', 'of-our-own'])('sets aside and charges the dollars of the log for %s, whatever the price table says', async (model) => {
+  it.each([
+    'gpt-4o',
+    'of-our-own',
+  ])('sets aside and charges the dollars of the log for %s, whatever the price table says', async (model) => {
     const policy = policyOf(['{name: usd, unit: USD, budget: {limit: "0.035", period: Day}}']);
     expect(await deniedBy(policy, calls(5, { model }))).toEqual({ 'default/reviewer': 2 });
   });
 
   it('reads the log of the released version', async () => {
-    const { sums } = await replayOf(THREE, [fileURLToPath(new URL('../../upgrade/released/decisions.jsonl', import.meta.url))]);
+    const { sums } = await replayOf(THREE, [
+      fileURLToPath(new URL('../../upgrade/released/decisions.jsonl', import.meta.url)),
+    ]);
     expect(sums.total).toMatchObject({ calls: 6, denied: 3, notSpentMicros: 3 * 42 });
   });
 
   it('reads a file from Windows, and counts what it leaves out', async () => {
     const [unended] = lines(20_000).split('\n');
-    const damaged = [lines(21_000).slice(0, 90), '\nstarting up\n', lines(22_000).replace(/"ts":\d+/, '"ts":1e300'), lines(23_000).replace('LLM', 'x')];
+    const damaged = [
+      lines(21_000).slice(0, 90),
+      '\nstarting up\n',
+      lines(22_000).replace(/"ts":\d+/, '"ts":1e300'),
+      lines(23_000).replace('LLM', 'x'),
+    ];
     const denied = format.decision(decisionOf(ids.next(), { wallMs: START_MS, outcome: 'deny' }));
     const late = calls(2, {}, 2 * MAX_OPEN_MS) + calls(1, {}, 4 * MAX_OPEN_MS) + lines(0);
     const log = `\uFEFF${calls(2)}${denied}${unended}\n${damaged.join('')}${late}`.replaceAll('\n', '\r\n');
     const { sums, counts } = await replayOf(THREE, [fileOf(log)]);
-    expect([sums.total.calls, counts]).toEqual([6, { brokenLines: 3, neverSent: 1, outOfOrder: 1, withoutEnd: 1, fromModels: 0 }]);
-    expect(await textOf(THREE, log)).toMatch(/1 call left out: denied.*1 call left out: not in.*3 lines left out.*1 call without an end/s);
+    expect([sums.total.calls, counts]).toEqual([
+      6,
+      { brokenLines: 3, neverSent: 1, outOfOrder: 1, withoutEnd: 1, fromModels: 0 },
+    ]);
+    expect(await textOf(THREE, log)).toMatch(
+      /1 call left out: denied.*1 call left out: not in.*3 lines left out.*1 call without an end/s,
+    );
   });
 
   it('keeps a bounded number of calls whose end it waits for', () => {
@@ -143,9 +184,13 @@ describe('a comment for a pull request', () => {
   });
 
   it('stays short and has the right sum, however many agents there are', async () => {
-    const many = Array.from({ length: MAX_AGENTS + 9 }, (_, at) => lines(at, { agent: `${at}`.padEnd(128, 'x') }));
+    const many = Array.from({ length: MAX_AGENTS + 9 }, (_, at) =>
+      lines(at, { agent: `${at}`.padEnd(128, 'x') }),
+    );
     const markdown = await textOf(THREE, many.join(''), toMarkdown);
-    expect(markdown).toMatch(/^### Of 1,009 calls, 1,006 would have been denied.*\| `\(other agents\)` \| 9 \|.*And 976 more/s);
+    expect(markdown).toMatch(
+      /^### Of 1,009 calls, 1,006 would have been denied.*\| `\(other agents\)` \| 9 \|.*And 976 more/s,
+    );
     expect(markdown.length).toBeLessThan(10_000);
   });
 });

@@ -9,25 +9,60 @@ import { policyOf } from '../../sidecar/governed.ts';
 import { PRICE_OF, policiesOf } from './simulated.ts';
 
 /** A dollar a call, and six calls an hour. */
-const ONE_DOLLAR = { model: "gpt-4o", inputTokens: 396_000, outputTokens: 1_000, callMs: 600_000, clientTimeoutMs: 600_000 };
+const ONE_DOLLAR = {
+  model: 'gpt-4o',
+  inputTokens: 396_000,
+  outputTokens: 1_000,
+  callMs: 600_000,
+  clientTimeoutMs: 600_000,
+};
 
 async function reportOf(limit: string, rest = '') {
   const policies = await policiesOf(policyOf([limit], rest));
-  return toRunawayReport({ policies, runaway: ONE_DOLLAR, callMicros: 1e6, courses: playRunaway(policies, ONE_DOLLAR, PRICE_OF) });
+  return toRunawayReport({
+    policies,
+    runaway: ONE_DOLLAR,
+    callMicros: 1e6,
+    courses: playRunaway(policies, ONE_DOLLAR, PRICE_OF),
+  });
 }
 
 const budget = (fields: string, more = ''): string => `{name: b, unit: USD, budget: {${fields}}${more}}`;
 
 describe('a runaway agent', () => {
   it.each([
-    ['{name: t, unit: ToolCalls, rates: [{limit: 1, window: 1h}]}', 'is never slowed or stopped: it costs $4,320.00 in 30 days'],
-    ['{name: r, unit: Requests, rates: [{limit: 1, window: 630s}]}', 'is slowed but never stopped: it costs $4,115.00 in 30 days'],
-    [budget('limit: "10.50", period: Day, timeZone: Asia/Tokyo'), 'is denied at times but never stopped for good: it costs $300.00 in 30 days'],
-    [budget('limit: "10.50", period: Week'), 'is denied at times but never stopped for good: it costs $50.00 in 30 days'],
-    [budget('limit: "10.50", period: Total', ', mode: Shadow'), 'is stopped for good after 100 min, and has cost $10.00'],
-    [budget('limit: "4000.50", period: Month'), 'is stopped after 27.8 days, has cost $4,000.00, and can go on after 31 days'],
-    [budget('limit: "10.50", period: Quarter'), 'is stopped after 100 min, has cost $10.00, and can go on after 91 days'],
-    [budget('limit: "8640.00", period: Year'), 'costs $4,320.00 in 30 days, and at that rate is stopped after about 60 days by `b` of `default/test`'],
+    [
+      '{name: t, unit: ToolCalls, rates: [{limit: 1, window: 1h}]}',
+      'is never slowed or stopped: it costs $4,320.00 in 30 days',
+    ],
+    [
+      '{name: r, unit: Requests, rates: [{limit: 1, window: 630s}]}',
+      'is slowed but never stopped: it costs $4,115.00 in 30 days',
+    ],
+    [
+      budget('limit: "10.50", period: Day, timeZone: Asia/Tokyo'),
+      'is denied at times but never stopped for good: it costs $300.00 in 30 days',
+    ],
+    [
+      budget('limit: "10.50", period: Week'),
+      'is denied at times but never stopped for good: it costs $50.00 in 30 days',
+    ],
+    [
+      budget('limit: "10.50", period: Total', ', mode: Shadow'),
+      'is stopped for good after 100 min, and has cost $10.00',
+    ],
+    [
+      budget('limit: "4000.50", period: Month'),
+      'is stopped after 27.8 days, has cost $4,000.00, and can go on after 31 days',
+    ],
+    [
+      budget('limit: "10.50", period: Quarter'),
+      'is stopped after 100 min, has cost $10.00, and can go on after 91 days',
+    ],
+    [
+      budget('limit: "8640.00", period: Year'),
+      'costs $4,320.00 in 30 days, and at that rate is stopped after about 60 days by `b` of `default/test`',
+    ],
     [budget('limit: "90000.00", period: Year'), 'is never slowed or stopped: it costs $4,320.00 in 30 days'],
     [budget('limit: "0.00", period: Day'), 'is stopped for good at its first call, and has cost $0.00'],
   ])('under %s %s', async (limit, verdict) => {
@@ -35,7 +70,14 @@ describe('a runaway agent', () => {
   });
 
   it('is shown with and without a loop that `anomaly` sees, and judged by the dearer one', async () => {
-    const limit = budget('limit: "200.00", period: Day', ', cheaperModels: [{fromSpentPercent: 50, replace: gpt-4o, with: gpt-4o-mini}]');
-    expectGolden(import.meta.url, 'runaway.txt', toText(await reportOf(limit, '  anomaly: {action: Quarantine}\n')));
+    const limit = budget(
+      'limit: "200.00", period: Day',
+      ', cheaperModels: [{fromSpentPercent: 50, replace: gpt-4o, with: gpt-4o-mini}]',
+    );
+    expectGolden(
+      import.meta.url,
+      'runaway.txt',
+      toText(await reportOf(limit, '  anomaly: {action: Quarantine}\n')),
+    );
   });
 });

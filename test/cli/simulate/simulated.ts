@@ -23,7 +23,11 @@ export function fileOf(text: string, name = 'log.jsonl'): string {
   return path;
 }
 
-export async function replayOf(yaml: string, paths: readonly string[], clientTimeoutMs = SDK_TIMEOUT_MS): Promise<Replay & { options: ReplayOptions }> {
+export async function replayOf(
+  yaml: string,
+  paths: readonly string[],
+  clientTimeoutMs = SDK_TIMEOUT_MS,
+): Promise<Replay & { options: ReplayOptions }> {
   const options = { policies: await policiesOf(yaml), priceOf: PRICE_OF, clientTimeoutMs };
   const replay = await replayLogs(paths, options);
   if (replay === undefined) throw new Error('the log has no call');

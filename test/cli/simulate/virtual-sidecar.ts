@@ -27,11 +27,22 @@ export type VirtualSidecar = {
   send(afterMs: number, sent: Sent, answered?: (answer: Answered) => void): void;
 };
 
-type Options = { readonly policies: string; readonly log: string; readonly startMs: number; readonly forMs?: number };
+type Options = {
+  readonly policies: string;
+  readonly log: string;
+  readonly startMs: number;
+  readonly forMs?: number;
+};
 
 /** Plays what `script` sends until nothing is left to do, or for `forMs`, and leaves the decision log in `log`. */
-export async function playVirtually({ policies, log, startMs, forMs = Number.POSITIVE_INFINITY }: Options, script: (sidecar: VirtualSidecar) => void): Promise<void> {
-  vi.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'], now: startMs });
+export async function playVirtually(
+  { policies, log, startMs, forMs = Number.POSITIVE_INFINITY }: Options,
+  script: (sidecar: VirtualSidecar) => void,
+): Promise<void> {
+  vi.useFakeTimers({
+    toFake: ['Date', 'setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'],
+    now: startMs,
+  });
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => Date.now() - startMs);
   const world = new World(startMs);
   try {
@@ -65,18 +76,25 @@ class World implements VirtualSidecar {
   async start(policies: string, decisionLog: string): Promise<void> {
     await new Promise<void>((resolve) => this.#provider.listen(0, '127.0.0.1', resolve));
     const url = `http://127.0.0.1:${(this.#provider.address() as AddressInfo).port}`;
-    this.#governed = await startGoverned({ policies, settings: { decisionLog, upstreams: everyUpstream({ url }) } });
+    this.#governed = await startGoverned({
+      policies,
+      settings: { decisionLog, upstreams: everyUpstream({ url }) },
+    });
   }
 
   send(afterMs: number, { path, body, headers, ...use }: Sent, answered?: (answer: Answered) => void): void {
     this.#after(afterMs, () => {
       const all = { 'content-type': 'application/json', 'x-use': JSON.stringify(use), ...headers };
-      const sent = request(`${this.#governed?.url}${path}`, { method: 'POST', headers: all, agent: false }, (answer) => {
-        answer.resume().on('end', () => {
-          this.#open.delete(sent);
-          answered?.({ status: answer.statusCode ?? 0, headers: answer.headers });
-        });
-      });
+      const sent = request(
+        `${this.#governed?.url}${path}`,
+        { method: 'POST', headers: all, agent: false },
+        (answer) => {
+          answer.resume().on('end', () => {
+            this.#open.delete(sent);
+            answered?.({ status: answer.statusCode ?? 0, headers: answer.headers });
+          });
+        },
+      );
       this.#open.add(sent);
       sent.on('error', () => undefined).end(JSON.stringify(body));
     });
@@ -125,7 +143,10 @@ class World implements VirtualSidecar {
 
   #receive(headers: IncomingHttpHeaders, body: string, response: ServerResponse): void {
     const { inputTokens, outputTokens, durationMs } = JSON.parse(String(headers['x-use'])) as Sent;
-    const { model, max_completion_tokens: cap = outputTokens } = JSON.parse(body) as { model?: string; max_completion_tokens?: number };
+    const { model, max_completion_tokens: cap = outputTokens } = JSON.parse(body) as {
+      model?: string;
+      max_completion_tokens?: number;
+    };
     const usage = { prompt_tokens: inputTokens, completion_tokens: Math.min(cap, outputTokens) };
     this.#atProvider += 1;
     this.#after(durationMs, () => {
@@ -152,7 +173,10 @@ class World implements VirtualSidecar {
 function heldCalls(port: number): Promise<number> {
   return new Promise((resolve, reject) => {
     request(`http://127.0.0.1:${port}/metrics`, { agent: false }, (answer) => {
-      text(answer).then((all) => resolve(Number(/^flyball_held_calls\S* (\d+)$/m.exec(all)?.[1] ?? 0)), reject);
+      text(answer).then(
+        (all) => resolve(Number(/^flyball_held_calls\S* (\d+)$/m.exec(all)?.[1] ?? 0)),
+        reject,
+      );
     })
       .on('error', reject)
       .end();
