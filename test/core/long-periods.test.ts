@@ -64,6 +64,29 @@ function nameOfPeriod({ period, timeZone }: Calendar, wallMs: number): string {
   return period === 'Year' ? `${year}` : `${year} Q${Math.ceil(month / 3)}`;
 }
 
+type Step = { readonly afterMs: number; readonly kind: string; readonly units: number };
+
+/** Expects of each call what the model says. */
+function play(calendar: Calendar, steps: readonly Step[]): void {
+  const rule = ruleOf(calendar);
+  let wallMs = Date.UTC(2027, 11, 31);
+  let process = start(rule, wallMs);
+  const left = new Map<string, number>();
+  for (const { afterMs, kind, units } of steps) {
+    if (kind === 'restart') process = start(rule, wallMs + afterMs, process.save(wallMs));
+    wallMs += afterMs;
+    const name = nameOfPeriod(calendar, wallMs);
+    const had = left.get(name) ?? LIMIT;
+    if (kind === 'add') {
+      process.add(units, wallMs);
+      left.set(name, had + units);
+    }
+    if (kind !== 'spend') continue;
+    expect(process.spend(units, wallMs).kind === 'admit').toBe(units <= had);
+    if (units <= had) left.set(name, had - units);
+  }
+}
+
 describe('a budget of a quarter or a year', () => {
   it('keeps what was spent and added until its period is over, across restarts, and no longer', () => {
     const calendars = fc.record({
@@ -75,28 +98,9 @@ describe('a budget of a quarter or a year', () => {
       kind: fc.constantFrom('spend', 'spend', 'spend', 'add', 'restart'),
       units: fc.integer({ min: 1, max: LIMIT }),
     });
-    fc.assert(
-      fc.property(calendars, fc.array(steps, { minLength: 20, maxLength: 40 }), (calendar, played) => {
-        const rule = ruleOf(calendar);
-        let wallMs = Date.UTC(2027, 11, 31);
-        let process = start(rule, wallMs);
-        const left = new Map<string, number>();
-        for (const { afterMs, kind, units } of played) {
-          if (kind === 'restart') process = start(rule, wallMs + afterMs, process.save(wallMs));
-          wallMs += afterMs;
-          const name = nameOfPeriod(calendar, wallMs);
-          const before = left.get(name) ?? LIMIT;
-          if (kind === 'add') {
-            process.add(units, wallMs);
-            left.set(name, before + units);
-          } else if (kind === 'spend') {
-            expect(process.spend(units, wallMs).kind).toBe(units <= before ? 'admit' : 'refuse');
-            left.set(name, units <= before ? before - units : before);
-          }
-        }
-      }),
-      { numRuns: 40 },
-    );
+    fc.assert(fc.property(calendars, fc.array(steps, { minLength: 20, maxLength: 40 }), play), {
+      numRuns: 40,
+    });
   });
 
   it('with a pace comes due over the 366 days of a leap year', () => {

@@ -231,7 +231,7 @@ describe('an invented runaway', () => {
       call(0, 0);
     });
     const { decisions, costMicros } = await readLog(log);
-    const before = (outcome: string) => {
+    const firstOf = (outcome: string) => {
       const at = decisions.findIndex((line) => line.outcome === outcome);
       const { ts = 0, heldMs = 0 } = decisions[at] ?? {};
       const allowed = decisions.slice(0, at).filter((line) => line.outcome !== 'deny');
@@ -242,7 +242,7 @@ describe('an invented runaway', () => {
       };
     };
     const calls = decisions.filter(({ outcome }) => outcome === 'allow' || outcome === 'hold').length;
-    expect(course).toMatchObject({ held: before('hold'), denied: before('deny') });
+    expect(course).toMatchObject({ held: firstOf('hold'), denied: firstOf('deny') });
     expect(course?.spent[0]?.calls).toBe(calls);
   });
 });
