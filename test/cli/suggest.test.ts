@@ -155,7 +155,9 @@ describe('the suggested policy', () => {
     });
     const [first, second, third_] = paths as [string, string, string];
     const merged = await flyball(['suggest', third_, first, second, first]);
-    expect([merged.code, merged.out, merged.err]).toEqual([0, whole.out, whole.err]);
+    const damaged = /# - \d+ lines left out: cut off or damaged\.\n/;
+    expect(merged.out).toMatch(damaged);
+    expect([merged.code, merged.out.replace(damaged, ''), merged.err]).toEqual([0, whole.out, whole.err]);
   });
 
   it('can be had from a run under a Shadow policy', async () => {
