@@ -1,0 +1,264 @@
+// An invented agent that never ends: it calls a model again as soon as it has an answer, and retries whenever it is denied.
+
+import { type Call, UNKNOWN } from '../../core/call.ts';
+import { hashString } from '../../core/hash-string.ts';
+import { type PeriodName, periodAt } from '../../core/policy/calendar.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
+import type { Policy } from '../../core/policy/policy.ts';
+import { costMicros } from '../../core/price/bill.ts';
+import type { Refusal } from '../../core/refusal.ts';
+import { type AnomalyPlan, planAnomaly } from '../../core/runaway/anomaly-plan.ts';
+import { fingerprintOf } from '../../core/runaway/fingerprint.ts';
+import { QUARANTINE_MS } from '../../core/runaway/quarantine.ts';
+import { RunawayRules, type SeenCall } from '../../core/runaway/runaway-rules.ts';
+import { announcedWait } from '../../core/signal/retry-after.ts';
+import {
+  type Cause,
+  causeOfField,
+  causeOfRefusal,
+  causeOfRule,
+  type Outcome,
+  type SimulatedCall,
+} from '../../core/simulate/simulated-call.ts';
+import { NO_LABELS, SimulationPlan, toJudged } from '../../core/simulate/simulation-plan.ts';
+import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
+import { longestHoldMs } from '../../sidecar/runaways/held-call.ts';
+import { createClientHolds } from './client-holds.ts';
+import { type Caller, SimulatedSidecar } from './simulated-sidecar.ts';
+
+export type Runaway = {
+  /** Must have a price. */
+  readonly model: string;
+  readonly inputTokens: number;
+  readonly outputTokens: number;
+  /** How long the model takes for each answer. */
+  readonly callMs: number;
+  /** See `createClientHolds`. */
+  readonly clientTimeoutMs: number;
+};
+
+/** repeats: each call has the same tool result as the one before, which `anomaly` sees. varies: each has a new one. */
+export type Loop = 'repeats' | 'varies';
+
+/** How long the agent has run, and the calls that were allowed by then with their cost. */
+export type Spent = { readonly afterMs: number; readonly calls: number; readonly costMicros: number };
+
+export type Moment = Spent & Cause;
+
+/** What never happens within the month is undefined. */
+export type RunawayCourse = {
+  readonly loop: Loop;
+  /** People are told by `anomaly`. */
+  readonly noticed: Moment | undefined;
+  readonly held: Moment | undefined;
+  readonly changed: Moment | undefined;
+  readonly denied: Moment | undefined;
+  /** The denial after which no call is allowed within the month; `resumesAfterMs` where it names a later time. */
+  readonly stopped: (Moment & { readonly resumesAfterMs: number | undefined }) | undefined;
+  /** Where it is not stopped: the first budget for more than a month that it would use up if it went on as it has. */
+  readonly outlook: (Cause & { readonly afterMs: number }) | undefined;
+  /** At each of HORIZONS_MS. */
+  readonly spent: readonly Spent[];
+  /** The limits that count its calls. */
+  readonly limits: readonly Cause[];
+};
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+const MONTH_MS = 30 * DAY_MS;
+
+/** An hour, a day and a month. */
+const HORIZONS_MS = [HOUR_MS, DAY_MS, MONTH_MS] as const;
+
+/** In a year that begins on a Monday, when every stop that has an end is over. Fixed, so that results can be compared. */
+const IN_THE_YEAR_MS = Date.UTC(2080, 5);
+
+/** A budget of these periods that is used up has stopped the agent; shorter ones let it go on soon. */
+const LONG_PERIODS: readonly (PeriodName | undefined)[] = ['Month', 'Quarter', 'Year', 'Total'];
+
+/** Of the agent, its session and its pod. */
+const NAME = 'runaway';
+
+/** What one call of the agent is, and uses. */
+export function toRunawayCall(
+  { model, inputTokens, outputTokens, callMs }: Runaway,
+  priceOf: PriceLookup,
+): SimulatedCall {
+  const price = priceOf(model);
+  if (price === undefined) throw new Error('a runaway without a price');
+  const usage = { inputTokens, outputTokens, cacheReadTokens: 0, cacheWriteTokens: 0 };
+  const upstream = model.startsWith('claude')
+    ? 'anthropic'
+    : model.startsWith('gemini')
+      ? 'gemini'
+      : 'openai';
+  const call: Call = {
+    ...{ kind: 'LLM', tenant: 'default', agent: NAME, agentListed: true, model, upstream },
+    ...{ user: UNKNOWN, userVerified: false, session: NAME, pod: NAME, tool: UNKNOWN, toolNames: [] },
+    ...{ method: '', path: '', inputTokens, maxOutputTokens: 0, args: undefined },
+  };
+  return { call, use: { usage, costMicros: costMicros(price, usage), durationMs: callMs, isSent: true } };
+}
+
+/** The agent begins with a year, and so with every period, in this zone: that of the first budget. */
+export function timeZoneOf(policies: readonly Policy[]): string {
+  const bounds = policies.flatMap(({ limits }) => limits.map(({ bound }) => bound));
+  const calendars = bounds.flatMap((bound) => (bound.kind === 'budget' ? [bound.calendar] : []));
+  return calendars.find(({ period }) => period !== 'Total')?.timeZone ?? 'UTC';
+}
+
+/** A month of the agent under all of these policies, for each kind of loop that they tell apart. */
+export function playRunaway(
+  policies: readonly Policy[],
+  runaway: Runaway,
+  priceOf: PriceLookup,
+): RunawayCourse[] {
+  const forAll = policies.map((policy) => ({ ...policy, namespaceSelector: [] }));
+  const anomaly = planAnomaly(forAll.map(toJudged), NO_LABELS, 1, 'process');
+  const given = toRunawayCall(runaway, priceOf);
+  const caller = { ...createClientHolds(runaway.clientTimeoutMs)(given.call), callerHash: () => 1 };
+  const loops: readonly Loop[] = anomaly === undefined ? ['repeats'] : ['repeats', 'varies'];
+  const { startMs } = periodAt({ period: 'Year', timeZone: timeZoneOf(policies) }, IN_THE_YEAR_MS);
+  return loops.map((loop) => {
+    const sidecar = new SimulatedSidecar(new SimulationPlan(forAll, 'process'), priceOf, startMs);
+    return new RunawayAgent({
+      sidecar,
+      given,
+      caller,
+      loop,
+      anomaly: loop === 'repeats' ? anomaly : undefined,
+    }).play();
+  });
+}
+
+type World = {
+  readonly sidecar: SimulatedSidecar;
+  readonly given: SimulatedCall;
+  readonly caller: Caller;
+  readonly loop: Loop;
+  readonly anomaly: AnomalyPlan | undefined;
+};
+
+type Firsts = { -readonly [Name in 'noticed' | 'held' | 'changed' | 'denied']: RunawayCourse[Name] };
+
+const SAME_RESULT = [{ ...fingerprintOf(['no new output']), call: hashString('poll'), isFailure: false }];
+
+class RunawayAgent {
+  readonly #world: World;
+  readonly #rules = new RunawayRules();
+  readonly #firsts: Firsts = { noticed: undefined, held: undefined, changed: undefined, denied: undefined };
+  readonly #startMs: number;
+  readonly #limits = new Set<LimitRule>();
+  #calls = 0;
+  #costMicros = 0;
+  /** The first denial since the last call that was allowed, and the latest one. */
+  #denial:
+    | { readonly first: Moment; readonly refusal: Refusal | undefined; readonly untilMs: number }
+    | undefined;
+
+  constructor(world: World) {
+    this.#world = world;
+    this.#startMs = world.sidecar.wallMs;
+  }
+
+  play(): RunawayCourse {
+    const { sidecar, loop } = this.#world;
+    this.#call();
+    const spent = HORIZONS_MS.map((afterMs) => {
+      sidecar.runUntil(this.#startMs + afterMs - 1);
+      return { afterMs, calls: this.#calls, costMicros: this.#costMicros };
+    });
+    const stopped = this.#stopped();
+    const outlook = stopped === undefined ? this.#outlook() : undefined;
+    return { loop, ...this.#firsts, stopped, outlook, spent, limits: [...this.#limits].map(causeOfRule) };
+  }
+
+  #stopped(): RunawayCourse['stopped'] {
+    if (this.#denial?.refusal === undefined) return undefined;
+    const { first, refusal, untilMs } = this.#denial;
+    const moment = { ...first, ...causeOfRefusal(refusal) };
+    if (!Number.isFinite(untilMs)) return { ...moment, resumesAfterMs: undefined };
+    const isLong =
+      refusal.reason === 'BUDGET_EXHAUSTED' && LONG_PERIODS.includes(refusal.violations[0]?.period);
+    return isLong ? { ...moment, resumesAfterMs: untilMs } : undefined;
+  }
+
+  #outlook(): RunawayCourse['outlook'] {
+    const ends = [...this.#limits].flatMap((rule) => {
+      const { calendar } = rule.shape;
+      // A pace spreads its budget to the end of the period.
+      if (
+        calendar === undefined ||
+        rule.headStartPercent !== undefined ||
+        !LONG_PERIODS.includes(calendar.period)
+      )
+        return [];
+      const afterMs = Math.round(MONTH_MS / this.#world.sidecar.usedShare(rule));
+      return this.#startMs + afterMs < periodAt(calendar, this.#startMs).endMs
+        ? [{ ...causeOfRule(rule), afterMs }]
+        : [];
+    });
+    return ends.sort((a, b) => a.afterMs - b.afterMs)[0];
+  }
+
+  get #nowMs(): number {
+    return this.#world.sidecar.wallMs - this.#startMs;
+  }
+
+  #moment(cause: Cause, afterMs = this.#nowMs): Moment {
+    return { ...cause, afterMs, calls: this.#calls, costMicros: this.#costMicros };
+  }
+
+  /** See sidecar/runaways/judged-call.ts. */
+  #call(): void {
+    const { sidecar, caller, anomaly } = this.#world;
+    const turn = { length: 1 + 2 * this.#calls, news: this.#calls === 0 ? [] : SAME_RESULT };
+    const seen: SeenCall = { conversation: 1, target: 1, turn, lineage: undefined };
+    const verdict = anomaly && this.#rules.judge(seen, this.#nowMs, anomaly.action === 'Quarantine');
+    if (anomaly === undefined || verdict?.rule !== 'nothing_new' || verdict.act === 'note') {
+      this.#offer();
+      return;
+    }
+    const moment = this.#moment(causeOfField(anomaly.policy, 'anomaly'));
+    this.#firsts.noticed ??= moment;
+    if (anomaly.action === 'Alert') this.#offer();
+    else if (verdict.act === 'stop') this.#denied(moment, undefined, QUARANTINE_MS);
+    else {
+      this.#firsts.held ??= moment;
+      sidecar.after(Math.max(0, longestHoldMs(caller) - verdict.waitedMs), () => this.#offer());
+    }
+  }
+
+  #offer(): void {
+    const { sidecar, given, caller } = this.#world;
+    sidecar.offer(given, caller, (outcome) => this.#decided(outcome));
+  }
+
+  #decided(outcome: Outcome): void {
+    const { sidecar, given } = this.#world;
+    const { heldBy, heldMs, rules } = outcome;
+    for (const rule of rules) this.#limits.add(rule);
+    if (heldBy !== undefined && heldMs > 0) this.#firsts.held ??= this.#moment(heldBy, this.#nowMs - heldMs);
+    if (outcome.kind === 'denied') {
+      const { refusal } = outcome;
+      this.#denied(
+        this.#moment(causeOfRefusal(refusal)),
+        refusal,
+        announcedWait(refusal)?.ms ?? Number.POSITIVE_INFINITY,
+      );
+      return;
+    }
+    if (outcome.changedBy !== undefined) this.#firsts.changed ??= this.#moment(outcome.changedBy);
+    this.#denial = undefined;
+    this.#calls += 1;
+    this.#costMicros += outcome.costMicros;
+    sidecar.after(given.use.durationMs, () => this.#call());
+  }
+
+  /** `refusal`: undefined for a quarantine, which always ends. One that names no wait would deny each retry too, so none is played. */
+  #denied(moment: Moment, refusal: Refusal | undefined, waitMs: number): void {
+    this.#firsts.denied ??= moment;
+    this.#denial = { first: this.#denial?.first ?? moment, refusal, untilMs: this.#nowMs + waitMs };
+    if (Number.isFinite(waitMs)) this.#world.sidecar.after(waitMs, () => this.#call());
+  }
+}
