@@ -1,5 +1,6 @@
 // One replica of the control plane: what it hears of store, directory and sidecars, and who of its parts must know it.
 
+import type { PageSource } from '../core/page/page-source.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import { type Clock, readClock } from '../runtime/clock.ts';
@@ -9,6 +10,7 @@ import { BudgetClerk } from './budgets/budget-clerk.ts';
 import { BudgetRegister } from './budgets/budget-register.ts';
 import { PRUNE_MS, pruneHistories } from './histories.ts';
 import type { ControlMetrics } from './metrics.ts';
+import { createPageSource } from './page/page-source.ts';
 import { Publisher } from './registry/publisher.ts';
 import type { Registry, RegistryState } from './registry/registry.ts';
 import type { ReplicaState } from './replica-state.ts';
@@ -49,6 +51,8 @@ export class ControlReplica implements ClaimUser {
   readonly hub: SidecarHub;
   /** Takes extra amounts and resets, whichever replica owns the budget. */
   readonly budgets: BudgetRegister;
+  /** What the page shows, of all replicas together. */
+  readonly pageSource: PageSource;
   #pruneAtMs = 0;
   #endClerk: (() => void) | undefined;
   readonly #options: ControlReplicaOptions;
@@ -107,6 +111,7 @@ export class ControlReplica implements ClaimUser {
         this.#shards.gone(sidecar, death);
       },
     });
+    this.pageSource = createPageSource(this, options);
   }
 
   /** Joins the others, and owns its part from then on. */

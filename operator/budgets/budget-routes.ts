@@ -24,7 +24,7 @@ export function budgetRoutes(
   const register = replica.budgets;
   return {
     views: {
-      '/v1/budgets': (query) => find(replica.budgetRules, store, toSearch(query)),
+      '/v1/budgets': (query) => findSavedBudgets(replica.budgetRules, store, toSearch(query)),
       '/v1/budgets/history': () => register.history(),
     },
     actions: {
@@ -37,7 +37,11 @@ export function budgetRoutes(
 }
 
 /** Nothing is granted before it is saved, so every key that was used is in the store. */
-async function find(rules: readonly LimitRule[], store: Store, search: BudgetSearch): Promise<FoundBudgets> {
+export async function findSavedBudgets(
+  rules: readonly LimitRule[],
+  store: Store,
+  search: BudgetSearch,
+): Promise<FoundBudgets> {
   const shards = new Set(rules.filter(({ id }) => isNamed(id, search.limit)).map(shardOf));
   const saved = (await Promise.all([...shards].map((shard) => readSavedUse(store, shard)))).flat();
   return findBudgets(

@@ -1,10 +1,10 @@
 // What the health port of a replica offers to `flyball stop`, `resume` and `stops`.
 
-import { parseAct, toActData } from '../../core/stop/stop-act.ts';
+import { parseAct, type StopAct, toActData } from '../../core/stop/stop-act.ts';
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import type { Log } from '../../runtime/log.ts';
 import { parseJsonMap } from '../store/json-map.ts';
-import type { StopRegister } from './stop-register.ts';
+import type { ActOutcome, StopRegister } from './stop-register.ts';
 
 /** `POST /v1/stop?act=JSON` answers `{outcome}`: an `ActOutcome`, or `invalid`. The views are lists of acts. */
 export function stopRoutes(register: StopRegister, log: Log): PrivateRoutes {
@@ -16,16 +16,16 @@ export function stopRoutes(register: StopRegister, log: Log): PrivateRoutes {
     actions: {
       '/v1/stop': async (query) => {
         const act = parseAct(parseJsonMap(query.get('act') ?? ''));
-        if (act === undefined) return { outcome: 'invalid' };
-        const outcome = await register.act(act);
-        if (outcome === 'done')
-          log.warn('stops have changed', {
-            command: act.kind,
-            name: act.by,
-            value: JSON.stringify(act.target),
-          });
-        return { outcome };
+        return { outcome: act === undefined ? 'invalid' : await actAndLog(register, act, log) };
       },
     },
   };
+}
+
+/** Does what a person has asked for. Rejects with the Problems of the store. */
+export async function actAndLog(register: StopRegister, act: StopAct, log: Log): Promise<ActOutcome> {
+  const outcome = await register.act(act);
+  if (outcome === 'done')
+    log.warn('stops have changed', { command: act.kind, name: act.by, value: JSON.stringify(act.target) });
+  return outcome;
 }
