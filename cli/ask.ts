@@ -38,6 +38,11 @@ export function askRaw(base: URL, path: string): Promise<Asked> {
   return askFor(base, path, (_, value) => value);
 }
 
+/** The same for what changes something there. */
+export function askRawToDo(base: URL, path: string): Promise<Asked> {
+  return askFor(base, path, (_, value) => value, { method: 'POST' });
+}
+
 async function askFor(
   base: URL,
   path: string,

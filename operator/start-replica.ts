@@ -21,6 +21,7 @@ import { ControlReplica } from './control-replica.ts';
 import type { ControlSettings } from './control-settings.ts';
 import { toControlView } from './control-view.ts';
 import { CONTROL_METRICS } from './metrics.ts';
+import { type ReplicaPage, servePage } from './page/replica-page.ts';
 import { readAuditLog } from './registry/audit-log.ts';
 import { Registry } from './registry/registry.ts';
 import { observeReplica, type ReplicaState, toReadiness } from './replica-state.ts';
@@ -42,6 +43,8 @@ export type ReplicaParts = {
   readonly telemetry?: Telemetry;
   /** What else must hold before sidecars may come. */
   readonly checks?: () => readonly ReadinessCheck[];
+  /** Left out: it serves none. */
+  readonly page?: ReplicaPage | undefined;
   /** Told of every reading of the policies. */
   policiesRead(load: PolicyLoad): void;
 };
@@ -62,6 +65,8 @@ export type RunningReplica = {
   readonly healthPort: number;
   /** Where it takes signed answers to approval requests; undefined = nowhere. */
   readonly approvalPort: number | undefined;
+  /** Where it serves the page; undefined = nowhere. */
+  readonly pagePort: number | undefined;
   /** How everything stands now. */
   readonly state: ReplicaState;
   /** The sidecar of this instance is dead for certain. */
@@ -112,7 +117,7 @@ async function start(
     ...settings.health,
     readiness: () => [...toReadiness(replica.state), ...checks()],
     scrape: () => telemetry.scrape(),
-    ...toRoutes(replica, store, joinRoutes(stopRoutes(stops, log), approvalRoutes(replica.approvals.keeper))),
+    ...toRoutes(replica, store, joinRoutes(stopRoutes(stops, log), approvalRoutes(replica.approvals.keeper), parts.page?.routes ?? {})),
     clock,
     onError: (error) => log.warn('the health port failed', { error }),
   });
@@ -146,6 +151,7 @@ async function start(
     address,
     healthPort: health.port,
     approvalPort,
+    pagePort: await servePage(parts.page, { source: replica.pageSource, clock, log }, lifecycle),
     get state() {
       return replica.state;
     },

@@ -34,6 +34,7 @@ const QUANTITY = {
 const TYPES: Readonly<Record<string, { readonly words: string; readonly schema: Schema }>> = {
   quantity: { words: 'amount', schema: QUANTITY },
   limit: { words: 'amount', schema: { ...QUANTITY, pattern: `^$|${QUANTITY.pattern}` } },
+  address: { words: 'URL without a path', schema: { ...TEXT, pattern: '^(https?://[^/?#@ ]+/?)?$' } },
   texts: { words: 'list of texts', schema: list(TEXT) },
   strings: { words: 'texts by name', schema: mapOf(TEXT) },
   ports: { words: 'list of ports', schema: list({ ...INTEGER, minimum: 1, maximum: 65_535 }) },

@@ -7,6 +7,7 @@ import { clusterBudget } from './budget.ts';
 import { clusterDoctor } from './doctor.ts';
 import { clusterExplain } from './explain.ts';
 import { clusterInject } from './inject.ts';
+import { clusterPage } from './page.ts';
 import { clusterResume, clusterStop, clusterStops } from './stop.ts';
 import { clusterTop } from './top.ts';
 import { clusterUpgrade } from './upgrade.ts';
@@ -20,6 +21,7 @@ export const KUBECTL_FLYBALL: Program = {
     ...[clusterStop, clusterResume, clusterStops],
     ...[clusterApprovals, clusterApprove, clusterDeny],
     clusterBudget,
+    clusterPage,
     ...[clusterInject, clusterUpgrade, clusterAudit],
   ] as unknown as readonly Command[],
 };

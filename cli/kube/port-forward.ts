@@ -20,11 +20,14 @@ const OPENED = /^Forwarding from 127\.0\.0\.1:(\d+) -> (\d+)$/gm;
 
 /** Forwarded ports, until they are closed or this process ends. */
 export class PortForward {
+  /** Resolves when kubectl has ended. */
+  readonly ended: Promise<unknown>;
   readonly #child: ChildProcess;
   /** By port of the pod. */
   readonly #local: ReadonlyMap<number, number>;
 
   private constructor(child: ChildProcess, local: ReadonlyMap<number, number>) {
+    this.ended = new Promise((resolve) => child.once('close', resolve));
     this.#child = child;
     this.#local = local;
   }

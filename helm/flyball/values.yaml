@@ -71,6 +71,11 @@ webhook:
   # How long the API server waits for an answer. [1..30]
   timeoutSeconds: 5
 
+# The page, on port 15598 of the Service: see docs/page-access.md.
+page:
+  # Where your Ingress or proxy offers it, such as https://flyball.example.com. Links begin with it, and the network policy opens the port. [address]
+  url: ''
+
 # The webhook for approval requests: see docs/approvals.md.
 approvals:
   # A Secret whose entry `keys` signs requests and answers. With it the Service takes signed answers on port 15596.

@@ -4,6 +4,7 @@ import { hostPort, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
 import { WEBHOOK_SETTINGS, type WebhookSettings } from '../approvals/webhook-settings.ts';
 import { CONTROL_SETTINGS } from '../control-settings.ts';
+import { CLUSTER_PAGE_SETTINGS, type ClusterPageSettings } from '../page/page-settings.ts';
 
 const { name, listen, advertise, health } = CONTROL_SETTINGS;
 
@@ -39,8 +40,10 @@ export const OPERATOR_SETTINGS = {
     parser: string('NAME'),
     doc: 'The Service of an etcd that the chart brings, and the Secret with the certificates of its members, which are made here.',
   },
+  ...CLUSTER_PAGE_SETTINGS,
   ...WEBHOOK_SETTINGS,
 } as const satisfies SettingsTable;
 
-export type OperatorSettings = Omit<SettingsOf<typeof OPERATOR_SETTINGS>, keyof WebhookSettings> &
+export type OperatorSettings = Omit<SettingsOf<typeof OPERATOR_SETTINGS>, keyof WebhookSettings | keyof ClusterPageSettings> &
+  ClusterPageSettings &
   WebhookSettings;

@@ -25,6 +25,13 @@ type Installed = Pick<OperatorSettings, 'namespace' | 'service' | 'ownEtcd'>;
 /** Earlier charts do not grant it, and an operator runs without it: see dead-pods.ts. */
 const READ_NODES: Right = { group: '', resources: ['nodes'], verbs: ['get'] };
 
+/** Nor this: without it nobody can sign in to the page. */
+const REVIEW_ACCESS: Right = {
+  group: 'authorization.k8s.io',
+  resources: ['subjectaccessreviews'],
+  verbs: ['create'],
+};
+
 /** Of an operator with these settings. Some clusters let only those who may delete something say whom it belongs to. */
 export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Rights {
   const policies = Object.values(POLICY_PLURALS);
@@ -39,6 +46,7 @@ export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Ri
       { group: '', resources: ['configmaps'], names: [CA_CONFIG_MAP], verbs: ['patch', 'delete'] },
       { group: '', resources: ['events'], verbs: ['create'] },
       { group: 'authentication.k8s.io', resources: ['tokenreviews'], verbs: ['create'] },
+      REVIEW_ACCESS,
       {
         ...{ group: 'admissionregistration.k8s.io', resources: ['mutatingwebhookconfigurations'] },
         ...{ names: [service], verbs: ['get', 'patch'] },
@@ -59,7 +67,7 @@ export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Ri
 export async function checkRights(client: Pick<ApiClient, 'send'>, installed: Installed): Promise<void> {
   const { cluster, own } = rightsOf(installed);
   const wanted = [
-    ...cluster.filter((right) => right !== READ_NODES).flatMap((right) => toQuestions(right)),
+    ...cluster.filter((right) => right !== READ_NODES && right !== REVIEW_ACCESS).flatMap((right) => toQuestions(right)),
     ...own.flatMap((right) => toQuestions(right, installed.namespace)),
   ];
   const missing: string[] = [];

@@ -8,7 +8,8 @@ import { createLifecycle, type Lifecycle } from '../../runtime/lifecycle.ts';
 import type { Log } from '../../runtime/log.ts';
 import { createTelemetry } from '../../runtime/telemetry.ts';
 import type { InjectionSettings } from '../inject/injection-settings.ts';
-import { type RunningReplica, startReplica } from '../start-replica.ts';
+import { createClusterPage } from '../page/cluster-page.ts';
+import { type ReplicaParts, type RunningReplica, startReplica } from '../start-replica.ts';
 import type { EtcdAddress } from '../store/etcd-client.ts';
 import { createEtcdStore } from '../store/etcd-store.ts';
 import type { ApiAddress } from './api-address.ts';
@@ -94,10 +95,11 @@ async function start(parts: OperatorParts, lifecycle: Lifecycle): Promise<string
   // Nobody is ready who does not answer the API server.
   const known = { certificates, owner, access, watch, policies, deletions, events, metrics };
   await serveWebhooks({ ...parts, ...foundation, ...known });
+  const page = toPage(settings, { ...foundation, store, certificates, watch });
   const replica = await startReplica(
     { ...settings, actor: 'kubernetes', isOnCluster: true },
     {
-      ...{ store, access, log, telemetry, source: policies, policiesRead: () => undefined },
+      ...{ store, access, log, telemetry, page, source: policies, policiesRead: () => undefined },
       checks: () => [checkCluster(watch.isSynced && policies.isSynced)],
     },
   );
@@ -109,6 +111,17 @@ async function start(parts: OperatorParts, lifecycle: Lifecycle): Promise<string
   const status = new StatusWriter({ client, events, clock, log, view: () => viewer.view });
   lifecycle.onStop('status writer', () => status.close(), CLOSE_GRACE_MS);
   return replica.address;
+}
+
+function toPage(
+  settings: OperatorSettings,
+  parts: Foundation & Pick<WebhookParts, 'certificates' | 'watch'> & Pick<ReplicaParts, 'store'>,
+): ReplicaParts['page'] {
+  return createClusterPage(settings, {
+    ...parts,
+    secrets: () => parts.certificates.secrets,
+    namespaces: () => [...parts.watch.namespaceLabels.keys()],
+  });
 }
 
 function checkCluster(isKnown: boolean): ReadinessCheck {

@@ -17,6 +17,10 @@ spec:
     ports: [{port: control}, {port: health}]
   # The API server, whose address a chart cannot know.
   - ports: [{port: webhook}]
+  {{- if (.Values.page).url }}
+  # An Ingress or a proxy, which may be outside of the cluster. Forwarded ports need no rule.
+  - ports: [{port: page}]
+  {{- end }}
   {{- if (.Values.approvals).keySecret }}
   - ports: [{port: approvals}]
   {{- end }}

@@ -65,11 +65,15 @@ spec:
         {{- if not ($.Values.approvals).keySecret }}{{ fail "approvals.url needs approvals.keySecret" }}{{ end }}
         - {name: FLYBALL_APPROVAL_URL, value: {{ quote . }}}
         {{- end }}
+        {{- with (.Values.page).url }}
+        - {name: FLYBALL_PAGE_URL, value: {{ quote . }}}
+        {{- end }}
         {{- with .Values.extraEnv }}{{ toYaml . | nindent 8 }}{{ end }}
         ports:
         - {name: control, containerPort: 15590}
         - {name: health, containerPort: 15592}
         - {name: webhook, containerPort: 15594}
+        - {name: page, containerPort: 15598}
         {{- if (.Values.approvals).keySecret }}
         - {name: approvals, containerPort: 15596}
         {{- end }}
@@ -105,6 +109,7 @@ spec:
   ports:
   - {name: control, port: 15590, targetPort: control}
   - {name: webhook, port: 443, targetPort: webhook}
+  - {name: page, port: 15598, targetPort: page, appProtocol: http}
   {{- if (.Values.approvals).keySecret }}
   - {name: approvals, port: 15596, targetPort: approvals}
   {{- end }}

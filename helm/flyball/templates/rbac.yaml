@@ -44,6 +44,10 @@ rules:
 - apiGroups: [authentication.k8s.io]
   resources: [tokenreviews]
   verbs: [create]
+# Which namespaces somebody may see on the page.
+- apiGroups: [authorization.k8s.io]
+  resources: [subjectaccessreviews]
+  verbs: [create]
 - apiGroups: [admissionregistration.k8s.io]
   resources: [mutatingwebhookconfigurations]
   resourceNames: [{{ .Release.Name }}]
@@ -86,7 +90,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ .Release.Nam
 subjects:
 - {kind: ServiceAccount, name: {{ $account }}, namespace: {{ .Release.Namespace }}}
 ---
-# Whoever may see or edit what is in a namespace sees its policies.
+# Whoever may see or edit what is in a namespace sees its policies, and the namespace on the page.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -100,7 +104,7 @@ rules:
   resources: [ratelimitpolicies, clusterratelimitpolicies]
   verbs: [get, list, watch]
 ---
-# Limits are set by administrators, not by everybody who deploys an agent.
+# Limits are set by administrators, not by everybody who deploys an agent. They have the buttons of the page too.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,0 +1,138 @@
+// `kubectl flyball page`: a link to the page that expires.
+
+import { mapOf } from '../../core/policy/finding.ts';
+import {
+  LINKS_PATH,
+  type Link,
+  type LinkReply,
+  type LinkRequest,
+  MAX_LINK_MS,
+  REVOKE_PATH,
+} from '../../operator/page/link-request.ts';
+import { PAGE_PORT } from '../../operator/page/page-settings.ts';
+import { toPrintable } from '../../runtime/printable.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { boolean, duration, string } from '../../runtime/setting-parsers.ts';
+import { type Asked, askRawToDo } from '../ask.ts';
+import { EXIT, type Invocation } from '../command.ts';
+import { untilStopped } from '../stop-signal.ts';
+import { clusterCommand } from './cluster-command.ts';
+import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
+import { withPortForward } from './port-forward.ts';
+import { withReadyOperator } from './ready-operator.ts';
+
+const SWITCH = { parser: boolean(), default: 'false' } as const;
+
+const LINK_FLAGS = {
+  namespace: {
+    ...NAMESPACE_SETTING,
+    doc: 'The namespace, or several with commas between them; by default that of the context.',
+  },
+  allNamespaces: { ...SWITCH, flag: '--all-namespaces', short: '-A', doc: 'All that you may see.' },
+  act: { ...SWITCH, flag: '--act', doc: 'Its holder may also answer, stop, resume and allow more.' },
+  for: {
+    flag: '--for',
+    parser: duration(1_000, MAX_LINK_MS),
+    default: '8h',
+    doc: 'It expires after this time; at most 168h.',
+  },
+  to: { flag: '--to', parser: string('NAME'), doc: 'Whom it is for. Activity names them beside you.' },
+  forward: { ...SWITCH, flag: '--forward', doc: 'Forward a port even where the page has an address.' },
+} as const;
+
+const TABLE = {
+  ...LINK_FLAGS,
+  revokeAll: { ...SWITCH, flag: '--revoke-all', doc: 'End every link and every sign-in, of everybody.' },
+  ...KUBECTL_SETTINGS,
+} as const;
+
+type Page = Invocation<typeof TABLE>;
+
+export const clusterPage = clusterCommand({
+  name: 'page',
+  summary: 'a link to the page that expires, for people without kubectl too',
+  usage: ['page [-n NAMESPACE | -A] [--act] [--for DURATION] [--to NAME] [--forward]', 'page --revoke-all'],
+  description:
+    'Prints a link that signs in whoever opens it. It only reads unless you say --act, and never has more rights than you have.\n' +
+    'Where the chart has no page.url, it forwards a port and runs until you end it. It needs the right to forward ports to an\n' +
+    'operator; others sign in with a token. More: docs/page-access.md.',
+  examples: [
+    ['kubectl flyball page -A --act', 'for yourself'],
+    ['kubectl flyball page -n team-a --to maria --for 72h', 'for a team lead, to read'],
+  ],
+  table: TABLE,
+  run: async (invocation) => {
+    const [word] = [...invocation.words, ...invocation.rest];
+    if (word !== undefined) throw new Problem('INVALID', `what is "${word}"? For a namespace write -n ${word}`);
+    const kubectl = new Kubectl(invocation.settings);
+    return invocation.settings.revokeAll ? revokeAll(kubectl, invocation) : showLink(kubectl, invocation);
+  },
+});
+
+async function revokeAll(kubectl: Kubectl, { given, terminal }: Page): Promise<number> {
+  const other = Object.keys(LINK_FLAGS).find((name) => given.has(name));
+  if (other !== undefined)
+    throw new Problem('INVALID', `--revoke-all ends the links of everybody: leave ${given.get(other)} out`);
+  const query = new URLSearchParams({ by: await kubectl.currentUser() });
+  await withReadyOperator(kubectl, async (health, pod) =>
+    bodyOf(await askRawToDo(health, `${REVOKE_PATH}?${query}`), pod),
+  );
+  terminal.out('Every link and every sign-in has ended.\n');
+  return EXIT.ok;
+}
+
+async function showLink(kubectl: Kubectl, { settings, terminal }: Page): Promise<number> {
+  const request = await toRequest(kubectl, settings);
+  const query = new URLSearchParams({ request: JSON.stringify(request) });
+  const { reply, pod } = await withReadyOperator(kubectl, async (health, pod) => {
+    const reply = bodyOf(await askRawToDo(health, `${LINKS_PATH}?${query}`), pod) as LinkReply; // The operator's form.
+    return { reply, pod };
+  });
+  if (reply.kind === 'denied') throw new Problem('FORBIDDEN', toPrintable(reply.detail, MAX_LINE));
+  const show = (address: string): void => {
+    terminal.out(`${toPrintable(`${address}#link=${reply.token}`, MAX_LINE)}\n`);
+    terminal.err(`${toPrintable(describe(request, reply), MAX_LINE)}\n`);
+  };
+  if (reply.url !== null && !settings.forward) {
+    show(reply.url);
+    return EXIT.ok;
+  }
+  const [namespace, name = ''] = pod.split('/');
+  return withPortForward(kubectl, { namespace, name, ports: [PAGE_PORT] }, async (forward) => {
+    const stopped = untilStopped().then(() => true);
+    show(forward.addressOf(PAGE_PORT).href);
+    terminal.err('It works on this machine until you press Ctrl-C. For others, set page.url in the chart.\n');
+    if (await Promise.race([stopped, forward.ended.then(() => false)])) return EXIT.ok;
+    throw new Problem('UNAVAILABLE', `the port of ${pod} is no longer forwarded: run this again`);
+  });
+}
+
+const MAX_LINE = 8_192;
+
+async function toRequest(kubectl: Kubectl, settings: Page['settings']): Promise<LinkRequest> {
+  const { allNamespaces, namespace } = settings;
+  if (allNamespaces && namespace !== undefined)
+    throw new Problem('INVALID', '--all-namespaces does not go with --namespace: give one of them');
+  const named = allNamespaces ? undefined : (namespace ?? (await kubectl.currentNamespace()));
+  const namespaces = named?.split(',').map((each) => each.trim());
+  const { status } = mapOf(JSON.parse(await kubectl.run('auth', 'whoami', '-o', 'json')));
+  const maker = mapOf(status).userInfo;
+  return { maker, namespaces, mayAct: settings.act, lastsMs: settings.for, holder: settings.to };
+}
+
+function bodyOf(asked: Asked, pod: string): unknown {
+  if (asked.kind === 'answered') return asked.body;
+  const reasons: Readonly<Record<number, string>> = {
+    404: 'has no page: upgrade the chart',
+    431: 'cannot put so many groups and namespaces into a link: name fewer, or sign in with a token',
+  };
+  const reason = asked.kind === 'refused' ? reasons[asked.status] : 'does not answer in time: try again';
+  throw new Problem('UNAVAILABLE', `${pod} ${reason ?? 'could not do it: its log says why'}`);
+}
+
+function describe({ namespaces, mayAct }: LinkRequest, { name, untilMs }: Link): string {
+  const where = namespaces?.join(', ') ?? 'every namespace that you may see';
+  const until = new Date(untilMs).toISOString().replace(/\.\d+/, '');
+  const acts = mayAct ? `, and act there as "${name}",` : '';
+  return `Whoever has this link can read ${where}${acts} until ${until}.`;
+}

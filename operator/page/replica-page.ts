@@ -1,0 +1,34 @@
+// Serves the page of a replica.
+
+import type { PageAccess } from '../../page/server/access.ts';
+import { createPageServer, type PageServerOptions } from '../../page/server/page-server.ts';
+import type { PrivateRoutes } from '../../runtime/health-server.ts';
+import type { Lifecycle } from '../../runtime/lifecycle.ts';
+import type { HostPort } from '../../runtime/setting-parsers.ts';
+
+export type ReplicaPage = {
+  readonly address: HostPort;
+  /** Any port will do where that one is taken. */
+  readonly mayMove?: boolean;
+  readonly access: PageAccess;
+  /** What the health port offers for it. */
+  readonly routes?: PrivateRoutes;
+};
+
+const CLOSE_GRACE_MS = 1_000;
+
+/** Resolves to its port; undefined without a page. Rejects with a Problem (UNAVAILABLE) when it cannot listen. */
+export async function servePage(
+  page: ReplicaPage | undefined,
+  parts: Pick<PageServerOptions, 'source' | 'clock' | 'log'>,
+  lifecycle: Lifecycle,
+): Promise<number | undefined> {
+  if (page === undefined) return undefined;
+  const options = { ...parts, ...page.address, access: page.access };
+  const server = await createPageServer(options).catch((error: unknown) => {
+    if (page.mayMove !== true) throw error;
+    return createPageServer({ ...options, port: 0 });
+  });
+  lifecycle.onStop('page', () => server.close(CLOSE_GRACE_MS), CLOSE_GRACE_MS);
+  return server.port;
+}
