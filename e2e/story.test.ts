@@ -18,6 +18,18 @@ const TWO_CALLS_OF_ANN = `
     else { console.log(String(status)); left -= 1; }
   }`;
 
+/** Signs in with the link that it is given. Each request has a connection of its own, so the Service leads it to any replica. */
+const OPEN_LINK = `
+  const [address, token] = process.argv[1].split('#link=');
+  const ask = (path, headers, more) =>
+    fetch(address + 'v1/page/' + path, { headers: { connection: 'close', ...headers }, ...more });
+  const signIn = { method: 'POST', body: JSON.stringify({ token }) };
+  const session = await ask('session', { 'content-type': 'application/json' }, signIn);
+  const cookie = session.headers.get('set-cookie').split(';')[0];
+  const { month, namespaces } = await (await ask('overview', { cookie })).json();
+  const [page, stranger] = [await fetch(address), await ask('overview')];
+  console.log(JSON.stringify({ page: page.status, stranger: stranger.status, namespaces, hasSpent: month.spent > 0 }));`;
+
 let flyball: Installation;
 
 beforeAll(async () => {
@@ -35,7 +47,7 @@ async function findNewestPod(): Promise<string> {
 
 describe('a user of a cluster', () => {
   it('installs Flyball with helm', async () => {
-    await flyball.install();
+    await flyball.install('page.url=http://flyball.flyball.svc:15598');
     expect(await flyball.kubectl('get', 'deployment', 'flyball', '-n', 'flyball')).toContain('2/2');
   }, 150_000);
 
@@ -102,6 +114,16 @@ describe('a user of a cluster', () => {
     expect(baseUrl).toContain(`/run/${pod.replace('pod/', '')}/`);
     expect(await flyball.kubectl('flyball', 'budget', 'history')).toContain(`approval-${id}`);
   }, 120_000);
+
+  it('makes a link, whose holder sees on the page what the agents have spent', async () => {
+    const link = (await flyball.kubectl('flyball', 'page', '-n', 'agents')).trim();
+    const inAgent = ['exec', await findNewestPod(), '-n', 'agents', '-c', 'agent', '--'];
+    const open = async (): Promise<unknown> =>
+      JSON.parse(await flyball.kubectl(...inAgent, '/usr/local/bin/node', '-e', OPEN_LINK, link));
+    await expect
+      .poll(open, { timeout: 90_000, interval: 1_000 })
+      .toEqual({ page: 200, stranger: 401, namespaces: ['agents'], hasSpent: true });
+  }, 150_000);
 
   it('keeps a ready pod whose sidecar starts again while no control replica runs', async () => {
     await flyball.kubectl('scale', 'deployment/flyball', '-n', 'flyball', '--replicas=0');

@@ -117,7 +117,11 @@ async function start(
     ...settings.health,
     readiness: () => [...toReadiness(replica.state), ...checks()],
     scrape: () => telemetry.scrape(),
-    ...toRoutes(replica, store, joinRoutes(stopRoutes(stops, log), approvalRoutes(replica.approvals.keeper), parts.page?.routes ?? {})),
+    ...toRoutes(
+      replica,
+      store,
+      joinRoutes(stopRoutes(stops, log), approvalRoutes(replica.approvals.keeper), parts.page?.routes ?? {}),
+    ),
     clock,
     onError: (error) => log.warn('the health port failed', { error }),
   });

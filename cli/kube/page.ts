@@ -63,7 +63,8 @@ export const clusterPage = clusterCommand({
   table: TABLE,
   run: async (invocation) => {
     const [word] = [...invocation.words, ...invocation.rest];
-    if (word !== undefined) throw new Problem('INVALID', `what is "${word}"? For a namespace write -n ${word}`);
+    if (word !== undefined)
+      throw new Problem('INVALID', `what is "${word}"? For a namespace write -n ${word}`);
     const kubectl = new Kubectl(invocation.settings);
     return invocation.settings.revokeAll ? revokeAll(kubectl, invocation) : showLink(kubectl, invocation);
   },

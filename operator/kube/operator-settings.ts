@@ -44,6 +44,9 @@ export const OPERATOR_SETTINGS = {
   ...WEBHOOK_SETTINGS,
 } as const satisfies SettingsTable;
 
-export type OperatorSettings = Omit<SettingsOf<typeof OPERATOR_SETTINGS>, keyof WebhookSettings | keyof ClusterPageSettings> &
+export type OperatorSettings = Omit<
+  SettingsOf<typeof OPERATOR_SETTINGS>,
+  keyof WebhookSettings | keyof ClusterPageSettings
+> &
   ClusterPageSettings &
   WebhookSettings;

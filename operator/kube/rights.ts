@@ -67,7 +67,9 @@ export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Ri
 export async function checkRights(client: Pick<ApiClient, 'send'>, installed: Installed): Promise<void> {
   const { cluster, own } = rightsOf(installed);
   const wanted = [
-    ...cluster.filter((right) => right !== READ_NODES && right !== REVIEW_ACCESS).flatMap((right) => toQuestions(right)),
+    ...cluster
+      .filter((right) => right !== READ_NODES && right !== REVIEW_ACCESS)
+      .flatMap((right) => toQuestions(right)),
     ...own.flatMap((right) => toQuestions(right, installed.namespace)),
   ];
   const missing: string[] = [];

@@ -38,7 +38,7 @@ export function linkRoutes(parts: LinkParts): PrivateRoutes {
       [LINKS_PATH]: (query) => makeLink(query.get('request') ?? '', parts).catch(toDenied),
       [REVOKE_PATH]: async (query) => {
         await parts.passes.revokeAll();
-        parts.log.info('all links and sign-ins of the page were revoked', { by: query.get('by') ?? '' });
+        parts.log.info('all links and sign-ins of the page were revoked', { name: query.get('by') ?? '' });
         return {};
       },
     },
@@ -59,9 +59,8 @@ async function makeLink(request: string, parts: LinkParts): Promise<Link> {
   const unknown = scope.namespaces?.find((each) => !parts.namespaces().includes(each));
   if (unknown !== undefined) throw new Problem('NOT_FOUND', `there is no namespace "${unknown}"`);
   const token = await parts.passes.seal(pass);
-  const namespaces = scope.namespaces?.join(',') ?? '*';
-  const until = new Date(untilMs).toISOString();
-  parts.log.info('a link to the page was made', { name, namespaces, mayAct: scope.mayAct, until });
+  const value = JSON.stringify({ until: new Date(untilMs), ...scope });
+  parts.log.info('a link to the page was made', { name, value });
   return { kind: 'made', token, name, untilMs, url: parts.url?.href ?? null };
 }
 
@@ -77,7 +76,13 @@ function toPass(request: string, wallMs: number): LinkPass {
     namespaces: namespaces === undefined ? undefined : listOf(namespaces).map(String),
     mayAct: mayAct === true,
   };
-  return { kind: 'link', name: who === '' ? link : `${who} (${link})`, maker, scope, untilMs: wallMs + lastsMs };
+  return {
+    kind: 'link',
+    name: who === '' ? link : `${who} (${link})`,
+    maker,
+    scope,
+    untilMs: wallMs + lastsMs,
+  };
 }
 
 /** Throws a Problem (FORBIDDEN) unless the maker has the right in each namespace of the link, or in any where it names none. */

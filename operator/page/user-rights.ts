@@ -42,7 +42,7 @@ export class UserRights {
   readonly #options: UserRightsOptions;
   readonly #answers = new AnswerMemory<Rights>(REMEMBERED_MS, MAX_REMEMBERED);
   /** What the last search of all namespaces found: until the next one, these alone are asked about. */
-  readonly #found = new Map<string, { readonly names: readonly string[]; readonly untilMs: number }>();
+  readonly #found = new Map<string, { readonly names: ReadonlySet<string>; readonly untilMs: number }>();
   #searches = 0;
 
   constructor(options: UserRightsOptions) {
@@ -71,7 +71,7 @@ export class UserRights {
     const nowMs = this.#options.clock.nowMs();
     const last = this.#found.get(key);
     if (last !== undefined && nowMs < last.untilMs)
-      return keepAllowed([...new Set(last.names).intersection(new Set(names))], may);
+      return keepAllowed(names.filter((name) => last.names.has(name)), may);
     if (names.length <= MAX_ASKED) return keepAllowed(names, may);
     if (this.#searches >= MAX_SEARCHES)
       throw new Problem('EXHAUSTED', 'The rights of many people are being looked up. Try again soon.');
@@ -80,7 +80,7 @@ export class UserRights {
       this.#searches -= 1;
     });
     if (this.#found.size >= MAX_REMEMBERED) this.#found.clear();
-    this.#found.set(key, { names: found, untilMs: nowMs + names.length * NO_HOLDS_MS });
+    this.#found.set(key, { names: new Set(found), untilMs: nowMs + names.length * NO_HOLDS_MS });
     return found;
   }
 

@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { SHARDS } from '../../core/quota/shard.ts';
 import { OPERATOR_SETTINGS } from '../../operator/kube/operator-settings.ts';
 import { type Right, rightsOf } from '../../operator/kube/rights.ts';
+import { PAGE_PORT } from '../../operator/page/page-settings.ts';
 import { readSettings } from '../../runtime/settings.ts';
 import { find, hasHelm, type Manifest, render, template } from './chart.ts';
 
@@ -56,6 +57,24 @@ describe.skipIf(!hasHelm())('the chart', () => {
     expect(egress).toContainEqual({ ports: [{ port: 8443 }] });
     expect(ingress).toContainEqual({ ports: [{ port: 'approvals' }] });
     expect(() => render(url)).toThrow('needs approvals.keySecret');
+  });
+
+  it('opens the port of the page where it has an address, and renders with values that know of no page', () => {
+    const partsOf = (value: string): readonly unknown[] => {
+      const manifests = render('networkPolicy.enabled=true', value);
+      expect(find(manifests, 'Service', 'limits').spec.ports).toContainEqual(
+        expect.objectContaining({ name: 'page', port: PAGE_PORT }),
+      );
+      const env = podsOf(manifests).get('limits')?.spec.containers[0]?.env as { name: string }[];
+      return [
+        env.find(({ name }) => name === 'FLYBALL_PAGE_URL'),
+        JSON.stringify(find(manifests, 'NetworkPolicy', 'limits').spec.ingress).includes('page'),
+      ];
+    };
+    const value = 'https://flyball.example.com';
+    expect(partsOf(`page.url=${value}`)).toEqual([{ name: 'FLYBALL_PAGE_URL', value }, true]);
+    expect(partsOf('page=null')).toEqual([undefined, false]);
+    expect(() => render('page.url=flyball.example.com')).toThrow('page');
   });
 
   it('has pods that the restricted Pod Security Standard admits', () => {
