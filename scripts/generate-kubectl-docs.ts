@@ -24,7 +24,7 @@ ${KUBECTL_FLYBALL.commands.map(({ name, summary }) => `| \`${name}\` | ${summary
 
 \`top\`, \`explain\` and \`audit\` read what operators and sidecars tell programs of their own pod alone, by \`kubectl port-forward\`. So
 whoever may create \`pods/portforward\` in a namespace may read the limits and decisions there, and in the namespace of Flyball the
-record of all policies.
+record of all policies. That right also makes [links to the page](page-access.md#links).
 
 ## What the doctor looks for
 
