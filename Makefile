@@ -22,6 +22,7 @@ install: node_modules/.installed ## install what the project needs, into this fo
 .PHONY: build
 build: node_modules/.installed ## compile; afterwards bin/flyball runs from anywhere
 	tsc -b cli
+	rolldown -c scripts/page-bundle.config.ts >/dev/null
 
 .PHONY: demo
 demo: build ## three agents with and without limits, and who spent what

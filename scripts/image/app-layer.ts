@@ -3,7 +3,8 @@
 import { execFileSync } from 'node:child_process';
 import { chmodSync, cpSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { rolldown } from 'rolldown';
+import { build, rolldown } from 'rolldown';
+import { pageBundle } from '../page-bundle.config.ts';
 import type { Image } from './oci-image.ts';
 
 const ROOT = new URL('../../', import.meta.url).pathname;
@@ -33,6 +34,7 @@ export async function createAppLayer(directory: string): Promise<void> {
     banner: 'const __dirname = import.meta.dirname;',
   });
   await bundle.close();
+  await build(pageBundle(app));
   // The client of etcd reads its contracts from beside its folder when it starts.
   cpSync(join(ROOT, 'node_modules/etcd3/proto'), join(app, 'dist/proto'), { recursive: true });
   cpSync(join(ROOT, 'package.json'), join(app, 'package.json'));

@@ -1,0 +1,61 @@
+// What people do on the page, and what it answers them.
+
+import { batch, signal } from '@preact/signals';
+import type { ActReply, LimitRow } from '../../../core/page/page-api.ts';
+import { refresh } from '../data/polled.ts';
+import { type Change, send } from '../data/request.ts';
+import { session } from '../data/session.ts';
+import type { AgentName } from '../parts/link.tsx';
+
+/** An act that needs no more words. `title` names it whole, `verb` is its button. */
+export type Act = { readonly title: string; readonly verb: string; readonly change: Change };
+
+export type OpenDialog =
+  | { readonly kind: 'stop'; readonly agent: AgentName }
+  | { readonly kind: 'more'; readonly who: string; readonly limit: LimitRow }
+  | { readonly kind: 'code'; readonly act: Act }
+  | { readonly kind: 'sign-in' };
+
+export const dialog = signal<OpenDialog | undefined>(undefined);
+
+/** What came of the last act. `undo`: see `ActReply`. */
+export const message = signal<{ readonly text: string; readonly undo: string | null } | undefined>(undefined);
+
+/** Paths of the acts that are on their way: a second click does not repeat one. */
+const sending = new Set<string>();
+
+export const needsCode = (): boolean => session.value?.proof === 'code';
+
+export function closeDialog(): void {
+  dialog.value = undefined;
+}
+
+/** Does it, after asking for the code of the terminal where that is needed. */
+export async function start(act: Act): Promise<void> {
+  if (needsCode()) {
+    dialog.value = { kind: 'code', act };
+    return;
+  }
+  if (sending.has(act.change.path)) return;
+  sending.add(act.change.path);
+  const problem = await perform(act.change, '');
+  sending.delete(act.change.path);
+  if (problem !== '') message.value = { text: problem, undo: null };
+}
+
+/** Sends an act. Gives '' where that has settled it, and says how; else why it has failed, for another try. */
+export async function perform(change: Change, code: string): Promise<string> {
+  const reply = await send<ActReply>(change, code);
+  refresh();
+  if (reply.kind === 'failed' && reply.status === 0)
+    return `${reply.detail} Activity shows whether this was done.`;
+  if (reply.kind === 'failed' && reply.status !== 409) return reply.detail;
+  batch(() => {
+    closeDialog();
+    message.value =
+      reply.kind === 'value'
+        ? { text: reply.value.message, undo: reply.value.undo }
+        : { text: reply.detail, undo: null };
+  });
+  return '';
+}

@@ -1,0 +1,65 @@
+// The buttons that act. Each says what happens, and to a screen reader also to whom.
+
+import type { Blocked, LimitRow } from '../../../core/page/page-api.ts';
+import type { AgentName } from '../parts/link.tsx';
+import { counted, exactAmount } from '../words/amounts.ts';
+import { type Act, dialog, type OpenDialog, start } from './act.ts';
+
+/** The one agent, or how many. */
+export function whoIsBlocked({ agents, count }: Blocked): string {
+  return (count === 1 ? agents[0]?.name : undefined) ?? counted(count, 'agent');
+}
+
+/** The ways out for blocked agents that the viewer may take. */
+export function BlockedButtons({ blocked }: { readonly blocked: Blocked }) {
+  const { state, asks, limit, mayAct } = blocked;
+  const [who, id] = [whoIsBlocked(blocked), encodeURIComponent(blocked.id)];
+  if (!mayAct) return null;
+  if (state === 'denied') return limit && <MoreButton who={who} limit={limit} />;
+  if (state === 'stopped')
+    return (
+      <ActButton
+        act={{ title: `Resume ${who}`, verb: 'Resume', change: { method: 'DELETE', path: `stops/${id}` } }}
+      />
+    );
+  const answer = (allow: boolean) => ({ method: 'POST', path: `answers/${id}`, body: { allow } }) as const;
+  const verb = asks === null ? 'Allow' : `Allow ${exactAmount(asks.unit, asks.amount)}`;
+  const title = `${verb} ${asks === null ? 'the tool call of' : 'more for'} ${who}`;
+  return (
+    <>
+      <ActButton act={{ title: `Deny ${who}`, verb: 'Deny', change: answer(false) }} />
+      <ActButton act={{ title, verb, change: answer(true) }} class="button main" />
+    </>
+  );
+}
+
+export function MoreButton({ who, limit }: { readonly who: string; readonly limit: LimitRow }) {
+  return (
+    <DialogButton text="Allow more…" label={`Allow more… for ${who}`} opens={{ kind: 'more', who, limit }} />
+  );
+}
+
+export function StopButton({ agent }: { readonly agent: AgentName }) {
+  return <DialogButton text="Stop…" label={`Stop… ${agent.name}`} opens={{ kind: 'stop', agent }} />;
+}
+
+function ActButton({ act, class: names = 'button' }: { readonly act: Act; readonly class?: string }) {
+  // After the first click of two, the line of another agent may have moved under the pointer.
+  const click = ({ detail }: MouseEvent): void => void (detail <= 1 && start(act));
+  return (
+    <button type="button" class={names} aria-label={act.title} onClick={click}>
+      {act.verb}
+    </button>
+  );
+}
+
+function DialogButton(props: { readonly text: string; readonly label: string; readonly opens: OpenDialog }) {
+  const open = (): void => {
+    dialog.value = props.opens;
+  };
+  return (
+    <button type="button" class="button" aria-label={props.label} onClick={open}>
+      {props.text}
+    </button>
+  );
+}

@@ -1,0 +1,59 @@
+import type { ComponentChildren, InputHTMLAttributes } from 'preact';
+import { useId, useRef, useState } from 'preact/hooks';
+import { Note } from '../parts/note.tsx';
+
+/** What was entered into the field with this name, trimmed. */
+export type Entered = (name: string) => string;
+
+type FormProps = {
+  /** Of the button. */
+  readonly verb: string;
+  /** Gives '', or what is wrong. */
+  readonly onSubmit: (entered: Entered) => Promise<string>;
+  readonly onCancel?: (() => void) | undefined;
+  readonly children: ComponentChildren;
+};
+
+/** It is sent once at a time, and keeps what was entered when that fails. */
+export function Form({ verb, onSubmit, onCancel, children }: FormProps) {
+  const [problem, setProblem] = useState('');
+  const isSending = useRef(false);
+  const submit = async (form: HTMLFormElement): Promise<void> => {
+    const data = new FormData(form);
+    isSending.current = true;
+    setProblem('');
+    setProblem(await onSubmit((name) => String(data.get(name) ?? '').trim()));
+    isSending.current = false;
+  };
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault();
+        if (!isSending.current) void submit(event.currentTarget);
+      }}
+    >
+      {children}
+      <Note text={problem} />
+      <div class="buttons">
+        {onCancel && (
+          <button type="button" class="button" onClick={onCancel}>
+            Cancel
+          </button>
+        )}
+        <button type="submit" class="button main">
+          {verb}
+        </button>
+      </div>
+    </form>
+  );
+}
+
+export function Field({ label, ...input }: { readonly label: string } & InputHTMLAttributes) {
+  const id = useId();
+  return (
+    <div class="field">
+      <label for={id}>{label}</label>
+      <input id={id} autocomplete="off" {...input} />
+    </div>
+  );
+}

@@ -1,0 +1,79 @@
+// The frame of every view: header, notes on old figures, the open agent, the open dialog and the last message.
+
+import { useEffect } from 'preact/hooks';
+import type { Overview } from '../../core/page/page-api.ts';
+import { ActDialog } from './acts/act-dialog.tsx';
+import { Message } from './acts/message.tsx';
+import { SignInView } from './acts/sign-in.tsx';
+import { address } from './data/address.ts';
+import { setClock } from './data/clock.ts';
+import { FAST_MS, type Polled, usePolled } from './data/polled.ts';
+import { session, sessionProblem } from './data/session.ts';
+import { OverviewView } from './overview/overview-view.tsx';
+import { Header } from './parts/header.tsx';
+import { Note } from './parts/note.tsx';
+import { ActivityView } from './views/activity-view.tsx';
+import { AgentPanel } from './views/agent-panel.tsx';
+import { LimitsView } from './views/limits-view.tsx';
+import { counted, whole } from './words/amounts.ts';
+
+/** The whole page. Nothing is read before it is known who looks, and nothing of one viewer is kept for the next. */
+export function App() {
+  const viewer = session.value;
+  if (viewer?.mayRead === true) return <Figures key={viewer.name} />;
+  return (
+    <>
+      <Header />
+      <main class="wrap">{viewer ? <SignInView /> : <Waiting problem={sessionProblem.value} />}</main>
+    </>
+  );
+}
+
+function Figures() {
+  const { namespace, agent, agentNamespace } = address.value;
+  const polled = usePolled<Overview>('overview', { namespace }, FAST_MS);
+  const overview = polled.value;
+  useEffect(() => overview && setClock(overview.at), [overview]);
+  return (
+    <>
+      <Header polled={polled} />
+      <main class="wrap">
+        {overview && <Doubts overview={overview} problem={polled.problem} />}
+        <View polled={polled} />
+        {agent === '' && <Message />}
+      </main>
+      {agent !== '' && (
+        <AgentPanel key={`${agentNamespace}/${agent}`} name={agent} namespace={agentNamespace} />
+      )}
+      <ActDialog />
+    </>
+  );
+}
+
+function View({ polled }: { readonly polled: Polled<Overview> }) {
+  const { view } = address.value;
+  if (polled.value === undefined) return <Waiting problem={polled.problem} />;
+  if (view === 'limits') return <LimitsView />;
+  return view === 'activity' ? <ActivityView /> : <OverviewView overview={polled.value} />;
+}
+
+function Waiting({ problem }: { readonly problem: string }) {
+  if (problem === '') return <h1 class="sr">Loading</h1>;
+  return (
+    <h1 tabIndex={-1}>
+      The figures cannot be shown. <span>{problem}</span>
+    </h1>
+  );
+}
+
+/** Why the figures may be wrong. */
+function Doubts({ overview, problem }: { readonly overview: Overview; readonly problem: string }) {
+  const { connected, silent } = overview.sidecars;
+  const silence = `${whole(silent)} of ${counted(connected + silent, 'sidecar')} silent: spend may be higher.`;
+  return (
+    <>
+      <Note text={problem} />
+      <Note text={silent === 0 ? '' : silence} />
+    </>
+  );
+}

@@ -1,0 +1,39 @@
+// A list that the server gives page by page.
+
+import { useState } from 'preact/hooks';
+import { type Polled, SLOW_MS, usePolled } from './polled.ts';
+
+export type Pages = {
+  /** Rows on the pages before this one. */
+  readonly skipped: number;
+  /** Undefined where there is no such page. `next` is told how many rows this one has. */
+  readonly previous: (() => void) | undefined;
+  readonly next: ((rows: number) => void) | undefined;
+};
+
+type Turn = { readonly after: string; readonly skipped: number };
+
+/** Polls the page that is shown. Other parameters begin at the first page. */
+export function usePages<Value extends { readonly after: string | null }>(
+  path: string,
+  parameters: Readonly<Record<string, string>>,
+): Polled<Value> & { readonly pages: Pages } {
+  const question = JSON.stringify(parameters);
+  const [turned, setTurned] = useState({ question, turns: [] as readonly Turn[] });
+  if (turned.question !== question) setTurned({ question, turns: [] });
+  const turns = turned.question === question ? turned.turns : [];
+  const { after, skipped } = turns.at(-1) ?? { after: '', skipped: 0 };
+  const polled = usePolled<Value>(path, { ...parameters, after }, SLOW_MS);
+  const following = polled.value?.after ?? null;
+  const turnTo = (to: readonly Turn[]): void => setTurned({ question, turns: to });
+  const pages: Pages = {
+    skipped,
+    previous: turns.length === 0 ? undefined : () => turnTo(turns.slice(0, -1)),
+    // While the next page is on its way, `following` still names it.
+    next:
+      following === null || following === after
+        ? undefined
+        : (rows) => turnTo([...turns, { after: following, skipped: skipped + rows }]),
+  };
+  return { ...polled, pages };
+}

@@ -1,0 +1,14 @@
+// Rows stay where they are while their figures change: nobody reads, or clicks, a line that moves.
+
+import { useRef } from 'preact/hooks';
+
+/** The rows in the order in which they were first shown for this `question`. New ones fill the gaps, then follow. */
+export function usePlaces<Row>(rows: readonly Row[], question: string, keyOf: (row: Row) => string): Row[] {
+  const shown = useRef({ question, keys: [] as string[] });
+  const keys = shown.current.question === question ? shown.current.keys : [];
+  const byKey = new Map(rows.map((row) => [keyOf(row), row]));
+  const newcomers = rows.filter((row) => !keys.includes(keyOf(row)));
+  const placed = [...keys.flatMap((key) => byKey.get(key) ?? newcomers.shift() ?? []), ...newcomers];
+  shown.current = { question, keys: placed.map(keyOf) };
+  return placed;
+}

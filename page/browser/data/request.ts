@@ -1,0 +1,61 @@
+// Requests to the server of the page. Addresses are relative, so the page works under any path of a proxy.
+
+import type { ProblemReply } from '../../../core/page/page-api.ts';
+
+const TIMEOUT_MS = 30_000;
+const NO_ANSWER = 'Flyball does not answer. Check that it still runs.';
+
+/** `status` is 0 where no answer came. `detail` is a sentence for the reader. */
+export type Failure = { readonly kind: 'failed' } & ProblemReply;
+export type Reply<Value> = { readonly kind: 'value'; readonly value: Value; readonly etag: string } | Failure;
+
+/** What changes something. */
+export type Change = { readonly method: 'POST' | 'DELETE'; readonly path: string; readonly body?: object };
+
+/** The address of a route, with the reader's time zone and the parameters that are not ''. */
+export function toUrl(path: string, parameters: Readonly<Record<string, string>> = {}): string {
+  const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
+  const given = Object.entries({ ...parameters, timeZone }).filter(([, value]) => value !== '');
+  return `v1/page/${path}?${new URLSearchParams(given)}`;
+}
+
+/** Gives `known` again where the server says that it still holds. Never rejects. */
+export function read<Value>(url: string, known?: Reply<Value>): Promise<Reply<Value>> {
+  const isKnown = known?.kind === 'value' && known.etag !== '';
+  return request(url, { headers: isKnown ? { 'if-none-match': known.etag } : {} }, known);
+}
+
+/** `code`: that of the terminal, where one is needed. Never rejects. */
+export function send<Value>({ method, path, body }: Change, code = ''): Promise<Reply<Value>> {
+  // A header takes only some characters, and fetch would throw for others.
+  const proof = code === '' ? {} : { 'flyball-code': code.replace(/[^ -~]/g, '?') };
+  const headers = { 'content-type': 'application/json', ...proof };
+  return request(toUrl(path), { method, headers, body: body ? JSON.stringify(body) : null });
+}
+
+async function request<Value>(url: string, init: RequestInit, known?: Reply<Value>): Promise<Reply<Value>> {
+  try {
+    const response = await fetch(url, {
+      ...init,
+      cache: 'no-store',
+      signal: AbortSignal.timeout(TIMEOUT_MS),
+    });
+    if (response.status === 304 && known) return known;
+    const text = await response.text();
+    if (!response.ok)
+      return { kind: 'failed', status: response.status, detail: detailOf(text, response.status) };
+    return { kind: 'value', value: JSON.parse(text || 'null'), etag: response.headers.get('etag') ?? '' };
+  } catch {
+    return { kind: 'failed', status: 0, detail: NO_ANSWER };
+  }
+}
+
+function detailOf(body: string, status: number): string {
+  try {
+    const { detail } = JSON.parse(body);
+    if (typeof detail === 'string') return detail;
+  } catch {
+    // A proxy in front of Flyball answers in its own way.
+  }
+  return `The answer has the status ${status}. Check the proxy in front of Flyball.`;
+}

@@ -1,0 +1,113 @@
+// Who is blocked, why, until when, and the way out.
+
+import type { AgentReply, Blocked, Overview } from '../../../core/page/page-api.ts';
+import { BlockedButtons, StopButton, whoIsBlocked } from '../acts/buttons.tsx';
+import { nowMs } from '../data/clock.ts';
+import { FAST_MS, usePolled } from '../data/polled.ts';
+import { AgentLink, type AgentName, Link, Name } from '../parts/link.tsx';
+import { counted } from '../words/amounts.ts';
+import { blockedWords, quotaWords, STATE_WORDS, spanWords } from '../words/limits.ts';
+import { clockTime, duration } from '../words/times.ts';
+import { showSpend } from './spend-part.tsx';
+
+const BY_STATE = { by: 'agent', order: 'state', q: '' } as const;
+
+export function BlockedNow({ overview }: { readonly overview: Overview }) {
+  const { blocked, blockedNotListed, agents, next } = overview;
+  return (
+    <section aria-labelledby="blocked">
+      <h2 id="blocked" tabIndex={-1}>
+        {blocked.length === 0 ? 'Now' : 'Blocked now'}
+      </h2>
+      <ul class="blocked">
+        {blocked.map((each) => (
+          <BlockedLine key={`${each.state} ${each.id}`} blocked={each} />
+        ))}
+        {blocked.length === 0 && agents.only && <OnlyLine key={agents.only.name} agent={agents.only} />}
+        {blocked.length === 0 && !agents.only && (
+          <li class="calm">
+            None of {counted(agents.count, 'agent')} is denied, stopped or waiting for an answer.
+          </li>
+        )}
+      </ul>
+      {blockedNotListed > 0 && (
+        <p class="next">
+          Not listed:{' '}
+          <Link to={BY_STATE} class="link shown" onFollow={showSpend}>
+            {counted(blockedNotListed, 'more blocked agent')}
+          </Link>
+          .
+        </p>
+      )}
+      {next && <Next next={next} />}
+    </section>
+  );
+}
+
+function BlockedLine({ blocked }: { readonly blocked: Blocked }) {
+  const only = blocked.count === 1 ? blocked.agents[0] : undefined;
+  return (
+    <li class={blocked.state}>
+      <div class="who">
+        {only ? (
+          <AgentLink agent={only} />
+        ) : (
+          <Link to={BY_STATE} onFollow={showSpend}>
+            {whoIsBlocked(blocked)}
+          </Link>
+        )}
+        <span class="state">{blockedWords(blocked)}</span>
+      </div>
+      <p class="says">{blocked.sentence}</p>
+      <When blocked={blocked} />
+      <div class="do">
+        <BlockedButtons blocked={blocked} />
+      </div>
+    </li>
+  );
+}
+
+function When({ blocked }: { readonly blocked: Blocked }) {
+  const [when, then] = whenWords(blocked, nowMs.value);
+  return (
+    <div class="when">
+      <b>{when}</b> <span>{then}</span>
+    </div>
+  );
+}
+
+function whenWords({ state, answerBy, until, since }: Blocked, now: number): [string, string] {
+  if (answerBy !== null) return [`Answer by ${clockTime(answerBy, now)}`, 'then denied'];
+  if (until !== null) return [`Until ${clockTime(until, now)}`, `in ${duration(Date.parse(until) - now)}`];
+  const lasted = since === null ? '' : `for ${duration(now - Date.parse(since))}`;
+  return [state === 'stopped' ? 'No end' : 'No end known', lasted];
+}
+
+/** Where there is one agent, it is shown also while it runs. */
+function OnlyLine({ agent }: { readonly agent: AgentName }) {
+  const path = `agents/${encodeURIComponent(agent.name)}`;
+  const { value } = usePolled<AgentReply>(path, { namespace: agent.namespace }, FAST_MS);
+  return (
+    <li class="only">
+      <div class="who">
+        <AgentLink agent={agent} />
+        <span class="state">{value?.state && STATE_WORDS[value.state]}</span>
+      </div>
+      <p class="says">{value?.sentence}</p>
+      <div class="do">{value?.mayStop && <StopButton agent={agent} />}</div>
+    </li>
+  );
+}
+
+function Next({ next: { name, limit, at } }: { readonly next: NonNullable<Overview['next']> }) {
+  const span = `${limit.period === null || limit.period === 'Total' ? '' : 'for '}${spanWords(limit)}`;
+  return (
+    <p class="next">
+      Next:{' '}
+      <Link to={{ view: 'limits' }} class="link shown">
+        <Name text={name} />
+      </Link>{' '}
+      reaches its {quotaWords(limit)} {span} at about {clockTime(at, nowMs.value)}.
+    </p>
+  );
+}

@@ -1,0 +1,91 @@
+// What the month has cost and will cost; before there is a forecast, today.
+
+import { useState } from 'preact/hooks';
+import type { Forecast, Overview } from '../../../core/page/page-api.ts';
+import { Fact, Usd } from '../parts/figures.tsx';
+import { plainUsd, usd } from '../words/amounts.ts';
+import { daysIn, endOf, expectation, type Month, nameOf, noonOf } from '../words/month.ts';
+import { dateOf, weekdayOf } from '../words/times.ts';
+import { HourChart } from './hour-chart.tsx';
+import { MonthChart, sumsOf } from './month-chart.tsx';
+
+export function MonthPart({ month, forecast }: { readonly month: Month; readonly forecast: Forecast }) {
+  const [pointed, setPointed] = useState(-1);
+  const { figure, caption } = expectation(month, forecast);
+  return (
+    <section class="month" aria-labelledby="month">
+      <h2 id="month" tabIndex={-1}>
+        {nameOf(month)}
+      </h2>
+      <dl>
+        <Fact name="Spent so far">
+          <Usd micros={month.spent} />
+        </Fact>
+        <Fact name={`Expected by ${dateOf(noonOf(month, daysIn(month) - 1))}`}>{figure}</Fact>
+      </dl>
+      <figure>
+        <MonthChart month={month} forecast={forecast} onPoint={setPointed} />
+        <figcaption>{dayWords(month, pointed) ?? caption}</figcaption>
+      </figure>
+      <DayByDay month={month} />
+    </section>
+  );
+}
+
+export function TodayPart({ overview: { month, hours } }: { readonly overview: Overview }) {
+  return (
+    <section class="month" aria-labelledby="month">
+      <h2 id="month" tabIndex={-1}>
+        Today
+      </h2>
+      <dl>
+        <Fact name="Spent so far">
+          <Usd micros={endOf(month.days)} />
+        </Fact>
+        <Fact name={`In ${nameOf(month)}`}>
+          <Usd micros={month.spent} />
+        </Fact>
+        {month.budget !== null && <Fact name="Its budget">{plainUsd(month.budget)}</Fact>}
+      </dl>
+      <figure>
+        <HourChart hours={hours} />
+        <figcaption>What {nameOf(month)} will cost shows here after 3 full days.</figcaption>
+      </figure>
+    </section>
+  );
+}
+
+/** Undefined for a day that has not come. */
+function dayWords(month: Month, day: number): string | undefined {
+  const [spent, sum] = [month.days[day], sumsOf(month.days)[day]];
+  if (spent === undefined || sum === undefined) return undefined;
+  return `${weekdayOf(noonOf(month, day))}: ${usd(spent)}, together ${usd(sum)} since ${dateOf(noonOf(month, 0))}.`;
+}
+
+function DayByDay({ month }: { readonly month: Month }) {
+  return (
+    <details>
+      <summary class="quiet">Day by day</summary>
+      <table>
+        <thead>
+          <tr>
+            <th scope="col">Day</th>
+            <th scope="col" class="num">
+              Spent
+            </th>
+          </tr>
+        </thead>
+        <tbody>
+          {month.days.map((spent, day) => (
+            <tr key={day}>
+              <th scope="row">{weekdayOf(noonOf(month, day))}</th>
+              <td class="num">
+                <Usd micros={spent} />
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </details>
+  );
+}

@@ -1,0 +1,69 @@
+// The first screen: who is blocked, what the month will cost, who spends what.
+
+import type { Overview } from '../../../core/page/page-api.ts';
+import { counted, plainUsd } from '../words/amounts.ts';
+import { blockedSentence, monthSentence, nameOf } from '../words/month.ts';
+import { BlockedNow } from './blocked-now.tsx';
+import { MonthPart, TodayPart } from './month-part.tsx';
+import { SpendPart } from './spend-part.tsx';
+
+export function OverviewView({ overview }: { readonly overview: Overview }) {
+  const { month, agents, blocked } = overview;
+  if (agents.count === 0 && blocked.length === 0) return <FirstSteps overview={overview} />;
+  return (
+    <>
+      <h1 tabIndex={-1}>
+        {blockedSentence(overview)} <span>{monthSentence(month)}</span>
+      </h1>
+      <div class="top">
+        <BlockedNow overview={overview} />
+        {month.forecast ? (
+          <MonthPart month={month} forecast={month.forecast} />
+        ) : (
+          <TodayPart overview={overview} />
+        )}
+      </div>
+      <SpendPart overview={overview} />
+    </>
+  );
+}
+
+function FirstSteps({ overview: { limits, month, sidecars } }: { readonly overview: Overview }) {
+  return (
+    <>
+      <h1 tabIndex={-1}>
+        No agent has called this month. <span>This page fills itself with the first call.</span>
+      </h1>
+      <ul class="steps">
+        <Step title="On this machine" command="flyball run --open -- python agent.py">
+          Your agent stays as it is. Without a policy Flyball only measures.
+        </Step>
+        <Step title="In a cluster" command="kubectl label namespace my-team flyball.dev/inject=enabled">
+          Pods that start after this get a sidecar.
+        </Step>
+        <li>
+          <h2>What is ready</h2>
+          <p>
+            {counted(limits, 'limit is', 'limits are')} active.{' '}
+            {month.budget !== null && `${nameOf(month)}’s budget is ${plainUsd(month.budget)}. `}
+            {counted(sidecars.connected, 'sidecar is', 'sidecars are')} connected.
+          </p>
+        </li>
+      </ul>
+    </>
+  );
+}
+
+function Step(props: { readonly title: string; readonly command: string; readonly children: string }) {
+  return (
+    <li>
+      <h2>{props.title}</h2>
+      <div>
+        <pre>
+          <code>{props.command}</code>
+        </pre>
+        <p class="quiet">{props.children}</p>
+      </div>
+    </li>
+  );
+}

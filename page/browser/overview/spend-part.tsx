@@ -1,0 +1,86 @@
+// Who spends what: the grouping, the search and the pages around the table.
+
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { GROUPINGS, type Grouping, type Overview, type RowsReply } from '../../../core/page/page-api.ts';
+import { address, go } from '../data/address.ts';
+import { usePages } from '../data/pages.ts';
+import { Note } from '../parts/note.tsx';
+import { Pager } from '../parts/pager.tsx';
+import { nameOf } from '../words/month.ts';
+import { SpendTable, titleOf } from './spend-table.tsx';
+
+/** More are first shown by namespace. */
+const MOST_AGENTS = 200;
+/** A search waits so long for the next letter. */
+const TYPING_MS = 80;
+
+/** Takes the reader to the table. */
+export function showSpend(): void {
+  const heading = document.getElementById('spend');
+  heading?.scrollIntoView();
+  heading?.focus();
+}
+
+export function SpendPart({ overview }: { readonly overview: Overview }) {
+  const { namespace, q } = address.value;
+  const hasNamespaces = namespace === '' && overview.namespaces.length > 1;
+  const by = address.value.by || firstGrouping(overview, hasNamespaces);
+  const order = address.value.order || '-month';
+  const { value, url, problem, pages } = usePages<RowsReply>('rows', { namespace, by, order, q });
+  const choices = GROUPINGS.filter((each) => each !== 'namespace' || hasNamespaces || by === each);
+  return (
+    <section class="spend" aria-labelledby="spend">
+      <div class="bar">
+        <h2 id="spend" tabIndex={-1}>
+          Who spends what
+        </h2>
+        <fieldset class="choices" aria-label="Group by">
+          {choices.map((each) => (
+            <button
+              key={each}
+              type="button"
+              aria-pressed={each === by}
+              onClick={() => go({ by: each, order: '', q: '' })}
+            >
+              {titleOf(each)}
+            </button>
+          ))}
+        </fieldset>
+        <Search by={by} />
+      </div>
+      <Note text={value ? '' : problem} />
+      {value && <SpendTable reply={value} url={url} month={nameOf(overview.month)} />}
+      {value && <Pager pages={pages} rows={value.rows.length} count={value.count} />}
+    </section>
+  );
+}
+
+function firstGrouping({ agents }: Overview, hasNamespaces: boolean): Grouping {
+  if (agents.only !== null) return 'model';
+  return agents.count > MOST_AGENTS && hasNamespaces ? 'namespace' : 'agent';
+}
+
+function Search({ by }: { readonly by: Grouping }) {
+  const { q } = address.value;
+  const [typed, setTyped] = useState<string>();
+  const timer = useRef<number>(undefined);
+  useEffect(() => () => clearTimeout(timer.current), []);
+  const type = (text: string): void => {
+    setTyped(text);
+    clearTimeout(timer.current);
+    timer.current = setTimeout(() => {
+      go({ by, q: text }, 'replaceState');
+      setTyped(undefined);
+    }, TYPING_MS);
+  };
+  const label = `Find ${by === 'agent' ? 'an' : 'a'} ${by}`;
+  return (
+    <input
+      type="search"
+      placeholder={label}
+      aria-label={label}
+      value={typed ?? q}
+      onInput={(event) => type(event.currentTarget.value)}
+    />
+  );
+}

@@ -1,0 +1,173 @@
+// The table of who spends what. `mid` columns are left out on a phone, `wide` ones on anything but a wide screen.
+
+import type { ComponentChildren } from 'preact';
+import {
+  GROUPINGS,
+  type Grouping,
+  type ORDERS,
+  type RowsReply,
+  type SpendRow,
+} from '../../../core/page/page-api.ts';
+import { go } from '../data/address.ts';
+import { nowMs } from '../data/clock.ts';
+import { usePlaces } from '../data/places.ts';
+import { LimitUse, Spark, Usd } from '../parts/figures.tsx';
+import { AgentLink, Link, Name } from '../parts/link.tsx';
+import { counted, percent, whole } from '../words/amounts.ts';
+import { endWords, STATE_WORDS } from '../words/limits.ts';
+
+type Column = {
+  readonly title: string;
+  readonly class: string;
+  readonly order?: (typeof ORDERS)[number];
+  readonly cell: (row: SpendRow) => ComponentChildren;
+};
+
+/** Orders that begin with the smallest. */
+const RISING: readonly string[] = ['name', 'state'];
+
+export const titleOf = (by: Grouping): string => by.charAt(0).toUpperCase() + by.slice(1);
+const keyOf = ({ namespace, name }: SpendRow): string => `${namespace}/${name}`;
+
+/** `url`: what `reply` answers. Heads are taken from it, so they never stand over the rows of another grouping. */
+export function SpendTable({
+  reply,
+  url,
+  month,
+}: {
+  readonly reply: RowsReply;
+  readonly url: string;
+  readonly month: string;
+}) {
+  const asked = new URLSearchParams(url.slice(url.indexOf('?')));
+  const by = GROUPINGS.find((each) => each === asked.get('by')) ?? 'agent';
+  const rows = usePlaces(reply.rows, url, keyOf);
+  const columns = columnsOf(by, month, reply);
+  const head = { title: titleOf(by), class: '', order: 'name' } as const;
+  const line = (row: SpendRow, name: ComponentChildren) => (
+    <tr key={row === reply.sum ? '' : keyOf(row)} class={row === reply.sum ? 'sum' : undefined}>
+      <th scope="row">{name}</th>
+      {columns.map((column) => (
+        <td key={column.title} class={column.class}>
+          {column.cell(row)}
+        </td>
+      ))}
+    </tr>
+  );
+  if (reply.count === 0)
+    return (
+      <p class="nothing">{asked.has('q') ? `No ${by} has that in its name.` : `No ${by} this month.`}</p>
+    );
+  return (
+    <table>
+      <caption class="sr">Spend by {by}</caption>
+      <thead>
+        <tr>
+          {[head, ...columns].map((column) => (
+            <Head key={column.order ?? column.title} column={column} order={asked.get('order') ?? ''} />
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {reply.count > 1 &&
+          line(
+            reply.sum,
+            asked.has('q') ? counted(reply.count, 'match', 'matches') : `All ${whole(reply.count)}`,
+          )}
+        {rows.map((row) => line(row, <RowName by={by} row={row} rows={rows} />))}
+      </tbody>
+    </table>
+  );
+}
+
+function columnsOf(by: Grouping, month: string, { sum, rows }: RowsReply): Column[] {
+  const most = Math.max(...rows.map((row) => row.month), 1);
+  const share = (row: SpendRow) =>
+    row !== sum && <Share width={(80 * row.month) / most} text={percent(row.month, sum.month)} />;
+  const figures: Column[] = [
+    { title: 'Today', class: 'num', order: 'today', cell: (row) => <Usd micros={row.today} /> },
+    { title: '7 days', class: 'num mid', order: 'week', cell: (row) => <Usd micros={row.week} /> },
+    { title: '14 days', class: 'wide', cell: (row) => <Spark days={row.days} /> },
+    { title: month, class: 'num', order: 'month', cell: (row) => <Usd micros={row.month} /> },
+    { title: 'Share', class: 'wide', cell: share },
+    { title: 'Calls today', class: 'num mid', order: 'calls', cell: (row) => whole(row.calls) },
+    {
+      title: 'Denied',
+      class: 'num mid',
+      order: 'denied',
+      cell: ({ denied }) => <span class={denied === 0 ? 'quiet' : undefined}>{whole(denied)}</span>,
+    },
+  ];
+  if (by !== 'agent') return figures;
+  return [
+    {
+      title: 'State',
+      class: 'mid',
+      order: 'state',
+      cell: ({ state }) => state && <span class={`is-${state}`}>{STATE_WORDS[state]}</span>,
+    },
+    ...figures,
+    { title: 'Fullest limit', class: 'roomy', order: 'limit', cell: (row) => <Fullest row={row} /> },
+  ];
+}
+
+function Head({ column, order }: { readonly column: Omit<Column, 'cell'>; readonly order: string }) {
+  const { title, order: own } = column;
+  if (own === undefined)
+    return (
+      <th scope="col" class={column.class}>
+        {title}
+      </th>
+    );
+  const way = ({ [own]: 'ascending', [`-${own}`]: 'descending' } as const)[order];
+  const rises = way === undefined ? RISING.includes(own) : way === 'descending';
+  return (
+    <th scope="col" class={column.class} aria-sort={way}>
+      <button type="button" onClick={() => go({ order: rises ? own : `-${own}` })}>
+        {title}
+        {way && <span aria-hidden="true">{way === 'ascending' ? ' ↑' : ' ↓'}</span>}
+      </button>
+    </th>
+  );
+}
+
+function RowName({
+  by,
+  row,
+  rows,
+}: {
+  readonly by: Grouping;
+  readonly row: SpendRow;
+  readonly rows: readonly SpendRow[];
+}) {
+  const name = <Name text={row.name} />;
+  if (by === 'namespace') return <Link to={{ namespace: row.name, by: 'agent', q: '' }}>{name}</Link>;
+  if (row.state === null) return name;
+  const hasNamesake = rows.some((other) => other !== row && other.name === row.name);
+  return (
+    <>
+      <AgentLink agent={row} />
+      {hasNamesake && <span class="quiet"> in {row.namespace}</span>}
+    </>
+  );
+}
+
+function Share({ width, text }: { readonly width: number; readonly text: string }) {
+  return (
+    <span class="share">
+      <svg width={Math.max(1, width)} height="8" aria-hidden="true" />
+      {text}
+    </span>
+  );
+}
+
+function Fullest({ row: { limit } }: { readonly row: SpendRow }) {
+  if (limit === null) return null;
+  const end = endWords(limit, nowMs.peek());
+  return (
+    <>
+      <LimitUse limit={limit} />
+      {end !== '' && <span class="quiet">, {end}</span>}
+    </>
+  );
+}

@@ -1,0 +1,49 @@
+import type { ComponentChildren } from 'preact';
+import { useId, useLayoutEffect, useRef } from 'preact/hooks';
+
+type DialogProps = {
+  /** panel: at the side, for reading. ask: in the middle, for a form. */
+  readonly kind: 'panel' | 'ask';
+  readonly title: ComponentChildren;
+  /** Must take it off the page. */
+  readonly onClose: () => void;
+  readonly children: ComponentChildren;
+};
+
+/** Modal while it is on the page. The focus begins at its first field, and goes back to where it came from. */
+export function Dialog({ kind, title, onClose, children }: DialogProps) {
+  const ref = useRef<HTMLDialogElement>(null);
+  const id = useId();
+  useLayoutEffect(() => {
+    const dialog = ref.current;
+    dialog?.showModal();
+    dialog?.querySelector('input')?.focus();
+    return () => dialog?.close();
+  }, []);
+  const closeByBackdrop = (event: Event): void => {
+    if (kind === 'panel' && event.target === ref.current) onClose();
+  };
+  return (
+    <dialog ref={ref} class={kind} aria-labelledby={id} onCancel={onClose} onPointerDown={closeByBackdrop}>
+      <div class="inside">
+        <div class="title">
+          <h2 id={id} tabIndex={-1}>
+            {title}
+          </h2>
+          <CloseButton label="Close" onClick={onClose} />
+        </div>
+        {children}
+      </div>
+    </dialog>
+  );
+}
+
+export function CloseButton({ label, onClick }: { readonly label: string; readonly onClick: () => void }) {
+  return (
+    <button type="button" class="icon" aria-label={label} onClick={onClick}>
+      <svg width="16" height="16" aria-hidden="true">
+        <path d="M3 3l10 10M13 3L3 13" stroke="currentColor" stroke-width="1.5" />
+      </svg>
+    </button>
+  );
+}

@@ -1,0 +1,53 @@
+// Small figures and pictures for the cells of tables. Sizes are attributes of SVG: the page may have no inline styles.
+
+import type { ComponentChildren } from 'preact';
+import type { LimitRow } from '../../../core/page/page-api.ts';
+import { exactUsd, usd } from '../words/amounts.ts';
+import { isUsedUp, usedWords } from '../words/limits.ts';
+
+/** Rounded; the pointer shows the exact amount. */
+export function Usd({ micros }: { readonly micros: number }) {
+  return <span title={exactUsd(micros)}>{usd(micros)}</span>;
+}
+
+/** One entry of a `dl`. */
+export function Fact({ name, children }: { readonly name: string; readonly children: ComponentChildren }) {
+  return (
+    <div>
+      <dt>{name}</dt>
+      <dd>{children}</dd>
+    </div>
+  );
+}
+
+/** How full a limit is, as a bar and in words. */
+export function LimitUse({ limit }: { readonly limit: LimitRow }) {
+  const share = limit.quota === 0 ? 1 : Math.min(1, Math.max(0, limit.used / limit.quota));
+  return (
+    <>
+      <svg
+        class={isUsedUp(limit) && !limit.isShadow ? 'meter full' : 'meter'}
+        width="64"
+        height="6"
+        aria-hidden="true"
+      >
+        <rect width={64 * share} height="6" />
+      </svg>
+      {usedWords(limit)}
+      {limit.isShadow && <span class="quiet">, only watched</span>}
+    </>
+  );
+}
+
+/** A bar for each day, today last. */
+export function Spark({ days }: { readonly days: readonly number[] }) {
+  const most = Math.max(...days, 1);
+  return (
+    <svg class="spark" width="96" height="22" aria-hidden="true">
+      {days.map((spent, day) => {
+        const height = 1 + (20 * spent) / most;
+        return <rect key={day} x={7 * day} y={22 - height} width="5" height={height} />;
+      })}
+    </svg>
+  );
+}

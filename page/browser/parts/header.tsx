@@ -1,0 +1,97 @@
+// The line at the top: the views, the namespace, how fresh the figures are, and who looks.
+
+import type { Overview } from '../../../core/page/page-api.ts';
+import { dialog, message } from '../acts/act.ts';
+import { address, go } from '../data/address.ts';
+import { browserMs } from '../data/clock.ts';
+import type { Polled } from '../data/polled.ts';
+import { session, signOut } from '../data/session.ts';
+import { duration } from '../words/times.ts';
+import { Link, Name } from './link.tsx';
+import { ThemeButton } from './theme-button.tsx';
+
+const VIEWS = [
+  ['', 'Overview'],
+  ['limits', 'Limits'],
+  ['activity', 'Activity'],
+] as const;
+
+/** Figures that nobody has confirmed for so long are old. */
+const OLD_MS = 10_000;
+
+/** Without `polled`, for somebody who may not read, it has the name alone. */
+export function Header({ polled }: { readonly polled?: Polled<Overview> }) {
+  return (
+    <header>
+      <div class="wrap">
+        <span class="brand">Flyball</span>
+        {polled && (
+          <nav aria-label="Views">
+            {VIEWS.map(([view, name]) => (
+              <Link key={view} to={{ view }} class="tab" isCurrent={view === address.value.view}>
+                {name}
+              </Link>
+            ))}
+          </nav>
+        )}
+        {polled && <Namespaces names={polled.value?.namespaces ?? []} />}
+        {polled?.value && <Freshness confirmedMs={polled.confirmedMs} />}
+        {polled?.value && <Viewer mayAct={polled.value.may.answer || polled.value.may.stop} />}
+        <ThemeButton />
+      </div>
+    </header>
+  );
+}
+
+function Namespaces({ names }: { readonly names: readonly string[] }) {
+  const { namespace } = address.value;
+  if (names.length < 2 && namespace === '') return null;
+  const all = namespace === '' || names.includes(namespace) ? names : [namespace, ...names];
+  return (
+    <select
+      aria-label="Namespace"
+      value={namespace}
+      onChange={(event) => go({ namespace: event.currentTarget.value })}
+    >
+      <option value="">All namespaces</option>
+      {all.map((name) => (
+        <option key={name} value={name}>
+          {name}
+        </option>
+      ))}
+    </select>
+  );
+}
+
+function Freshness({ confirmedMs }: { readonly confirmedMs: number }) {
+  const ageMs = browserMs.value - confirmedMs;
+  if (ageMs < OLD_MS) return <span class="live">Live</span>;
+  return <span class="live old">Not updated for {duration(ageMs)}</span>;
+}
+
+function Viewer({ mayAct }: { readonly mayAct: boolean }) {
+  const { name = null, proof } = session.value ?? {};
+  const open = (): void => {
+    dialog.value = { kind: 'sign-in' };
+  };
+  const leave = async (): Promise<void> => {
+    const text = await signOut();
+    message.value = text === '' ? undefined : { text, undo: null };
+  };
+  return (
+    <div class="viewer">
+      {name !== null && proof !== 'code' && <Name text={name} />}
+      {!mayAct && proof !== 'sign-in' && <span class="quiet">Read only</span>}
+      {!mayAct && proof === 'sign-in' && (
+        <button type="button" class="link shown" onClick={open}>
+          Sign in to answer
+        </button>
+      )}
+      {name !== null && proof === 'sign-in' && (
+        <button type="button" class="link quiet" onClick={() => void leave()}>
+          Sign out
+        </button>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,18 @@
+// A browser drops the focus when its element is moved or removed, and the keyboard then begins at the top of the page.
+
+/** Gives it back; where the element is gone, to the heading of the nearest part around it that is left. */
+export function keepFocus(root: HTMLElement): void {
+  let path: readonly HTMLElement[] = [];
+  root.addEventListener('focusin', (event) => {
+    path = event.composedPath().filter((each) => each instanceof HTMLElement);
+  });
+  root.ownerDocument.addEventListener('pointerdown', () => {
+    path = [];
+  });
+  new MutationObserver(() => {
+    if (document.activeElement !== document.body) return;
+    const [focused, ...around] = path;
+    const headings = around.map((part) => part.querySelector<HTMLElement>(':is(h1, h2)[tabindex]'));
+    [focused, ...headings].find((each) => each?.isConnected)?.focus({ preventScroll: true });
+  }).observe(root, { childList: true, subtree: true });
+}

@@ -1,0 +1,47 @@
+// Links within the page, and names in them.
+
+import type { ComponentChildren } from 'preact';
+import { type Address, go, toHref } from '../data/address.ts';
+
+type LinkProps = {
+  readonly to: Partial<Address>;
+  readonly class?: string;
+  readonly isCurrent?: boolean;
+  readonly onFollow?: () => void;
+  readonly children: ComponentChildren;
+};
+
+/** Changes the address without loading the page anew, and opens in another tab as any link does. */
+export function Link({ to, class: names = 'link', isCurrent, onFollow, children }: LinkProps) {
+  const follow = (event: MouseEvent): void => {
+    if (event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
+    event.preventDefault();
+    go(to);
+    onFollow?.();
+  };
+  return (
+    <a href={toHref(to)} class={names} aria-current={isCurrent ? 'page' : undefined} onClick={follow}>
+      {children}
+    </a>
+  );
+}
+
+/** A name that users chose: on one line, cut where it is long, and turning no text around it. */
+export function Name({ text }: { readonly text: string }) {
+  return (
+    <bdi class="name" title={text}>
+      {text}
+    </bdi>
+  );
+}
+
+export type AgentName = { readonly name: string; readonly namespace: string };
+
+/** Opens an agent. */
+export function AgentLink({ agent }: { readonly agent: AgentName }) {
+  return (
+    <Link to={{ agent: agent.name, agentNamespace: agent.namespace }}>
+      <Name text={agent.name} />
+    </Link>
+  );
+}

@@ -1,0 +1,23 @@
+import type { Pages } from '../data/pages.ts';
+import { whole } from '../words/amounts.ts';
+
+type PagerProps = { readonly pages: Pages; readonly rows: number; readonly count?: number };
+
+/** Previous and Next, where a list has more than one page. Neither is ever `disabled`, which would drop the focus. */
+export function Pager({ pages: { skipped, previous, next }, rows, count }: PagerProps) {
+  if (previous === undefined && next === undefined) return null;
+  return (
+    <div class="pager">
+      <span>
+        {whole(skipped + 1)}–{whole(skipped + rows)}
+        {count !== undefined && ` of ${whole(count)}`}
+      </span>
+      <button type="button" class="link shown" aria-disabled={!previous} onClick={() => previous?.()}>
+        Previous
+      </button>
+      <button type="button" class="link shown" aria-disabled={!next} onClick={() => next?.(rows)}>
+        Next
+      </button>
+    </div>
+  );
+}

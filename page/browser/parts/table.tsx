@@ -1,0 +1,47 @@
+import type { ComponentChildren } from 'preact';
+
+/** `class`: `num` stands right, `mid` is left out on a phone. */
+export type Column<Row> = readonly [title: string, cell: (row: Row) => ComponentChildren, names?: string];
+
+type TableProps<Row> = {
+  readonly rows: readonly Row[];
+  readonly columns: readonly Column<Row>[];
+  /** Needed where rows have something that takes the focus. */
+  readonly keyOf?: (row: Row) => string;
+  /** Only screen readers get the titles. */
+  readonly isBare?: boolean;
+};
+
+/** A plain table, whose first column names its rows. */
+export function Table<Row>({ rows, columns, keyOf, isBare }: TableProps<Row>) {
+  return (
+    <table class={isBare ? 'bare' : undefined}>
+      <thead>
+        <tr>
+          {columns.map(([title, , names]) => (
+            <th key={title} scope="col" class={names}>
+              <span class={isBare ? 'sr' : undefined}>{title}</span>
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {rows.map((row, at) => (
+          <tr key={keyOf?.(row) ?? at}>
+            {columns.map(([title, cell, names], column) =>
+              column === 0 ? (
+                <th key={title} scope="row" class={names}>
+                  {cell(row)}
+                </th>
+              ) : (
+                <td key={title} class={names}>
+                  {cell(row)}
+                </td>
+              ),
+            )}
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}

@@ -1,0 +1,39 @@
+// Dark or light: as the system is, until the reader chooses.
+
+const KEY = 'flyball-theme';
+const { dataset } = document.documentElement;
+
+/** Applies the last choice. */
+export function restoreTheme(): void {
+  withStorage((storage) => {
+    dataset.theme = storage.getItem(KEY) ?? '';
+  });
+}
+
+export function ThemeButton() {
+  return (
+    <button type="button" class="icon" aria-label="Dark or light" onClick={turn}>
+      <svg width="16" height="16" aria-hidden="true">
+        <circle cx="8" cy="8" r="6.5" fill="none" stroke="currentColor" stroke-width="1.5" />
+        <path d="M8 1.5a6.5 6.5 0 0 1 0 13z" fill="currentColor" />
+      </svg>
+    </button>
+  );
+}
+
+function turn(): void {
+  const isDark = dataset.theme
+    ? dataset.theme === 'dark'
+    : matchMedia('(prefers-color-scheme: dark)').matches;
+  const theme = isDark ? 'light' : 'dark';
+  dataset.theme = theme;
+  withStorage((storage) => storage.setItem(KEY, theme));
+}
+
+function withStorage(use: (storage: Storage) => void): void {
+  try {
+    use(localStorage);
+  } catch {
+    // A browser may keep nothing for this site: the choice then lasts until the page is left.
+  }
+}

@@ -1,0 +1,137 @@
+// One agent: how it stands, its limits, what it uses, what was denied, and who did what to it.
+
+import type { ActRow, AgentReply, LimitRow, PartRow } from '../../../core/page/page-api.ts';
+import { BlockedButtons, MoreButton, StopButton } from '../acts/buttons.tsx';
+import { Message } from '../acts/message.tsx';
+import { go } from '../data/address.ts';
+import { nowMs } from '../data/clock.ts';
+import { FAST_MS, usePolled } from '../data/polled.ts';
+import { Dialog } from '../parts/dialog.tsx';
+import { Fact, LimitUse, Usd } from '../parts/figures.tsx';
+import { type AgentName, Name } from '../parts/link.tsx';
+import { Note } from '../parts/note.tsx';
+import { type Column, Table } from '../parts/table.tsx';
+import { counted, whole } from '../words/amounts.ts';
+import { blockedWords, limitName, STATE_WORDS } from '../words/limits.ts';
+import { clockTime, monthOf } from '../words/times.ts';
+import { groundOf, WHEN, wayOf } from './activity-view.tsx';
+
+type Decision = AgentReply['decisions'][number];
+
+const LIMITS: readonly Column<LimitRow>[] = [
+  ['Limit', limitName],
+  ['Used', (limit) => <LimitUse limit={limit} />],
+];
+const PARTS: readonly Column<PartRow>[] = [
+  ['Name', ({ name }) => <Name text={name} />],
+  ['Calls', ({ calls }) => counted(calls, 'call'), 'num quiet narrow'],
+  ['Spent', ({ today }) => <Usd micros={today} />, 'num narrow'],
+];
+const DECISIONS: readonly Column<Decision>[] = [
+  ['At', ({ at }) => clockTime(at, nowMs.peek(), 'second'), 'time'],
+  [
+    'Call, why, and the id of the decision',
+    ({ id, outcome, call, why }) => (
+      <>
+        {outcome === 'deny' ? 'Denied' : 'Held'} <bdi>{call}</bdi>
+        {why !== '' && `: ${why}`}
+        <code class="id">{id}</code>
+      </>
+    ),
+  ],
+];
+const ACTS: readonly Column<ActRow>[] = [
+  WHEN,
+  [
+    'What',
+    (act) => (
+      <>
+        <bdi>{act.who}</bdi> {act.what}
+        <span class="below">{[groundOf(act), wayOf(act)].filter(Boolean).join(' · ')}</span>
+      </>
+    ),
+  ],
+];
+
+export function AgentPanel({ name, namespace }: AgentName) {
+  const { value, problem } = usePolled<AgentReply>(
+    `agents/${encodeURIComponent(name)}`,
+    { namespace },
+    FAST_MS,
+  );
+  return (
+    <Dialog kind="panel" title={<bdi>{name}</bdi>} onClose={() => go({ agent: '', agentNamespace: '' })}>
+      <Note text={problem} />
+      {value && <Standing agent={value} />}
+      {value && <Lists agent={value} />}
+      <Message />
+    </Dialog>
+  );
+}
+
+function Standing({ agent }: { readonly agent: AgentReply }) {
+  const { name, blocked, state } = agent;
+  const budget = blocked === null ? agent.limits.find(({ mayAdd }) => mayAdd) : undefined;
+  return (
+    <>
+      <p class="quiet">
+        {blocked ? blockedWords(blocked) : STATE_WORDS[state ?? 'idle']} · namespace {agent.namespace}
+      </p>
+      <p class="why">{agent.sentence}</p>
+      {blocked?.mayAct && blocked.count > 1 && (
+        <p class="why quiet">This holds for {counted(blocked.count, 'agent')}, and so does your answer.</p>
+      )}
+      <div class="buttons">
+        {blocked && <BlockedButtons key={blocked.state + blocked.id} blocked={blocked} />}
+        {agent.mayStop && state !== 'stopped' && <StopButton agent={agent} />}
+        {budget && <MoreButton who={name} limit={budget} />}
+      </div>
+      <dl class="facts">
+        <Fact name="Today">
+          <Usd micros={agent.today} />
+        </Fact>
+        <Fact name={monthOf(nowMs.peek())}>
+          <Usd micros={agent.month} />
+        </Fact>
+        <Fact name="Calls today">{whole(agent.calls)}</Fact>
+        <Fact name="Denied today">{whole(agent.denied)}</Fact>
+      </dl>
+    </>
+  );
+}
+
+function Lists({ agent }: { readonly agent: AgentReply }) {
+  return (
+    <>
+      <List title="Limits" rows={agent.limits} columns={LIMITS} none="No limit counts its calls." />
+      <List title="Models today" rows={agent.models} columns={PARTS} />
+      <List title="Tools today" rows={agent.tools} columns={PARTS} />
+      <List title="Sessions today" rows={agent.sessions} columns={PARTS} />
+      <List
+        title="Who did what"
+        rows={agent.acts}
+        columns={ACTS}
+        none="Nobody stopped it or allowed it more."
+      />
+      <List title="Denied and held calls" rows={agent.decisions} columns={DECISIONS} none="None of late." />
+    </>
+  );
+}
+
+type ListProps<Row> = {
+  readonly title: string;
+  readonly rows: readonly Row[];
+  readonly columns: readonly Column<Row>[];
+  /** Said where it has no rows; without it the list is then left out. */
+  readonly none?: string;
+};
+
+function List<Row>({ title, rows, columns, none }: ListProps<Row>) {
+  if (rows.length === 0 && none === undefined) return null;
+  return (
+    <>
+      <h3>{title}</h3>
+      {rows.length === 0 ? <p class="quiet">{none}</p> : <Table rows={rows} columns={columns} isBare />}
+    </>
+  );
+}

@@ -1,0 +1,71 @@
+// Every limit and key, the fullest first.
+
+import type { LimitRow, LimitsReply } from '../../../core/page/page-api.ts';
+import { MoreButton } from '../acts/buttons.tsx';
+import { address } from '../data/address.ts';
+import { nowMs } from '../data/clock.ts';
+import { usePages } from '../data/pages.ts';
+import { usePlaces } from '../data/places.ts';
+import { LimitUse } from '../parts/figures.tsx';
+import { Name } from '../parts/link.tsx';
+import { Note } from '../parts/note.tsx';
+import { Pager } from '../parts/pager.tsx';
+import { type Column, Table } from '../parts/table.tsx';
+import { counted, whole } from '../words/amounts.ts';
+import { endWords, keyWords, limitName } from '../words/limits.ts';
+
+const COLUMNS: readonly Column<LimitRow>[] = [
+  [
+    'Limit',
+    (limit) => (
+      <>
+        {limitName(limit)}
+        <span class="phone quiet">
+          <Name text={keyWords(limit)} />
+        </span>
+      </>
+    ),
+  ],
+  ['For', (limit) => <Name text={keyWords(limit)} />, 'mid'],
+  ['Used', (limit) => <LimitUse limit={limit} />],
+  ['Expected', (limit) => endWords(limit, nowMs.peek()) || <span class="quiet">no end in sight</span>, 'mid'],
+];
+const MORE: Column<LimitRow> = [
+  'This once',
+  (limit) => limit.mayAdd && <MoreButton who={keyWords(limit)} limit={limit} />,
+  'num mid act',
+];
+
+/** A limit has a row for each of its rates. */
+export const keyOfLimit = ({ id, period, windowSeconds }: LimitRow): string =>
+  `${id} ${period} ${windowSeconds}`;
+
+export function LimitsView() {
+  const { value, url, problem, pages } = usePages<LimitsReply>('limits', {
+    namespace: address.value.namespace,
+  });
+  const rows = usePlaces(value?.limits ?? [], url, keyOfLimit);
+  return (
+    <section class="list">
+      <h1 tabIndex={-1}>
+        Limits. <span>The fullest first.</span>
+      </h1>
+      <Note text={value ? '' : problem} />
+      {value && rows.length === 0 && <p class="nothing">No limit is active: Flyball only measures.</p>}
+      {rows.length > 0 && (
+        <Table
+          rows={rows}
+          keyOf={keyOfLimit}
+          columns={rows.some(({ mayAdd }) => mayAdd) ? [...COLUMNS, MORE] : COLUMNS}
+        />
+      )}
+      <Pager pages={pages} rows={rows.length} />
+      {value && rows.length > 0 && <p class="foot">{enforcement(value)}</p>}
+    </section>
+  );
+}
+
+function enforcement({ revision, sidecars: { connected, behind } }: LimitsReply): string {
+  const who = `${whole(connected - behind)} of ${counted(connected, 'sidecar')}`;
+  return `Revision ${revision} of the policies is enforced by ${who}.`;
+}

@@ -1,0 +1,90 @@
+// Amounts as people read and write them. All come in the smallest step of their unit.
+
+import { MICROS_PER_USD, type Unit } from '../../../core/unit.ts';
+
+const CENT = 10_000;
+
+const decimals = (least: number, most: number): Intl.NumberFormat =>
+  new Intl.NumberFormat('en-US', { minimumFractionDigits: least, maximumFractionDigits: most });
+const [WHOLE, CENTS, MICROS, ANY] = [decimals(0, 0), decimals(2, 2), decimals(2, 6), decimals(0, 6)];
+const SHORT = new Intl.NumberFormat('en-US', { notation: 'compact', maximumSignificantDigits: 3 });
+
+/** What one of a unit is called, and how many steps it has. */
+const UNITS: Readonly<Record<Unit, readonly [word: string, steps: number]>> = {
+  Requests: ['call', 1],
+  ToolCalls: ['tool call', 1],
+  InputTokens: ['input token', 1],
+  OutputTokens: ['output token', 1],
+  TotalTokens: ['token', 1],
+  ComputeSeconds: ['second', 1_000],
+  Concurrency: ['call', 1],
+  Sessions: ['session', 1],
+  USD: ['dollar', MICROS_PER_USD],
+  ArgumentSum: ['', 1_000_000],
+};
+
+export const whole = (count: number): string => WHOLE.format(count);
+
+/** `1 agent`, `1,200 agents`. */
+export function counted(count: number, one: string, many = `${one}s`): string {
+  return `${whole(count)} ${count === 1 ? one : many}`;
+}
+
+/** To the cent; below ten cents with two digits, so that only nothing reads $0.00. */
+export function usd(micros: number): string {
+  if (micros < 10 * CENT) return exactUsd(Number(micros.toPrecision(2)));
+  return `$${CENTS.format(micros / MICROS_PER_USD)}`;
+}
+
+export const exactUsd = (micros: number): string => `$${MICROS.format(micros / MICROS_PER_USD)}`;
+
+/** Exact, and without cents where it has none: `$3,000`. */
+export function plainUsd(micros: number): string {
+  return exactUsd(micros).replace(/\.00$/, '');
+}
+
+/** No more exact than a forecast is: `$2,650`, `$7`, and below a dollar one digit. */
+export function aboutUsd(micros: number): string {
+  if (micros < MICROS_PER_USD) return plainUsd(Number(micros.toPrecision(1)));
+  const step = Math.max(MICROS_PER_USD, 10 ** (Math.floor(Math.log10(micros)) - 1) / 2);
+  return plainUsd(Math.round(micros / step) * step);
+}
+
+/** Rounded, without its unit: `$24.87`, `2M`, `41`. */
+export function figure(unit: Unit, steps: number): string {
+  if (unit === 'USD') return usd(steps);
+  const amount = steps / UNITS[unit][1];
+  return amount >= 100_000 ? SHORT.format(amount).replace('K', 'k') : ANY.format(Number(amount.toFixed(2)));
+}
+
+/** Exact, as what somebody gives must be: `$5.00`, `500,000 tokens`. */
+export function exactAmount(unit: Unit, steps: number): string {
+  return unit === 'USD' ? exactUsd(steps) : `${toField(unit, steps)} ${unitWord(unit, steps)}`.trim();
+}
+
+/** `tokens`; '' for a sum of arguments, whose unit only its tool knows. */
+export function unitWord(unit: Unit, steps = 0): string {
+  const [word, one] = UNITS[unit];
+  return word === '' || steps === one ? word : `${word}s`;
+}
+
+/** As `parseField` reads it. */
+export function toField(unit: Unit, steps: number): string {
+  return (unit === 'USD' ? MICROS : ANY).format(steps / UNITS[unit][1]);
+}
+
+/** Steps of `5`, `$1,200.50` or `500k`. Undefined for nothing, and for what could be meant otherwise, as `5,00`. */
+export function parseField(unit: Unit, text: string): number | undefined {
+  const [, digits, suffix] =
+    /^\$?((?:[1-9]\d{0,2}(?:,\d{3})+|\d*)(?:\.\d+)?) ?([kM]?)$/.exec(text.trim()) ?? [];
+  const times = { k: 1e3, M: 1e6 }[suffix ?? ''] ?? 1;
+  const steps = Number((Number(digits?.replaceAll(',', '')) * times * UNITS[unit][1]).toPrecision(15));
+  return Number.isSafeInteger(steps) && steps > 0 ? steps : undefined;
+}
+
+/** `19 %`, `7.4 %`, `<0.1 %`. */
+export function percent(part: number, all: number): string {
+  const share = all === 0 ? 0 : (100 * part) / all;
+  if (share >= 9.95 || share === 0) return `${Math.round(share)} %`;
+  return share < 0.1 ? '<0.1 %' : `${share.toFixed(1)} %`;
+}

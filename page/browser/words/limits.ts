@@ -1,0 +1,58 @@
+// Limits and states in words.
+
+import type { AgentState, Blocked, LimitRow } from '../../../core/page/page-api.ts';
+import { exactAmount, figure, unitWord } from './amounts.ts';
+import { clockTime, duration } from './times.ts';
+
+export const STATE_WORDS: Readonly<Record<AgentState, string>> = {
+  ...{ running: 'Running', held: 'Held', denied: 'Denied' },
+  ...{ asks: 'Asks', stopped: 'Stopped', idle: 'Idle' },
+};
+
+const WINDOWS: Readonly<Record<number, string>> = { 1: 'second', 60: 'minute', 3600: 'hour', 86400: 'day' };
+
+export const limitName = ({ policy, name }: LimitRow): string => `${policy}/${name}`;
+
+/** `agent researcher, user lead`; `everybody` where it has one bucket. */
+export function keyWords({ key }: LimitRow): string {
+  const parts = Object.entries(key).map(([part, value]) => `${part} ${value}`);
+  return parts.length === 0 ? 'everybody' : parts.join(', ');
+}
+
+/** `today`, `this month`, `per hour`, `at once`. */
+export function spanWords({ period, windowSeconds }: LimitRow): string {
+  if (period === 'Day') return 'today';
+  if (period === 'Total') return 'in total';
+  if (period !== null) return `this ${period.toLowerCase()}`;
+  return windowSeconds === 0 ? 'at once' : `per ${WINDOWS[windowSeconds] ?? duration(1_000 * windowSeconds)}`;
+}
+
+/** `$25.00`, `2M tokens`. */
+export function quotaWords({ unit, quota }: LimitRow): string {
+  return `${figure(unit, quota)} ${unit === 'USD' ? '' : unitWord(unit, quota)}`.trim();
+}
+
+/** `$24.87 of $25.00 today`. */
+export function usedWords(limit: LimitRow): string {
+  return `${figure(limit.unit, limit.used)} of ${quotaWords(limit)} ${spanWords(limit)}`;
+}
+
+/** A budget denies a call that does not fit, so it ends a little below its quota. */
+export const isUsedUp = ({ used, quota }: LimitRow): boolean => used >= 0.99 * quota;
+
+/** `used up`, `used up about 16:40`; '' where no end is in sight. */
+export function endWords(limit: LimitRow, nowMs: number): string {
+  if (isUsedUp(limit)) return 'used up';
+  return limit.usedUpAt === null ? '' : `used up about ${clockTime(limit.usedUpAt, nowMs)}`;
+}
+
+/** `Asks for $5.00`, `Denied`, `Stopped by Flyball`. */
+export function blockedWords({ state, by, asks, count }: Blocked): string {
+  if (state === 'asks') {
+    const what = asks === null ? 'to call a tool' : `for ${exactAmount(asks.unit, asks.amount)}`;
+    return `${count === 1 ? 'Asks' : 'Ask'} ${what}`;
+  }
+  if (by === null) return STATE_WORDS[state];
+  if ('person' in by) return `${STATE_WORDS[state]} by ${by.person}`;
+  return `${STATE_WORDS[state]} by ${'policy' in by ? 'a policy' : 'Flyball'}`;
+}

@@ -1,0 +1,40 @@
+// The page as a browser gets it: index.html, page.js and page.css. `rolldown -c` reads this file under any Node that runs rolldown.
+
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { BuildOptions, Plugin } from 'rolldown';
+
+const ROOT = join(import.meta.dirname, '..');
+const SOURCE = join(ROOT, 'page/browser');
+/** In the order of the cascade. */
+const STYLES = ['base', 'header', 'overview', 'tables', 'dialogs'];
+const LICENCES =
+  '/*! Has Preact (c) 2015-present Jason Miller, and Signals (c) 2022-present Preact Team. MIT licence: docs/third-party-licenses.md */';
+
+const read = (file: string): string => readFileSync(join(SOURCE, file), 'utf8');
+
+const pageFiles: Plugin = {
+  name: 'page-files',
+  generateBundle() {
+    const styles = STYLES.map((name) => read(`styles/${name}.css`));
+    this.emitFile({ type: 'asset', fileName: 'index.html', source: read('index.html') });
+    this.emitFile({ type: 'asset', fileName: 'page.css', source: styles.join('\n') });
+  },
+};
+
+/** For rolldown's `build`: writes the three files to `dist/dashboard` under `root`. */
+export function pageBundle(root: string): BuildOptions {
+  return {
+    ...{ input: join(SOURCE, 'main.tsx'), platform: 'browser', plugins: [pageFiles] },
+    // Not from tsconfig.json, whose references would have to be resolved first.
+    ...{ tsconfig: false, transform: { jsx: { runtime: 'automatic', importSource: 'preact' } } },
+    output: {
+      dir: join(root, 'dist/dashboard'),
+      entryFileNames: 'page.js',
+      minify: true,
+      postBanner: LICENCES,
+    },
+  };
+}
+
+export default pageBundle(ROOT);
