@@ -1,6 +1,7 @@
 // A replica of the control plane as a process runs it: what is started in which order, and stopped in the other.
 
 import { hostname } from 'node:os';
+import type { PageSource } from '../core/page/page-source.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import { createClock } from '../runtime/clock.ts';
 import {
@@ -69,6 +70,7 @@ export type RunningReplica = {
   readonly pagePort: number | undefined;
   /** How everything stands now. */
   readonly state: ReplicaState;
+  readonly pageSource: PageSource;
   /** The sidecar of this instance is dead for certain. */
   bury(instance: string): void;
   /** Gives up what it owns, in order, and stops. Never rejects. */
@@ -91,7 +93,8 @@ export async function startReplica(settings: ReplicaSettings, parts: ReplicaPart
       parts.log.error('stop failed', { name, error });
   };
   try {
-    return Object.assign(await start(settings, parts, lifecycle), { close });
+    const running = await start(settings, parts, lifecycle);
+    return Object.assign(running, { close, pagePort: await servePage(parts, running.pageSource, lifecycle) });
   } catch (error) {
     await close();
     throw error;
@@ -102,7 +105,7 @@ async function start(
   settings: ReplicaSettings,
   { store, source, access, log, policiesRead, checks = () => [], ...parts }: ReplicaParts,
   lifecycle: Lifecycle,
-): Promise<Omit<RunningReplica, 'close'>> {
+): Promise<Omit<RunningReplica, 'close' | 'pagePort'>> {
   const clock = createClock();
   lifecycle.onStop('access', () => access.close(), 0);
   const telemetry = parts.telemetry ?? createTelemetry(clock);
@@ -117,11 +120,7 @@ async function start(
     ...settings.health,
     readiness: () => [...toReadiness(replica.state), ...checks()],
     scrape: () => telemetry.scrape(),
-    ...toRoutes(
-      replica,
-      store,
-      joinRoutes(stopRoutes(stops, log), approvalRoutes(replica.approvals.keeper), parts.page?.routes ?? {}),
-    ),
+    ...toRoutes(replica, store, joinRoutes(stopRoutes(stops, log), parts.page?.routes ?? {})),
     clock,
     onError: (error) => log.warn('the health port failed', { error }),
   });
@@ -155,7 +154,7 @@ async function start(
     address,
     healthPort: health.port,
     approvalPort,
-    pagePort: await servePage(parts.page, { source: replica.pageSource, clock, log }, lifecycle),
+    pageSource: replica.pageSource,
     get state() {
       return replica.state;
     },
@@ -163,8 +162,9 @@ async function start(
   };
 }
 
-/** What the health port offers to programs of this machine, beside `others`. */
-function toRoutes(replica: ControlReplica, store: Store, others: PrivateRoutes): PrivateRoutes {
+/** What the health port offers to programs of this machine, beside `more`. */
+function toRoutes(replica: ControlReplica, store: Store, more: PrivateRoutes): PrivateRoutes {
+  const others = joinRoutes(more, approvalRoutes(replica.approvals.keeper));
   const budgets = budgetRoutes(replica, store);
   return {
     views: {

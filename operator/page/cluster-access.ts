@@ -36,8 +36,6 @@ const STATUSES: Partial<Record<ProblemCode, AccessDenial['status']>> = {
   EXHAUSTED: 429,
 };
 
-const FOREIGN: AccessDenial = { status: 403, detail: 'Pages of other sites may not act here.' };
-
 export class ClusterAccess implements PageAccess {
   readonly proof = 'sign-in';
   readonly #parts: ClusterAccessParts;
@@ -51,12 +49,11 @@ export class ClusterAccess implements PageAccess {
     return this.#identify(request).catch((error: unknown) => this.#toDenial(error));
   }
 
-  async actor(request: IncomingMessage): Promise<Viewer | AccessDenial> {
-    return this.#isForeign(request) ? FOREIGN : this.viewer(request);
+  actor(request: IncomingMessage): Promise<Viewer | AccessDenial> {
+    return this.viewer(request);
   }
 
   async signIn(request: IncomingMessage, token: string | undefined): Promise<string | AccessDenial> {
-    if (this.#isForeign(request)) return FOREIGN;
     if (token === undefined) return this.#toCookie(request, '', 0);
     const { passes, clock } = this.#parts;
     try {
@@ -102,12 +99,6 @@ export class ClusterAccess implements PageAccess {
         ? `${user.username}, who made this link, may no longer see its namespaces. Ask for a new link.`
         : `${name} may not list ratelimitpolicies in any namespace. Ask for the role view in yours.`;
     throw new Problem('FORBIDDEN', detail);
-  }
-
-  /** A proxy adds its token to whatever a browser sends, for other sites too. Programs send neither header. */
-  #isForeign({ headers: { origin, host, 'sec-fetch-site': site } }: IncomingMessage): boolean {
-    if (site !== undefined) return site !== 'same-origin';
-    return origin !== undefined && origin !== this.#parts.url?.origin && URL.parse(origin)?.host !== host;
   }
 
   #toCookie({ headers }: IncomingMessage, value: string, lastsMs: number): string {

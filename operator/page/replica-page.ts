@@ -1,9 +1,12 @@
 // Serves the page of a replica.
 
+import type { PageSource } from '../../core/page/page-source.ts';
 import type { PageAccess } from '../../page/server/access.ts';
-import { createPageServer, type PageServerOptions } from '../../page/server/page-server.ts';
+import { createPageServer } from '../../page/server/page-server.ts';
+import { createClock } from '../../runtime/clock.ts';
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
+import type { Log } from '../../runtime/log.ts';
 import type { HostPort } from '../../runtime/setting-parsers.ts';
 
 export type ReplicaPage = {
@@ -19,12 +22,12 @@ const CLOSE_GRACE_MS = 1_000;
 
 /** Resolves to its port; undefined without a page. Rejects with a Problem (UNAVAILABLE) when it cannot listen. */
 export async function servePage(
-  page: ReplicaPage | undefined,
-  parts: Pick<PageServerOptions, 'source' | 'clock' | 'log'>,
+  { page, log }: { readonly page?: ReplicaPage | undefined; readonly log: Log },
+  source: PageSource,
   lifecycle: Lifecycle,
 ): Promise<number | undefined> {
   if (page === undefined) return undefined;
-  const options = { ...parts, ...page.address, access: page.access };
+  const options = { ...page.address, access: page.access, source, clock: createClock(), log };
   const server = await createPageServer(options).catch((error: unknown) => {
     if (page.mayMove !== true) throw error;
     return createPageServer({ ...options, port: 0 });

@@ -71,7 +71,10 @@ export class UserRights {
     const nowMs = this.#options.clock.nowMs();
     const last = this.#found.get(key);
     if (last !== undefined && nowMs < last.untilMs)
-      return keepAllowed(names.filter((name) => last.names.has(name)), may);
+      return keepAllowed(
+        names.filter((name) => last.names.has(name)),
+        may,
+      );
     if (names.length <= MAX_ASKED) return keepAllowed(names, may);
     if (this.#searches >= MAX_SEARCHES)
       throw new Problem('EXHAUSTED', 'The rights of many people are being looked up. Try again soon.');

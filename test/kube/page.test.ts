@@ -109,6 +109,15 @@ esac`;
     folder = createFolder({ 'all.json': JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) });
     server.kubectl('create', '-f', folder.pathOf('all.json'));
     server.kubectl('wait', '--for=condition=Established', 'crd', '--all', '--timeout=2m');
+    // The API server takes a moment to heed bindings, and learns of them in their order.
+    const resourceAttributes = { group: 'flyball.dev', resource: 'ratelimitpolicies', verb: 'update' };
+    const user = 'system:serviceaccount:team-a:lead';
+    const spec = { user, resourceAttributes: { ...resourceAttributes, namespace: 'team-a' } };
+    const path = '/apis/authorization.k8s.io/v1/subjectaccessreviews';
+    await until(
+      () => server.call({ method: 'POST', path, body: { spec } }),
+      ({ body }) => mapOf(body.status).allowed === true,
+    );
     folder.write('token', await tokenOf('limits', {}, 'governance'));
     const at = (port: number) => ({ host: HOST, port });
     operator = await startOperator({
@@ -175,6 +184,10 @@ esac`;
   it('lets the administrator of one namespace act there alone', async () => {
     const lead = bearer(await tokenOf('lead'));
     expect(await stop(lead, 'team-b', 'other')).toMatchObject({ status: 403 });
+    // A proxy adds the token to what other sites have a browser send, too.
+    expect(await stop({ ...lead, origin: 'https://other.example' }, 'team-a', 'other')).toMatchObject({
+      status: 403,
+    });
     expect(await stop(lead, 'team-a', 'other')).toMatchObject({ status: 200 });
   });
 
