@@ -10,7 +10,7 @@ import { BudgetClerk } from './budgets/budget-clerk.ts';
 import { BudgetRegister } from './budgets/budget-register.ts';
 import { PRUNE_MS, pruneHistories } from './histories.ts';
 import type { ControlMetrics } from './metrics.ts';
-import { createPageSource } from './page/page-source.ts';
+import { PageData } from './page/page-data.ts';
 import { Publisher } from './registry/publisher.ts';
 import type { Registry, RegistryState } from './registry/registry.ts';
 import type { ReplicaState } from './replica-state.ts';
@@ -53,6 +53,8 @@ export class ControlReplica implements ClaimUser {
   readonly budgets: BudgetRegister;
   /** What the page shows, of all replicas together. */
   readonly pageSource: PageSource;
+  /** Keeps what that is made of. It is closed apart from the replica, after the streams of sidecars. */
+  readonly pageData: PageData;
   #pruneAtMs = 0;
   #endClerk: (() => void) | undefined;
   readonly #options: ControlReplicaOptions;
@@ -100,8 +102,10 @@ export class ControlReplica implements ClaimUser {
       budgets: this.budgets,
       isResponsible: () => this.#publisher.isActive,
     });
+    this.pageData = new PageData(this, this.#shards, options);
+    this.pageSource = this.pageData.source;
     this.hub = new SidecarHub({
-      ...{ replica, log, metrics, register: this.#register, tasks: this.#tasks },
+      ...{ replica, log, metrics, register: this.#register, tasks: this.#tasks, page: this.pageData },
       approvals: this.approvals.keeper,
       quarantines: new QuarantineDesk(new StopRegister(store, clock), clock, log),
       take: (sidecar, report) => this.#shards.take(sidecar, report),
@@ -111,7 +115,6 @@ export class ControlReplica implements ClaimUser {
         this.#shards.gone(sidecar, death);
       },
     });
-    this.pageSource = createPageSource(this, options);
   }
 
   /** Joins the others, and owns its part from then on. */
@@ -119,6 +122,7 @@ export class ControlReplica implements ClaimUser {
     this.#membership = new Membership({ ...this.#options, ...place, user: this });
     this.#membership.setPolicies(this.#publisher.digest);
     this.#register.begin();
+    this.pageData.begin();
     this.#stopFollowing = this.#options.store.follow(FORGOTTEN_PREFIX, (reading) => {
       this.#forgotten = toForgotten(reading);
       this.#buryForgotten();

@@ -1,7 +1,9 @@
 // A replica of the control plane as a process runs it: what is started in which order, and stopped in the other.
 
 import { hostname } from 'node:os';
+import type { PageSource } from '../core/page/page-source.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
+import { historyRoutes } from '../history/history-routes.ts';
 import { createClock } from '../runtime/clock.ts';
 import {
   createHealthServer,
@@ -64,6 +66,7 @@ export type RunningReplica = {
   readonly approvalPort: number | undefined;
   /** How everything stands now. */
   readonly state: ReplicaState;
+  readonly pageSource: PageSource;
   /** The sidecar of this instance is dead for certain. */
   bury(instance: string): void;
   /** Gives up what it owns, in order, and stops. Never rejects. */
@@ -138,12 +141,12 @@ async function start(
   const server = new ControlServer(replica.hub, access);
   const port = await server.listen(settings.listen);
   // Sidecars are served until others own what this replica had.
-  lifecycle.onStop('control server', () => server.close(), CLOSE_GRACE_MS);
+  lifecycle.onStop('control server', () => server.close().then(replica.pageData.close), CLOSE_GRACE_MS);
   const address = toAddress(settings.advertise ?? settings.listen, port);
   replica.join({ address, healthPort: health.port });
   lifecycle.onStop('replica', () => replica.leave(), LEAVE_GRACE_MS);
   return {
-    address,
+    ...{ address, pageSource: replica.pageSource },
     healthPort: health.port,
     approvalPort,
     get state() {
@@ -160,6 +163,7 @@ function toRoutes(replica: ControlReplica, store: Store, others: PrivateRoutes):
     views: {
       ...budgets.views,
       ...others.views,
+      ...historyRoutes(replica.pageSource.history).views,
       '/v1/control': () => toControlView(replica.state),
       '/v1/shares': () => replica.shares,
       '/v1/audit': () => readAuditLog(store),

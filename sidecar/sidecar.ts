@@ -168,6 +168,7 @@ async function start(
     requestTimeoutMs: settings.requestTimeout,
   });
   stops.onChange(() => proxy.interruptStopped());
+  control?.usage.start({ sums: records.sums, activity: () => records.activity(proxy.openByAgent()) });
   // Started first and so stopped last: while calls drain, probes and scrapes are still answered.
   const watched = { ...governed, proxy, kept, telemetry };
   const healthPort = await serveHealth(settings, parts, { clock, lifecycle }, watched);
@@ -175,8 +176,7 @@ async function start(
   lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
   const grpc = await serveGrpc(settings, lifecycle, { ...shared, priceOf, standings: views.standings });
   return {
-    port,
-    healthPort,
+    ...{ port, healthPort },
     grpcTarget: grpc?.target,
     get openCalls() {
       return proxy.openCalls + (grpc?.openCalls() ?? 0);

@@ -29,3 +29,24 @@ export function readList<T>(field: string, list: readonly T[], most: number): re
   if (list.length <= most) return list;
   throw new Problem('TOO_LARGE', `${field} has ${list.length} entries; send at most ${most} in one message`);
 }
+
+/** A list in JSON that is not too long. Throws a Problem (INVALID, TOO_LARGE). */
+export function readJsonList(
+  field: string,
+  text: string,
+  most: { readonly entries: number; readonly bytes: number },
+): readonly unknown[] {
+  if (Buffer.byteLength(text) > most.bytes)
+    throw new Problem('TOO_LARGE', `${field} has more than ${most.bytes} bytes; send less in one message`);
+  const list = parseJson(text);
+  if (!Array.isArray(list)) throw new Problem('INVALID', `${field} is no list in JSON`);
+  return readList(field, list, most.entries);
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}

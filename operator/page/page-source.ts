@@ -1,38 +1,62 @@
 // What the page reads and does at a replica.
 
 import type { HistoryReader } from '../../core/history/usage-history.ts';
+import type { MostUsed } from '../../core/limit-view.ts';
 import type { PageSource, PageState } from '../../core/page/page-source.ts';
+import type { Policy } from '../../core/policy/policy.ts';
 import { activeAt } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { findSavedBudgets } from '../budgets/budget-routes.ts';
 import type { ControlReplica } from '../control-replica.ts';
+import type { ReplicaState } from '../replica-state.ts';
 import { StopRegister } from '../stops/stop-register.ts';
 import { actAndLog } from '../stops/stop-routes.ts';
 import type { Store } from '../store/store.ts';
+import type { ActivityBoard } from './activity-board.ts';
+import type { LimitExchange } from './limit-exchange.ts';
 import { readPolicyEdits } from './policy-edits.ts';
+import { toPolicyStops } from './policy-stops.ts';
 
-export type PageParts = { readonly store: Store; readonly clock: Clock; readonly log: Log };
+export type PageParts = {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly history: HistoryReader;
+  readonly board: ActivityBoard;
+  readonly limits: LimitExchange;
+  /** The active ones. */
+  policies(): readonly Policy[];
+};
 
-const NO_HISTORY: HistoryReader = { query: async () => [], revisions: async (spans) => spans.map(() => 0) };
+/** The other replicas are asked for their limits no more often, unless somebody changes a budget here. */
+const LIMITS_MS = 2_000;
 
 /** It does nothing while nobody asks. */
-export function createPageSource(replica: ControlReplica, { store, clock, log }: PageParts): PageSource {
+export function createPageSource(replica: ControlReplica, parts: PageParts): PageSource {
+  const { store, clock, log, history, board } = parts;
   const stops = new StopRegister(store, clock);
   const { keeper } = replica.approvals;
+  let kept: { readonly limits: Promise<MostUsed>; readonly atMs: number } | undefined;
+  const forgetLimits = (): void => {
+    kept = undefined;
+  };
   const state = async (): Promise<PageState> => {
-    const { registry, sidecars } = replica.state;
+    if (kept === undefined || clock.nowMs() - kept.atMs >= LIMITS_MS)
+      kept = { limits: parts.limits.read(), atMs: clock.nowMs() };
+    const [limits, acts, approvals] = await Promise.all([kept.limits, stops.stops(), keeper.list()]);
+    const { registry, ...sidecars } = replica.state;
+    const revision = registry?.kind === 'current' ? registry.policies.revision : 0;
+    const { agents } = board;
     return {
-      ...{ limits: [], omittedKeys: 0, agents: [] },
-      revision: registry?.kind === 'current' ? registry.policies.revision : 0,
-      sidecars: { connected: sidecars.length, silent: 0, behind: 0 },
-      stops: activeAt(await stops.stops(), clock.wallMs()),
-      approvals: (await keeper.list()).filter((approval) => approval.state === 'open'),
+      ...{ ...limits, revision, agents },
+      sidecars: countSidecars(sidecars, revision, board),
+      stops: activeAt([...acts, ...toPolicyStops(parts.policies(), revision, agents)], clock.wallMs()),
+      approvals: approvals.filter((approval) => approval.state === 'open'),
     };
   };
   return {
-    history: NO_HISTORY,
-    state,
+    ...{ history, state },
     acts: async () => ({
       stops: await stops.history(),
       answers: await keeper.history(),
@@ -40,8 +64,21 @@ export function createPageSource(replica: ControlReplica, { store, clock, log }:
       policies: await readPolicyEdits(store),
     }),
     stop: (act) => actAndLog(stops, act, log),
-    answer: (answer) => keeper.answer(answer),
+    answer: (answer) => keeper.answer(answer).finally(forgetLimits),
     findBudgets: (search) => findSavedBudgets(replica.budgetRules, store, search),
-    changeBudget: (act) => replica.budgets.act(act),
+    changeBudget: (act) => replica.budgets.act(act).finally(forgetLimits),
+  };
+}
+
+/** Silent are those of earlier versions, and those that went without a word and may still make calls. */
+function countSidecars(
+  { sidecars, missing }: Pick<ReplicaState, 'sidecars' | 'missing'>,
+  revision: number,
+  board: ActivityBoard,
+): PageState['sidecars'] {
+  return {
+    connected: sidecars.length,
+    silent: missing.length + sidecars.filter(({ instance }) => !board.has(instance)).length,
+    behind: sidecars.filter((sidecar) => sidecar.revision < revision).length,
   };
 }

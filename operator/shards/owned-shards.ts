@@ -41,6 +41,11 @@ export class OwnedShards implements LimitsSource {
     return this.#planned?.revision ?? 0;
   }
 
+  /** All that are in force, whoever owns their limits. */
+  get policies(): readonly Policy[] {
+    return this.#planned?.policies ?? [];
+  }
+
   get rules(): readonly LimitRule[] {
     return [...this.#shards.values()].flatMap(({ rules }) => rules);
   }

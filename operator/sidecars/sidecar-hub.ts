@@ -14,6 +14,7 @@ import type { ApprovalDesk } from '../../wire/approvals/approval-keeper.ts';
 import { toReplyMessage } from '../../wire/reply-message.ts';
 import { answerApprovalRequest } from '../approvals/approval-requests.ts';
 import type { ControlMetrics } from '../metrics.ts';
+import type { PageData } from '../page/page-data.ts';
 import type { PolicySet } from '../registry/registry-reader.ts';
 import type { Cluster } from '../shards/cluster-layout.ts';
 import type { QuarantineDesk } from '../stops/quarantine-desk.ts';
@@ -29,6 +30,7 @@ import {
   type ConnectCall,
   SidecarStream,
   type StreamListener,
+  type ToldUse,
   toResponse,
   toSharedResponse,
 } from './sidecar-stream.ts';
@@ -43,6 +45,7 @@ export type HubOptions = {
   readonly tasks: SharedTasks;
   readonly approvals: ApprovalDesk;
   readonly quarantines: Pick<QuarantineDesk, 'take'>;
+  readonly page: Pick<PageData, 'take' | 'ended' | 'reportEveryMs'>;
   /** Takes a report to its shard. False when this replica does not own it. */
   take(sidecar: string, report: Report): boolean;
   /** The sidecar knows who owns what as of this revision, and never asked anything of other shards than these. */
@@ -193,6 +196,10 @@ export class SidecarHub implements StreamListener {
     void this.#options.quarantines.take(namespace, quarantine);
   }
 
+  toldUse(stream: SidecarStream, sidecar: SidecarIdentity, message: ToldUse): void {
+    this.#options.page.take(stream, sidecar, message);
+  }
+
   drained(stream: SidecarStream): void {
     if (this.#behindOnStops.delete(stream)) this.#tellStops(stream);
     this.#tellOwners(stream);
@@ -200,6 +207,7 @@ export class SidecarHub implements StreamListener {
 
   ended(stream: SidecarStream, sidecar: SidecarIdentity | undefined, problem: Problem | undefined): void {
     this.#push.remove(stream);
+    if (sidecar !== undefined) this.#options.page.ended(stream, sidecar);
     if (problem !== undefined) this.#complain(sidecar, problem);
     const guest = this.#guests.get(sidecar?.instance ?? '');
     if (sidecar === undefined || guest === undefined) return;
@@ -270,6 +278,7 @@ export class SidecarHub implements StreamListener {
           lineage,
           storesTasks: true,
           keepsApprovals: true,
+          reportEveryMs: this.#options.page.reportEveryMs,
           ...this.resumeAt,
         },
       }),

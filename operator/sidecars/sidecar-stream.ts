@@ -29,6 +29,9 @@ export type ConnectCall = ServerDuplexStream<Received<typeof ConnectRequestSchem
 
 type Told = NonNullable<MessageInitShape<typeof ConnectResponseSchema>['message']>;
 
+/** What sidecars report for the history and the page. */
+export type ToldUse = Extract<ConnectRequest['message'], { case: 'usage' | 'activity' }>;
+
 /** The message that tells sidecars something. */
 export function toResponse(message: Told): ConnectResponse {
   return create(ConnectResponseSchema, { message });
@@ -52,6 +55,8 @@ export interface StreamListener {
   /** Never rejects. */
   answerApproval(sidecar: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply>;
   quarantine(sidecar: SidecarIdentity, quarantine: Quarantine): void;
+  /** A Problem that it throws ends the stream. */
+  toldUse(stream: SidecarStream, sidecar: SidecarIdentity, message: ToldUse): void;
   /** It reads again. */
   drained(stream: SidecarStream): void;
   /** `problem`: the sidecar broke the protocol. Once. */
@@ -174,6 +179,10 @@ export class SidecarStream implements Worker {
         return;
       case 'quarantine':
         this.#quarantine(sidecar, message.value);
+        return;
+      case 'usage':
+      case 'activity':
+        this.#listener.toldUse(this, sidecar, message);
         return;
       case undefined:
         // A sidecar of a later version may say what is not known here.

@@ -3,7 +3,7 @@
 
 import type { Reply } from '../../core/quota/messages.ts';
 import type { ApprovalReply } from '../../proto/gen/flyball/v1/approval_pb.ts';
-import type { Owners, Welcome } from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import type { Owners, UsageStored, Welcome } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { TaskStoreReply } from '../../proto/gen/flyball/v1/task_store_pb.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log, LogFields } from '../../runtime/log.ts';
@@ -24,6 +24,7 @@ export type ControlListener = {
   reply(reply: Reply): void;
   taskReply(reply: TaskStoreReply): void;
   approvalReply?(reply: ApprovalReply): void;
+  usageStored?(stored: UsageStored): void;
   /** Owners have changed, or the streams to them. */
   changed(): void;
   /** Shards that were ever asked for anything. */
@@ -104,6 +105,11 @@ export class ControlLink {
     );
   }
 
+  /** One to each replica that is connected. */
+  get streams(): readonly ReplicaStream[] {
+    return [...this.#links.values()].flatMap(({ connection }) => connection?.stream ?? []);
+  }
+
   /** A stream to some replica that reads; undefined while there is none. */
   get anyStream(): ReplicaStream | undefined {
     return [...this.#links.values()].find(({ connection }) => connection?.stream.isFull === false)?.connection
@@ -160,6 +166,9 @@ export class ControlLink {
         return;
       case 'approvalReply':
         listener.approvalReply?.(message.value);
+        return;
+      case 'usageStored':
+        listener.usageStored?.(message.value);
         return;
       case 'taskReply':
         listener.taskReply(message.value);

@@ -35,6 +35,7 @@ import { KeptPolicies, type KeptRevision } from './kept-policies.ts';
 import { type Place, takePlace } from './place.ts';
 import type { Hello } from './replica-stream.ts';
 import { SharedAsks } from './shared-asks.ts';
+import { UsageReporter } from './usage-reporter.ts';
 
 export type ControlPlaneOptions = {
   readonly control: ControlAddresses;
@@ -61,6 +62,8 @@ export class ControlPlane {
   readonly approvals = new ControlApprovals(
     () => this.#link?.taskStreams.filter(({ keepsApprovals }) => keepsApprovals) ?? [],
   );
+  /** Reports what was used, for the history and the page. */
+  readonly usage: UsageReporter;
   readonly #options: ControlPlaneOptions;
   readonly #asks: SharedAsks;
   readonly #instance = randomUUID();
@@ -87,6 +90,7 @@ export class ControlPlane {
     this.#kept = folder === undefined ? undefined : new KeptPolicies(folder, options.log);
     this.#keptParts = folder === undefined ? undefined : new KeptParts(folder, options.log);
     this.#stops = new ControlStops(folder, options.log, options.stopsChanged);
+    this.usage = new UsageReporter(() => this.#link?.streams ?? [], options.clock);
     this.#asks = new SharedAsks({
       clock: options.clock,
       revision: () => this.#revision,
@@ -165,6 +169,7 @@ export class ControlPlane {
   /** Tells the control plane that this sidecar is gone. Every call must have ended. Never rejects. */
   async close(): Promise<void> {
     clearTimeout(this.#patience);
+    this.usage.close();
     this.#asks.leave();
     await Promise.all([this.#link?.close(), this.#kept?.close(), this.#stops.close()]);
     this.#place?.close();
@@ -236,9 +241,11 @@ export class ControlPlane {
         reply: (reply) => this.#asks.take(reply),
         taskReply: (reply) => this.#tasks.take(reply),
         approvalReply: (reply) => this.approvals.take(reply),
+        usageStored: (stored) => this.usage.stored(stored),
         changed: () => {
           this.#asks.connect();
           this.#tasks.advance();
+          this.usage.connect();
         },
         asked: () => this.#asks.shards,
       },

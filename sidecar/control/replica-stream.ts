@@ -61,6 +61,7 @@ export class ReplicaStream {
   storesTasks = false;
   resumeAt: Pick<Welcome, 'healthPort' | 'isOnCluster'> | undefined;
   keepsApprovals = false;
+  reportEveryMs = 0;
   readonly #listener: StreamListener;
   readonly #call: ClientDuplexStream<Received<typeof ConnectRequestSchema>, ConnectResponse>;
   readonly #ended: Promise<void>;
@@ -130,6 +131,7 @@ export class ReplicaStream {
         this.storesTasks = message.value.storesTasks;
         this.resumeAt = message.value;
         this.keepsApprovals = message.value.keepsApprovals;
+        this.reportEveryMs = message.value.reportEveryMs;
         clearTimeout(this.#patience);
         this.#listener.welcomed(message.value);
       } else if (this.#isWelcome && message.case !== 'welcome') {

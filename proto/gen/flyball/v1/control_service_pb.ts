@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file flyball/v1/control_service.proto.
  */
 export const file_flyball_v1_control_service: GenFile = /*@__PURE__*/
-  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSLxAgoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIABIsCgpxdWFyYW50aW5lGDwgASgLMhYuZmx5YmFsbC52MS5RdWFyYW50aW5lSAASNwoQYXBwcm92YWxfcmVxdWVzdBhQIAEoCzIbLmZseWJhbGwudjEuQXBwcm92YWxSZXF1ZXN0SABCCQoHbWVzc2FnZSI9CgpRdWFyYW50aW5lEg8KB3J1bmF3YXkYASABKAkSDgoGcG9saWN5GAIgASgJEg4KBnJlYXNvbhgDIAEoCSLIAgoPQ29ubmVjdFJlc3BvbnNlEiYKB3dlbGNvbWUYASABKAsyEy5mbHliYWxsLnYxLldlbGNvbWVIABIoCghwb2xpY2llcxgCIAEoCzIULmZseWJhbGwudjEuUG9saWNpZXNIABIkCgZvd25lcnMYAyABKAsyEi5mbHliYWxsLnYxLk93bmVyc0gAEicKBXJlcGx5GAQgASgLMhYuZmx5YmFsbC52MS5TaGFyZFJlcGx5SAASMAoKdGFza19yZXBseRgFIAEoCzIaLmZseWJhbGwudjEuVGFza1N0b3JlUmVwbHlIABIiCgVzdG9wcxgGIAEoCzIRLmZseWJhbGwudjEuU3RvcHNIABIzCg5hcHByb3ZhbF9yZXBseRhQIAEoCzIZLmZseWJhbGwudjEuQXBwcm92YWxSZXBseUgAQgkKB21lc3NhZ2UijAEKBUhlbGxvEhAKCGluc3RhbmNlGAEgASgJEgwKBG5hbWUYAiABKAkSEQoJbmFtZXNwYWNlGAMgASgJEg0KBWFnZW50GAQgASgJEg8KB3ZlcnNpb24YBSABKAkSDwoHbGluZWFnZRgGIAEoCRIQCghyZXZpc2lvbhgHIAEoAxINCgVwbGFjZRgIIAEoCSKGAQoHV2VsY29tZRIPCgdyZXBsaWNhGAEgASgJEg8KB2xpbmVhZ2UYAiABKAkSFAoMc3RvcmVzX3Rhc2tzGAMgASgIEhcKD2tlZXBzX2FwcHJvdmFscxhQIAEoCBITCgtoZWFsdGhfcG9ydBhuIAEoDRIVCg1pc19vbl9jbHVzdGVyGG8gASgIIj8KCFBvbGljaWVzEhAKCHJldmlzaW9uGAEgASgDEg4KBmRpZ2VzdBgCIAEoCRIRCglkb2N1bWVudHMYAyADKAkiFQoFU3RvcHMSDAoEbGlzdBgBIAEoCSI0Cg9Qb2xpY2llc0FwcGxpZWQSEAoIcmV2aXNpb24YASABKAMSDwoHcHJvYmxlbRgCIAEoCSJoCgZPd25lcnMSEAoIcmV2aXNpb24YASABKAMSJQoIcmVwbGljYXMYAiADKAsyEy5mbHliYWxsLnYxLlJlcGxpY2ESJQoGc2hhcmRzGAMgAygLMhUuZmx5YmFsbC52MS5Pd25lcnNoaXAiLgoLT3duZXJzVGFrZW4SEAoIcmV2aXNpb24YASABKAMSDQoFYXNrZWQYAiADKA0iKAoHUmVwbGljYRIMCgRuYW1lGAEgASgJEg8KB2FkZHJlc3MYAiABKAkiOgoJT3duZXJzaGlwEg0KBXNoYXJkGAEgASgNEg8KB3JlcGxpY2EYAiABKAkSDQoFZXBvY2gYAyABKAMiwAMKC1NoYXJkUmVwb3J0Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SCwoDc2VxGAQgASgDEg8KB2RlY2lkZWQYBSADKAMSEwoLZW5kZWRfYmVsb3cYBiABKAMSHQoEYXNrcxgHIAMoCzIPLmZseWJhbGwudjEuQXNrEiAKBGVuZHMYCCADKAsyEi5mbHliYWxsLnYxLkFza0VuZBIlCgd0b3BfdXBzGAkgAygLMhQuZmx5YmFsbC52MS5Bc2tUb3BVcBInCgZsZWFzZXMYCiADKAsyFy5mbHliYWxsLnYxLkxlYXNlUmVwb3J0Eg8KB2xlYXZpbmcYCyABKAgSEAoIcmV2aXNpb24YDCABKAMSFAoMdG9sZF9ydW5uaW5nGA0gASgIEicKBnNoYXJlcxgOIAMoCzIXLmZseWJhbGwudjEuU2hhcmVSZXBvcnQSMAoLZXF1YWxfcGFydHMYDyADKAsyGy5mbHliYWxsLnYxLkVxdWFsUGFydFJlcG9ydBIQCghwcmlvcml0eRgoIAEoCRIYChBjbHVzdGVyX3ByaW9yaXR5GCkgASgJIoQBCg9FcXVhbFBhcnRSZXBvcnQSDAoEcnVsZRgBIAEoCRIPCgdzZXNzaW9uGAIgASgDEg0KBWFja2VkGAMgASgDEgwKBHBhcnQYBCABKAESDAoEaWRsZRgFIAEoCBIRCglzaWxlbnRfbXMYBiABKAMSFAoMc3BlbnRfYmVmb3JlGAcgASgDIo8DCgtTaGFyZVJlcG9ydBIOCgZidWNrZXQYASABKAMSHQoEY2FsbBgCIAEoCzIPLmZseWJhbGwudjEuQXNrEg8KB3Nlc3Npb24YAyABKAMSDQoFYWNrZWQYBCABKAMSFAoMbGVhc2VkX3RvdGFsGAUgASgDEhAKCHJldHVybmVkGAYgASgDEg0KBWxldmVsGAcgASgDEhAKCHJlZnVuZGVkGAggASgDEhUKDXJlZnVuZF9hZ2VfbXMYCSABKAMSDAoEcGFydBgKIAEoARIPCgd0eXBpY2FsGAsgASgBEgwKBGlkbGUYDCABKAgSDAoEb3ZlchgNIAEoCBIPCgdsYXJnZXN0GA4gASgBEhUKDXBlcmlvZF9lbmRfbXMYDyABKAMSCwoDc2VxGBEgASgDEhAKCHJlZmlsbGVkGBIgASgDEhYKDnJlZmlsbGVkX2tub3duGBMgASgDEhUKDXNwZW50X3Vua25vd24YFCABKAMSEAoIcGVyc2lzdHMYFSABKAhKBAgQEBFSCGFsb25lX21zIpUDCgNBc2sSCgoCaWQYASABKAMSDQoFcnVsZXMYAiADKAkSDgoGdGVuYW50GAMgASgJEg0KBWFnZW50GAQgASgJEhQKDGFnZW50X2xpc3RlZBgFIAEoCBIMCgR1c2VyGAYgASgJEhUKDXVzZXJfdmVyaWZpZWQYByABKAgSDwoHc2Vzc2lvbhgIIAEoCRIMCgR0b29sGAkgASgJEg0KBW1vZGVsGAogASgJEhAKCHVwc3RyZWFtGAsgASgJEgsKA3BvZBgMIAEoCRIPCgdjb3N0X2F0GA0gAygNEhQKDGNvc3RfYW1vdW50cxgOIAMoARIQCghtZXRlcmluZxgPIAEoCRITCgttYXhfaG9sZF9tcxgQIAEoDRITCgtjYWxsZXJfaGFzaBgRIAEoBxIPCgdydW5uaW5nGBIgASgIEg8KB3BhdGllbnQYEyABKAgSJQoGb3V0cHV0GBQgASgLMhUuZmx5YmFsbC52MS5PdXRwdXRDYXASEgoKaGVsZF9maXJzdBgVIAEoCBIMCgRzdW1zGFogAygBIoQBCglPdXRwdXRDYXASDgoGdG9rZW5zGAEgASgBEg0KBWxlYXN0GAIgASgBEhQKDGxlYXN0X2Jlc2lkZRgDIAEoARIMCgRrZXB0GAQgASgIEhQKDGlucHV0X21pY3JvcxgFIAEoARIeChZvdXRwdXRfbWljcm9zX3Blcl9tdG9rGAYgASgBIiIKBkFza0VuZBIKCgJpZBgBIAEoAxIMCgR1c2VkGAIgAygBIjkKCEFza1RvcFVwEgoKAmlkGAEgASgDEhMKC3VzZWRfc29fZmFyGAIgAygBEgwKBGhlbGQYAyADKAEiMAoKQnVja2V0UGFydBITCgttaWxsaV9wZXJfcxgBIAEoAxINCgVidXJzdBgCIAEoAyJ3CglIZWxkTGVhc2USHQoEY2FsbBgBIAEoCzIPLmZseWJhbGwudjEuQXNrEiQKBHBhcnQYAiABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSJQoFZmxvb3IYAyABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQiwQEKC0xlYXNlUmVwb3J0Eg4KBmJ1Y2tldBgBIAEoAxIlCgZiZWZvcmUYAiABKAsyFS5mbHliYWxsLnYxLkhlbGRMZWFzZRIRCglsZWFzZV9zZXEYAyABKAMSEAoIcmV0dXJuZWQYBCABKAMSGgoSZGVtYW5kX21pbGxpX3Blcl9zGAUgASgDEhgKEHN1cmVfbWlsbGlfcGVyX3MYBiABKAMSEQoJY2FsbF9zaXplGAcgASgDEg0KBWxldmVsGAggASgDIpoCCgpTaGFyZFJlcGx5Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SEwoLaW5fcmVwbHlfdG8YBCABKAMSJgoHYW5zd2VycxgFIAMoCzIVLmZseWJhbGwudjEuQXNrQW5zd2VyEg0KBWVuZGVkGAYgAygDEiEKBmxlYXNlcxgHIAMoCzIRLmZseWJhbGwudjEuTGVhc2USIQoGc2hhcmVzGAggAygLMhEuZmx5YmFsbC52MS5TaGFyZRIPCgdzcHJlYWRzGAkgASgIEioKC2VxdWFsX3BhcnRzGAogAygLMhUuZmx5YmFsbC52MS5FcXVhbFBhcnQSDgoGY2xvc2VkGAsgAygDInoKCUVxdWFsUGFydBIMCgRydWxlGAEgASgJEg8KB3Nlc3Npb24YAiABKAMSDgoGbnVtYmVyGAMgASgDEgwKBHBhcnQYBCABKAESDwoHZ29vZF9tcxgFIAEoAxIMCgRjYWxtGAYgASgIEhEKCXNpbGVudF9tcxgHIAEoAyL7AQoFU2hhcmUSDgoGYnVja2V0GAEgASgDEg8KB3Nlc3Npb24YAiABKAMSDgoGbnVtYmVyGAMgASgDEhQKDGxlYXNlZF90b3RhbBgEIAEoAxIMCgRwYXJ0GAUgASgBEg0KBXNoYXJlGAYgASgDEgwKBGNhbG0YByABKAgSDwoHZ29vZF9tcxgIIAEoAxIRCgllbHNld2hlcmUYCSABKAMSFAoMZGVuaWVkX3VuaXRzGAogASgDEg8KB2RlbnlfbXMYCyABKAMSFQoNcGVyaW9kX2VuZF9tcxgMIAEoAxINCgVhc19vZhgNIAEoAxIPCgd0dXJuX21zGA4gASgDItABCglBc2tBbnN3ZXISCgoCaWQYASABKAMSFQoNcmVmdXNlZF9jbGFzcxgCIAEoCRIOCgZyZWFzb24YAyABKAkSDwoHd2FpdF9tcxgEIAEoAxIlCgZsaW1pdHMYBSADKAsyFS5mbHliYWxsLnYxLkxpbWl0TGVmdBIPCgdoZWxkX21zGAYgASgDEg0KBWFzX29mGAcgASgDEhcKCm91dHB1dF9jYXAYCCABKAFIAIgBARIQCghvdmVyZmxvdxgJIAEoCEINCgtfb3V0cHV0X2NhcCI/CglMaW1pdExlZnQSDAoEcnVsZRgBIAEoCRIRCglyZW1haW5pbmcYAiABKAESEQoJcmVxdWVzdGVkGAMgASgBIqMBCgVMZWFzZRIOCgZidWNrZXQYASABKAMSEQoJbGVhc2Vfc2VxGAIgASgDEiQKBHBhcnQYAyABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSJQoFZmxvb3IYBCABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSFwoPYXNrX21pbGxpX3Blcl9zGAUgASgDEhEKCWVsc2V3aGVyZRgGIAEoAzJYCg5Db250cm9sU2VydmljZRJGCgdDb25uZWN0EhouZmx5YmFsbC52MS5Db25uZWN0UmVxdWVzdBobLmZseWJhbGwudjEuQ29ubmVjdFJlc3BvbnNlKAEwAWIGcHJvdG8z", [file_flyball_v1_approval, file_flyball_v1_task_store]);
+  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSLFAwoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIABIsCgpxdWFyYW50aW5lGDwgASgLMhYuZmx5YmFsbC52MS5RdWFyYW50aW5lSAASNwoQYXBwcm92YWxfcmVxdWVzdBhQIAEoCzIbLmZseWJhbGwudjEuQXBwcm92YWxSZXF1ZXN0SAASKAoFdXNhZ2UYeCABKAsyFy5mbHliYWxsLnYxLlVzYWdlUmVwb3J0SAASKAoIYWN0aXZpdHkYeSABKAsyFC5mbHliYWxsLnYxLkFjdGl2aXR5SABCCQoHbWVzc2FnZSIoCgtVc2FnZVJlcG9ydBILCgNzZXEYASABKAMSDAoEc3VtcxgCIAEoCSIzCgtVc2FnZVN0b3JlZBILCgNzZXEYASABKAMSFwoPcmVwb3J0X2V2ZXJ5X21zGAIgASgNIhoKCEFjdGl2aXR5Eg4KBmFnZW50cxgBIAEoCSI9CgpRdWFyYW50aW5lEg8KB3J1bmF3YXkYASABKAkSDgoGcG9saWN5GAIgASgJEg4KBnJlYXNvbhgDIAEoCSL5AgoPQ29ubmVjdFJlc3BvbnNlEiYKB3dlbGNvbWUYASABKAsyEy5mbHliYWxsLnYxLldlbGNvbWVIABIoCghwb2xpY2llcxgCIAEoCzIULmZseWJhbGwudjEuUG9saWNpZXNIABIkCgZvd25lcnMYAyABKAsyEi5mbHliYWxsLnYxLk93bmVyc0gAEicKBXJlcGx5GAQgASgLMhYuZmx5YmFsbC52MS5TaGFyZFJlcGx5SAASMAoKdGFza19yZXBseRgFIAEoCzIaLmZseWJhbGwudjEuVGFza1N0b3JlUmVwbHlIABIiCgVzdG9wcxgGIAEoCzIRLmZseWJhbGwudjEuU3RvcHNIABIzCg5hcHByb3ZhbF9yZXBseRhQIAEoCzIZLmZseWJhbGwudjEuQXBwcm92YWxSZXBseUgAEi8KDHVzYWdlX3N0b3JlZBh4IAEoCzIXLmZseWJhbGwudjEuVXNhZ2VTdG9yZWRIAEIJCgdtZXNzYWdlIowBCgVIZWxsbxIQCghpbnN0YW5jZRgBIAEoCRIMCgRuYW1lGAIgASgJEhEKCW5hbWVzcGFjZRgDIAEoCRINCgVhZ2VudBgEIAEoCRIPCgd2ZXJzaW9uGAUgASgJEg8KB2xpbmVhZ2UYBiABKAkSEAoIcmV2aXNpb24YByABKAMSDQoFcGxhY2UYCCABKAkinwEKB1dlbGNvbWUSDwoHcmVwbGljYRgBIAEoCRIPCgdsaW5lYWdlGAIgASgJEhQKDHN0b3Jlc190YXNrcxgDIAEoCBIXCg9rZWVwc19hcHByb3ZhbHMYUCABKAgSEwoLaGVhbHRoX3BvcnQYbiABKA0SFQoNaXNfb25fY2x1c3RlchhvIAEoCBIXCg9yZXBvcnRfZXZlcnlfbXMYeCABKA0iPwoIUG9saWNpZXMSEAoIcmV2aXNpb24YASABKAMSDgoGZGlnZXN0GAIgASgJEhEKCWRvY3VtZW50cxgDIAMoCSIVCgVTdG9wcxIMCgRsaXN0GAEgASgJIjQKD1BvbGljaWVzQXBwbGllZBIQCghyZXZpc2lvbhgBIAEoAxIPCgdwcm9ibGVtGAIgASgJImgKBk93bmVycxIQCghyZXZpc2lvbhgBIAEoAxIlCghyZXBsaWNhcxgCIAMoCzITLmZseWJhbGwudjEuUmVwbGljYRIlCgZzaGFyZHMYAyADKAsyFS5mbHliYWxsLnYxLk93bmVyc2hpcCIuCgtPd25lcnNUYWtlbhIQCghyZXZpc2lvbhgBIAEoAxINCgVhc2tlZBgCIAMoDSIoCgdSZXBsaWNhEgwKBG5hbWUYASABKAkSDwoHYWRkcmVzcxgCIAEoCSI6CglPd25lcnNoaXASDQoFc2hhcmQYASABKA0SDwoHcmVwbGljYRgCIAEoCRINCgVlcG9jaBgDIAEoAyLAAwoLU2hhcmRSZXBvcnQSDQoFc2hhcmQYASABKA0SDQoFZXBvY2gYAiABKAMSDwoHc2Vzc2lvbhgDIAEoDRILCgNzZXEYBCABKAMSDwoHZGVjaWRlZBgFIAMoAxITCgtlbmRlZF9iZWxvdxgGIAEoAxIdCgRhc2tzGAcgAygLMg8uZmx5YmFsbC52MS5Bc2sSIAoEZW5kcxgIIAMoCzISLmZseWJhbGwudjEuQXNrRW5kEiUKB3RvcF91cHMYCSADKAsyFC5mbHliYWxsLnYxLkFza1RvcFVwEicKBmxlYXNlcxgKIAMoCzIXLmZseWJhbGwudjEuTGVhc2VSZXBvcnQSDwoHbGVhdmluZxgLIAEoCBIQCghyZXZpc2lvbhgMIAEoAxIUCgx0b2xkX3J1bm5pbmcYDSABKAgSJwoGc2hhcmVzGA4gAygLMhcuZmx5YmFsbC52MS5TaGFyZVJlcG9ydBIwCgtlcXVhbF9wYXJ0cxgPIAMoCzIbLmZseWJhbGwudjEuRXF1YWxQYXJ0UmVwb3J0EhAKCHByaW9yaXR5GCggASgJEhgKEGNsdXN0ZXJfcHJpb3JpdHkYKSABKAkihAEKD0VxdWFsUGFydFJlcG9ydBIMCgRydWxlGAEgASgJEg8KB3Nlc3Npb24YAiABKAMSDQoFYWNrZWQYAyABKAMSDAoEcGFydBgEIAEoARIMCgRpZGxlGAUgASgIEhEKCXNpbGVudF9tcxgGIAEoAxIUCgxzcGVudF9iZWZvcmUYByABKAMijwMKC1NoYXJlUmVwb3J0Eg4KBmJ1Y2tldBgBIAEoAxIdCgRjYWxsGAIgASgLMg8uZmx5YmFsbC52MS5Bc2sSDwoHc2Vzc2lvbhgDIAEoAxINCgVhY2tlZBgEIAEoAxIUCgxsZWFzZWRfdG90YWwYBSABKAMSEAoIcmV0dXJuZWQYBiABKAMSDQoFbGV2ZWwYByABKAMSEAoIcmVmdW5kZWQYCCABKAMSFQoNcmVmdW5kX2FnZV9tcxgJIAEoAxIMCgRwYXJ0GAogASgBEg8KB3R5cGljYWwYCyABKAESDAoEaWRsZRgMIAEoCBIMCgRvdmVyGA0gASgIEg8KB2xhcmdlc3QYDiABKAESFQoNcGVyaW9kX2VuZF9tcxgPIAEoAxILCgNzZXEYESABKAMSEAoIcmVmaWxsZWQYEiABKAMSFgoOcmVmaWxsZWRfa25vd24YEyABKAMSFQoNc3BlbnRfdW5rbm93bhgUIAEoAxIQCghwZXJzaXN0cxgVIAEoCEoECBAQEVIIYWxvbmVfbXMilQMKA0FzaxIKCgJpZBgBIAEoAxINCgVydWxlcxgCIAMoCRIOCgZ0ZW5hbnQYAyABKAkSDQoFYWdlbnQYBCABKAkSFAoMYWdlbnRfbGlzdGVkGAUgASgIEgwKBHVzZXIYBiABKAkSFQoNdXNlcl92ZXJpZmllZBgHIAEoCBIPCgdzZXNzaW9uGAggASgJEgwKBHRvb2wYCSABKAkSDQoFbW9kZWwYCiABKAkSEAoIdXBzdHJlYW0YCyABKAkSCwoDcG9kGAwgASgJEg8KB2Nvc3RfYXQYDSADKA0SFAoMY29zdF9hbW91bnRzGA4gAygBEhAKCG1ldGVyaW5nGA8gASgJEhMKC21heF9ob2xkX21zGBAgASgNEhMKC2NhbGxlcl9oYXNoGBEgASgHEg8KB3J1bm5pbmcYEiABKAgSDwoHcGF0aWVudBgTIAEoCBIlCgZvdXRwdXQYFCABKAsyFS5mbHliYWxsLnYxLk91dHB1dENhcBISCgpoZWxkX2ZpcnN0GBUgASgIEgwKBHN1bXMYWiADKAEihAEKCU91dHB1dENhcBIOCgZ0b2tlbnMYASABKAESDQoFbGVhc3QYAiABKAESFAoMbGVhc3RfYmVzaWRlGAMgASgBEgwKBGtlcHQYBCABKAgSFAoMaW5wdXRfbWljcm9zGAUgASgBEh4KFm91dHB1dF9taWNyb3NfcGVyX210b2sYBiABKAEiIgoGQXNrRW5kEgoKAmlkGAEgASgDEgwKBHVzZWQYAiADKAEiOQoIQXNrVG9wVXASCgoCaWQYASABKAMSEwoLdXNlZF9zb19mYXIYAiADKAESDAoEaGVsZBgDIAMoASIwCgpCdWNrZXRQYXJ0EhMKC21pbGxpX3Blcl9zGAEgASgDEg0KBWJ1cnN0GAIgASgDIncKCUhlbGRMZWFzZRIdCgRjYWxsGAEgASgLMg8uZmx5YmFsbC52MS5Bc2sSJAoEcGFydBgCIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydBIlCgVmbG9vchgDIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydCLBAQoLTGVhc2VSZXBvcnQSDgoGYnVja2V0GAEgASgDEiUKBmJlZm9yZRgCIAEoCzIVLmZseWJhbGwudjEuSGVsZExlYXNlEhEKCWxlYXNlX3NlcRgDIAEoAxIQCghyZXR1cm5lZBgEIAEoAxIaChJkZW1hbmRfbWlsbGlfcGVyX3MYBSABKAMSGAoQc3VyZV9taWxsaV9wZXJfcxgGIAEoAxIRCgljYWxsX3NpemUYByABKAMSDQoFbGV2ZWwYCCABKAMimgIKClNoYXJkUmVwbHkSDQoFc2hhcmQYASABKA0SDQoFZXBvY2gYAiABKAMSDwoHc2Vzc2lvbhgDIAEoDRITCgtpbl9yZXBseV90bxgEIAEoAxImCgdhbnN3ZXJzGAUgAygLMhUuZmx5YmFsbC52MS5Bc2tBbnN3ZXISDQoFZW5kZWQYBiADKAMSIQoGbGVhc2VzGAcgAygLMhEuZmx5YmFsbC52MS5MZWFzZRIhCgZzaGFyZXMYCCADKAsyES5mbHliYWxsLnYxLlNoYXJlEg8KB3NwcmVhZHMYCSABKAgSKgoLZXF1YWxfcGFydHMYCiADKAsyFS5mbHliYWxsLnYxLkVxdWFsUGFydBIOCgZjbG9zZWQYCyADKAMiegoJRXF1YWxQYXJ0EgwKBHJ1bGUYASABKAkSDwoHc2Vzc2lvbhgCIAEoAxIOCgZudW1iZXIYAyABKAMSDAoEcGFydBgEIAEoARIPCgdnb29kX21zGAUgASgDEgwKBGNhbG0YBiABKAgSEQoJc2lsZW50X21zGAcgASgDIvsBCgVTaGFyZRIOCgZidWNrZXQYASABKAMSDwoHc2Vzc2lvbhgCIAEoAxIOCgZudW1iZXIYAyABKAMSFAoMbGVhc2VkX3RvdGFsGAQgASgDEgwKBHBhcnQYBSABKAESDQoFc2hhcmUYBiABKAMSDAoEY2FsbRgHIAEoCBIPCgdnb29kX21zGAggASgDEhEKCWVsc2V3aGVyZRgJIAEoAxIUCgxkZW5pZWRfdW5pdHMYCiABKAMSDwoHZGVueV9tcxgLIAEoAxIVCg1wZXJpb2RfZW5kX21zGAwgASgDEg0KBWFzX29mGA0gASgDEg8KB3R1cm5fbXMYDiABKAMi0AEKCUFza0Fuc3dlchIKCgJpZBgBIAEoAxIVCg1yZWZ1c2VkX2NsYXNzGAIgASgJEg4KBnJlYXNvbhgDIAEoCRIPCgd3YWl0X21zGAQgASgDEiUKBmxpbWl0cxgFIAMoCzIVLmZseWJhbGwudjEuTGltaXRMZWZ0Eg8KB2hlbGRfbXMYBiABKAMSDQoFYXNfb2YYByABKAMSFwoKb3V0cHV0X2NhcBgIIAEoAUgAiAEBEhAKCG92ZXJmbG93GAkgASgIQg0KC19vdXRwdXRfY2FwIj8KCUxpbWl0TGVmdBIMCgRydWxlGAEgASgJEhEKCXJlbWFpbmluZxgCIAEoARIRCglyZXF1ZXN0ZWQYAyABKAEiowEKBUxlYXNlEg4KBmJ1Y2tldBgBIAEoAxIRCglsZWFzZV9zZXEYAiABKAMSJAoEcGFydBgDIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydBIlCgVmbG9vchgEIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydBIXCg9hc2tfbWlsbGlfcGVyX3MYBSABKAMSEQoJZWxzZXdoZXJlGAYgASgDMlgKDkNvbnRyb2xTZXJ2aWNlEkYKB0Nvbm5lY3QSGi5mbHliYWxsLnYxLkNvbm5lY3RSZXF1ZXN0GhsuZmx5YmFsbC52MS5Db25uZWN0UmVzcG9uc2UoATABYgZwcm90bzM", [file_flyball_v1_approval, file_flyball_v1_task_store]);
 
 /**
  * From a sidecar.
@@ -85,6 +85,22 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
      */
     value: ApprovalRequest;
     case: "approvalRequest";
+  } | {
+    /**
+     * To one replica that takes usage, when something was used; as it stops, to all of them.
+     *
+     * @generated from field: flyball.v1.UsageReport usage = 120;
+     */
+    value: UsageReport;
+    case: "usage";
+  } | {
+    /**
+     * To every replica that takes usage: after `welcome`, and when it has changed.
+     *
+     * @generated from field: flyball.v1.Activity activity = 121;
+     */
+    value: Activity;
+    case: "activity";
   } | { case: undefined; value?: undefined };
 };
 
@@ -94,6 +110,86 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
  */
 export const ConnectRequestSchema: GenMessage<ConnectRequest> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 0);
+
+/**
+ * What calls have used since the report before. It counts for the namespace of the sidecar.
+ *
+ * @generated from message flyball.v1.UsageReport
+ */
+export type UsageReport = Message<"flyball.v1.UsageReport"> & {
+  /**
+   * Ascending from 1. A report is sent again, unchanged and to any replica, until it is stored; only then, or as the sidecar stops,
+   * comes the next. It counts once.
+   *
+   * @generated from field: int64 seq = 1;
+   */
+  seq: bigint;
+
+  /**
+   * JSON, at most 1,000 rows in 256 KiB: [[hour since 1970, agent, user, session, tool, model, upstream, calls, held, denied, tool calls
+   * in answers, input tokens, output tokens, millionths of a dollar], ...].
+   *
+   * @generated from field: string sums = 2;
+   */
+  sums: string;
+};
+
+/**
+ * Describes the message flyball.v1.UsageReport.
+ * Use `create(UsageReportSchema)` to create a new message.
+ */
+export const UsageReportSchema: GenMessage<UsageReport> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 1);
+
+/**
+ * A report of usage is in etcd.
+ *
+ * @generated from message flyball.v1.UsageStored
+ */
+export type UsageStored = Message<"flyball.v1.UsageStored"> & {
+  /**
+   * As in UsageReport.
+   *
+   * @generated from field: int64 seq = 1;
+   */
+  seq: bigint;
+
+  /**
+   * As in Welcome, from now on.
+   *
+   * @generated from field: uint32 report_every_ms = 2;
+   */
+  reportEveryMs: number;
+};
+
+/**
+ * Describes the message flyball.v1.UsageStored.
+ * Use `create(UsageStoredSchema)` to create a new message.
+ */
+export const UsageStoredSchema: GenMessage<UsageStored> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 2);
+
+/**
+ * What the agents of a sidecar do. Whole each time.
+ *
+ * @generated from message flyball.v1.Activity
+ */
+export type Activity = Message<"flyball.v1.Activity"> & {
+  /**
+   * JSON, at most 1,000 agents in 256 KiB: `agent`, `lastAllowedMs`, `openCalls`, `heldCalls`, and as `decisions` the last calls that
+   * were denied or held, without any of their content.
+   *
+   * @generated from field: string agents = 1;
+   */
+  agents: string;
+};
+
+/**
+ * Describes the message flyball.v1.Activity.
+ * Use `create(ActivitySchema)` to create a new message.
+ */
+export const ActivitySchema: GenMessage<Activity> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 3);
 
 /**
  * Asks for a stop of ten minutes, in the namespace of the sidecar. It has no answer but `stops`.
@@ -128,7 +224,7 @@ export type Quarantine = Message<"flyball.v1.Quarantine"> & {
  * Use `create(QuarantineSchema)` to create a new message.
  */
 export const QuarantineSchema: GenMessage<Quarantine> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 1);
+  messageDesc(file_flyball_v1_control_service, 4);
 
 /**
  * From a control replica.
@@ -197,6 +293,14 @@ export type ConnectResponse = Message<"flyball.v1.ConnectResponse"> & {
      */
     value: ApprovalReply;
     case: "approvalReply";
+  } | {
+    /**
+     * After a `usage` that is stored. One that finds no room has no answer.
+     *
+     * @generated from field: flyball.v1.UsageStored usage_stored = 120;
+     */
+    value: UsageStored;
+    case: "usageStored";
   } | { case: undefined; value?: undefined };
 };
 
@@ -205,7 +309,7 @@ export type ConnectResponse = Message<"flyball.v1.ConnectResponse"> & {
  * Use `create(ConnectResponseSchema)` to create a new message.
  */
 export const ConnectResponseSchema: GenMessage<ConnectResponse> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 2);
+  messageDesc(file_flyball_v1_control_service, 5);
 
 /**
  * Who connects. Where the certificate names a sidecar, namespace and name must be the same: its URI is
@@ -277,7 +381,7 @@ export type Hello = Message<"flyball.v1.Hello"> & {
  * Use `create(HelloSchema)` to create a new message.
  */
 export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 3);
+  messageDesc(file_flyball_v1_control_service, 6);
 
 /**
  * The replica takes the sidecar.
@@ -327,6 +431,13 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
    * @generated from field: bool is_on_cluster = 111;
    */
   isOnCluster: boolean;
+
+  /**
+   * It takes `usage` and `activity`, about once in so many milliseconds. Earlier versions say 0, and take neither.
+   *
+   * @generated from field: uint32 report_every_ms = 120;
+   */
+  reportEveryMs: number;
 };
 
 /**
@@ -334,7 +445,7 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
  * Use `create(WelcomeSchema)` to create a new message.
  */
 export const WelcomeSchema: GenMessage<Welcome> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 4);
+  messageDesc(file_flyball_v1_control_service, 7);
 
 /**
  * All policies that are in force.
@@ -369,7 +480,7 @@ export type Policies = Message<"flyball.v1.Policies"> & {
  * Use `create(PoliciesSchema)` to create a new message.
  */
 export const PoliciesSchema: GenMessage<Policies> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 5);
+  messageDesc(file_flyball_v1_control_service, 8);
 
 /**
  * What `flyball stop` has stopped. Whole each time.
@@ -390,7 +501,7 @@ export type Stops = Message<"flyball.v1.Stops"> & {
  * Use `create(StopsSchema)` to create a new message.
  */
 export const StopsSchema: GenMessage<Stops> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 6);
+  messageDesc(file_flyball_v1_control_service, 9);
 
 /**
  * What became of policies.
@@ -418,7 +529,7 @@ export type PoliciesApplied = Message<"flyball.v1.PoliciesApplied"> & {
  * Use `create(PoliciesAppliedSchema)` to create a new message.
  */
 export const PoliciesAppliedSchema: GenMessage<PoliciesApplied> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 7);
+  messageDesc(file_flyball_v1_control_service, 10);
 
 /**
  * Who owns what. Whole each time.
@@ -453,7 +564,7 @@ export type Owners = Message<"flyball.v1.Owners"> & {
  * Use `create(OwnersSchema)` to create a new message.
  */
 export const OwnersSchema: GenMessage<Owners> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 8);
+  messageDesc(file_flyball_v1_control_service, 11);
 
 /**
  * The sidecar has heard who owns what. So a new owner knows who has nothing of an earlier one.
@@ -481,7 +592,7 @@ export type OwnersTaken = Message<"flyball.v1.OwnersTaken"> & {
  * Use `create(OwnersTakenSchema)` to create a new message.
  */
 export const OwnersTakenSchema: GenMessage<OwnersTaken> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 9);
+  messageDesc(file_flyball_v1_control_service, 12);
 
 /**
  * One control replica.
@@ -509,7 +620,7 @@ export type Replica = Message<"flyball.v1.Replica"> & {
  * Use `create(ReplicaSchema)` to create a new message.
  */
 export const ReplicaSchema: GenMessage<Replica> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 10);
+  messageDesc(file_flyball_v1_control_service, 13);
 
 /**
  * One shard that is owned.
@@ -544,7 +655,7 @@ export type Ownership = Message<"flyball.v1.Ownership"> & {
  * Use `create(OwnershipSchema)` to create a new message.
  */
 export const OwnershipSchema: GenMessage<Ownership> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 11);
+  messageDesc(file_flyball_v1_control_service, 14);
 
 /**
  * To the owner of a shard. Sent when there is something to say, at least once a second while anything is asked, open or leased,
@@ -680,7 +791,7 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
  * Use `create(ShardReportSchema)` to create a new message.
  */
 export const ShardReportSchema: GenMessage<ShardReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 12);
+  messageDesc(file_flyball_v1_control_service, 15);
 
 /**
  * The part that a sidecar has of every bucket of a rate, also of those that it has never used. It lives on it when it is cut off.
@@ -743,7 +854,7 @@ export type EqualPartReport = Message<"flyball.v1.EqualPartReport"> & {
  * Use `create(EqualPartReportSchema)` to create a new message.
  */
 export const EqualPartReportSchema: GenMessage<EqualPartReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 13);
+  messageDesc(file_flyball_v1_control_service, 16);
 
 /**
  * What a sidecar holds of a token bucket that spreads out over sidecars. Units are whole, and amounts are totals since it began.
@@ -897,7 +1008,7 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
  * Use `create(ShareReportSchema)` to create a new message.
  */
 export const ShareReportSchema: GenMessage<ShareReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 14);
+  messageDesc(file_flyball_v1_control_service, 17);
 
 /**
  * One call asks for limits of one shard, all or none.
@@ -1069,7 +1180,7 @@ export type Ask = Message<"flyball.v1.Ask"> & {
  * Use `create(AskSchema)` to create a new message.
  */
 export const AskSchema: GenMessage<Ask> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 15);
+  messageDesc(file_flyball_v1_control_service, 18);
 
 /**
  * How long the answer to a call may get. Lengths are output tokens, over all of its answers.
@@ -1125,7 +1236,7 @@ export type OutputCap = Message<"flyball.v1.OutputCap"> & {
  * Use `create(OutputCapSchema)` to create a new message.
  */
 export const OutputCapSchema: GenMessage<OutputCap> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 16);
+  messageDesc(file_flyball_v1_control_service, 19);
 
 /**
  * A call is over. Repeated until acknowledged.
@@ -1153,7 +1264,7 @@ export type AskEnd = Message<"flyball.v1.AskEnd"> & {
  * Use `create(AskEndSchema)` to create a new message.
  */
 export const AskEndSchema: GenMessage<AskEnd> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 17);
+  messageDesc(file_flyball_v1_control_service, 20);
 
 /**
  * A call goes on.
@@ -1188,7 +1299,7 @@ export type AskTopUp = Message<"flyball.v1.AskTopUp"> & {
  * Use `create(AskTopUpSchema)` to create a new message.
  */
 export const AskTopUpSchema: GenMessage<AskTopUp> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 18);
+  messageDesc(file_flyball_v1_control_service, 21);
 
 /**
  * A part of a token bucket.
@@ -1216,7 +1327,7 @@ export type BucketPart = Message<"flyball.v1.BucketPart"> & {
  * Use `create(BucketPartSchema)` to create a new message.
  */
 export const BucketPartSchema: GenMessage<BucketPart> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 19);
+  messageDesc(file_flyball_v1_control_service, 22);
 
 /**
  * What the sidecar holds of a bucket, as an earlier owner lent it.
@@ -1251,7 +1362,7 @@ export type HeldLease = Message<"flyball.v1.HeldLease"> & {
  * Use `create(HeldLeaseSchema)` to create a new message.
  */
 export const HeldLeaseSchema: GenMessage<HeldLease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 20);
+  messageDesc(file_flyball_v1_control_service, 23);
 
 /**
  * How a bucket stands at a sidecar that has a lease of it, or so many calls for it that a lease may be worth it.
@@ -1321,7 +1432,7 @@ export type LeaseReport = Message<"flyball.v1.LeaseReport"> & {
  * Use `create(LeaseReportSchema)` to create a new message.
  */
 export const LeaseReportSchema: GenMessage<LeaseReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 21);
+  messageDesc(file_flyball_v1_control_service, 24);
 
 /**
  * From the owner of a shard.
@@ -1413,7 +1524,7 @@ export type ShardReply = Message<"flyball.v1.ShardReply"> & {
  * Use `create(ShardReplySchema)` to create a new message.
  */
 export const ShardReplySchema: GenMessage<ShardReply> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 22);
+  messageDesc(file_flyball_v1_control_service, 25);
 
 /**
  * The part that a sidecar has of every bucket of a rate. Those of all sidecars add up to a half at most.
@@ -1476,7 +1587,7 @@ export type EqualPart = Message<"flyball.v1.EqualPart"> & {
  * Use `create(EqualPartSchema)` to create a new message.
  */
 export const EqualPartSchema: GenMessage<EqualPart> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 23);
+  messageDesc(file_flyball_v1_control_service, 26);
 
 /**
  * What a sidecar is to hold of a token bucket.
@@ -1589,7 +1700,7 @@ export type Share = Message<"flyball.v1.Share"> & {
  * Use `create(ShareSchema)` to create a new message.
  */
 export const ShareSchema: GenMessage<Share> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 24);
+  messageDesc(file_flyball_v1_control_service, 27);
 
 /**
  * The answer to an ask.
@@ -1667,7 +1778,7 @@ export type AskAnswer = Message<"flyball.v1.AskAnswer"> & {
  * Use `create(AskAnswerSchema)` to create a new message.
  */
 export const AskAnswerSchema: GenMessage<AskAnswer> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 25);
+  messageDesc(file_flyball_v1_control_service, 28);
 
 /**
  * How one limit stands at its owner.
@@ -1702,7 +1813,7 @@ export type LimitLeft = Message<"flyball.v1.LimitLeft"> & {
  * Use `create(LimitLeftSchema)` to create a new message.
  */
 export const LimitLeftSchema: GenMessage<LimitLeft> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 26);
+  messageDesc(file_flyball_v1_control_service, 29);
 
 /**
  * A part of a bucket, lent until a time after the sending of the report that is answered.
@@ -1758,7 +1869,7 @@ export type Lease = Message<"flyball.v1.Lease"> & {
  * Use `create(LeaseSchema)` to create a new message.
  */
 export const LeaseSchema: GenMessage<Lease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 27);
+  messageDesc(file_flyball_v1_control_service, 30);
 
 /**
  * One control replica.

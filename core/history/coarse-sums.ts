@@ -1,0 +1,142 @@
+// Makes sums fit a room by adding rows together. No amount is lost, and no namespace loses detail while it is within an equal share.
+
+import { AMOUNTS, DIMENSIONS, type Dimension, HOUR_MS, type HourSum, OTHERS } from './hour-sum.ts';
+
+export const DAY_MS = 24 * HOUR_MS;
+
+/** Rows that differ only in what was given up so far are added together. */
+const GIVEN_UP: readonly (readonly (Dimension | 'hourMs')[])[] = [
+  ['session'],
+  ['hourMs'],
+  ['user'],
+  ['tool'],
+  ['model', 'upstream'],
+  ['agent'],
+];
+
+const CHARACTERS_OF_ROW = 160;
+
+/** Rows between two pauses. */
+const STEP = 2_000;
+
+export type Room = {
+  /** See `weightOf`. One row for each hour, or with `joinsHours` for each day, is kept in any case. */
+  readonly rows: number;
+  /** Hours of one day of UTC may be added together. They count at its noon, which has the same date nearly everywhere. */
+  readonly joinsHours: boolean;
+};
+
+/** The room that they take: a row counts once, and more where its names are long. */
+export function weightOf(sums: readonly HourSum[]): number {
+  let weight = 0;
+  for (const sum of sums) {
+    let characters = 0;
+    for (const name of DIMENSIONS) characters += sum[name].length;
+    weight += 1 + Math.floor(characters / CHARACTERS_OF_ROW);
+  }
+  return weight;
+}
+
+/** The most that each may keep so that all fit; Infinity where they do. At least 1. */
+export function equalShare(wants: readonly number[], room: number): number {
+  let left = room;
+  for (const [at, want] of wants.toSorted((a, b) => a - b).entries()) {
+    const share = Math.floor(left / (wants.length - at));
+    if (want > share) return Math.max(1, share);
+    left -= want;
+  }
+  return Number.POSITIVE_INFINITY;
+}
+
+/** The same amounts in rows that fit, the cheapest added together first. What such rows differed in is OTHERS. */
+export function coarsen(sums: readonly HourSum[], room: Room): HourSum[] {
+  const steps = coarsenInSteps(sums, room);
+  for (;;) {
+    const { done, value } = steps.next();
+    if (done) return value;
+  }
+}
+
+/** As `coarsen`. It yields after every few milliseconds of work. */
+export function* coarsenInSteps(sums: readonly HourSum[], room: Room): Generator<undefined, HourSum[]> {
+  const distinct: HourSum[] = [];
+  for (const group of yield* toGroups(sums, new Set())) {
+    if (distinct.push(addUp(group)) % STEP === 0) yield;
+  }
+  const namespaces = [...Map.groupBy(distinct, ({ namespace }) => namespace).values()];
+  const share = equalShare(namespaces.map(weightOf), room.rows);
+  const kept: HourSum[][] = [];
+  const givenUp = GIVEN_UP.filter(([first]) => first !== 'hourMs' || room.joinsHours);
+  for (const own of namespaces) kept.push(yield* shrink(own, share, givenUp));
+  return yield* shrink(kept.flat(), room.rows, [[...givenUp.flat(), 'namespace']]);
+}
+
+type Parts = ReadonlySet<Dimension | 'hourMs'>;
+
+function* shrink(sums: HourSum[], room: number, order: typeof GIVEN_UP): Generator<undefined, HourSum[]> {
+  let rows = sums;
+  for (let level = 1; level <= order.length; level++) {
+    const excess = weightOf(rows) - room;
+    if (excess <= 0) break;
+    rows = yield* giveUp(rows, new Set(order.slice(0, level).flat()), excess);
+  }
+  return rows;
+}
+
+/** No more than frees this much room. */
+function* giveUp(sums: HourSum[], parts: Parts, wanted: number): Generator<undefined, HourSum[]> {
+  const rows: HourSum[] = [];
+  let excess = wanted;
+  for (const [at, group] of (yield* toGroups(sums.sort(cheapestFirst), parts)).entries()) {
+    if (excess > 0) {
+      const joined = group.splice(0, excess + 1);
+      const row = shorten(addUp(joined), parts);
+      excess -= weightOf(joined) - weightOf([row]);
+      rows.push(row);
+    }
+    for (const row of group) rows.push(row);
+    if (at % STEP === STEP - 1) yield;
+  }
+  return rows;
+}
+
+type Group = HourSum[];
+
+function* toGroups(sums: readonly HourSum[], givenUp: Parts): Generator<undefined, Group[]> {
+  const names = DIMENSIONS.filter((name) => !givenUp.has(name));
+  const spanMs = givenUp.has('hourMs') ? DAY_MS : HOUR_MS;
+  const groups = new Map<string, Group>();
+  for (const [at, sum] of sums.entries()) {
+    let key = String(Math.floor(sum.hourMs / spanMs));
+    for (const name of names) key += `\n${sum[name]}`;
+    const group = groups.get(key);
+    if (group === undefined) groups.set(key, [sum]);
+    else group.push(sum);
+    if (at % STEP === STEP - 1) yield;
+  }
+  return [...groups.values()];
+}
+
+function cheapestFirst(a: HourSum, b: HourSum): number {
+  return a.spendMicros - b.spendMicros || a.calls + a.denied - b.calls - b.denied;
+}
+
+/** Of one row at least. */
+function addUp(group: Group): HourSum {
+  return group.reduce(add);
+}
+
+function add(a: HourSum, b: HourSum): HourSum {
+  const sum = { ...a };
+  for (const name of AMOUNTS) sum[name] += b[name];
+  for (const name of DIMENSIONS) if (a[name] !== b[name]) sum[name] = OTHERS;
+  if (a.hourMs !== b.hourMs) sum.hourMs = a.hourMs - (a.hourMs % DAY_MS) + DAY_MS / 2;
+  return sum;
+}
+
+function shorten(sum: HourSum, givenUp: Parts): HourSum {
+  if (weightOf([sum]) === 1) return sum;
+  const short = { ...sum };
+  for (const name of DIMENSIONS) if (givenUp.has(name)) short[name] = OTHERS;
+  return short;
+}

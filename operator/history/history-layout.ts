@@ -1,0 +1,70 @@
+// The usage history of a control plane, in etcd below /flyball/v1/usage/:
+//
+//   open/at/tail        how many entries the journal ever had
+//   open/at/head        which pieces there are, and how far the folding of the journal has come
+//   open/journal/007    reports as a replica took them, repeats included. A ring: where it is full, sidecars keep their reports
+//   open/marks          the last report of each sidecar that is in the pieces
+//   pieces/ID           the sums of one hour, or of one day. Never changed: replaced together with the head
+//
+// One reading of open/ and the pieces that it names are all sums, each once.
+
+import { DAY_MS } from '../../core/history/coarse-sums.ts';
+import { HOUR_MS } from '../../core/history/hour-sum.ts';
+import { parseJsonMap } from '../store/json-map.ts';
+import { type Entry, KEY_PREFIX, type Reading } from '../store/store.ts';
+
+export const USAGE_PREFIX = `${KEY_PREFIX}v1/usage/`;
+export const OPEN_PREFIX = `${USAGE_PREFIX}open/`;
+export const ENDS_PREFIX = `${OPEN_PREFIX}at/`;
+export const TAIL_KEY = `${ENDS_PREFIX}tail`;
+export const HEAD_KEY = `${ENDS_PREFIX}head`;
+export const JOURNAL_PREFIX = `${OPEN_PREFIX}journal/`;
+export const MARKS_KEY = `${OPEN_PREFIX}marks`;
+
+/** One write deletes them all. */
+export const JOURNAL_SLOTS = 120;
+
+export function journalKey(count: number): string {
+  return JOURNAL_PREFIX + String(count % JOURNAL_SLOTS).padStart(3, '0');
+}
+
+export function pieceKey({ id }: Pick<Piece, 'id'>): string {
+  return `${USAGE_PREFIX}pieces/${id}`;
+}
+
+export type Piece = {
+  /** All have the same length. */
+  readonly id: string;
+  /** `old`: a day that has less room. */
+  readonly kind: 'hour' | 'day' | 'old';
+  readonly fromMs: number;
+  /** A bit for each hour from then on that has sums. */
+  readonly hours: number;
+};
+
+export type Head = {
+  readonly pieces: readonly Piece[];
+  /** While the journal is folded: of its entries up to this revision, the sums of these hours are in the pieces. */
+  readonly folding?: { readonly revision: number; readonly hoursMs: readonly number[] } | undefined;
+  /** The revision of the last entry that was folded and deleted. */
+  readonly folded: number;
+  /** By the wall clock: no replica folds earlier. */
+  readonly nextMs: number;
+};
+
+export function entryOf({ entries }: Reading, key: string): Entry | undefined {
+  return entries.find((entry) => entry.key === key);
+}
+
+/** Empty where there is none. */
+export function readHead(reading: Reading): Head {
+  const data = parseJsonMap(entryOf(reading, HEAD_KEY)?.value ?? '');
+  // Only replicas write it.
+  return Array.isArray(data.pieces) ? (data as Head) : { pieces: [], folded: 0, nextMs: 0 };
+}
+
+/** When each hour begins that has sums in it. */
+export function hoursOf({ fromMs, hours }: Piece): number[] {
+  const all = Array.from({ length: DAY_MS / HOUR_MS }, (_, hour) => hour);
+  return all.filter((hour) => (hours >> hour) & 1).map((hour) => fromMs + hour * HOUR_MS);
+}

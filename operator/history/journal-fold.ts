@@ -1,0 +1,169 @@
+// Moves the journal into the pieces, and gives pieces less room as they grow old. Each write leaves the same totals and depends on the
+// head, so any replica may do it, two at once, or end at any step.
+
+import { randomBytes } from 'node:crypto';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { coarsenInSteps, DAY_MS } from '../../core/history/coarse-sums.ts';
+import { HOUR_MS, type HourSum } from '../../core/history/hour-sum.ts';
+import { type Change, type Entry, isAsRead, type Reading, type Store } from '../store/store.ts';
+import {
+  ENDS_PREFIX,
+  entryOf,
+  HEAD_KEY,
+  type Head,
+  MARKS_KEY,
+  OPEN_PREFIX,
+  type Piece,
+  pieceKey,
+  readHead,
+  TAIL_KEY,
+} from './history-layout.ts';
+import { JournalReader } from './journal.ts';
+import { pack, unpack } from './packed.ts';
+import { toKeptMarks } from './report-marks.ts';
+import { type SumTable, toSums, toTable } from './sum-table.ts';
+
+/** What one piece of each kind may have. Days with sums are counted, so that a wrong clock deletes nothing. */
+export type PieceRooms = Readonly<
+  Record<Piece['kind'], { readonly rows: number; readonly bytes: number }>
+> & {
+  /** The newest so many have the room of a `day`, and so many are kept at all. */
+  readonly fullDays: number;
+  readonly keptDays: number;
+};
+
+export const ROOMS: PieceRooms = {
+  hour: { rows: 16_000, bytes: 600_000 },
+  day: { rows: 16_000, bytes: 600_000 },
+  old: { rows: 1_000, bytes: 60_000 },
+  fullDays: 40,
+  keptDays: 400,
+};
+
+/** The shortest pause between two folds, whichever replicas do them. */
+export const FOLD_MS = 30_000;
+
+/** Does it where it is due. Rejects with the Problems of the store. */
+export async function foldJournal(store: Store, wallMs: number, rooms = ROOMS): Promise<void> {
+  const ends = await store.read(ENDS_PREFIX);
+  const { folded, nextMs } = readHead(ends);
+  const isWaiting = nextMs > wallMs && nextMs <= wallMs + MAX_PAUSE_MS;
+  if (isWaiting || (entryOf(ends, TAIL_KEY)?.modRevision ?? 0) === folded) return;
+  const open = await store.read(OPEN_PREFIX);
+  const fold = new Fold(store, open, wallMs, rooms);
+  if ((await fold.takeJournal(open)) && (await fold.joinDays())) await fold.shrinkDays();
+}
+
+type Made = { readonly piece: Piece; readonly value: string };
+
+/** Its steps resolve to false where another replica was first. */
+class Fold {
+  readonly #store: Store;
+  readonly #wallMs: number;
+  readonly #rooms: PieceRooms;
+  #head: Head;
+  #asRead: Pick<Entry, 'modRevision'> | undefined;
+  #bytes = 0;
+
+  constructor(store: Store, open: Reading, wallMs: number, rooms: PieceRooms) {
+    this.#store = store;
+    this.#wallMs = wallMs;
+    this.#rooms = rooms;
+    this.#head = readHead(open);
+    this.#asRead = entryOf(open, HEAD_KEY);
+  }
+
+  async takeJournal(open: Reading): Promise<boolean> {
+    const revision = this.#head.folding?.revision ?? entryOf(open, TAIL_KEY)?.modRevision ?? 0;
+    const { entries, marks } = await new JournalReader().read(open, revision);
+    const all = entries.flatMap(({ sums }) => sums);
+    for (const [hourMs, sums] of Map.groupBy(all, (sum) => sum.hourMs)) {
+      const old = this.#head.pieces.filter(({ kind, fromMs }) => kind === 'hour' && fromMs === hourMs);
+      const folding = { revision, hoursMs: [...(this.#head.folding?.hoursMs ?? []), hourMs] };
+      if (!(await this.#replace(old, await this.#make('hour', hourMs, old, sums), { folding }))) return false;
+    }
+    return this.#write({ folding: undefined, folded: revision }, [
+      { kind: 'put', key: MARKS_KEY, value: await pack([...toKeptMarks(marks, this.#wallMs)]) },
+      ...entries.map(({ key }): Change => ({ kind: 'delete', key })),
+    ]);
+  }
+
+  /** Hours stay apart until their day is over in every time zone. */
+  async joinDays(): Promise<boolean> {
+    for (const [dayMs, old] of Map.groupBy(this.#head.pieces, ({ fromMs }) => fromMs - (fromMs % DAY_MS))) {
+      if (dayMs + 2 * DAY_MS > this.#wallMs || old.every(({ kind }) => kind !== 'hour')) continue;
+      if (!(await this.#replace(old, await this.#make('day', dayMs, old)))) return false;
+    }
+    return true;
+  }
+
+  async shrinkDays(): Promise<boolean> {
+    const { fullDays, keptDays } = this.#rooms;
+    const days = this.#head.pieces.filter(({ kind }) => kind !== 'hour').sort((a, b) => b.fromMs - a.fromMs);
+    for (const [age, day] of days.entries()) {
+      if (age < fullDays || (age < keptDays && day.kind === 'old')) continue;
+      const made = age < keptDays ? await this.#make('old', day.fromMs, [day]) : undefined;
+      if (!(await this.#replace([day], made))) return false;
+    }
+    return true;
+  }
+
+  /** One piece after the other, so that no more than two are in memory. */
+  async #make(
+    kind: Piece['kind'],
+    fromMs: number,
+    old: readonly Piece[],
+    more: HourSum[] = [],
+  ): Promise<Made> {
+    const { rows, bytes } = this.#rooms[kind];
+    let sums = await fitted(more, rows, kind);
+    for (const piece of old)
+      sums = await fitted(sums.concat(await readPiece(this.#store, piece)), rows, kind);
+    let value = await pack(toTable(sums));
+    for (let fewer = sums.length; value.length > bytes && fewer > 1; value = await pack(toTable(sums))) {
+      fewer = Math.floor(0.9 * Math.min(fewer, (sums.length * bytes) / value.length));
+      sums = await fitted(sums, fewer, kind);
+    }
+    const hours = sums.reduce((bits, { hourMs }) => bits | (1 << ((hourMs - fromMs) / HOUR_MS)), 0);
+    return { piece: { id: randomBytes(6).toString('hex'), kind, fromMs, hours }, value };
+  }
+
+  #replace(old: readonly Piece[], made: Made | undefined, changed: Partial<Head> = {}): Promise<boolean> {
+    const pieces = this.#head.pieces.filter((piece) => !old.includes(piece)).concat(made?.piece ?? []);
+    const changes = old.map((piece): Change => ({ kind: 'delete', key: pieceKey(piece) }));
+    if (made !== undefined) changes.push({ kind: 'put', key: pieceKey(made.piece), value: made.value });
+    return this.#write({ ...changed, pieces }, changes);
+  }
+
+  async #write(changed: Partial<Head>, changes: readonly Change[]): Promise<boolean> {
+    for (const change of changes) if (change.kind === 'put') this.#bytes += change.value.length;
+    const pauseMs = Math.min(MAX_PAUSE_MS, Math.max(FOLD_MS, this.#bytes / BYTES_PER_MS));
+    const head = { ...this.#head, ...changed, nextMs: Math.floor(this.#wallMs + pauseMs) };
+    const value = JSON.stringify(head);
+    this.#bytes += value.length;
+    const written = await this.#store.write(
+      [isAsRead(HEAD_KEY, this.#asRead)],
+      [...changes, { kind: 'put', key: HEAD_KEY, value }],
+    );
+    if (written.kind === 'conflict') return false;
+    this.#head = head;
+    this.#asRead = { modRevision: written.revision };
+    return true;
+  }
+}
+
+/** None where it is gone: then the head has changed too, unless somebody has deleted it by hand. */
+async function readPiece(store: Store, piece: Piece): Promise<HourSum[]> {
+  const table = await unpack<SumTable>((await store.read(pieceKey(piece))).entries[0]?.value);
+  return table === undefined ? [] : toSums(table);
+}
+
+/** The replica goes on answering for its limits meanwhile. */
+async function fitted(sums: readonly HourSum[], rows: number, kind: Piece['kind']): Promise<HourSum[]> {
+  const steps = coarsenInSteps(sums, { rows, joinsHours: kind !== 'hour' });
+  for (;;) {
+    const { done, value } = steps.next();
+    if (done) return value;
+    await nextTurn();
+  }
+}

@@ -1,0 +1,120 @@
+// The reports that are stored and not yet in the pieces. Any replica adds to them, whatever others have: repeats are told when they are read.
+
+import type { HourSum } from '../../core/history/hour-sum.ts';
+import { type Entry, isAsRead, type Reading, type Store } from '../store/store.ts';
+import { entryOf, JOURNAL_PREFIX, journalKey, MARKS_KEY, readHead, TAIL_KEY } from './history-layout.ts';
+import { pack, unpack } from './packed.ts';
+import { type Marks, mark } from './report-marks.ts';
+import { type SumTable, toSums, toTable } from './sum-table.ts';
+
+/** `sender`: see `senderOf`. */
+export type TakenReport = {
+  readonly sender: string;
+  readonly seq: number;
+  readonly sums: readonly HourSum[];
+};
+
+type StoredEntry = {
+  readonly atMs: number;
+  /** Their rows follow each other in the table. */
+  readonly reports: readonly (readonly [sender: string, seq: number, rows: number])[];
+  readonly table: SumTable;
+};
+
+/** Other replicas may be first. */
+const TRIES = 3;
+
+/** Resolves to the bytes that were written; 0 where the journal has no room now. Rejects with the Problems of the store. */
+export async function addToJournal(
+  store: Store,
+  reports: readonly TakenReport[],
+  atMs: number,
+): Promise<number> {
+  const value = await pack({
+    atMs,
+    reports: reports.map(({ sender, seq, sums }) => [sender, seq, sums.length]),
+    table: toTable(reports.flatMap(({ sums }) => sums)),
+  } satisfies StoredEntry);
+  for (let tries = 0; tries < TRIES; tries++) {
+    const tail = entryOf(await store.read(TAIL_KEY), TAIL_KEY);
+    const count = Number(tail?.value) || 0;
+    const key = journalKey(count);
+    const { kind } = await store.write(
+      [isAsRead(TAIL_KEY, tail), { kind: 'absent', key }],
+      [
+        { kind: 'put', key: TAIL_KEY, value: String(count + 1) },
+        { kind: 'put', key, value },
+      ],
+    );
+    if (kind === 'written') return value.length;
+  }
+  return 0;
+}
+
+/** An entry with those of its sums that count and are in no piece. */
+export type OpenEntry = {
+  readonly key: string;
+  readonly revision: number;
+  readonly sums: readonly HourSum[];
+};
+
+/** `marks`: as they are behind these entries. */
+export type Journal = { readonly entries: readonly OpenEntry[]; readonly marks: Marks };
+
+type Unpacked = Omit<StoredEntry, 'table'> & { readonly sums: readonly HourSum[] };
+
+/** Reads the journal from readings of OPEN_PREFIX. It unpacks only what the reading before did not have. */
+export class JournalReader {
+  /** By their text. */
+  #entries = new Map<string, Unpacked>();
+  #marks: { readonly text: string | undefined; readonly marks: Marks } = {
+    text: undefined,
+    marks: new Map(),
+  };
+
+  /** The entries up to this revision, the oldest first. */
+  async read(open: Reading, upTo = Number.POSITIVE_INFINITY): Promise<Journal> {
+    const { folding } = readHead(open);
+    const marks = new Map(await this.#readMarks(entryOf(open, MARKS_KEY)));
+    const stored = open.entries.filter(
+      ({ key, modRevision }) => key.startsWith(JOURNAL_PREFIX) && modRevision <= upTo,
+    );
+    const known = new Map<string, Unpacked>();
+    const entries: OpenEntry[] = [];
+    for (const { key, value, modRevision: revision } of stored.sort(
+      (a, b) => a.modRevision - b.modRevision,
+    )) {
+      const entry = this.#entries.get(value) ?? (await unpackEntry(value));
+      known.set(value, entry);
+      const folded = new Set(folding !== undefined && revision <= folding.revision ? folding.hoursMs : []);
+      entries.push({
+        key,
+        revision,
+        sums: countedOf(entry, marks).filter(({ hourMs }) => !folded.has(hourMs)),
+      });
+    }
+    this.#entries = known;
+    return { entries, marks };
+  }
+
+  async #readMarks(entry: Entry | undefined): Promise<Marks> {
+    const text = entry?.value;
+    if (text === this.#marks.text) return this.#marks.marks;
+    const marks: Marks = new Map(await unpack<Marks>(text));
+    this.#marks = { text, marks };
+    return marks;
+  }
+}
+
+async function unpackEntry(text: string): Promise<Unpacked> {
+  const entry = await unpack<StoredEntry>(text);
+  return { atMs: entry?.atMs ?? 0, reports: entry?.reports ?? [], sums: entry ? toSums(entry.table) : [] };
+}
+
+function countedOf({ atMs, reports, sums }: Unpacked, marks: Marks): HourSum[] {
+  let end = 0;
+  return reports.flatMap(([sender, seq, rows]) => {
+    end += rows;
+    return mark(marks, sender, seq, atMs) ? sums.slice(end - rows, end) : [];
+  });
+}

@@ -1,0 +1,18 @@
+// Large values of the store: JSON, deflated off the event loop, as Base64.
+
+import { promisify } from 'node:util';
+import { deflate, inflate } from 'node:zlib';
+
+export async function pack(data: unknown): Promise<string> {
+  return (await promisify(deflate)(JSON.stringify(data))).toString('base64');
+}
+
+/** What was packed as `Data`; undefined where the text is missing, or its checksum says that it is something else. */
+export async function unpack<Data>(text: string | undefined): Promise<Data | undefined> {
+  if (text === undefined) return undefined;
+  try {
+    return JSON.parse((await promisify(inflate)(Buffer.from(text, 'base64'))).toString());
+  } catch {
+    return undefined;
+  }
+}

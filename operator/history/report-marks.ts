@@ -1,0 +1,39 @@
+// Tells a report from its repeats. A sidecar numbers its reports, and they are first stored in that order.
+
+import { hash } from 'node:crypto';
+import { equalShare } from '../../core/history/coarse-sums.ts';
+import { HOUR_MS } from '../../core/history/hour-sum.ts';
+import { MAX_AGE_MS } from '../../wire/usage-message.ts';
+import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
+
+/** By `senderOf`: the last report that counts, and the hour since 1970 in which it was stored. The longest unheard come first. */
+export type Marks = Map<string, readonly [seq: number, hour: number]>;
+
+export const MAX_MARKS = 20_000;
+
+const NAMESPACE_LENGTH = 6;
+
+/** Names one run of a sidecar. No sidecar of another namespace can have the same. */
+export function senderOf({ namespace, instance }: Pick<SidecarIdentity, 'namespace' | 'instance'>): string {
+  const digest = (text: string, length: number): string => hash('sha256', text, 'base64url').slice(0, length);
+  return digest(namespace, NAMESPACE_LENGTH) + digest(`${namespace}\n${instance}`, 12);
+}
+
+/** Marks the report. False where it was marked before. */
+export function mark(marks: Marks, sender: string, seq: number, atMs: number): boolean {
+  const [last = 0] = marks.get(sender) ?? [];
+  marks.delete(sender);
+  marks.set(sender, [Math.max(seq, last), Math.floor(atMs / HOUR_MS)]);
+  return seq > last;
+}
+
+/** Those that are kept: of the last week, and where they are too many, the newest of each namespace. */
+export function toKeptMarks(marks: Marks, wallMs: number): Marks {
+  const recent = [...marks].filter(([, [, hour]]) => (hour + 1) * HOUR_MS > wallMs - MAX_AGE_MS);
+  const namespaces = [...Map.groupBy(recent, ([sender]) => sender.slice(0, NAMESPACE_LENGTH)).values()];
+  const share = equalShare(
+    namespaces.map(({ length }) => length),
+    MAX_MARKS,
+  );
+  return new Map(namespaces.flatMap((own) => own.slice(-share)).slice(-MAX_MARKS));
+}

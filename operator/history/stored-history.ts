@@ -1,0 +1,174 @@
+// Answers queries from what is in etcd, so that every replica has the same totals. It keeps what it has read while somebody asks.
+
+import { hash } from 'node:crypto';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { AMOUNTS, DIMENSIONS, type HourSum, NO_AMOUNTS } from '../../core/history/hour-sum.ts';
+import type { HistoryQuery, HistoryReader, HistoryRow, Span } from '../../core/history/usage-history.ts';
+import { Problem } from '../../runtime/problem.ts';
+import type { Reading, Store } from '../store/store.ts';
+import { ENDS_PREFIX, hoursOf, OPEN_PREFIX, type Piece, pieceKey, readHead } from './history-layout.ts';
+import { JournalReader, type OpenEntry } from './journal.ts';
+import { unpack } from './packed.ts';
+import { type SumTable, toSums } from './sum-table.ts';
+
+/** Of one answer. */
+const MAX_ROWS = 250_000;
+
+/** Rows of unpacked pieces that are kept, those of the newest hours first. */
+const KEPT_ROWS = 500_000;
+
+/** Of a query whose pieces are replaced while it reads them. */
+const TRIES = 5;
+
+/** All sums at one moment. */
+type Snapshot = {
+  /** Changes with head or tail. */
+  readonly version: string;
+  readonly pieces: readonly (Piece & { readonly hoursMs: readonly number[] })[];
+  readonly entries: readonly (OpenEntry & { readonly hoursMs: readonly number[] })[];
+};
+
+export class StoredHistory implements HistoryReader {
+  readonly #store: Store;
+  #journal = new JournalReader();
+  #snapshot: Snapshot | undefined;
+  /** By the id of their piece. */
+  readonly #tables = new Map<string, SumTable>();
+  #wasAsked = false;
+  /** One question at a time: ten cost the memory of one, and unpack nothing twice. */
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  /** Rejects with TOO_LARGE where the answer would have more than 250,000 rows. */
+  query(query: HistoryQuery): Promise<HistoryRow[]> {
+    return this.#inTurn(async (first) => {
+      let snapshot = first;
+      for (let tries = 0; tries < TRIES; tries++) {
+        const { rows, missing } = await this.#sum(snapshot, query);
+        if (missing.length === 0) return rows;
+        snapshot = await this.#read();
+        // Not replaced, but lost: the rest is still of use.
+        if (missing.every((id) => snapshot.pieces.some((piece) => piece.id === id))) return rows;
+      }
+      throw new Problem('UNAVAILABLE', 'the usage history changes faster than it can be read: try again');
+    });
+  }
+
+  revisions(spans: readonly Span[]): Promise<number[]> {
+    return this.#inTurn(async ({ pieces, entries }) =>
+      spans.map((span) => {
+        const parts = [
+          ...pieces.filter((piece) => touches(piece, span)).map(({ id }) => id),
+          ...entries.filter((entry) => touches(entry, span)).map(({ revision }) => revision),
+        ];
+        return parts.length === 0 ? 0 : 1 + hash('sha256', parts.join(), 'buffer').readUIntBE(0, 6);
+      }),
+    );
+  }
+
+  /** Frees its memory, unless somebody has asked since the last call. */
+  rest(): void {
+    if (!this.#wasAsked) {
+      this.#tables.clear();
+      this.#snapshot = undefined;
+      this.#journal = new JournalReader();
+    }
+    this.#wasAsked = false;
+  }
+
+  #inTurn<Result>(work: (snapshot: Snapshot) => Promise<Result>): Promise<Result> {
+    this.#wasAsked = true;
+    // Asked at once, so that those who wait for a silent store all hear of it together.
+    const result = Promise.all([this.#store.read(ENDS_PREFIX), this.#last]).then(async ([ends]) =>
+      work(versionOf(ends) === this.#snapshot?.version ? this.#snapshot : await this.#read()),
+    );
+    this.#last = Promise.allSettled([this.#last, result]).then(() => undefined);
+    return result;
+  }
+
+  async #read(): Promise<Snapshot> {
+    const open = await this.#store.read(OPEN_PREFIX);
+    const { entries } = await this.#journal.read(open);
+    const pieces = readHead(open).pieces.map((piece) => ({ ...piece, hoursMs: hoursOf(piece) }));
+    this.#snapshot = {
+      version: versionOf(open),
+      pieces: pieces.sort((a, b) => b.fromMs - a.fromMs),
+      entries: entries.map((entry) => ({
+        ...entry,
+        hoursMs: [...new Set(entry.sums.map(({ hourMs }) => hourMs))],
+      })),
+    };
+    return this.#snapshot;
+  }
+
+  async #sum(snapshot: Snapshot, query: HistoryQuery): Promise<{ rows: HistoryRow[]; missing: string[] }> {
+    const groups: Groups = new Map();
+    const missing: string[] = [];
+    for (const { sums } of snapshot.entries) addTo(groups, sums, query);
+    for (const piece of snapshot.pieces.filter((each) => touches(each, query))) {
+      await nextTurn();
+      const table = this.#tables.get(piece.id) ?? (await this.#load(piece, snapshot));
+      if (table === undefined) missing.push(piece.id);
+      else if (mayMatch(table, query)) addTo(groups, toSums(table), query);
+    }
+    return { rows: [...groups.values()], missing };
+  }
+
+  async #load(piece: Piece, { pieces }: Snapshot): Promise<SumTable | undefined> {
+    const table = await unpack<SumTable>((await this.#store.read(pieceKey(piece))).entries[0]?.value);
+    if (table === undefined) return undefined;
+    const tables = new Map(this.#tables).set(piece.id, table);
+    this.#tables.clear();
+    let rows = 0;
+    for (const { id } of pieces) {
+      const kept = tables.get(id);
+      rows += kept?.columns.hour.length ?? 0;
+      if (kept !== undefined && rows <= KEPT_ROWS) this.#tables.set(id, kept);
+    }
+    return table;
+  }
+}
+
+function versionOf({ entries }: Reading): string {
+  return entries.flatMap(({ key, modRevision }) => (key.startsWith(ENDS_PREFIX) ? modRevision : [])).join();
+}
+
+function touches({ hoursMs }: { readonly hoursMs: readonly number[] }, { fromMs, toMs }: Span): boolean {
+  return hoursMs.some((hourMs) => hourMs >= fromMs && hourMs < toMs);
+}
+
+function mayMatch({ names }: SumTable, { where }: HistoryQuery): boolean {
+  return DIMENSIONS.every((name) => where?.[name]?.some((value) => names[name].includes(value)) ?? true);
+}
+
+type Groups = Map<string, { -readonly [Field in keyof HistoryRow]: HistoryRow[Field] }>;
+
+function toFilter({ fromMs, toMs, where }: HistoryQuery): (sum: HourSum) => boolean {
+  const filters = DIMENSIONS.flatMap((name) => (where?.[name] ? { name, values: new Set(where[name]) } : []));
+  return (sum) =>
+    sum.hourMs >= fromMs && sum.hourMs < toMs && filters.every(({ name, values }) => values.has(sum[name]));
+}
+
+function addTo(groups: Groups, sums: readonly HourSum[], query: HistoryQuery): void {
+  for (const sum of sums.filter(toFilter(query))) {
+    let key = '';
+    for (const name of query.by) key += `${sum[name]}\n`;
+    const row = groups.get(key);
+    if (row === undefined) groups.set(key, toRow(sum, query));
+    else for (const name of AMOUNTS) row[name] += sum[name];
+  }
+  if (groups.size > MAX_ROWS)
+    throw new Problem(
+      'TOO_LARGE',
+      `the answer has more than ${MAX_ROWS} rows: group by less, or ask for less time`,
+    );
+}
+
+function toRow(sum: HourSum, { by }: HistoryQuery): HistoryRow {
+  const row = { ...NO_AMOUNTS };
+  for (const name of AMOUNTS) row[name] = sum[name];
+  return Object.assign(row, Object.fromEntries(by.map((name) => [name, sum[name]])));
+}

@@ -1,0 +1,64 @@
+// Sums by columns, each name once: as they are stored, and as a replica keeps them for queries.
+
+import {
+  AMOUNTS,
+  type Amounts,
+  DIMENSIONS,
+  type Dimension,
+  HOUR_MS,
+  type HourSum,
+} from '../../core/history/hour-sum.ts';
+
+type Column = Dimension | keyof Amounts | 'hour';
+
+export type SumTable = {
+  readonly names: Readonly<Record<Dimension, readonly string[]>>;
+  /** Of a dimension the position in `names`, or -1 for the first name that no row before has. `hour` counts from 1970. */
+  readonly columns: Readonly<Record<Column, readonly number[]>>;
+};
+
+export function toTable(sums: readonly HourSum[]): SumTable {
+  const names: Partial<Record<Dimension, string[]>> = {};
+  const columns: Partial<Record<Column, number[]>> = { hour: sums.map(({ hourMs }) => hourMs / HOUR_MS) };
+  for (const name of AMOUNTS) columns[name] = sums.map((sum) => sum[name]);
+  for (const name of DIMENSIONS) {
+    const positions = new Map<string, number>();
+    columns[name] = sums.map((sum) => {
+      const known = positions.get(sum[name]);
+      if (known === undefined) positions.set(sum[name], positions.size);
+      return known ?? -1;
+    });
+    names[name] = [...positions.keys()];
+  }
+  return { names, columns } as SumTable; // Every column was filled above.
+}
+
+/** In the order in which `toTable` got them. */
+export function toSums({ names, columns }: SumTable): HourSum[] {
+  const text = (name: Dimension): ((row: number) => string) => {
+    let next = 0;
+    const values = columns[name].map((at) => names[name][at < 0 ? next++ : at]);
+    return (row) => values[row] ?? '';
+  };
+  const [namespace, agent, user, session] = [text('namespace'), text('agent'), text('user'), text('session')];
+  const [tool, model, upstream] = [text('tool'), text('model'), text('upstream')];
+  const amount = (column: readonly number[], row: number): number => column[row] ?? 0;
+  // One literal: rows that are built field by field take several times as long to make and to read.
+  return columns.hour.map((hour, row) => ({
+    hourMs: hour * HOUR_MS,
+    namespace: namespace(row),
+    agent: agent(row),
+    user: user(row),
+    session: session(row),
+    tool: tool(row),
+    model: model(row),
+    upstream: upstream(row),
+    calls: amount(columns.calls, row),
+    held: amount(columns.held, row),
+    denied: amount(columns.denied, row),
+    askedTools: amount(columns.askedTools, row),
+    inputTokens: amount(columns.inputTokens, row),
+    outputTokens: amount(columns.outputTokens, row),
+    spendMicros: amount(columns.spendMicros, row),
+  }));
+}

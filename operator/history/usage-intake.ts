@@ -1,0 +1,99 @@
+// Takes the reports of sidecars into the journal, many in one write. A report is answered once it is stored; one that finds no room is
+// not, and its sidecar sends it again.
+
+import { weightOf } from '../../core/history/coarse-sums.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { MAX_REPORT_ROWS, type UsageReport, withinReach } from '../../wire/usage-message.ts';
+import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
+import type { Store } from '../store/store.ts';
+import { addToJournal, type TakenReport } from './journal.ts';
+import { senderOf } from './report-marks.ts';
+
+/** Rows that wait, as `weightOf` counts them: of one namespace, and of all. */
+export const MAX_OF_NAMESPACE = 8 * MAX_REPORT_ROWS;
+const MAX_WAITING = 5 * MAX_OF_NAMESPACE;
+
+/** An entry is full once it has so many rows. Whatever their names are, it fits a write. */
+const ENTRY_ROWS = MAX_REPORT_ROWS;
+
+type Waiting = TakenReport & { readonly weight: number; stored(): void };
+
+/** By sender and number, in the order in which they came. */
+type Line = { readonly reports: Map<string, Waiting>; weight: number };
+
+export class UsageIntake {
+  readonly #store: Store;
+  readonly #clock: Pick<Clock, 'wallMs'>;
+  /** By namespace; whose turn is next comes first. */
+  readonly #lines = new Map<string, Line>();
+  #weight = 0;
+
+  constructor(store: Store, clock: Pick<Clock, 'wallMs'>) {
+    this.#store = store;
+    this.#clock = clock;
+  }
+
+  get isEmpty(): boolean {
+    return this.#lines.size === 0;
+  }
+
+  /** The sums count for the namespace of the sidecar. Of a report that waits already, only the later `stored` is called. */
+  take(
+    sidecar: Pick<SidecarIdentity, 'namespace' | 'instance'>,
+    report: UsageReport,
+    stored: () => void,
+  ): void {
+    const { namespace } = sidecar;
+    const [sender, { seq }] = [senderOf(sidecar), report];
+    const line = this.#lines.get(namespace) ?? { reports: new Map<string, Waiting>(), weight: 0 };
+    const known = line.reports.get(`${sender} ${seq}`);
+    if (known !== undefined) {
+      known.stored = stored;
+      return;
+    }
+    const sums = withinReach(report.sums, this.#clock.wallMs()).map((sum) => ({ ...sum, namespace }));
+    const weight = Math.max(1, weightOf(sums));
+    if (line.weight + weight > MAX_OF_NAMESPACE || this.#weight + weight > MAX_WAITING) return;
+    line.reports.set(`${sender} ${seq}`, { sender, seq, sums, weight, stored });
+    line.weight += weight;
+    this.#weight += weight;
+    this.#lines.set(namespace, line);
+  }
+
+  /** Writes one entry, one call at a time. Resolves as `addToJournal` and rejects as it does; what was not written goes on waiting. */
+  async write(): Promise<number> {
+    const batch = this.#nextBatch();
+    if (batch.length === 0) return 0;
+    const reports = batch.map(([, report]) => report);
+    const bytes = await addToJournal(this.#store, reports, this.#clock.wallMs());
+    if (bytes > 0) for (const [namespace, report] of batch) this.#finish(namespace, report);
+    return bytes;
+  }
+
+  /** One of each namespace in turn. */
+  #nextBatch(): (readonly [namespace: string, report: Waiting])[] {
+    const batch: (readonly [string, Waiting])[] = [];
+    const turns = [...this.#lines].map(([namespace, { reports }]) => [namespace, reports.values()] as const);
+    let weight = 0;
+    for (const turn of turns) {
+      const { value } = turn[1].next();
+      if (value === undefined) continue;
+      batch.push([turn[0], value]);
+      weight += value.weight;
+      if (weight >= ENTRY_ROWS) break;
+      turns.push(turn);
+    }
+    return batch;
+  }
+
+  #finish(namespace: string, { sender, seq, weight, stored }: Waiting): void {
+    const line = this.#lines.get(namespace);
+    if (line === undefined) return;
+    line.reports.delete(`${sender} ${seq}`);
+    line.weight -= weight;
+    this.#weight -= weight;
+    this.#lines.delete(namespace);
+    if (line.reports.size > 0) this.#lines.set(namespace, line);
+    stored();
+  }
+}

@@ -1,0 +1,102 @@
+// What the agents of the connected sidecars do. Each sidecar tells every replica, so it is kept in memory alone.
+
+import type { AgentActivity } from '../../core/page/agent-activity.ts';
+import { MAX_DECISIONS, readActivity } from '../../wire/activity-message.ts';
+import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
+
+/** Characters of all reports, each counted with what it takes to keep one. */
+const ROOM = 48 * 2 ** 20;
+const CHARACTERS_OF_ENTRY = 200;
+
+type Posted = {
+  readonly namespace: string;
+  readonly by: object;
+  readonly size: number;
+  readonly agents: readonly AgentActivity[];
+};
+
+export class ActivityBoard {
+  readonly #room: number;
+  /** By instance. */
+  readonly #posted = new Map<string, Posted>();
+  readonly #sizes = new Map<string, number>();
+  #size = 0;
+  #merged: readonly AgentActivity[] | undefined;
+
+  constructor(room = ROOM) {
+    this.#room = room;
+  }
+
+  /**
+   * Replaces what a sidecar has told; `by` is its stream. A namespace gets no more room than it leaves to others: beyond that its agents
+   * keep one decision each, or are not shown. Throws as `readActivity`.
+   */
+  post(
+    { instance, namespace }: Pick<SidecarIdentity, 'instance' | 'namespace'>,
+    by: object,
+    text: string,
+  ): void {
+    const all = readActivity(text, namespace);
+    this.#remove(instance);
+    const free = (this.#room - this.#size - (this.#sizes.get(namespace) ?? 0)) / 2;
+    const agents =
+      text.length < free / 100
+        ? all
+        : all.map((each) => ({ ...each, decisions: each.decisions.slice(0, 1) }));
+    const size = CHARACTERS_OF_ENTRY + (agents === all ? text : JSON.stringify(agents)).length;
+    const posted = { namespace, by, ...(size <= free ? { size, agents } : { size: 0, agents: [] }) };
+    this.#posted.set(instance, posted);
+    this.#count(namespace, posted.size);
+  }
+
+  /** The stream is over. */
+  ended(instance: string, by: object): void {
+    if (this.#posted.get(instance)?.by === by) this.#remove(instance);
+  }
+
+  /** Those that are connected and report. */
+  get sidecars(): number {
+    return this.#posted.size;
+  }
+
+  /** It is one of them. */
+  has(instance: string): boolean {
+    return this.#posted.has(instance);
+  }
+
+  /** Each once, whatever number of sidecars it has. */
+  get agents(): readonly AgentActivity[] {
+    if (this.#merged !== undefined) return this.#merged;
+    const all = [...this.#posted.values()].flatMap(({ agents }) => agents);
+    this.#merged = [...Map.groupBy(all, ({ namespace, agent }) => `${namespace}\n${agent}`).values()].map(
+      merge,
+    );
+    return this.#merged;
+  }
+
+  #remove(instance: string): void {
+    const posted = this.#posted.get(instance);
+    this.#posted.delete(instance);
+    if (posted !== undefined) this.#count(posted.namespace, -posted.size);
+  }
+
+  #count(namespace: string, change: number): void {
+    const size = (this.#sizes.get(namespace) ?? 0) + change;
+    if (size === 0) this.#sizes.delete(namespace);
+    else this.#sizes.set(namespace, size);
+    this.#size += change;
+    this.#merged = undefined;
+  }
+}
+
+/** Of one at least. */
+function merge(parts: readonly AgentActivity[]): AgentActivity {
+  return parts.reduce((a, b) => ({
+    ...{ namespace: a.namespace, agent: a.agent, lastAllowedMs: Math.max(a.lastAllowedMs, b.lastAllowedMs) },
+    ...{ openCalls: a.openCalls + b.openCalls, heldCalls: a.heldCalls + b.heldCalls },
+    decisions: a.decisions
+      .concat(b.decisions)
+      .sort((x, y) => y.atMs - x.atMs)
+      .slice(0, MAX_DECISIONS),
+  }));
+}

@@ -1,0 +1,71 @@
+// All that a replica keeps for the page, put together: it takes what sidecars report, and answers the other replicas.
+
+import { toAllLimits } from '../../core/limit-view.ts';
+import type { PageSource } from '../../core/page/page-source.ts';
+import { readUsage } from '../../wire/usage-message.ts';
+import type { ControlReplica, ControlReplicaOptions } from '../control-replica.ts';
+import { ReplicaHistory } from '../history/replica-history.ts';
+import type { OwnedShards } from '../shards/owned-shards.ts';
+import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
+import { type SidecarStream, type ToldUse, toResponse } from '../sidecars/sidecar-stream.ts';
+import { ActivityBoard } from './activity-board.ts';
+import { LimitExchange } from './limit-exchange.ts';
+import { createPageSource } from './page-source.ts';
+
+/** Sidecars report every 2 s; from some 700 on more seldom, down to every 30 s at 10,000. */
+const PACE = { shortestMs: 2_000, msPerSidecar: 3, longestMs: 30_000 };
+
+export class PageData {
+  readonly source: PageSource;
+  readonly #history: ReplicaHistory;
+  readonly #board = new ActivityBoard();
+  readonly #limits: LimitExchange;
+  #endAnswers: (() => void) | undefined;
+
+  constructor(replica: ControlReplica, shards: OwnedShards, options: ControlReplicaOptions) {
+    this.#history = new ReplicaHistory(options);
+    this.#limits = new LimitExchange({
+      ...options,
+      own: () => toAllLimits(shards),
+      members: () => [...(replica.state.cluster?.members.keys() ?? [])],
+    });
+    this.source = createPageSource(replica, {
+      ...options,
+      ...{ history: this.#history.reader, board: this.#board, limits: this.#limits },
+      policies: () => shards.policies,
+    });
+  }
+
+  /** What sidecars are asked for. */
+  get reportEveryMs(): number {
+    return Math.min(PACE.longestMs, Math.max(PACE.shortestMs, PACE.msPerSidecar * this.#board.sidecars));
+  }
+
+  begin(): void {
+    this.#history.begin();
+    this.#endAnswers = this.#limits.begin();
+  }
+
+  /** Throws a Problem (INVALID, TOO_LARGE) that names the wrong field. */
+  take(stream: SidecarStream, sidecar: SidecarIdentity, message: ToldUse): void {
+    if (message.case === 'activity') {
+      this.#board.post(sidecar, stream, message.value.agents);
+      return;
+    }
+    const { seq } = message.value;
+    this.#history.take(sidecar, readUsage(message.value), () => {
+      if (!stream.isFull)
+        stream.tell(toResponse({ case: 'usageStored', value: { seq, reportEveryMs: this.reportEveryMs } }));
+    });
+  }
+
+  ended(stream: SidecarStream, { instance }: SidecarIdentity): void {
+    this.#board.ended(instance, stream);
+  }
+
+  /** After the streams of sidecars have ended, and before the store is closed. Never rejects. */
+  readonly close = async (): Promise<void> => {
+    this.#endAnswers?.();
+    await this.#history.close();
+  };
+}

@@ -1,0 +1,46 @@
+// The stops of policies, as they hold on a control plane.
+
+import type { AgentActivity } from '../../core/page/agent-activity.ts';
+import { matchesGlob } from '../../core/policy/glob.ts';
+import type { Policy } from '../../core/policy/policy.ts';
+import { policyLabel } from '../../core/refusal.ts';
+import type { Stop } from '../../core/stop/stop.ts';
+
+/**
+ * Each target is narrowed to what its policy is for. Replicas know no labels: of a policy with selectors there is a stop for each
+ * agent that it has denied.
+ */
+export function toPolicyStops(
+  policies: readonly Policy[],
+  revision: number,
+  agents: readonly AgentActivity[],
+): Stop[] {
+  return policies.flatMap((policy) => {
+    if (policy.stops.length === 0) return [];
+    const by = { namespace: policy.namespace, name: policy.name, revision };
+    return reachOf(policy, agents).flatMap((reach) =>
+      policy.stops
+        .filter(
+          ({ target }) => covers(target.namespace, reach.namespace) && covers(target.agent, reach.agent),
+        )
+        .map((stop) => ({ ...stop, by, target: { ...stop.target, ...reach } })),
+    );
+  });
+}
+
+function reachOf(policy: Policy, agents: readonly AgentActivity[]): { namespace?: string; agent?: string }[] {
+  if (policy.selector.length + policy.namespaceSelector.length === 0)
+    return [policy.namespace === undefined ? {} : { namespace: policy.namespace }];
+  const label = policyLabel(policy);
+  return agents
+    .filter(({ decisions }) =>
+      decisions.some(
+        (each) => each.policy === label && ['STOPPED', 'INTERRUPTED'].includes(each.reason ?? ''),
+      ),
+    )
+    .map(({ namespace, agent }) => ({ namespace, agent }));
+}
+
+function covers(glob: string | undefined, name: string | undefined): boolean {
+  return glob === undefined || name === undefined || matchesGlob(glob, name);
+}

@@ -1,0 +1,111 @@
+// Tells the control plane what was used, and what the agents do. It runs on a timer: no call waits for it, or wakes it.
+
+import type { HourSum } from '../../core/history/hour-sum.ts';
+import type { AgentActivity } from '../../core/page/agent-activity.ts';
+import type { UsageStored } from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { MAX_DECISIONS, toActivityText } from '../../wire/activity-message.ts';
+import type { UsageMessage } from '../../wire/usage-message.ts';
+import type { ReplicaStream } from './replica-stream.ts';
+import { UsageOutbox } from './usage-outbox.ts';
+
+/** What is reported. */
+export type Reported = {
+  readonly sums: { take(): readonly HourSum[] };
+  /** Brings the sums up to date, too. */
+  activity(): readonly AgentActivity[];
+};
+
+export type ReportStream = Pick<ReplicaStream, 'reportEveryMs' | 'isFull' | 'send'>;
+
+/** Whatever a replica asks for. */
+const SHORTEST_MS = 1_000;
+const LONGEST_MS = 60_000;
+
+/** A report without an answer is sent again. */
+const REPEAT_MS = 10_000;
+
+/** Replicas with many sidecars ask seldom, and have room for fewer decisions of each. */
+const DECISIONS_TIMES_MS = 150_000;
+
+/** Nothing is reported before `start`, and nothing to replicas of earlier versions. */
+export class UsageReporter {
+  readonly #streams: () => readonly ReportStream[];
+  readonly #clock: Clock;
+  readonly #outbox = new UsageOutbox(() => this.#source?.sums.take() ?? []);
+  /** The activity that each has. */
+  readonly #told = new WeakMap<ReportStream, string>();
+  #source: Reported | undefined;
+  #sent: { readonly message: UsageMessage; readonly by: ReportStream; readonly atMs: number } | undefined;
+  #everyMs = SHORTEST_MS;
+  #timer: NodeJS.Timeout | undefined;
+
+  /** `streams`: those that are connected now. */
+  constructor(streams: () => readonly ReportStream[], clock: Clock) {
+    this.#streams = () => streams().filter(({ reportEveryMs }) => reportEveryMs > 0);
+    this.#clock = clock;
+  }
+
+  start(source: Reported): void {
+    this.#source = source;
+    this.#report();
+  }
+
+  /** Streams may have changed: a new one hears at once. */
+  connect(): void {
+    if (this.#streams().some((stream) => !this.#told.has(stream))) this.#report();
+  }
+
+  stored({ seq, reportEveryMs }: Pick<UsageStored, 'seq' | 'reportEveryMs'>): void {
+    this.#outbox.stored(seq);
+    this.#setPace(reportEveryMs);
+  }
+
+  /** Hands over what is left, before the streams are closed. It is lost where none is connected. */
+  close(): void {
+    clearTimeout(this.#timer);
+    this.#source?.activity();
+    const last = this.#outbox.last(this.#clock.wallMs());
+    this.#source = undefined;
+    // To all: one of them may be stopping too.
+    for (const stream of this.#streams())
+      for (const value of last) stream.send({ message: { case: 'usage', value } });
+  }
+
+  #report(): void {
+    const source = this.#source;
+    if (source === undefined) return;
+    const streams = this.#streams().filter(({ isFull }) => !isFull);
+    if (streams.length > 0) {
+      this.#tellActivity(source.activity(), streams);
+      this.#tellUsage(streams);
+    }
+    clearTimeout(this.#timer);
+    // Sidecars that have connected together drift apart.
+    this.#timer = setTimeout(() => this.#report(), this.#everyMs * (0.75 + Math.random() / 2)).unref();
+  }
+
+  #tellActivity(activity: readonly AgentActivity[], streams: readonly ReportStream[]): void {
+    for (const stream of streams) if (!this.#told.has(stream)) this.#setPace(stream.reportEveryMs);
+    const agents = toActivityText(activity, Math.min(MAX_DECISIONS, DECISIONS_TIMES_MS / this.#everyMs));
+    for (const stream of streams) {
+      if (this.#told.get(stream) !== agents)
+        stream.send({ message: { case: 'activity', value: { agents } } });
+      this.#told.set(stream, agents);
+    }
+  }
+
+  #tellUsage(streams: readonly ReportStream[]): void {
+    const [message, atMs] = [this.#outbox.next(this.#clock.wallMs()), this.#clock.nowMs()];
+    const sent = this.#sent;
+    const by = streams[Math.floor(Math.random() * streams.length)];
+    if (message === undefined || by === undefined) return;
+    if (sent?.message === message && streams.includes(sent.by) && atMs - sent.atMs < REPEAT_MS) return;
+    by.send({ message: { case: 'usage', value: message } });
+    this.#sent = { message, by, atMs };
+  }
+
+  #setPace(everyMs: number): void {
+    this.#everyMs = Math.min(LONGEST_MS, Math.max(SHORTEST_MS, everyMs));
+  }
+}

@@ -1,0 +1,77 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { coarsen, weightOf } from '../../../core/history/coarse-sums.ts';
+import { HOUR_MS, type HourSum, OTHERS } from '../../../core/history/hour-sum.ts';
+import { grouped, START_MS, sumOf } from '../../operator/history/sample-sums.ts';
+
+const name = fc.constantFrom('a', 'b', 'c', 'd', 'long'.repeat(64));
+const sums = fc.array(
+  fc
+    .record({
+      ...{ namespace: fc.constantFrom('x', 'y', 'z'), agent: name, user: name, session: name, model: name },
+      ...{ hourMs: fc.constantFrom(START_MS, START_MS + HOUR_MS), spendMicros: fc.nat(), denied: fc.nat(3) },
+    })
+    .map(sumOf),
+  { maxLength: 80, size: 'max' },
+);
+const many = (count: number, make: (at: number) => Partial<HourSum>): HourSum[] =>
+  Array.from({ length: count }, (_, at) => sumOf(make(at)));
+
+describe('sums that are made to fit', () => {
+  it('fit, and have the same totals in each hour', () => {
+    fc.assert(
+      fc.property(sums, fc.integer({ min: 2, max: 100 }), (all, rows) => {
+        const kept = coarsen(all, { rows, joinsHours: false });
+        expect(weightOf(kept)).toBeLessThanOrEqual(rows);
+        expect(grouped(kept, ['hourMs'])).toEqual(grouped(all, ['hourMs']));
+      }),
+    );
+  });
+
+  it('have the same totals in each namespace, where each has room for a row', () => {
+    fc.assert(
+      fc.property(sums, fc.integer({ min: 3, max: 100 }), (all, rows) => {
+        const kept = coarsen(all, { rows, joinsHours: true });
+        expect(grouped(kept, ['namespace'])).toEqual(grouped(all, ['namespace']));
+      }),
+    );
+  });
+
+  it('give up sessions first, then hours, then models, and agents last', () => {
+    const all = many(16, (at) => ({
+      ...{ session: `s${at & 1}`, hourMs: START_MS + (at & 2) * HOUR_MS },
+      ...{ model: `m${at & 4}`, agent: `a${at & 8}` },
+    }));
+    const exactIn = (rows: number) =>
+      (['session', 'hourMs', 'model', 'agent'] as const).filter(
+        (by) =>
+          JSON.stringify(grouped(coarsen(all, { rows, joinsHours: true }), [by])) ===
+          JSON.stringify(grouped(all, [by])),
+      );
+    expect([16, 8, 4, 2, 1].map((rows) => exactIn(rows).join(' '))).toEqual([
+      ...['session hourMs model agent', 'hourMs model agent', 'model agent', 'agent', ''],
+    ]);
+    expect(coarsen(all, { rows: 1, joinsHours: true })).toMatchObject([
+      { hourMs: START_MS + 12 * HOUR_MS, tool: 'unknown' },
+    ]);
+  });
+
+  it('keep the agents that spend the most', () => {
+    const kept = coarsen(
+      many(9, (at) => ({ agent: `a${at}`, spendMicros: at })),
+      { rows: 3, joinsHours: false },
+    );
+    expect(kept.map(({ agent, spendMicros }) => [agent, spendMicros])).toEqual([
+      [OTHERS, 21],
+      ['a7', 7],
+      ['a8', 8],
+    ]);
+  });
+
+  it('take nothing from a namespace for one that makes up names and amounts', () => {
+    const own = many(10, (at) => ({ session: `s${at}` }));
+    const flood = many(500, (at) => ({ namespace: 'flood', agent: `a${at}`, spendMicros: 10 ** 9 }));
+    const kept = coarsen([...flood, ...own], { rows: 20, joinsHours: false });
+    expect(kept.filter(({ namespace }) => namespace === 'team')).toEqual(own);
+  });
+});

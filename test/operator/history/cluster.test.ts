@@ -1,0 +1,140 @@
+// Real sidecars, two processes of `flyball control` and a real etcd, judged by the books of the mock provider.
+
+import { expect, it, onTestFinished } from 'vitest';
+import type { HistoryRow } from '../../../core/history/usage-history.ts';
+import { toHistoryPath } from '../../../history/history-routes.ts';
+import { foldJournal } from '../../../operator/history/journal-fold.ts';
+import { unpack } from '../../../operator/history/packed.ts';
+import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
+import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
+import { createClock } from '../../../runtime/clock.ts';
+import { startFlyball } from '../../cli/flyball.ts';
+import { createFolder } from '../../folder.ts';
+import { startControlled } from '../../sidecar/control/controlled.ts';
+import { type Governed, policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
+import { freePorts, startEtcd } from '../store/etcd.ts';
+import { Relay } from './relay.ts';
+import { EVER, sorted } from './sample-sums.ts';
+
+const CANARY = 'canary-7f3a';
+const POLICY = policyOf([
+  '{name: never, unit: Requests, match: {models: [gpt-4o]}, per: [pod], rates: [{limit: 0, window: 1h}]}',
+]);
+const NAMESPACES = ['default', 'other'];
+
+type Replica = { readonly port: number; rows(): Promise<HistoryRow[]>; kill(): Promise<unknown> };
+
+async function startReplica(words: readonly string[], relay: Relay): Promise<Replica> {
+  const { process, said, finished } = startFlyball(['control', ...words, '--health', '127.0.0.1:0']);
+  const kill = (): Promise<unknown> => {
+    process.kill('SIGKILL');
+    return finished;
+  };
+  onTestFinished(async () => void (await kill()));
+  const [, health] = /metrics on (\S+)\/metrics/.exec(await said('/metrics\n')) ?? [];
+  const port = Number(words[words.indexOf('--listen') + 1]?.split(':')[1]);
+  relay.lead(port);
+  const path = toHistoryPath({ ...EVER, by: ['namespace'] });
+  return {
+    port,
+    kill,
+    rows: async () => sorted((await (await fetch(health + path)).json()) as HistoryRow[]),
+  };
+}
+
+async function chat({ openaiBaseUrl }: Governed, model = 'gpt-5'): Promise<number> {
+  const response = await fetch(`${openaiBaseUrl}/chat/completions?q=${CANARY}`, {
+    method: 'POST',
+    headers: { authorization: `Bearer sk-${CANARY}`, 'content-type': 'application/json' },
+    body: JSON.stringify({ model, messages: [{ role: 'user', content: CANARY }] }),
+  });
+  await response.text();
+  return response.status;
+}
+
+/** Every replica comes to the books of the providers, and so never has more. */
+async function expectBooks(replicas: readonly Replica[], sidecars: readonly Governed[]): Promise<void> {
+  const books = sidecars.map(({ provider }) => provider.meter.total());
+  for (const replica of replicas) {
+    const rows = await until(replica.rows, (all) =>
+      books.every((own, at) => (all[at]?.outputTokens ?? 0) >= own.outputTokens),
+    );
+    expect(rows).toMatchObject(
+      books.map(({ calls, inputTokens, outputTokens }, at) => ({
+        namespace: NAMESPACES[at],
+        calls,
+        inputTokens,
+        outputTokens,
+      })),
+    );
+    // A sidecar rounds each call up, the provider only their sum.
+    for (const [at, { costMicros, calls }] of books.entries()) {
+      expect(rows[at]?.spendMicros).toBeGreaterThanOrEqual(Math.max(1, costMicros));
+      expect(rows[at]?.spendMicros).toBeLessThan(costMicros + calls);
+    }
+  }
+}
+
+async function readAll(store: Store): Promise<string> {
+  const { entries } = await store.read(KEY_PREFIX);
+  return JSON.stringify([entries, await Promise.all(entries.map(({ value }) => unpack(value)))]);
+}
+
+it("each replica has the provider's totals: after one is killed, after sidecars were cut off, after all start again", async () => {
+  const [etcd, folder] = [await startEtcd(), createFolder({ 'policy.yaml': POLICY })];
+  const store = createEtcdStore({ address: { urls: [etcd.url] }, clock: createClock() });
+  const relays = [new Relay(), new Relay()] as const;
+  onTestFinished(async () => {
+    for (const relay of relays) relay.close();
+    await store.close();
+    await etcd.stop();
+    folder.remove();
+  });
+  const addresses = await Promise.all(relays.map((relay) => relay.listen()));
+  const start = async (at: 0 | 1, name: string): Promise<Replica> => {
+    const [port] = await freePorts(1);
+    const places = ['--listen', `127.0.0.1:${port}`, '--advertise', addresses[at] ?? ''];
+    return startReplica(
+      ['--policies', folder.path, '--etcd', etcd.url.origin, '--name', name, ...places],
+      relays[at],
+    );
+  };
+  const [first, second] = await Promise.all([start(0, 'first'), start(1, 'second')]);
+  const sidecars = await Promise.all(
+    NAMESPACES.map((tenant) => startControlled(addresses, { workload: { tenant } })),
+  );
+  const callAll = () =>
+    Promise.all(
+      sidecars.map((sidecar) =>
+        until(
+          () => chat(sidecar),
+          (status) => status === 200,
+        ),
+      ),
+    );
+  await callAll();
+  expect(await chat(sidecars[0] as Governed, 'gpt-4o')).toBe(403);
+  await expectBooks([first, second], sidecars);
+  await callAll();
+  await first.kill();
+  await expectBooks([second], sidecars);
+  const journal = await readAll(store);
+  await foldJournal(store, Date.now());
+
+  relays[1].lead();
+  await callAll();
+  await second.kill();
+  const again = await Promise.all([start(0, 'third'), start(1, 'fourth')]);
+  await expectBooks(again, sidecars);
+  await callAll();
+  for (const { sidecar } of sidecars) await sidecar.close();
+  await expectBooks(again, sidecars);
+
+  const sent = Buffer.concat(relays.flatMap((relay) => relay.sent)).toString();
+  expect(sent).toContain('LIMIT_IS_ZERO');
+  for (const text of [sent, journal, await readAll(store)]) {
+    expect(text).toContain('gpt-5');
+    expect(text).not.toContain(CANARY);
+  }
+});

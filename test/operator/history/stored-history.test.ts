@@ -1,0 +1,164 @@
+import { randomBytes } from 'node:crypto';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { DAY_MS } from '../../../core/history/coarse-sums.ts';
+import { HOUR_MS, type HourSum } from '../../../core/history/hour-sum.ts';
+import { JOURNAL_SLOTS, USAGE_PREFIX } from '../../../operator/history/history-layout.ts';
+import { foldJournal, ROOMS } from '../../../operator/history/journal-fold.ts';
+import {
+  MAX_MARKS,
+  type Marks,
+  mark,
+  senderOf,
+  toKeptMarks,
+} from '../../../operator/history/report-marks.ts';
+import { StoredHistory } from '../../../operator/history/stored-history.ts';
+import { MAX_OF_NAMESPACE, UsageIntake } from '../../../operator/history/usage-intake.ts';
+import { createMemoryStore } from '../../../operator/store/memory-store.ts';
+import type { Store } from '../../../operator/store/store.ts';
+import { createClock } from '../../../runtime/clock.ts';
+import { MAX_AGE_MS, MAX_REPORT_ROWS } from '../../../wire/usage-message.ts';
+import { EVER, START_MS, sorted, sumOf } from './sample-sums.ts';
+
+let store: Store;
+let intake: UsageIntake;
+let reader: StoredHistory;
+let wallMs: number;
+let seq: number;
+beforeEach(() => {
+  store = createMemoryStore(createClock());
+  intake = new UsageIntake(store, { wallMs: () => wallMs });
+  reader = new StoredHistory(store);
+  [wallMs, seq] = [START_MS, 0];
+});
+
+/** Resolves to whether it was answered. */
+async function report(sums: readonly HourSum[], namespace = 'team'): Promise<boolean> {
+  let isStored = false;
+  intake.take({ namespace, instance: 'one' }, { seq: ++seq, sums }, () => {
+    isStored = true;
+  });
+  await intake.write();
+  return isStored;
+}
+
+const calls = async (span = EVER): Promise<number> =>
+  (await reader.query({ ...span, by: [] }))[0]?.calls ?? 0;
+const pieces = async () => (await store.read(`${USAGE_PREFIX}pieces/`)).entries;
+const agents = (count: number): HourSum[] =>
+  Array.from({ length: count }, (_, at) => sumOf({ agent: `a${at}`, hourMs: wallMs }));
+
+describe('a report', () => {
+  it('counts for the namespace of its sidecar, and in an hour of the last week', async () => {
+    await report([sumOf({ namespace: 'other', hourMs: 0 }), sumOf({ hourMs: START_MS + DAY_MS })]);
+    expect(sorted(await reader.query({ ...EVER, by: ['namespace', 'hourMs'] }))).toMatchObject([
+      { namespace: 'team', hourMs: START_MS - MAX_AGE_MS },
+      { namespace: 'team', hourMs: START_MS },
+    ]);
+  });
+
+  it('is not answered while the journal is full, and counts once there is room', async () => {
+    for (let entry = 0; entry < JOURNAL_SLOTS; entry++) await report([sumOf()]);
+    expect(await report([sumOf()])).toBe(false);
+    expect(await calls()).toBe(JOURNAL_SLOTS);
+    await foldJournal(store, wallMs);
+    await intake.write();
+    expect(await calls()).toBe(JOURNAL_SLOTS + 1);
+  });
+
+  it('waits for one report of a namespace that floods the replica, of which a bounded part is kept', async () => {
+    const sums = agents(MAX_REPORT_ROWS);
+    for (let at = 0; at < 20; at++)
+      intake.take({ namespace: 'flood', instance: `i${at}` }, { seq: 1, sums }, () => undefined);
+    await report([sumOf()]);
+    await intake.write();
+    expect(await reader.query({ ...EVER, by: [], where: { namespace: ['team'] } })).toMatchObject([
+      { calls: 1 },
+    ]);
+    while (!intake.isEmpty) await intake.write();
+    expect(await calls()).toBe(MAX_OF_NAMESPACE + 1);
+  });
+
+  it('is known as a repeat, however many sidecars another namespace makes up', () => {
+    const marks: Marks = new Map();
+    const own = senderOf({ namespace: 'team', instance: 'one' });
+    mark(marks, own, 7, wallMs);
+    for (let at = 0; at < MAX_MARKS + 10; at++)
+      mark(marks, senderOf({ namespace: 'flood', instance: `i${at}` }), 1, wallMs);
+    const kept = toKeptMarks(marks, wallMs + MAX_AGE_MS);
+    expect(kept.size).toBe(MAX_MARKS);
+    expect(mark(kept, own, 7, wallMs)).toBe(false);
+    expect(toKeptMarks(marks, wallMs + MAX_AGE_MS + HOUR_MS).size).toBe(0);
+  });
+});
+
+describe('what is stored', () => {
+  it('keeps to its bytes whatever the names are', async () => {
+    const room = { rows: 1_000, bytes: 5_000 };
+    await report(agents(300).map((sum) => ({ ...sum, session: randomBytes(60).toString('hex') })));
+    await foldJournal(store, wallMs, { ...ROOMS, hour: room });
+    expect((await pieces()).map(({ value }) => value.length <= room.bytes)).toEqual([true]);
+    expect(await calls()).toBe(300);
+  });
+
+  it('has less room as it grows old, and is deleted in the end', async () => {
+    const rooms = { ...ROOMS, old: { ...ROOMS.old, rows: 1 }, fullDays: 3, keptDays: 10 };
+    for (let day = 0; day < rooms.keptDays + 5; day++) {
+      wallMs = START_MS + day * DAY_MS;
+      await report(agents(3));
+      if (day % 2 === 0) await foldJournal(store, wallMs, rooms);
+    }
+    // Today and yesterday are still hours.
+    expect(await pieces()).toHaveLength(rooms.keptDays + 2);
+    expect(await calls()).toBe(3 * (rooms.keptDays + 2));
+    const rows = await reader.query({ ...EVER, by: [], where: { agent: ['a0'] } });
+    expect(rows).toMatchObject([{ calls: rooms.fullDays + 2 }]);
+  });
+
+  it('is not written again while nothing is reported', async () => {
+    await report([sumOf()]);
+    await foldJournal(store, wallMs);
+    const { revision } = await store.read(USAGE_PREFIX);
+    await foldJournal(store, wallMs + HOUR_MS);
+    expect((await store.read(USAGE_PREFIX)).revision).toBe(revision);
+  });
+
+  it('is still of use where a piece is damaged', async () => {
+    await report([sumOf(), sumOf({ hourMs: START_MS - HOUR_MS })]);
+    await foldJournal(store, wallMs);
+    await store.write([], [{ kind: 'put', key: (await pieces())[0]?.key ?? '', value: 'damaged' }]);
+    expect(await calls()).toBe(1);
+  });
+});
+
+describe('a query', () => {
+  it('begins anew where a piece is replaced before it is read', async () => {
+    await report([sumOf()]);
+    await foldJournal(store, wallMs);
+    await report([sumOf()]);
+    const read: Store['read'] = async (prefix) => {
+      if (prefix.includes('pieces/')) await foldJournal(store, wallMs + HOUR_MS);
+      return store.read(prefix);
+    };
+    expect(await new StoredHistory({ ...store, read }).query({ ...EVER, by: [] })).toMatchObject([
+      { calls: 2 },
+    ]);
+  });
+
+  it('has the hours that begin in its span, whose revision changes with them alone', async () => {
+    const spans = [-2, -1, 0].map((hour) => ({
+      fromMs: START_MS + hour * HOUR_MS,
+      toMs: START_MS + (hour + 1) * HOUR_MS,
+    }));
+    await report([sumOf({ hourMs: START_MS - HOUR_MS }), sumOf({ calls: 2 })]);
+    await foldJournal(store, wallMs);
+    const before = await reader.revisions(spans);
+    await report([sumOf()]);
+    const after = await reader.revisions(spans);
+    expect(await Promise.all(spans.map(calls))).toEqual([0, 1, 3]);
+    expect(after.map((revision, at) => [revision > 0, revision === before[at]])).toEqual([
+      [false, true],
+      [true, true],
+      [true, false],
+    ]);
+  });
+});

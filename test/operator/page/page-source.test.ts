@@ -1,0 +1,100 @@
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { preferredOwner, shardOf } from '../../../core/quota/shard.ts';
+import { call, startControlled } from '../../sidecar/control/controlled.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
+import { ControlWorld, type WorldReplica } from '../control-world.ts';
+import { ControlClient } from '../sidecars/control-client.ts';
+
+let world: ControlWorld;
+beforeEach(() => {
+  world = new ControlWorld();
+});
+afterEach(() => world.close());
+
+const REPLICAS = ['replica-1', 'replica-2'];
+const named = (name: string, rest = ''): string =>
+  policyOf(['{name: calls, unit: Requests, rates: [{limit: 2, window: 744h}]}'], rest).replace(
+    'name: test',
+    `name: ${name}`,
+  );
+const stateOf = (replica: WorldReplica) => () => replica.pageSource.state();
+
+describe('the state of the page', () => {
+  it('has the limits of both replicas and the agents of all sidecars, at each replica', async () => {
+    const names = REPLICAS.map((replica) =>
+      [...'abcdefghijklmnop'].find(
+        (policy) => preferredOwner(shardOf({ namespace: 'default', policy }), REPLICAS) === replica,
+      ),
+    );
+    const policies = names.map((name) => named(name ?? '')).join('---\n');
+    const replicas = [await world.start(policies), await world.start(policies)];
+    for (const replica of replicas) await until(replica.shares, ({ limits }) => limits.length === 1);
+    const addresses = replicas.map(({ address }) => address);
+    const sidecars = await Promise.all(
+      ['one', 'two'].map((pod) => startControlled(addresses, { workload: { pod } })),
+    );
+    for (const sidecar of sidecars)
+      await until(
+        () => call(sidecar),
+        ({ status }) => status === 429,
+      );
+    expect(world.keys.read('/flyball/v1/page/').entries).toEqual([]);
+    for (const replica of replicas) {
+      const state = await until(
+        stateOf(replica),
+        ({ limits, agents }) =>
+          limits.length === 2 && (agents[0]?.decisions.filter(({ violation }) => violation).length ?? 0) >= 2,
+      );
+      expect(state.limits.map(({ policy }) => policy).sort()).toEqual(
+        names.map((name) => `default/${name}`).sort(),
+      );
+      expect(state.limits.every(({ usedPercent }) => usedPercent > 0)).toBe(true);
+      expect(state.agents).toMatchObject([{ namespace: 'default', agent: 'agent' }]);
+    }
+  });
+
+  it('counts a sidecar of an earlier version as silent, also when it is cut off', async () => {
+    const replica = await world.start(named('test'));
+    await startControlled([replica.address]);
+    const old = new ControlClient(replica.address);
+    onTestFinished(() => old.close());
+    old.hello({ instance: 'old', name: 'old' });
+    const counts = async (): Promise<string> => JSON.stringify((await replica.pageSource.state()).sidecars);
+    await until(counts, (text) => text === '{"connected":2,"silent":1,"behind":1}');
+    old.close();
+    await until(counts, (text) => text === '{"connected":1,"silent":1,"behind":0}');
+  });
+
+  it('has the stops of people, and those of policies for the agents that these select', async () => {
+    const selected = named('some', '  selector: {matchLabels: {team: a}}\n  stops: [{allCalls: true}]\n');
+    const replica = await world.start(`${selected}---\n${named('all', '  stops: [{user: ben}]\n')}`);
+    const act = { kind: 'stop', by: 'ann', atMs: 0, untilMs: Number.POSITIVE_INFINITY, reason: '' } as const;
+    expect(await replica.pageSource.stop({ ...act, target: { agent: 'other' } })).toBe('done');
+    await call(await startControlled([replica.address], { settings: { labels: { team: 'a' } } }));
+    const { stops } = await until(stateOf(replica), (state) => state.stops.length === 3);
+    expect(stops.map(({ target }) => target)).toEqual([
+      { agent: 'other' },
+      { namespace: 'default', user: 'ben' },
+      { namespace: 'default', agent: 'agent' },
+    ]);
+  });
+});
+
+describe('the acts of the page', () => {
+  it('say who created, changed and deleted which policy', async () => {
+    const replica = await world.start(named('first'));
+    const edits = async () => (await replica.pageSource.acts()).policies;
+    await until(edits, ({ length }) => length === 1);
+    replica.edit(named('first', '  mode: Shadow\n'));
+    await until(edits, ({ length }) => length === 2);
+    replica.edit(named('second'));
+    const all = await until(edits, ({ length }) => length === 4);
+    expect(
+      all.map(({ revision, by, change, policy }) => `${revision} ${by} ${change} ${policy}`).sort(),
+    ).toEqual([
+      ...['1 tester created default/first', '2 tester changed default/first'],
+      ...['3 tester created default/second', '3 tester deleted default/first'],
+    ]);
+  });
+});

@@ -1,0 +1,76 @@
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import type { HourSum } from '../../../core/history/hour-sum.ts';
+import { createClock } from '../../../runtime/clock.ts';
+import { type ReportStream, UsageReporter } from '../../../sidecar/control/usage-reporter.ts';
+import { sumOf } from '../../operator/history/sample-sums.ts';
+
+type Stream = ReportStream & { readonly heard: string[] };
+
+function streamOf(reportEveryMs = 2_000): Stream {
+  const heard: string[] = [];
+  const send: ReportStream['send'] = ({ message }) =>
+    void heard.push(message?.case === 'usage' ? `usage ${message.value.seq}` : String(message?.case));
+  return { reportEveryMs, isFull: false, heard, send };
+}
+
+let streams: Stream[];
+let sums: HourSum[];
+let reporter: UsageReporter;
+beforeEach(() => {
+  vi.useFakeTimers();
+  [streams, sums] = [[], [sumOf()]];
+  reporter = new UsageReporter(() => streams, {
+    ...createClock(),
+    nowMs: () => Date.now(),
+    wallMs: () => Date.now(),
+  });
+  reporter.start({ sums: { take: () => sums.splice(0) }, activity: () => [] });
+});
+afterEach(() => vi.useRealTimers());
+
+function connect(stream = streamOf()): Stream {
+  streams = [stream];
+  reporter.connect();
+  return stream;
+}
+
+describe('a sidecar', () => {
+  it('tells a replica of an earlier version nothing, and keeps its sums for a later one', () => {
+    const old = connect(streamOf(0));
+    vi.advanceTimersByTime(60_000);
+    expect([old.heard, sums.length]).toEqual([[], 1]);
+    expect(connect().heard).toEqual(['activity', 'usage 1']);
+  });
+
+  it('repeats a report after 10 s or on a new stream, and makes the next once it is stored', () => {
+    const first = connect();
+    sums.push(sumOf());
+    vi.advanceTimersByTime(9_000);
+    expect(first.heard).toEqual(['activity', 'usage 1']);
+    vi.advanceTimersByTime(4_000);
+    expect(first.heard).toEqual(['activity', 'usage 1', 'usage 1']);
+    const second = connect();
+    reporter.stored({ seq: 1n, reportEveryMs: 2_000 });
+    vi.advanceTimersByTime(3_000);
+    expect(second.heard).toEqual(['activity', 'usage 1', 'usage 2']);
+  });
+
+  it('reports as seldom as its replica asks', () => {
+    const stream = connect();
+    reporter.stored({ seq: 1n, reportEveryMs: 30_000 });
+    vi.advanceTimersByTime(3_000);
+    sums.push(sumOf());
+    vi.advanceTimersByTime(18_000);
+    expect(stream.heard).not.toContain('usage 2');
+    vi.advanceTimersByTime(20_000);
+    expect(stream.heard).toContain('usage 2');
+  });
+
+  it('hands over all that may not be stored as it stops, in order', () => {
+    const stream = connect();
+    sums.push(sumOf());
+    reporter.close();
+    vi.advanceTimersByTime(60_000);
+    expect(stream.heard).toEqual(['activity', 'usage 1', 'usage 1', 'usage 2']);
+  });
+});

@@ -1,0 +1,88 @@
+// What agents do at the moment, on its way from a sidecar to the replicas: `Activity` of control_service.proto.
+
+import * as z from 'zod/mini';
+import { KEY_PARTS, MAX_ID_LENGTH } from '../core/call.ts';
+import type { AgentActivity, LimitedDecision } from '../core/page/agent-activity.ts';
+import { PERIODS } from '../core/policy/calendar.ts';
+import { REASONS } from '../core/refusal.ts';
+import { UNITS } from '../core/unit.ts';
+import { toPrintable } from '../runtime/printable.ts';
+import { Problem } from '../runtime/problem.ts';
+import { readJsonList } from './field.ts';
+
+const MOST = { entries: 1_000, bytes: 2 ** 18 };
+
+/** Of one agent. */
+export const MAX_DECISIONS = 50;
+
+/**
+ * `Activity.agents`. The agents share `decisions`, and each keeps its newest. Where they are too many, those are left out that have been
+ * quiet for the longest.
+ */
+export function toActivityText(all: readonly AgentActivity[], decisions: number): string {
+  const lastMs = (each: AgentActivity): number => Math.max(each.lastAllowedMs, each.decisions[0]?.atMs ?? 0);
+  const agents = all.toSorted((a, b) => b.heldCalls - a.heldCalls || lastMs(b) - lastMs(a));
+  const limited = agents.filter((each) => each.decisions.length > 0).length;
+  const share = Math.max(1, Math.floor(decisions / Math.max(1, limited)));
+  for (let count = MOST.entries; ; count = Math.floor(0.7 * Math.min(count, agents.length))) {
+    const text = JSON.stringify(
+      agents.slice(0, count).map(({ agent, lastAllowedMs, openCalls, heldCalls, decisions: own }) => ({
+        ...{ agent, lastAllowedMs, openCalls, heldCalls },
+        decisions: own.slice(0, share),
+      })),
+    );
+    if (Buffer.byteLength(text) <= MOST.bytes) return text;
+  }
+}
+
+const printable = (most: number) =>
+  z.pipe(
+    z.string(),
+    z.transform((text) => toPrintable(text, most)),
+  );
+const NAME = printable(MAX_ID_LENGTH);
+const AMOUNT = z.number().check(z.gte(0), z.lte(Number.MAX_SAFE_INTEGER));
+/** Far enough from the end of what dates can be. */
+const TIME = z.number().check(z.gte(0), z.lte(10 ** 14));
+
+const VIOLATION = z.object({
+  policy: z.pipe(
+    z.object({ namespace: z.optional(NAME), name: NAME, revision: AMOUNT }),
+    z.transform(({ namespace, name, revision }) => ({ namespace, name, revision })),
+  ),
+  ...{ limit: NAME, unit: z.enum(UNITS), per: z.array(z.enum(KEY_PARTS)) },
+  ...{ quota: AMOUNT, windowSeconds: AMOUNT, remaining: AMOUNT, requested: AMOUNT },
+  ...{ period: z.exactOptional(z.enum(PERIODS)), maxPerCall: z.exactOptional(AMOUNT) },
+});
+
+const DECISION = z.object({
+  ...{ id: NAME, atMs: TIME, outcome: z.enum(['deny', 'hold']), user: NAME, session: NAME, subject: NAME },
+  ...{ reason: z.optional(z.enum(REASONS)), waitMs: TIME, policy: printable(2 * MAX_ID_LENGTH), limit: NAME },
+  ...{ violation: z.optional(VIOLATION), detail: printable(2 * MAX_ID_LENGTH) },
+});
+
+const AGENT = z.object({
+  ...{ agent: NAME, lastAllowedMs: TIME, openCalls: AMOUNT, heldCalls: AMOUNT },
+  decisions: z.array(z.unknown()),
+});
+
+/**
+ * The agents of a sidecar of this namespace. Decisions are left out that this version cannot read, or that name a policy of another
+ * namespace. Throws a Problem (INVALID, TOO_LARGE).
+ */
+export function readActivity(text: string, namespace: string): AgentActivity[] {
+  let left = MOST.entries + MAX_DECISIONS;
+  return readJsonList('activity.agents', text, MOST).map((entry) => {
+    const { data } = AGENT.safeParse(entry);
+    if (data === undefined) throw new Problem('INVALID', 'activity.agents has an entry that is no agent');
+    const given = data.decisions.slice(0, Math.min(left, MAX_DECISIONS));
+    left -= given.length;
+    const decisions = given.flatMap((decision) => DECISION.safeParse(decision).data ?? []);
+    return { ...data, namespace, decisions: decisions.filter((each) => isOf(namespace, each)) };
+  });
+}
+
+function isOf(namespace: string, { policy, violation }: LimitedDecision): boolean {
+  const owners = [policy.slice(0, Math.max(0, policy.lastIndexOf('/'))), violation?.policy.namespace ?? ''];
+  return owners.every((owner) => owner === '' || owner === namespace);
+}

@@ -1,0 +1,78 @@
+// Sums per hour on their way from a sidecar to a replica: `UsageReport` of control_service.proto.
+
+import { MAX_ID_LENGTH, UNKNOWN } from '../core/call.ts';
+import { coarsen, DAY_MS } from '../core/history/coarse-sums.ts';
+import { HOUR_MS, type HourSum, NO_AMOUNTS } from '../core/history/hour-sum.ts';
+import { toPrintable } from '../runtime/printable.ts';
+import { Problem } from '../runtime/problem.ts';
+import { readJsonList, readWhole } from './field.ts';
+
+export const MAX_REPORT_ROWS = 1_000;
+const MAX_REPORT_BYTES = 2 ** 18;
+
+/** So long may a sidecar be cut off, and its sums keep their hours. */
+export const MAX_AGE_MS = 7 * DAY_MS;
+
+/** A row on the wire is its hour, these and then those. The namespace is not sent. */
+const NAMED = ['agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;
+const COUNTED = [
+  'calls',
+  'held',
+  'denied',
+  'askedTools',
+  'inputTokens',
+  'outputTokens',
+  'spendMicros',
+] as const;
+
+export type UsageMessage = { readonly seq: bigint; readonly sums: string };
+
+/** The namespace of its sums is UNKNOWN. */
+export type UsageReport = { readonly seq: number; readonly sums: readonly HourSum[] };
+
+/** What is older than MAX_AGE_MS, or of the future, counts in the nearest hour that is not. */
+export function withinReach(sums: readonly HourSum[], wallMs: number): HourSum[] {
+  const newestMs = wallMs - (wallMs % HOUR_MS);
+  return sums.map((sum) => ({
+    ...sum,
+    hourMs: Math.min(newestMs, Math.max(newestMs - MAX_AGE_MS, sum.hourMs)),
+  }));
+}
+
+/** All of these amounts in one message, with as many names as it has room for. */
+export function toUsageMessage(seq: number, given: readonly HourSum[], wallMs: number): UsageMessage {
+  let sums = withinReach(given, wallMs).map((sum) => ({ ...sum, namespace: '' }));
+  for (let rows = MAX_REPORT_ROWS; ; rows = Math.floor(rows / 2)) {
+    sums = coarsen(sums, { rows, joinsHours: false });
+    const text = JSON.stringify(sums.map(toRow));
+    if (Buffer.byteLength(text) <= MAX_REPORT_BYTES) return { seq: BigInt(seq), sums: text };
+  }
+}
+
+function toRow(sum: HourSum): (string | number)[] {
+  const amounts = COUNTED.map((name) => Math.min(Math.round(sum[name]), Number.MAX_SAFE_INTEGER));
+  return [sum.hourMs / HOUR_MS, ...NAMED.map((name) => sum[name]), ...amounts];
+}
+
+/** Throws a Problem (INVALID, TOO_LARGE) that names the wrong field. */
+export function readUsage({ seq, sums }: UsageMessage): UsageReport {
+  const rows = readJsonList('usage.sums', sums, { entries: MAX_REPORT_ROWS, bytes: MAX_REPORT_BYTES });
+  return { seq: readWhole('usage.seq', seq, 1), sums: rows.map(readRow) };
+}
+
+/** What a later version adds to its end is ignored. */
+function readRow(row: unknown): HourSum {
+  const values: readonly unknown[] = Array.isArray(row) ? row : [];
+  const whole = (at: number, name: string): number =>
+    readWhole(`usage.sums: ${name}`, typeof values[at] === 'number' ? values[at] : -1);
+  const sum = { ...NO_NAMES, ...NO_AMOUNTS, hourMs: whole(0, 'the hour') * HOUR_MS };
+  for (const [at, name] of NAMED.entries()) {
+    const text = values[1 + at];
+    if (typeof text !== 'string') throw new Problem('INVALID', `usage.sums: ${name} is no text`);
+    sum[name] = toPrintable(text, MAX_ID_LENGTH) || UNKNOWN;
+  }
+  for (const [at, name] of COUNTED.entries()) sum[name] = whole(1 + NAMED.length + at, name);
+  return sum;
+}
+
+const NO_NAMES = { namespace: UNKNOWN, agent: '', user: '', session: '', tool: '', model: '', upstream: '' };
