@@ -9,12 +9,15 @@ import { createClock } from '../runtime/clock.ts';
 import { createLineWriter } from '../runtime/line-writer.ts';
 import { createLog } from '../runtime/log.ts';
 import { Problem } from '../runtime/problem.ts';
+import type { Confirmation } from '../sidecar/identity/confirmation.ts';
 import { describeProblems } from './check.ts';
 import { type Command, EXIT, type Invocation } from './command.ts';
+import { chooseConfirmation } from './confirm/shown-code.ts';
+import { CONTROL_PAGE_SETTINGS, describePage, toControlPage } from './control-page.ts';
 import { createPolicyDirectory } from './policy-directory.ts';
 import { untilStopped } from './stop-signal.ts';
 
-const TABLE = { ...CONTROL_SETTINGS, ...ETCD_SETTINGS } as const;
+const TABLE = { ...CONTROL_SETTINGS, ...CONTROL_PAGE_SETTINGS, ...ETCD_SETTINGS } as const;
 
 /** Publishes policies, and keeps the limits that sidecars share. */
 export const control: Command<typeof TABLE> = {
@@ -42,11 +45,13 @@ export const control: Command<typeof TABLE> = {
       return EXIT.usage;
     }
     try {
-      const replica = await start(invocation);
+      const confirmation = chooseConfirmation(settings.confirmation, terminal);
+      const replica = await start(invocation, confirmation);
       const stopped = untilStopped();
       terminal.err(
         `flyball control: listening for sidecars on ${replica.address}, metrics on http://127.0.0.1:${replica.healthPort}/metrics\n`,
       );
+      terminal.err(describePage(replica.pagePort, confirmation));
       await stopped;
       await replica.close();
       return EXIT.ok;
@@ -66,7 +71,7 @@ function missingOf({ policies, etcd }: Control['settings'], words: readonly stri
   return undefined;
 }
 
-async function start({ settings, terminal }: Control) {
+async function start({ settings, terminal }: Control, confirmation: Confirmation) {
   const { policies = '' } = settings;
   const address = toEtcdAddress(settings);
   if (address === undefined) throw new Problem('INVALID', 'where is etcd? Give --etcd URL');
@@ -98,6 +103,7 @@ async function start({ settings, terminal }: Control) {
       store: createEtcdStore({ address, clock: createClock() }),
       source: createPolicyDirectory(policies),
       log,
+      page: toControlPage(settings.pagePort, confirmation),
       policiesRead: (load) => terminal.err(describeLoad(load)),
     },
   );
@@ -122,7 +128,7 @@ function describe(error: unknown): string {
   const { code, port } = ((error as Error).cause ?? error) as NodeJS.ErrnoException & {
     readonly port?: number;
   };
-  if (code === 'EADDRINUSE') return `port ${port} is taken; choose others with --listen and --health`;
+  if (code === 'EADDRINUSE') return `port ${port} is taken; choose others with --listen, --health and --page-port`;
   if (error instanceof Problem) return error.message;
   return error instanceof Error ? error.message : 'could not start';
 }

@@ -1,6 +1,7 @@
 // Writes docs/settings.md from the tables of settings: node scripts/generate-settings-docs.ts
 
 import { writeFileSync } from 'node:fs';
+import { CONTROL_PAGE_SETTINGS } from '../cli/control-page.ts';
 import { CONTROL_SETTINGS } from '../operator/control-settings.ts';
 import { INJECTION_SETTINGS } from '../operator/inject/injection-settings.ts';
 import { ETCD_SETTINGS } from '../operator/store/etcd-settings.ts';
@@ -38,7 +39,7 @@ writeFileSync(
   new URL('../docs/settings.md', import.meta.url),
   [
     ...[HEAD, renderSettingsReference(SIDECAR_SETTINGS)],
-    ...[CONTROL_PLANE, renderSettingsReference(CONTROL_SETTINGS)],
+    ...[CONTROL_PLANE, renderSettingsReference({ ...CONTROL_SETTINGS, ...CONTROL_PAGE_SETTINGS })],
     ...[ETCD, renderSettingsReference(ETCD_SETTINGS)],
     ...[INJECTION, renderSettingsReference(INJECTION_SETTINGS)],
   ].join(''),

@@ -1,6 +1,7 @@
 // Real processes on a real etcd: what happens when one of them dies.
 
 import { once } from 'node:events';
+import { get } from 'node:http';
 import { type AddressInfo, createServer } from 'node:net';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { shardOf } from '../../core/quota/shard.ts';
@@ -10,7 +11,7 @@ import { AskingSidecar } from '../operator/sidecars/asking-sidecar.ts';
 import { type Etcd, startEtcd } from '../operator/store/etcd.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { until } from '../sidecar/until.ts';
-import { flyball, type Running, startFlyball } from './flyball.ts';
+import { flyball, type Running, startFlyball, startOnTerminal } from './flyball.ts';
 
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 const LIMIT = 200;
@@ -110,16 +111,48 @@ describe('replicas of the control plane', () => {
   });
 });
 
-it.each(['--listen', '--health'])('flyball control ends when the port of %s is taken', async (flag) => {
+describe('the page of flyball control', () => {
+  const addressIn = (said: string): string => /the page is at (\S+)/.exec(said)?.[1] ?? '';
+
+  const stop = async (page: string, code: string): Promise<number> => {
+    const body = JSON.stringify({ on: { namespace: 'default', agent: 'looper' }, until: null, reason: '' });
+    const headers = { 'content-type': 'application/json', 'flyball-code': code };
+    return (await fetch(`${page}v1/page/stops`, { method: 'POST', headers, body })).status;
+  };
+
+  it('is served by replicas side by side, to this machine alone, and acts with the code of the terminal', async () => {
+    const [seen, unseen] = [startOnTerminal(words('seen'), {}), startFlyball(words('unseen'))];
+    running.push(unseen);
+    try {
+      const screen = await until(
+        () => seen.printed('the code '),
+        (text) => /the code \S+\s/.test(text),
+      );
+      const [page, other] = [addressIn(screen), addressIn(await unseen.said('the page is at'))];
+      expect(page).not.toBe(other);
+      expect((await fetch(`${other}v1/page/overview`)).status).toBe(200);
+      const rebound = get(`${page}v1/page/overview`, { headers: { host: 'other.example' }, agent: false });
+      expect((await once(rebound, 'response'))[0].resume().statusCode).toBe(403);
+      const [, code = ''] = /the code (\S+)/.exec(screen) ?? [];
+      expect([await stop(other, code), await stop(page, ''), await stop(page, code)]).toEqual([403, 401, 200]);
+    } finally {
+      seen.process.kill();
+      await seen.finished;
+    }
+  });
+});
+
+it.each(['--listen', '--health', '--page-port'])('flyball control ends when the port of %s is taken', async (flag) => {
   const taken = createServer().listen(0, '127.0.0.1');
   await once(taken, 'listening');
   const { port } = taken.address() as AddressInfo;
-  const given = words('late');
-  const { code, err } = await flyball(given.with(given.indexOf(flag) + 1, `127.0.0.1:${port}`));
+  const given = [...words('late'), '--page-port', '0'];
+  const address = flag === '--page-port' ? `${port}` : `127.0.0.1:${port}`;
+  const { code, err } = await flyball(given.with(given.indexOf(flag) + 1, address));
   taken.close();
   expect([code, err]).toEqual([
     125,
-    `flyball control: port ${port} is taken; choose others with --listen and --health\n`,
+    `flyball control: port ${port} is taken; choose others with --listen, --health and --page-port\n`,
   ]);
 });
 
