@@ -128,7 +128,8 @@ function describe(error: unknown): string {
   const { code, port } = ((error as Error).cause ?? error) as NodeJS.ErrnoException & {
     readonly port?: number;
   };
-  if (code === 'EADDRINUSE') return `port ${port} is taken; choose others with --listen, --health and --page-port`;
+  if (code === 'EADDRINUSE')
+    return `port ${port} is taken; choose others with --listen, --health and --page-port`;
   if (error instanceof Problem) return error.message;
   return error instanceof Error ? error.message : 'could not start';
 }

@@ -7,7 +7,12 @@ export const PAGE_PORT = 15_598;
 
 export const CLUSTER_PAGE_SETTINGS = {
   page: {
- flag: '--page-listen', env: 'FLYBALL_PAGE_LISTEN', parser: hostPort(), default: `*:${PAGE_PORT}`, doc: 'Where to serve the page, to people who sign in.' },
+    flag: '--page-listen',
+    env: 'FLYBALL_PAGE_LISTEN',
+    parser: hostPort(),
+    default: `*:${PAGE_PORT}`,
+    doc: 'Where to serve the page, to people who sign in.',
+  },
   pageUrl: {
     flag: '--page-url',
     env: 'FLYBALL_PAGE_URL',

@@ -134,7 +134,9 @@ describe('the page of flyball control', () => {
       const rebound = get(`${page}v1/page/overview`, { headers: { host: 'other.example' }, agent: false });
       expect((await once(rebound, 'response'))[0].resume().statusCode).toBe(403);
       const [, code = ''] = /the code (\S+)/.exec(screen) ?? [];
-      expect([await stop(other, code), await stop(page, ''), await stop(page, code)]).toEqual([403, 401, 200]);
+      expect([await stop(other, code), await stop(page, ''), await stop(page, code)]).toEqual([
+        403, 401, 200,
+      ]);
     } finally {
       seen.process.kill();
       await seen.finished;
@@ -142,7 +144,11 @@ describe('the page of flyball control', () => {
   });
 });
 
-it.each(['--listen', '--health', '--page-port'])('flyball control ends when the port of %s is taken', async (flag) => {
+it.each([
+  '--listen',
+  '--health',
+  '--page-port',
+])('flyball control ends when the port of %s is taken', async (flag) => {
   const taken = createServer().listen(0, '127.0.0.1');
   await once(taken, 'listening');
   const { port } = taken.address() as AddressInfo;
