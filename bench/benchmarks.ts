@@ -16,7 +16,7 @@ export const SIDECAR = [
   'model-tools',
   'large-prompts',
 ];
-const CONTROL = ['asks', 'shared-calls', 'policy-change', 'stop', 'sidecars', 'tasks'];
+const CONTROL = ['asks', 'shared-calls', 'policy-change', 'stop', 'sidecars', 'tasks', 'history'];
 const CLUSTER = ['cluster', 'crowd'];
 
 export const ALL = [...SIDECAR, ...CONTROL, ...CLUSTER, 'runaways'];

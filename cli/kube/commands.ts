@@ -10,6 +10,7 @@ import { clusterInject } from './inject.ts';
 import { clusterResume, clusterStop, clusterStops } from './stop.ts';
 import { clusterTop } from './top.ts';
 import { clusterUpgrade } from './upgrade.ts';
+import { clusterUsage } from './usage.ts';
 
 export const KUBECTL_FLYBALL: Program = {
   name: 'kubectl flyball',
@@ -19,7 +20,7 @@ export const KUBECTL_FLYBALL: Program = {
     ...[clusterDoctor, clusterTop, clusterExplain],
     ...[clusterStop, clusterResume, clusterStops],
     ...[clusterApprovals, clusterApprove, clusterDeny],
-    clusterBudget,
+    ...[clusterBudget, clusterUsage],
     ...[clusterInject, clusterUpgrade, clusterAudit],
   ] as unknown as readonly Command[],
 };

@@ -40,6 +40,12 @@ export const ROOMS: PieceRooms = {
   keptDays: 400,
 };
 
+/** etcd keeps every write for up to ten minutes. */
+const BYTES_PER_MS = 100;
+
+/** A longer pause was set by a wrong clock. */
+const MAX_PAUSE_MS = 600_000;
+
 /** The shortest pause between two folds, whichever replicas do them. */
 export const FOLD_MS = 30_000;
 

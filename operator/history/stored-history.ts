@@ -17,6 +17,10 @@ const MAX_ROWS = 250_000;
 /** Rows of unpacked pieces that are kept, those of the newest hours first. */
 const KEPT_ROWS = 500_000;
 
+/** Rows of answers that are kept, and what each answer counts beside its own. */
+const ANSWER_ROWS = 100_000;
+const ROWS_OF_QUESTION = 1_000;
+
 /** Of a query whose pieces are replaced while it reads them. */
 const TRIES = 5;
 
@@ -28,12 +32,17 @@ type Snapshot = {
   readonly entries: readonly (OpenEntry & { readonly hoursMs: readonly number[] })[];
 };
 
+/** The sums of the pieces with these ids. */
+type Answer = { readonly of: string; readonly groups: Groups };
+
 export class StoredHistory implements HistoryReader {
   readonly #store: Store;
   #journal = new JournalReader();
   #snapshot: Snapshot | undefined;
   /** By the id of their piece. */
   readonly #tables = new Map<string, SumTable>();
+  /** By their query, the last asked last. `top` and the page ask the same again and again. */
+  readonly #answers = new Map<string, Answer>();
   #wasAsked = false;
   /** One question at a time: ten cost the memory of one, and unpack nothing twice. */
   #last: Promise<unknown> = Promise.resolve();
@@ -73,6 +82,7 @@ export class StoredHistory implements HistoryReader {
   rest(): void {
     if (!this.#wasAsked) {
       this.#tables.clear();
+      this.#answers.clear();
       this.#snapshot = undefined;
       this.#journal = new JournalReader();
     }
@@ -105,16 +115,32 @@ export class StoredHistory implements HistoryReader {
   }
 
   async #sum(snapshot: Snapshot, query: HistoryQuery): Promise<{ rows: HistoryRow[]; missing: string[] }> {
-    const groups: Groups = new Map();
+    const pieces = snapshot.pieces.filter((each) => touches(each, query));
+    const [question, of] = [JSON.stringify(query), pieces.map(({ id }) => id).join()];
+    const known = this.#answers.get(question);
+    const groups: Groups = known?.of === of ? known.groups : new Map();
     const missing: string[] = [];
-    for (const { sums } of snapshot.entries) addTo(groups, sums, query);
-    for (const piece of snapshot.pieces.filter((each) => touches(each, query))) {
+    for (const piece of known?.of === of ? [] : pieces) {
       await nextTurn();
       const table = this.#tables.get(piece.id) ?? (await this.#load(piece, snapshot));
       if (table === undefined) missing.push(piece.id);
       else if (mayMatch(table, query)) addTo(groups, toSums(table), query);
     }
-    return { rows: [...groups.values()], missing };
+    if (missing.length === 0) this.#keep(question, { of, groups });
+    const all: Groups = new Map();
+    for (const [key, row] of groups) all.set(key, { ...row });
+    for (const { sums } of snapshot.entries) addTo(all, sums, query);
+    return { rows: [...all.values()], missing };
+  }
+
+  #keep(question: string, answer: Answer): void {
+    this.#answers.delete(question);
+    this.#answers.set(question, answer);
+    let rows = 0;
+    for (const [asked, { groups }] of [...this.#answers].reverse()) {
+      rows += ROWS_OF_QUESTION + groups.size;
+      if (rows > ANSWER_ROWS) this.#answers.delete(asked);
+    }
   }
 
   async #load(piece: Piece, { pieces }: Snapshot): Promise<SumTable | undefined> {

@@ -6,6 +6,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ControlPlaneView } from '../../cli/control-plane-view.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { ControlWorld, type WorldReplica } from '../operator/control-world.ts';
+import { EVER } from '../operator/history/sample-sums.ts';
+import { call, startControlled } from '../sidecar/control/controlled.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { until } from '../sidecar/until.ts';
 import { type Finished, type Running, startFlyball } from './flyball.ts';
@@ -77,6 +79,29 @@ describe('kubectl flyball', () => {
     expect(await run('audit', 'verify', '--from', kubectl.pathOf('audit.jsonl'))).toEqual(sound);
   });
 
+  it('shows who spent what in one namespace, or in all', async () => {
+    for (const tenant of ['team-a', 'team-b']) {
+      const governed = await startControlled([replica.address], {
+        workload: { tenant },
+        settings: { namespace: tenant },
+      });
+      await until(
+        () => call(governed),
+        ({ status }) => status === 200,
+      );
+    }
+    await until(
+      () => replica.pageSource.history.query({ ...EVER, by: ['namespace'] }),
+      ({ length }) => length === 2,
+    );
+    const [one, all] = await Promise.all([
+      run('usage', '--csv', '-n', 'team-b'),
+      run('usage', '--csv', '-A'),
+    ]);
+    expect(one.out).toMatch(/^agent,calls,.*\r\nagent,1,.*\r\n$/);
+    expect(all.out).toMatch(/^namespace,agent,calls,.*\r\n(team-[ab],agent,1,.*\r\n){2}$/);
+  });
+
   it('ends its port-forward when it is ended itself', async () => {
     // That of an earlier command is none of this one.
     rmSync(kubectl.pathOf('forwarding'), { force: true });
@@ -97,6 +122,7 @@ describe('kubectl flyball', () => {
     [['explain'], 2, 'which pod?'],
     [['audit', 'show'], 2, 'audit list, or audit verify'],
     [['doctor', 'agents'], 2, 'what is "agents"?'],
+    [['usage', '-A', '-n', 'x'], 2, '-n does not go with -A'],
     [['docter'], 2, 'did you mean doctor?'],
     [['upgrade', '--namspace', 'x'], 2, 'did you mean --namespace?'],
   ])('says what is wrong with %j', async (words, code, said) => {

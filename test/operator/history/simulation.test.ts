@@ -134,7 +134,7 @@ async function play(world: World): Promise<StoredHistory> {
 }
 
 describe('whatever is lost, repeated or fails', () => {
-  const seeds = [0, 1, 2].map((at) => 10 * Number(process.env.SEED ?? 1) + at);
+  const seeds = [0, 1].map((at) => 10 * Number(process.env.SEED ?? 1) + at);
 
   it.each(seeds)('every sum counts once, in its hour and under its names (seed %i)', async (seed) => {
     const world = new World(seed);

@@ -1,9 +1,11 @@
+import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { preferredOwner, shardOf } from '../../../core/quota/shard.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
+import { EVER } from '../history/sample-sums.ts';
 import { ControlClient } from '../sidecars/control-client.ts';
 
 let world: ControlWorld;
@@ -44,12 +46,12 @@ describe('the state of the page', () => {
       const state = await until(
         stateOf(replica),
         ({ limits, agents }) =>
-          limits.length === 2 && (agents[0]?.decisions.filter(({ violation }) => violation).length ?? 0) >= 2,
+          limits.filter(({ usedPercent }) => usedPercent > 0).length === 2 &&
+          (agents[0]?.decisions.filter(({ violation }) => violation).length ?? 0) >= 2,
       );
       expect(state.limits.map(({ policy }) => policy).sort()).toEqual(
         names.map((name) => `default/${name}`).sort(),
       );
-      expect(state.limits.every(({ usedPercent }) => usedPercent > 0)).toBe(true);
       expect(state.agents).toMatchObject([{ namespace: 'default', agent: 'agent' }]);
     }
   });
@@ -71,13 +73,27 @@ describe('the state of the page', () => {
     const replica = await world.start(`${selected}---\n${named('all', '  stops: [{user: ben}]\n')}`);
     const act = { kind: 'stop', by: 'ann', atMs: 0, untilMs: Number.POSITIVE_INFINITY, reason: '' } as const;
     expect(await replica.pageSource.stop({ ...act, target: { agent: 'other' } })).toBe('done');
-    await call(await startControlled([replica.address], { settings: { labels: { team: 'a' } } }));
+    await call(await startControlled([replica.address], { settings: { labels: new Map([['team', 'a']]) } }));
     const { stops } = await until(stateOf(replica), (state) => state.stops.length === 3);
     expect(stops.map(({ target }) => target)).toEqual([
       { agent: 'other' },
       { namespace: 'default', user: 'ben' },
       { namespace: 'default', agent: 'agent' },
     ]);
+  });
+});
+
+describe('the history of the page', () => {
+  it('has the calls of a sidecar that stops before its next report is due', async () => {
+    const replica = await world.start(named('test').replace('limit: 2', 'limit: 1000000'));
+    // On a machine that stalls, a sidecar ends before it is heard.
+    const callOnce = async () => {
+      const governed = await startControlled([replica.address], { workload: { pod: randomUUID() } });
+      await call(governed);
+      await governed.close();
+      return replica.pageSource.history.query({ ...EVER, by: [] });
+    };
+    await until(callOnce, ({ length }) => length === 1);
   });
 });
 
