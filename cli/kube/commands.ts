@@ -11,6 +11,7 @@ import { clusterPage } from './page.ts';
 import { clusterResume, clusterStop, clusterStops } from './stop.ts';
 import { clusterTop } from './top.ts';
 import { clusterUpgrade } from './upgrade.ts';
+import { clusterUsage } from './usage.ts';
 
 export const KUBECTL_FLYBALL: Program = {
   name: 'kubectl flyball',
@@ -20,8 +21,7 @@ export const KUBECTL_FLYBALL: Program = {
     ...[clusterDoctor, clusterTop, clusterExplain],
     ...[clusterStop, clusterResume, clusterStops],
     ...[clusterApprovals, clusterApprove, clusterDeny],
-    clusterBudget,
-    clusterPage,
+    ...[clusterBudget, clusterUsage, clusterPage],
     ...[clusterInject, clusterUpgrade, clusterAudit],
   ] as unknown as readonly Command[],
 };
