@@ -5,9 +5,9 @@ import type { AgentName } from '../parts/link.tsx';
 import { counted, exactAmount } from '../words/amounts.ts';
 import { type Act, dialog, type OpenDialog, start } from './act.ts';
 
-/** The one agent, or how many. */
-export function whoIsBlocked({ agents, count }: Blocked): string {
-  return (count === 1 ? agents[0]?.name : undefined) ?? counted(count, 'agent');
+/** The one agent, or how many; of a stop that meets none, what it names. */
+export function whoIsBlocked({ agents, count, target }: Blocked): string {
+  return (count > 1 ? undefined : (agents[0]?.name ?? target)) ?? counted(count, 'agent');
 }
 
 /** The ways out for blocked agents that the viewer may take. */

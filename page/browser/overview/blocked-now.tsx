@@ -14,19 +14,20 @@ const BY_STATE = { by: 'agent', order: 'state', q: '' } as const;
 
 export function BlockedNow({ overview }: { readonly overview: Overview }) {
   const { blocked, blockedNotListed, agents, next } = overview;
+  const isCalm = overview.headline.blocked === 0;
   return (
     <section aria-labelledby="blocked">
       <h2 id="blocked" tabIndex={-1}>
-        {blocked.length === 0 ? 'Now' : 'Blocked now'}
+        {isCalm ? 'Now' : 'Blocked now'}
       </h2>
       <ul class="blocked">
         {blocked.map((each) => (
           <BlockedLine key={`${each.state} ${each.id}`} blocked={each} />
         ))}
-        {blocked.length === 0 && agents.only && <OnlyLine key={agents.only.name} agent={agents.only} />}
-        {blocked.length === 0 && !agents.only && (
+        {isCalm && agents.only && <OnlyLine key={agents.only.name} agent={agents.only} />}
+        {isCalm && agents.count > 1 && (
           <li class="calm">
-            None of {counted(agents.count, 'agent')} is denied, stopped or waiting for an answer.
+            None of the {counted(agents.count, 'agent')} is denied, stopped or waiting for an answer.
           </li>
         )}
       </ul>
@@ -45,17 +46,10 @@ export function BlockedNow({ overview }: { readonly overview: Overview }) {
 }
 
 function BlockedLine({ blocked }: { readonly blocked: Blocked }) {
-  const only = blocked.count === 1 ? blocked.agents[0] : undefined;
   return (
     <li class={blocked.state}>
       <div class="who">
-        {only ? (
-          <AgentLink agent={only} />
-        ) : (
-          <Link to={BY_STATE} onFollow={showSpend}>
-            {whoIsBlocked(blocked)}
-          </Link>
-        )}
+        <Who blocked={blocked} />
         <span class="state">{blockedWords(blocked)}</span>
       </div>
       <p class="says">{blocked.sentence}</p>
@@ -64,6 +58,23 @@ function BlockedLine({ blocked }: { readonly blocked: Blocked }) {
         <BlockedButtons blocked={blocked} />
       </div>
     </li>
+  );
+}
+
+function Who({ blocked }: { readonly blocked: Blocked }) {
+  const [first, second] = blocked.agents;
+  if (first === undefined) return <Name text={whoIsBlocked(blocked)} />;
+  if (second === undefined) return <AgentLink agent={first} />;
+  const names = blocked.agents.map(({ name }) => name).join(', ');
+  return (
+    <>
+      <Link to={BY_STATE} onFollow={showSpend}>
+        {whoIsBlocked(blocked)}
+      </Link>
+      <span class="state">
+        <Name text={blocked.target ?? (blocked.count > blocked.agents.length ? `${names}, …` : names)} />
+      </span>
+    </>
   );
 }
 

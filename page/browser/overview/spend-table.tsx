@@ -1,6 +1,7 @@
 // The table of who spends what. `mid` columns are left out on a phone, `wide` ones on anything but a wide screen.
 
 import type { ComponentChildren } from 'preact';
+import { UNKNOWN } from '../../../core/call.ts';
 import {
   GROUPINGS,
   type Grouping,
@@ -142,7 +143,7 @@ function RowName({
 }) {
   const name = <Name text={row.name} />;
   if (by === 'namespace') return <Link to={{ namespace: row.name, by: 'agent', q: '' }}>{name}</Link>;
-  if (row.state === null) return name;
+  if (row.state === null) return row.name === UNKNOWN ? <span class="quiet">no {by}</span> : name;
   const hasNamesake = rows.some((other) => other !== row && other.name === row.name);
   return (
     <>

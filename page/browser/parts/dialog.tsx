@@ -20,11 +20,13 @@ export function Dialog({ kind, title, onClose, children }: DialogProps) {
     dialog?.querySelector('input')?.focus();
     return () => dialog?.close();
   }, []);
+  // The event also comes, late, for one that has left the page.
+  const closeByKey = (): void => void (ref.current?.isConnected && onClose());
   const closeByBackdrop = (event: Event): void => {
     if (kind === 'panel' && event.target === ref.current) onClose();
   };
   return (
-    <dialog ref={ref} class={kind} aria-labelledby={id} onCancel={onClose} onPointerDown={closeByBackdrop}>
+    <dialog ref={ref} class={kind} aria-labelledby={id} onClose={closeByKey} onPointerDown={closeByBackdrop}>
       <div class="inside">
         <div class="title">
           <h2 id={id} tabIndex={-1}>

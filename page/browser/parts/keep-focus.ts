@@ -6,11 +6,9 @@ export function keepFocus(root: HTMLElement): void {
   root.addEventListener('focusin', (event) => {
     path = event.composedPath().filter((each) => each instanceof HTMLElement);
   });
-  root.ownerDocument.addEventListener('pointerdown', () => {
-    path = [];
-  });
-  new MutationObserver(() => {
-    if (document.activeElement !== document.body) return;
+  new MutationObserver((changes) => {
+    const isDropped = changes.some(({ removedNodes }) => path.some((each) => Array.from(removedNodes).includes(each)));
+    if (!isDropped || document.activeElement !== document.body) return;
     const [focused, ...around] = path;
     const headings = around.map((part) => part.querySelector<HTMLElement>(':is(h1, h2)[tabindex]'));
     [focused, ...headings].find((each) => each?.isConnected)?.focus({ preventScroll: true });

@@ -33,9 +33,10 @@ const DECISIONS: readonly Column<Decision>[] = [
     'Call, why, and the id of the decision',
     ({ id, outcome, call, why }) => (
       <>
-        {outcome === 'deny' ? 'Denied' : 'Held'} <bdi>{call}</bdi>
-        {why !== '' && `: ${why}`}
-        <code class="id">{id}</code>
+        {why}
+        <span class="below">
+          {outcome === 'deny' ? 'Denied' : 'Held'} · <bdi>{call}</bdi> · <code class="id">{id}</code>
+        </span>
       </>
     ),
   ],

@@ -23,6 +23,7 @@ const COLUMNS: readonly Column<LimitRow>[] = [
         <span class="phone quiet">
           <Name text={keyWords(limit)} />
         </span>
+        <span class="phone">{moreOf(limit)}</span>
       </>
     ),
   ],
@@ -30,15 +31,9 @@ const COLUMNS: readonly Column<LimitRow>[] = [
   ['Used', (limit) => <LimitUse limit={limit} />],
   ['Expected', (limit) => endWords(limit, nowMs.peek()) || <span class="quiet">no end in sight</span>, 'mid'],
 ];
-const MORE: Column<LimitRow> = [
-  'This once',
-  (limit) => limit.mayAdd && <MoreButton who={keyWords(limit)} limit={limit} />,
-  'num mid act',
-];
+const MORE: Column<LimitRow> = ['This once', moreOf, 'num mid act'];
 
-/** A limit has a row for each of its rates. */
-export const keyOfLimit = ({ id, period, windowSeconds }: LimitRow): string =>
-  `${id} ${period} ${windowSeconds}`;
+const keyOfLimit = ({ id }: LimitRow): string => id;
 
 export function LimitsView() {
   const { value, url, problem, pages } = usePages<LimitsReply>('limits', {
@@ -63,6 +58,10 @@ export function LimitsView() {
       {value && rows.length > 0 && <p class="foot">{enforcement(value)}</p>}
     </section>
   );
+}
+
+function moreOf(limit: LimitRow) {
+  return limit.mayAdd && <MoreButton who={keyWords(limit)} limit={limit} />;
 }
 
 function enforcement({ revision, sidecars: { connected, behind } }: LimitsReply): string {

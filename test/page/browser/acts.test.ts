@@ -1,0 +1,212 @@
+// What people do on the page, and who may.
+
+import { describe, expect, it } from 'vitest';
+import { until } from '../../sidecar/until.ts';
+import { busyScene, NOW_MS } from './scenes.ts';
+import { focused, pressByKeys, shows } from './screen.ts';
+import { ACCESS, CODE, type Stage, TOKEN } from './stage.ts';
+import { useStages } from './staged.ts';
+
+const open = useStages();
+const ALLOW = 'Allow $5.00 more for researcher';
+
+/** The message has said it and has the focus. */
+const said = ({ page }: Stage, text: string) =>
+  until(
+    () => focused(page),
+    (name) => name.includes(text),
+  );
+const stopped = ({ source }: Stage) => source.activeStops().flatMap(({ target }) => target.agent ?? []);
+const extras = ({ source }: Stage) => source.budgets.map(({ result }) => 'extra' in result && result.extra);
+
+describe('by keyboard alone', () => {
+  it('one allows, resumes, and takes both back', async () => {
+    const stage = await open(busyScene());
+    const { page } = stage;
+    await stage.visit();
+    await pressByKeys(page, ALLOW);
+    await said(stage, 'researcher');
+    await shows(page.locator('h1'), '3 agents are blocked.');
+    await page.keyboard.press('Tab');
+    expect(await focused(page)).toBe('Undo');
+    await page.keyboard.press('Enter');
+    await said(stage, 'Took back $5.00');
+    expect(extras(stage)).toEqual([5_000_000, 0]);
+
+    await pressByKeys(page, 'Resume test-fixer');
+    await said(stage, 'Resumed test-fixer');
+    expect(stopped(stage)).toEqual([]);
+    await pressByKeys(page, 'Undo');
+    await said(stage, 'Stopped test-fixer');
+    expect(stopped(stage)).toEqual(['test-fixer']);
+    await pressByKeys(page, 'Dismiss');
+    await page.locator('.message').waitFor({ state: 'detached' });
+    expect(await focused(page)).not.toBe('nothing');
+  });
+
+  it('one denies, stops an agent for an hour, and finds both in Activity', async () => {
+    const stage = await open(busyScene());
+    const { page, source } = stage;
+    await stage.visit();
+    await pressByKeys(page, 'Deny researcher');
+    await said(stage, 'Denied researcher');
+    expect(source.answers).toMatchObject([{ agent: 'researcher', state: 'denied' }]);
+
+    await pressByKeys(page, 'support-triage');
+    await pressByKeys(page, 'Stop… support-triage');
+    await until(
+      () => focused(page),
+      (name) => name === 'somebody resumes it',
+    );
+    await page.keyboard.press('ArrowDown');
+    await page.keyboard.press('Tab');
+    await page.keyboard.type('too dear\n');
+    await said(stage, 'Stopped support-triage');
+    expect(source.stops.at(-1)).toMatchObject({
+      ...{ target: { namespace: 'support', agent: 'support-triage' } },
+      ...{ untilMs: NOW_MS + 3_600_000, reason: 'too dear' },
+    });
+    await shows(page.getByRole('dialog'), 'Stopped by lead');
+    await page.keyboard.press('Escape');
+    await until(
+      () => focused(page),
+      (name) => name === 'support-triage',
+    );
+
+    await pressByKeys(page, 'Activity');
+    await shows(
+      page.locator('.list tbody'),
+      /lead stopped support-triage until 15:32 “too dear” this page.*lead denied researcher/,
+    );
+  });
+
+  it('one allows more, and is told what is wrong with an amount', async () => {
+    const stage = await open(busyScene());
+    const { page } = stage;
+    await stage.visit();
+    await pressByKeys(page, 'Allow more… for code-review');
+    const field = page.getByLabel('More dollars today');
+    await field.fill('7,50');
+    await page.keyboard.press('Enter');
+    await shows(page.getByRole('alert'), 'Write an amount above 0, such as 5.00.');
+    await field.fill('7.50');
+    await page.keyboard.press('Enter');
+    await said(stage, 'code-review $7.50 more');
+    expect(extras(stage)).toEqual([7_500_000]);
+  });
+
+  it('the focus stays while lines come and go, and goes to their heading when its own does', async () => {
+    const stage = await open(busyScene());
+    const { page, source } = stage;
+    await stage.visit();
+    await page.getByRole('button', { name: 'Resume test-fixer' }).focus();
+    const stop = {
+      by: 'sre',
+      atMs: NOW_MS,
+      reason: '',
+      target: { namespace: 'platform', agent: 'test-fixer' },
+    };
+    await source.stop({ ...stop, kind: 'stop', untilMs: NOW_MS + 60_000 });
+    await stage.pass(2_000);
+    await shows(page.locator('.blocked li').nth(1), 'test-fixer');
+    expect(await focused(page)).toBe('Resume test-fixer');
+
+    await source.stop({ ...stop, kind: 'resume', untilMs: Number.POSITIVE_INFINITY });
+    await stage.pass(2_000);
+    await shows(page.locator('h1'), '3 agents are blocked');
+    expect(await focused(page)).toBe('Blocked now');
+  });
+});
+
+it('the second of two who answer reads who was first', async () => {
+  const stage = await open(busyScene());
+  const { page, source } = stage;
+  await stage.visit();
+  await page.route('**/answers/*', async (route) => {
+    await source.answer({ id: source.scene.approvals[0]?.id ?? '', isYes: false, by: 'sre' });
+    await route.continue();
+  });
+  await page.getByRole('button', { name: ALLOW }).click();
+  await said(stage, 'sre was first');
+  expect(extras(stage)).toEqual([]);
+});
+
+it('the second click of a double click does nothing, whatever has moved under the pointer', async () => {
+  const stage = await open(busyScene());
+  await stage.visit();
+  const resume = stage.page.getByRole('button', { name: 'Resume test-fixer' });
+  await resume.hover();
+  await stage.page.mouse.down({ clickCount: 2 });
+  await stage.page.mouse.up({ clickCount: 2 });
+  await stage.page.getByRole('button', { name: ALLOW }).click();
+  await said(stage, 'researcher');
+  expect(stopped(stage)).toEqual(['test-fixer']);
+});
+
+it('on a laptop each act asks for the code of the terminal, and a wrong one does nothing', async () => {
+  const stage = await open(busyScene(), { access: ACCESS.code });
+  const { page } = stage;
+  await stage.visit();
+  const enter = async (code: string): Promise<void> => {
+    await page.getByLabel('Code that the terminal').fill(code);
+    await page.keyboard.press('Enter');
+  };
+  await page.getByRole('button', { name: ALLOW }).click();
+  await enter('код');
+  await shows(page.getByRole('alert'), 'That is not the code.');
+  expect(extras(stage)).toEqual([]);
+  await enter(CODE);
+  await said(stage, 'researcher');
+  await page.getByRole('button', { name: 'Undo' }).click();
+  await enter(CODE);
+  await said(stage, 'Took back');
+  expect(extras(stage)).toEqual([5_000_000, 0]);
+});
+
+describe('signing in', () => {
+  it('by a link takes its token out of the address before anything is sent, and no URL has it', async () => {
+    const stage = await open(busyScene(), { access: ACCESS.signInToRead });
+    const { page, requests } = stage;
+    const addresses: string[] = [];
+    await page.route('**/v1/page/session?*', async (route) => {
+      addresses.push(await page.evaluate('location.href'));
+      await route.continue();
+    });
+    await stage.visit(`?view=limits#link=${TOKEN}`);
+    await shows(page.locator('h1'), 'Limits');
+    await page.unrouteAll({ behavior: 'wait' });
+    expect(new Set(addresses)).toEqual(new Set([`${stage.url}?view=limits`]));
+    expect(requests.filter(({ search }) => search.includes(TOKEN))).toEqual([]);
+
+    await page.getByRole('button', { name: 'Sign out' }).click();
+    await shows(page.locator('h1'), 'Sign in.');
+    expect(await page.locator('body').innerText()).not.toContain('daily-spend');
+  });
+
+  it('says why a link has failed, takes a pasted one, and is asked for again when it has ended', async () => {
+    const stage = await open(busyScene(), { access: ACCESS.signInToRead });
+    const { page } = stage;
+    await stage.visit('#link=old');
+    await shows(page.getByRole('alert'), 'That token has expired.');
+    await page.getByLabel('Token or link').fill(`${stage.url}#link=${TOKEN}`);
+    await page.keyboard.press('Enter');
+    await shows(page.locator('h1'), 'waits for your answer');
+
+    await page.context().clearCookies();
+    await stage.pass(2_000);
+    await shows(page.locator('h1'), 'Sign in.');
+  });
+
+  it('brings the buttons to somebody who could only read', async () => {
+    const stage = await open(busyScene(), { access: ACCESS.signInToAnswer });
+    const { page } = stage;
+    await stage.visit();
+    await shows(page.locator('h1'), 'waits for an answer');
+    expect(await page.locator('.blocked button').count()).toBe(0);
+    await page.getByRole('button', { name: 'Sign in to answer' }).click();
+    await page.getByLabel('Token or link').fill(TOKEN);
+    await page.keyboard.press('Enter');
+    await page.getByRole('button', { name: ALLOW }).click();
+    await said(stage, 'researcher');
+  });
+});

@@ -1,0 +1,178 @@
+// How the page reads: what it asks for and when, and what stays while figures change.
+
+import { expect, it } from 'vitest';
+import { until } from '../../sidecar/until.ts';
+import { busyScene, CANARY, crowdScene, NOW_MS, oddScene, oneAgentScene, sumOf } from './scenes.ts';
+import { flawsOf, rowNames, shows } from './screen.ts';
+import type { Stage } from './stage.ts';
+import { useStages } from './staged.ts';
+
+const open = useStages();
+const THIS_HOUR_MS = NOW_MS - 32 * 60_000;
+
+const routesOf = (urls: readonly URL[]): string[] =>
+  urls.map(({ pathname }) => pathname.replace('/v1/page/', ''));
+const row = ({ page }: Stage, name: string) => page.locator('.spend tbody tr', { hasText: name });
+
+it('the first screen says who is blocked, why, until when, what the month will cost and who spends what', async () => {
+  const stage = await open(busyScene());
+  const { page } = stage;
+  await stage.visit();
+  await shows(
+    page.locator('h1'),
+    /^4 agents are blocked, 1 of them waits for your answer\. December will cost about \$2,\d[05]0; its budget is \$3,500\.$/,
+  );
+  await shows(
+    page.locator('.blocked li', { hasText: 'code-review' }),
+    /Denied It has spent its \$25\.00 for today\..* Until 00:00 in 9 h 28 min/,
+  );
+  await shows(row(stage, 'researcher'), /^researcher Asks \$24\.87 .* \$24\.87 of \$25\.00 today, used up$/);
+  for (const part of ['.blocked li:last-child', '.month figcaption', '.spend tbody tr:nth-child(3)']) {
+    const { y = Number.NaN, height = 0 } = (await page.locator(part).boundingBox()) ?? {};
+    expect(y + height, part).toBeLessThan(900);
+  }
+});
+
+it('times are those of the reader', async () => {
+  const stage = await open(busyScene(), { timezoneId: 'Asia/Tokyo' });
+  await stage.visit();
+  await shows(stage.page.locator('.blocked li', { hasText: 'test-fixer' }), 'at 22:40');
+  await shows(stage.page.locator('.blocked li', { hasText: 'code-review' }), 'Until 15 Dec, 09:00');
+});
+
+it('rows keep their places while figures change, until the reader sorts', async () => {
+  const stage = await open(busyScene());
+  const { page, history } = stage;
+  await stage.visit();
+  await row(stage, 'changelog').waitFor();
+  const before = await rowNames(page);
+  const members = ['changelog', 'newcomer'].map((agent) => ({ agent, namespace: 'platform' }));
+  await history.add(members.map((member) => sumOf(member, THIS_HOUR_MS, 900_000_000)));
+  await stage.pass(10_000);
+  await shows(row(stage, 'changelog'), '$900.70');
+  expect(await rowNames(page)).toEqual([...before, 'newcomer']);
+
+  await page.getByRole('button', { name: 'Today', exact: true }).click();
+  await until(
+    () => rowNames(page),
+    (names) => names.slice(0, 3).join() === 'changelog,newcomer,code-review',
+  );
+});
+
+it('view, grouping, order, search and open agent are in the address, and Back returns', async () => {
+  const stage = await open(busyScene());
+  const { page } = stage;
+  await stage.visit('?by=nonsense&order=up&view=none');
+  await page.getByLabel('Find an agent').fill('TRI');
+  await until(
+    () => rowNames(page),
+    (names) => names.join() === 'support-triage',
+  );
+  await page.getByRole('button', { name: 'Denied', exact: true }).click();
+  await page.getByRole('link', { name: 'support-triage' }).click();
+  expect(new URL(page.url()).search).toBe(
+    '?by=agent&order=-denied&q=TRI&agent=support-triage&agentNamespace=support',
+  );
+
+  await page.reload();
+  await shows(page.getByRole('dialog'), '41 of 120 calls per minute');
+  await page.goBack();
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+  expect(await page.getByLabel('Find an agent').inputValue()).toBe('TRI');
+});
+
+it('an answer that still holds is not sent again, and a hidden tab asks for nothing', async () => {
+  const stage = await open(oneAgentScene());
+  const { page, requests } = stage;
+  await stage.visit();
+  await shows(page.locator('h1'), 'Today cost $0.0042 so far.');
+  await row(stage, 'All 2').waitFor();
+  const unchanged = page.waitForResponse(
+    (response) => response.url().includes('/rows?') && response.status() === 304,
+  );
+  await stage.pass(10_000);
+  await unchanged;
+
+  // Chromium without a screen hides no tab by itself. Effects run after the next frame.
+  const setHidden = (isHidden: boolean) =>
+    page.evaluate(`Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true });
+      document.dispatchEvent(new Event('visibilitychange'))`);
+  const mark = async (): Promise<number> => {
+    await Promise.all([page.waitForRequest('**/mark'), page.evaluate(`fetch('mark').then(() => 0)`)]);
+    return requests.length;
+  };
+  await setHidden(true);
+  await page.clock.runFor(1_000);
+  const hiddenAt = await mark();
+  await stage.history.add([sumOf({ agent: 'coder', namespace: 'default' }, THIS_HOUR_MS, 1_000_000)]);
+  await stage.pass(60_000);
+  expect(await mark()).toBe(hiddenAt + 1);
+  await setHidden(false);
+  await shows(page.locator('h1'), 'Today cost $1.00 so far.');
+});
+
+it('figures that are not confirmed stay, and are called old until they are', async () => {
+  const stage = await open(busyScene());
+  const { page } = stage;
+  await stage.visit();
+  await row(stage, 'researcher').waitFor();
+  await page.context().setOffline(true);
+  await stage.pass(2_000);
+  await shows(page.getByRole('alert'), 'Flyball does not answer.');
+  await stage.pass(38_000);
+  await shows(page.locator('.live'), /^Not updated for (38|40) s$/);
+  await shows(row(stage, 'researcher'), '$24.87');
+
+  stage.source.scene.sidecars = { connected: 39, silent: 2, behind: 0 };
+  await page.context().setOffline(false);
+  await stage.pass(2_000);
+  await shows(page.getByRole('alert'), '2 of 41 sidecars silent: spend may be higher.');
+  await shows(page.locator('.live'), 'Live');
+});
+
+it('10,000 agents need three routes and small answers, and no request for a row', async () => {
+  const stage = await open(crowdScene());
+  const { page, requests } = stage;
+  const overview = page.waitForResponse('**/overview?*');
+  await stage.visit();
+  expect((await (await overview).body()).length).toBeLessThan(20_000);
+  await row(stage, 'All 40').waitFor();
+  await shows(
+    page.locator('.blocked'),
+    /^13 agents .* Allow \$65\.00 250 agents namespace team-22 Stopped by sre/,
+  );
+  expect(await flawsOf(page)).toEqual([]);
+
+  await page.getByRole('link', { name: '13 agents' }).click();
+  await shows(page.locator('.pager'), '1–50 of 10,000');
+  await shows(page.locator('.spend tbody tr').nth(1), 'Asks');
+  const first = await rowNames(page);
+  await page.getByRole('button', { name: 'Next' }).click();
+  await until(
+    () => rowNames(page),
+    (names) => names.every((name) => !first.includes(name)),
+  );
+  await shows(page.locator('.pager'), '51–100 of 10,000');
+  await page.getByLabel('Find an agent').fill('-4711');
+  await until(
+    () => rowNames(page),
+    (names) => names.join() === 'support-4711',
+  );
+
+  expect(new Set(routesOf(requests))).toEqual(
+    new Set(['/', '/page.css', '/page.js', 'session', 'overview', 'rows']),
+  );
+  expect(new Set(requests.filter(({ pathname }) => pathname.endsWith('rows')).map(String)).size).toBe(4);
+});
+
+it('the arguments of a tool call that waits are in no answer', async () => {
+  const stage = await open(oddScene());
+  const { page, requests } = stage;
+  await stage.visit('?agent=plain&agentNamespace=odd');
+  await shows(page.getByRole('dialog'), 'delete_rows');
+  await row(stage, 'plain').waitFor();
+  const urls = [...requests.map(String), `${stage.url}v1/page/activity`, `${stage.url}v1/page/limits`];
+  const bodies = (await Promise.all(urls.map(async (url) => (await fetch(url)).text()))).join();
+  expect(bodies).toContain('delete_rows');
+  expect(bodies).not.toContain(CANARY);
+});

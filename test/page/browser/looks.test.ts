@@ -1,0 +1,139 @@
+// Each state of the page for every reader: axe finds nothing, and nothing scrolls sideways. With REWRITE=1 it writes the pictures of the
+// docs, whose font is Inter (on Debian: fonts-inter).
+
+import { fileURLToPath } from 'node:url';
+import type { Page } from 'playwright-core';
+import { describe, expect, it } from 'vitest';
+import { DESKTOP, PHONE } from './chromium.ts';
+import { busyScene, emptyScene, ODD_NAMES, oddScene, oneAgentScene } from './scenes.ts';
+import { flawsOf, rowNames, shows, sidewaysOf } from './screen.ts';
+import { ACCESS } from './stage.ts';
+import { useStages } from './staged.ts';
+
+const open = useStages();
+
+/** Each side of each width at which the layout changes. */
+const WIDTHS = [360, 760, 761, 960, 961, 1_080, 1_081, 1_180, 1_181, 1_240, 1_241, 1_400, 1_401];
+
+/** Colours do not depend on the width, so two runs of axe see both themes and both layouts. */
+async function expectFlawless(page: Page): Promise<void> {
+  for (const [viewport, colorScheme] of [
+    [PHONE, 'dark'],
+    [DESKTOP, 'light'],
+  ] as const) {
+    await page.setViewportSize(viewport);
+    await page.emulateMedia({ colorScheme });
+    expect(await flawsOf(page), `${viewport.width} px, ${colorScheme}`).toEqual([]);
+  }
+}
+
+async function expectToFit(page: Page): Promise<void> {
+  for (const width of WIDTHS) {
+    await page.setViewportSize({ width, height: 900 });
+    expect(await sidewaysOf(page)).toEqual([]);
+  }
+}
+
+async function picture(page: Page, name: string): Promise<void> {
+  if (process.env.REWRITE !== '1') return;
+  await page.mouse.move(0, 0);
+  await page.screenshot({
+    path: fileURLToPath(new URL(`../../../docs/images/${name}.png`, import.meta.url)),
+  });
+}
+
+describe('axe finds nothing, and nothing scrolls sideways', () => {
+  it('for a busy team: overview, an agent, its dialogs, a message, limits and activity', async () => {
+    const stage = await open(busyScene());
+    const { page } = stage;
+    await stage.visit();
+    await shows(page.locator('.spend'), 'researcher');
+    await picture(page, 'page-overview');
+    await expectFlawless(page);
+
+    await page.locator('.blocked').getByRole('link', { name: 'code-review' }).click();
+    await shows(page.getByRole('dialog'), 'Denied and held calls');
+    await picture(page, 'page-agent');
+    await expectFlawless(page);
+    await page.getByRole('button', { name: 'Stop…' }).click();
+    await page.getByLabel('Reason').waitFor();
+    await expectFlawless(page);
+    await page.getByRole('button', { name: 'Stop', exact: true }).click();
+    await page.getByRole('button', { name: 'Undo' }).waitFor();
+    await page.keyboard.press('Escape');
+
+    for (const [view, text] of [
+      ['Limits', 'Revision 14'],
+      ['Activity', 'stopped code-review'],
+    ] as const) {
+      await page.getByRole('link', { name: view, exact: true }).click();
+      await shows(page.locator('.list'), text);
+      await expectFlawless(page);
+    }
+  });
+
+  it.each([
+    ['before the first call', emptyScene, ACCESS.readOnly, /No agent has called.* 0 sidecars are connected/],
+    ['for one agent', oneAgentScene, ACCESS.code, /Now coder Running .* Stop… Today .*claude/],
+    ['for somebody who has not signed in', emptyScene, ACCESS.signInToRead, /Token or link/],
+  ])('%s', async (_state, scene, access, text) => {
+    const stage = await open(scene(), { access });
+    await stage.visit();
+    await shows(stage.page.locator('main'), text);
+    await expectFlawless(stage.page);
+  });
+
+  it('for somebody who only reads, when figures are old', async () => {
+    const stage = await open(oddScene(), { access: ACCESS.signInToAnswer });
+    await stage.visit();
+    await shows(stage.page.locator('.spend'), 'plain');
+    await stage.page.context().setOffline(true);
+    await stage.pass(2_000);
+    await shows(stage.page.getByRole('alert'), 'does not answer');
+    await stage.pass(38_000);
+    await shows(stage.page.locator('.live'), 'Not updated');
+    await expectFlawless(stage.page);
+  });
+});
+
+it('odd names stay text, keep to their line and fit at every width', async () => {
+  const stage = await open(oddScene());
+  const { page } = stage;
+  await stage.visit();
+  await shows(page.locator('.spend'), 'plain');
+  expect((await rowNames(page)).sort()).toEqual([...ODD_NAMES, 'plain'].sort());
+  await expectToFit(page);
+  await page.setViewportSize(PHONE);
+  expect(
+    await page.evaluate(
+      `[...new Set([...document.querySelectorAll('main .name')].map((it) => it.offsetHeight))]`,
+    ),
+  ).toEqual([20]);
+
+  for (const name of ODD_NAMES) {
+    await page.locator('.spend').getByRole('link', { name }).click();
+    await shows(page.getByRole('dialog'), 'Limits');
+    expect(await page.getByRole('dialog').locator('h2').innerText()).toBe(name);
+    expect(await sidewaysOf(page)).toEqual([]);
+    await page.getByRole('button', { name: 'Close' }).click();
+  }
+  for (const view of ['Limits', 'Activity']) {
+    await page.getByRole('link', { name: view, exact: true }).click();
+    await shows(page.locator('.list'), new RegExp(`^${view}.*${ODD_NAMES[1]}`));
+    await expectToFit(page);
+  }
+  expect(await page.locator('body script, [style]').count()).toBe(0);
+});
+
+it('a phone follows its system into the dark, and keeps what its reader chooses', async () => {
+  const stage = await open(busyScene(), { viewport: PHONE, colorScheme: 'dark' });
+  const { page } = stage;
+  const background = () => page.evaluate('getComputedStyle(document.body).backgroundColor');
+  await stage.visit();
+  await shows(page.locator('.spend thead'), /^Agent Today December ↓$/);
+  await picture(page, 'page-phone');
+  expect(await background()).toBe('rgb(17, 18, 20)');
+  await page.getByRole('button', { name: 'Dark or light' }).click();
+  await page.reload();
+  expect(await background()).toBe('rgb(255, 255, 255)');
+});

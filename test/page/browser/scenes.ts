@@ -1,0 +1,330 @@
+// Invented teams at one moment, for the tests and the pictures of the page.
+
+import type { Approval } from '../../../core/approval/approval.ts';
+import type { BucketName } from '../../../core/engine/durable-use.ts';
+import { hashString } from '../../../core/hash-string.ts';
+import { HOUR_MS, type HourSum, NO_AMOUNTS } from '../../../core/history/hour-sum.ts';
+import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
+import type { PageState, PolicyEdit } from '../../../core/page/page-source.ts';
+import { toQuarantineAct } from '../../../core/runaway/quarantine.ts';
+import type { StopAct } from '../../../core/stop/stop-act.ts';
+import type { Unit } from '../../../core/unit.ts';
+
+/** Monday 14 December 2026, 14:32, in UTC, which is also the zone of the browser. */
+export const NOW_MS = Date.UTC(2026, 11, 14, 14, 32);
+const [MINUTE_MS, DAY_MS] = [60_000, 24 * HOUR_MS];
+const TODAY_MS = NOW_MS - (NOW_MS % DAY_MS);
+const MIDNIGHT_MS = TODAY_MS + DAY_MS;
+
+/** It stands where a tool call has its arguments. */
+export const CANARY = 'canary-7f3a91';
+export const ODD_NAMES = ['<script>alert(1)</script>', 'w'.repeat(200), 'وكيل البحث الأول'] as const;
+
+/** Amounts in the smallest step of the unit. */
+export type SceneLimit = {
+  readonly policy: string;
+  readonly limit: string;
+  readonly key: Readonly<Record<string, string>>;
+  readonly unit: Unit;
+  readonly quota: number;
+  readonly used: number;
+  readonly period?: 'Day' | 'Month';
+  readonly windowSeconds: number;
+  readonly resetSeconds: number;
+  readonly usedPerSecond?: number;
+};
+
+export type Scene = {
+  sidecars: PageState['sidecars'];
+  readonly sums: HourSum[];
+  readonly agents: AgentActivity[];
+  readonly limits: SceneLimit[];
+  readonly stops: StopAct[];
+  readonly approvals: Approval[];
+  readonly edits: PolicyEdit[];
+};
+
+type Member = {
+  readonly agent: string;
+  readonly namespace: string;
+  /** Dollars of today, of a past working day, and of its daily budget. */
+  readonly today: number;
+  readonly usual?: number;
+  readonly budget?: number;
+  readonly state?: 'idle' | 'held' | 'asks' | 'denied' | 'asks for a tool' | 'stopped' | 'runaway';
+};
+
+const LOOP = 'The same tool was called 61 times with the same arguments';
+const MODELS = ['claude-sonnet-4-5', 'gpt-5.1', 'claude-haiku-4-5', 'gpt-5-mini'];
+const USERS = ['lead', 'sre', 'analyst', 'on-call'];
+const micros = (dollars: number): number => Math.round(1e6 * dollars);
+/** From 0 to 1, the same for the same words. */
+const noise = (words: string): number => ((hashString(words) >>> 0) % 1_000) / 1_000;
+
+export function emptyScene(): Scene {
+  const sidecars = { connected: 0, silent: 0, behind: 0 };
+  return { sidecars, sums: [], agents: [], limits: [], stops: [], approvals: [], edits: [] };
+}
+
+/** One agent on its first day, which has spent a fraction of a cent. */
+export function oneAgentScene(): Scene {
+  return sceneOf([{ agent: 'coder', namespace: 'default', today: 0.0042, budget: 5 }]);
+}
+
+/** Fourteen agents with four weeks behind them. One asks, one is denied, two are stopped. */
+export function busyScene(): Scene {
+  const scene = sceneOf([
+    { agent: 'researcher', namespace: 'research', usual: 21, today: 24.87, budget: 25, state: 'asks' },
+    { agent: 'code-review', namespace: 'platform', usual: 19, today: 24.96, budget: 25, state: 'denied' },
+    { agent: 'test-fixer', namespace: 'platform', usual: 12, today: 5.2, budget: 25, state: 'stopped' },
+    { agent: 'support-triage', namespace: 'support', usual: 11, today: 5.69, budget: 25 },
+    { agent: 'nightly-eval', namespace: 'research', usual: 10, today: 10.42, budget: 25, state: 'idle' },
+    { agent: 'data-cleaner', namespace: 'data', usual: 8, today: 3.2, budget: 15, state: 'runaway' },
+    { agent: 'translator', namespace: 'support', usual: 7, today: 8.12, budget: 10, state: 'held' },
+    ...[
+      'doc-writer',
+      'fraud-detection',
+      'invoice-reader',
+      'sql-helper',
+      'release-notes',
+      'alert-explainer',
+      'changelog',
+    ].map((agent, at) => ({
+      agent,
+      namespace: at % 2 ? 'payments' : 'platform',
+      usual: 6 - 0.8 * at,
+      today: 3.1 - 0.4 * at,
+      budget: 25,
+    })),
+  ]);
+  scene.edits.push({
+    atMs: NOW_MS - 274 * MINUTE_MS,
+    by: 'sre',
+    policy: 'support/agents',
+    change: 'changed',
+    revision: 14,
+  });
+  scene.limits.push(monthBudget(scene, 3_500), {
+    ...{ policy: 'support/agents', limit: 'calls', key: { agent: 'support-triage' }, unit: 'Requests' },
+    ...{ quota: 120, used: 41, windowSeconds: 60, resetSeconds: 20 },
+  });
+  return scene;
+}
+
+/** Agents whose names could be taken for markup, or could break a line, and one that asks for a tool. */
+export function oddScene(): Scene {
+  const states = ['asks', 'stopped', 'denied'] as const;
+  return sceneOf([
+    ...ODD_NAMES.map((agent, at) => ({
+      agent,
+      namespace: 'odd',
+      usual: 4,
+      today: 5,
+      budget: 5,
+      state: states[at] ?? 'idle',
+    })),
+    { agent: 'plain', namespace: 'odd', usual: 4, today: 1, budget: 5, state: 'asks for a tool' },
+  ]);
+}
+
+/** 10,000 agents in 40 namespaces, 250 of them stopped with theirs and 13 asking. Each has `days` of history. */
+export function crowdScene(days = 0): Scene {
+  const kinds = ['support', 'crawler', 'review', 'sql-runner', 'translator', 'writer', 'planner'];
+  const scene = { ...emptyScene(), sidecars: { connected: 2_000, silent: 0, behind: 0 } };
+  for (let at = 0; at < 10_000; at++) {
+    const agent = `${kinds[at % kinds.length]}-${String(at).padStart(4, '0')}`;
+    const member = {
+      agent,
+      namespace: `team-${String(1 + (at % 40)).padStart(2, '0')}`,
+      today: 0.05 / (0.011 + noise(agent)),
+    };
+    scene.agents.push(activityOf(member));
+    if (at % 40 === 7 && at < 499) scene.approvals.push(questionOf({ ...member, budget: 5, state: 'asks' }));
+    for (let ago = 0; ago <= days; ago++)
+      scene.sums.push(sumOf(member, TODAY_MS - ago * DAY_MS + 9 * HOUR_MS, micros(member.today)));
+    if (at < 499) scene.limits.push(dayBudget({ ...member, budget: 5 }));
+  }
+  scene.stops.push({
+    ...stopOf('', 'team-22'),
+    target: { namespace: 'team-22' },
+    reason: 'a key has leaked',
+  });
+  return scene;
+}
+
+/** What an agent has spent in an hour. */
+export function sumOf(
+  { agent, namespace }: Pick<Member, 'agent' | 'namespace'>,
+  hourMs: number,
+  spendMicros: number,
+): HourSum {
+  const pick = (list: readonly string[], words: string): string =>
+    list[Math.floor(list.length * noise(words))] ?? '';
+  return {
+    ...{ ...NO_AMOUNTS, hourMs, namespace, agent, spendMicros, calls: Math.ceil(spendMicros / 19_000) },
+    ...{ user: pick(USERS, agent), model: pick(MODELS, agent + ((hourMs / HOUR_MS) % 2)) },
+    ...{ session: `run-${Math.floor(1e3 + 9e3 * noise(agent))}`, tool: 'unknown', upstream: 'openai' },
+  };
+}
+
+export function bucketOf({ policy, limit, unit, key, period }: SceneLimit): BucketName {
+  const kind = policy.startsWith('/') ? 'ClusterRateLimitPolicy' : 'RateLimitPolicy/';
+  const ruleId = `${kind}${policy}/${limit}/${unit}/${Object.keys(key).join('+')}/${period}`;
+  return { ruleId, kind: 'key', key: ['trusted', '', ...Object.values(key)], payer: '' };
+}
+
+function sceneOf(members: readonly Member[]): Scene {
+  const scene = { ...emptyScene(), sidecars: { connected: members.length, silent: 0, behind: 0 } };
+  for (const member of members) {
+    scene.sums.push(...historyOf(member));
+    scene.agents.push(activityOf(member));
+    scene.limits.push(dayBudget(member));
+    if (member.state?.startsWith('asks')) scene.approvals.push(questionOf(member));
+    if (member.state === 'runaway')
+      scene.stops.push(
+        toQuarantineAct(
+          { runaway: '5d1c', policy: 'agents', reason: LOOP },
+          member.namespace,
+          NOW_MS - 2 * MINUTE_MS,
+        ),
+      );
+    if (member.state === 'stopped') scene.stops.push(stopOf(member.agent, member.namespace));
+  }
+  return scene;
+}
+
+function historyOf(member: Member): HourSum[] {
+  const { agent, today, usual, state } = member;
+  const shares = [0.08, 0.16, 0.1, 0.22, 0.27, 0.17];
+  const sums = shares.map((share, at) => sumOf(member, TODAY_MS + (9 + at) * HOUR_MS, micros(today * share)));
+  if (state === 'denied' || state === 'runaway')
+    sums.push({ ...sumOf(member, TODAY_MS + 14 * HOUR_MS, 0), denied: 3 });
+  for (let ago = 1; usual !== undefined && ago <= 28; ago++) {
+    const isWeekend = [1, 2].includes(ago % 7);
+    const dollars =
+      usual * (isWeekend ? 0.4 : 1) * (0.85 + 0.3 * noise(`${ago} all`)) * (0.8 + 0.3 * noise(ago + agent));
+    sums.push(sumOf(member, TODAY_MS - ago * DAY_MS + (ago % 2) * HOUR_MS, micros(dollars)));
+  }
+  return sums;
+}
+
+function activityOf(member: Member): AgentActivity {
+  const { agent, namespace, state } = member;
+  const isCalling = state === undefined || state === 'held';
+  return {
+    ...{ agent, namespace, lastAllowedMs: isCalling ? NOW_MS : NOW_MS - 52 * MINUTE_MS },
+    ...{ openCalls: isCalling ? 1 : 0, heldCalls: state === 'held' ? 1 : 0 },
+    decisions: decisionsOf(member),
+  };
+}
+
+function decisionsOf(member: Member): LimitedDecision[] {
+  if (member.state !== 'denied' && member.state !== 'runaway') return [];
+  const denials = [8, 40, 73].map((seconds) => denialOf(member, NOW_MS - 1_000 * seconds));
+  if (member.state === 'denied') return denials;
+  return denials.map((denial) => ({
+    ...denial,
+    reason: 'STOPPED',
+    waitMs: 0,
+    limit: '',
+    violation: undefined,
+    detail: LOOP,
+  }));
+}
+
+function denialOf(member: Member, atMs: number): LimitedDecision {
+  const { policy, limit, quota, used } = dayBudget(member);
+  return {
+    ...{
+      id: `01KCEH${atMs.toString(32).toUpperCase()}7QX4MB2ZTRW`,
+      atMs,
+      outcome: 'deny',
+      user: 'sre',
+      session: '',
+    },
+    ...{
+      subject: 'gpt-5.1',
+      reason: 'BUDGET_EXHAUSTED',
+      waitMs: MIDNIGHT_MS - atMs,
+      policy,
+      limit,
+      detail: '',
+    },
+    violation: {
+      ...{
+        policy: { namespace: member.namespace, name: 'agents', revision: 14 },
+        limit,
+        unit: 'USD',
+        per: ['agent'],
+      },
+      ...{ quota, windowSeconds: 86_400, period: 'Day', remaining: quota - used, requested: 200_000 },
+    },
+  };
+}
+
+/** Of a member of a scene. */
+export function dayBudget({ agent, namespace, today, budget = 0, state }: Member): SceneLimit {
+  return {
+    ...{ policy: `${namespace}/agents`, limit: 'daily-spend', key: { agent }, unit: 'USD', period: 'Day' },
+    ...{
+      quota: micros(budget),
+      used: micros(today),
+      windowSeconds: 86_400,
+      resetSeconds: (MIDNIGHT_MS - NOW_MS) / 1_000,
+    },
+    ...(state === 'held' && { usedPerSecond: 245 }),
+  };
+}
+
+/** Of all agents of the scene together. */
+export function monthBudget({ sums }: Scene, dollars: number): SceneLimit {
+  const [fromMs, toMs] = [Date.UTC(2026, 11), Date.UTC(2027, 0)];
+  const used = sums.reduce((sum, { hourMs, spendMicros }) => sum + (hourMs >= fromMs ? spendMicros : 0), 0);
+  return {
+    ...{
+      policy: '/company',
+      limit: 'monthly-spend',
+      key: {},
+      unit: 'USD',
+      period: 'Month',
+      quota: micros(dollars),
+      used,
+    },
+    ...{ windowSeconds: 2_678_400, resetSeconds: (toMs - NOW_MS) / 1_000 },
+  };
+}
+
+function questionOf(member: Member): Approval {
+  const { agent, namespace, state } = member;
+  const limit = dayBudget(member);
+  const { ruleId: rule, key, payer } = bucketOf(limit);
+  const id = (hashString(agent) >>> 0).toString(16);
+  const budget = { rule, key, payer, unit: 'USD', amount: micros(5), endMs: MIDNIGHT_MS } as const;
+  return {
+    ...{
+      id,
+      subject: id,
+      namespace,
+      agent,
+      user: 'lead',
+      policy: limit.policy,
+      state: 'open',
+      askedMs: NOW_MS - 11 * MINUTE_MS,
+    },
+    ...{ untilMs: MIDNIGHT_MS, by: '', answeredMs: 0, claim: '', isNotified: false },
+    ...(state === 'asks'
+      ? { what: `${limit.policy}/${limit.limit}`, digest: '', shown: '', budget }
+      : { what: 'the tool delete_rows', digest: 'd', shown: `{"table":"${CANARY}"}` }),
+  };
+}
+
+function stopOf(agent: string, namespace: string): StopAct {
+  const times = { atMs: NOW_MS - 52 * MINUTE_MS, untilMs: Number.POSITIVE_INFINITY };
+  return {
+    kind: 'stop',
+    target: { namespace, agent },
+    by: 'sre',
+    reason: 'rewrites the same test',
+    ...times,
+  };
+}
