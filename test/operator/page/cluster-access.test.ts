@@ -208,7 +208,7 @@ describe('the API server', () => {
 });
 
 describe('a cookie', () => {
-  it('hides the token, is good at every replica, and for eight hours', async () => {
+  it('is good at every replica, for eight hours', async () => {
     const set = String(await signIn(' token-of-ann\n'));
     expect(set).toMatch(/^flyball-page=fb1_[\w-]+; Path=\/; Max-Age=28800; HttpOnly; SameSite=Strict$/);
     const request = requestWith({ cookie: set.split(';')[0] });
