@@ -43,7 +43,10 @@ export function pageProblem(
 }
 
 /** Resolves to its address; to a Problem where the port that was asked for cannot be had. */
-export function servePage({ servePage }: Sidecar, wanted?: number): Promise<string | Problem> {
+export function servePage(
+  { servePage }: Pick<Sidecar, 'servePage'>,
+  wanted?: number,
+): Promise<string | Problem> {
   const at = (port: number): Promise<number> => servePage({ port, person: systemUser() });
   return (wanted === undefined ? at(USUAL_PORT).catch(() => at(0)) : at(wanted)).then(
     (found) => `http://127.0.0.1:${found}/`,

@@ -84,7 +84,7 @@ export function isWhole({ user, session, tool, runaway }: StopTarget): boolean {
 function findStops({ stops, agents }: Seen, sight: Sight): Cause[] {
   const byName = groupBy(stops.length === 0 ? [] : agents, ({ agent }) => agent);
   const denied = agents.filter(({ decisions }) => decisions[0]?.reason === 'STOPPED');
-  return activeAt(stops, sight.wallMs).flatMap((stop): Cause[] => {
+  const found = activeAt(stops, sight.wallMs).flatMap((stop) => {
     const { agent: glob = '*' } = stop.target;
     const namespace = namespaceOfStop(stop);
     const pool = isWhole(stop.target) ? agents : denied;
@@ -92,8 +92,23 @@ function findStops({ stops, agents }: Seen, sight: Sight): Cause[] {
     if (met.length === 0 && !sees(sight, namespace)) return [];
     const isOfOne = met.length === 0 && isWhole(stop.target) && !hasWildcard(glob) && namespace;
     const named = isOfOne ? [{ name: glob, namespace }] : met.map(toNamed);
-    return [{ state: 'stopped', stop, agents: named, untilMs: stop.untilMs }];
+    return [{ stop, named }];
   });
+  return [...groupBy(found, ({ stop }) => groupOfStop(stop)).values()].map((group): Cause => {
+    const [{ stop }] = group;
+    return {
+      state: 'stopped',
+      stop,
+      agents: distinct(group.flatMap(({ named }) => named)),
+      untilMs: stop.untilMs,
+    };
+  });
+}
+
+/** The stop of a policy with a selector comes as one for each agent. */
+function groupOfStop({ by, target, untilMs, reason }: Stop): string {
+  const isPart = typeof by !== 'string' && isWhole(target);
+  return JSON.stringify([by, untilMs, reason, isPart || TARGET_PARTS.map((part) => target[part])]);
 }
 
 /** A stop of a user, a session or a runaway blocks an agent whose last call it has denied. One of a tool blocks none. */
@@ -122,11 +137,10 @@ function findRequests({ approvals, agents, limits }: Seen, { shown, wallMs }: Si
   );
   return [...groupBy(open, groupOfRequest).values()].map((requests): Cause => {
     const named = requests.flatMap((each) => [each, ...(waiting.get(each.id) ?? [])]);
-    const distinct = groupBy(named, ({ namespace, agent }) => toPlace(namespace, agent));
     const [{ budget, policy }] = requests;
     const rule = budget && partsOfRule(budget.rule);
     return {
-      ...{ state: 'asks', requests, agents: [...distinct.values()].map(([each]) => toNamed(each)) },
+      ...{ state: 'asks', requests, agents: distinct(named.map(toNamed)) },
       untilMs: Math.min(...requests.map(({ untilMs }) => untilMs)),
       limit: rule && limits.find(policy, rule.limit, valuesOf(rule.per, budget.key)),
     };
@@ -138,9 +152,8 @@ function findDenials(seen: Seen, sight: Sight): Cause[] {
     const denial = activity.decisions.find(({ reason }) => BLOCKING.has(reason));
     if (denial === undefined || denial.atMs < activity.lastAllowedMs) return [];
     const limit = limitOfDecision(seen.limits, activity, denial);
-    const untilMs = endOf(denial);
-    const isOver = untilMs <= sight.wallMs || hasRoom(denial, limit) || isRemoved(denial, seen, sight);
-    return isOver ? [] : [{ activity, denial, limit, untilMs }];
+    const isOver = endOf(denial) <= sight.wallMs || hasRoom(denial, limit) || isRemoved(denial, seen, sight);
+    return isOver ? [] : [{ activity, denial, limit, untilMs: endOf(denial, limit) }];
   });
   const groups = groupBy(denied, ({ denial }) => [denial.reason, denial.policy, denial.limit].join('\n'));
   return [...groups.values()].map((group): Cause => {
@@ -165,9 +178,11 @@ export function limitOfDecision(
   return limits.find(policy, limit, { tenant, agent, user, session, tool: subject, model: subject });
 }
 
-function endOf({ reason, atMs, waitMs }: LimitedDecision): number {
-  const isForGood = waitMs === 0 && (reason === 'BUDGET_EXHAUSTED' || reason === 'LIMIT_IS_ZERO');
-  return isForGood ? Number.POSITIVE_INFINITY : atMs + waitMs;
+/** The wait that a call is told has jitter: with `limit`, a budget ends exactly with its period. */
+function endOf({ reason, atMs, waitMs }: LimitedDecision, limit?: ShownLimit): number {
+  const isOfBudget = reason === 'BUDGET_EXHAUSTED';
+  if (waitMs === 0 && (isOfBudget || reason === 'LIMIT_IS_ZERO')) return Number.POSITIVE_INFINITY;
+  return (isOfBudget ? limit?.endMs : undefined) ?? atMs + waitMs;
 }
 
 /** Its budget is in no policy any more. */
@@ -192,6 +207,10 @@ function hasRoom({ reason, violation }: LimitedDecision, limit: ShownLimit | und
 
 function toNamed({ agent: name, namespace }: { readonly agent: string; readonly namespace: string }): Named {
   return { name, namespace };
+}
+
+function distinct(agents: readonly Named[]): Named[] {
+  return [...new Map(agents.map((each) => [toPlace(each.namespace, each.name), each])).values()];
 }
 
 function groupBy<T>(all: readonly T[], keyOf: (each: T) => string): Map<string, [T, ...T[]]> {

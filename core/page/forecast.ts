@@ -4,6 +4,8 @@ import type { Forecast } from './page-api.ts';
 
 const REPLAYS = 1_000;
 const HISTORY_DAYS = 28;
+/** Days are drawn from these. Older ones would hold the range back where spending grows or shrinks. */
+const RECENT_DAYS = 14;
 const MIN_DAYS = 3;
 const MIN_CHANGE = 0.1;
 /** After a week of next to nothing the change says nothing more. */
@@ -24,9 +26,10 @@ export function forecastRest(past: readonly PastDay[], coming: readonly ComingDa
   if (history.length < MIN_DAYS) return null;
   const random = createRandom();
   const change = weeklyChange(history);
+  const recent = history.slice(-RECENT_DAYS);
   const kinds = [false, true].map((isWeekend) => {
-    const alike = history.filter((day) => day.isWeekend === isWeekend);
-    return (alike.length > 0 ? alike : history).map(({ spent }) => spent);
+    const alike = recent.filter((day) => day.isWeekend === isWeekend);
+    return (alike.length > 0 ? alike : recent).map(({ spent }) => spent);
   });
   const draw = (days: readonly number[] = []): number => days[Math.floor(random() * days.length)] ?? 0;
   const ends = coming.map(() => new Float64Array(REPLAYS));

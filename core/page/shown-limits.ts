@@ -15,6 +15,8 @@ export type ShownLimit = {
   readonly view: KeyView;
   /** Whose use it counts; undefined where that may be of any namespace. */
   readonly namespace: string | undefined;
+  /** Of a budget: when its period ends. */
+  readonly endMs?: number;
 };
 
 /** The parts of a key that a decision tells. */
@@ -31,7 +33,7 @@ export class ShownLimits {
     this.all = state.limits
       .map((view) => ({ view, namespace: namespaceOfPolicy(view.policy) ?? view.key.tenant }))
       .filter(({ namespace }) => sees(sight, namespace))
-      .map((found) => ({ ...found, row: expect({ ...found, row: toRow(found.view, sight) }) }))
+      .map((found) => expect({ ...found, row: toRow(found.view, sight) }))
       .sort((a, b) => shareOf(b.row) - shareOf(a.row));
     for (const limit of this.all) this.#index(limit);
   }
@@ -114,20 +116,23 @@ function toSteps(unit: Unit, amount: number | string): number {
   return Math.round(Number(amount) / Number(toAmountOf(unit, 1)));
 }
 
-/** Sets `usedUpAt` of a budget whose agents have called of late. */
+/** Sets `endMs` of a budget, and `usedUpAt` where its agents have called of late. */
 function createExpectation(agents: readonly AgentActivity[], { wallMs }: Sight, trend: UseTrend) {
   const active = new Set<string>();
   for (const { namespace, agent, lastAllowedMs } of agents)
     if (lastAllowedMs > wallMs - TREND_MS)
       for (const each of [namespace, '']) active.add(toPlace(each, agent)).add(toPlace(each, ''));
   const periods = new Map<string, Period>();
-  return ({ row, view: { timeZone = 'UTC' }, namespace = '' }: ShownLimit): LimitRow => {
+  return (limit: ShownLimit): ShownLimit => {
+    const { row, view, namespace = '' } = limit;
+    const { timeZone = 'UTC' } = view;
     const { period, id, used, quota } = row;
-    if (period === null) return row;
+    if (period === null) return limit;
     const span = periods.get(period + timeZone) ?? periodAt({ period, timeZone }, wallMs);
     periods.set(period + timeZone, span);
     const endMs = trend.usedUpMs(id, { atMs: wallMs, used, quota }, span);
     const isUsed = active.has(toPlace(namespace, row.key.agent ?? ''));
-    return endMs !== undefined && isUsed ? { ...row, usedUpAt: toIso(endMs) } : row;
+    const usedUpAt = endMs !== undefined && isUsed ? toIso(endMs) : null;
+    return { ...limit, row: { ...row, usedUpAt }, endMs: span.endMs };
   };
 }

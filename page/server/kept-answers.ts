@@ -32,7 +32,9 @@ export class KeptAnswers<T> {
     this.#drop(key);
     const isFresh = known?.version === version && known.madeMs >= notBeforeMs;
     const entry = isFresh ? known : { version, madeMs: nowMs, answer: make(), weight: 1 };
-    this.#keep(key, entry);
+    this.#entries.set(key, entry);
+    this.#weight += entry.weight;
+    this.#makeRoomFor(key);
     if (!isFresh) void this.#settle(key, entry);
     return entry.answer;
   }
@@ -45,18 +47,16 @@ export class KeptAnswers<T> {
   async #settle(key: string, entry: Entry<T>): Promise<void> {
     const weight = await entry.answer.then(this.#weigh, () => undefined);
     if (this.#entries.get(key) !== entry) return;
-    this.#drop(key);
-    if (weight === undefined) return;
+    if (weight === undefined) return this.#drop(key);
+    this.#weight += weight - entry.weight;
     entry.weight = weight;
-    this.#keep(key, entry);
+    this.#makeRoomFor(key);
   }
 
-  #keep(key: string, entry: Entry<T>): void {
-    this.#entries.set(key, entry);
-    this.#weight += entry.weight;
+  #makeRoomFor(key: string): void {
     for (const oldest of this.#entries.keys()) {
-      if (this.#weight <= this.#maxWeight || oldest === key) return;
-      this.#drop(oldest);
+      if (this.#weight <= this.#maxWeight) return;
+      if (oldest !== key) this.#drop(oldest);
     }
   }
 

@@ -1,0 +1,244 @@
+// Who is blocked, why and until when, and how limits stand.
+
+import { describe, expect, it } from 'vitest';
+import type { KeyView } from '../../../core/limit-view.ts';
+import type { LimitedDecision } from '../../../core/page/agent-activity.ts';
+import { daysAt } from '../../../core/page/days.ts';
+import { toOverview } from '../../../core/page/overview.ts';
+import type { PageState } from '../../../core/page/page-source.ts';
+import { Scene } from '../../../core/page/scene.ts';
+import { describeAmount, describeTime } from '../../../core/page/sentences.ts';
+import type { Sight } from '../../../core/page/sight.ts';
+import { UseTrend } from '../../../core/page/use-trend.ts';
+import {
+  agentOf,
+  budgetOf,
+  DAY,
+  denialOf,
+  MINUTE,
+  NOW,
+  requestOf,
+  stateOf,
+  stopOf,
+  USD,
+  VIOLATION,
+} from './samples.ts';
+
+const SIGHT: Sight = { reads: 'all', acts: 'all', shown: 'all', wallMs: NOW, timeZone: 'UTC', toId: String };
+
+function look(
+  state: Partial<PageState>,
+  { sight = {} as Partial<Sight>, spent = 0, trend = new UseTrend() } = {},
+) {
+  const scene = new Scene(stateOf(state), { ...SIGHT, ...sight }, trend);
+  const spending = { days: daysAt(SIGHT), past: [], hours: [spent], rest: null, namespaces: [] };
+  return { ...toOverview(scene, { ...spending, agents: { count: 0, only: null } }), scene };
+}
+
+const denied = (given: Partial<LimitedDecision> = {}, limits = [budgetOf('x', '0.10')]) => ({
+  agents: [agentOf('x', { decisions: [denialOf(given)] })],
+  limits,
+});
+const { period: _, ...RATE } = {
+  ...VIOLATION,
+  unit: 'TotalTokens',
+  quota: 2e6,
+  windowSeconds: 3_600,
+} as const;
+const POLICY = { namespace: 'a', name: 'team', revision: 1 };
+const LOOP = 'x learned nothing new in 61 calls';
+
+it.each<[Partial<PageState>, string]>([
+  [
+    denied({ waitMs: 574 * MINUTE }),
+    'It has spent its $25.00 for today. It goes on at 00:00, or now if you allow more.',
+  ],
+  [
+    denied({ waitMs: 0, violation: { ...VIOLATION, period: 'Total', per: ['user'] } }),
+    'The limit of $25.00 in total, for each user, is used up. It goes on if you allow more.',
+  ],
+  [
+    denied({ reason: 'TOKEN_RATE_EXCEEDED', waitMs: 21 * MINUTE, violation: RATE }, []),
+    'It used its 2M tokens per hour. The next call fits at 14:50.',
+  ],
+  [
+    denied({ reason: 'PACE_EXCEEDED', waitMs: 21 * MINUTE }),
+    'Its calls are ahead of the pace of $25.00 for today. The next call fits at 14:50.',
+  ],
+  [
+    denied({ reason: 'OWNER_MISSING' }),
+    'Its limit cannot be checked at the moment, so its calls are denied. Flyball retries by itself.',
+  ],
+  [
+    denied({ reason: 'LIMIT_IS_ZERO', waitMs: 0 }, [budgetOf('x', '0', { quota: '0', burst: '0' })]),
+    'Its limit is 0. It goes on if the policy changes.',
+  ],
+  [
+    { approvals: [requestOf('x')], limits: [budgetOf('x', '0.10')] },
+    'It has spent its $25.00 for today. Its run waits, and goes on where it was if you allow more.',
+  ],
+  [
+    { stops: [stopOf({ namespace: 'a', agent: 'x' }, { by: 'Ben (page)' })] },
+    'Ben stopped it at 13:40 and set no end. It goes on when somebody resumes it.',
+  ],
+  [
+    {
+      agents: [agentOf('x')],
+      stops: [{ target: {}, untilMs: Number.POSITIVE_INFINITY, reason: 'audit', by: POLICY }],
+    },
+    'The policy team stops it: audit. It goes on when the policy changes.',
+  ],
+  [
+    {
+      ...denied({ reason: 'STOPPED', detail: `Stopped by the policy team: ${LOOP}` }),
+      stops: [stopOf({ runaway: '0a' }, { by: 'the policy team', reason: LOOP, untilMs: NOW + 35 * MINUTE })],
+    },
+    `${LOOP}. It goes on at 15:05, or now if you resume it.`,
+  ],
+])('a sentence says what happened, then the way out (%#)', (state, sentence) => {
+  expect(look(state).blocked).toMatchObject([{ sentence, count: 1, agents: [{ name: 'x' }] }]);
+});
+
+describe('nobody is blocked', () => {
+  it.each<[string, Partial<PageState>]>([
+    ['by a forbidden tool', denied({ reason: 'TOOL_RESTRICTED' })],
+    ['by a call that is too large', denied({ reason: 'REQUEST_EXCEEDS_LIMIT' })],
+    [
+      'by a limit of 0 on one model',
+      denied({ reason: 'LIMIT_IS_ZERO' }, [budgetOf('x', '0', { burst: '0', match: { models: ['o'] } })]),
+    ],
+    ['once the wait is over', denied({ waitMs: MINUTE })],
+    ['once a later call was allowed', denied({ atMs: NOW - 3 * MINUTE })],
+    ['once more was given', denied({}, [budgetOf('x', '5.10', { extra: '5.00' })])],
+    ['once the budget is gone', denied({}, [])],
+    ['by a request that has its answer', denied({ reason: 'APPROVAL_PENDING', detail: 'request r1' })],
+    [
+      'by a stop that has ended',
+      { agents: [agentOf('x')], stops: [stopOf({ agent: 'x' }, { untilMs: NOW })] },
+    ],
+  ])('%s', (_, state) => {
+    const { blocked, headline, scene } = look(state);
+    expect([blocked, headline.blocked, scene.stateOf('a', 'x')]).toEqual([[], 0, 'running']);
+  });
+
+  it('by the stop of a tool, which can be lifted all the same', () => {
+    const { blocked, headline } = look({
+      ...denied({ reason: 'STOPPED' }),
+      stops: [stopOf({ tool: 'Bash' })],
+    });
+    expect([headline.blocked, blocked]).toMatchObject([0, [{ count: 0, target: 'tool Bash', mayAct: true }]]);
+  });
+});
+
+it('a denial lasts where too little was given, where another agent got it, and behind a forbidden tool', () => {
+  const decisions = [denialOf({ reason: 'TOOL_RESTRICTED' }), denialOf()];
+  const limits = [budgetOf('y', '30.00', { extra: '30.00' }), budgetOf('x', '0.60', { extra: '0.50' })];
+  expect(look({ agents: [agentOf('x', { decisions })], limits }).headline.blocked).toBe(1);
+});
+
+it('agents with one cause are one line: questions first, then the soonest end, and each agent counts once', () => {
+  const decisions = [denialOf()];
+  const { blocked, headline } = look({
+    agents: ['d1', 'd2', 'd3', 'd4', 'q1', 's'].map((name) => agentOf(name, { decisions })),
+    limits: ['d1', 'd2', 'd3', 'd4'].map((name) => budgetOf(name, '0.10')),
+    approvals: [requestOf('q1'), requestOf('q2')],
+    stops: [stopOf({ agent: 's' })],
+  });
+  expect(blocked).toMatchObject([
+    { state: 'asks', count: 2, asks: { amount: 10 * USD } },
+    { state: 'denied', count: 4, mayAct: false, sentence: expect.stringMatching(/^Each has spent/) },
+    { state: 'stopped', count: 1, by: { person: 'Ben' }, until: null },
+  ]);
+  expect([blocked[1]?.agents.length, headline]).toEqual([3, { blocked: 7, asking: 2 }]);
+});
+
+it('a stop of a policy is one line, in whatever number of parts it comes', () => {
+  const stops = ['x', 'y'].map((agent) => ({ ...stopOf({ namespace: 'a', agent }), by: POLICY }));
+  expect(look({ agents: [agentOf('x'), agentOf('y')], stops }).blocked).toMatchObject([
+    { count: 2, mayAct: false },
+  ]);
+});
+
+it('agents that share the budget of a request wait for it too', () => {
+  const decisions = [
+    denialOf({ reason: 'APPROVAL_PENDING', detail: 'the approval request ab12. After a yes' }),
+  ];
+  const state = { agents: [agentOf('y', { decisions })], approvals: [requestOf('x', { id: 'ab12' })] };
+  expect(look(state).blocked).toMatchObject([{ id: 'ab12', count: 2, asks: { amount: 5 * USD } }]);
+});
+
+it('an agent that nothing blocks is held, running or idle', () => {
+  const lastAllowedMs = NOW - 6 * MINUTE;
+  const agents = [{ heldCalls: 1 }, { openCalls: 1 }, {}].map((each, at) =>
+    agentOf(`${at}`, { lastAllowedMs, ...each }),
+  );
+  const { scene } = look({ agents });
+  expect(['0', '1', '2', 'other'].map((name) => scene.stateOf('a', name))).toEqual([
+    'held',
+    'running',
+    'idle',
+    'idle',
+  ]);
+});
+
+describe('used up about', () => {
+  const expected = (left: string, minutes: number, trend = new UseTrend(), idleMs = 0) => {
+    const wallMs = NOW + minutes * MINUTE;
+    const state = {
+      limits: [budgetOf('x', left)],
+      agents: [agentOf('x', { lastAllowedMs: wallMs - idleMs })],
+    };
+    return look(state, { sight: { wallMs }, trend }).next?.at.slice(11, 16);
+  };
+
+  it('goes by the pace of the period, and by that of the last 15 minutes once it is known', () => {
+    const trend = new UseTrend();
+    expect([expected('5.00', 0, trend), expected('4.00', 15, trend)]).toEqual(['18:08', '15:45']);
+  });
+
+  it('needs 15 minutes of use, an end within the period, and an agent that still calls', () => {
+    expect([
+      expected('5.00', -860),
+      expected('20.00', 0),
+      expected('5.00', 0, undefined, 16 * MINUTE),
+    ]).toEqual([undefined, undefined, undefined]);
+  });
+});
+
+const month = (given: Partial<KeyView> = {}) =>
+  budgetOf('', '60.00', { key: {}, period: 'Month', quota: '100.00', burst: '100.00', ...given });
+
+it.each<[string, KeyView[], number | null]>([
+  ['the budget that counts all, with its extra', [month({ extra: '10.00', remaining: '70.00' })], 110],
+  [
+    'the sum of those of the namespaces',
+    [month({ remaining: '80.00' }), month({ policy: 'b/p', remaining: '80.00' })],
+    200,
+  ],
+  [
+    'that of the cluster where it is smaller',
+    [month(), month({ policy: '/all', burst: '50.00', remaining: '10.00' })],
+    50,
+  ],
+  [
+    'none that is for each agent, for one model, or in Shadow',
+    [month({ key: { agent: 'x' } }), month({ match: { models: ['o'] } }), month({ mode: 'Shadow' })],
+    null,
+  ],
+  ['none that has counted only a part of what was spent', [month({ remaining: '90.00' })], null],
+])("the month's budget is %s", (_, limits, dollars) => {
+  expect(look({ limits }, { spent: 40 * USD }).month.budget).toBe(dollars && dollars * USD);
+});
+
+it('amounts and times read as people write them', () => {
+  const amounts = [
+    describeAmount('USD', 1_234_567_890),
+    describeAmount('USD', 1_500),
+    describeAmount('Requests', 1),
+  ];
+  expect(amounts).toEqual(['$1,234.57', '$0.0015', '1 request']);
+  const times = [NOW, NOW + DAY, NOW + 20 * DAY].map((ms) =>
+    describeTime(ms, { wallMs: NOW, timeZone: 'Asia/Kolkata' }),
+  );
+  expect(times).toEqual(['20:00', '20:00 on 15 Dec', '20:00 on 3 Jan 2027']);
+});

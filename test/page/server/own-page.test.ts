@@ -1,0 +1,224 @@
+// The page of a real sidecar, whose agents use the official SDKs. The provider's meter is the judge.
+
+import { get } from 'node:http';
+import Anthropic from '@anthropic-ai/sdk';
+import OpenAI from 'openai';
+import { expect, it } from 'vitest';
+import {
+  type ActivityReply,
+  type AgentReply,
+  type Blocked,
+  GROUPINGS,
+  type RowsReply,
+} from '../../../core/page/page-api.ts';
+import { createLoopbackAccess } from '../../../sidecar/identity/loopback-access.ts';
+import { middayZone } from '../../midday-zone.ts';
+import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { PERSON, pay, payments } from '../../sidecar/approvals/world.ts';
+import { type GovernedOptions, policyOf } from '../../sidecar/governed.ts';
+import { untilClear } from '../../sidecar/http-proxy/books.ts';
+import { start } from '../../sidecar/model-tools/forms.ts';
+import { until } from '../../sidecar/until.ts';
+import { temporaryFolder } from '../../temporary-folder.ts';
+import { pageAt } from './page-client.ts';
+
+const ZONE = middayZone();
+const messages = [{ role: 'user' as const, content: 'CANARY in a prompt. '.repeat(9) }];
+
+const budget = (action: string, limit = 1): string =>
+  policyOf([
+    `{name: day, unit: Requests, per: [agent], budget: {limit: ${limit}, period: Day, timeZone: ${ZONE}}, onLimit: {action: ${action}}}`,
+  ]);
+
+async function startOwn(policies: string, parts: GovernedOptions['parts'] = {}) {
+  const governed = await start({
+    policies,
+    upstreams: { bank: '/tools' },
+    parts: { ...PERSON, stopFolder: temporaryFolder(), ...parts },
+  });
+  const port = await governed.sidecar.servePage({ port: 0, person: 'ann' });
+  const page = pageAt(port, ZONE, { 'flyball-code': PERSON.confirmation.code });
+  let calls = 0;
+  // The provider rounds once for each key, and Flyball once for each call.
+  const optionsOf = (agent: string, path: string, user: string) => ({
+    ...{ baseURL: `${governed.url}/@${agent}/${path}`, apiKey: `CANARY-key-${calls++}`, maxRetries: 0 },
+    defaultHeaders: { 'flyball-user': user, 'flyball-session': `${agent}-${user}` },
+  });
+  const openai = (agent: string, user = 'u') => new OpenAI(optionsOf(agent, 'openai/v1', user));
+  const anthropic = (agent: string, user = 'u') => new Anthropic(optionsOf(agent, 'anthropic', user));
+  /** Resolves to the reason of its denial, or `ok`. */
+  const call = (agent = 'coder'): Promise<string> =>
+    openai(agent)
+      .chat.completions.create({ model: 'gpt-5-mini', messages })
+      .then(
+        () => 'ok',
+        (error) => error.headers.get('flyball-reason'),
+      );
+  const line = async (state: Blocked['state']) =>
+    (await until(page.overview, ({ blocked }) => blocked[0]?.state === state)).blocked[0] as Blocked;
+  const activity = async () =>
+    (await page.send<ActivityReply>('activity')).acts
+      .map(({ who, what, way }) => `${who} ${what}, ${way}`)
+      .reverse();
+  return { ...governed, port, page, openai, anthropic, call, line, activity };
+}
+
+it("sums are equal in every grouping and to the provider's books, and no answer has a prompt, an argument or a key", async () => {
+  // Only under a limit in tokens or dollars are streams of OpenAI asked for their usage.
+  const dollars = '{name: spend, unit: USD, rates: [{limit: 1000, window: 1h}]}';
+  const own = await startOwn(payments([dollars], '  restrictedTools: [wipe]\n'));
+  const { page, provider } = own;
+  for (const [agent, user] of [
+    ['coder', 'ann'],
+    ['coder', 'ben'],
+    ['writer', 'ben'],
+  ] as const) {
+    await own.openai(agent, user).chat.completions.create({ model: 'gpt-5-mini', messages });
+    await own.openai(agent, user).chat.completions.stream({ model: 'gpt-5-mini', messages }).done();
+    await own.anthropic(agent, user).messages.create({ model: 'claude-haiku-4-5', max_tokens: 50, messages });
+    await own
+      .anthropic(agent, user)
+      .messages.stream({ model: 'claude-haiku-4-5', max_tokens: 50, messages })
+      .done();
+  }
+  const asCoder = { url: `${own.url}/@coder` };
+  await pay(asCoder, { amount: 1, to: 'CANARY' }, { query: '?CANARY' });
+  await (
+    await fetch(`${asCoder.url}/upstream/bank/wipe`, { method: 'POST', body: '{"what":"CANARY"}' })
+  ).text();
+  await untilClear(own);
+  const { accounts, total } = provider.meter.report();
+  const spent = Object.values(accounts).reduce((sum, { costMicros }) => sum + costMicros, 0);
+  expect(spent).toBeGreaterThan(1_000);
+  for (const by of GROUPINGS) {
+    const { sum, rows } = await page.send<RowsReply>(`rows?by=${by}`);
+    expect(sum).toMatchObject({ today: spent, week: spent, month: spent, calls: total.calls, denied: 1 });
+    expect(rows.reduce((all, { today }) => all + today, 0)).toBe(spent);
+  }
+  expect(await page.overview()).toMatchObject({ month: { spent }, blocked: [], agents: { count: 2 } });
+  const ofWriter = [8, 9, 10, 11].reduce(
+    (sum, at) => sum + (accounts[`CANARY-key-${at}`]?.costMicros ?? 0),
+    0,
+  );
+  const writer = await page.send<AgentReply>('agents/writer');
+  expect([writer.today, writer.models.length, writer.sessions]).toEqual([
+    ofWriter,
+    2,
+    [{ name: 'writer-ben', today: ofWriter, calls: 4 }],
+  ]);
+
+  const paying = pay(asCoder, { amount: 500, to: 'CANARY' });
+  const { id, asks } = await own.line('asks');
+  expect((await page.send<AgentReply>('agents/coder')).decisions).toMatchObject([
+    { call: 'wipe', why: expect.stringContaining('does not allow') },
+  ]);
+  expect([asks, (await page.post(`answers/${id}`, { allow: true })).undo, await paying]).toEqual([
+    null,
+    null,
+    'paid',
+  ]);
+  expect(await own.activity()).toEqual([
+    expect.stringMatching(/^ann allowed coder a call of .*make_payment.*, page$/),
+  ]);
+  await page.send('limits');
+  expect(page.texts.filter((text) => text.includes('CANARY'))).toEqual([]);
+});
+
+it('stop, resume and the undo of each change what an agent gets at once', async () => {
+  const { page, call, line, activity } = await startOwn(payments());
+  const stopped = await page.stop('default', 'coder');
+  expect([await call(), await call('other')]).toEqual(['STOPPED', 'ok']);
+  await page.undo(stopped);
+  expect(await call()).toBe('ok');
+  await page.stop('default', 'coder');
+  const resumed = await page.resume((await line('stopped')).id);
+  expect(await call()).toBe('ok');
+  await page.undo(resumed);
+  expect(await call()).toBe('STOPPED');
+  expect(await activity()).toEqual(
+    ['stopped', 'resumed', 'stopped', 'resumed', 'stopped'].map((did) => `ann ${did} coder, page`),
+  );
+});
+
+it('the stop of an agent of another run is shown, and can be lifted', async () => {
+  const workload = {
+    tenant: 'default',
+    agent: 'coder',
+    agents: new Set(['coder']),
+    user: undefined,
+    pod: 'pod',
+  };
+  const { page, line } = await startOwn(payments(), { workload });
+  await page.stop('default', 'other');
+  await page.resume((await line('stopped')).id);
+  expect((await page.overview()).blocked).toEqual([]);
+});
+
+it('allow more ends a denial, and its undo takes back what is unspent', async () => {
+  const { page, call, line, activity, change } = await startOwn(budget('Deny'));
+  expect([await call(), await call()]).toEqual(['ok', 'BUDGET_EXHAUSTED']);
+  const { limit, sentence } = await line('denied');
+  expect(sentence).toBe('It used its 1 request for today. It goes on at 00:00, or now if you allow more.');
+  const given = await page.post('extras', { limit: limit?.id, amount: 3 });
+  expect([(await page.overview()).blocked, await call()]).toEqual([[], 'ok']);
+  expect([(await page.undo(given)).message, await call()]).toEqual([
+    'Took back 2 requests.',
+    'BUDGET_EXHAUSTED',
+  ]);
+  expect((await page.undo(given)).status).toBe(409);
+  change(budget('Deny', 5));
+  expect(await until(activity, ({ length }) => length === 3)).toEqual([
+    'ann allowed coder 3 requests more, page',
+    'ann took back 2 requests from coder, page',
+    'Somebody changed a policy (revision 2), policy',
+  ]);
+});
+
+it('a run that asks goes on after a yes, and is denied after a no', async () => {
+  const { page, call, line } = await startOwn(budget('Ask'));
+  await call();
+  const first = call();
+  const allowed = await page.post(`answers/${(await line('asks')).id}`, { allow: true, amount: 2 });
+  expect([await first, (await page.undo(allowed)).message]).toEqual(['ok', 'Took back 1 request.']);
+  await call('writer');
+  const second = call('writer');
+  await page.post(`answers/${(await line('asks')).id}`, { allow: false });
+  expect(await second).toBe('BUDGET_EXHAUSTED');
+  expect(await line('denied')).toMatchObject({ agents: [{ name: 'writer' }], mayAct: true });
+});
+
+it('everybody on the machine reads, under no other name than its own, and an act needs the code', async () => {
+  const { port, call } = await startOwn(payments());
+  const guest = pageAt(port);
+  expect(await guest.send('session')).toMatchObject({ mayRead: true, proof: 'code' });
+  const tries = [
+    await guest.stop('default', 'coder'),
+    await guest.stop('default', 'coder', { 'flyball-code': '00000-00000' }),
+  ];
+  expect([...tries.map(({ status }) => status), await call()]).toEqual([401, 401, 'ok']);
+  const statusAs = (host: string) =>
+    new Promise((resolve) =>
+      get(guest.url('overview'), { headers: { host }, agent: false }, (reply) =>
+        resolve(reply.resume().statusCode),
+      ),
+    );
+  const hosts = ['localhost:80', '[::1]:8', 'rebound.example', '127.0.0.1.example:80'];
+  expect(await Promise.all(hosts.map(statusAs))).toEqual([200, 200, 403, 403]);
+});
+
+it('ten wrong codes in ten seconds are all that is looked at; without a terminal nobody acts', async () => {
+  const clock = createFakeClock();
+  const access = createLoopbackAccess(PERSON.confirmation, 'ann', clock);
+  const send = async (code: string, { actor } = access) => {
+    const result = await actor({ headers: { host: 'localhost', 'flyball-code': code } } as never);
+    return 'status' in result ? result.status : 200;
+  };
+  for (let tries = 0; tries < 10; tries++) expect([await send(''), await send('wrong')]).toEqual([401, 401]);
+  expect(await send(PERSON.confirmation.code)).toBe(429);
+  clock.advance(10_000);
+  expect(await send(PERSON.confirmation.code)).toBe(200);
+  const others = (['unseen', 'none'] as const).map((kind) =>
+    send('', createLoopbackAccess({ kind }, 'ann', clock)),
+  );
+  expect(await Promise.all(others)).toEqual([403, 200]);
+});
