@@ -15,6 +15,8 @@ export const SIDECAR = [
   'streams',
   'model-tools',
   'large-prompts',
+  'page',
+  'page-agents',
 ];
 const CONTROL = ['asks', 'shared-calls', 'policy-change', 'stop', 'sidecars', 'tasks'];
 const CLUSTER = ['cluster', 'crowd'];
