@@ -11,10 +11,13 @@ export const SIDECAR = [
   'recording',
   'proxy',
   'mcp',
+  'tracing',
   'grpc',
   'streams',
   'model-tools',
   'large-prompts',
+  'page',
+  'page-agents',
 ];
 const CONTROL = ['asks', 'shared-calls', 'policy-change', 'stop', 'sidecars', 'tasks', 'history'];
 const CLUSTER = ['cluster', 'crowd'];
