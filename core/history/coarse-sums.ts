@@ -67,7 +67,11 @@ export function* coarsenInSteps(sums: readonly HourSum[], room: Room): Generator
   const share = equalShare(namespaces.map(weightOf), room.rows);
   const kept: HourSum[][] = [];
   const givenUp = GIVEN_UP.filter(([first]) => first !== 'hourMs' || room.joinsHours);
-  for (const own of namespaces) kept.push(yield* shrink(own, share, givenUp));
+  for (const own of namespaces) {
+    const rows = yield* shrink(own, share, givenUp);
+    kept.push(rows);
+    if (rows !== own) yield;
+  }
   return yield* shrink(kept.flat(), room.rows, [[...givenUp.flat(), 'namespace']]);
 }
 

@@ -70,15 +70,16 @@ export function createPageSource(replica: ControlReplica, parts: PageParts): Pag
   };
 }
 
-/** Silent are those of earlier versions, and those that went without a word and may still make calls. */
+/** Each is connected or silent. Silent are those of earlier versions, and those that went without a word and may still make calls. */
 function countSidecars(
   { sidecars, missing }: Pick<ReplicaState, 'sidecars' | 'missing'>,
   revision: number,
   board: ActivityBoard,
 ): PageState['sidecars'] {
+  const reporting = sidecars.filter(({ instance }) => board.has(instance));
   return {
-    connected: sidecars.length,
-    silent: missing.length + sidecars.filter(({ instance }) => !board.has(instance)).length,
-    behind: sidecars.filter((sidecar) => sidecar.revision < revision).length,
+    connected: reporting.length,
+    silent: missing.length + sidecars.length - reporting.length,
+    behind: reporting.filter((sidecar) => sidecar.revision < revision).length,
   };
 }

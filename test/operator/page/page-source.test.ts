@@ -56,15 +56,17 @@ describe('the state of the page', () => {
     }
   });
 
-  it('counts a sidecar of an earlier version as silent, also when it is cut off', async () => {
+  it('counts a sidecar as silent while it reports nothing or is cut off, and as behind while it has older policies', async () => {
     const replica = await world.start(named('test'));
     await startControlled([replica.address]);
-    const old = new ControlClient(replica.address);
-    onTestFinished(() => old.close());
-    old.hello({ instance: 'old', name: 'old' });
+    const other = new ControlClient(replica.address);
+    onTestFinished(() => other.close());
+    other.hello({ instance: 'other', name: 'other' });
     const counts = async (): Promise<string> => JSON.stringify((await replica.pageSource.state()).sidecars);
-    await until(counts, (text) => text === '{"connected":2,"silent":1,"behind":1}');
-    old.close();
+    await until(counts, (text) => text === '{"connected":1,"silent":1,"behind":0}');
+    other.send({ message: { case: 'activity', value: { agents: '[]' } } });
+    await until(counts, (text) => text === '{"connected":2,"silent":0,"behind":1}');
+    other.close();
     await until(counts, (text) => text === '{"connected":1,"silent":1,"behind":0}');
   });
 
