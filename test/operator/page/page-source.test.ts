@@ -1,11 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { preferredOwner, shardOf } from '../../../core/quota/shard.ts';
+import { toUsageMessage } from '../../../wire/usage-message.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
-import { EVER } from '../history/sample-sums.ts';
+import { EVER, START_MS, sumOf } from '../history/sample-sums.ts';
 import { ControlClient } from '../sidecars/control-client.ts';
 
 let world: ControlWorld;
@@ -21,6 +22,14 @@ const named = (name: string, rest = ''): string =>
     `name: ${name}`,
   );
 const stateOf = (replica: WorldReplica) => () => replica.pageSource.state();
+
+/** A sidecar that says only what the test has it say. */
+function greet(address: string): ControlClient {
+  const client = new ControlClient(address);
+  onTestFinished(() => client.close());
+  client.hello();
+  return client;
+}
 
 describe('the state of the page', () => {
   it('has the limits of both replicas and the agents of all sidecars, at each replica', async () => {
@@ -59,12 +68,10 @@ describe('the state of the page', () => {
   it('counts a sidecar as silent while it reports nothing or is cut off, and as behind while it has older policies', async () => {
     const replica = await world.start(named('test'));
     await startControlled([replica.address]);
-    const other = new ControlClient(replica.address);
-    onTestFinished(() => other.close());
-    other.hello({ instance: 'other', name: 'other' });
+    const other = greet(replica.address);
     const counts = async (): Promise<string> => JSON.stringify((await replica.pageSource.state()).sidecars);
     await until(counts, (text) => text === '{"connected":1,"silent":1,"behind":0}');
-    other.send({ message: { case: 'activity', value: { agents: '[]' } } });
+    other.say({ case: 'activity', value: { agents: '[]' } });
     await until(counts, (text) => text === '{"connected":2,"silent":0,"behind":1}');
     other.close();
     await until(counts, (text) => text === '{"connected":1,"silent":1,"behind":0}');
@@ -86,6 +93,21 @@ describe('the state of the page', () => {
 });
 
 describe('the history of the page', () => {
+  it('has once a report that went to two replicas, and nothing of one that is wrong', async () => {
+    const replicas = [await world.start(named('test')), await world.start(named('test'))];
+    for (const { address } of replicas) {
+      const client = greet(address);
+      client.say({ case: 'usage', value: toUsageMessage(1, [sumOf()], START_MS) });
+      await client.hear('usageStored');
+      client.say({ case: 'usage', value: { seq: 2n, sums: '[[1]]' } });
+      expect((await client.ended).details).toBe('usage.sums: agent is no text');
+    }
+    for (const { pageSource } of replicas)
+      expect(await pageSource.history.query({ ...EVER, by: ['namespace'] })).toMatchObject([
+        { namespace: 'default', calls: 1 },
+      ]);
+  });
+
   it('has the calls of a sidecar that stops before its next report is due', async () => {
     const replica = await world.start(named('test').replace('limit: 2', 'limit: 1000000'));
     // On a machine that stalls, a sidecar ends before it is heard.
@@ -100,6 +122,29 @@ describe('the history of the page', () => {
 });
 
 describe('the acts of the page', () => {
+  it('keep the first answer to a request', async () => {
+    const { address, pageSource } = await world.start(named('test'));
+    const client = greet(address);
+    const question = {
+      namespace: 'default',
+      agent: 'coder',
+      user: 'ann',
+      policy: 'default/test',
+      what: 'pay',
+      digest: 'd',
+      shown: '',
+    };
+    client.say({
+      case: 'approvalRequest',
+      value: { number: 1, claim: 'c', question: JSON.stringify(question) },
+    });
+    const { id } = await client.hear('approvalReply');
+    expect((await pageSource.state()).approvals).toMatchObject([{ id }]);
+    await pageSource.answer({ id, isYes: true, by: 'ann' });
+    expect(await pageSource.answer({ id, isYes: false, by: 'ben' })).toMatchObject({ outcome: 'unchanged' });
+    expect((await pageSource.acts()).answers).toMatchObject([{ by: 'ann' }]);
+  });
+
   it('say who created, changed and deleted which policy', async () => {
     const replica = await world.start(named('first'));
     const edits = async () => (await replica.pageSource.acts()).policies;
