@@ -64,7 +64,7 @@ export function createPageSource(replica: ControlReplica, parts: PageParts): Pag
       policies: await readPolicyEdits(store),
     }),
     stop: (act) => actAndLog(stops, act, log),
-    answer: (answer) => keeper.answer(answer).finally(forgetLimits),
+    answer: (answer) => keeper.answer(answer, true).finally(forgetLimits),
     findBudgets: (search) => findSavedBudgets(replica.budgetRules, store, search),
     changeBudget: (act) => replica.budgets.act(act).finally(forgetLimits),
   };
