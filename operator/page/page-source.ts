@@ -64,21 +64,22 @@ export function createPageSource(replica: ControlReplica, parts: PageParts): Pag
       policies: await readPolicyEdits(store),
     }),
     stop: (act) => actAndLog(stops, act, log),
-    answer: (answer) => keeper.answer(answer).finally(forgetLimits),
+    answer: (answer) => keeper.answer(answer, true).finally(forgetLimits),
     findBudgets: (search) => findSavedBudgets(replica.budgetRules, store, search),
     changeBudget: (act) => replica.budgets.act(act).finally(forgetLimits),
   };
 }
 
-/** Silent are those of earlier versions, and those that went without a word and may still make calls. */
+/** Each is connected or silent. Silent are those of earlier versions, and those that went without a word and may still make calls. */
 function countSidecars(
   { sidecars, missing }: Pick<ReplicaState, 'sidecars' | 'missing'>,
   revision: number,
   board: ActivityBoard,
 ): PageState['sidecars'] {
+  const reporting = sidecars.filter(({ instance }) => board.has(instance));
   return {
-    connected: sidecars.length,
-    silent: missing.length + sidecars.filter(({ instance }) => !board.has(instance)).length,
-    behind: sidecars.filter((sidecar) => sidecar.revision < revision).length,
+    connected: reporting.length,
+    silent: missing.length + sidecars.length - reporting.length,
+    behind: reporting.filter((sidecar) => sidecar.revision < revision).length,
   };
 }
