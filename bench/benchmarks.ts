@@ -16,8 +16,10 @@ export const SIDECAR = [
   'streams',
   'model-tools',
   'large-prompts',
+  'page',
+  'page-agents',
 ];
-const CONTROL = ['asks', 'shared-calls', 'policy-change', 'stop', 'sidecars', 'tasks'];
+const CONTROL = ['asks', 'shared-calls', 'policy-change', 'stop', 'sidecars', 'tasks', 'history'];
 const CLUSTER = ['cluster', 'crowd'];
 
 export const ALL = [...SIDECAR, ...CONTROL, ...CLUSTER, 'runaways'];

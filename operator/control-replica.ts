@@ -1,5 +1,6 @@
 // One replica of the control plane: what it hears of store, directory and sidecars, and who of its parts must know it.
 
+import type { PageSource } from '../core/page/page-source.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import { type Clock, readClock } from '../runtime/clock.ts';
@@ -10,6 +11,7 @@ import { BudgetRegister } from './budgets/budget-register.ts';
 import { PRUNE_MS, pruneHistories } from './histories.ts';
 import type { ControlMetrics } from './metrics.ts';
 import { ReplicaNotices } from './notices/replica-notices.ts';
+import { PageData } from './page/page-data.ts';
 import { Publisher } from './registry/publisher.ts';
 import type { Registry, RegistryState } from './registry/registry.ts';
 import type { ReplicaState } from './replica-state.ts';
@@ -50,6 +52,10 @@ export class ControlReplica implements ClaimUser {
   readonly hub: SidecarHub;
   /** Takes extra amounts and resets, whichever replica owns the budget. */
   readonly budgets: BudgetRegister;
+  /** What the page shows, of all replicas together. */
+  readonly pageSource: PageSource;
+  /** Keeps what that is made of. It is closed apart from the replica, after the streams of sidecars. */
+  readonly pageData: PageData;
   #pruneAtMs = 0;
   #endClerk: (() => void) | undefined;
   readonly #options: ControlReplicaOptions;
@@ -99,8 +105,10 @@ export class ControlReplica implements ClaimUser {
       budgets: this.budgets,
       isResponsible: () => this.#publisher.isActive,
     });
+    this.pageData = new PageData(this, this.#shards, options);
+    this.pageSource = this.pageData.source;
     this.hub = new SidecarHub({
-      ...{ replica, log, metrics, register: this.#register, tasks: this.#tasks },
+      ...{ replica, log, metrics, register: this.#register, tasks: this.#tasks, page: this.pageData },
       approvals: this.approvals.keeper,
       notices: this.notices,
       quarantines: new QuarantineDesk(new StopRegister(store, clock), clock, log),
@@ -118,6 +126,7 @@ export class ControlReplica implements ClaimUser {
     this.#membership = new Membership({ ...this.#options, ...place, user: this });
     this.#membership.setPolicies(this.#publisher.digest);
     this.#register.begin();
+    this.pageData.begin();
     this.#stopFollowing = this.#options.store.follow(FORGOTTEN_PREFIX, (reading) => {
       this.#forgotten = toForgotten(reading);
       this.#buryForgotten();

@@ -1,7 +1,9 @@
 // A replica of the control plane as a process runs it: what is started in which order, and stopped in the other.
 
 import { hostname } from 'node:os';
+import type { PageSource } from '../core/page/page-source.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
+import { historyRoutes } from '../history/history-routes.ts';
 import { createClock } from '../runtime/clock.ts';
 import {
   createHealthServer,
@@ -22,6 +24,7 @@ import { ControlReplica } from './control-replica.ts';
 import type { ControlSettings } from './control-settings.ts';
 import { toControlView } from './control-view.ts';
 import { CONTROL_METRICS } from './metrics.ts';
+import { type ReplicaPage, servePage } from './page/replica-page.ts';
 import { readAuditLog } from './registry/audit-log.ts';
 import { Registry } from './registry/registry.ts';
 import { observeReplica, type ReplicaState, toReadiness } from './replica-state.ts';
@@ -43,6 +46,8 @@ export type ReplicaParts = {
   readonly telemetry?: Telemetry;
   /** What else must hold before sidecars may come. */
   readonly checks?: () => readonly ReadinessCheck[];
+  /** Left out: it serves none. */
+  readonly page?: ReplicaPage | undefined;
   /** Told of every reading of the policies. */
   policiesRead(load: PolicyLoad): void;
 };
@@ -64,8 +69,11 @@ export type RunningReplica = {
   readonly healthPort: number;
   /** Where it takes signed answers to approval requests; undefined = nowhere. */
   readonly approvalPort: number | undefined;
+  /** Where it serves the page; undefined = nowhere. */
+  readonly pagePort: number | undefined;
   /** How everything stands now. */
   readonly state: ReplicaState;
+  readonly pageSource: PageSource;
   /** The sidecar of this instance is dead for certain. */
   bury(instance: string): void;
   /** Gives up what it owns, in order, and stops. Never rejects. */
@@ -88,7 +96,8 @@ export async function startReplica(settings: ReplicaSettings, parts: ReplicaPart
       parts.log.error('stop failed', { name, error });
   };
   try {
-    return Object.assign(await start(settings, parts, lifecycle), { close });
+    const running = await start(settings, parts, lifecycle);
+    return Object.assign(running, { close, pagePort: await servePage(parts, running.pageSource, lifecycle) });
   } catch (error) {
     await close();
     throw error;
@@ -99,7 +108,7 @@ async function start(
   settings: ReplicaSettings,
   { store, source, access, log, policiesRead, checks = () => [], ...parts }: ReplicaParts,
   lifecycle: Lifecycle,
-): Promise<Omit<RunningReplica, 'close'>> {
+): Promise<Omit<RunningReplica, 'close' | 'pagePort'>> {
   const clock = createClock();
   lifecycle.onStop('access', () => access.close(), 0);
   const telemetry = parts.telemetry ?? createTelemetry(clock);
@@ -114,7 +123,7 @@ async function start(
     ...settings.health,
     readiness: () => [...toReadiness(replica.state), ...checks()],
     scrape: () => telemetry.scrape(),
-    ...toRoutes(replica, store, joinRoutes(stopRoutes(stops, log), approvalRoutes(replica.approvals.keeper))),
+    ...toRoutes(replica, store, joinRoutes(stopRoutes(stops, log), parts.page?.routes ?? {})),
     clock,
     onError: (error) => log.warn('the health port failed', { error }),
   });
@@ -141,14 +150,15 @@ async function start(
   const server = new ControlServer(replica.hub, access);
   const port = await server.listen(settings.listen);
   // Sidecars are served until others own what this replica had.
-  lifecycle.onStop('control server', () => server.close(), CLOSE_GRACE_MS);
+  lifecycle.onStop('control server', () => server.close().then(replica.pageData.close), CLOSE_GRACE_MS);
   const address = toAddress(settings.advertise ?? settings.listen, port);
   replica.join({ address, healthPort: health.port });
   lifecycle.onStop('replica', () => replica.leave(), LEAVE_GRACE_MS);
   return {
-    address,
+    ...{ address, pageSource: replica.pageSource },
     healthPort: health.port,
     approvalPort,
+    pageSource: replica.pageSource,
     get state() {
       return replica.state;
     },
@@ -156,13 +166,15 @@ async function start(
   };
 }
 
-/** What the health port offers to programs of this machine, beside `others`. */
-function toRoutes(replica: ControlReplica, store: Store, others: PrivateRoutes): PrivateRoutes {
+/** What the health port offers to programs of this machine, beside `more`. */
+function toRoutes(replica: ControlReplica, store: Store, more: PrivateRoutes): PrivateRoutes {
+  const others = joinRoutes(more, approvalRoutes(replica.approvals.keeper));
   const budgets = budgetRoutes(replica, store);
   return {
     views: {
       ...budgets.views,
       ...others.views,
+      ...historyRoutes(replica.pageSource.history).views,
       '/v1/control': () => toControlView(replica.state),
       '/v1/shares': () => replica.shares,
       '/v1/audit': () => readAuditLog(store),

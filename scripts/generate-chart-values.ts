@@ -34,6 +34,7 @@ const QUANTITY = {
 const TYPES: Readonly<Record<string, { readonly words: string; readonly schema: Schema }>> = {
   quantity: { words: 'amount', schema: QUANTITY },
   limit: { words: 'amount', schema: { ...QUANTITY, pattern: `^$|${QUANTITY.pattern}` } },
+  address: { words: 'URL without a path', schema: { ...TEXT, pattern: '^(https?://[^/?#@ ]+/?)?$' } },
   // `--set` makes a text of a fraction.
   ratio: {
     words: '0 to 1',

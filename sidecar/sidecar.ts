@@ -174,6 +174,7 @@ async function start(
     requestTimeoutMs: settings.requestTimeout,
   });
   stops.onChange(() => proxy.interruptStopped());
+  control?.usage.start({ sums: records.sums, activity: () => records.activity(proxy.openByAgent()) });
   // Started first and so stopped last: while calls drain, probes and scrapes are still answered.
   const watched = { ...governed, proxy, kept, telemetry };
   const healthPort = await serveHealth(settings, parts, { clock, lifecycle }, watched);
@@ -181,8 +182,7 @@ async function start(
   lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
   const grpc = await serveGrpc(settings, lifecycle, { ...shared, priceOf, standings: views.standings });
   return {
-    port,
-    healthPort,
+    ...{ port, healthPort },
     grpcTarget: grpc?.target,
     get openCalls() {
       return proxy.openCalls + (grpc?.openCalls() ?? 0);
@@ -224,7 +224,8 @@ async function openGovernor(
   const approvals = openApprovals(parts, { governor, clock, metrics, budgets }, control?.approvals);
   const routes = joinRoutes(stops.routes, approvals.routes, budgets.routes);
   const person = parts.confirmation && { confirmation: parts.confirmation, ...routes };
-  return { governor, control, stops, runaways, approvals, person, metrics, budgets, edits: new PolicyEdits(clock) };
+  const edits = new PolicyEdits(clock);
+  return { governor, control, stops, runaways, approvals, person, metrics, budgets, edits };
 }
 
 function withHistory(person: PersonRoutes | undefined, history: HistoryReader | undefined) {

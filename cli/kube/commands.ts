@@ -7,9 +7,11 @@ import { clusterBudget } from './budget.ts';
 import { clusterDoctor } from './doctor.ts';
 import { clusterExplain } from './explain.ts';
 import { clusterInject } from './inject.ts';
+import { clusterPage } from './page.ts';
 import { clusterResume, clusterStop, clusterStops } from './stop.ts';
 import { clusterTop } from './top.ts';
 import { clusterUpgrade } from './upgrade.ts';
+import { clusterUsage } from './usage.ts';
 
 export const KUBECTL_FLYBALL: Program = {
   name: 'kubectl flyball',
@@ -19,7 +21,7 @@ export const KUBECTL_FLYBALL: Program = {
     ...[clusterDoctor, clusterTop, clusterExplain],
     ...[clusterStop, clusterResume, clusterStops],
     ...[clusterApprovals, clusterApprove, clusterDeny],
-    clusterBudget,
+    ...[clusterBudget, clusterUsage, clusterPage],
     ...[clusterInject, clusterUpgrade, clusterAudit],
   ] as unknown as readonly Command[],
 };

@@ -5,6 +5,7 @@ import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
 import { NOTICE_SETTINGS, type NoticeSettings } from '../../wire/notices/notice-settings.ts';
 import { WEBHOOK_SETTINGS, type WebhookSettings } from '../approvals/webhook-settings.ts';
 import { CONTROL_SETTINGS } from '../control-settings.ts';
+import { CLUSTER_PAGE_SETTINGS, type ClusterPageSettings } from '../page/page-settings.ts';
 
 const { name, listen, advertise, health } = CONTROL_SETTINGS;
 
@@ -40,13 +41,15 @@ export const OPERATOR_SETTINGS = {
     parser: string('NAME'),
     doc: 'The Service of an etcd that the chart brings, and the Secret with the certificates of its members, which are made here.',
   },
+  ...CLUSTER_PAGE_SETTINGS,
   ...WEBHOOK_SETTINGS,
   ...NOTICE_SETTINGS,
 } as const satisfies SettingsTable;
 
 export type OperatorSettings = Omit<
   SettingsOf<typeof OPERATOR_SETTINGS>,
-  keyof WebhookSettings | keyof NoticeSettings
+  keyof WebhookSettings | keyof ClusterPageSettings | keyof NoticeSettings
 > &
-  WebhookSettings &
-  NoticeSettings;
+  ClusterPageSettings &
+  NoticeSettings &
+  WebhookSettings;

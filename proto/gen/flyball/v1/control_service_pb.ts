@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file flyball/v1/control_service.proto.
  */
 export const file_flyball_v1_control_service: GenFile = /*@__PURE__*/
-  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSKaAwoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIABIsCgpxdWFyYW50aW5lGDwgASgLMhYuZmx5YmFsbC52MS5RdWFyYW50aW5lSAASJwoHcnVuYXdheRiMASABKAsyEy5mbHliYWxsLnYxLlJ1bmF3YXlIABI3ChBhcHByb3ZhbF9yZXF1ZXN0GFAgASgLMhsuZmx5YmFsbC52MS5BcHByb3ZhbFJlcXVlc3RIAEIJCgdtZXNzYWdlIjkKB1J1bmF3YXkSDAoEcnVsZRgBIAEoCRINCgVhZ2VudBgCIAEoCRIRCglzZW50ZW5jZXMYAyABKAkiPQoKUXVhcmFudGluZRIPCgdydW5hd2F5GAEgASgJEg4KBnBvbGljeRgCIAEoCRIOCgZyZWFzb24YAyABKAkiyAIKD0Nvbm5lY3RSZXNwb25zZRImCgd3ZWxjb21lGAEgASgLMhMuZmx5YmFsbC52MS5XZWxjb21lSAASKAoIcG9saWNpZXMYAiABKAsyFC5mbHliYWxsLnYxLlBvbGljaWVzSAASJAoGb3duZXJzGAMgASgLMhIuZmx5YmFsbC52MS5Pd25lcnNIABInCgVyZXBseRgEIAEoCzIWLmZseWJhbGwudjEuU2hhcmRSZXBseUgAEjAKCnRhc2tfcmVwbHkYBSABKAsyGi5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcGx5SAASIgoFc3RvcHMYBiABKAsyES5mbHliYWxsLnYxLlN0b3BzSAASMwoOYXBwcm92YWxfcmVwbHkYUCABKAsyGS5mbHliYWxsLnYxLkFwcHJvdmFsUmVwbHlIAEIJCgdtZXNzYWdlIowBCgVIZWxsbxIQCghpbnN0YW5jZRgBIAEoCRIMCgRuYW1lGAIgASgJEhEKCW5hbWVzcGFjZRgDIAEoCRINCgVhZ2VudBgEIAEoCRIPCgd2ZXJzaW9uGAUgASgJEg8KB2xpbmVhZ2UYBiABKAkSEAoIcmV2aXNpb24YByABKAMSDQoFcGxhY2UYCCABKAkihgEKB1dlbGNvbWUSDwoHcmVwbGljYRgBIAEoCRIPCgdsaW5lYWdlGAIgASgJEhQKDHN0b3Jlc190YXNrcxgDIAEoCBIXCg9rZWVwc19hcHByb3ZhbHMYUCABKAgSEwoLaGVhbHRoX3BvcnQYbiABKA0SFQoNaXNfb25fY2x1c3RlchhvIAEoCCI/CghQb2xpY2llcxIQCghyZXZpc2lvbhgBIAEoAxIOCgZkaWdlc3QYAiABKAkSEQoJZG9jdW1lbnRzGAMgAygJIhUKBVN0b3BzEgwKBGxpc3QYASABKAkiNAoPUG9saWNpZXNBcHBsaWVkEhAKCHJldmlzaW9uGAEgASgDEg8KB3Byb2JsZW0YAiABKAkiaAoGT3duZXJzEhAKCHJldmlzaW9uGAEgASgDEiUKCHJlcGxpY2FzGAIgAygLMhMuZmx5YmFsbC52MS5SZXBsaWNhEiUKBnNoYXJkcxgDIAMoCzIVLmZseWJhbGwudjEuT3duZXJzaGlwIi4KC093bmVyc1Rha2VuEhAKCHJldmlzaW9uGAEgASgDEg0KBWFza2VkGAIgAygNIigKB1JlcGxpY2ESDAoEbmFtZRgBIAEoCRIPCgdhZGRyZXNzGAIgASgJIjoKCU93bmVyc2hpcBINCgVzaGFyZBgBIAEoDRIPCgdyZXBsaWNhGAIgASgJEg0KBWVwb2NoGAMgASgDIsADCgtTaGFyZFJlcG9ydBINCgVzaGFyZBgBIAEoDRINCgVlcG9jaBgCIAEoAxIPCgdzZXNzaW9uGAMgASgNEgsKA3NlcRgEIAEoAxIPCgdkZWNpZGVkGAUgAygDEhMKC2VuZGVkX2JlbG93GAYgASgDEh0KBGFza3MYByADKAsyDy5mbHliYWxsLnYxLkFzaxIgCgRlbmRzGAggAygLMhIuZmx5YmFsbC52MS5Bc2tFbmQSJQoHdG9wX3VwcxgJIAMoCzIULmZseWJhbGwudjEuQXNrVG9wVXASJwoGbGVhc2VzGAogAygLMhcuZmx5YmFsbC52MS5MZWFzZVJlcG9ydBIPCgdsZWF2aW5nGAsgASgIEhAKCHJldmlzaW9uGAwgASgDEhQKDHRvbGRfcnVubmluZxgNIAEoCBInCgZzaGFyZXMYDiADKAsyFy5mbHliYWxsLnYxLlNoYXJlUmVwb3J0EjAKC2VxdWFsX3BhcnRzGA8gAygLMhsuZmx5YmFsbC52MS5FcXVhbFBhcnRSZXBvcnQSEAoIcHJpb3JpdHkYKCABKAkSGAoQY2x1c3Rlcl9wcmlvcml0eRgpIAEoCSKEAQoPRXF1YWxQYXJ0UmVwb3J0EgwKBHJ1bGUYASABKAkSDwoHc2Vzc2lvbhgCIAEoAxINCgVhY2tlZBgDIAEoAxIMCgRwYXJ0GAQgASgBEgwKBGlkbGUYBSABKAgSEQoJc2lsZW50X21zGAYgASgDEhQKDHNwZW50X2JlZm9yZRgHIAEoAyKPAwoLU2hhcmVSZXBvcnQSDgoGYnVja2V0GAEgASgDEh0KBGNhbGwYAiABKAsyDy5mbHliYWxsLnYxLkFzaxIPCgdzZXNzaW9uGAMgASgDEg0KBWFja2VkGAQgASgDEhQKDGxlYXNlZF90b3RhbBgFIAEoAxIQCghyZXR1cm5lZBgGIAEoAxINCgVsZXZlbBgHIAEoAxIQCghyZWZ1bmRlZBgIIAEoAxIVCg1yZWZ1bmRfYWdlX21zGAkgASgDEgwKBHBhcnQYCiABKAESDwoHdHlwaWNhbBgLIAEoARIMCgRpZGxlGAwgASgIEgwKBG92ZXIYDSABKAgSDwoHbGFyZ2VzdBgOIAEoARIVCg1wZXJpb2RfZW5kX21zGA8gASgDEgsKA3NlcRgRIAEoAxIQCghyZWZpbGxlZBgSIAEoAxIWCg5yZWZpbGxlZF9rbm93bhgTIAEoAxIVCg1zcGVudF91bmtub3duGBQgASgDEhAKCHBlcnNpc3RzGBUgASgISgQIEBARUghhbG9uZV9tcyKVAwoDQXNrEgoKAmlkGAEgASgDEg0KBXJ1bGVzGAIgAygJEg4KBnRlbmFudBgDIAEoCRINCgVhZ2VudBgEIAEoCRIUCgxhZ2VudF9saXN0ZWQYBSABKAgSDAoEdXNlchgGIAEoCRIVCg11c2VyX3ZlcmlmaWVkGAcgASgIEg8KB3Nlc3Npb24YCCABKAkSDAoEdG9vbBgJIAEoCRINCgVtb2RlbBgKIAEoCRIQCgh1cHN0cmVhbRgLIAEoCRILCgNwb2QYDCABKAkSDwoHY29zdF9hdBgNIAMoDRIUCgxjb3N0X2Ftb3VudHMYDiADKAESEAoIbWV0ZXJpbmcYDyABKAkSEwoLbWF4X2hvbGRfbXMYECABKA0SEwoLY2FsbGVyX2hhc2gYESABKAcSDwoHcnVubmluZxgSIAEoCBIPCgdwYXRpZW50GBMgASgIEiUKBm91dHB1dBgUIAEoCzIVLmZseWJhbGwudjEuT3V0cHV0Q2FwEhIKCmhlbGRfZmlyc3QYFSABKAgSDAoEc3VtcxhaIAMoASKEAQoJT3V0cHV0Q2FwEg4KBnRva2VucxgBIAEoARINCgVsZWFzdBgCIAEoARIUCgxsZWFzdF9iZXNpZGUYAyABKAESDAoEa2VwdBgEIAEoCBIUCgxpbnB1dF9taWNyb3MYBSABKAESHgoWb3V0cHV0X21pY3Jvc19wZXJfbXRvaxgGIAEoASIiCgZBc2tFbmQSCgoCaWQYASABKAMSDAoEdXNlZBgCIAMoASI5CghBc2tUb3BVcBIKCgJpZBgBIAEoAxITCgt1c2VkX3NvX2ZhchgCIAMoARIMCgRoZWxkGAMgAygBIjAKCkJ1Y2tldFBhcnQSEwoLbWlsbGlfcGVyX3MYASABKAMSDQoFYnVyc3QYAiABKAMidwoJSGVsZExlYXNlEh0KBGNhbGwYASABKAsyDy5mbHliYWxsLnYxLkFzaxIkCgRwYXJ0GAIgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EiUKBWZsb29yGAMgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0IsEBCgtMZWFzZVJlcG9ydBIOCgZidWNrZXQYASABKAMSJQoGYmVmb3JlGAIgASgLMhUuZmx5YmFsbC52MS5IZWxkTGVhc2USEQoJbGVhc2Vfc2VxGAMgASgDEhAKCHJldHVybmVkGAQgASgDEhoKEmRlbWFuZF9taWxsaV9wZXJfcxgFIAEoAxIYChBzdXJlX21pbGxpX3Blcl9zGAYgASgDEhEKCWNhbGxfc2l6ZRgHIAEoAxINCgVsZXZlbBgIIAEoAyKaAgoKU2hhcmRSZXBseRINCgVzaGFyZBgBIAEoDRINCgVlcG9jaBgCIAEoAxIPCgdzZXNzaW9uGAMgASgNEhMKC2luX3JlcGx5X3RvGAQgASgDEiYKB2Fuc3dlcnMYBSADKAsyFS5mbHliYWxsLnYxLkFza0Fuc3dlchINCgVlbmRlZBgGIAMoAxIhCgZsZWFzZXMYByADKAsyES5mbHliYWxsLnYxLkxlYXNlEiEKBnNoYXJlcxgIIAMoCzIRLmZseWJhbGwudjEuU2hhcmUSDwoHc3ByZWFkcxgJIAEoCBIqCgtlcXVhbF9wYXJ0cxgKIAMoCzIVLmZseWJhbGwudjEuRXF1YWxQYXJ0Eg4KBmNsb3NlZBgLIAMoAyJ6CglFcXVhbFBhcnQSDAoEcnVsZRgBIAEoCRIPCgdzZXNzaW9uGAIgASgDEg4KBm51bWJlchgDIAEoAxIMCgRwYXJ0GAQgASgBEg8KB2dvb2RfbXMYBSABKAMSDAoEY2FsbRgGIAEoCBIRCglzaWxlbnRfbXMYByABKAMi+wEKBVNoYXJlEg4KBmJ1Y2tldBgBIAEoAxIPCgdzZXNzaW9uGAIgASgDEg4KBm51bWJlchgDIAEoAxIUCgxsZWFzZWRfdG90YWwYBCABKAMSDAoEcGFydBgFIAEoARINCgVzaGFyZRgGIAEoAxIMCgRjYWxtGAcgASgIEg8KB2dvb2RfbXMYCCABKAMSEQoJZWxzZXdoZXJlGAkgASgDEhQKDGRlbmllZF91bml0cxgKIAEoAxIPCgdkZW55X21zGAsgASgDEhUKDXBlcmlvZF9lbmRfbXMYDCABKAMSDQoFYXNfb2YYDSABKAMSDwoHdHVybl9tcxgOIAEoAyLQAQoJQXNrQW5zd2VyEgoKAmlkGAEgASgDEhUKDXJlZnVzZWRfY2xhc3MYAiABKAkSDgoGcmVhc29uGAMgASgJEg8KB3dhaXRfbXMYBCABKAMSJQoGbGltaXRzGAUgAygLMhUuZmx5YmFsbC52MS5MaW1pdExlZnQSDwoHaGVsZF9tcxgGIAEoAxINCgVhc19vZhgHIAEoAxIXCgpvdXRwdXRfY2FwGAggASgBSACIAQESEAoIb3ZlcmZsb3cYCSABKAhCDQoLX291dHB1dF9jYXAiPwoJTGltaXRMZWZ0EgwKBHJ1bGUYASABKAkSEQoJcmVtYWluaW5nGAIgASgBEhEKCXJlcXVlc3RlZBgDIAEoASKjAQoFTGVhc2USDgoGYnVja2V0GAEgASgDEhEKCWxlYXNlX3NlcRgCIAEoAxIkCgRwYXJ0GAMgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EiUKBWZsb29yGAQgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EhcKD2Fza19taWxsaV9wZXJfcxgFIAEoAxIRCgllbHNld2hlcmUYBiABKAMyWAoOQ29udHJvbFNlcnZpY2USRgoHQ29ubmVjdBIaLmZseWJhbGwudjEuQ29ubmVjdFJlcXVlc3QaGy5mbHliYWxsLnYxLkNvbm5lY3RSZXNwb25zZSgBMAFiBnByb3RvMw", [file_flyball_v1_approval, file_flyball_v1_task_store]);
+  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSLuAwoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIABIsCgpxdWFyYW50aW5lGDwgASgLMhYuZmx5YmFsbC52MS5RdWFyYW50aW5lSAASJwoHcnVuYXdheRiMASABKAsyEy5mbHliYWxsLnYxLlJ1bmF3YXlIABI3ChBhcHByb3ZhbF9yZXF1ZXN0GFAgASgLMhsuZmx5YmFsbC52MS5BcHByb3ZhbFJlcXVlc3RIABIoCgV1c2FnZRh4IAEoCzIXLmZseWJhbGwudjEuVXNhZ2VSZXBvcnRIABIoCghhY3Rpdml0eRh5IAEoCzIULmZseWJhbGwudjEuQWN0aXZpdHlIAEIJCgdtZXNzYWdlIjkKB1J1bmF3YXkSDAoEcnVsZRgBIAEoCRINCgVhZ2VudBgCIAEoCRIRCglzZW50ZW5jZXMYAyABKAkiKAoLVXNhZ2VSZXBvcnQSCwoDc2VxGAEgASgDEgwKBHN1bXMYAiABKAkiMwoLVXNhZ2VTdG9yZWQSCwoDc2VxGAEgASgDEhcKD3JlcG9ydF9ldmVyeV9tcxgCIAEoDSIaCghBY3Rpdml0eRIOCgZhZ2VudHMYASABKAkiPQoKUXVhcmFudGluZRIPCgdydW5hd2F5GAEgASgJEg4KBnBvbGljeRgCIAEoCRIOCgZyZWFzb24YAyABKAki+QIKD0Nvbm5lY3RSZXNwb25zZRImCgd3ZWxjb21lGAEgASgLMhMuZmx5YmFsbC52MS5XZWxjb21lSAASKAoIcG9saWNpZXMYAiABKAsyFC5mbHliYWxsLnYxLlBvbGljaWVzSAASJAoGb3duZXJzGAMgASgLMhIuZmx5YmFsbC52MS5Pd25lcnNIABInCgVyZXBseRgEIAEoCzIWLmZseWJhbGwudjEuU2hhcmRSZXBseUgAEjAKCnRhc2tfcmVwbHkYBSABKAsyGi5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcGx5SAASIgoFc3RvcHMYBiABKAsyES5mbHliYWxsLnYxLlN0b3BzSAASMwoOYXBwcm92YWxfcmVwbHkYUCABKAsyGS5mbHliYWxsLnYxLkFwcHJvdmFsUmVwbHlIABIvCgx1c2FnZV9zdG9yZWQYeCABKAsyFy5mbHliYWxsLnYxLlVzYWdlU3RvcmVkSABCCQoHbWVzc2FnZSKMAQoFSGVsbG8SEAoIaW5zdGFuY2UYASABKAkSDAoEbmFtZRgCIAEoCRIRCgluYW1lc3BhY2UYAyABKAkSDQoFYWdlbnQYBCABKAkSDwoHdmVyc2lvbhgFIAEoCRIPCgdsaW5lYWdlGAYgASgJEhAKCHJldmlzaW9uGAcgASgDEg0KBXBsYWNlGAggASgJIp8BCgdXZWxjb21lEg8KB3JlcGxpY2EYASABKAkSDwoHbGluZWFnZRgCIAEoCRIUCgxzdG9yZXNfdGFza3MYAyABKAgSFwoPa2VlcHNfYXBwcm92YWxzGFAgASgIEhMKC2hlYWx0aF9wb3J0GG4gASgNEhUKDWlzX29uX2NsdXN0ZXIYbyABKAgSFwoPcmVwb3J0X2V2ZXJ5X21zGHggASgNIj8KCFBvbGljaWVzEhAKCHJldmlzaW9uGAEgASgDEg4KBmRpZ2VzdBgCIAEoCRIRCglkb2N1bWVudHMYAyADKAkiFQoFU3RvcHMSDAoEbGlzdBgBIAEoCSI0Cg9Qb2xpY2llc0FwcGxpZWQSEAoIcmV2aXNpb24YASABKAMSDwoHcHJvYmxlbRgCIAEoCSJoCgZPd25lcnMSEAoIcmV2aXNpb24YASABKAMSJQoIcmVwbGljYXMYAiADKAsyEy5mbHliYWxsLnYxLlJlcGxpY2ESJQoGc2hhcmRzGAMgAygLMhUuZmx5YmFsbC52MS5Pd25lcnNoaXAiLgoLT3duZXJzVGFrZW4SEAoIcmV2aXNpb24YASABKAMSDQoFYXNrZWQYAiADKA0iKAoHUmVwbGljYRIMCgRuYW1lGAEgASgJEg8KB2FkZHJlc3MYAiABKAkiOgoJT3duZXJzaGlwEg0KBXNoYXJkGAEgASgNEg8KB3JlcGxpY2EYAiABKAkSDQoFZXBvY2gYAyABKAMiwAMKC1NoYXJkUmVwb3J0Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SCwoDc2VxGAQgASgDEg8KB2RlY2lkZWQYBSADKAMSEwoLZW5kZWRfYmVsb3cYBiABKAMSHQoEYXNrcxgHIAMoCzIPLmZseWJhbGwudjEuQXNrEiAKBGVuZHMYCCADKAsyEi5mbHliYWxsLnYxLkFza0VuZBIlCgd0b3BfdXBzGAkgAygLMhQuZmx5YmFsbC52MS5Bc2tUb3BVcBInCgZsZWFzZXMYCiADKAsyFy5mbHliYWxsLnYxLkxlYXNlUmVwb3J0Eg8KB2xlYXZpbmcYCyABKAgSEAoIcmV2aXNpb24YDCABKAMSFAoMdG9sZF9ydW5uaW5nGA0gASgIEicKBnNoYXJlcxgOIAMoCzIXLmZseWJhbGwudjEuU2hhcmVSZXBvcnQSMAoLZXF1YWxfcGFydHMYDyADKAsyGy5mbHliYWxsLnYxLkVxdWFsUGFydFJlcG9ydBIQCghwcmlvcml0eRgoIAEoCRIYChBjbHVzdGVyX3ByaW9yaXR5GCkgASgJIoQBCg9FcXVhbFBhcnRSZXBvcnQSDAoEcnVsZRgBIAEoCRIPCgdzZXNzaW9uGAIgASgDEg0KBWFja2VkGAMgASgDEgwKBHBhcnQYBCABKAESDAoEaWRsZRgFIAEoCBIRCglzaWxlbnRfbXMYBiABKAMSFAoMc3BlbnRfYmVmb3JlGAcgASgDIo8DCgtTaGFyZVJlcG9ydBIOCgZidWNrZXQYASABKAMSHQoEY2FsbBgCIAEoCzIPLmZseWJhbGwudjEuQXNrEg8KB3Nlc3Npb24YAyABKAMSDQoFYWNrZWQYBCABKAMSFAoMbGVhc2VkX3RvdGFsGAUgASgDEhAKCHJldHVybmVkGAYgASgDEg0KBWxldmVsGAcgASgDEhAKCHJlZnVuZGVkGAggASgDEhUKDXJlZnVuZF9hZ2VfbXMYCSABKAMSDAoEcGFydBgKIAEoARIPCgd0eXBpY2FsGAsgASgBEgwKBGlkbGUYDCABKAgSDAoEb3ZlchgNIAEoCBIPCgdsYXJnZXN0GA4gASgBEhUKDXBlcmlvZF9lbmRfbXMYDyABKAMSCwoDc2VxGBEgASgDEhAKCHJlZmlsbGVkGBIgASgDEhYKDnJlZmlsbGVkX2tub3duGBMgASgDEhUKDXNwZW50X3Vua25vd24YFCABKAMSEAoIcGVyc2lzdHMYFSABKAhKBAgQEBFSCGFsb25lX21zIpUDCgNBc2sSCgoCaWQYASABKAMSDQoFcnVsZXMYAiADKAkSDgoGdGVuYW50GAMgASgJEg0KBWFnZW50GAQgASgJEhQKDGFnZW50X2xpc3RlZBgFIAEoCBIMCgR1c2VyGAYgASgJEhUKDXVzZXJfdmVyaWZpZWQYByABKAgSDwoHc2Vzc2lvbhgIIAEoCRIMCgR0b29sGAkgASgJEg0KBW1vZGVsGAogASgJEhAKCHVwc3RyZWFtGAsgASgJEgsKA3BvZBgMIAEoCRIPCgdjb3N0X2F0GA0gAygNEhQKDGNvc3RfYW1vdW50cxgOIAMoARIQCghtZXRlcmluZxgPIAEoCRITCgttYXhfaG9sZF9tcxgQIAEoDRITCgtjYWxsZXJfaGFzaBgRIAEoBxIPCgdydW5uaW5nGBIgASgIEg8KB3BhdGllbnQYEyABKAgSJQoGb3V0cHV0GBQgASgLMhUuZmx5YmFsbC52MS5PdXRwdXRDYXASEgoKaGVsZF9maXJzdBgVIAEoCBIMCgRzdW1zGFogAygBIoQBCglPdXRwdXRDYXASDgoGdG9rZW5zGAEgASgBEg0KBWxlYXN0GAIgASgBEhQKDGxlYXN0X2Jlc2lkZRgDIAEoARIMCgRrZXB0GAQgASgIEhQKDGlucHV0X21pY3JvcxgFIAEoARIeChZvdXRwdXRfbWljcm9zX3Blcl9tdG9rGAYgASgBIiIKBkFza0VuZBIKCgJpZBgBIAEoAxIMCgR1c2VkGAIgAygBIjkKCEFza1RvcFVwEgoKAmlkGAEgASgDEhMKC3VzZWRfc29fZmFyGAIgAygBEgwKBGhlbGQYAyADKAEiMAoKQnVja2V0UGFydBITCgttaWxsaV9wZXJfcxgBIAEoAxINCgVidXJzdBgCIAEoAyJ3CglIZWxkTGVhc2USHQoEY2FsbBgBIAEoCzIPLmZseWJhbGwudjEuQXNrEiQKBHBhcnQYAiABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSJQoFZmxvb3IYAyABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQiwQEKC0xlYXNlUmVwb3J0Eg4KBmJ1Y2tldBgBIAEoAxIlCgZiZWZvcmUYAiABKAsyFS5mbHliYWxsLnYxLkhlbGRMZWFzZRIRCglsZWFzZV9zZXEYAyABKAMSEAoIcmV0dXJuZWQYBCABKAMSGgoSZGVtYW5kX21pbGxpX3Blcl9zGAUgASgDEhgKEHN1cmVfbWlsbGlfcGVyX3MYBiABKAMSEQoJY2FsbF9zaXplGAcgASgDEg0KBWxldmVsGAggASgDIpoCCgpTaGFyZFJlcGx5Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SEwoLaW5fcmVwbHlfdG8YBCABKAMSJgoHYW5zd2VycxgFIAMoCzIVLmZseWJhbGwudjEuQXNrQW5zd2VyEg0KBWVuZGVkGAYgAygDEiEKBmxlYXNlcxgHIAMoCzIRLmZseWJhbGwudjEuTGVhc2USIQoGc2hhcmVzGAggAygLMhEuZmx5YmFsbC52MS5TaGFyZRIPCgdzcHJlYWRzGAkgASgIEioKC2VxdWFsX3BhcnRzGAogAygLMhUuZmx5YmFsbC52MS5FcXVhbFBhcnQSDgoGY2xvc2VkGAsgAygDInoKCUVxdWFsUGFydBIMCgRydWxlGAEgASgJEg8KB3Nlc3Npb24YAiABKAMSDgoGbnVtYmVyGAMgASgDEgwKBHBhcnQYBCABKAESDwoHZ29vZF9tcxgFIAEoAxIMCgRjYWxtGAYgASgIEhEKCXNpbGVudF9tcxgHIAEoAyL7AQoFU2hhcmUSDgoGYnVja2V0GAEgASgDEg8KB3Nlc3Npb24YAiABKAMSDgoGbnVtYmVyGAMgASgDEhQKDGxlYXNlZF90b3RhbBgEIAEoAxIMCgRwYXJ0GAUgASgBEg0KBXNoYXJlGAYgASgDEgwKBGNhbG0YByABKAgSDwoHZ29vZF9tcxgIIAEoAxIRCgllbHNld2hlcmUYCSABKAMSFAoMZGVuaWVkX3VuaXRzGAogASgDEg8KB2RlbnlfbXMYCyABKAMSFQoNcGVyaW9kX2VuZF9tcxgMIAEoAxINCgVhc19vZhgNIAEoAxIPCgd0dXJuX21zGA4gASgDItABCglBc2tBbnN3ZXISCgoCaWQYASABKAMSFQoNcmVmdXNlZF9jbGFzcxgCIAEoCRIOCgZyZWFzb24YAyABKAkSDwoHd2FpdF9tcxgEIAEoAxIlCgZsaW1pdHMYBSADKAsyFS5mbHliYWxsLnYxLkxpbWl0TGVmdBIPCgdoZWxkX21zGAYgASgDEg0KBWFzX29mGAcgASgDEhcKCm91dHB1dF9jYXAYCCABKAFIAIgBARIQCghvdmVyZmxvdxgJIAEoCEINCgtfb3V0cHV0X2NhcCI/CglMaW1pdExlZnQSDAoEcnVsZRgBIAEoCRIRCglyZW1haW5pbmcYAiABKAESEQoJcmVxdWVzdGVkGAMgASgBIqMBCgVMZWFzZRIOCgZidWNrZXQYASABKAMSEQoJbGVhc2Vfc2VxGAIgASgDEiQKBHBhcnQYAyABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSJQoFZmxvb3IYBCABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSFwoPYXNrX21pbGxpX3Blcl9zGAUgASgDEhEKCWVsc2V3aGVyZRgGIAEoAzJYCg5Db250cm9sU2VydmljZRJGCgdDb25uZWN0EhouZmx5YmFsbC52MS5Db25uZWN0UmVxdWVzdBobLmZseWJhbGwudjEuQ29ubmVjdFJlc3BvbnNlKAEwAWIGcHJvdG8z", [file_flyball_v1_approval, file_flyball_v1_task_store]);
 
 /**
  * From a sidecar.
@@ -93,6 +93,22 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
      */
     value: ApprovalRequest;
     case: "approvalRequest";
+  } | {
+    /**
+     * To one replica that takes usage, when something was used; as it stops, to all of them.
+     *
+     * @generated from field: flyball.v1.UsageReport usage = 120;
+     */
+    value: UsageReport;
+    case: "usage";
+  } | {
+    /**
+     * To every replica that takes usage: after `welcome`, and when it has changed.
+     *
+     * @generated from field: flyball.v1.Activity activity = 121;
+     */
+    value: Activity;
+    case: "activity";
   } | { case: undefined; value?: undefined };
 };
 
@@ -139,6 +155,86 @@ export const RunawaySchema: GenMessage<Runaway> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 1);
 
 /**
+ * What calls have used since the report before. It counts for the namespace of the sidecar.
+ *
+ * @generated from message flyball.v1.UsageReport
+ */
+export type UsageReport = Message<"flyball.v1.UsageReport"> & {
+  /**
+   * Ascending from 1. A report is sent again, unchanged and to any replica, until it is stored; only then, or as the sidecar stops,
+   * comes the next. It counts once.
+   *
+   * @generated from field: int64 seq = 1;
+   */
+  seq: bigint;
+
+  /**
+   * JSON, at most 1,000 rows in 256 KiB: [[hour since 1970, agent, user, session, tool, model, upstream, calls, held, denied, tool calls
+   * in answers, input tokens, output tokens, millionths of a dollar], ...].
+   *
+   * @generated from field: string sums = 2;
+   */
+  sums: string;
+};
+
+/**
+ * Describes the message flyball.v1.UsageReport.
+ * Use `create(UsageReportSchema)` to create a new message.
+ */
+export const UsageReportSchema: GenMessage<UsageReport> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 2);
+
+/**
+ * A report of usage is in etcd.
+ *
+ * @generated from message flyball.v1.UsageStored
+ */
+export type UsageStored = Message<"flyball.v1.UsageStored"> & {
+  /**
+   * As in UsageReport.
+   *
+   * @generated from field: int64 seq = 1;
+   */
+  seq: bigint;
+
+  /**
+   * As in Welcome, from now on.
+   *
+   * @generated from field: uint32 report_every_ms = 2;
+   */
+  reportEveryMs: number;
+};
+
+/**
+ * Describes the message flyball.v1.UsageStored.
+ * Use `create(UsageStoredSchema)` to create a new message.
+ */
+export const UsageStoredSchema: GenMessage<UsageStored> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 3);
+
+/**
+ * What the agents of a sidecar do. Whole each time.
+ *
+ * @generated from message flyball.v1.Activity
+ */
+export type Activity = Message<"flyball.v1.Activity"> & {
+  /**
+   * JSON, at most 1,000 agents in 256 KiB: `agent`, `lastAllowedMs`, `openCalls`, `heldCalls`, and as `decisions` the last calls that
+   * were denied or held, without any of their content.
+   *
+   * @generated from field: string agents = 1;
+   */
+  agents: string;
+};
+
+/**
+ * Describes the message flyball.v1.Activity.
+ * Use `create(ActivitySchema)` to create a new message.
+ */
+export const ActivitySchema: GenMessage<Activity> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 4);
+
+/**
  * Asks for a stop of ten minutes, in the namespace of the sidecar. It has no answer but `stops`.
  *
  * @generated from message flyball.v1.Quarantine
@@ -171,7 +267,7 @@ export type Quarantine = Message<"flyball.v1.Quarantine"> & {
  * Use `create(QuarantineSchema)` to create a new message.
  */
 export const QuarantineSchema: GenMessage<Quarantine> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 2);
+  messageDesc(file_flyball_v1_control_service, 5);
 
 /**
  * From a control replica.
@@ -240,6 +336,14 @@ export type ConnectResponse = Message<"flyball.v1.ConnectResponse"> & {
      */
     value: ApprovalReply;
     case: "approvalReply";
+  } | {
+    /**
+     * After a `usage` that is stored. One that finds no room has no answer.
+     *
+     * @generated from field: flyball.v1.UsageStored usage_stored = 120;
+     */
+    value: UsageStored;
+    case: "usageStored";
   } | { case: undefined; value?: undefined };
 };
 
@@ -248,7 +352,7 @@ export type ConnectResponse = Message<"flyball.v1.ConnectResponse"> & {
  * Use `create(ConnectResponseSchema)` to create a new message.
  */
 export const ConnectResponseSchema: GenMessage<ConnectResponse> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 3);
+  messageDesc(file_flyball_v1_control_service, 6);
 
 /**
  * Who connects. Where the certificate names a sidecar, namespace and name must be the same: its URI is
@@ -320,7 +424,7 @@ export type Hello = Message<"flyball.v1.Hello"> & {
  * Use `create(HelloSchema)` to create a new message.
  */
 export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 4);
+  messageDesc(file_flyball_v1_control_service, 7);
 
 /**
  * The replica takes the sidecar.
@@ -370,6 +474,13 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
    * @generated from field: bool is_on_cluster = 111;
    */
   isOnCluster: boolean;
+
+  /**
+   * It takes `usage` and `activity`, about once in so many milliseconds. Earlier versions say 0, and take neither.
+   *
+   * @generated from field: uint32 report_every_ms = 120;
+   */
+  reportEveryMs: number;
 };
 
 /**
@@ -377,7 +488,7 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
  * Use `create(WelcomeSchema)` to create a new message.
  */
 export const WelcomeSchema: GenMessage<Welcome> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 5);
+  messageDesc(file_flyball_v1_control_service, 8);
 
 /**
  * All policies that are in force.
@@ -412,7 +523,7 @@ export type Policies = Message<"flyball.v1.Policies"> & {
  * Use `create(PoliciesSchema)` to create a new message.
  */
 export const PoliciesSchema: GenMessage<Policies> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 6);
+  messageDesc(file_flyball_v1_control_service, 9);
 
 /**
  * What `flyball stop` has stopped. Whole each time.
@@ -433,7 +544,7 @@ export type Stops = Message<"flyball.v1.Stops"> & {
  * Use `create(StopsSchema)` to create a new message.
  */
 export const StopsSchema: GenMessage<Stops> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 7);
+  messageDesc(file_flyball_v1_control_service, 10);
 
 /**
  * What became of policies.
@@ -461,7 +572,7 @@ export type PoliciesApplied = Message<"flyball.v1.PoliciesApplied"> & {
  * Use `create(PoliciesAppliedSchema)` to create a new message.
  */
 export const PoliciesAppliedSchema: GenMessage<PoliciesApplied> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 8);
+  messageDesc(file_flyball_v1_control_service, 11);
 
 /**
  * Who owns what. Whole each time.
@@ -496,7 +607,7 @@ export type Owners = Message<"flyball.v1.Owners"> & {
  * Use `create(OwnersSchema)` to create a new message.
  */
 export const OwnersSchema: GenMessage<Owners> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 9);
+  messageDesc(file_flyball_v1_control_service, 12);
 
 /**
  * The sidecar has heard who owns what. So a new owner knows who has nothing of an earlier one.
@@ -524,7 +635,7 @@ export type OwnersTaken = Message<"flyball.v1.OwnersTaken"> & {
  * Use `create(OwnersTakenSchema)` to create a new message.
  */
 export const OwnersTakenSchema: GenMessage<OwnersTaken> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 10);
+  messageDesc(file_flyball_v1_control_service, 13);
 
 /**
  * One control replica.
@@ -552,7 +663,7 @@ export type Replica = Message<"flyball.v1.Replica"> & {
  * Use `create(ReplicaSchema)` to create a new message.
  */
 export const ReplicaSchema: GenMessage<Replica> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 11);
+  messageDesc(file_flyball_v1_control_service, 14);
 
 /**
  * One shard that is owned.
@@ -587,7 +698,7 @@ export type Ownership = Message<"flyball.v1.Ownership"> & {
  * Use `create(OwnershipSchema)` to create a new message.
  */
 export const OwnershipSchema: GenMessage<Ownership> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 12);
+  messageDesc(file_flyball_v1_control_service, 15);
 
 /**
  * To the owner of a shard. Sent when there is something to say, at least once a second while anything is asked, open or leased,
@@ -723,7 +834,7 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
  * Use `create(ShardReportSchema)` to create a new message.
  */
 export const ShardReportSchema: GenMessage<ShardReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 13);
+  messageDesc(file_flyball_v1_control_service, 16);
 
 /**
  * The part that a sidecar has of every bucket of a rate, also of those that it has never used. It lives on it when it is cut off.
@@ -786,7 +897,7 @@ export type EqualPartReport = Message<"flyball.v1.EqualPartReport"> & {
  * Use `create(EqualPartReportSchema)` to create a new message.
  */
 export const EqualPartReportSchema: GenMessage<EqualPartReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 14);
+  messageDesc(file_flyball_v1_control_service, 17);
 
 /**
  * What a sidecar holds of a token bucket that spreads out over sidecars. Units are whole, and amounts are totals since it began.
@@ -940,7 +1051,7 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
  * Use `create(ShareReportSchema)` to create a new message.
  */
 export const ShareReportSchema: GenMessage<ShareReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 15);
+  messageDesc(file_flyball_v1_control_service, 18);
 
 /**
  * One call asks for limits of one shard, all or none.
@@ -1112,7 +1223,7 @@ export type Ask = Message<"flyball.v1.Ask"> & {
  * Use `create(AskSchema)` to create a new message.
  */
 export const AskSchema: GenMessage<Ask> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 16);
+  messageDesc(file_flyball_v1_control_service, 19);
 
 /**
  * How long the answer to a call may get. Lengths are output tokens, over all of its answers.
@@ -1168,7 +1279,7 @@ export type OutputCap = Message<"flyball.v1.OutputCap"> & {
  * Use `create(OutputCapSchema)` to create a new message.
  */
 export const OutputCapSchema: GenMessage<OutputCap> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 17);
+  messageDesc(file_flyball_v1_control_service, 20);
 
 /**
  * A call is over. Repeated until acknowledged.
@@ -1196,7 +1307,7 @@ export type AskEnd = Message<"flyball.v1.AskEnd"> & {
  * Use `create(AskEndSchema)` to create a new message.
  */
 export const AskEndSchema: GenMessage<AskEnd> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 18);
+  messageDesc(file_flyball_v1_control_service, 21);
 
 /**
  * A call goes on.
@@ -1231,7 +1342,7 @@ export type AskTopUp = Message<"flyball.v1.AskTopUp"> & {
  * Use `create(AskTopUpSchema)` to create a new message.
  */
 export const AskTopUpSchema: GenMessage<AskTopUp> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 19);
+  messageDesc(file_flyball_v1_control_service, 22);
 
 /**
  * A part of a token bucket.
@@ -1259,7 +1370,7 @@ export type BucketPart = Message<"flyball.v1.BucketPart"> & {
  * Use `create(BucketPartSchema)` to create a new message.
  */
 export const BucketPartSchema: GenMessage<BucketPart> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 20);
+  messageDesc(file_flyball_v1_control_service, 23);
 
 /**
  * What the sidecar holds of a bucket, as an earlier owner lent it.
@@ -1294,7 +1405,7 @@ export type HeldLease = Message<"flyball.v1.HeldLease"> & {
  * Use `create(HeldLeaseSchema)` to create a new message.
  */
 export const HeldLeaseSchema: GenMessage<HeldLease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 21);
+  messageDesc(file_flyball_v1_control_service, 24);
 
 /**
  * How a bucket stands at a sidecar that has a lease of it, or so many calls for it that a lease may be worth it.
@@ -1364,7 +1475,7 @@ export type LeaseReport = Message<"flyball.v1.LeaseReport"> & {
  * Use `create(LeaseReportSchema)` to create a new message.
  */
 export const LeaseReportSchema: GenMessage<LeaseReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 22);
+  messageDesc(file_flyball_v1_control_service, 25);
 
 /**
  * From the owner of a shard.
@@ -1456,7 +1567,7 @@ export type ShardReply = Message<"flyball.v1.ShardReply"> & {
  * Use `create(ShardReplySchema)` to create a new message.
  */
 export const ShardReplySchema: GenMessage<ShardReply> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 23);
+  messageDesc(file_flyball_v1_control_service, 26);
 
 /**
  * The part that a sidecar has of every bucket of a rate. Those of all sidecars add up to a half at most.
@@ -1519,7 +1630,7 @@ export type EqualPart = Message<"flyball.v1.EqualPart"> & {
  * Use `create(EqualPartSchema)` to create a new message.
  */
 export const EqualPartSchema: GenMessage<EqualPart> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 24);
+  messageDesc(file_flyball_v1_control_service, 27);
 
 /**
  * What a sidecar is to hold of a token bucket.
@@ -1632,7 +1743,7 @@ export type Share = Message<"flyball.v1.Share"> & {
  * Use `create(ShareSchema)` to create a new message.
  */
 export const ShareSchema: GenMessage<Share> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 25);
+  messageDesc(file_flyball_v1_control_service, 28);
 
 /**
  * The answer to an ask.
@@ -1710,7 +1821,7 @@ export type AskAnswer = Message<"flyball.v1.AskAnswer"> & {
  * Use `create(AskAnswerSchema)` to create a new message.
  */
 export const AskAnswerSchema: GenMessage<AskAnswer> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 26);
+  messageDesc(file_flyball_v1_control_service, 29);
 
 /**
  * How one limit stands at its owner.
@@ -1745,7 +1856,7 @@ export type LimitLeft = Message<"flyball.v1.LimitLeft"> & {
  * Use `create(LimitLeftSchema)` to create a new message.
  */
 export const LimitLeftSchema: GenMessage<LimitLeft> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 27);
+  messageDesc(file_flyball_v1_control_service, 30);
 
 /**
  * A part of a bucket, lent until a time after the sending of the report that is answered.
@@ -1801,7 +1912,7 @@ export type Lease = Message<"flyball.v1.Lease"> & {
  * Use `create(LeaseSchema)` to create a new message.
  */
 export const LeaseSchema: GenMessage<Lease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 28);
+  messageDesc(file_flyball_v1_control_service, 31);
 
 /**
  * One control replica.

@@ -1,0 +1,163 @@
+import { randomUUID } from 'node:crypto';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { preferredOwner, shardOf } from '../../../core/quota/shard.ts';
+import { toUsageMessage } from '../../../wire/usage-message.ts';
+import { call, startControlled } from '../../sidecar/control/controlled.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
+import { ControlWorld, type WorldReplica } from '../control-world.ts';
+import { EVER, START_MS, sumOf } from '../history/sample-sums.ts';
+import { ControlClient } from '../sidecars/control-client.ts';
+
+let world: ControlWorld;
+beforeEach(() => {
+  world = new ControlWorld();
+});
+afterEach(() => world.close());
+
+const REPLICAS = ['replica-1', 'replica-2'];
+const named = (name: string, rest = ''): string =>
+  policyOf(['{name: calls, unit: Requests, rates: [{limit: 2, window: 744h}]}'], rest).replace(
+    'name: test',
+    `name: ${name}`,
+  );
+const stateOf = (replica: WorldReplica) => () => replica.pageSource.state();
+
+/** A sidecar that says only what the test has it say. */
+function greet(address: string): ControlClient {
+  const client = new ControlClient(address);
+  onTestFinished(() => client.close());
+  client.hello();
+  return client;
+}
+
+describe('the state of the page', () => {
+  it('has the limits of both replicas and the agents of all sidecars, at each replica', async () => {
+    const names = REPLICAS.map((replica) =>
+      [...'abcdefghijklmnop'].find(
+        (policy) => preferredOwner(shardOf({ namespace: 'default', policy }), REPLICAS) === replica,
+      ),
+    );
+    const policies = names.map((name) => named(name ?? '')).join('---\n');
+    const replicas = [await world.start(policies), await world.start(policies)];
+    for (const replica of replicas) await until(replica.shares, ({ limits }) => limits.length === 1);
+    const addresses = replicas.map(({ address }) => address);
+    const sidecars = await Promise.all(
+      ['one', 'two'].map((pod) => startControlled(addresses, { workload: { pod } })),
+    );
+    for (const sidecar of sidecars)
+      await until(
+        () => call(sidecar),
+        ({ status }) => status === 429,
+      );
+    expect(world.keys.read('/flyball/v1/page/').entries).toEqual([]);
+    for (const replica of replicas) {
+      const state = await until(
+        stateOf(replica),
+        ({ limits, agents }) =>
+          limits.filter(({ usedPercent }) => usedPercent > 0).length === 2 &&
+          (agents[0]?.decisions.filter(({ violation }) => violation).length ?? 0) >= 2,
+      );
+      expect(state.limits.map(({ policy }) => policy).sort()).toEqual(
+        names.map((name) => `default/${name}`).sort(),
+      );
+      expect(state.agents).toMatchObject([{ namespace: 'default', agent: 'agent' }]);
+    }
+  });
+
+  it('counts a sidecar as silent while it reports nothing or is cut off, and as behind while it has older policies', async () => {
+    const replica = await world.start(named('test'));
+    await startControlled([replica.address]);
+    const other = greet(replica.address);
+    const counts = async (): Promise<string> => JSON.stringify((await replica.pageSource.state()).sidecars);
+    await until(counts, (text) => text === '{"connected":1,"silent":1,"behind":0}');
+    other.say({ case: 'activity', value: { agents: '[]' } });
+    await until(counts, (text) => text === '{"connected":2,"silent":0,"behind":1}');
+    other.close();
+    await until(counts, (text) => text === '{"connected":1,"silent":1,"behind":0}');
+  });
+
+  it('has the stops of people, and those of policies for the agents that these select', async () => {
+    const selected = named('some', '  selector: {matchLabels: {team: a}}\n  stops: [{allCalls: true}]\n');
+    const replica = await world.start(`${selected}---\n${named('all', '  stops: [{user: ben}]\n')}`);
+    const act = { kind: 'stop', by: 'ann', atMs: 0, untilMs: Number.POSITIVE_INFINITY, reason: '' } as const;
+    expect(await replica.pageSource.stop({ ...act, target: { agent: 'other' } })).toBe('done');
+    await call(await startControlled([replica.address], { settings: { labels: new Map([['team', 'a']]) } }));
+    const { stops } = await until(stateOf(replica), (state) => state.stops.length === 3);
+    expect(stops.map(({ target }) => target)).toEqual([
+      { agent: 'other' },
+      { namespace: 'default', user: 'ben' },
+      { namespace: 'default', agent: 'agent' },
+    ]);
+  });
+});
+
+describe('the history of the page', () => {
+  it('has once a report that went to two replicas, and nothing of one that is wrong', async () => {
+    const replicas = [await world.start(named('test')), await world.start(named('test'))];
+    for (const { address } of replicas) {
+      const client = greet(address);
+      client.say({ case: 'usage', value: toUsageMessage(1, [sumOf()], START_MS) });
+      await client.hear('usageStored');
+      client.say({ case: 'usage', value: { seq: 2n, sums: '[[1]]' } });
+      expect((await client.ended).details).toBe('usage.sums: agent is no text');
+    }
+    for (const { pageSource } of replicas)
+      expect(await pageSource.history.query({ ...EVER, by: ['namespace'] })).toMatchObject([
+        { namespace: 'default', calls: 1 },
+      ]);
+  });
+
+  it('has the calls of a sidecar that stops before its next report is due', async () => {
+    const replica = await world.start(named('test').replace('limit: 2', 'limit: 1000000'));
+    // On a machine that stalls, a sidecar ends before it is heard.
+    const callOnce = async () => {
+      const governed = await startControlled([replica.address], { workload: { pod: randomUUID() } });
+      await call(governed);
+      await governed.close();
+      return replica.pageSource.history.query({ ...EVER, by: [] });
+    };
+    await until(callOnce, ({ length }) => length === 1);
+  });
+});
+
+describe('the acts of the page', () => {
+  it('keep the first answer to a request', async () => {
+    const { address, pageSource } = await world.start(named('test'));
+    const client = greet(address);
+    const question = {
+      namespace: 'default',
+      agent: 'coder',
+      user: 'ann',
+      policy: 'default/test',
+      what: 'pay',
+      digest: 'd',
+      shown: '',
+    };
+    client.say({
+      case: 'approvalRequest',
+      value: { number: 1, claim: 'c', question: JSON.stringify(question) },
+    });
+    const { id } = await client.hear('approvalReply');
+    expect((await pageSource.state()).approvals).toMatchObject([{ id }]);
+    await pageSource.answer({ id, isYes: true, by: 'ann' });
+    expect(await pageSource.answer({ id, isYes: false, by: 'ben' })).toMatchObject({ outcome: 'unchanged' });
+    expect((await pageSource.acts()).answers).toMatchObject([{ by: 'ann' }]);
+  });
+
+  it('say who created, changed and deleted which policy', async () => {
+    const replica = await world.start(named('first'));
+    const edits = async () => (await replica.pageSource.acts()).policies;
+    await until(edits, ({ length }) => length === 1);
+    replica.edit(named('first', '  mode: Shadow\n'));
+    await until(edits, ({ length }) => length === 2);
+    replica.edit(named('second'));
+    const all = await until(edits, ({ length }) => length === 4);
+    expect(
+      all.map(({ revision, by, change, policy }) => `${revision} ${by} ${change} ${policy}`).sort(),
+    ).toEqual([
+      ...['1 tester created default/first', '2 tester changed default/first'],
+      ...['3 tester created default/second', '3 tester deleted default/first'],
+    ]);
+  });
+});
