@@ -136,7 +136,7 @@ describe('the acts of the page', () => {
     };
     client.say({
       case: 'approvalRequest',
-      value: { number: 1, claim: 'c', question: JSON.stringify(question) },
+      value: { number: 1, claim: randomUUID(), question: JSON.stringify(question) },
     });
     const { id } = await client.hear('approvalReply');
     expect((await pageSource.state()).approvals).toMatchObject([{ id }]);
