@@ -1,7 +1,7 @@
 // How fast does the page answer with 10,000 agents, and how long does it keep the event loop?
 //
 // The real server and the real history: each agent has called on each of 15 days, and one in ten is denied. Before each request agents
-// have called again and all that is kept for a time has expired.
+// have called again, and a second has passed. Sums are kept for ten: "summed again" waits for new ones.
 
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { HOUR_MS, type HourSum, NO_AMOUNTS } from '../core/history/hour-sum.ts';
@@ -85,9 +85,9 @@ const server = await createPageServer({
   }),
 });
 
-async function measure(paths: readonly string[]) {
+async function measure(paths: readonly string[], laterMs: number) {
   await history.add(sumsAt(NOON_MS).slice(0, 100));
-  nowMs += 10_000;
+  nowMs += laterMs;
   const delay = monitorEventLoopDelay({ resolution: 1 });
   delay.enable();
   const [startMs, before] = [performance.now(), process.cpuUsage()];
@@ -108,9 +108,10 @@ async function measure(paths: readonly string[]) {
   };
 }
 
-async function repeat(...paths: string[]) {
+async function repeat(laterMs: number, ...paths: string[]) {
+  await measure(paths, 10_000);
   const all: Awaited<ReturnType<typeof measure>>[] = [];
-  for (let round = 0; round < ROUNDS; round++) all.push(await measure(paths));
+  for (let round = 0; round < ROUNDS; round++) all.push(await measure(paths, laterMs));
   return {
     ms: median(all.map(({ ms }) => ms)),
     cpuMs: median(all.map(({ cpuMs }) => cpuMs)),
@@ -120,12 +121,13 @@ async function repeat(...paths: string[]) {
 }
 
 const results = {
-  'first screen, the first time': await measure(['overview', 'rows']),
-  'first screen': await repeat('overview', 'rows'),
-  overview: await repeat('overview'),
-  search: await repeat('rows?q=agent-1'),
-  'ordered by limit': await repeat('rows?order=-limit'),
-  'one agent': await repeat('agents/agent-10'),
+  'first screen, the first time': await measure(['overview', 'rows'], 0),
+  'first screen, summed again': await repeat(10_000, 'overview', 'rows'),
+  overview: await repeat(1_000, 'overview'),
+  search: await repeat(1_000, 'rows?q=agent-1'),
+  'search, summed again': await repeat(10_000, 'rows?q=agent-1'),
+  'ordered by limit': await repeat(1_000, 'rows?order=-limit'),
+  'one agent': await repeat(1_000, 'agents/agent-10'),
 };
 await server.close(0);
 await history.close();
@@ -140,5 +142,5 @@ printTable(
     String(bytes),
   ]),
 );
-printRatio('first_screen_vs_1_s', results['first screen'].ms / 1_000);
+printRatio('first_screen_vs_1_s', results['first screen, summed again'].ms / 1_000);
 printRatio('search_vs_200_ms', results.search.ms / 200);

@@ -24,7 +24,7 @@ import {
   parseStop,
 } from './page-input.ts';
 import { type PageReply, toJsonReply, toProblemReply, withTag } from './page-reply.ts';
-import { forASecond, keyOfSight, PageViews } from './page-views.ts';
+import { keptFor, keyOfSight, PageViews } from './page-views.ts';
 import { resume, stop, undoStop } from './stop-acts.ts';
 import { parseUndoToken } from './undo-token.ts';
 
@@ -75,7 +75,7 @@ export class PageRoutes {
     const viewer = await access.viewer(request);
     if ('status' in viewer) return toProblemReply(viewer);
     const sight = parseSight(viewer, query, clock.wallMs());
-    return this.#replies.get([keyOfSight(sight), path, query].join('\n'), forASecond(clock), async () =>
+    return this.#replies.get([keyOfSight(sight), path, query].join('\n'), keptFor(clock), async () =>
       withTag(toJsonReply(await view(sight, asked))),
     );
   }

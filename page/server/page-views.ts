@@ -30,11 +30,11 @@ const MAX_NAMESPACES = 200;
 /** Every offset of a time zone is a multiple of it, so no day ends within one. */
 const QUARTER_MS = 15 * 60_000;
 
-/** Counting more agents than this reads so many rows that it is done only every ten seconds. */
+/** With more agents than this a day has so many rows that it is summed only every ten seconds. */
 const MANY_AGENTS = 1_000;
 
-/** Good for one second from now. */
-export function forASecond(clock: Clock, seconds = 1): Freshness {
+/** Good for so many seconds from now. */
+export function keptFor(clock: Clock, seconds = 1): Freshness {
   const nowMs = clock.nowMs();
   return { nowMs, notBeforeMs: nowMs - seconds * REUSE_MS + 1 };
 }
@@ -55,12 +55,14 @@ export class PageViews {
   readonly #scenes = new KeptAnswers<Scene>(16);
   readonly #days = new KeptAnswers<Days>(64);
   readonly #forecasts = new KeptAnswers<Forecast | null>(256);
-  readonly #counts = new KeptAnswers<Overview['agents']>(256);
+  #agentCount = 0;
 
   constructor(source: PageSource, clock: Clock) {
     this.#source = source;
     this.#clock = clock;
-    this.#spend = new SpendReader(source.history);
+    this.#spend = new SpendReader(source.history, () =>
+      this.#agentCount > MANY_AGENTS ? keptFor(clock, 10) : undefined,
+    );
   }
 
   /** Something was done: the next views read the state again. */
@@ -69,9 +71,10 @@ export class PageViews {
   }
 
   scene(sight: Sight): Promise<Scene> {
-    const fresh = forASecond(this.#clock);
+    const fresh = keptFor(this.#clock);
     return this.#scenes.get(keyOfSight(sight), fresh, async () => {
       const state = await this.#state.get('', fresh, () => this.#source.state());
+      this.#agentCount = state.agents.length;
       await nextTurn();
       const scene = new Scene(state, sight, this.#trend);
       await nextTurn();
@@ -91,8 +94,8 @@ export class PageViews {
   }
 
   async rows(sight: Sight, query: RowsQuery): Promise<RowsReply> {
-    const tallies = await this.#spend.tallies({ reach: sight.shown }, query.by, await this.#daysOf(sight));
-    const scene = await this.scene(sight);
+    const [scene, days] = await Promise.all([this.scene(sight), this.#daysOf(sight)]);
+    const tallies = await this.#spend.tallies({ reach: sight.shown }, query.by, days);
     await nextTurn();
     return toRows(tallies, query, scene);
   }
@@ -130,7 +133,7 @@ export class PageViews {
   }
 
   #pastActs(): Promise<PastActs> {
-    return this.#acts.get('', forASecond(this.#clock), () => this.#source.acts());
+    return this.#acts.get('', keptFor(this.#clock), () => this.#source.acts());
   }
 
   #daysOf(sight: Sight): Promise<Days> {
@@ -151,15 +154,12 @@ export class PageViews {
     );
   }
 
-  #countAgents({ sight, agents }: Scene, days: Days): Promise<Overview['agents']> {
-    const fresh = forASecond(this.#clock, agents.size > MANY_AGENTS ? 10 : 1);
-    return this.#counts.get(keyOfReach(sight.shown) + sight.timeZone, fresh, async () => {
-      const tallies = await this.#spend.tallies({ reach: sight.shown }, 'agent', days);
-      const all = [...agents.values()].map(({ namespace, agent: name }) => ({ namespace, name }));
-      for (const [place, { namespace, name, month, calls, denied }] of tallies)
-        if (month + calls + denied > 0 && !agents.has(place)) all.push({ namespace, name });
-      return { count: all.length, only: all.length === 1 ? (all[0] ?? null) : null };
-    });
+  async #countAgents({ sight, agents }: Scene, days: Days): Promise<Overview['agents']> {
+    const tallies = await this.#spend.tallies({ reach: sight.shown }, 'agent', days);
+    const all = [...agents.values()].map(({ namespace, agent: name }) => ({ namespace, name }));
+    for (const [place, { namespace, name, month, calls, denied }] of tallies)
+      if (month + calls + denied > 0 && !agents.has(place)) all.push({ namespace, name });
+    return { count: all.length, only: all.length === 1 ? (all[0] ?? null) : null };
   }
 
   async #namespacesOf({ sight: { reads }, state }: Scene, days: Days): Promise<string[]> {

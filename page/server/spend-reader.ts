@@ -16,7 +16,7 @@ import {
   toTallies,
   type Use,
 } from '../../core/page/spend-table.ts';
-import { KeptAnswers } from './kept-answers.ts';
+import { type Freshness, KeptAnswers } from './kept-answers.ts';
 
 /** Rows that are kept, of each kind. An answer weighs a few more than it has. */
 const MAX_ROWS = 200_000;
@@ -30,17 +30,21 @@ type Question = Selection & Pick<HistoryQuery, 'by'>;
 /** Methods reject as the history does. */
 export class SpendReader {
   readonly #history: HistoryReader;
+  readonly #freshness: () => Freshness | undefined;
+  readonly #revisions = new KeptAnswers<readonly number[]>(256);
   readonly #rows = new KeptAnswers<readonly HistoryRow[]>(MAX_ROWS, ({ length }) => length + OVERHEAD);
   readonly #past = new KeptAnswers<Map<string, PastSpend>>(MAX_ROWS / 2, ({ size }) => size + OVERHEAD);
   readonly #tallies = new KeptAnswers<Map<string, Tally>>(MAX_ROWS / 2, ({ size }) => size + OVERHEAD);
 
-  constructor(history: HistoryReader) {
+  /** `freshness`: how old sums may be; undefined where they must be those of now. */
+  constructor(history: HistoryReader, freshness: () => Freshness | undefined) {
+    this.#freshness = freshness;
     this.#history = history;
   }
 
   /** Spent on each past day, and in each hour of today up to `wallMs`. */
   async totals(reach: Reach, { past, today }: Days, wallMs: number) {
-    const [ofToday = 0, ...revisions] = await this.#history.revisions([today, ...past]);
+    const [ofToday = 0, ...revisions] = await this.#revisionsOf([today, ...past]);
     const days = past.map((day, at) => this.#query({ reach, by: [] }, day, revisions[at]));
     const [rows, ...ofDays] = await Promise.all([
       this.#query({ reach, by: ['hourMs'] }, today, ofToday),
@@ -61,7 +65,7 @@ export class SpendReader {
       by: grouping === 'agent' ? ['namespace', 'agent'] : [grouping],
     };
     const spans = toPastSpans(days);
-    const revisions = await this.#history.revisions([...spans, days.today]);
+    const revisions = await this.#revisionsOf([...spans, days.today]);
     const key = keyOf(question, days.today);
     const usesOf = async (span: Span, at: number): Promise<Use[]> =>
       (await this.#query(question, span, revisions[at])).map((row) => toUse(row, grouping));
@@ -82,11 +86,16 @@ export class SpendReader {
   }
 
   async parts({ namespace, name: agent }: Named, today: Span): Promise<AgentParts> {
-    const [revision] = await this.#history.revisions([today]);
+    const [revision] = await this.#revisionsOf([today]);
     const by = (part: keyof AgentParts) =>
       this.#query({ reach: new Set([namespace]), agent, by: [part] }, today, revision);
     const [model, tool, session] = await Promise.all([by('model'), by('tool'), by('session')]);
     return { model, tool, session };
+  }
+
+  #revisionsOf(spans: readonly Span[]): Promise<readonly number[]> {
+    const [fresh, read] = [this.#freshness(), () => this.#history.revisions(spans)];
+    return fresh ? this.#revisions.get(spans.map(({ fromMs }) => fromMs).join(), fresh, read) : read();
   }
 
   async #query(question: Question, { fromMs, toMs }: Span, revision = 0): Promise<readonly HistoryRow[]> {

@@ -15,7 +15,7 @@ const KINDS: Readonly<Record<string, (normal: () => number) => (at: number) => n
       return level;
     };
   },
-  'one day in twenty five times as dear': (normal) => () => (normal() > 1.645 ? 5 : 1),
+  'five times as dear on one day in 20': (normal) => () => (normal() > 1.645 ? 5 : 1),
 };
 
 const MONTHS = 40;

@@ -90,6 +90,21 @@ describe('sums', () => {
   });
 });
 
+it('with more than 1,000 agents sums are made every ten seconds', async () => {
+  const sums = [sumOf('x', 1)];
+  const { root, clock } = await startPage(
+    { agents: Array.from({ length: 1_001 }, (_, at) => agentOf(`${at}`)) },
+    sums,
+  );
+  const spent: number[] = [];
+  for (const ms of [0, 9_000, 1_000]) {
+    clock.advance(ms);
+    spent.push((await root.send<RowsReply>('rows')).sum.today);
+    sums.push(sumOf('x', 1));
+  }
+  expect(spent).toEqual([1, 1, 3]);
+});
+
 it('10,000 agents: the overview is below 20 KB, and rows are searched, ordered and paged', async () => {
   const names = Array.from({ length: 10_000 }, (_, at) => `agent-of-a-large-fleet-${at}`);
   const namespace = (at: number): string => `namespace-of-team-${at % 250}`;
