@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createProvider, type Provider } from '../../examples/provider/provider.ts';
@@ -45,6 +46,11 @@ describe('the package of a git repository, installed in an empty directory', () 
   it('is a plugin of kubectl', async () => {
     const file = `${folder.path}/node_modules/.bin/kubectl-flyball`;
     expect((await flyball(['--help'], { file })).out).toContain('`kubectl flyball COMMAND --help`');
+  });
+
+  it('has the files of the page', () => {
+    const files = readdirSync(`${folder.path}/node_modules/flyball/dist/dashboard`);
+    expect(files.sort()).toEqual(['index.html', 'page.css', 'page.js']);
   });
 
   it('governs a command', async () => {

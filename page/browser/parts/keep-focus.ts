@@ -7,7 +7,9 @@ export function keepFocus(root: HTMLElement): void {
     path = event.composedPath().filter((each) => each instanceof HTMLElement);
   });
   new MutationObserver((changes) => {
-    const isDropped = changes.some(({ removedNodes }) => path.some((each) => Array.from(removedNodes).includes(each)));
+    const isDropped = changes.some(({ removedNodes }) =>
+      path.some((each) => Array.from(removedNodes).includes(each)),
+    );
     if (!isDropped || document.activeElement !== document.body) return;
     const [focused, ...around] = path;
     const headings = around.map((part) => part.querySelector<HTMLElement>(':is(h1, h2)[tabindex]'));

@@ -51,7 +51,15 @@ type Member = {
   readonly today: number;
   readonly usual?: number;
   readonly budget?: number;
-  readonly state?: 'idle' | 'held' | 'asks' | 'denied' | 'asks for a tool' | 'stopped' | 'runaway';
+  readonly state?:
+    | 'idle'
+    | 'held'
+    | 'asks'
+    | 'denied'
+    | 'asks for a tool'
+    | 'stopped'
+    | 'runaway'
+    | undefined;
 };
 
 const LOOP = 'The same tool was called 61 times with the same arguments';
@@ -121,7 +129,7 @@ export function oddScene(): Scene {
       usual: 4,
       today: 5,
       budget: 5,
-      state: states[at] ?? 'idle',
+      state: states[at],
     })),
     { agent: 'plain', namespace: 'odd', usual: 4, today: 1, budget: 5, state: 'asks for a tool' },
   ]);

@@ -9,7 +9,8 @@ const MAX_TABS = 80;
 
 /** Resolves once the first of these has the text. */
 export async function shows(locator: Locator, text: string | RegExp): Promise<void> {
-  const read = async (): Promise<string> => (await locator.allInnerTexts())[0]?.replace(/\s+/g, ' ').trim() ?? '';
+  const read = async (): Promise<string> =>
+    (await locator.allInnerTexts())[0]?.replace(/\s+/g, ' ').trim() ?? '';
   await until(read, (shown) => (typeof text === 'string' ? shown.includes(text) : text.test(shown)));
 }
 
