@@ -58,7 +58,12 @@ function View({ polled }: { readonly polled: Polled<Overview> }) {
 }
 
 function Waiting({ problem }: { readonly problem: string }) {
-  if (problem === '') return <h1><span>Loading…</span></h1>;
+  if (problem === '')
+    return (
+      <h1>
+        <span>Loading…</span>
+      </h1>
+    );
   return (
     <h1 tabIndex={-1}>
       The figures cannot be shown. <span>{problem}</span>
