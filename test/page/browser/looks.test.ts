@@ -49,6 +49,9 @@ describe('axe finds nothing, and nothing scrolls sideways', () => {
     await stage.visit();
     await shows(page.locator('.spend'), 'researcher');
     await picture(page, 'page-overview');
+    // A phone leaves out some columns.
+    await page.emulateMedia({ colorScheme: 'dark' });
+    expect(await flawsOf(page)).toEqual([]);
     await expectFlawless(page);
 
     await page.locator('.blocked').getByRole('link', { name: 'code-review' }).click();
