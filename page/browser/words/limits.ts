@@ -5,7 +5,7 @@ import { exactAmount, figure, unitWord } from './amounts.ts';
 import { clockTime, duration } from './times.ts';
 
 export const STATE_WORDS: Readonly<Record<AgentState, string>> = {
-  ...{ running: 'Running', held: 'Held', denied: 'Denied' },
+  ...{ running: 'Running', held: 'Held briefly', denied: 'Denied' },
   ...{ asks: 'Asks', stopped: 'Stopped', idle: 'Idle' },
 };
 
