@@ -3,14 +3,20 @@
 //
 // With `--write` what they print replaces what docs/performance.md has of them.
 
-import { execFileSync, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { cpus, loadavg, release } from 'node:os';
+import { cpus } from 'node:os';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { ALL, GROUPS, SIDECAR } from './benchmarks.ts';
-import { type BenchmarkResult, readPerformancePage, renderPerformancePage } from './performance-page.ts';
+import { machineLine } from './machine-line.ts';
+import {
+  type BenchmarkResult,
+  readPerformancePage,
+  readProof,
+  renderPerformancePage,
+} from './performance-page.ts';
 
 /** Longest time for one benchmark. */
 const TIMEOUT_MS = 600_000;
@@ -36,20 +42,6 @@ function pathOf(name: string): string {
   return fileURLToPath(new URL(`./${name}.ts`, import.meta.url));
 }
 
-function machineLine(): string {
-  const processors = cpus();
-  const git = (...args: string[]): string => execFileSync('git', args, { encoding: 'utf8' }).trim();
-  const changed = git('status', '--porcelain', '--untracked-files=no') === '' ? '' : ' with changes';
-  return [
-    `${processors.length} cores of ${processors[0]?.model ?? 'an unknown processor'}`,
-    `Linux ${release()}`,
-    `Node ${process.version}`,
-    `load ${loadavg()[0]?.toFixed(1)} before`,
-    `commit ${git('rev-parse', '--short', 'HEAD')}${changed}`,
-    new Date().toISOString().slice(0, 10),
-  ].join(', ');
-}
-
 if (process.platform !== 'linux' || cpus().length < 2) {
   throw new Error('the benchmarks need Linux and two cores: one for the subject, one for the load');
 }
@@ -59,7 +51,8 @@ const results: BenchmarkResult[] = [];
 for (const name of GROUPS[process.argv[2] ?? ''] ?? SIDECAR) results.push(await run(name, machine));
 if (process.argv.includes('--write')) {
   const page = fileURLToPath(new URL('../docs/performance.md', import.meta.url));
-  const known = [...results, ...readPerformancePage(readFileSync(page, 'utf8'))];
+  const before = readFileSync(page, 'utf8');
+  const known = [...results, ...readPerformancePage(before)];
   const ordered = ALL.flatMap((name) => known.find((result) => result.name === name) ?? []);
-  writeFileSync(page, renderPerformancePage(ordered));
+  writeFileSync(page, renderPerformancePage(ordered) + readProof(before));
 }

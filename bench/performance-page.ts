@@ -24,7 +24,12 @@ export function readPerformancePage(page: string): readonly BenchmarkResult[] {
   }));
 }
 
-/** The page in Markdown. */
+/** The last section of a page, which belongs to `make proof`. */
+export function readProof(page: string): string {
+  return /\n## Proof\n.*/s.exec(page)?.[0] ?? '';
+}
+
+/** The page in Markdown, up to that section. */
 export function renderPerformancePage(results: readonly BenchmarkResult[]): string {
   return `# Performance
 

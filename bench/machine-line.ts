@@ -1,0 +1,19 @@
+// Where and when figures were measured.
+
+import { execFileSync } from 'node:child_process';
+import { cpus, loadavg, release } from 'node:os';
+
+/** Processors, system, load, commit and date, in one line. */
+export function machineLine(): string {
+  const processors = cpus();
+  const git = (...args: string[]): string => execFileSync('git', args, { encoding: 'utf8' }).trim();
+  const changed = git('status', '--porcelain', '--untracked-files=no') === '' ? '' : ' with changes';
+  return [
+    `${processors.length} cores of ${processors[0]?.model ?? 'an unknown processor'}`,
+    `Linux ${release()}`,
+    `Node ${process.version}`,
+    `load ${loadavg()[0]?.toFixed(1)} before`,
+    `commit ${git('rev-parse', '--short', 'HEAD')}${changed}`,
+    new Date().toISOString().slice(0, 10),
+  ].join(', ');
+}
