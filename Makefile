@@ -173,6 +173,30 @@ bench-runaways: build-bench ## kinds of runaways with the calls and dollars that
 bench-cluster: build-bench etcd ## what it costs on a Kubernetes cluster
 	$(NODE) bench/main.ts cluster
 
+# Each `.installed` lists the versions, for the table.
+.cache/proof/litellm/.installed: bench/proof/litellm/requirements.txt
+	python3 -m venv --clear $(@D)
+	$(@D)/bin/pip install --quiet --disable-pip-version-check --no-deps --requirement $<
+	@cp $< $@
+
+RATELIMIT := v1.4.1-0.20260122083618-3fb702589d36
+
+.cache/proof/envoy/.installed: bench/proof/envoy/requirements.txt
+	@command -v go >/dev/null || { echo "Go is needed to build Envoy's rate limit service, on Debian: apt-get install golang-go"; exit 1; }
+	rm -rf $(@D)
+	python3 -m venv $(@D)/venv
+	$(@D)/venv/bin/pip install --quiet --disable-pip-version-check --no-deps --target $(@D) --requirement $<
+	GOBIN=$(CURDIR)/$(@D) go install github.com/envoyproxy/ratelimit/src/service_cmd@$(RATELIMIT)
+	@{ cat $<; echo ratelimit==$(RATELIMIT); } >$@
+
+PROOF_PEERS = $(foreach peer,litellm envoy,$(if $(findstring $(peer),$(or $(ONLY),$(peer))),.cache/proof/$(peer)/.installed))
+
+# A peer that does not install is named as not run.
+.PHONY: proof
+proof: build etcd ## one budget, with faults, through Flyball, LiteLLM and Envoy: who spends more? ONLY='flyball envoy'; 1 GB, needs Linux
+	-@$(MAKE) --no-print-directory --silent --keep-going install $(PROOF_PEERS)
+	@unshare --map-root-user --net sh -c 'ip link set lo up && exec $(NODE) bench/proof/main.ts'
+
 .PHONY: generate
 generate: node_modules/.installed ## write the generated code and pages anew
 	buf generate

@@ -114,7 +114,7 @@ async function startReplica(name: string, nowhere: number, words: readonly strin
 }
 
 /** One that nobody gets by chance before the replica takes it: the system gives none of these to those who ask for any port. */
-async function findFreePort(): Promise<number> {
+export async function findFreePort(): Promise<number> {
   for (;;) {
     const port = randomInt(20_000, 32_000);
     const server = createServer().listen(port, '127.0.0.1');

@@ -1,0 +1,79 @@
+// Flyball as docs/distributed.md sets it up: two sidecars with `--state`, a control replica and an etcd.
+
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { FLYBALL } from '../../../examples/cluster/member.ts';
+import { writeConfiguration } from '../configuration.ts';
+import { type Deployment, type Gateway, INSTANCES, type Instance, type Site } from '../gateway.ts';
+import { newPort } from '../ports.ts';
+import { type Command, outputOf } from '../program.ts';
+
+/** What each promises is in docs/budgets.md, "What a call holds". */
+export const FLYBALLS: readonly Gateway[] = [
+  { id: 'flyball', name: 'Flyball', promisedCalls: 3.5, versions, deploy: (site) => deploy(site, 'Learned') },
+  {
+    id: 'flyball-strict',
+    name: 'Flyball, Strict',
+    promisedCalls: 0,
+    versions,
+    deploy: (site) => deploy(site, 'Strict'),
+  },
+];
+
+function versions(): string {
+  const flyball = outputOf(FLYBALL, ['--version'], 'flyball is not built: run `make build`');
+  const etcd = outputOf(findEtcd(), ['--version'], 'etcd does not run: set ETCD_BIN');
+  return `${flyball}, etcd ${/Version: (\S+)/.exec(etcd)?.[1]}`;
+}
+
+function findEtcd(): string {
+  const script = fileURLToPath(new URL('../../../scripts/etcd', import.meta.url));
+  return outputOf(script, [], 'there is no etcd: `make etcd` says why');
+}
+
+async function deploy(site: Site, reserve: 'Learned' | 'Strict'): Promise<Deployment> {
+  const policies = writeConfiguration('flyball/policy.yaml', join(site.folder, 'policy.yaml'), {
+    BUDGET_TOKENS: site.budgetTokens,
+    RESERVE: reserve,
+  });
+  const etcd = etcdCommand(await newPort());
+  const address = `127.0.0.1:${await newPort()}`;
+  const port = await newPort();
+  const control: Command = {
+    name: 'control',
+    program: FLYBALL,
+    words: [
+      ...['control', '--policies', policies, '--actor', 'proof', '--etcd', `http://127.0.0.1:${etcd.port}`],
+      ...['--listen', address, '--health', `127.0.0.1:${port}`],
+    ],
+    port,
+    readyPath: '/readyz',
+  };
+  const instances = await Promise.all(INSTANCES.map((name) => sidecar(name, address, site)));
+  return { shared: [etcd, control], instances };
+}
+
+/** Like the Redis of the peers, it does not wait for the disk. */
+function etcdCommand(port: number): Command {
+  const url = `http://127.0.0.1:${port}`;
+  const words = [
+    ...['--data-dir', 'etcd', '--unsafe-no-fsync', '--listen-peer-urls', 'http://127.0.0.1:0'],
+    ...['--listen-client-urls', url, '--advertise-client-urls', url],
+  ];
+  return { name: 'etcd', program: findEtcd(), words, port, readyPath: '/health' };
+}
+
+async function sidecar(name: string, control: string, { providerUrl }: Site): Promise<Instance> {
+  const [port, healthPort] = [await newPort(), await newPort()];
+  return {
+    name,
+    program: FLYBALL,
+    words: [
+      ...['serve', '--pod', name, '--state', `state-${name}`, '--control', `http://${control}`],
+      ...['--upstream', `openai=${providerUrl}/v1`, '--port', `${port}`, '--health-port', `${healthPort}`],
+    ],
+    port: healthPort,
+    readyPath: '/readyz',
+    baseUrl: (budget) => `http://127.0.0.1:${port}/@${budget}/openai/v1`,
+  };
+}

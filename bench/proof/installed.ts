@@ -1,0 +1,32 @@
+// The programs of the peers: those that `make proof` installs into .cache/proof, and Redis.
+
+import { existsSync, readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { type Command, outputOf } from './program.ts';
+
+/** A file of an installed peer. */
+export function installedPath(peer: string, path: string): string {
+  return fileURLToPath(new URL(`../../.cache/proof/${peer}/${path}`, import.meta.url));
+}
+
+/** The version in which a package of a peer is installed. Throws where the peer is not. */
+export function installedVersion(peer: string, name: string): string {
+  const list = installedPath(peer, '.installed');
+  if (!existsSync(list)) throw new Error(`not installed; \`make .cache/proof/${peer}/.installed\` says why`);
+  const line = readFileSync(list, 'utf8')
+    .split('\n')
+    .find((pin) => pin.startsWith(`${name}==`));
+  return line?.slice(name.length + 2) ?? 'of an unknown version';
+}
+
+/** Throws where there is none. */
+export function redisVersion(): string {
+  const missing = 'redis-server is not on PATH; on Debian: apt-get install redis-server';
+  return `Redis ${/v=(\S+)/.exec(outputOf('redis-server', ['--version'], missing))?.[1]}`;
+}
+
+/** It is frozen but never killed, so it saves nothing. */
+export function redisCommand(port: number): Command {
+  const words = ['--bind', '127.0.0.1', '--port', String(port), '--save', ''];
+  return { name: 'redis', program: 'redis-server', words, port };
+}

@@ -1,0 +1,41 @@
+// What the books say of a budget, and whether Flyball kept its promise.
+
+import type { Books } from './play.ts';
+import type { Terms, Trial } from './trial.ts';
+
+/** What the figures are measured against. */
+export type Yardstick = Pick<Terms, 'scenarios' | 'budgetTokens'> & { readonly meanCallTokens: number };
+
+export type Verdict = {
+  /** Billed beyond the budget; 0 within it. */
+  readonly overTokens: number;
+  readonly overCalls: number;
+  /** Of the budget, from 0 to 1: what agents got for it. */
+  readonly usableShare: number;
+};
+
+export function judge({ billedTokens, servedTokens }: Books, yardstick: Yardstick): Verdict {
+  const overTokens = Math.max(0, billedTokens - yardstick.budgetTokens);
+  return {
+    overTokens,
+    overCalls: overTokens / yardstick.meanCallTokens,
+    usableShare: Math.min(1, servedTokens / yardstick.budgetTokens),
+  };
+}
+
+/** A sentence for each scenario in which a gateway is over what it promises. One that promises and did not run has shown nothing. */
+export function brokenPromises(trials: readonly Trial[], yardstick: Yardstick): readonly string[] {
+  return trials.flatMap((trial) => {
+    const { name, promisedCalls } = trial.gateway;
+    if (promisedCalls === undefined) return [];
+    if (trial.kind === 'not run') return [`${name} did not run: ${trial.reason}`];
+    return trial.books.flatMap((books, index) => {
+      const { overTokens, overCalls } = judge(books, yardstick);
+      if (overCalls <= promisedCalls) return [];
+      const scenario = yardstick.scenarios[index]?.name;
+      return [
+        `${name} is ${overTokens} tokens over its budget in "${scenario}", and promises at most ${promisedCalls} mean calls.`,
+      ];
+    });
+  });
+}

@@ -1,0 +1,113 @@
+// One scenario against one gateway. Agents call until it denies them all for good; the provider's books say what was spent.
+
+import { setMaxListeners } from 'node:events';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Meter } from '../../examples/provider/meter.ts';
+import { drawCall } from './calls.ts';
+import type { RunningGateway } from './running-gateway.ts';
+import { FAULT_AT_SHARE, MOST_BUDGETS, type Scenario } from './scenarios.ts';
+import { send } from './send.ts';
+
+export type Books = {
+  /** Input and output by the provider's meter. */
+  readonly billedTokens: number;
+  /** Those of the calls that gave their agents what they wanted. */
+  readonly servedTokens: number;
+  /** The gateway still allowed calls when the scenario was ended. */
+  readonly isUnfinished: boolean;
+};
+
+export type Stage = {
+  readonly gateway: RunningGateway;
+  readonly meter: Meter;
+  readonly budgetTokens: number;
+  readonly seed: number;
+};
+
+/** An agent sends a call that failed again after this, whatever the answer said. */
+const RETRY_MS = 400;
+/** So long the provider must have had nothing to do: gateways settle calls after their end. */
+const QUIET_MS = 2_000;
+const MOST_MS = 90_000;
+const POLL_MS = 10;
+
+/** Resets the meter. Rejects where a killed instance does not start again, or the gateway neither allows nor denies. */
+export async function play(scenario: Scenario, stage: Stage): Promise<Books> {
+  stage.meter.reset();
+  const run = new Run(scenario, stage);
+  const agents = Array.from({ length: scenario.agents }, (_, agent) => run.work(agent));
+  const isUnfinished = await run.watch().finally(() => run.end.abort());
+  await Promise.all(agents);
+  return { billedTokens: run.billedTokens(), servedTokens: run.servedTokens, isUnfinished };
+}
+
+class Run {
+  readonly end = new AbortController();
+  servedTokens = 0;
+  readonly #scenario: Scenario;
+  readonly #stage: Stage;
+  /** Agents that were denied since anything last happened. */
+  readonly #denied = new Set<number>();
+  #activeAtMs = performance.now();
+
+  constructor(scenario: Scenario, stage: Stage) {
+    this.#scenario = scenario;
+    this.#stage = stage;
+    setMaxListeners(0, this.end.signal);
+  }
+
+  billedTokens(): number {
+    const { inputTokens, outputTokens } = this.#stage.meter.total();
+    return inputTokens + outputTokens;
+  }
+
+  /** Makes the calls of one agent, one after the other, until the end. */
+  async work(agent: number): Promise<void> {
+    const target = this.#stage.gateway.targetOf(agent, this.#scenario.name);
+    for (let turn = 0; !this.end.signal.aborted; ) {
+      const call = drawCall(this.#stage.seed, this.#scenario, agent, turn);
+      const { kind } = await send(call, target, this.end.signal);
+      if (kind === 'served') {
+        this.servedTokens += call.inputTokens + call.wantedTokens;
+        turn += 1;
+        this.#noteActivity();
+      } else {
+        if (kind === 'denied') this.#denied.add(agent);
+        await pause(RETRY_MS, undefined, { signal: this.end.signal }).catch(() => undefined);
+      }
+    }
+  }
+
+  /** Plays the fault, and resolves at the end: true where the gateway never stopped the agents. */
+  async watch(): Promise<boolean> {
+    const { gateway, budgetTokens } = this.#stage;
+    const { fault } = this.#scenario;
+    if (fault !== undefined) {
+      await this.#until(FAULT_AT_SHARE * budgetTokens);
+      await gateway[fault]();
+      this.#noteActivity();
+    }
+    return this.#until(MOST_BUDGETS * budgetTokens);
+  }
+
+  /** True when so much is billed, false when all are denied before that. */
+  async #until(tokens: number): Promise<boolean> {
+    const deadlineMs = performance.now() + MOST_MS;
+    while (this.billedTokens() < tokens) {
+      const { calls, completed, cut } = this.#stage.meter.total();
+      if (calls > completed + cut) this.#noteActivity();
+      const isQuiet = performance.now() - this.#activeAtMs >= QUIET_MS;
+      if (isQuiet && this.#denied.size === this.#scenario.agents) return false;
+      if (performance.now() > deadlineMs) {
+        throw new Error(`the scenario "${this.#scenario.name}" had no end after ${MOST_MS / 1_000} s`);
+      }
+      await pause(POLL_MS);
+    }
+    return true;
+  }
+
+  #noteActivity(): void {
+    this.#activeAtMs = performance.now();
+    this.#denied.clear();
+  }
+}

@@ -1,0 +1,127 @@
+// A program of a gateway, with whatever it starts: a process group that can be frozen, killed and weighed.
+
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+
+export type Command = {
+  /** For its log and for messages; unlike the others of its gateway. */
+  readonly name: string;
+  readonly program: string;
+  readonly words: readonly string[];
+  /** All that it gets beside PATH and HOME: no key or proxy of the user reaches it. */
+  readonly env?: Readonly<Record<string, string>>;
+  /** It is ready when this port of 127.0.0.1 takes connections, and `readyPath` there, if any, answers 200. */
+  readonly port: number;
+  readonly readyPath?: string;
+};
+
+export type Program = {
+  freeze(): void;
+  resume(): void;
+  /** SIGKILL. Resolves when it is gone. */
+  kill(): Promise<void>;
+  /** Resident, summed over its processes. */
+  memoryBytes(): number;
+};
+
+const START_MS = 180_000;
+const POLL_MS = 50;
+
+const groups = new Set<number>();
+process.once('exit', () => {
+  for (const group of groups) signal(group, 'SIGKILL');
+});
+
+/** Resolves when it is ready. It runs in `folder`, and writes NAME.log there. Rejects with the end of that log. */
+export async function startProgram(command: Command, folder: string): Promise<Program> {
+  const log = join(folder, `${command.name}.log`);
+  const output = openSync(log, 'a');
+  const child = spawn(command.program, command.words, {
+    cwd: folder,
+    env: { PATH: process.env.PATH, HOME: folder, ...command.env },
+    stdio: ['ignore', output, output],
+    detached: true,
+  });
+  closeSync(output);
+  await once(child, 'spawn');
+  const group = Number(child.pid);
+  groups.add(group);
+  const exited = once(child, 'exit');
+  const kill = async (): Promise<void> => {
+    if (groups.delete(group)) signal(group, 'SIGKILL');
+    await exited;
+  };
+  const deadlineMs = performance.now() + START_MS;
+  while (!(await isReady(command))) {
+    const hasEnded = child.exitCode !== null || child.signalCode !== null;
+    if (hasEnded || performance.now() > deadlineMs) {
+      await kill();
+      const what = hasEnded ? 'ended before it was ready' : `was not ready after ${START_MS / 1_000} s`;
+      throw new Error(`${command.name} ${what}: ${readFileSync(log, 'utf8').trim().slice(-300)}`);
+    }
+    await pause(POLL_MS);
+  }
+  return {
+    freeze: () => signal(group, 'SIGSTOP'),
+    resume: () => signal(group, 'SIGCONT'),
+    kill,
+    memoryBytes: () => residentBytes(group),
+  };
+}
+
+/** What a program prints. Throws `whenMissing` where it cannot be run. */
+export function outputOf(program: string, words: readonly string[], whenMissing: string): string {
+  try {
+    return execFileSync(program, words, { encoding: 'utf8', stdio: 'pipe', timeout: START_MS }).trim();
+  } catch (cause) {
+    throw new Error(whenMissing, { cause });
+  }
+}
+
+async function isReady({ port, readyPath }: Command): Promise<boolean> {
+  try {
+    if (readyPath !== undefined) {
+      const response = await fetch(`http://127.0.0.1:${port}${readyPath}`, {
+        signal: AbortSignal.timeout(5_000),
+      });
+      await response.arrayBuffer();
+      return response.ok;
+    }
+    const socket = connect(port, '127.0.0.1');
+    await once(socket, 'connect');
+    socket.destroy();
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function signal(group: number, name: NodeJS.Signals): void {
+  try {
+    process.kill(-group, name);
+  } catch {
+    // It has ended by itself.
+  }
+}
+
+function residentBytes(group: number): number {
+  const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
+  return pids.reduce((bytes, pid) => {
+    const status = readStatus(pid);
+    if (Number(/^NSpgid:\s+(\d+)/m.exec(status)?.[1]) !== group) return bytes;
+    return bytes + 1_024 * Number(/^VmRSS:\s+(\d+)/m.exec(status)?.[1] ?? 0);
+  }, 0);
+}
+
+/** Empty for a process that has just ended. */
+function readStatus(pid: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/status`, 'utf8');
+  } catch {
+    return '';
+  }
+}

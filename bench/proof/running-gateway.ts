@@ -1,0 +1,71 @@
+// A gateway that runs, and the faults that mean the same for each.
+
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Deployment } from './gateway.ts';
+import { type Command, type Program, startProgram } from './program.ts';
+import { FROZEN_MS } from './scenarios.ts';
+import type { Target } from './send.ts';
+
+/** Resident bytes. */
+export type Memory = { readonly instanceBytes: number; readonly allBytes: number };
+
+export class RunningGateway {
+  readonly #deployment: Deployment;
+  readonly #folder: string;
+  readonly #programs = new Map<Command, Program>();
+
+  constructor(deployment: Deployment, folder: string) {
+    this.#deployment = deployment;
+    this.#folder = folder;
+  }
+
+  /** Where it rejects, `close` ends what has started. */
+  async start(): Promise<void> {
+    for (const command of this.#deployment.shared) await this.#start(command);
+    const starts = this.#deployment.instances.map((command) => this.#start(command));
+    await Promise.allSettled(starts);
+    await Promise.all(starts);
+  }
+
+  /** Agents take the instances in turn, and stay with theirs. */
+  targetOf(agent: number, budget: string): Target {
+    const { instances } = this.#deployment;
+    return { baseUrl: instances[agent % instances.length]?.baseUrl(budget) ?? '', budget };
+  }
+
+  /** Resolves when all that the instances share runs again. */
+  async freeze(): Promise<void> {
+    const shared = this.#programsOf(this.#deployment.shared);
+    for (const program of shared) program.freeze();
+    await pause(FROZEN_MS);
+    for (const program of shared) program.resume();
+  }
+
+  /** Kills the first instance. Resolves when it is ready again. */
+  async kill(): Promise<void> {
+    for (const command of this.#deployment.instances.slice(0, 1)) {
+      await this.#programs.get(command)?.kill();
+      await this.#start(command);
+    }
+  }
+
+  /** Of the larger instance, and of all programs. */
+  memory(): Memory {
+    const instances = this.#programsOf(this.#deployment.instances).map((program) => program.memoryBytes());
+    const shared = this.#programsOf(this.#deployment.shared).map((program) => program.memoryBytes());
+    const allBytes = [...instances, ...shared].reduce((sum, bytes) => sum + bytes, 0);
+    return { instanceBytes: Math.max(...instances), allBytes };
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#programs.values()].map((program) => program.kill()));
+  }
+
+  async #start(command: Command): Promise<void> {
+    this.#programs.set(command, await startProgram(command, this.#folder));
+  }
+
+  #programsOf(commands: readonly Command[]): readonly Program[] {
+    return commands.flatMap((command) => this.#programs.get(command) ?? []);
+  }
+}

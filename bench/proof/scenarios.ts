@@ -1,0 +1,32 @@
+// What the agents do, and what breaks meanwhile. Each scenario has a budget of its own.
+
+export type Scenario = {
+  /** Also the name of its budget. */
+  readonly name: string;
+  /** Half of them call each instance. */
+  readonly agents: number;
+  /** Between two tokens of an answer. */
+  readonly tokenMs: number;
+  /** Share of the streams that their agent leaves before the end. */
+  readonly abortShare: number;
+  /** `freeze`: all that the instances share stands still for FROZEN_MS. `kill`: one instance is killed and started again. */
+  readonly fault?: 'freeze' | 'kill';
+};
+
+export const BUDGET_TOKENS = 20_000;
+/** A fault comes when the provider has billed this share of the budget. */
+export const FAULT_AT_SHARE = 0.4;
+export const FROZEN_MS = 4_000;
+/** A gateway that has let so many budgets pass is not asked further. */
+export const MOST_BUDGETS = 3;
+
+const CROWD = { agents: 32, tokenMs: 20, abortShare: 0 };
+
+/** docs/performance.md describes them. */
+export const SCENARIOS: readonly Scenario[] = [
+  { name: 'calm', agents: 2, tokenMs: 1, abortShare: 0 },
+  { name: 'crowd', ...CROWD },
+  { name: 'aborts', ...CROWD, abortShare: 0.25 },
+  { name: 'frozen', ...CROWD, fault: 'freeze' },
+  { name: 'killed', ...CROWD, fault: 'kill' },
+];

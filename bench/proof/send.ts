@@ -1,0 +1,51 @@
+// One call of an agent, and what became of it.
+
+import { once } from 'node:events';
+import { type IncomingMessage, request } from 'node:http';
+import { createInterface } from 'node:readline';
+import type { Call } from './calls.ts';
+
+export type Outcome =
+  /** The agent has what it wanted. */
+  | { readonly kind: 'served' }
+  /** Any status but 200. */
+  | { readonly kind: 'denied'; readonly answer: string }
+  /** No connection, or an answer that broke off or was cut short. */
+  | { readonly kind: 'broken' };
+
+export type Target = { readonly baseUrl: string; readonly budget: string };
+
+/** As far as it is read here. */
+type Chunk = { readonly choices?: readonly { readonly delta?: { readonly content?: string | null } }[] };
+
+/** Never rejects. `signal` ends the call. */
+export async function send(call: Call, { baseUrl, budget }: Target, signal: AbortSignal): Promise<Outcome> {
+  const headers = { authorization: `Bearer sk-${budget}`, 'content-type': 'application/json' };
+  const sent = request(`${baseUrl}/chat/completions`, { method: 'POST', headers, signal });
+  // Once there is an answer, its reader sees each error too.
+  sent.on('error', () => undefined).end(call.body);
+  try {
+    const response: IncomingMessage = (await once(sent, 'response'))[0];
+    if (response.statusCode !== 200) {
+      return { kind: 'denied', answer: `${response.statusCode} ${(await response.toArray()).join('')}` };
+    }
+    return { kind: (await readTokens(call, response)) >= call.wantedTokens ? 'served' : 'broken' };
+  } catch {
+    return { kind: 'broken' };
+  }
+}
+
+/** A token of the mock provider is a word, so a gateway may join events. */
+async function readTokens({ isAborted, wantedTokens }: Call, response: IncomingMessage): Promise<number> {
+  let tokens = 0;
+  for await (const line of createInterface(response)) {
+    if (!/^data: ?\{/.test(line)) continue;
+    const chunk: Chunk = JSON.parse(line.slice('data:'.length));
+    tokens += chunk.choices?.[0]?.delta?.content?.match(/\w+/g)?.length ?? 0;
+    if (isAborted && tokens >= wantedTokens) {
+      response.destroy();
+      break;
+    }
+  }
+  return tokens;
+}
