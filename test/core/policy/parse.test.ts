@@ -44,7 +44,7 @@ describe('parsePolicy refuses a document that breaks a rule:', () => {
     const parsed = parsePolicy(
       withSpec({
         limits: [
-          writtenLimit({ rates: undefined, budget: { limit: 'x', period: 'Year', timeZone: 'Mars/Crater' } }),
+          writtenLimit({ rates: undefined, budget: { limit: 'x', period: 'Eon', timeZone: 'Mars/Crater' } }),
         ],
         adaptive: {
           targets: [{ upstreams: ['db'], latency: { percentile: 100, objective: '0.8s' } }],
