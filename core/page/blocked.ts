@@ -38,14 +38,22 @@ export function compareCauses(a: Cause, b: Cause): number {
   return rank(a) - rank(b) || (a.untilMs === b.untilMs ? 0 : a.untilMs - b.untilMs);
 }
 
-/** The requests that the id of a line stands for, answered or not. None that was asked after the line was made. */
+/** The requests that the id of a line stands for, answered or not. None that was asked after the line was made, or that its view left out. */
 export function requestsOf(id: string, all: readonly Approval[], { toId }: Sight): Approval[] {
-  const [group, from, to] = id.split('.');
+  const [scope, from, to] = id.split('.');
   return all.filter((each) =>
     from === undefined
       ? each.id === id
-      : Number(from) <= each.askedMs && each.askedMs <= Number(to) && toId(groupOfRequest(each)) === group,
+      : Number(from) <= each.askedMs &&
+        each.askedMs <= Number(to) &&
+        scopesOf(each).some((own) => toId(own) === scope),
   );
+}
+
+/** The narrowest first: a line is made for the view of one agent, of one namespace, or of all that the viewer reads. */
+function scopesOf(request: Approval): string[] {
+  const parts = [groupOfRequest(request), request.namespace, request.agent];
+  return [3, 2, 1].map((count) => JSON.stringify(parts.slice(0, count)));
 }
 
 function toLine(cause: Cause, sight: Sight & Telling): Line {
@@ -85,11 +93,12 @@ function toAsks({ requests, limit, untilMs }: Of<'asks'>, sight: Sight & Telling
   const { budget } = first;
   const asked = requests.map(({ askedMs }) => askedMs);
   const [fromMs, toMs] = [Math.min(...asked), Math.max(...asked)];
+  const scope = scopesOf(first).find((own) => requests.every((each) => scopesOf(each).includes(own))) ?? '';
   const per = budget === undefined ? [] : partsOfRule(budget.rule).per;
   const amount = requests.reduce((sum, each) => sum + (each.budget?.amount ?? 0), 0);
   return {
     ...{ ...NOTHING, reason: 'APPROVAL_PENDING', since: toIso(fromMs), answerBy: toIso(untilMs) },
-    id: requests.length === 1 ? first.id : [sight.toId(groupOfRequest(first)), fromMs, toMs].join('.'),
+    id: requests.length === 1 ? first.id : [sight.toId(scope), fromMs, toMs].join('.'),
     sentence: toAsksSentence(first, limit && { ...limit.row, per }, sight),
     limit: limit?.row ?? null,
     asks: budget === undefined ? null : { unit: budget.unit, amount },

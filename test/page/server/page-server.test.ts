@@ -273,6 +273,21 @@ describe('acts', () => {
     );
   });
 
+  it('an answer reaches no request of the same budget that was left out of its line', async () => {
+    const { budget } = requestOf('x');
+    const ask = (id: string, namespace: string, agent: string) =>
+      requestOf(agent, { id, namespace, policy: '/all', ...(budget && { budget }) });
+    const approvals = [ask('1', 'a', 'x'), ask('2', 'a', 'x'), ask('3', 'a', 'y'), ask('4', 'b', 'x')];
+    const answered = async (view: string) => {
+      const { root, acts } = await startPage({ approvals });
+      const { blocked } = await root.send<AgentReply | Overview>(view);
+      await root.post(`answers/${[blocked].flat()[0]?.id}`, { allow: true });
+      return acts.answers.map(({ id }) => id).join('');
+    };
+    const views = ['agents/x?namespace=a', 'overview?namespace=a', 'overview'];
+    expect(await Promise.all(views.map(answered))).toEqual(['12', '123', '1234']);
+  });
+
   it('no stop replaces another, an undo lifts no later one, and a lifted one comes back as it was', async () => {
     const { root, as, clock, world } = await startPage();
     const first = await root.stop('a', 'x');
