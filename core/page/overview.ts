@@ -23,14 +23,14 @@ export type Spending = Pick<Overview, 'agents' | 'namespaces' | 'hours'> & {
 };
 
 export function toOverview(scene: Scene, spending: Spending): Overview {
-  const { sight, state, causes, blocked } = scene;
+  const { sight, sidecars, causes, blocked } = scene;
   const listed = causes.toSorted(compareCauses).slice(0, MAX_LINES);
   const isListed = new Set(listed);
   const firsts = [...blocked.values()];
   const mayAct = sight.acts === 'all' || sight.acts.size > 0;
   return {
     at: toTime(sight.wallMs),
-    sidecars: { connected: state.sidecars.connected, silent: state.sidecars.silent },
+    sidecars: { connected: sidecars.connected, silent: sidecars.silent },
     may: { answer: mayAct, stop: mayAct },
     ...{ namespaces: spending.namespaces, agents: spending.agents, hours: spending.hours },
     limits: scene.limits.count,

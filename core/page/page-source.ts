@@ -10,12 +10,16 @@ import type { Stop } from '../stop/stop.ts';
 import type { StopAct } from '../stop/stop-act.ts';
 import type { AgentActivity } from './agent-activity.ts';
 
+/** `silent`: they do not report. `behind`: connected, and not at the revision of the active policies. */
+export type SidecarCounts = { readonly connected: number; readonly silent: number; readonly behind: number };
+
 /** How everything stands, in all namespaces. */
 export type PageState = MostUsed & {
   /** Of the active policies. */
   readonly revision: number;
-  /** `silent`: they do not report. `behind`: connected, and not at that revision. */
-  readonly sidecars: { readonly connected: number; readonly silent: number; readonly behind: number };
+  readonly sidecars: SidecarCounts;
+  /** The same by namespace; left out by a sidecar that is alone. */
+  readonly sidecarsIn?: ReadonlyMap<string, SidecarCounts>;
   /** Each agent once, whatever number of sidecars it has. */
   readonly agents: readonly AgentActivity[];
   /** Active ones: of people and of rules for runaways, which are `StopAct`s, and of policies. */

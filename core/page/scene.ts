@@ -3,7 +3,7 @@
 import type { AgentActivity } from './agent-activity.ts';
 import { type Cause, findCauses, limitOfDecision } from './causes.ts';
 import type { AgentState, LimitRow } from './page-api.ts';
-import type { PageState } from './page-source.ts';
+import type { PageState, SidecarCounts } from './page-source.ts';
 import { isCommon, ShownLimits, shareOf } from './shown-limits.ts';
 import { reaches, type Sight, toPlace } from './sight.ts';
 import type { UseTrend } from './use-trend.ts';
@@ -35,6 +35,16 @@ export class Scene {
     }
     for (const cause of this.causes.toReversed())
       for (const { namespace, name } of cause.agents) this.blocked.set(toPlace(namespace, name), cause);
+  }
+
+  /** Those of the namespaces that are shown. */
+  get sidecars(): SidecarCounts {
+    const { sidecars, sidecarsIn } = this.state;
+    const { shown } = this.sight;
+    if (shown === 'all' || sidecarsIn === undefined) return sidecars;
+    const sumOf = (kind: keyof SidecarCounts): number =>
+      [...shown].reduce((sum, namespace) => sum + (sidecarsIn.get(namespace)?.[kind] ?? 0), 0);
+    return { connected: sumOf('connected'), silent: sumOf('silent'), behind: sumOf('behind') };
   }
 
   stateOf(namespace: string, name: string): AgentState {

@@ -50,7 +50,7 @@ export function createPageSource(replica: ControlReplica, parts: PageParts): Pag
     const { agents } = board;
     return {
       ...{ ...limits, revision, agents },
-      sidecars: countSidecars(sidecars, revision, board),
+      ...countSidecars(sidecars, revision, board),
       stops: activeAt([...acts, ...toPolicyStops(parts.policies(), revision, agents)], clock.wallMs()),
       approvals: approvals.filter((approval) => approval.state === 'open'),
     };
@@ -75,11 +75,20 @@ function countSidecars(
   { sidecars, missing }: Pick<ReplicaState, 'sidecars' | 'missing'>,
   revision: number,
   board: ActivityBoard,
-): PageState['sidecars'] {
-  const reporting = sidecars.filter(({ instance }) => board.has(instance));
-  return {
-    connected: reporting.length,
-    silent: missing.length + sidecars.length - reporting.length,
-    behind: reporting.filter((sidecar) => sidecar.revision < revision).length,
+): Pick<PageState, 'sidecars' | 'sidecarsIn'> {
+  const all = { connected: 0, silent: 0, behind: 0 };
+  const sidecarsIn = new Map<string, typeof all>();
+  const count = (namespace: string, kind: keyof typeof all): void => {
+    const own = sidecarsIn.get(namespace) ?? { connected: 0, silent: 0, behind: 0 };
+    sidecarsIn.set(namespace, own);
+    own[kind] += 1;
+    all[kind] += 1;
   };
+  for (const { namespace } of missing) count(namespace, 'silent');
+  for (const sidecar of sidecars) {
+    const reports = board.has(sidecar.instance);
+    count(sidecar.namespace, reports ? 'connected' : 'silent');
+    if (reports && sidecar.revision < revision) count(sidecar.namespace, 'behind');
+  }
+  return { sidecars: all, sidecarsIn };
 }

@@ -118,10 +118,10 @@ export class PageViews {
   }
 
   async limits(sight: Sight, offset: number): Promise<LimitsReply> {
-    const { state, limits } = await this.scene(sight);
+    const { state, sidecars, limits } = await this.scene(sight);
     return {
       revision: state.revision,
-      sidecars: { connected: state.sidecars.connected, behind: state.sidecars.behind },
+      sidecars: { connected: sidecars.connected, behind: sidecars.behind },
       limits: limits.all.slice(offset, offset + PAGE_ROWS).map(({ row }) => row),
       after: toAfter(offset, limits.all.length),
     };

@@ -75,6 +75,7 @@ describe('the state of the page', () => {
     await until(counts, (text) => text === '{"connected":2,"silent":0,"behind":1}');
     other.close();
     await until(counts, (text) => text === '{"connected":1,"silent":1,"behind":0}');
+    await until(stateOf(replica), ({ sidecarsIn }) => sidecarsIn?.get('default')?.silent === 1);
   });
 
   it('has the stops of people, and those of policies for the agents that these select', async () => {

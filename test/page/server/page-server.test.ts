@@ -211,6 +211,22 @@ describe('a viewer of one namespace', () => {
     expect((await root.send<Overview>('overview?namespace=a')).month.spent).toBe(2);
   });
 
+  it('is told of its own sidecars alone', async () => {
+    const { root, as } = await startPage({
+      sidecars: { connected: 9, silent: 5, behind: 3 },
+      sidecarsIn: new Map([
+        ['a', { connected: 2, silent: 1, behind: 0 }],
+        ['secret', { connected: 7, silent: 4, behind: 3 }],
+      ]),
+    });
+    const views = [root.overview(), as('ann').overview(), as('ann').send<LimitsReply>('limits')];
+    expect((await Promise.all(views)).map(({ sidecars }) => sidecars)).toEqual([
+      { connected: 9, silent: 5 },
+      { connected: 2, silent: 1 },
+      { connected: 2, behind: 0 },
+    ]);
+  });
+
   it('changes nothing elsewhere with the ids of somebody who may, and a reader changes nothing at all', async () => {
     const { root, as, world, acts } = await start();
     const [{ blocked }, { limits }] = [await root.overview(), await root.send<LimitsReply>('limits')];
