@@ -10,14 +10,25 @@ import { Problem } from '../../runtime/problem.ts';
 import { type Acting, checkRight, toLate } from './acting.ts';
 import { toUndoToken, type Undo } from './undo-token.ts';
 
+/** For whoever acts in some namespaces only: a control plane has room for 256 stops in all. */
+const MAX_IN_NAMESPACE = 32;
+
 /** It replaces no stop with the same target. */
 export async function stop(acting: Acting, wanted: Omit<Stop, 'by'>): Promise<ActReply> {
   const { source, sight, by } = acting;
   const act: StopAct = { ...wanted, kind: 'stop', by, atMs: sight.wallMs };
-  checkRight(acting, namespaceOfStop(act));
+  const namespace = namespaceOfStop(act);
+  checkRight(acting, namespace);
   const id = idOfTarget(act.target, sight);
-  const before = await findActive(acting, id);
+  const active = await activeStops(acting);
+  const before = active.find(({ target }) => idOfTarget(target, sight) === id);
   if (before !== undefined) throw toLate(acting, before.by, 'stopped it', before.atMs);
+  const own = active.filter((each) => namespaceOfStop(each) === namespace);
+  if (sight.acts !== 'all' && own.length >= MAX_IN_NAMESPACE)
+    throw new Problem(
+      'EXHAUSTED',
+      `This namespace has ${own.length} stops: resume one, or write the stop into a policy.`,
+    );
   if ((await source.stop(act)) === 'full')
     throw new Problem('EXHAUSTED', 'There are too many stops: resume one first.');
   const undo = toUndoToken({ of: 'stop', id, second: toSecond(act.atMs) });
@@ -27,7 +38,7 @@ export async function stop(acting: Acting, wanted: Omit<Stop, 'by'>): Promise<Ac
 /** With `second`: only the stop that was made then. */
 export async function resume(acting: Acting, id: string, second?: number): Promise<ActReply> {
   const { source, sight, by } = acting;
-  const found = await findActive(acting, id);
+  const found = (await activeStops(acting)).find(({ target }) => idOfTarget(target, sight) === id);
   if (found === undefined) throw await toGone(acting, id);
   checkRight(acting, namespaceOfStop(found));
   if (second !== undefined && toSecond(found.atMs) !== second)
@@ -51,10 +62,11 @@ export async function undoStop(acting: Acting, { of, id, second }: Undo & { of: 
   return stop(acting, { target, untilMs, reason });
 }
 
-async function findActive({ source, sight }: Acting, id: string): Promise<StopAct | undefined> {
-  return activeAt((await source.state()).stops, sight.wallMs)
-    .filter((each): each is StopAct => 'kind' in each)
-    .find((each) => sees(sight, namespaceOfStop(each)) && idOfTarget(each.target, sight) === id);
+/** Those in sight, but for those of policies. */
+async function activeStops({ source, sight }: Acting): Promise<StopAct[]> {
+  return activeAt((await source.state()).stops, sight.wallMs).filter(
+    (each): each is StopAct => 'kind' in each && sees(sight, namespaceOfStop(each)),
+  );
 }
 
 async function actsOn({ source, sight }: Acting, id: string): Promise<StopAct[]> {

@@ -227,6 +227,17 @@ describe('a viewer of one namespace', () => {
     ]);
   });
 
+  it('cannot take the room that all have for stops', async () => {
+    const stops = Array.from({ length: 31 }, (_, at) => stopOf({ namespace: 'a', agent: `${at}` }));
+    const { root, as } = await startPage({ stops: [...stops, stopOf({ namespace: 'secret' })] });
+    const replies = [
+      await as('ann').stop('a', 'x'),
+      await as('ann').stop('a', 'y'),
+      await root.stop('a', 'y'),
+    ];
+    expect(replies.map(({ status }) => status)).toEqual([200, 429, 200]);
+  });
+
   it('changes nothing elsewhere with the ids of somebody who may, and a reader changes nothing at all', async () => {
     const { root, as, world, acts } = await start();
     const [{ blocked }, { limits }] = [await root.overview(), await root.send<LimitsReply>('limits')];
