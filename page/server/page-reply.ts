@@ -26,8 +26,11 @@ export function toJsonReply(data: unknown, headers: PageReply['headers'] = {}): 
   return { status: 200, body: JSON.stringify(data), headers: { 'content-type': JSON_TYPE, ...headers } };
 }
 
-export function toProblemReply({ status, detail }: ProblemReply): PageReply {
-  return { ...toJsonReply({ status, detail }), status };
+export function toProblemReply(
+  { status, detail }: ProblemReply,
+  headers: PageReply['headers'] = {},
+): PageReply {
+  return { ...toJsonReply({ status, detail }, headers), status };
 }
 
 /** A browser may keep it, and asks each time whether it still holds. */

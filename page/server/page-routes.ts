@@ -103,8 +103,11 @@ export class PageRoutes {
   async #session(request: IncomingMessage): Promise<PageReply> {
     const { access } = this.#parts;
     const viewer = await access.viewer(request);
-    // Signing in would not help.
-    if ('status' in viewer && viewer.status > 403) return toProblemReply(viewer);
+    if ('status' in viewer && viewer.status !== 401) {
+      // A sign-in that gives no rights would keep its owner from the form.
+      const cookie = viewer.status === 403 ? await access.signIn?.(request, undefined) : undefined;
+      return toProblemReply(viewer, typeof cookie === 'string' ? { 'set-cookie': cookie } : {});
+    }
     const name = 'status' in viewer ? null : viewer.name || null;
     return toJsonReply({ name, mayRead: !('status' in viewer), proof: access.proof } satisfies SessionReply);
   }

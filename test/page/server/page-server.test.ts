@@ -365,6 +365,15 @@ describe('requests', () => {
     expect((await nobody.post('session', { token: 'wrong' })).status).toBe(401);
   });
 
+  it('of somebody who is known and has no rights are told so, and end their sign-in', async () => {
+    const { root } = await startPage();
+    const reply = await fetch(root.url('session'), { headers: { viewer: 'otto' } });
+    expect([await reply.json(), reply.headers.get('set-cookie')]).toEqual([
+      { status: 403, detail: 'Ask for a role.' },
+      'session=',
+    ]);
+  });
+
   it('that another site can make change nothing', async () => {
     const { root, acts, port } = await startPage();
     const foreign = [

@@ -7,7 +7,7 @@ import { type HourSum, NO_AMOUNTS, sumAmounts } from '../../../core/history/hour
 import type { HistoryQuery, HistoryReader, Span } from '../../../core/history/usage-history.ts';
 import type { PageSource, PageState, PastActs } from '../../../core/page/page-source.ts';
 import { applyAct, type StopAct } from '../../../core/stop/stop-act.ts';
-import type { PageAccess, Viewer } from '../../../page/server/access.ts';
+import type { AccessDenial, PageAccess, Viewer } from '../../../page/server/access.ts';
 import { createPageServer } from '../../../page/server/page-server.ts';
 import { NOW, stateOf } from '../../core/page/samples.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
@@ -17,7 +17,8 @@ import { pageAt } from './page-client.ts';
 const A = new Set(['a']);
 
 /** By the header `viewer`. */
-const VIEWERS: Readonly<Record<string, Viewer>> = {
+const VIEWERS: Readonly<Record<string, Viewer | AccessDenial>> = {
+  otto: { status: 403, detail: 'Ask for a role.' },
   root: { name: 'root', reads: 'all', acts: 'all' },
   ann: { name: 'ann', reads: A, acts: A },
   rita: { name: 'rita', reads: 'all', acts: new Set() },
