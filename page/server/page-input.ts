@@ -1,6 +1,7 @@
 // What requests to the page say, checked. Each function throws a Problem (INVALID) that names the field and what it must be.
 
 import { createHash } from 'node:crypto';
+import { MAX_ID_LENGTH } from '../../core/call.ts';
 import { type AnswerRequest, GROUPINGS, ORDERS } from '../../core/page/page-api.ts';
 import { reaches, type Sight } from '../../core/page/sight.ts';
 import type { RowsQuery } from '../../core/page/spend-table.ts';
@@ -15,7 +16,6 @@ import type { Viewer } from './access.ts';
 
 export type Body = Readonly<Record<string, unknown>>;
 
-const MAX_NAME = 256;
 const LATEST_MS = Date.UTC(9999, 0);
 
 /** Throws FORBIDDEN for a namespace that the viewer may not read. */
@@ -58,6 +58,11 @@ export function parseRowsQuery(query: URLSearchParams): RowsQuery {
   };
 }
 
+export function parseAgent(name: string): string {
+  if (name.length <= MAX_ID_LENGTH) return name;
+  throw new Problem('INVALID', `The name of an agent has ${MAX_ID_LENGTH} characters at most.`);
+}
+
 export function parseAnswer({ allow, amount }: Body): AnswerRequest {
   if (typeof allow !== 'boolean') throw invalid('allow', 'true or false');
   return amount === undefined ? { allow } : { allow, amount: parseSteps(amount) };
@@ -97,7 +102,7 @@ export function toId(text: string): string {
 
 function isName(name: unknown): name is string {
   return (
-    typeof name === 'string' && name !== '' && toPrintable(name, MAX_NAME) === name && !hasWildcard(name)
+    typeof name === 'string' && name !== '' && toPrintable(name, MAX_ID_LENGTH) === name && !hasWildcard(name)
   );
 }
 

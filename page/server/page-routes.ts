@@ -15,6 +15,7 @@ import { KeptAnswers } from './kept-answers.ts';
 import { checkOrigin, readBody } from './own-request.ts';
 import {
   type Body,
+  parseAgent,
   parseAnswer,
   parseOffset,
   parseRowsQuery,
@@ -36,7 +37,7 @@ type Asked = { readonly views: PageViews; readonly id: string; readonly query: U
 const VIEWS = new Map<string, (sight: Sight, asked: Asked) => Promise<object>>([
   ['overview', (sight, { views }) => views.overview(sight)],
   ['rows', (sight, { views, query }) => views.rows(sight, parseRowsQuery(query))],
-  ['agents/', (sight, { views, id }) => views.agent(sight, id)],
+  ['agents/', (sight, { views, id }) => views.agent(sight, parseAgent(id))],
   ['limits', (sight, { views, query }) => views.limits(sight, parseOffset(query))],
   ['activity', (sight, { views, query }) => views.activity(sight, parseOffset(query))],
 ]);
@@ -86,6 +87,9 @@ export class PageRoutes {
     if (act === undefined) throw toUnknownRoute();
     const actor = await access.actor(request);
     if ('status' in actor) return toProblemReply(actor);
+    // Each act, done or not, waits for the others and empties what is kept.
+    if (actor.acts !== 'all' && actor.acts.size === 0)
+      throw new Problem('FORBIDDEN', 'You may only read: ask somebody who may act.');
     const body = await readBody(request);
     const done = this.#lastAct
       .then(() => {

@@ -17,6 +17,7 @@ import {
   type Use,
 } from '../../core/page/spend-table.ts';
 import { type Freshness, KeptAnswers } from './kept-answers.ts';
+import { toId } from './page-input.ts';
 
 /** Rows that are kept, of each kind. An answer weighs a few more than it has. */
 const MAX_ROWS = 200_000;
@@ -111,9 +112,9 @@ export class SpendReader {
   }
 }
 
-/** The same for the same namespaces. */
+/** The same for the same namespaces, and short however many they are: thousands of keys are kept. */
 export function keyOfReach(reach: Reach): string {
-  return reach === 'all' ? reach : JSON.stringify([...reach].sort());
+  return reach === 'all' ? reach : toId(JSON.stringify([...reach].sort()));
 }
 
 function keyOf({ reach, agent, by }: Question, { fromMs, toMs }: Span): string {

@@ -374,6 +374,13 @@ describe('requests', () => {
     ]);
   });
 
+  it('that can have no effect cost the source nothing', async () => {
+    const { root, as, world } = await startPage({}, [sumOf('x', 1)]);
+    expect((await root.send(`agents/${'x'.repeat(257)}`)).status).toBe(400);
+    expect((await as('rita').post('answers/r-x', { allow: true })).status).toBe(403);
+    expect([world.reads, world.queries]).toEqual([0, []]);
+  });
+
   it('that another site can make change nothing', async () => {
     const { root, acts, port } = await startPage();
     const foreign = [
