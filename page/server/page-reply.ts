@@ -33,10 +33,15 @@ export function toProblemReply(
   return { ...toJsonReply({ status, detail }, headers), status };
 }
 
-/** A browser may keep it, and asks each time whether it still holds. */
-export function withTag(reply: PageReply): PageReply {
-  const headers = { etag: `"${toId(reply.body)}"`, 'cache-control': 'private, no-cache' };
+/** A browser may keep it, and asks each time whether it still holds. `content`: what must be the same for that. */
+export function withTag(reply: PageReply, content = reply.body): PageReply {
+  const headers = { etag: `"${toId(content)}"`, 'cache-control': 'private, no-cache' };
   return { ...reply, headers: { ...reply.headers, ...headers } };
+}
+
+/** Its tag leaves out `at`, the time of the server: the page counts on from the one that it has. */
+export function toViewReply(view: object): PageReply {
+  return withTag(toJsonReply(view), JSON.stringify({ ...view, at: undefined }));
 }
 
 export function sendReply(request: IncomingMessage, response: ServerResponse, reply: PageReply): void {

@@ -24,7 +24,7 @@ import {
   parseSteps,
   parseStop,
 } from './page-input.ts';
-import { type PageReply, toJsonReply, toProblemReply, withTag } from './page-reply.ts';
+import { type PageReply, toJsonReply, toProblemReply, toViewReply } from './page-reply.ts';
 import { keptFor, keyOfSight, PageViews } from './page-views.ts';
 import { resume, stop, undoStop } from './stop-acts.ts';
 import { parseUndoToken } from './undo-token.ts';
@@ -77,7 +77,7 @@ export class PageRoutes {
     if ('status' in viewer) return toProblemReply(viewer);
     const sight = parseSight(viewer, query, clock.wallMs());
     return this.#replies.get([keyOfSight(sight), path, query].join('\n'), keptFor(clock), async () =>
-      withTag(toJsonReply(await view(sight, asked))),
+      toViewReply(await view(sight, asked)),
     );
   }
 

@@ -438,6 +438,19 @@ describe('requests', () => {
     );
   });
 
+  it('get 304 for an overview in which only the time has passed', async () => {
+    const sums = [sumOf('x', 1)];
+    const { root, clock } = await startPage({}, sums);
+    const get = (etag = '') =>
+      fetch(root.url('overview'), { headers: { viewer: 'root', 'if-none-match': etag } });
+    const etag = (await get()).headers.get('etag') ?? '';
+    clock.advance(2_000);
+    expect((await get(etag)).status).toBe(304);
+    sums.push(sumOf('x', 1));
+    clock.advance(2_000);
+    expect(await (await get(etag)).json()).toMatchObject({ at: '2026-12-14T14:30:04.000Z' });
+  });
+
   it('get the problem of a source that fails, which is not kept', async () => {
     const { root, source } = await startPage();
     const { state } = source;
