@@ -10,7 +10,7 @@ import { type Named, namespaceOfStop } from './causes.ts';
 import type { ActRow } from './page-api.ts';
 import type { PastActs, PolicyEdit } from './page-source.ts';
 import { describeAmount, describeTarget, describeTime, fromAuthor } from './sentences.ts';
-import { namespaceOfPolicy, type Sight, sees, toTime } from './sight.ts';
+import { isTime, namespaceOfPolicy, type Sight, sees, toTime } from './sight.ts';
 
 /** An act, whose words are made only if it is shown. */
 type Entry = {
@@ -39,6 +39,8 @@ export function toActRows(
     ...past.budgets.filter(({ act }) => !act.id.startsWith('approval-')).flatMap(ofBudget),
     ...past.stops.map((act) => ofStop(act, sight)),
   ]
+    // On one machine an agent can write the files that these come from.
+    .filter(({ atMs }) => isTime(atMs))
     .filter((entry) => sees(sight, entry.namespace) && isAbout(entry))
     .reverse()
     .sort((a, b) => b.atMs - a.atMs);

@@ -35,9 +35,14 @@ export function toPlace(namespace: string, name: string): string {
   return `${namespace}\n${name}`;
 }
 
+/** A date can hold it. */
+export function isTime(wallMs: number): boolean {
+  return Math.abs(wallMs) <= 8.64e15;
+}
+
 /** ISO 8601; null for a time that never comes. */
 export function toIso(wallMs: number): string | null {
-  return Math.abs(wallMs) <= 8.64e15 ? toTime(wallMs) : null;
+  return isTime(wallMs) ? toTime(wallMs) : null;
 }
 
 /** ISO 8601, in UTC. */

@@ -451,6 +451,13 @@ describe('requests', () => {
     expect(await (await get(etag)).json()).toMatchObject({ at: '2026-12-14T14:30:04.000Z' });
   });
 
+  it('get Activity and the view of an agent although a record has a time that does not exist', async () => {
+    const answers = [9e15, NOW].map((answeredMs) => requestOf('x', { state: 'used', answeredMs }));
+    const { root } = await startPage({ agents: [agentOf('x')] }, [], { answers });
+    for (const view of ['activity', 'agents/x'])
+      expect(await root.send(view)).toMatchObject({ acts: [{ at: '2026-12-14T14:30:00.000Z' }] });
+  });
+
   it('get the problem of a source that fails, which is not kept', async () => {
     const { root, source } = await startPage();
     const { state } = source;
