@@ -19,7 +19,7 @@ const MAX_PARTS = 20;
 const SENTENCES: Readonly<Partial<Record<AgentState, string>>> = {
   running: 'It is running, and nothing blocks it.',
   held: 'A call of it waits for a limit, and passes by itself when there is room.',
-  idle: 'It has made no call in the last 5 minutes, and nothing blocks it.',
+  idle: 'No call of it was allowed here in the last 5 minutes, and nothing blocks it.',
 };
 
 /** What it used today, by each of these. */

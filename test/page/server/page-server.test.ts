@@ -90,6 +90,12 @@ describe('sums', () => {
   });
 });
 
+it('an agent that has no call allowed is not said to make none', async () => {
+  const decisions = [denialOf({ reason: 'TOOL_RESTRICTED' })];
+  const { root } = await startPage({ agents: [agentOf('x', { lastAllowedMs: 0, decisions })] });
+  expect((await root.send<AgentReply>('agents/x')).sentence).toMatch(/^No call of it was allowed here/);
+});
+
 it('with more than 1,000 agents sums are made every ten seconds', async () => {
   const sums = [sumOf('x', 1)];
   const { root, clock } = await startPage(
