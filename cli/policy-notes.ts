@@ -7,7 +7,7 @@ import { holdsFor, type Labels, type Selector, toSelectorText } from '../core/po
 import { policyLabel } from '../core/refusal.ts';
 import { agentLabels } from '../sidecar/identity/agent-labels.ts';
 import type { SidecarSettings } from '../sidecar/settings.ts';
-import type { SidecarParts } from '../sidecar/sidecar.ts';
+import type { SidecarParts } from '../sidecar/sidecar-parts.ts';
 import { describeProblems } from './check.ts';
 import type { Standalone } from './standalone.ts';
 

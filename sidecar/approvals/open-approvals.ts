@@ -6,7 +6,7 @@ import { type ApprovalDesk, ApprovalKeeper, type KeeperParts } from '../../wire/
 import { approvalRoutes } from '../../wire/approvals/approval-routes.ts';
 import type { Governor } from '../call/governor.ts';
 import type { Metrics } from '../metrics.ts';
-import type { SidecarParts } from '../sidecar.ts';
+import type { SidecarParts } from '../sidecar-parts.ts';
 import { ApprovalGate } from './approval-gate.ts';
 import { LocalBooks } from './local-books.ts';
 

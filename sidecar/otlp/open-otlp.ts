@@ -8,7 +8,7 @@ import type { CallContext } from '../call/call-context.ts';
 import type { Governor } from '../call/governor.ts';
 import type { Metrics } from '../metrics.ts';
 import type { CallRecords } from '../records/call-records.ts';
-import type { SidecarParts } from '../sidecar.ts';
+import type { SidecarParts } from '../sidecar-parts.ts';
 
 export type OtlpParts = Pick<SidecarParts, 'version' | 'workload' | 'log' | 'providers'>;
 

@@ -13,7 +13,7 @@ import { Problem } from '../../runtime/problem.ts';
 import type { StopSource } from '../call/active-stops.ts';
 import type { Governor } from '../call/governor.ts';
 import { parseJson } from '../protocol/http/json-body.ts';
-import type { SidecarParts } from '../sidecar.ts';
+import type { SidecarParts } from '../sidecar-parts.ts';
 import { replay, StopFile } from './stop-file.ts';
 
 type StopParts = Pick<SidecarParts, 'workload' | 'log' | 'stopFolder' | 'stopChanged' | 'confirmation'>;

@@ -11,7 +11,7 @@ import { Problem } from '../../runtime/problem.ts';
 import type { ApprovalKeeper } from '../../wire/approvals/approval-keeper.ts';
 import type { Governor } from '../call/governor.ts';
 import { createLoopbackAccess } from '../identity/loopback-access.ts';
-import type { SidecarParts } from '../sidecar.ts';
+import type { SidecarParts } from '../sidecar-parts.ts';
 import { replay } from '../stops/stop-file.ts';
 import type { StopSources } from '../stops/stop-sources.ts';
 import { readBudgetHistory } from '../usage-store/budget-history.ts';

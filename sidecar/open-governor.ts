@@ -1,0 +1,122 @@
+// The part of a sidecar that decides: the governor, what acts on it, and the policies that it follows.
+
+import { planPolicySet, planStops } from '../core/policy/plan.ts';
+import type { PolicyLoad } from '../core/policy/policy-source.ts';
+import { planAnomaly } from '../core/runaway/anomaly-plan.ts';
+import type { StopAct } from '../core/stop/stop-act.ts';
+import { joinRoutes } from '../runtime/health-server.ts';
+import type { Lifecycle } from '../runtime/lifecycle.ts';
+import { Problem } from '../runtime/problem.ts';
+import { reportAdaptations } from './adaptive/adaptation-report.ts';
+import type { ApprovalGate } from './approvals/approval-gate.ts';
+import { openApprovals } from './approvals/open-approvals.ts';
+import { DECIDER_BOUNDS } from './bounds.ts';
+import { Governor } from './call/governor.ts';
+import { observeGovernor } from './call/governor-metrics.ts';
+import { logPriorities } from './call/log-priorities.ts';
+import type { ControlPlane, ControlPlaneOptions } from './control/control-plane.ts';
+import { lockState } from './control/state-lock.ts';
+import { agentLabels } from './identity/agent-labels.ts';
+import type { Metrics } from './metrics.ts';
+import { openNotices } from './notices/open-notices.ts';
+import { RunawayWatch } from './runaways/runaway-watch.ts';
+import type { SidecarSettings } from './settings.ts';
+import { CLOSE_GRACE_MS, type Foundation, type SidecarParts } from './sidecar-parts.ts';
+import { StopSources } from './stops/stop-sources.ts';
+import type { KeptUse } from './usage-store/kept-use.ts';
+import { OwnBudgets } from './usage-store/own-budgets.ts';
+import { PolicyEdits } from './views/policy-edits.ts';
+
+/** The governor with the stops of this machine, and the control plane that it follows. It has no policies yet. */
+export async function openGovernor(
+  settings: SidecarSettings,
+  parts: SidecarParts,
+  { clock, lifecycle, metrics, kept }: Foundation & { readonly metrics: Metrics; readonly kept: KeptUse },
+) {
+  const stopsChanged = (all: readonly StopAct[]): void => stops.setActs('control', all);
+  const control = await openControl(settings, parts, { clock, lifecycle }, { metrics, stopsChanged });
+  const governor = new Governor(DECIDER_BOUNDS, clock, { ...kept, shared: control?.limits });
+  lifecycle.onStop('governor', () => governor.close(), 0);
+  reportAdaptations(governor, metrics, parts.log);
+  const stops = new StopSources(governor, clock, parts, control);
+  await stops.followMachine(lifecycle);
+  const reported = openNotices(settings, parts, { clock, lifecycle, metrics, governor, stops, control });
+  const runaways = new RunawayWatch({
+    clock,
+    metrics,
+    governor,
+    stops,
+    reported,
+    noticed: parts.runawayNoticed,
+  });
+  observeGovernor(metrics, governor, runaways.held);
+  const budgets = new OwnBudgets({ ...parts, governor, kept, metrics });
+  const approvals = openApprovals(parts, { governor, clock, metrics, budgets }, control?.approvals);
+  const routes = joinRoutes(stops.routes, approvals.routes, budgets.routes);
+  const person = parts.confirmation && { confirmation: parts.confirmation, ...routes };
+  const edits = new PolicyEdits(clock);
+  return { governor, control, stops, runaways, approvals, person, metrics, budgets, edits };
+}
+
+/** Nothing is connected yet; undefined where the policies are this process's own. */
+async function openControl(
+  settings: SidecarSettings,
+  { workload, version, log }: SidecarParts,
+  { clock, lifecycle }: Foundation,
+  told: Pick<ControlPlaneOptions, 'metrics' | 'stopsChanged'>,
+): Promise<ControlPlane | undefined> {
+  const { control, state } = settings;
+  if (control === undefined) return undefined;
+  if (state !== undefined) lifecycle.onStop('state lock', lockState(state), 0);
+  // The library of gRPC takes memory, so only who wants it loads it.
+  const { ControlPlane } = await import('./control/control-plane.ts');
+  const plane = new ControlPlane({ control, settings, workload, version, clock, log, ...told });
+  lifecycle.onStop('control plane', () => plane.close(), CLOSE_GRACE_MS);
+  return plane;
+}
+
+/** Puts the first policies into force and every later good reading of them. */
+export async function followPolicies(
+  settings: SidecarSettings,
+  { source, policiesChanged, log }: SidecarParts,
+  followers: {
+    readonly governor: Governor;
+    readonly metrics: Metrics;
+    readonly lifecycle: Lifecycle;
+    readonly control: ControlPlane | undefined;
+    readonly kept: KeptUse;
+    readonly stops: StopSources;
+    readonly runaways: RunawayWatch;
+    readonly approvals: ApprovalGate;
+    readonly edits: PolicyEdits;
+  },
+): Promise<void> {
+  const { governor, metrics, lifecycle, control, kept, stops } = followers;
+  const agent = agentLabels(settings);
+  const take = (load: PolicyLoad, revision: number): void => {
+    const reach = control === undefined ? 'process' : 'cluster';
+    if (load.kind === 'loaded') {
+      const planned = planPolicySet(load.policies, agent, revision, reach);
+      kept.prepare(planned.rules, governor.revision === 0);
+      // First: new limits may let in a held call.
+      stops.set('policies', planStops(load.policies, agent, revision, reach));
+      const before = governor.priorities;
+      followers.approvals.apply(planned);
+      governor.apply(planned);
+      followers.runaways.follow(planAnomaly(load.policies, agent, revision, reach));
+      followers.edits.take(load, revision);
+      logPriorities(log, before, governor.priorities);
+    } else metrics.policyLoadFailures.at({}).add(1);
+    policiesChanged(load, governor.revision);
+  };
+  if (control !== undefined) {
+    await control.start(governor, take);
+    return;
+  }
+  if (source === undefined) throw new Error('a sidecar without policies and without a control plane');
+  const first = await source.load();
+  take(first, 1);
+  if (first.kind === 'broken') throw new Problem('INVALID', 'the policies are not valid');
+  source.watch((load) => take(load, governor.revision + 1));
+  lifecycle.onStop('policy source', () => source.close(), 0);
+}

@@ -1,0 +1,95 @@
+// What a sidecar serves beside its proxy: the gRPC API, the page, and probes and metrics.
+
+import { resolve } from 'node:path';
+import { createHealthServer } from '../runtime/health-server.ts';
+import type { Lifecycle } from '../runtime/lifecycle.ts';
+import { Problem } from '../runtime/problem.ts';
+import type { Telemetry } from '../runtime/telemetry.ts';
+import type { Governor } from './call/governor.ts';
+import type { ControlPlane } from './control/control-plane.ts';
+import type { GrpcContext } from './grpc-api/grpc-context.ts';
+import type { HttpProxy } from './http-proxy/http-proxy.ts';
+import type { CallRecords } from './records/call-records.ts';
+import type { SidecarSettings } from './settings.ts';
+import { CLOSE_GRACE_MS, type Foundation, type SidecarParts } from './sidecar-parts.ts';
+import type { KeptUse } from './usage-store/kept-use.ts';
+import type { PageParts, PageWish } from './views/own-page.ts';
+
+/** Serves the gRPC API where it is asked for; its library is loaded only then, for it takes memory. */
+export async function serveGrpc(
+  { grpcPort, grpcSocket, grace }: SidecarSettings,
+  lifecycle: Lifecycle,
+  context: GrpcContext,
+): Promise<{ readonly target: string; openCalls(): number } | undefined> {
+  if (grpcPort === undefined && grpcSocket === undefined) return undefined;
+  const { GrpcServer } = await import('./grpc-api/grpc-server.ts');
+  const server = new GrpcServer(context);
+  lifecycle.onStop('grpc server', () => server.close(grace), grace + CLOSE_GRACE_MS);
+  const socket = grpcSocket === undefined ? undefined : resolve(grpcSocket);
+  const port = await server.listen({ port: grpcPort, socket });
+  const target = socket === undefined ? `127.0.0.1:${port}` : `unix:${socket}`;
+  return { target, openCalls: () => server.openCalls };
+}
+
+/** Its code is loaded only now. */
+export async function servePage(
+  wish: PageWish,
+  lifecycle: Lifecycle,
+  {
+    records,
+    proxy,
+    ...page
+  }: Omit<PageParts, 'history' | 'activity'> & { records: CallRecords; proxy: HttpProxy },
+): Promise<number> {
+  const { history } = records;
+  if (history === undefined) throw new Problem('UNSUPPORTED', 'the page is that of the control plane');
+  const { serveOwnPage } = await import('./views/own-page.ts');
+  const server = await serveOwnPage(wish, {
+    ...page,
+    history,
+    activity: () => records.activity(proxy.openByAgent()),
+  });
+  lifecycle.onStop('page', () => server.close(0), CLOSE_GRACE_MS);
+  return server.port;
+}
+
+export async function serveHealth(
+  settings: SidecarSettings,
+  parts: SidecarParts,
+  { clock, lifecycle }: Foundation,
+  {
+    proxy,
+    governor,
+    kept,
+    telemetry,
+    control,
+  }: {
+    proxy: HttpProxy;
+    governor: Governor;
+    kept: KeptUse;
+    telemetry: Telemetry;
+    control: ControlPlane | undefined;
+  },
+): Promise<number> {
+  const health = await createHealthServer({
+    host: settings.healthHost,
+    port: settings.healthPort,
+    clock,
+    // A pod that is not ready loses its place behind its Services, and so do routes of the agent that call no model. It is
+    // ready once there are policies to decide by; all else is reported.
+    readiness: () => [
+      proxy.isTakingCalls
+        ? { name: 'calls', ok: true, detail: 'Calls are taken.' }
+        : { name: 'calls', ok: false, detail: lifecycle.stopping ? 'Stopping.' : 'Starting.' },
+      governor.revision > 0
+        ? { name: 'policies', ok: true, detail: `Revision ${governor.revision} is in force.` }
+        : { name: 'policies', ok: false, detail: 'No policies have been received yet.' },
+      ...kept.checks,
+      ...(control?.checks ?? []),
+    ],
+    scrape: () => telemetry.scrape(),
+    onError: (error) => parts.log.warn('health server', { error }),
+  });
+  lifecycle.onStop('health server', () => health.close(CLOSE_GRACE_MS), CLOSE_GRACE_MS);
+  return health.port;
+}
