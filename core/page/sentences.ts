@@ -87,6 +87,8 @@ export function toDeniedSentence(
   const failure = reason && FAILURES[reason];
   if (failure)
     return `${capital(its)} limit ${failure}, so ${its} calls are denied. Flyball retries by itself.`;
+  if (reason === 'APPROVAL_UNAVAILABLE')
+    return `A person must allow ${its} calls, and cannot be asked at the moment. ${capital(its)} next call tries again.`;
   const at = Number.isFinite(untilMs) ? describeTime(untilMs, telling) : undefined;
   if (reason === 'LIMIT_IS_ZERO')
     return `${capital(its)} limit is 0. ${it} ${goes} on if the policy changes.`;

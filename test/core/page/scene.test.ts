@@ -70,6 +70,10 @@ it.each<[Partial<PageState>, string]>([
     'Its limit cannot be checked at the moment, so its calls are denied. Flyball retries by itself.',
   ],
   [
+    denied({ reason: 'APPROVAL_UNAVAILABLE', waitMs: 2 * MINUTE }),
+    'A person must allow its calls, and cannot be asked at the moment. Its next call tries again.',
+  ],
+  [
     denied({ reason: 'LIMIT_IS_ZERO', waitMs: 0 }, [budgetOf('x', '0', { quota: '0', burst: '0' })]),
     'Its limit is 0. It goes on if the policy changes.',
   ],
