@@ -6,7 +6,7 @@ import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
-import { EVER, sumOf } from '../history/sample-sums.ts';
+import { EVER, START_MS, sumOf } from '../history/sample-sums.ts';
 import { ControlClient } from '../sidecars/control-client.ts';
 
 let world: ControlWorld;
@@ -96,11 +96,9 @@ describe('the state of the page', () => {
 describe('the history of the page', () => {
   it('has once a report that went to two replicas, and nothing of one that is wrong', async () => {
     const replicas = [await world.start(named('test')), await world.start(named('test'))];
-    // Replicas go by the real clock, and drop what is old.
-    const hourMs = Math.floor(Date.now() / 3_600_000) * 3_600_000;
     for (const { address } of replicas) {
       const client = greet(address);
-      client.say({ case: 'usage', value: toUsageMessage(1, [sumOf({ hourMs })], hourMs) });
+      client.say({ case: 'usage', value: toUsageMessage(1, [sumOf()], START_MS) });
       await client.hear('usageStored');
       client.say({ case: 'usage', value: { seq: 2n, sums: '[[1]]' } });
       expect((await client.ended).details).toBe('usage.sums: agent is no text');
