@@ -156,7 +156,8 @@ it.each([
   const address = flag === '--page-port' ? `${port}` : `127.0.0.1:${port}`;
   const { code, err } = await flyball(given.with(given.indexOf(flag) + 1, address));
   taken.close();
-  expect([code, err]).toEqual([
+  // The page listens last: by then the replica may have logged whom it has met.
+  expect([code, err.replace(/^\{.*\n/gm, '')]).toEqual([
     125,
     `flyball control: port ${port} is taken; choose others with --listen, --health and --page-port\n`,
   ]);
