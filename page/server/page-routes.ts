@@ -15,6 +15,7 @@ import { KeptAnswers } from './kept-answers.ts';
 import { checkOrigin, readBody } from './own-request.ts';
 import {
   type Body,
+  parseAgent,
   parseAnswer,
   parseOffset,
   parseRowsQuery,
@@ -23,7 +24,7 @@ import {
   parseSteps,
   parseStop,
 } from './page-input.ts';
-import { type PageReply, toJsonReply, toProblemReply, withTag } from './page-reply.ts';
+import { type PageReply, toJsonReply, toProblemReply, toViewReply } from './page-reply.ts';
 import { keptFor, keyOfSight, PageViews } from './page-views.ts';
 import { resume, stop, undoStop } from './stop-acts.ts';
 import { parseUndoToken } from './undo-token.ts';
@@ -36,7 +37,7 @@ type Asked = { readonly views: PageViews; readonly id: string; readonly query: U
 const VIEWS = new Map<string, (sight: Sight, asked: Asked) => Promise<object>>([
   ['overview', (sight, { views }) => views.overview(sight)],
   ['rows', (sight, { views, query }) => views.rows(sight, parseRowsQuery(query))],
-  ['agents/', (sight, { views, id }) => views.agent(sight, id)],
+  ['agents/', (sight, { views, id }) => views.agent(sight, parseAgent(id))],
   ['limits', (sight, { views, query }) => views.limits(sight, parseOffset(query))],
   ['activity', (sight, { views, query }) => views.activity(sight, parseOffset(query))],
 ]);
@@ -76,7 +77,7 @@ export class PageRoutes {
     if ('status' in viewer) return toProblemReply(viewer);
     const sight = parseSight(viewer, query, clock.wallMs());
     return this.#replies.get([keyOfSight(sight), path, query].join('\n'), keptFor(clock), async () =>
-      withTag(toJsonReply(await view(sight, asked))),
+      toViewReply(await view(sight, asked)),
     );
   }
 
@@ -86,6 +87,9 @@ export class PageRoutes {
     if (act === undefined) throw toUnknownRoute();
     const actor = await access.actor(request);
     if ('status' in actor) return toProblemReply(actor);
+    // Each act, done or not, waits for the others and empties what is kept.
+    if (actor.acts !== 'all' && actor.acts.size === 0)
+      throw new Problem('FORBIDDEN', 'You may only read: ask somebody who may act.');
     const body = await readBody(request);
     const done = this.#lastAct
       .then(() => {
@@ -103,8 +107,11 @@ export class PageRoutes {
   async #session(request: IncomingMessage): Promise<PageReply> {
     const { access } = this.#parts;
     const viewer = await access.viewer(request);
-    // Signing in would not help.
-    if ('status' in viewer && viewer.status > 403) return toProblemReply(viewer);
+    if ('status' in viewer && viewer.status !== 401) {
+      // A sign-in that gives no rights would keep its owner from the form.
+      const cookie = viewer.status === 403 ? await access.signIn?.(request, undefined) : undefined;
+      return toProblemReply(viewer, typeof cookie === 'string' ? { 'set-cookie': cookie } : {});
+    }
     const name = 'status' in viewer ? null : viewer.name || null;
     return toJsonReply({ name, mayRead: !('status' in viewer), proof: access.proof } satisfies SessionReply);
   }

@@ -90,6 +90,12 @@ describe('sums', () => {
   });
 });
 
+it('an agent that has no call allowed is not said to make none', async () => {
+  const decisions = [denialOf({ reason: 'TOOL_RESTRICTED' })];
+  const { root } = await startPage({ agents: [agentOf('x', { lastAllowedMs: 0, decisions })] });
+  expect((await root.send<AgentReply>('agents/x')).sentence).toMatch(/^No call of it was allowed here/);
+});
+
 it('with more than 1,000 agents sums are made every ten seconds', async () => {
   const sums = [sumOf('x', 1)];
   const { root, clock } = await startPage(
@@ -211,6 +217,33 @@ describe('a viewer of one namespace', () => {
     expect((await root.send<Overview>('overview?namespace=a')).month.spent).toBe(2);
   });
 
+  it('is told of its own sidecars alone', async () => {
+    const { root, as } = await startPage({
+      sidecars: { connected: 9, silent: 5, behind: 3 },
+      sidecarsIn: new Map([
+        ['a', { connected: 2, silent: 1, behind: 0 }],
+        ['secret', { connected: 7, silent: 4, behind: 3 }],
+      ]),
+    });
+    const views = [root.overview(), as('ann').overview(), as('ann').send<LimitsReply>('limits')];
+    expect((await Promise.all(views)).map(({ sidecars }) => sidecars)).toEqual([
+      { connected: 9, silent: 5 },
+      { connected: 2, silent: 1 },
+      { connected: 2, behind: 0 },
+    ]);
+  });
+
+  it('cannot take the room that all have for stops', async () => {
+    const stops = Array.from({ length: 31 }, (_, at) => stopOf({ namespace: 'a', agent: `${at}` }));
+    const { root, as } = await startPage({ stops: [...stops, stopOf({ namespace: 'secret' })] });
+    const replies = [
+      await as('ann').stop('a', 'x'),
+      await as('ann').stop('a', 'y'),
+      await root.stop('a', 'y'),
+    ];
+    expect(replies.map(({ status }) => status)).toEqual([200, 429, 200]);
+  });
+
   it('changes nothing elsewhere with the ids of somebody who may, and a reader changes nothing at all', async () => {
     const { root, as, world, acts } = await start();
     const [{ blocked }, { limits }] = [await root.overview(), await root.send<LimitsReply>('limits')];
@@ -273,6 +306,21 @@ describe('acts', () => {
     );
   });
 
+  it('an answer reaches no request of the same budget that was left out of its line', async () => {
+    const { budget } = requestOf('x');
+    const ask = (id: string, namespace: string, agent: string) =>
+      requestOf(agent, { id, namespace, policy: '/all', ...(budget && { budget }) });
+    const approvals = [ask('1', 'a', 'x'), ask('2', 'a', 'x'), ask('3', 'a', 'y'), ask('4', 'b', 'x')];
+    const answered = async (view: string) => {
+      const { root, acts } = await startPage({ approvals });
+      const { blocked } = await root.send<AgentReply | Overview>(view);
+      await root.post(`answers/${[blocked].flat()[0]?.id}`, { allow: true });
+      return acts.answers.map(({ id }) => id).join('');
+    };
+    const views = ['agents/x?namespace=a', 'overview?namespace=a', 'overview'];
+    expect(await Promise.all(views.map(answered))).toEqual(['12', '123', '1234']);
+  });
+
   it('no stop replaces another, an undo lifts no later one, and a lifted one comes back as it was', async () => {
     const { root, as, clock, world } = await startPage();
     const first = await root.stop('a', 'x');
@@ -321,6 +369,22 @@ describe('requests', () => {
       'session=',
     ]);
     expect((await nobody.post('session', { token: 'wrong' })).status).toBe(401);
+  });
+
+  it('of somebody who is known and has no rights are told so, and end their sign-in', async () => {
+    const { root } = await startPage();
+    const reply = await fetch(root.url('session'), { headers: { viewer: 'otto' } });
+    expect([await reply.json(), reply.headers.get('set-cookie')]).toEqual([
+      { status: 403, detail: 'Ask for a role.' },
+      'session=',
+    ]);
+  });
+
+  it('that can have no effect cost the source nothing', async () => {
+    const { root, as, world } = await startPage({}, [sumOf('x', 1)]);
+    expect((await root.send(`agents/${'x'.repeat(257)}`)).status).toBe(400);
+    expect((await as('rita').post('answers/r-x', { allow: true })).status).toBe(403);
+    expect([world.reads, world.queries]).toEqual([0, []]);
   });
 
   it('that another site can make change nothing', async () => {
@@ -378,6 +442,26 @@ describe('requests', () => {
     expect(headers.get('content-security-policy')).toMatch(
       /^default-src 'none'; script-src 'self'; .* frame-ancestors 'none'$/,
     );
+  });
+
+  it('get 304 for an overview in which only the time has passed', async () => {
+    const sums = [sumOf('x', 1)];
+    const { root, clock } = await startPage({}, sums);
+    const get = (etag = '') =>
+      fetch(root.url('overview'), { headers: { viewer: 'root', 'if-none-match': etag } });
+    const etag = (await get()).headers.get('etag') ?? '';
+    clock.advance(2_000);
+    expect((await get(etag)).status).toBe(304);
+    sums.push(sumOf('x', 1));
+    clock.advance(2_000);
+    expect(await (await get(etag)).json()).toMatchObject({ at: '2026-12-14T14:30:04.000Z' });
+  });
+
+  it('get Activity and the view of an agent although a record has a time that does not exist', async () => {
+    const answers = [9e15, NOW].map((answeredMs) => requestOf('x', { state: 'used', answeredMs }));
+    const { root } = await startPage({ agents: [agentOf('x')] }, [], { answers });
+    for (const view of ['activity', 'agents/x'])
+      expect(await root.send(view)).toMatchObject({ acts: [{ at: '2026-12-14T14:30:00.000Z' }] });
   });
 
   it('get the problem of a source that fails, which is not kept', async () => {
