@@ -2,7 +2,6 @@
 
 import { PAGE_PORT as USUAL_PORT } from '../operator/page/page-settings.ts';
 import type { ReplicaPage } from '../operator/page/replica-page.ts';
-import { createClock } from '../runtime/clock.ts';
 import type { Confirmation } from '../sidecar/identity/confirmation.ts';
 import { createLoopbackAccess } from '../sidecar/identity/loopback-access.ts';
 import { CONFIRMATION, describeCode } from './confirm/shown-code.ts';
@@ -28,7 +27,7 @@ export function toControlPage(
   confirmation: Confirmation,
 ): ReplicaPage | undefined {
   if (port === 'off') return undefined;
-  const access = createLoopbackAccess(confirmation, systemUser(), createClock());
+  const access = createLoopbackAccess(confirmation, systemUser());
   return { address: { host: HOST, port: port ?? USUAL_PORT }, mayMove: port === undefined, access };
 }
 

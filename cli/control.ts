@@ -1,7 +1,7 @@
 // `flyball control --policies PATH --etcd URL`: one replica of the control plane.
 
 import { access, constants } from 'node:fs/promises';
-import { hostname, userInfo } from 'node:os';
+import { hostname } from 'node:os';
 import type { PolicyLoad } from '../core/policy/policy-source.ts';
 import { CONTROL_SETTINGS } from '../operator/control-settings.ts';
 import { ETCD_SETTINGS, toEtcdAddress } from '../operator/store/etcd-settings.ts';
@@ -15,6 +15,7 @@ import { type Command, EXIT, type Invocation } from './command.ts';
 import { chooseConfirmation } from './confirm/shown-code.ts';
 import { CONTROL_PAGE_SETTINGS, describePage, toControlPage } from './control-page.ts';
 import { createPolicyDirectory } from './policy-directory.ts';
+import { systemUser } from './stop/stop-actions.ts';
 import { untilStopped } from './stop-signal.ts';
 
 const TABLE = { ...CONTROL_SETTINGS, ...CONTROL_PAGE_SETTINGS, ...ETCD_SETTINGS } as const;
@@ -107,15 +108,6 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
       policiesRead: (load) => terminal.err(describeLoad(load)),
     },
   );
-}
-
-/** In a container the user often has a number alone. */
-function systemUser(): string {
-  try {
-    return userInfo().username;
-  } catch {
-    return `uid ${process.getuid?.()}`;
-  }
 }
 
 function describeLoad(load: PolicyLoad): string {

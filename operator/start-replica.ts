@@ -155,7 +155,7 @@ async function start(
   replica.join({ address, healthPort: health.port });
   lifecycle.onStop('replica', () => replica.leave(), LEAVE_GRACE_MS);
   return {
-    ...{ address, pageSource: replica.pageSource },
+    address,
     healthPort: health.port,
     approvalPort,
     pageSource: replica.pageSource,

@@ -2,13 +2,8 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { AccessDenial, PageAccess, Viewer } from '../../page/server/access.ts';
-import type { Clock } from '../../runtime/clock.ts';
 import { isLoopback } from '../../runtime/loopback.ts';
 import { CODE_HEADER, type Confirmation, isConfirmed } from './confirmation.ts';
-
-/** After so many wrong codes none is looked at, until the first of them is so old. Commands still work: nobody is locked out. */
-const MAX_WRONG = 10;
-const WRONG_MS = 10_000;
 
 const PROOFS = { code: 'code', none: 'none', unseen: 'never' } as const;
 
@@ -20,21 +15,15 @@ const DENIALS = {
   },
   missing: { status: 401, detail: 'Only a person can do this: give the code that the terminal shows.' },
   wrong: { status: 401, detail: 'That is not the code that the terminal shows.' },
-  tooMany: { status: 429, detail: 'Too many wrong codes: wait 10 seconds, or use the commands.' },
 } as const satisfies Record<string, AccessDenial>;
 
 /** `name`: of whoever has the code. */
-export function createLoopbackAccess(confirmation: Confirmation, name: string, clock: Clock): PageAccess {
+export function createLoopbackAccess(confirmation: Confirmation, name: string): PageAccess {
   const viewer: Viewer = { name, reads: 'all', acts: confirmation.kind === 'unseen' ? new Set() : 'all' };
-  let wrongMs: number[] = [];
   const checkCode = (code: string | string[] | undefined): AccessDenial | undefined => {
     if (confirmation.kind !== 'code') return confirmation.kind === 'none' ? undefined : DENIALS.unseen;
     if (typeof code !== 'string' || code === '') return DENIALS.missing;
-    wrongMs = wrongMs.filter((atMs) => clock.nowMs() - atMs < WRONG_MS);
-    if (wrongMs.length >= MAX_WRONG) return DENIALS.tooMany;
-    if (isConfirmed(confirmation, code)) return undefined;
-    wrongMs.push(clock.nowMs());
-    return DENIALS.wrong;
+    return isConfirmed(confirmation, code) ? undefined : DENIALS.wrong;
   };
   return {
     proof: PROOFS[confirmation.kind],

@@ -36,7 +36,7 @@ export type PageParts = {
 /** On loopback. Rejects as `createPageServer` does. */
 export function serveOwnPage({ port, person }: PageWish, page: PageParts): Promise<PageServer> {
   const { clock, parts } = page;
-  const access = createLoopbackAccess(parts.confirmation ?? { kind: 'unseen' }, person, clock);
+  const access = createLoopbackAccess(parts.confirmation ?? { kind: 'unseen' }, person);
   return createPageServer({ host: '127.0.0.1', port, source: toSource(page), access, clock, log: parts.log });
 }
 

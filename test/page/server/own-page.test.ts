@@ -13,7 +13,6 @@ import {
 } from '../../../core/page/page-api.ts';
 import { createLoopbackAccess } from '../../../sidecar/identity/loopback-access.ts';
 import { middayZone } from '../../midday-zone.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { PERSON, pay, payments } from '../../sidecar/approvals/world.ts';
 import { type GovernedOptions, policyOf } from '../../sidecar/governed.ts';
 import { untilClear } from '../../sidecar/http-proxy/books.ts';
@@ -206,19 +205,14 @@ it('everybody on the machine reads, under no other name than its own, and an act
   expect(await Promise.all(hosts.map(statusAs))).toEqual([200, 200, 403, 403]);
 });
 
-it('ten wrong codes in ten seconds are all that is looked at; without a terminal nobody acts', async () => {
-  const clock = createFakeClock();
-  const access = createLoopbackAccess(PERSON.confirmation, 'ann', clock);
+it('wrong codes do not lock the person out; without a terminal nobody acts', async () => {
+  const access = createLoopbackAccess(PERSON.confirmation, 'ann');
   const send = async (code: string, { actor } = access) => {
     const result = await actor({ headers: { host: 'localhost', 'flyball-code': code } } as never);
     return 'status' in result ? result.status : 200;
   };
-  for (let tries = 0; tries < 10; tries++) expect([await send(''), await send('wrong')]).toEqual([401, 401]);
-  expect(await send(PERSON.confirmation.code)).toBe(429);
-  clock.advance(10_000);
+  for (let tries = 0; tries < 100; tries++) expect([await send(''), await send('wrong')]).toEqual([401, 401]);
   expect(await send(PERSON.confirmation.code)).toBe(200);
-  const others = (['unseen', 'none'] as const).map((kind) =>
-    send('', createLoopbackAccess({ kind }, 'ann', clock)),
-  );
+  const others = (['unseen', 'none'] as const).map((kind) => send('', createLoopbackAccess({ kind }, 'ann')));
   expect(await Promise.all(others)).toEqual([403, 200]);
 });
