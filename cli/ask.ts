@@ -1,6 +1,6 @@
 // Asks a running sidecar, or a control replica, for one of its views. Whoever has taken its port answers in its place, so what comes is printable.
 
-import { request as httpRequest, type IncomingMessage } from 'node:http';
+import { request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { isMap } from '../core/policy/finding.ts';
@@ -21,11 +21,15 @@ export type Asked =
   /** `isLate`: it was not turned away, and no answer came in time. */
   | { readonly kind: 'silent'; readonly isLate?: true };
 
-type Sent = { readonly method?: 'POST'; readonly headers?: Readonly<Record<string, string>> };
+type Sent = {
+  readonly method?: 'POST';
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly timeoutMs?: number;
+};
 
 /** `path` is appended to the path of `base`, which may name an agent. All texts of the answer are printable. Never rejects. */
-export function ask(base: URL, path: string): Promise<Asked> {
-  return askFor(base, path, printable);
+export function ask(base: URL, path: string, timeoutMs = TIMEOUT_MS): Promise<Asked> {
+  return askFor(base, path, printable, { timeoutMs });
 }
 
 /** The same for what changes something there. */
@@ -47,25 +51,26 @@ async function askFor(
   base: URL,
   path: string,
   revive: (name: string, value: unknown) => unknown,
-  sent: Sent = {},
+  { timeoutMs = TIMEOUT_MS, ...sent }: Sent = {},
 ): Promise<Asked> {
+  const signal = AbortSignal.timeout(timeoutMs);
   try {
-    const response = await send(new URL(base.pathname.replace(/\/+$/, '') + path, base), sent);
+    const response = await send(new URL(base.pathname.replace(/\/+$/, '') + path, base), { ...sent, signal });
     const { statusCode: status = 0 } = response;
     if (status === 200) return { kind: 'answered', body: JSON.parse(await text(response), revive) };
     response.destroy();
     return { kind: 'refused', status };
-  } catch (error) {
-    return { kind: 'silent', ...((error as Error).name === 'AbortError' && { isLate: true }) };
+  } catch {
+    return { kind: 'silent', ...(signal.aborted && { isLate: true }) };
   }
 }
 
-function send(url: URL, sent: Sent): Promise<IncomingMessage> {
+function send(url: URL, sent: RequestOptions): Promise<IncomingMessage> {
   const request = url.protocol === 'https:' ? httpsRequest : httpRequest;
   // The global agent may use the proxy of the environment, to which this address is another machine.
   const agent = THIS_MACHINE.test(url.hostname) ? false : undefined;
   return new Promise((resolve, reject) => {
-    request(url, { ...sent, agent, signal: AbortSignal.timeout(TIMEOUT_MS) }, resolve)
+    request(url, { ...sent, agent }, resolve)
       .on('error', reject)
       .end();
   });

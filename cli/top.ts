@@ -17,6 +17,9 @@ import { untilStopped } from './stop-signal.ts';
 import { topPage } from './top-page.ts';
 import { UseRates } from './use-rates.ts';
 
+/** The screen waits for it, and does without it. */
+const TODAY_TIMEOUT_MS = 5_000;
+
 const TABLE = {
   url: {
     flag: '--url',
@@ -106,7 +109,7 @@ export function watchSidecar(base: URL, asJson: boolean): () => Promise<Seen> {
     if (asked.kind !== 'answered' || !isTopView(asked.body)) return { kind: 'silent' };
     const view = asked.body;
     rates.add(view);
-    const today = view.hasHistory ? await askSpentToday(sidecarHistory(root)) : undefined;
+    const today = view.hasHistory ? await askSpentToday(sidecarHistory(root, TODAY_TIMEOUT_MS)) : undefined;
     if (!asJson)
       return {
         kind: 'seen',
@@ -133,7 +136,7 @@ export async function lookAtCluster(
   const view = await askControlPlane(addresses);
   if (view === undefined) return { kind: 'silent' };
   let today: SpentToday | undefined;
-  for (const address of addresses) today ??= await askSpentToday(controlHistory(address));
+  for (const address of addresses) today ??= await askSpentToday(controlHistory(address, TODAY_TIMEOUT_MS));
   if (asJson) return { kind: 'seen', lines: [JSON.stringify({ ...view, today })] };
   return { kind: 'seen', lines: withSpentToday(controlPlanePage(view, control), today) };
 }

@@ -11,6 +11,11 @@ import { Problem } from '../../runtime/problem.ts';
 import { type Asked, ask } from '../ask.ts';
 import { replicaBody } from '../replica-answer.ts';
 
+/** The sums of a large cluster take longer than any other view. */
+const TIMEOUT_MS = 60_000;
+
+const ASK_FOR_LESS = 'group by less, or ask for less time';
+
 export type HistoryPlace = {
   /** For people: `in DIR`, `at URL`. */
   readonly name: string;
@@ -32,13 +37,20 @@ export function folderHistory(folder: string): HistoryPlace {
 }
 
 /** By the health address of a replica. */
-export function controlHistory(control: URL): HistoryPlace {
-  const bodyOf = (asked: Asked): unknown => replicaBody(asked, control, 'usage history');
-  return { name: 'at the control plane', query: (query) => askRows(control, query, bodyOf) };
+export function controlHistory(control: URL, timeoutMs = TIMEOUT_MS): HistoryPlace {
+  const bodyOf = (asked: Asked): unknown => {
+    if (asked.kind !== 'refused' || asked.status !== 500) return replicaBody(asked, control, 'usage history');
+    const causes = `either the answer has too many rows (${ASK_FOR_LESS}), or etcd does not answer`;
+    throw new Problem(
+      'UNAVAILABLE',
+      `${control.origin} cannot give this usage: ${causes}. Its log says which`,
+    );
+  };
+  return { name: 'at the control plane', query: (query) => askRows(control, query, bodyOf, timeoutMs) };
 }
 
 /** Of a `flyball serve` or `run`. */
-export function sidecarHistory(sidecar: URL): HistoryPlace {
+export function sidecarHistory(sidecar: URL, timeoutMs = TIMEOUT_MS): HistoryPlace {
   const bodyOf = (asked: Asked): unknown => {
     if (asked.kind === 'answered') return asked.body;
     const cause =
@@ -47,15 +59,25 @@ export function sidecarHistory(sidecar: URL): HistoryPlace {
         : 'has no usage history to show: see its terminal, and for a sidecar of a control plane give --control URL';
     throw new Problem('UNAVAILABLE', `${sidecar.origin} ${cause}`);
   };
-  return { name: `at ${sidecar.origin}`, query: (query) => askRows(new URL('/', sidecar), query, bodyOf) };
+  return {
+    name: `at ${sidecar.origin}`,
+    query: (query) => askRows(new URL('/', sidecar), query, bodyOf, timeoutMs),
+  };
 }
 
 async function askRows(
   base: URL,
   query: HistoryQuery,
   bodyOf: (asked: Asked) => unknown,
+  timeoutMs: number,
 ): Promise<HistoryRow[]> {
-  const body = bodyOf(await ask(base, toHistoryPath(query)));
+  const asked = await ask(base, toHistoryPath(query), timeoutMs);
+  if (asked.kind === 'silent' && asked.isLate)
+    throw new Problem(
+      'UNAVAILABLE',
+      `${base.origin} has not answered within ${timeoutMs / 1_000} s: ${ASK_FOR_LESS}`,
+    );
+  const body = bodyOf(asked);
   const isRow = (row: unknown): row is HistoryRow =>
     isMap(row) &&
     AMOUNTS.every((name) => typeof row[name] === 'number') &&
