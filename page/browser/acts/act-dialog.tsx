@@ -6,9 +6,10 @@ import { MAX_REASON_LENGTH } from '../../../core/stop/stop.ts';
 import { nowMs } from '../data/clock.ts';
 import type { Change } from '../data/request.ts';
 import { Dialog } from '../parts/dialog.tsx';
+import { LimitName } from '../parts/figures.tsx';
 import type { AgentName } from '../parts/link.tsx';
 import { parseField, toField, unitWord } from '../words/amounts.ts';
-import { keyWords, limitName, spanWords, usedWords } from '../words/limits.ts';
+import { keyWords, spanWords, usedWords } from '../words/limits.ts';
 import { HOUR_MS, nextMidnight } from '../words/times.ts';
 import { closeDialog, dialog, needsCode, perform } from './act.ts';
 import { type Entered, Field, Form } from './form.tsx';
@@ -95,7 +96,7 @@ function MoreDialog({ who, limit }: { readonly who: string; readonly limit: Limi
     >
       <p>Only this once: the policy stays as it is.</p>
       <p class="quiet">
-        {limitName(limit)}, for <bdi>{keyWords(limit)}</bdi>: {usedWords(limit)}.
+        <LimitName limit={limit} />, for <bdi>{keyWords(limit)}</bdi>: {usedWords(limit)}.
       </p>
       <Field label={label} name="amount" inputMode="decimal" defaultValue={fifth} required />
     </Asking>

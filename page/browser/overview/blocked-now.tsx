@@ -88,7 +88,7 @@ function When({ blocked }: { readonly blocked: Blocked }) {
 }
 
 function whenWords({ state, answerBy, until, since }: Blocked, now: number): [string, string] {
-  if (answerBy !== null) return [`Answer by ${clockTime(answerBy, now)}`, 'then denied'];
+  if (answerBy !== null) return [`Answer by ${clockTime(answerBy, now)}`, 'then it expires'];
   if (until !== null) return [`Until ${clockTime(until, now)}`, `in ${duration(Date.parse(until) - now)}`];
   const lasted = since === null ? '' : `for ${duration(now - Date.parse(since))}`;
   return [state === 'stopped' ? 'No end' : 'No end known', lasted];

@@ -45,7 +45,7 @@ export function TodayPart({ overview: { month, hours } }: { readonly overview: O
         <Fact name={`In ${nameOf(month)}`}>
           <Usd micros={month.spent} />
         </Fact>
-        {month.budget !== null && <Fact name="Its budget">{plainUsd(month.budget)}</Fact>}
+        {month.budget !== null && <Fact name="Monthly budget">{plainUsd(month.budget)}</Fact>}
       </dl>
       <figure>
         <HourChart hours={hours} />

@@ -35,8 +35,9 @@ function FirstSteps({ overview: { limits, month, sidecars } }: { readonly overvi
         No agent has called this month. <span>This page fills itself with the first call.</span>
       </h1>
       <ul class="steps">
-        <Step title="On this machine" command="flyball run --open -- python agent.py">
-          Your agent stays as it is. Without a policy Flyball only measures.
+        <Step title="On this machine" command="flyball run --join URL -- python agent.py">
+          URL is where flyball serve listens. For flyball control, write --control URL. If flyball run has
+          opened this page, just wait.
         </Step>
         <Step title="In a cluster" command="kubectl label namespace my-team flyball.dev/inject=enabled">
           Pods that start after this get a sidecar.

@@ -20,6 +20,16 @@ export function Fact({ name, children }: { readonly name: string; readonly child
   );
 }
 
+/** On a narrow screen it breaks after its policy, not within a word. */
+export function LimitName({ limit: { policy, name } }: { readonly limit: LimitRow }) {
+  return (
+    <>
+      {policy}/<wbr />
+      {name}
+    </>
+  );
+}
+
 /** How full a limit is, as a bar and in words. */
 export function LimitUse({ limit }: { readonly limit: LimitRow }) {
   const share = limit.quota === 0 ? 1 : Math.min(1, Math.max(0, limit.used / limit.quota));

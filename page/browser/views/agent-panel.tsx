@@ -7,19 +7,19 @@ import { go } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
 import { FAST_MS, usePolled } from '../data/polled.ts';
 import { Dialog } from '../parts/dialog.tsx';
-import { Fact, LimitUse, Usd } from '../parts/figures.tsx';
+import { Fact, LimitName, LimitUse, Usd } from '../parts/figures.tsx';
 import { type AgentName, Name } from '../parts/link.tsx';
 import { Note } from '../parts/note.tsx';
 import { type Column, Table } from '../parts/table.tsx';
 import { counted, whole } from '../words/amounts.ts';
-import { blockedWords, limitName, STATE_WORDS } from '../words/limits.ts';
+import { blockedWords, STATE_WORDS } from '../words/limits.ts';
 import { clockTime, monthOf } from '../words/times.ts';
 import { groundOf, WHEN, wayOf } from './activity-view.tsx';
 
 type Decision = AgentReply['decisions'][number];
 
 const LIMITS: readonly Column<LimitRow>[] = [
-  ['Limit', limitName],
+  ['Limit', (limit) => <LimitName limit={limit} />],
   ['Used', (limit) => <LimitUse limit={limit} />],
 ];
 const PARTS: readonly Column<PartRow>[] = [

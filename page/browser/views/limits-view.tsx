@@ -6,20 +6,20 @@ import { address } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
 import { usePages } from '../data/pages.ts';
 import { usePlaces } from '../data/places.ts';
-import { LimitUse } from '../parts/figures.tsx';
+import { LimitName, LimitUse } from '../parts/figures.tsx';
 import { Name } from '../parts/link.tsx';
 import { Note } from '../parts/note.tsx';
 import { Pager } from '../parts/pager.tsx';
 import { type Column, Table } from '../parts/table.tsx';
 import { counted, whole } from '../words/amounts.ts';
-import { endWords, keyWords, limitName } from '../words/limits.ts';
+import { endWords, keyWords } from '../words/limits.ts';
 
 const COLUMNS: readonly Column<LimitRow>[] = [
   [
     'Limit',
     (limit) => (
       <>
-        {limitName(limit)}
+        <LimitName limit={limit} />
         <span class="phone quiet">
           <Name text={keyWords(limit)} />
         </span>
@@ -29,7 +29,7 @@ const COLUMNS: readonly Column<LimitRow>[] = [
   ],
   ['For', (limit) => <Name text={keyWords(limit)} />, 'mid'],
   ['Used', (limit) => <LimitUse limit={limit} />],
-  ['Expected', (limit) => endWords(limit, nowMs.peek()) || <span class="quiet">no end in sight</span>, 'mid'],
+  ['Expected', (limit) => endWords(limit, nowMs.peek()) || <span class="quiet">has room</span>, 'mid'],
 ];
 const MORE: Column<LimitRow> = ['This once', moreOf, 'num mid act'];
 

@@ -11,8 +11,6 @@ export const STATE_WORDS: Readonly<Record<AgentState, string>> = {
 
 const WINDOWS: Readonly<Record<number, string>> = { 1: 'second', 60: 'minute', 3600: 'hour', 86400: 'day' };
 
-export const limitName = ({ policy, name }: LimitRow): string => `${policy}/${name}`;
-
 /** `agent researcher, user lead`; `everybody` where it has one bucket. */
 export function keyWords({ key }: LimitRow): string {
   const parts = Object.entries(key).map(([part, value]) => `${part} ${value}`);

@@ -48,6 +48,7 @@ describe('axe finds nothing, and nothing scrolls sideways', () => {
     const { page } = stage;
     await stage.visit();
     await shows(page.locator('.spend'), 'researcher');
+    await shows(page.locator('.asks .when'), 'Answer by 00:00 then it expires');
     await picture(page, 'page-overview');
     // A phone leaves out some columns.
     await page.emulateMedia({ colorScheme: 'dark' });
@@ -76,7 +77,12 @@ describe('axe finds nothing, and nothing scrolls sideways', () => {
   });
 
   it.each([
-    ['before the first call', emptyScene, ACCESS.readOnly, /No agent has called.* 0 sidecars are connected/],
+    [
+      'before the first call',
+      emptyScene,
+      ACCESS.readOnly,
+      /No agent has called.* run --join URL .* 0 sidecars are connected/,
+    ],
     ['for one agent', oneAgentScene, ACCESS.code, /Now coder Running .* Stop… Today .*claude/],
     ['for somebody who has not signed in', emptyScene, ACCESS.signInToRead, /Token or link/],
   ])('%s', async (_state, scene, access, text) => {
