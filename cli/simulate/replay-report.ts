@@ -14,13 +14,17 @@ import { shadowNotes, unjudgedBlocks, unusedLimits } from './policy-notes.ts';
 import { type Block, counted, quoted, type Report, toCount, toDollars } from './report.ts';
 
 export function toReplayReport(replay: Replay, options: ReplayOptions): Report {
-  const { sums, firstMs, lastMs } = replay;
+  const { sums, counts, firstMs, lastMs } = replay;
   const { total, agents } = sums;
   const span = `from ${toTime(firstMs)} to ${toTime(lastMs)} UTC`;
   const unjudged = unjudgedRules(options.policies, 'logged');
-  const caveat = unjudged.length === 0 ? '' : `; ${counted(unjudged.length, 'rule')} not judged`;
+  const leftOut = counts.neverSent + counts.outOfOrder;
+  const caveats = [
+    ...(leftOut === 0 ? [] : [`${counted(leftOut, 'more call')} left out`]),
+    ...(unjudged.length === 0 ? [] : [`${counted(unjudged.length, 'rule')} not judged`]),
+  ];
   return {
-    headline: `${toVerdict(total)}${caveat}`,
+    headline: [toVerdict(total), ...caveats].join('; '),
     blocks: [
       {
         kind: 'text',

@@ -161,7 +161,7 @@ describe('a replay', () => {
       { brokenLines: 3, neverSent: 1, outOfOrder: 1, withoutEnd: 1, fromModels: 0 },
     ]);
     expect(await textOf(THREE, log)).toMatch(
-      /1 call left out: denied.*1 call left out: not in.*3 lines left out.*1 call without an end/s,
+      /^Of 6 calls[^\n]*; 2 more calls left out\n.*1 call left out: denied.*1 call left out: not in.*3 lines left out.*1 call without an end/s,
     );
   });
 
