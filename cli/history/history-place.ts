@@ -19,6 +19,8 @@ const ASK_FOR_LESS = 'group by less, or ask for less time';
 export type HistoryPlace = {
   /** For people: `in DIR`, `at URL`. */
   readonly name: string;
+  /** For people who find no call here: where theirs may be. */
+  readonly elsewhere?: string;
   /** Rejects with a Problem that says what to do. */
   query(query: HistoryQuery): Promise<readonly HistoryRow[]>;
 };
@@ -28,6 +30,7 @@ export function folderHistory(folder: string): HistoryPlace {
   const file = join(folder, HISTORY_FILE);
   return {
     name: `in ${folder}`,
+    elsewhere: 'For flyball serve give its --state DIR or --url URL, for a control plane --control URL.',
     query: async (query) => {
       if (!existsSync(file)) return [];
       const history = openHistory(file);

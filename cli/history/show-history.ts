@@ -46,9 +46,7 @@ export async function showHistory(
     terminal.out(toCsv([[...wish.groups, ...Object.keys(TITLES)], ...rows.map(toCells)]));
   else {
     const time = describeSpan(wish, now);
-    terminal.out(
-      rows.length === 0 ? `No call is recorded ${place.name} ${time}.\n` : toTable(rows, wish, time),
-    );
+    terminal.out(rows.length === 0 ? toNothing(place, time) : toTable(rows, wish, time));
   }
   return EXIT.ok;
 }
@@ -86,6 +84,10 @@ function describeSpan({ span }: HistoryWish, now: Now): string {
   const from = spanAt(isWholeDays ? 'day' : 'hour', { ...now, wallMs: span.fromMs }).label;
   const last = spanAt(isWholeDays ? 'day' : 'hour', { ...now, wallMs: span.toMs - 1 }).label;
   return `from ${from} ${span.toMs > now.wallMs ? 'until now' : `through ${last}`} (${now.timeZone})`;
+}
+
+function toNothing({ name, elsewhere }: HistoryPlace, time: string): string {
+  return `No call is recorded ${name} ${time}.\n${elsewhere === undefined ? '' : `${elsewhere}\n`}`;
 }
 
 function toTable(rows: readonly ReportRow[], { groups }: HistoryWish, time: string): string {

@@ -184,11 +184,11 @@ it('a damaged history stops no call and is said by run and by usage', async () =
   expect([read.code, read.err]).toEqual([125, expect.stringContaining('usage.db is damaged: move it away')]);
 });
 
-it('before any call it says so, and makes no file', async () => {
+it('before any call it says so and where else to look, and makes no file', async () => {
   const { code, out } = await usage('--period 2025-12', { XDG_STATE_HOME: folder.pathOf('new') });
   expect([code, out]).toEqual([
     0,
-    expect.stringMatching(/^No call is recorded in .* from 2025-12-01 through 2025-12-31/),
+    expect.stringMatching(/^No call is recorded in .* from 2025-12-01 through 2025-12-31.*--url URL/s),
   ]);
   expect(existsSync(folder.pathOf('new'))).toBe(false);
 });
