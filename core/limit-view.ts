@@ -23,6 +23,8 @@ export type LimitView = {
   /** Of budgets: the calendar period, and in which time zone. */
   readonly period?: string;
   readonly timeZone?: string;
+  /** Of a rate whose units come back when they leave its window, and not evenly. */
+  readonly strict?: true;
   readonly burst: number | string;
   readonly remaining: number | string;
   /** Of a budget that people have given more or have reset: how much that is, and what was really used. */
@@ -104,6 +106,7 @@ export function toView(
     quota: amount(rule.quota),
     windowSeconds: windowSecondsOf(rule.shape),
     ...(calendar === undefined ? {} : { period: calendar.period, timeZone: calendar.timeZone }),
+    ...(rule.shape.side !== undefined && { strict: true }),
     burst: amount(capacity),
     remaining: amount(standing?.remaining ?? capacity),
     ...(standing?.extra !== undefined && {

@@ -135,16 +135,10 @@ async function start(
   read(await source.load(), false);
   source.watch((load) => read(load, true));
   lifecycle.onStop('policy source', () => source.close(), 0);
-  lifecycle.onStop(
-    'registry',
-    registry.follow((state) => replica.setRegistry(state)),
-    0,
-  );
-  lifecycle.onStop(
-    'stops',
-    stops.follow((list) => replica.hub.setStops(list)),
-    0,
-  );
+  const leaveRegistry = registry.follow((state) => replica.setRegistry(state));
+  lifecycle.onStop('registry', leaveRegistry, 0);
+  const leaveStops = stops.follow((list) => replica.hub.setStops(list));
+  lifecycle.onStop('stops', leaveStops, 0);
   replica.hub.resumeAt = { healthPort: health.port, isOnCluster: settings.isOnCluster === true };
   replica.notices.start(settings, health.port, lifecycle);
   const server = new ControlServer(replica.hub, access);

@@ -78,7 +78,8 @@ function toNotice(entry: KeyStanding, percent: number, context: BudgetContext): 
   const { verifiedUser } = entry;
   const used = `${describeAmount(rule.unit, whole - remaining)} of ${toAllowance(rule, whole)}`;
   const whose = rule.per.length === 0 ? '' : ` of ${nameOf(entry)}`;
-  const state = percent === USED_UP ? 'is used up' : `has reached ${percent} %`;
+  const usedUp = remaining > whole / 10 ? 'has too little left for the next call' : 'is used up';
+  const state = percent === USED_UP ? usedUp : `has reached ${percent} %`;
   return {
     ...common,
     labels: {

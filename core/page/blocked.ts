@@ -108,7 +108,11 @@ function toAsks({ requests, limit, untilMs }: Of<'asks'>, sight: Sight & Telling
 
 function toDenied({ denial, limit, untilMs, hasOneKey }: Of<'denied'>, sight: Sight & Telling): Line {
   const { violation, reason = 'BUDGET_EXHAUSTED' } = denial;
-  const allowance = violation && { ...violation, quota: limit?.row.quota ?? violation.quota };
+  const allowance = violation && {
+    ...violation,
+    quota: limit?.row.quota ?? violation.quota,
+    used: limit?.row.used,
+  };
   return {
     ...{ ...NOTHING, reason, since: toIso(denial.atMs), until: toIso(untilMs) },
     id: sight.toId([reason, denial.policy, denial.limit].join('\n')),

@@ -9,7 +9,7 @@ import { type Stop, type StopTarget, TARGET_PARTS } from '../stop/stop.ts';
 import { activeAt, type StopAct } from '../stop/stop-act.ts';
 import type { AgentActivity, LimitedDecision } from './agent-activity.ts';
 import type { PageState } from './page-source.ts';
-import { countsAll, type ShownLimit, type ShownLimits } from './shown-limits.ts';
+import { countsAll, type ShownLimit, type ShownLimits, toSteps } from './shown-limits.ts';
 import { namespaceOfPolicy, reaches, type Sight, sees, toPlace } from './sight.ts';
 
 export type Named = { readonly name: string; readonly namespace: string };
@@ -152,8 +152,12 @@ function findDenials(seen: Seen, sight: Sight): Cause[] {
     const denial = activity.decisions.find(({ reason }) => BLOCKING.has(reason));
     if (denial === undefined || denial.atMs < activity.lastAllowedMs) return [];
     const limit = limitOfDecision(seen.limits, activity, denial);
-    const isOver = endOf(denial) <= sight.wallMs || hasRoom(denial, limit) || isRemoved(denial, seen, sight);
-    return isOver ? [] : [{ activity, denial, limit, untilMs: endOf(denial, limit) }];
+    const refilledMs = sight.wallMs + refillMs(denial, limit);
+    const isOver =
+      Math.min(endOf(denial), refilledMs) <= sight.wallMs ||
+      hasRoom(denial, limit) ||
+      isRemoved(denial, seen, sight);
+    return isOver ? [] : [{ activity, denial, limit, untilMs: Math.min(endOf(denial, limit), refilledMs) }];
   });
   const groups = groupBy(denied, ({ denial }) => [denial.reason, denial.policy, denial.limit].join('\n'));
   return [...groups.values()].map((group): Cause => {
@@ -183,6 +187,21 @@ function endOf({ reason, atMs, waitMs }: LimitedDecision, limit?: ShownLimit): n
   const isOfBudget = reason === 'BUDGET_EXHAUSTED';
   if (waitMs === 0 && (isOfBudget || reason === 'LIMIT_IS_ZERO')) return Number.POSITIVE_INFINITY;
   return (isOfBudget ? limit?.endMs : undefined) ?? atMs + waitMs;
+}
+
+/** The time until a rate has room for that call, at most; Infinity for other limits. Each further denial is told a later place than that. */
+function refillMs({ violation }: LimitedDecision, limit: ShownLimit | undefined): number {
+  const { period, windowSeconds } = limit?.row ?? {};
+  if (limit === undefined || period !== null || !windowSeconds || violation?.windowSeconds !== windowSeconds)
+    return Number.POSITIVE_INFINITY;
+  const { view, row } = limit;
+  const { requested, quota } = violation;
+  if (quota === 0) return Number.POSITIVE_INFINITY;
+  if (toSteps(row.unit, view.remaining) >= requested) return 0;
+  const spare = view.strict ? 0 : Math.max(0, toSteps(row.unit, view.burst) - requested);
+  return (
+    1_000 * Math.max(1, (view.resetSeconds ?? Number.POSITIVE_INFINITY) - (spare * windowSeconds) / quota)
+  );
 }
 
 /** Its budget is in no policy any more. */

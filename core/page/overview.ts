@@ -38,7 +38,7 @@ export function toOverview(scene: Scene, spending: Spending): Overview {
     month: toMonth(scene, spending),
     blocked: listed.map((cause) => toBlocked(cause, sight)),
     blockedNotListed: firsts.filter((cause) => !isListed.has(cause)).length,
-    next: toNext(scene.limits.all),
+    next: toNext(scene),
   };
 }
 
@@ -72,9 +72,10 @@ function findBudget({ limits, sight }: Scene, spent: number): number | null {
   return quotas.length === 0 ? null : Math.min(...quotas);
 }
 
-function toNext(limits: readonly ShownLimit[]): Overview['next'] {
+function toNext({ limits, causes }: Scene): Overview['next'] {
+  const blocking = new Set(causes.map((cause) => (cause.state === 'stopped' ? undefined : cause.limit)));
   let next: Overview['next'] = null;
-  for (const { row, namespace } of limits) {
+  for (const { row, namespace } of limits.all.filter((limit) => !blocking.has(limit))) {
     const { usedUpAt: at, key, isShadow } = row;
     if (at === null || isShadow || (next !== null && next.at <= at)) continue;
     next = {

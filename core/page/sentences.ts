@@ -14,6 +14,8 @@ import type { Moment } from './sight.ts';
 export type Allowance = Pick<Violation, 'unit' | 'quota' | 'windowSeconds'> & {
   readonly period?: PeriodName | null;
   readonly per: readonly string[];
+  /** Where it is known. */
+  readonly used?: number | undefined;
 };
 
 /** `isMany`: the sentence is about several agents. */
@@ -28,6 +30,9 @@ const WINDOWS = [
   ['minute', 60],
   ['second', 1],
 ] as const;
+
+/** The SDKs of OpenAI and Anthropic wait for a person a little longer than this. */
+const PATIENCE_MS = 10 * 60_000;
 
 const FAILURES: Readonly<Partial<Record<Reason, string>>> = {
   OWNER_MISSING: 'cannot be checked at the moment',
@@ -115,15 +120,20 @@ function toLimitSentence(
 
 /** Of an open request. The arguments of a tool call are in no sentence. */
 export function toAsksSentence(
-  { what, budget }: Pick<Approval, 'what' | 'budget'>,
+  { what, budget, askedMs }: Pick<Approval, 'what' | 'budget' | 'askedMs'>,
   limit: Allowance | undefined,
   telling: Telling,
 ): string {
+  const isOld = telling.wallMs - askedMs > PATIENCE_MS;
   if (budget === undefined)
-    return `It wants to call ${what}. Its run waits for an answer; the command approvals shows the arguments.`;
-  const waits = telling.isMany
-    ? 'Their runs wait, and go on where they were'
-    : 'Its run waits, and goes on where it was';
+    return `It wants to call ${what}. Its run ${isOld ? 'may have given up waiting' : 'waits for an answer'}; the command approvals shows the arguments.`;
+  const [fresh, old] = telling.isMany
+    ? [
+        'Their runs wait, and go on where they were',
+        'Their runs may have given up waiting; their next calls pass',
+      ]
+    : ['Its run waits, and goes on where it was', 'Its run may have given up waiting; its next call passes'];
+  const waits = isOld ? old : fresh;
   return `${limit ? toUsedUp(limit, telling) : 'A budget is used up.'} ${waits} if you allow more.`;
 }
 
@@ -158,6 +168,9 @@ export function toDecisionSentence(decision: LimitedDecision): string {
 }
 
 function toUsedUp(limit: Allowance, telling: Telling): string {
+  const left = limit.quota - (limit.used ?? limit.quota);
+  if (limit.period && left > limit.quota / 10)
+    return `The next call does not fit the ${describeAmount(limit.unit, left)} that is left of ${describeAllowance(limit)}.`;
   const parts = limit.per.filter((part) => part !== 'tenant');
   if (parts.join() !== 'agent') {
     const each = parts.length === 0 ? '' : `, for each ${parts.join(' and ')},`;

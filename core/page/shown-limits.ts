@@ -112,7 +112,8 @@ function toRow(view: KeyView, { acts, toId }: Sight): LimitRow {
   };
 }
 
-function toSteps(unit: Unit, amount: number | string): number {
+/** An amount of a view, in the smallest steps of its unit. */
+export function toSteps(unit: Unit, amount: number | string): number {
   return Math.round(Number(amount) / Number(toAmountOf(unit, 1)));
 }
 

@@ -45,6 +45,29 @@ const { period: _, ...RATE } = {
   quota: 2e6,
   windowSeconds: 3_600,
 } as const;
+/** Half a million tokens did not fit, and the last of many denials was told an hour. */
+const deniedByRate = (given: Partial<KeyView>) =>
+  denied({ reason: 'TOKEN_RATE_EXCEEDED', waitMs: 60 * MINUTE, violation: { ...RATE, requested: 5e5 } }, [
+    {
+      ...{
+        policy: 'a/team',
+        limit: 'day',
+        unit: 'TotalTokens',
+        mode: 'Enforce',
+        match: {},
+        key: { agent: 'x' },
+      },
+      ...{
+        quota: 2e6,
+        burst: 2e6,
+        windowSeconds: 3_600,
+        usedPercent: 90,
+        remaining: 2e5,
+        resetSeconds: 54 * 60,
+      },
+      ...given,
+    },
+  ]);
 const POLICY = { namespace: 'a', name: 'team', revision: 1 };
 const LOOP = 'x learned nothing new in 61 calls';
 
@@ -60,6 +83,18 @@ it.each<[Partial<PageState>, string]>([
   [
     denied({ reason: 'TOKEN_RATE_EXCEEDED', waitMs: 21 * MINUTE, violation: RATE }, []),
     'It used its 2M tokens per hour. The next call fits at 14:50.',
+  ],
+  [deniedByRate({}), 'It used its 2M tokens per hour. The next call fits at 14:39.'],
+  [deniedByRate({ strict: true }), 'It used its 2M tokens per hour. The next call fits at 15:24.'],
+  [
+    denied({ violation: { ...VIOLATION, remaining: 12 * USD, requested: 13 * USD } }, [
+      budgetOf('x', '12.00'),
+    ]),
+    'The next call does not fit the $12.00 that is left of $25.00 for today. It goes on at 00:00, or now if you allow more.',
+  ],
+  [
+    { approvals: [requestOf('x', { askedMs: NOW - 11 * MINUTE })], limits: [budgetOf('x', '0.10')] },
+    'It has spent its $25.00 for today. Its run may have given up waiting; its next call passes if you allow more.',
   ],
   [
     denied({ reason: 'PACE_EXCEEDED', waitMs: 21 * MINUTE }),
@@ -113,6 +148,8 @@ describe('nobody is blocked', () => {
     ],
     ['once the wait is over', denied({ waitMs: MINUTE })],
     ['once a later call was allowed', denied({ atMs: NOW - 3 * MINUTE })],
+    ['once a rate has room, whatever wait was told', deniedByRate({ remaining: 5e5, resetSeconds: 45 * 60 })],
+    ['once a strict rate has room', deniedByRate({ remaining: 5e5, strict: true })],
     ['once more was given', denied({}, [budgetOf('x', '5.10', { extra: '5.00' })])],
     ['once the budget is gone', denied({}, [])],
     ['by a request that has its answer', denied({ reason: 'APPROVAL_PENDING', detail: 'request r1' })],
@@ -198,6 +235,11 @@ describe('used up about', () => {
   it('goes by the pace of the period, and by that of the last 15 minutes once it is known', () => {
     const trend = new UseTrend();
     expect([expected('5.00', 0, trend), expected('4.00', 15, trend)]).toEqual(['18:08', '15:45']);
+  });
+
+  it('does not name as next who is blocked by that limit already', () => {
+    const state = denied({ violation: { ...VIOLATION, remaining: 5 * USD } }, [budgetOf('x', '5.00')]);
+    expect(look(state)).toMatchObject({ headline: { blocked: 1 }, next: null });
   });
 
   it('needs 15 minutes of use, an end within the period, and an agent that still calls', () => {
