@@ -6,6 +6,7 @@ import { type LimitRule, policyOf } from '../policy/plan.ts';
 import { policyLabel } from '../refusal.ts';
 import { type KeyStanding, toKeyByPart } from '../standing.ts';
 import { toTimestamp } from '../stop/stop.ts';
+import { walkBudgets } from './budget-keys.ts';
 import type { Notice, ToCommand } from './notice.ts';
 import { MAX_SINGLE, stepOf, toExamples } from './storm.ts';
 
@@ -22,21 +23,19 @@ const USED_UP = 100;
 /** The keys at one level: how many, and the first of them. */
 type Level = { readonly percent: number; count: number; readonly first: KeyStanding[] };
 
-/** The budgets that deny calls. */
-export function enforcedBudgets(rules: readonly LimitRule[]): LimitRule[] {
-  return rules.filter(({ shape, shadow }) => shape.calendar !== undefined && shape.capacity > 0 && !shadow);
-}
-
-/** Reads every key of every budget, and says how many that were. */
-export function toBudgetNotices(
+/** Reads every key of every budget in the steps of `walkBudgets`, and says how many that were. */
+export function* toBudgetNotices(
   source: LimitsSource,
   context: BudgetContext,
-): { readonly notices: Notice[]; readonly keys: number } {
-  const read = enforcedBudgets(source.rules).map((rule) => toLevels(source, rule, context.wallMs));
-  return {
-    notices: read.flatMap(({ levels }) => toNotices(levels, context)),
-    keys: read.reduce((sum, { keys }) => sum + keys, 0),
-  };
+): Generator<undefined, { readonly notices: Notice[]; readonly keys: number }> {
+  const read: Level[][] = [];
+  const keys = yield* walkBudgets(source, (rule) => {
+    const percents = [...new Set([...rule.warnAt, USED_UP])].reverse();
+    const levels = percents.map((percent): Level => ({ percent, count: 0, first: [] }));
+    read.push(levels);
+    return (entry) => countAt(levels, entry, context.wallMs);
+  });
+  return { notices: read.flatMap((levels) => toNotices(levels, context)), keys };
 }
 
 /** A level has one notice for all where more than MAX_SINGLE keys have reached it. */
@@ -52,23 +51,16 @@ function toNotices(levels: readonly Level[], context: BudgetContext): Notice[] {
   });
 }
 
-/** The highest first. */
-function toLevels(source: LimitsSource, rule: LimitRule, wallMs: number): { levels: Level[]; keys: number } {
-  const percents = [...new Set([...rule.warnAt, USED_UP])].reverse();
-  const levels = percents.map((percent): Level => ({ percent, count: 0, first: [] }));
-  let keys = 0;
-  for (const entry of source.standingsByKey(rule)) {
-    keys += 1;
-    // Its keeper is about to begin the next period.
-    if (untilOf(entry) <= wallMs) continue;
-    // Without bands `usedPercent` counts what open calls may give back.
-    const usedPercent = rule.warnAt.length === 0 ? 0 : entry.standing.usedPercent;
-    const level = entry.budget?.isUsedUp ? levels[0] : levels.find(({ percent }) => usedPercent >= percent);
-    if (level === undefined) continue;
-    level.count += 1;
-    if (level.first.length < MAX_SINGLE) level.first.push(entry);
-  }
-  return { levels, keys };
+/** `levels`: the highest first. */
+function countAt(levels: readonly Level[], entry: KeyStanding, wallMs: number): void {
+  // Its keeper is about to begin the next period.
+  if (untilOf(entry) <= wallMs) return;
+  // Without bands `usedPercent` counts what open calls may give back.
+  const usedPercent = entry.standing.rule.warnAt.length === 0 ? 0 : entry.standing.usedPercent;
+  const level = entry.budget?.isUsedUp ? levels[0] : levels.find(({ percent }) => usedPercent >= percent);
+  if (level === undefined) return;
+  level.count += 1;
+  if (level.first.length < MAX_SINGLE) level.first.push(entry);
 }
 
 function toNotice(entry: KeyStanding, percent: number, context: BudgetContext): Notice {

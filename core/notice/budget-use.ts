@@ -3,17 +3,20 @@
 import type { LimitsSource } from '../limit-view.ts';
 import { policyOf } from '../policy/plan.ts';
 import { policyLabel } from '../refusal.ts';
-import { enforcedBudgets } from './budget-notices.ts';
+import { walkBudgets } from './budget-keys.ts';
 
-/** Gives `set` the used share of the fullest key of each enforced budget that this process keeps; 1 where one is used up. */
-export function readBudgetUse(
-  source: LimitsSource,
-  set: (labels: { readonly policy: string; readonly limit: string }, share: number) => void,
-): void {
-  for (const rule of enforcedBudgets(source.rules)) {
-    let percent = 0;
-    for (const { standing, budget } of source.standingsByKey(rule))
-      percent = Math.max(percent, standing.usedPercent, budget?.isUsedUp ? 100 : 0);
-    set({ policy: policyLabel(policyOf(rule)), limit: rule.limit }, percent / 100);
-  }
+/** `share`: what is used of its fullest key; 1 where one is used up. */
+export type BudgetUse = { readonly policy: string; readonly limit: string; share: number };
+
+/** Of each enforced budget that this process keeps, in the steps of `walkBudgets`. */
+export function* readBudgetUse(source: LimitsSource): Generator<undefined, BudgetUse[]> {
+  const uses: BudgetUse[] = [];
+  yield* walkBudgets(source, (rule) => {
+    const use = { policy: policyLabel(policyOf(rule)), limit: rule.limit, share: 0 };
+    uses.push(use);
+    return ({ standing, budget }) => {
+      use.share = Math.max(use.share, standing.usedPercent / 100, budget?.isUsedUp ? 1 : 0);
+    };
+  });
+  return uses;
 }

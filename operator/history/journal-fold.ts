@@ -2,9 +2,9 @@
 // head, so any replica may do it, two at once, or end at any step.
 
 import { randomBytes } from 'node:crypto';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { coarsenInSteps, DAY_MS } from '../../core/history/coarse-sums.ts';
 import { HOUR_MS, type HourSum } from '../../core/history/hour-sum.ts';
+import { inSteps } from '../../runtime/in-steps.ts';
 import { type Change, type Entry, isAsRead, type Reading, type Store } from '../store/store.ts';
 import {
   ENDS_PREFIX,
@@ -165,11 +165,6 @@ async function readPiece(store: Store, piece: Piece): Promise<HourSum[]> {
 }
 
 /** The replica goes on answering for its limits meanwhile. */
-async function fitted(sums: readonly HourSum[], rows: number, kind: Piece['kind']): Promise<HourSum[]> {
-  const steps = coarsenInSteps(sums, { rows, joinsHours: kind !== 'hour' });
-  for (;;) {
-    const { done, value } = steps.next();
-    if (done) return value;
-    await nextTurn();
-  }
+function fitted(sums: readonly HourSum[], rows: number, kind: Piece['kind']): Promise<HourSum[]> {
+  return inSteps(coarsenInSteps(sums, { rows, joinsHours: kind !== 'hour' }));
 }

@@ -1,11 +1,11 @@
 // The notices of a replica: of the budgets that it owns, of all stops, and of the runaways that sidecars report to it.
 
-import { readBudgetUse } from '../../core/notice/budget-use.ts';
 import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
 import type { StopAct } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import type { Log } from '../../runtime/log.ts';
+import { observeBudgetUse } from '../../wire/notices/notice-metrics.ts';
 import { NoticeSender } from '../../wire/notices/notice-sender.ts';
 import { hasReceivers, type NoticeSettings } from '../../wire/notices/notice-settings.ts';
 import type { ControlMetrics } from '../metrics.ts';
@@ -29,7 +29,7 @@ export class ReplicaNotices {
   constructor(parts: NoticeParts, shards: OwnedShards) {
     this.#parts = parts;
     this.#shards = shards;
-    parts.metrics.budgetUse.observe((set) => readBudgetUse(shards, set));
+    observeBudgetUse(parts.metrics, shards);
   }
 
   /** `healthPort`: where the commands of people reach this replica outside a cluster. */

@@ -3,10 +3,10 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { readBudgetUse } from '../../core/notice/budget-use.ts';
 import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
+import { observeBudgetUse } from '../../wire/notices/notice-metrics.ts';
 import { NoticeSender } from '../../wire/notices/notice-sender.ts';
 import { hasReceivers } from '../../wire/notices/notice-settings.ts';
 import { SentInMemory } from '../../wire/notices/sent-notices.ts';
@@ -34,7 +34,7 @@ export function openNotices(
   { clock, lifecycle, metrics, governor, stops, control }: Context,
 ): ((report: RunawayReport) => void) | undefined {
   if (control !== undefined) return (report) => control.reportRunaway(report);
-  metrics.budgetUse.observe((set) => readBudgetUse(governor, set));
+  observeBudgetUse(metrics, governor);
   if (!hasReceivers(settings)) return undefined;
   const place = settings.state ?? budgets?.path;
   const folder = stopFolder ?? place;

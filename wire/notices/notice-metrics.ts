@@ -1,5 +1,8 @@
 // The metrics of notices and budgets: rows of the tables of sidecars and of replicas.
 
+import type { LimitsSource } from '../../core/limit-view.ts';
+import { type BudgetUse, readBudgetUse } from '../../core/notice/budget-use.ts';
+import { inSteps } from '../../runtime/in-steps.ts';
 import type { Instruments, MetricsTable } from '../../runtime/instruments.ts';
 
 export const NOTICE_METRICS = {
@@ -20,3 +23,28 @@ export const NOTICE_METRICS = {
 } as const satisfies MetricsTable;
 
 export type NoticeMetrics = Instruments<typeof NOTICE_METRICS>;
+
+/** Each scrape begins a reading. Where that takes more than one step, the scrape gets the reading before. */
+export function observeBudgetUse(
+  { budgetUse }: Pick<NoticeMetrics, 'budgetUse'>,
+  source: LimitsSource,
+): void {
+  let uses: readonly BudgetUse[] = [];
+  let isReading = false;
+  function* renew(): Generator<undefined, void> {
+    isReading = true;
+    try {
+      uses = yield* readBudgetUse(source);
+    } finally {
+      isReading = false;
+    }
+  }
+  budgetUse.observe((set) => {
+    // No series rather than one that stands still.
+    if (!isReading)
+      inSteps(renew()).catch(() => {
+        uses = [];
+      });
+    for (const { share, ...labels } of uses) set(labels, share);
+  });
+}

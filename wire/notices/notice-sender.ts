@@ -8,6 +8,7 @@ import { NoticeBoard } from '../../core/notice/notice-board.ts';
 import { RunawayNotices, type RunawayReport } from '../../core/notice/runaway-notices.ts';
 import { toStopNotices } from '../../core/notice/stop-notices.ts';
 import type { StopAct } from '../../core/stop/stop-act.ts';
+import { inSteps } from '../../runtime/in-steps.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { AlertmanagerChannel, toAlertsUrl } from './alertmanager-channel.ts';
 import type { Channel } from './channel.ts';
@@ -38,7 +39,7 @@ type BudgetReading = {
 const TICK_MS = 250;
 const LOOK_MS = 1_000;
 
-/** After reading budgets, for each key: calls wait while they are read. */
+/** After reading budgets, for each key: reading takes the processor from calls. */
 const REST_MS = 0.3;
 const MAX_REST_MS = 30_000;
 
@@ -54,6 +55,7 @@ export class NoticeSender {
   readonly #closed = new AbortController();
   #budgets: BudgetReading = { notices: [], elsewhere: new Set(), dueMs: 0 };
   #lookMs = 0;
+  #looking: Promise<void> | undefined;
 
   constructor(settings: NoticeSettings, parts: SenderParts) {
     const shared = {
@@ -88,7 +90,7 @@ export class NoticeSender {
 
   /** Reads and sends what is due. Resolves when the attempts under way have ended; never rejects. */
   async tick(): Promise<void> {
-    if (this.#parts.clock.nowMs() >= this.#lookMs) this.#look();
+    if (this.#parts.clock.nowMs() >= this.#lookMs) await this.#look();
     for (const channel of this.#channels) {
       if (this.#sending.has(channel)) continue;
       this.#sending.set(
@@ -103,9 +105,9 @@ export class NoticeSender {
   async close(): Promise<void> {
     const timer = setTimeout(() => this.#closed.abort(), CLOSE_MS);
     const timeUp = once(this.#closed.signal, 'abort');
-    this.#budgets.dueMs = 0;
-    this.#look();
+    const looked = this.#lookLast();
     const sendLast = async (channel: Channel): Promise<void> => {
+      await looked;
       await this.#sending.get(channel);
       await channel.send(true);
     };
@@ -114,17 +116,39 @@ export class NoticeSender {
     this.#closed.abort();
   }
 
-  #readBudgets(nowMs: number, wallMs: number): void {
-    const { notices, keys } = toBudgetNotices(this.#parts.limits, { ...this.#parts, wallMs });
-    const dueMs = nowMs + Math.min(MAX_REST_MS, REST_MS * keys);
-    this.#budgets = { notices, elsewhere: this.#parts.elsewhere(), dueMs };
+  async #lookLast(): Promise<void> {
+    await this.#looking;
+    this.#budgets.dueMs = 0;
+    await this.#look();
   }
 
-  #look(): void {
+  /** One at a time. Never rejects. */
+  #look(): Promise<void> {
+    this.#looking ??= this.#read()
+      .catch((error: unknown) => this.#parts.log.error('notices cannot be read', { error }))
+      .finally(() => {
+        this.#looking = undefined;
+      });
+    return this.#looking;
+  }
+
+  async #readBudgets(nowMs: number): Promise<void> {
+    const { limits, clock, elsewhere } = this.#parts;
+    const before = elsewhere();
+    const { notices, keys } = await inSteps(
+      toBudgetNotices(limits, { ...this.#parts, wallMs: clock.wallMs() }),
+    );
+    const dueMs = nowMs + Math.min(MAX_REST_MS, REST_MS * keys);
+    // A budget that has come or gone meanwhile was not read.
+    this.#budgets = { notices, elsewhere: before.union(elsewhere()), dueMs };
+  }
+
+  async #read(): Promise<void> {
     const { clock, stops, toCommand } = this.#parts;
-    const [nowMs, wallMs] = [clock.nowMs(), clock.wallMs()];
+    const nowMs = clock.nowMs();
     this.#lookMs = nowMs + LOOK_MS;
-    if (nowMs >= this.#budgets.dueMs) this.#readBudgets(nowMs, wallMs);
+    if (nowMs >= this.#budgets.dueMs) await this.#readBudgets(nowMs);
+    const wallMs = clock.wallMs();
     const all = [
       ...toStopNotices(stops(), toCommand, wallMs),
       ...this.#runaways.at(wallMs),
