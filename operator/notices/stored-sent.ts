@@ -23,7 +23,9 @@ export class StoredSent implements SentNotices {
     const [entry] = (await this.#store.read(key)).entries;
     if (entry?.value === SENT) return 'sent';
     const wallMs = this.#clock.wallMs();
-    if (Number(entry?.value) > wallMs) return 'busy';
+    const leftMs = Number(entry?.value) - wallMs;
+    // A claim that is much longer was made by a wrong clock, and every later notice would wait behind it.
+    if (leftMs > 0 && leftMs < 2 * CLAIM_MS) return 'busy';
     const value = String(wallMs + CLAIM_MS);
     const { kind } = await this.#store.write([isAsRead(key, entry)], [{ kind: 'put', key, value }]);
     return kind === 'written' ? 'claimed' : 'busy';

@@ -1,8 +1,10 @@
 // The sender of notices in virtual time, with a real decider and receivers on loopback.
 
 import { createHmac } from 'node:crypto';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Decider } from '../../core/decide.ts';
+import { KEYS_OF_STEP } from '../../core/notice/budget-keys.ts';
 import { RUNAWAY_NOTICE_MS } from '../../core/notice/runaway-notices.ts';
 import { planPolicySet } from '../../core/policy/plan.ts';
 import { toQuarantineAct } from '../../core/runaway/quarantine.ts';
@@ -16,7 +18,7 @@ import { Secret } from '../../runtime/secret.ts';
 import { createTelemetry } from '../../runtime/telemetry.ts';
 import { SentFiles } from '../../sidecar/notices/sent-files.ts';
 import { RESEND_MS } from '../../wire/notices/alertmanager-channel.ts';
-import { NOTICE_METRICS } from '../../wire/notices/notice-metrics.ts';
+import { NOTICE_METRICS, observeBudgetUse } from '../../wire/notices/notice-metrics.ts';
 import { CLOSE_MS, NoticeSender, type SenderParts } from '../../wire/notices/notice-sender.ts';
 import type { NoticeSettings } from '../../wire/notices/notice-settings.ts';
 import { CLAIM_MS, SentInMemory } from '../../wire/notices/sent-notices.ts';
@@ -51,12 +53,25 @@ async function createBudgets(limit: string) {
 async function createWorld(limit = BUDGET) {
   const slack = await startSlack();
   const { decider, rules } = await createBudgets(limit);
-  const state = { nowMs: 0, stops: [] as StopAct[], rules, log: '' };
+  const state = { nowMs: 0, stops: [] as StopAct[], rules, log: '', keysRead: 0 };
   const clock = { nowMs: () => state.nowMs, wallMs: () => NOON_MS + state.nowMs };
   const write = (line: string): boolean => Boolean(Object.assign(state, { log: state.log + line }));
   const writer = { write, flushSync: () => undefined, close: () => Promise.resolve() };
   const telemetry = createTelemetry(clock);
   const metrics = createInstruments(NOTICE_METRICS, telemetry);
+  const limits: SenderParts['limits'] = {
+    revision: 1,
+    get rules() {
+      return state.rules;
+    },
+    *standingsByKey(rule) {
+      for (const entry of decider.standingsByKey(rule, state.nowMs)) {
+        state.keysRead += 1;
+        yield entry;
+      }
+    },
+  };
+  observeBudgetUse(metrics, limits);
   const senders: NoticeSender[] = [];
   const add = (settings: NoticeSettings = {}, parts: Partial<SenderParts> = {}): NoticeSender => {
     const sender = new NoticeSender(
@@ -64,13 +79,7 @@ async function createWorld(limit = BUDGET) {
       {
         ...{ clock, metrics, log: createLog({ process: 'test', level: 'debug', writer }) },
         ...{ source: 'test', keeper: '', sent: new SentInMemory(), toCommand: (words) => `flyball ${words}` },
-        limits: {
-          revision: 1,
-          get rules() {
-            return state.rules;
-          },
-          standingsByKey: (rule) => decider.standingsByKey(rule, state.nowMs),
-        },
+        limits,
         ...{ elsewhere: () => new Set(), stops: () => state.stops, ...parts },
       },
     );
@@ -91,7 +100,8 @@ async function createWorld(limit = BUDGET) {
   };
   const causes = () => slack.texts.map((text) => text.split('\n')[0]?.replace('Flyball (test): ', ''));
   const turn = () => decider.tellTime(state.nowMs, clock.wallMs());
-  return { slack, state, clock, senders, add, pass, spend, causes, turn, scrape: () => telemetry.scrape() };
+  const scrape = () => telemetry.scrape();
+  return { slack, state, clock, senders, add, pass, spend, causes, turn, telemetry, scrape };
 }
 
 it('the mock of Slack denies what Slack denies, and shows whom a text would mention', async () => {
@@ -157,6 +167,41 @@ it('10,000 users who use up their budgets are 14 notices', async () => {
   expect(causes().at(-1)).toBe(
     '10,000 users have used up the budget default/test/day (each has 100 tokens for today): user u0; user u1; user u2 and 9,997 more.',
   );
+});
+
+it('notices and the gauge read many keys in steps, between which calls go on', async () => {
+  const { add, spend, state, causes, telemetry } = await createWorld();
+  const keys = 3 * KEYS_OF_STEP + 1;
+  for (let user = 1; user <= keys; user += 1) spend(`u${user}`, user === keys ? 60 : 1);
+  const turnsOf = async (): Promise<number[]> => {
+    const turns: number[] = [];
+    for (let read = 0; read < keys; read += turns.at(-1) ?? 0) {
+      turns.push(state.keysRead);
+      state.keysRead = 0;
+      await nextTurn();
+    }
+    return turns;
+  };
+  const gauge = () => telemetry.snapshot()[0]?.points.map(({ value }) => value);
+  const steps = [KEYS_OF_STEP, KEYS_OF_STEP, KEYS_OF_STEP, 1];
+  expect([gauge(), gauge(), await turnsOf()]).toEqual([[], [], steps]);
+  expect([gauge(), await turnsOf()]).toEqual([[0.6], steps]);
+  const sender = add();
+  const ticked = sender.tick();
+  expect(await turnsOf()).toEqual(steps);
+  await ticked;
+  expect(causes()).toEqual([expect.stringContaining(`user u${keys} has reached 50 %`)]);
+});
+
+it('a reading that fails is logged and ends nothing', async () => {
+  const { add, pass, state, causes } = await createWorld();
+  add();
+  state.stops = [stopOf('coder', { untilMs: Number.MAX_SAFE_INTEGER })];
+  await pass(1);
+  state.stops = [stopOf('coder')];
+  await pass(1);
+  expect(state.log).toContain('notices cannot be read');
+  expect(causes()).toHaveLength(1);
 });
 
 it('a runaway is one notice an hour, and many are one', async () => {
@@ -281,6 +326,16 @@ it.each(Object.entries(KEEPERS))('in %s the claim of a dead process runs out', a
   const claims = [await open().claim('a'), await open().claim('a')];
   state.nowMs += 100 * CLAIM_MS;
   expect([...claims, await open().claim('a')]).toEqual(['claimed', 'busy', 'claimed']);
+});
+
+it.each(
+  Object.entries(KEEPERS),
+)('in %s a claim from before the clock was set back is free', async (_, keep) => {
+  const { state, clock } = await createWorld();
+  const open = keep(clock);
+  await open().claim('a');
+  state.nowMs -= DAY_MS;
+  expect(await open().claim('a')).toBe('claimed');
 });
 
 it('alerts are sent again each minute and resolved at their end, but not when another process has their budget', async () => {
