@@ -1,6 +1,8 @@
 // One message to a webhook, signed as Standard Webhooks 1.0 says: https://www.standardwebhooks.com
 
 import { createHmac } from 'node:crypto';
+import { request as httpRequest, type IncomingMessage } from 'node:http';
+import { request as httpsRequest } from 'node:https';
 
 /** What came of one attempt. `status` is 0 where no response came, and `error` says why. */
 export type WebhookResult = {
@@ -47,10 +49,24 @@ export async function postWebhook(
 ): Promise<WebhookResult> {
   try {
     const signal = AbortSignal.any([AbortSignal.timeout(timeoutMs), closed]);
-    const response = await fetch(url, { method: 'POST', headers, body, redirect: 'manual', signal });
-    await response.body?.cancel();
-    const retryAfter = response.headers.get('retry-after') ?? undefined;
-    return { isDelivered: response.ok, status: response.status, retryAfter };
+    const to = new URL(url);
+    const options = { method: 'POST', headers: { 'user-agent': 'flyball', ...headers }, signal };
+    // Not `fetch`: it goes on connecting after its signal, and keeps the process alive for that.
+    const request = to.protocol === 'https:' ? httpsRequest : httpRequest;
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      request(to, options, resolve)
+        .on('error', reject)
+        .on('close', () => reject(new Error('the connection ended without a response')))
+        .end(body);
+    });
+    // Its body may have no end.
+    response.destroy();
+    const { statusCode: status = 0 } = response;
+    return {
+      isDelivered: status >= 200 && status < 300,
+      status,
+      retryAfter: response.headers['retry-after'],
+    };
   } catch (error) {
     return { isDelivered: false, status: 0, error };
   }
