@@ -17,7 +17,7 @@ const KEY = ['hourMs', ...DIMENSIONS] as const;
 const COLUMNS = [...KEY, ...AMOUNTS] as const;
 
 /** `hour.grain`: how many of `GRAINS` were applied to it. */
-export const FORMAT: Omit<SqlFile, 'path'> = {
+export const FORMAT: Omit<SqlFile, 'path' | 'waitMs'> = {
   // "Flyh"
   applicationId: 0x46_6c_79_68,
   version: 1,

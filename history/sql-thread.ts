@@ -15,6 +15,8 @@ export type SqlFile = {
   readonly applicationId: number;
   readonly version: number;
   readonly schema: string;
+  /** How long a transaction waits for a lock. After one that waited in vain none does, until a write succeeds: they would pile up. */
+  readonly waitMs: number;
 };
 
 /** Why a transaction has changed nothing. foreign: the file is another program's. version: it has that format. */
@@ -79,11 +81,17 @@ function serve(openFile: typeof open, runSteps: typeof transact): void {
   const { parentPort, workerData } = process.getBuiltinModule('node:worker_threads');
   const file = workerData as SqlFile;
   let database: DatabaseSync | undefined;
+  const SQLITE_BUSY = 5;
+  let { waitMs } = file;
   const answer = (transaction: Transaction): SqlResult => {
-    const opened = database ?? openFile(file);
+    const opened = database ?? openFile({ ...file, waitMs });
     if ('kind' in opened) return opened;
     database = opened;
-    return { kind: 'done', rows: runSteps(opened, transaction) };
+    opened.exec(`PRAGMA busy_timeout = ${waitMs}`);
+    const rows = runSteps(opened, transaction);
+    // A file that others only read can be read, and still not be written.
+    if (transaction.isWrite) waitMs = file.waitMs;
+    return { kind: 'done', rows };
   };
   parentPort?.on('message', (transaction: Transaction) => {
     try {
@@ -95,14 +103,15 @@ function serve(openFile: typeof open, runSteps: typeof transact): void {
         database = undefined;
       }
       const { errcode = 0, message } = error as Error & { errcode?: number };
+      if ((errcode & 0xff) === SQLITE_BUSY) waitMs = 0;
       parentPort.postMessage({ kind: 'error', code: errcode & 0xff, message });
     }
   });
 }
 
-function open({ path, applicationId, version, schema }: SqlFile): DatabaseSync | SqlFailure {
+function open({ path, applicationId, version, schema, waitMs }: SqlFile): DatabaseSync | SqlFailure {
   const { DatabaseSync } = process.getBuiltinModule('node:sqlite');
-  const database = new DatabaseSync(path, { timeout: 5_000 });
+  const database = new DatabaseSync(path, { timeout: waitMs });
   const read = (sql: string): unknown => Object.values(database.prepare(sql).get() ?? {})[0];
   const isEmpty = (): boolean => read('SELECT count(*) FROM sqlite_schema') === 0;
   let isOurs = false;

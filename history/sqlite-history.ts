@@ -25,6 +25,9 @@ export const HISTORY_FILE = 'usage.db';
 /** Last year can be read until this one is over. */
 const KEPT_DAYS = 800;
 
+/** A day that comes so long after the one before may be that of a wrong clock. */
+const JUMP_DAYS = 100;
+
 const MAX_ROWS = 500_000;
 
 export type OpenHistory = UsageHistory & {
@@ -52,7 +55,7 @@ class SqliteHistory implements OpenHistory {
   constructor(file: string | undefined, maxRows: number) {
     this.#file = file;
     this.#maxRows = maxRows;
-    this.#thread = new SqlThread({ ...FORMAT, path: file ?? ':memory:' });
+    this.#thread = new SqlThread({ ...FORMAT, path: file ?? ':memory:', waitMs: 5_000 });
   }
 
   async add(sums: readonly HourSum[]): Promise<void> {
@@ -78,7 +81,10 @@ class SqliteHistory implements OpenHistory {
     return this.#thread.close();
   }
 
-  async #prune(nowMs: number): Promise<void> {
+  async #prune(wallMs: number): Promise<void> {
+    const all = (await this.#run(false, [DAYS])) as Day[];
+    const beforeMs = all.findLast(({ dayMs }) => dayMs + DAY_MS <= wallMs)?.dayMs ?? wallMs;
+    const nowMs = wallMs - beforeMs > JUMP_DAYS * DAY_MS ? beforeMs : wallMs;
     const days = (await this.#run(true, [...toForgetting(nowMs - KEPT_DAYS * DAY_MS), DAYS])) as Day[];
     const coarsen = (day: Day, grain: number): Promise<unknown> => {
       day.grain = grain;

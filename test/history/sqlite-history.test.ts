@@ -5,7 +5,10 @@ import { DatabaseSync } from 'node:sqlite';
 import fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import { DIMENSIONS, HOUR_MS, type HourSum, OTHERS, sumAmounts } from '../../core/history/hour-sum.ts';
+import { FORMAT } from '../../history/history-sql.ts';
+import { SqlThread } from '../../history/sql-thread.ts';
 import { type OpenHistory, openHistory } from '../../history/sqlite-history.ts';
+import { until } from '../sidecar/until.ts';
 import { answerOf, anyQuery, anySum, DAY_MS, EVER, START_MS, sorted, sumOf } from './sums.ts';
 
 const ALL = { ...EVER, by: [...DIMENSIONS, 'hourMs'] } as const;
@@ -52,7 +55,12 @@ it('the revision of a span changes with its sums, and with no others', async () 
 it('several writers that begin one file at once lose nothing, and only its owner can read it', async () => {
   const file = newFile();
   const writers = [open(file), open(file), open(file)].map(async (history) => {
-    for (let round = 0; round < 5; round++) await history.add([sumOf()]);
+    // As a sidecar does it: a slow disk may keep the lock for longer than a writer waits.
+    for (let round = 0; round < 5; round++)
+      await until(
+        () => history.add([sumOf()]).catch(String),
+        (failure) => !failure?.includes('locked'),
+      );
   });
   await Promise.all(writers);
   expect(await open(file).query({ ...EVER, by: [] })).toMatchObject([{ calls: 15, spendMicros: 1_500 }]);
@@ -115,6 +123,26 @@ it('a sum from a clock that is years ahead makes nothing else be forgotten', asy
   const hourMs = Math.floor(Date.now() / HOUR_MS) * HOUR_MS;
   await history.add([sumOf({ hourMs }), sumOf({ hourMs: hourMs + 5_000 * DAY_MS })]);
   expect(sumAmounts(await history.query(ALL)).calls).toBe(2);
+});
+
+it('a clock that jumps years ahead makes nothing be forgotten before the next day', async () => {
+  const history = open();
+  await history.add([sumOf({ hourMs: START_MS - 5_000 * DAY_MS })]);
+  await history.add([sumOf()]);
+  expect(await history.query(ALL)).toHaveLength(2);
+  await history.add([sumOf({ hourMs: START_MS + DAY_MS })]);
+  expect(await history.query({ ...ALL, toMs: START_MS })).toEqual([]);
+});
+
+it('a file that stays locked is waited for once, and again after it was free', async () => {
+  const path = newFile();
+  const [thread, other] = [new SqlThread({ ...FORMAT, path, waitMs: 20 }), new DatabaseSync(path)];
+  onTestFinished(() => thread.close());
+  const ask = () => thread.run({ isWrite: true, steps: [{ sql: 'PRAGMA busy_timeout' }] });
+  other.exec('BEGIN EXCLUSIVE');
+  expect(await ask()).toMatchObject({ message: 'database is locked' });
+  other.close();
+  expect([await ask(), await ask()]).toMatchObject([{ rows: [{ timeout: 0 }] }, { rows: [{ timeout: 20 }] }]);
 });
 
 it.each([
