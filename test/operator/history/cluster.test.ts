@@ -76,8 +76,17 @@ async function expectBooks(replicas: readonly Replica[], sidecars: readonly Gove
   }
 }
 
+/** etcd has seconds to answer, and the machine may stall for longer. */
+async function patiently<Result>(ask: () => Promise<Result>): Promise<Result> {
+  const [last] = await until(
+    () => Promise.allSettled([ask()]),
+    ([{ status }]) => status === 'fulfilled',
+  );
+  return (last as PromiseFulfilledResult<Result>).value;
+}
+
 async function readAll(store: Store): Promise<string> {
-  const { entries } = await store.read(KEY_PREFIX);
+  const { entries } = await patiently(() => store.read(KEY_PREFIX));
   return JSON.stringify([entries, await Promise.all(entries.map(({ value }) => unpack(value)))]);
 }
 
@@ -120,7 +129,7 @@ it("each replica has the provider's totals: after one is killed, after sidecars 
   await first.kill();
   await expectBooks([second], sidecars);
   const journal = await readAll(store);
-  await foldJournal(store, Date.now());
+  await patiently(() => foldJournal(store, Date.now()));
 
   relays[1].lead();
   await callAll();
