@@ -140,7 +140,7 @@ export class NoticeSender {
     );
     const dueMs = nowMs + Math.min(MAX_REST_MS, REST_MS * keys);
     // A budget that has come or gone meanwhile was not read.
-    this.#budgets = { notices, elsewhere: before.union(elsewhere()), dueMs };
+    this.#budgets = { notices, elsewhere: new Set([...before, ...elsewhere()]), dueMs };
   }
 
   async #read(): Promise<void> {
