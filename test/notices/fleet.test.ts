@@ -65,7 +65,7 @@ it('50 sidecars and 2 replicas send each notice once, also after a takeover', as
   await callAll(null);
   await slack.shown('has reached 50 %');
   await callAll('BUDGET_EXHAUSTED');
-  await slack.shown('is used up');
+  await slack.shown('is used up:');
   await act(replicas[0].healthPort, 'stop');
   await slack.shown('Stopped by ben');
   await alertmanager.firing('FlyballBudgetUsedUp', 'FlyballStop');
