@@ -153,12 +153,6 @@ describe.skipIf(!hasHelm())('the chart', () => {
     expect(rule.verbs).toEqual(expect.arrayContaining(['get', 'list', 'watch', 'create', 'patch', 'delete']));
   });
 
-  it('lets etcd have few writes in memory, since those of usage are large', () => {
-    expect(JSON.stringify(podsOf(render()).get('limits-etcd'))).toMatch(
-      /"--snapshot-catchup-entries=\d{3}","--snapshot-count=\d{3}"/,
-    );
-  });
-
   it('restarts etcd for nothing that concerns the control plane alone', () => {
     const etcdOf = (...values: string[]): unknown => podsOf(render(...values)).get('limits-etcd');
     expect(etcdOf('image.tag=v2', 'replicas=3', 'resources.limits.memory=1Gi')).toEqual(etcdOf());

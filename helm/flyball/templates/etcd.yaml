@@ -50,9 +50,6 @@ spec:
         - --peer-client-cert-auth
         - --auto-compaction-mode=periodic
         - --auto-compaction-retention=1h
-        {{- /* etcd has its last writes in memory, by their number, and reads those since a snapshot when it starts. Writes of usage are large. */}}
-        - --snapshot-catchup-entries=500
-        - --snapshot-count=500
         env: [{name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]
         ports: [{name: client, containerPort: 2379}, {name: peer, containerPort: 2380}, {name: metrics, containerPort: 2381}]
         startupProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 1, failureThreshold: 120}
