@@ -1,5 +1,6 @@
 // `flyball mcp`: governs an MCP server that speaks over stdio, and puts itself before the servers in a client's configuration.
 
+import { withoutNoticeSecrets } from '../../wire/notices/notice-settings.ts';
 import { exitCodeOf, runChild } from '../child.ts';
 import { type Command, EXIT } from '../command.ts';
 import { findSidecars } from './find-sidecar.ts';
@@ -90,7 +91,7 @@ async function runServer(invocation: McpInvocation): Promise<number> {
   const sidecars = found.bases.map((base) => new SidecarClient(base, settings.name));
   const client = { from: process.stdin, to: process.stdout };
   let relayed: Promise<void> | undefined;
-  const end = await runChild(rest, terminal.env, (to, from) => {
+  const end = await runChild(rest, withoutNoticeSecrets(terminal.env), (to, from) => {
     relayed = new Relay({ client, server: { from, to }, sidecars, warn }).run();
   });
   if (end.kind === 'not-started') warn(end.problem);

@@ -177,6 +177,13 @@ describe('flyball mcp', () => {
     ]);
   });
 
+  it('keeps the receivers of notices from the server', async () => {
+    const { path } = folderOf({ 'p.yaml': MAIL_POLICY });
+    const words = ['mcp', '--policies', path, '--', 'printenv', 'FLYBALL_NOTICE_SLACK'];
+    const end = await flyball(words, { env: { FLYBALL_NOTICE_SLACK: 'http://127.0.0.1:9/secret' } });
+    expect(end).toMatchObject({ code: 1, out: '' });
+  });
+
   it('leaves the base URLs of providers to the server, whatever they are', async () => {
     const { path } = folderOf({ 'p.yaml': MAIL_POLICY });
     const words = ['mcp', '--policies', path, '--', 'printenv', 'OPENAI_BASE_URL'];
