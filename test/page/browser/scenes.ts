@@ -317,7 +317,7 @@ function questionOf(member: Member): Approval {
       user: 'lead',
       policy: limit.policy,
       state: 'open',
-      askedMs: NOW_MS - 11 * MINUTE_MS,
+      askedMs: NOW_MS - 2 * MINUTE_MS,
     },
     ...{ untilMs: MIDNIGHT_MS, by: '', answeredMs: 0, claim: '', isNotified: false },
     ...(state === 'asks'
