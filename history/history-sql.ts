@@ -1,17 +1,9 @@
 // The tables of the usage history, in format 1 of docs/compatibility.md, and the statements on them.
 
-import {
-  AMOUNTS,
-  DIMENSIONS,
-  type Dimension,
-  HOUR_MS,
-  type HourSum,
-  OTHERS,
-} from '../core/history/hour-sum.ts';
+import { DAY_MS } from '../core/history/coarse-sums.ts';
+import { AMOUNTS, DIMENSIONS, type Dimension, type HourSum, OTHERS } from '../core/history/hour-sum.ts';
 import type { HistoryQuery, Span } from '../core/history/usage-history.ts';
 import type { SqlFile, SqlStep } from './sql-thread.ts';
-
-export const DAY_MS = 24 * HOUR_MS;
 
 const KEY = ['hourMs', ...DIMENSIONS] as const;
 const COLUMNS = [...KEY, ...AMOUNTS] as const;

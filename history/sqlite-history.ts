@@ -2,11 +2,11 @@
 
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { DAY_MS } from '../core/history/coarse-sums.ts';
 import { HOUR_MS, type HourSum } from '../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryRow, Span, UsageHistory } from '../core/history/usage-history.ts';
 import { Problem } from '../runtime/problem.ts';
 import {
-  DAY_MS,
   DAYS,
   FORMAT,
   GRAINS,

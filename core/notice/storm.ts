@@ -1,5 +1,6 @@
 // Many notices of one group become one, which is news again each time that their number has another digit.
 
+import { HOUR_MS } from '../history/hour-sum.ts';
 import { withCommas } from '../page/sentences.ts';
 import type { Notice } from './notice.ts';
 
@@ -7,7 +8,6 @@ import type { Notice } from './notice.ts';
 export const MAX_SINGLE = 10;
 
 const NAMED = 3;
-const HOUR_MS = 3_600_000;
 
 /** The same for 11 to 99, for 100 to 999, and so on. */
 export function stepOf(count: number): number {

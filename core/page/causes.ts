@@ -233,10 +233,6 @@ function distinct(agents: readonly Named[]): Named[] {
 }
 
 function groupBy<T>(all: readonly T[], keyOf: (each: T) => string): Map<string, [T, ...T[]]> {
-  const groups = new Map<string, [T, ...T[]]>();
-  for (const each of all) {
-    const key = keyOf(each);
-    if (groups.get(key)?.push(each) === undefined) groups.set(key, [each]);
-  }
-  return groups;
+  // No group is empty.
+  return Map.groupBy(all, keyOf) as Map<string, [T, ...T[]]>;
 }
