@@ -1,4 +1,4 @@
-// What was used in one hour, by whom and of what: the smallest row of the usage history.
+// What was used in one hour, by which caller and of what: the smallest row of the usage history.
 
 /** What sums can be grouped by. A part that a call does not have is UNKNOWN: the model of a tool call, the tool of a model call. */
 export const DIMENSIONS = ['namespace', 'agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;

@@ -79,11 +79,11 @@ function ofBudget({ act, result }: BudgetRecord): Entry[] {
   const { name, namespace, per, unit = 'Requests' } = partsOfRule(act.bucket.ruleId);
   const values = valuesOf(per, act.bucket.key);
   const toLine = () => {
-    const [whom, amount] = [describeKey(values), describeAmount(unit, result.units)];
+    const [recipient, amount] = [describeKey(values), describeAmount(unit, result.units)];
     const what = {
-      add: `allowed ${whom} ${amount} more`,
-      reset: `reset the budget of ${whom}`,
-      undo: `took back ${amount} from ${whom}`,
+      add: `allowed ${recipient} ${amount} more`,
+      reset: `reset the budget of ${recipient}`,
+      undo: `took back ${amount} from ${recipient}`,
     }[act.kind];
     return { ...toAuthor(act.by), what, on: name, reason: act.reason };
   };

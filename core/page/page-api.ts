@@ -4,7 +4,7 @@
 import type { PeriodName } from '../policy/calendar.ts';
 import type { Unit } from '../unit.ts';
 
-/** `GET session`. It is answered to strangers too. Who is known and may read nothing gets 403, and is signed out. */
+/** `GET session`. It is answered without a sign-in too. Who is known and may read nothing gets 403, and is signed out. */
 export type SessionReply = {
   /** Null: nobody is signed in. */
   readonly name: string | null;

@@ -41,7 +41,7 @@ export class OwnedShards implements LimitsSource {
     return this.#planned?.revision ?? 0;
   }
 
-  /** All that are in force, whoever owns their limits. */
+  /** All that are active, whoever owns their limits. */
   get policies(): readonly Policy[] {
     return this.#planned?.policies ?? [];
   }

@@ -41,13 +41,13 @@ function toReply(acting: Acting, outcomes: readonly AnswerOutcome[], allow: bool
   if (first === undefined) throw toFailure(acting, outcomes[0]);
   const others =
     done.length < outcomes.length ? ` ${outcomes.length - done.length} could not be answered any more.` : '';
-  const whom = done.length === 1 ? first.agent : `${done.length} requests`;
+  const recipient = done.length === 1 ? first.agent : `${done.length} requests`;
   // A no cannot be asked again, and a tool call goes at once.
   if (!allow || first.budget === undefined)
-    return { message: `${allow ? 'Allowed the call of' : 'Denied'} ${whom}.${others}`, undo: null };
+    return { message: `${allow ? 'Allowed the call of' : 'Denied'} ${recipient}.${others}`, undo: null };
   const sum = done.reduce((all, { budget }) => all + (budget?.amount ?? 0), 0);
   return {
-    message: `Allowed ${describeAmount(first.budget.unit, sum)} more for ${whom}.${others}`,
+    message: `Allowed ${describeAmount(first.budget.unit, sum)} more for ${recipient}.${others}`,
     undo: toUndoToken({ of: 'answers', ids: done.map((each) => each.id) }),
   };
 }

@@ -7,8 +7,8 @@ export function usePlaces<Row>(rows: readonly Row[], question: string, keyOf: (r
   const shown = useRef({ question, keys: [] as string[] });
   const keys = shown.current.question === question ? shown.current.keys : [];
   const byKey = new Map(rows.map((row) => [keyOf(row), row]));
-  const newcomers = rows.filter((row) => !keys.includes(keyOf(row)));
-  const placed = [...keys.flatMap((key) => byKey.get(key) ?? newcomers.shift() ?? []), ...newcomers];
+  const newRows = rows.filter((row) => !keys.includes(keyOf(row)));
+  const placed = [...keys.flatMap((key) => byKey.get(key) ?? newRows.shift() ?? []), ...newRows];
   shown.current = { question, keys: placed.map(keyOf) };
   return placed;
 }

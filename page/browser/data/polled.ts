@@ -24,7 +24,7 @@ export type Polled<Value> = {
 const NOTHING = { value: undefined, url: '', confirmedMs: 0, problem: '' };
 const round = signal(0);
 
-/** Everything on the screen is read anew at once. */
+/** Everything on the screen is read again at once. */
 export function refresh(): void {
   round.value += 1;
 }

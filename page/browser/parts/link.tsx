@@ -11,7 +11,7 @@ type LinkProps = {
   readonly children: ComponentChildren;
 };
 
-/** Changes the address without loading the page anew, and opens in another tab as any link does. */
+/** Changes the address without loading the page again, and opens in another tab as any link does. */
 export function Link({ to, class: names = 'link', isCurrent, onFollow, children }: LinkProps) {
   const follow = (event: MouseEvent): void => {
     if (event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { forecastRest, type PastDay } from '../../../core/page/forecast.ts';
 
-/** What day `at` costs, beside its noise and its weekend. Each is made anew for each month. */
+/** What day `at` costs, beside its noise and its weekend. Each is made again for each month. */
 const KINDS: Readonly<Record<string, (normal: () => number) => (at: number) => number>> = {
   steady: () => () => 1,
   'growing by 1.5 % a day': () => (at) => 1.015 ** at,

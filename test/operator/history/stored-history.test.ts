@@ -131,7 +131,7 @@ describe('what is stored', () => {
 });
 
 describe('a query', () => {
-  it('begins anew where a piece is replaced before it is read', async () => {
+  it('begins again where a piece is replaced before it is read', async () => {
     await report([sumOf()]);
     await foldJournal(store, wallMs);
     await report([sumOf()]);

@@ -188,16 +188,16 @@ it('a run that asks goes on after a yes, and is denied after a no', async () => 
 
 it('everybody on the machine reads, under no other name than its own, and an act needs the code', async () => {
   const { port, call } = await startOwn(payments());
-  const guest = pageAt(port);
-  expect(await guest.send('session')).toMatchObject({ mayRead: true, proof: 'code' });
+  const reader = pageAt(port);
+  expect(await reader.send('session')).toMatchObject({ mayRead: true, proof: 'code' });
   const tries = [
-    await guest.stop('default', 'coder'),
-    await guest.stop('default', 'coder', { 'flyball-code': '00000-00000' }),
+    await reader.stop('default', 'coder'),
+    await reader.stop('default', 'coder', { 'flyball-code': '00000-00000' }),
   ];
   expect([...tries.map(({ status }) => status), await call()]).toEqual([401, 401, 'ok']);
   const statusAs = (host: string) =>
     new Promise((resolve) =>
-      get(guest.url('overview'), { headers: { host }, agent: false }, (reply) =>
+      get(reader.url('overview'), { headers: { host }, agent: false }, (reply) =>
         resolve(reply.resume().statusCode),
       ),
     );
