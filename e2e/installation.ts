@@ -5,8 +5,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { MeterReport } from '../examples/provider/meter.ts';
 import { type Cluster, startCluster } from './cluster/cluster.ts';
 import { buildImages, type Programs } from './images.ts';
+import { type Placeholders, type Section, scriptOf } from './manual.ts';
 
-const CHART = new URL('../helm/flyball', import.meta.url).pathname;
+const ROOT = new URL('../', import.meta.url).pathname;
+const CHART = `${ROOT}helm/flyball`;
 
 /** What tests do with it. */
 export class Installation {
@@ -35,6 +37,11 @@ export class Installation {
   /** With `kubectl flyball`. */
   kubectl(...args: readonly string[]): Promise<string> {
     return this.cluster.run('kubectl', args);
+  }
+
+  /** Runs the commands of a section of the manual, in the checkout. Resolves to what they print; rejects at the first that fails. */
+  follow(section: Section, placeholders?: Placeholders): Promise<string> {
+    return this.cluster.run('sh', ['-ec', `cd "$0"\n${scriptOf(section, placeholders)}`, ROOT]);
   }
 
   /** Applies a file of `manifests/`, after the change that is wanted. */

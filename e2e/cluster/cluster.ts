@@ -9,8 +9,8 @@ import { createTestbedCluster } from './testbed.ts';
 
 /** A running cluster. Whoever claims a volume gets one. */
 export interface Cluster {
-  /** Runs kubectl or helm against it, with `input` as its standard input. Resolves to what it prints, rejects with what it complains of. */
-  run(program: 'kubectl' | 'helm', args: readonly string[], input?: string): Promise<string>;
+  /** Runs kubectl, helm or a shell that has both against it, with `input` as its standard input. Resolves to what it prints, rejects with what it complains of. */
+  run(program: 'kubectl' | 'helm' | 'sh', args: readonly string[], input?: string): Promise<string>;
   /** Runs a shell command on the first node, among the processes of its pods and of the control plane of Kubernetes. */
   onNode(command: string): Promise<string>;
   /** Brings an image archive to every node. */

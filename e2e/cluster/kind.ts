@@ -9,7 +9,8 @@ export async function createKindCluster(name: string, kubernetes: string | undef
   await runProgram('kind', ['delete', 'cluster', '--name', name]);
   await runProgram('kind', ['create', 'cluster', '--name', name, '--wait', '2m', ...image]);
   const context = `kind-${name}`;
-  const select = { kubectl: ['--context', context], helm: ['--kube-context', context] };
+  // A shell has the current context, which kind has just set.
+  const select = { kubectl: ['--context', context], helm: ['--kube-context', context], sh: [] };
   return {
     run: (program, args, input) => runProgram(program, [...select[program], ...args], { input }),
     onNode: (command) => runProgram('docker', ['exec', `${name}-control-plane`, 'sh', '-c', command]),

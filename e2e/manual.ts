@@ -1,0 +1,40 @@
+// The commands of the manual, so that tests run what people read.
+
+import { readFileSync } from 'node:fs';
+
+/** What stands in a command for something of the reader's, such as `REGISTRY`, and what a test puts there. */
+export type Placeholders = Readonly<Record<string, string>>;
+
+/** A page and a heading, as a link has them: `docs/kubernetes.md#the-first-policy`. */
+export type Section = `${string}.md#${string}`;
+
+/** The `sh` blocks of a page, in order, by the anchors of the headings that they stand under. */
+export function readCommands(page: string): ReadonlyMap<string, readonly string[]> {
+  const text = readFileSync(new URL(`../${page}`, import.meta.url), 'utf8');
+  const sections = new Map<string, string[]>();
+  let anchor = '';
+  for (const [, heading, language, block] of text.matchAll(/^#+ (.+)$|^```(\w*)\n([\s\S]*?)^```$/gm)) {
+    if (heading !== undefined) anchor = toAnchor(heading);
+    else if (language === 'sh') sections.set(anchor, [...(sections.get(anchor) ?? []), block ?? '']);
+  }
+  return sections;
+}
+
+/** All commands of a section as one script. Throws when it has none, or lacks one of the placeholders. */
+export function scriptOf(section: Section, placeholders: Placeholders = {}): string {
+  const [page = '', anchor = ''] = section.split('#');
+  let script = readCommands(page).get(anchor)?.join('');
+  if (script === undefined) throw new Error(`${section} has no commands`);
+  for (const [placeholder, value] of Object.entries(placeholders)) {
+    if (!script.includes(placeholder)) throw new Error(`${section} does not say ${placeholder}`);
+    script = script.split(placeholder).join(value);
+  }
+  return script;
+}
+
+function toAnchor(heading: string): string {
+  return heading
+    .toLowerCase()
+    .replace(/[^\w -]/g, '')
+    .replaceAll(' ', '-');
+}
