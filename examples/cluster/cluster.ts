@@ -25,12 +25,18 @@ export type Sidecar = Member & {
 /** What `GET /v1/shares` of a replica says of the limits that it owns, as far as it is read here. */
 type SharesView = { readonly limits: readonly { readonly policy: string; readonly quota: number }[] };
 
+/** Likewise `GET /v1/control`: the newest revision of the policies, and that of each sidecar that is connected. */
+type ControlView = {
+  readonly policies?: { readonly revision: number };
+  readonly sidecars: readonly { readonly name: string; readonly revision: number }[];
+};
+
 export type Cluster = {
   readonly replicas: readonly Replica[];
   readonly sidecars: readonly Sidecar[];
   /** The wires between the last sidecar and the replicas. */
   readonly relays: readonly Relay[];
-  /** Changes the policy file. Resolves when the owners of the limits enforce what it says. */
+  /** Changes the policy file. Resolves when the owners of the limits and every sidecar have what it says. */
   setLimits(limits: readonly Limit[]): Promise<void>;
   /** Name of the replica that enforces this limit as it is written here; undefined while there is none. */
   ownerOf(limit: Limit): Promise<string | undefined>;
@@ -83,6 +89,7 @@ export async function startCluster(options: {
     setLimits: async (limits) => {
       writeFileSync(policies, toPolicies(limits));
       await until(async () => !(await ownersOf(limits)).has(undefined));
+      await until(() => areUpToDate(replicas, options.agents));
     },
     close: async () => {
       await Promise.all(sidecars.map((sidecar) => sidecar.stop()));
@@ -143,20 +150,33 @@ async function startSidecar(agent: string, decisionLog: string, words: readonly 
   return { ...member, agent, url: `${member.said[1]}/@${agent}`, decisionLog };
 }
 
-/** Asks every replica. One that was killed does not answer. */
+/** What every replica answers; undefined for one that was killed. */
+function askAll<View>(replicas: readonly Listening[], path: string): Promise<readonly (View | undefined)[]> {
+  return Promise.all(
+    replicas.map(async ({ healthUrl }) => {
+      const response = await fetch(healthUrl + path).catch(() => undefined);
+      return (await response?.json()) as View | undefined; // As operator/ writes its views.
+    }),
+  );
+}
+
 async function findOwner(
   replicas: readonly Listening[],
   { policy, perSecond }: Limit,
 ): Promise<string | undefined> {
-  const owners = await Promise.all(
-    replicas.map(async ({ name, healthUrl }) => {
-      const response = await fetch(`${healthUrl}/v1/shares`).catch(() => undefined);
-      const view = (await response?.json()) as SharesView | undefined; // As operator/shares-view.ts writes it.
-      const isOwner = view?.limits.some(
-        (limit) => limit.policy === `default/${policy}` && limit.quota === perSecond,
-      );
-      return isOwner ? name : undefined;
-    }),
+  const views = await askAll<SharesView>(replicas, '/v1/shares');
+  const isOwner = (at: number): boolean =>
+    views[at]?.limits.some((limit) => limit.policy === `default/${policy}` && limit.quota === perSecond) ??
+    false;
+  return replicas.find((_, at) => isOwner(at))?.name;
+}
+
+/** Is the sidecar of each agent connected, with the newest policies? */
+async function areUpToDate(replicas: readonly Listening[], agents: readonly string[]): Promise<boolean> {
+  const views = await askAll<ControlView>(replicas, '/v1/control');
+  const newest = Math.max(...views.map((view) => view?.policies?.revision ?? 0));
+  const sidecars = views.flatMap((view) => view?.sidecars ?? []);
+  return agents.every((agent) =>
+    sidecars.some(({ name, revision }) => name === agent && revision === newest),
   );
-  return owners.find((name) => name !== undefined);
 }

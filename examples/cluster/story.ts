@@ -26,9 +26,12 @@ export type Audience = {
 /** What the report must know of it. */
 export type Events = {
   readonly absences: readonly Absence[];
-  /** The limit that was lowered, and since when it was in force. */
+  /** The limit that was lowered, and since when it was active. */
   readonly lowered: { readonly limit: Limit; readonly sinceMs: number };
 };
+
+/** A lower limit holds this long after every sidecar has it: docs/distributed.md#what-holds-when. */
+const LOWERING_MS = 1_500;
 
 /** Kills the owner of a limit, freezes a sidecar, cuts another one off, and lowers a limit. */
 export async function tellStory(cluster: Cluster, plan: Plan, audience: Audience): Promise<Events> {
@@ -100,6 +103,7 @@ async function lower(cluster: Cluster, { say, nowMs }: Audience): Promise<Events
   const limit = { ...MODELS, perSecond: MODELS.perSecond / 2 };
   say(`the policy file says ${limit.perSecond} calls/s for "${limit.policy}" now, not ${MODELS.perSecond}`);
   await cluster.setLimits([limit, TOOLS]);
-  say('the lower limit is in force');
+  await pause(LOWERING_MS);
+  say('the lower limit is active');
   return { limit, sinceMs: nowMs() };
 }

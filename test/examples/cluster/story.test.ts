@@ -22,8 +22,10 @@ it('no limit is exceeded while an owner dies, sidecars freeze or are cut off, an
   timeout: LONGEST_MS,
 }, async () => {
   const { failed, printed } = await play();
-  expect(failed, printed).toBe(false);
-  const events = ['is killed', 'is frozen', 'is cut off', 'the lower limit is in force'];
+  // The verdict stands last, and a report of failures has room for a few lines.
+  const verdict = printed.match(/^(models|tools) .*|^\w*Error.*/gm)?.join('\n');
+  expect(failed, `${verdict}\n${printed}`).toBe(false);
+  const events = ['is killed', 'is frozen', 'is cut off', 'the lower limit is active'];
   for (const event of events) expect(printed).toContain(event);
   expect(printed).toMatch(/^models +\d+ +[1-9]\d* +\d+ +0 /m);
   expect(printed).toMatch(/^tools +\d+ +[1-9]\d* +\d+ +0 /m);
