@@ -61,9 +61,12 @@ image: node_modules/.installed ## the container image, as flyball.tar; needs no 
 e2e: build etcd ## the story of a user on a real Kubernetes cluster; KUBE=v1.35.12: on that version
 	vitest run --config e2e/vitest.config.ts
 
+# The commit of the last release. It is built from the history, with the packages of its own lock file.
+RELEASED ?= af812ab
+
 .PHONY: e2e-faults
-e2e-faults: build etcd ## what breaks in a cluster, under load; takes a while
-	FLYBALL_FAULTS=1 vitest run --config e2e/vitest.config.ts e2e/faults
+e2e-faults: build etcd .cache/released/$(RELEASED)/.built ## what breaks in a cluster, under load; takes a while. ONLY=upgrade: that file alone
+	FLYBALL_FAULTS=1 FLYBALL_RELEASED=$(CURDIR)/.cache/released/$(RELEASED) vitest run --config e2e/vitest.config.ts $(or $(ONLY),e2e/faults e2e/operating)
 
 .PHONY: e2e-up
 e2e-up: build etcd ## a cluster with Flyball and agents on it, to play with
@@ -113,9 +116,6 @@ clients: build .cache/clients/.installed ## run real agents (Claude Code, Codex,
 	rm -rf .cache/clients/agents && cp -r test/clients/agents .cache/clients
 	unshare --map-root-user --net sh -c 'ip link set lo up && exec $(NODE) test/clients/main.ts'
 	$(NODE) scripts/generate-signal-docs.ts
-
-# The commit of the last release. It is built from the history, with the packages of its own lock file.
-RELEASED ?= af812ab
 
 .cache/released/%/.built:
 	@git cat-file -e '$*^{commit}' || { echo "the commit $* is not in this clone: git fetch --unshallow"; exit 1; }

@@ -1,0 +1,102 @@
+// An installation of the released version, with its own chart and image, is upgraded as the manual says while agents call.
+
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { AgentsUnderLimit } from '../agents-under-limit.ts';
+import { runProgram } from '../cluster/program.ts';
+import { Installation } from '../installation.ts';
+
+/** A built checkout of that version: `make e2e-faults` makes it. */
+const RELEASED = process.env.FLYBALL_RELEASED ?? '';
+
+/** The user ann may make two calls, ever. */
+const BUDGET = `
+apiVersion: flyball.dev/v1alpha1
+kind: RateLimitPolicy
+metadata: {name: twice, namespace: agents}
+spec:
+  limits:
+  - {name: ann, match: {when: 'call.user == "ann"'}, unit: Requests, budget: {limit: 2, period: Total}}
+`;
+
+/** Prints whether a call of ann is allowed. The rate, which the agents use up, is no answer. */
+const CALL_OF_ANN = `
+  const body = JSON.stringify({ model: 'gpt-5-mini', user: 'ann', messages: [{ role: 'user', content: 'Hello' }] });
+  const headers = { authorization: 'Bearer key', 'content-type': 'application/json' };
+  const answer = await fetch(process.env.OPENAI_BASE_URL + '/chat/completions', { method: 'POST', headers, body });
+  console.log(answer.ok ? 'allowed' : await answer.text());`;
+
+let flyball: Installation;
+
+beforeAll(async () => {
+  flyball = await Installation.create('flyball-upgrade');
+  const folder = mkdtempSync(join(tmpdir(), 'flyball-released-'));
+  const archive = join(folder, 'image.tar');
+  const build = [join(RELEASED, 'scripts/build-image.ts'), archive, 'flyball.dev/flyball:released'];
+  await runProgram(process.execPath, build);
+  await flyball.cluster.load(archive).finally(() => rmSync(folder, { recursive: true }));
+  const where = ['--namespace', 'flyball', '--create-namespace', '--wait', '--set', 'image.tag=released'];
+  await flyball.cluster.run('helm', ['install', 'flyball', join(RELEASED, 'helm/flyball'), ...where]);
+  await flyball.startAgents();
+  await flyball.apply('policy.yaml');
+  await flyball.cluster.run('kubectl', ['apply', '-f', '-'], BUDGET);
+  const agent = ['--image=example.com/agent:1', '--env=OPENAI_API_KEY=key', '--env=AGENT_CALLS_PER_S=0.001'];
+  await flyball.kubectl(
+    'run',
+    'ann',
+    '-n',
+    'agents',
+    ...agent,
+    '--env=OPENAI_BASE_URL=http://provider.models.svc/v1',
+  );
+  await flyball.kubectl('wait', 'pod/ann', '-n', 'agents', '--for=condition=Ready', '--timeout=2m');
+  await flyball.waitFor('Enforced=True');
+  await flyball.waitFor('Enforced=True', 'twice');
+}, 600_000);
+
+afterAll(() => flyball?.cluster.stop());
+
+const callAsAnn = (): Promise<string> =>
+  flyball.kubectl(
+    'exec',
+    'ann',
+    '-n',
+    'agents',
+    '-c',
+    'agent',
+    '--',
+    '/usr/local/bin/node',
+    '-e',
+    CALL_OF_ANN,
+  );
+
+const ofPods = (fields: string): Promise<string> =>
+  flyball.kubectl('get', 'pods', '-n', 'agents', '-o', `jsonpath={range .items[*]}${fields}{"\\n"}{end}`);
+
+it('an upgrade keeps agents running, their limit, budgets and the audit record', {
+  timeout: 900_000,
+}, async () => {
+  const agents = new AgentsUnderLimit(flyball);
+  const processes = '{.metadata.uid} {.status.containerStatuses[*].restartCount}';
+  expect(await callAsAnn()).toBe('allowed\n');
+  const [before, record] = [
+    await ofPods(processes),
+    await flyball.kubectl('flyball', 'audit', 'list', '--json'),
+  ];
+
+  const seen = await agents.during(async () => {
+    await flyball.follow('docs/operating.md#upgrade', { TAG: '0.1.0' });
+    await agents.recover(60_000);
+  });
+
+  expect(seen.over).toBe(0);
+  expect(await ofPods(processes)).toBe(before);
+  expect(await ofPods('{.spec.initContainers[0].image}')).toBe('flyball.dev/flyball:0.1.0\n'.repeat(4));
+  await flyball.waitFor('Enforced=True');
+  await expect.poll(callAsAnn, { timeout: 60_000, interval: 1_000 }).toBe('allowed\n');
+  expect(await callAsAnn()).toMatch(/budget/i);
+  expect(await flyball.kubectl('flyball', 'audit', 'list', '--json')).toContain(record);
+  await flyball.kubectl('flyball', 'audit', 'verify');
+});
