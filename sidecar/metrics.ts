@@ -282,6 +282,20 @@ export const METRICS = {
     labels: { upstream: 'open', reason: ['unreachable', 'timeout', 'broken'] },
     doc: 'Calls whose upstream was dead, silent for too long, or broke off',
   },
+  pastSidecar: {
+    name: 'flyball_past_sidecar',
+    type: 'gauge',
+    unit: '',
+    labels: { upstream: 'open', certainty: ['sure', 'hint'] },
+    doc: 'In a pod, 1 for each upstream that was [connected to without the sidecar](past-sidecar.md) within ten minutes; `hint`: other sites may share the address',
+  },
+  podSocketsVisible: {
+    name: 'flyball_pod_sockets_visible',
+    type: 'gauge',
+    unit: '',
+    labels: {},
+    doc: 'In a pod, 1 while the sidecar sees the connections of the pod; with 0 it notices no calls that go past it',
+  },
   badInput: {
     name: 'flyball_bad_input_total',
     type: 'counter',

@@ -6,7 +6,7 @@ import { historyRoutes } from '../history/history-routes.ts';
 import { type Clock, createClock } from '../runtime/clock.ts';
 import { joinRoutes } from '../runtime/health-server.ts';
 import { observeProcess } from '../runtime/instruments.ts';
-import { createLifecycle } from '../runtime/lifecycle.ts';
+import { createLifecycle, type Lifecycle } from '../runtime/lifecycle.ts';
 import { createTelemetry, type Telemetry } from '../runtime/telemetry.ts';
 import type { ApprovalGate } from './approvals/approval-gate.ts';
 import { createDecisionIds } from './call/decision-id.ts';
@@ -23,6 +23,7 @@ import { createMetrics, type Metrics } from './metrics.ts';
 import { RecordStore } from './model-tools/record-store.ts';
 import { followPolicies, openGovernor } from './open-governor.ts';
 import { type Observed, type OtlpContext, openOtlp } from './otlp/open-otlp.ts';
+import { openPastWatch } from './past/open-past-watch.ts';
 import { openCallRecords } from './records/call-records.ts';
 import type { LedgerEntry } from './records/ledger.ts';
 import type { UsageRow } from './records/usage-totals.ts';
@@ -76,6 +77,7 @@ async function start(
   { clock, lifecycle }: Foundation,
 ): Promise<Sidecar> {
   const { metrics, telemetry } = createMetricsFor(clock);
+  const past = openPastWatch(settings, parts, { clock, lifecycle, metrics });
   const kept = openKeptUse(placeOfUse(settings, parts), { clock, lifecycle, log: parts.log, metrics });
   const governed = await openGovernor(settings, parts, { clock, lifecycle, metrics, kept });
   const { governor, control, stops } = governed;
@@ -102,7 +104,7 @@ async function start(
     meter: createModelMeter(kept.estimator, priceOf, settings.strictCaps),
     ...{ priceOf, userTokens, upstreams, providers: parts.providers, log: parts.log, own: views },
     maxBodyBytes: settings.maxBody,
-    runaways: governed.runaways,
+    ...{ runaways: governed.runaways, clientSeen: past?.clientSeen },
     person: withHistory(governed.person, records.history),
     withheld: new RecordStore(placeOfWithheld(settings, parts), clock, parts.log),
     ...openTasks(settings, control?.tasks, { clock, lifecycle, metrics, log: parts.log }),
@@ -110,10 +112,12 @@ async function start(
     requestTimeoutMs: settings.requestTimeout,
   });
   stops.onChange(() => proxy.interruptStopped());
-  control?.usage.start({ sums: records.sums, activity: () => records.activity(proxy.openByAgent()) });
+  const activity = () => records.activity(proxy.openByAgent());
+  control?.usage.start({ sums: records.sums, activity });
   // Started first and so stopped last: while calls drain, probes and scrapes are still answered.
   const watched = { ...governed, proxy, kept, telemetry };
   const healthPort = await serveHealth(settings, parts, { clock, lifecycle }, watched);
+  await past?.start({ upstreams, control, ownPort: healthPort, hasCalled: () => activity().length > 0 });
   const port = await proxy.listen('127.0.0.1', settings.port);
   lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
   const grpc = await serveGrpc(settings, lifecycle, { ...shared, priceOf, standings: views.standings });
@@ -125,12 +129,13 @@ async function start(
     },
     ...{ usage: records.usage, limits: views.limits, decision: records.decision },
     servePage: (wish) => servePage(wish, lifecycle, { ...governed, parts, clock, records, proxy }),
-    close: async () => {
-      for (const { name, error } of await lifecycle.stop(settings.grace + 2 * CLOSE_GRACE_MS)) {
-        parts.log.error('stop failed', { name, error });
-      }
-    },
+    close: () => stop(settings, parts, lifecycle),
   };
+}
+
+async function stop({ grace }: SidecarSettings, { log }: SidecarParts, lifecycle: Lifecycle): Promise<void> {
+  for (const { name, error } of await lifecycle.stop(grace + 2 * CLOSE_GRACE_MS))
+    log.error('stop failed', { name, error });
 }
 
 function withHistory(person: PersonRoutes | undefined, history: HistoryReader | undefined) {

@@ -16,6 +16,8 @@ export type Client = {
   readonly holdMs?: number;
   /** A denied call is lost, or the client sleeps without a word: it is held as long for whatever it waits for, not for open calls alone. */
   readonly isHeldFirst?: true;
+  /** The provider to which it connects directly for other things than models, whatever its base URL is. */
+  readonly alsoConnectsTo?: string;
   /** Denials whose usual form loses our text. */
   readonly denials?: Readonly<Partial<Record<DenyClass, DenialForm>>>;
 };
@@ -83,6 +85,8 @@ export const CLIENTS: readonly Client[] = [
     name: 'Claude Code, Claude Agent SDK',
     commands: ['claude', '@anthropic-ai/claude-code'],
     userAgent: /^claude-cli\//,
+    // For feature flags, telemetry and checks of WebFetch, says "Enterprise network configuration" in its manual.
+    alsoConnectsTo: 'anthropic',
     // It replaces the text of a 413 by one about images.
     denials: {
       TOO_LARGE: { status: 429, type: 'billing_error', ...OWN_LIMIT },

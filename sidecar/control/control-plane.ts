@@ -36,6 +36,7 @@ import { KeptPolicies, type KeptRevision } from './kept-policies.ts';
 import { type Place, takePlace } from './place.ts';
 import type { Hello } from './replica-stream.ts';
 import { SharedAsks } from './shared-asks.ts';
+import { TrafficReporter } from './traffic-reporter.ts';
 import { UsageReporter } from './usage-reporter.ts';
 
 export type ControlPlaneOptions = {
@@ -65,6 +66,8 @@ export class ControlPlane {
   );
   /** Reports what was used, for the history and the page. */
   readonly usage: UsageReporter;
+  /** Reports calls that go past the sidecar. */
+  readonly traffic = new TrafficReporter(() => this.#link?.streams ?? []);
   readonly #options: ControlPlaneOptions;
   readonly #asks: SharedAsks;
   readonly #instance = randomUUID();
@@ -252,6 +255,7 @@ export class ControlPlane {
           this.#asks.connect();
           this.#tasks.advance();
           this.usage.connect();
+          this.traffic.connect();
         },
         asked: () => this.#asks.shards,
       },

@@ -52,6 +52,8 @@ export type ProxyContext = CallContext & {
   /** Tool calls that were taken out of the answers of models. */
   readonly withheld: RecordStore;
   readonly runaways?: RunawayWatch;
+  /** Told the `User-Agent` of each request. */
+  readonly clientSeen?: ((userAgent: string | undefined) => void) | undefined;
   readonly headerRoles: HeaderRoles;
   readonly jobs: BackgroundJobs;
   readonly heldBodies: HeldBodies;

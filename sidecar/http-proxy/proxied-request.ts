@@ -87,6 +87,7 @@ export class ProxiedRequest {
       context.headerRoles,
       context.userTokens.header,
     );
+    context.clientSeen?.(this.headers.single.get(CLIENT_HEADER));
     this.trace = context.tracing?.ofRequest(messages.request.fields, upstream);
   }
 

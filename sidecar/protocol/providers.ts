@@ -32,7 +32,11 @@ export type Service = {
 };
 
 /** A service that SDKs are led away from, to the sidecar. */
-export type Provider = ProviderAddress & Service;
+export type Provider = ProviderAddress &
+  Service & {
+    /** In CIDR notation: where it receives calls, and nobody else does. Left out where it publishes none. */
+    readonly ownNetworks?: readonly string[];
+  };
 
 /** Among `sessionNames`. */
 export const IN_BODY = 'body';
@@ -71,6 +75,8 @@ export const PROVIDERS: readonly Provider[] = [
   {
     name: 'anthropic',
     url: new URL('https://api.anthropic.com'),
+    // The inbound addresses of https://platform.claude.com/docs/en/api/ip-addresses
+    ownNetworks: ['160.79.104.0/23', '2607:6bc0::/48'],
     baseUrlVariables: ['ANTHROPIC_BASE_URL'],
     isVersionInBaseUrl: false,
     version: '/v1',

@@ -59,7 +59,7 @@ function providerAt(providers: readonly Provider[], { hostname }: URL): Provider
 }
 
 /** The proxy of our own environment; in a pod that of the first container that has one. */
-function findProxy({ containers }: SidecarSettings): UpstreamProxy | undefined {
+export function findProxy({ containers }: SidecarSettings): UpstreamProxy | undefined {
   for (const env of knownEnvironments(process.env, containers, PROXY_VARIABLES)) {
     const [httpsProxy = '', httpProxy = '', noProxy = ''] = ['https_proxy', 'http_proxy', 'no_proxy'].map(
       (name) => [env[name], env[name.toUpperCase()]].find((value) => value !== undefined && value !== ''),

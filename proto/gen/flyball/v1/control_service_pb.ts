@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file flyball/v1/control_service.proto.
  */
 export const file_flyball_v1_control_service: GenFile = /*@__PURE__*/
-  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSLuAwoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIABIsCgpxdWFyYW50aW5lGDwgASgLMhYuZmx5YmFsbC52MS5RdWFyYW50aW5lSAASJwoHcnVuYXdheRiMASABKAsyEy5mbHliYWxsLnYxLlJ1bmF3YXlIABI3ChBhcHByb3ZhbF9yZXF1ZXN0GFAgASgLMhsuZmx5YmFsbC52MS5BcHByb3ZhbFJlcXVlc3RIABIoCgV1c2FnZRh4IAEoCzIXLmZseWJhbGwudjEuVXNhZ2VSZXBvcnRIABIoCghhY3Rpdml0eRh5IAEoCzIULmZseWJhbGwudjEuQWN0aXZpdHlIAEIJCgdtZXNzYWdlIjkKB1J1bmF3YXkSDAoEcnVsZRgBIAEoCRINCgVhZ2VudBgCIAEoCRIRCglzZW50ZW5jZXMYAyABKAkiKAoLVXNhZ2VSZXBvcnQSCwoDc2VxGAEgASgDEgwKBHN1bXMYAiABKAkiMwoLVXNhZ2VTdG9yZWQSCwoDc2VxGAEgASgDEhcKD3JlcG9ydF9ldmVyeV9tcxgCIAEoDSIaCghBY3Rpdml0eRIOCgZhZ2VudHMYASABKAkiPQoKUXVhcmFudGluZRIPCgdydW5hd2F5GAEgASgJEg4KBnBvbGljeRgCIAEoCRIOCgZyZWFzb24YAyABKAki+QIKD0Nvbm5lY3RSZXNwb25zZRImCgd3ZWxjb21lGAEgASgLMhMuZmx5YmFsbC52MS5XZWxjb21lSAASKAoIcG9saWNpZXMYAiABKAsyFC5mbHliYWxsLnYxLlBvbGljaWVzSAASJAoGb3duZXJzGAMgASgLMhIuZmx5YmFsbC52MS5Pd25lcnNIABInCgVyZXBseRgEIAEoCzIWLmZseWJhbGwudjEuU2hhcmRSZXBseUgAEjAKCnRhc2tfcmVwbHkYBSABKAsyGi5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcGx5SAASIgoFc3RvcHMYBiABKAsyES5mbHliYWxsLnYxLlN0b3BzSAASMwoOYXBwcm92YWxfcmVwbHkYUCABKAsyGS5mbHliYWxsLnYxLkFwcHJvdmFsUmVwbHlIABIvCgx1c2FnZV9zdG9yZWQYeCABKAsyFy5mbHliYWxsLnYxLlVzYWdlU3RvcmVkSABCCQoHbWVzc2FnZSKMAQoFSGVsbG8SEAoIaW5zdGFuY2UYASABKAkSDAoEbmFtZRgCIAEoCRIRCgluYW1lc3BhY2UYAyABKAkSDQoFYWdlbnQYBCABKAkSDwoHdmVyc2lvbhgFIAEoCRIPCgdsaW5lYWdlGAYgASgJEhAKCHJldmlzaW9uGAcgASgDEg0KBXBsYWNlGAggASgJIp8BCgdXZWxjb21lEg8KB3JlcGxpY2EYASABKAkSDwoHbGluZWFnZRgCIAEoCRIUCgxzdG9yZXNfdGFza3MYAyABKAgSFwoPa2VlcHNfYXBwcm92YWxzGFAgASgIEhMKC2hlYWx0aF9wb3J0GG4gASgNEhUKDWlzX29uX2NsdXN0ZXIYbyABKAgSFwoPcmVwb3J0X2V2ZXJ5X21zGHggASgNIj8KCFBvbGljaWVzEhAKCHJldmlzaW9uGAEgASgDEg4KBmRpZ2VzdBgCIAEoCRIRCglkb2N1bWVudHMYAyADKAkiFQoFU3RvcHMSDAoEbGlzdBgBIAEoCSI0Cg9Qb2xpY2llc0FwcGxpZWQSEAoIcmV2aXNpb24YASABKAMSDwoHcHJvYmxlbRgCIAEoCSJoCgZPd25lcnMSEAoIcmV2aXNpb24YASABKAMSJQoIcmVwbGljYXMYAiADKAsyEy5mbHliYWxsLnYxLlJlcGxpY2ESJQoGc2hhcmRzGAMgAygLMhUuZmx5YmFsbC52MS5Pd25lcnNoaXAiLgoLT3duZXJzVGFrZW4SEAoIcmV2aXNpb24YASABKAMSDQoFYXNrZWQYAiADKA0iKAoHUmVwbGljYRIMCgRuYW1lGAEgASgJEg8KB2FkZHJlc3MYAiABKAkiOgoJT3duZXJzaGlwEg0KBXNoYXJkGAEgASgNEg8KB3JlcGxpY2EYAiABKAkSDQoFZXBvY2gYAyABKAMiwAMKC1NoYXJkUmVwb3J0Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SCwoDc2VxGAQgASgDEg8KB2RlY2lkZWQYBSADKAMSEwoLZW5kZWRfYmVsb3cYBiABKAMSHQoEYXNrcxgHIAMoCzIPLmZseWJhbGwudjEuQXNrEiAKBGVuZHMYCCADKAsyEi5mbHliYWxsLnYxLkFza0VuZBIlCgd0b3BfdXBzGAkgAygLMhQuZmx5YmFsbC52MS5Bc2tUb3BVcBInCgZsZWFzZXMYCiADKAsyFy5mbHliYWxsLnYxLkxlYXNlUmVwb3J0Eg8KB2xlYXZpbmcYCyABKAgSEAoIcmV2aXNpb24YDCABKAMSFAoMdG9sZF9ydW5uaW5nGA0gASgIEicKBnNoYXJlcxgOIAMoCzIXLmZseWJhbGwudjEuU2hhcmVSZXBvcnQSMAoLZXF1YWxfcGFydHMYDyADKAsyGy5mbHliYWxsLnYxLkVxdWFsUGFydFJlcG9ydBIQCghwcmlvcml0eRgoIAEoCRIYChBjbHVzdGVyX3ByaW9yaXR5GCkgASgJIoQBCg9FcXVhbFBhcnRSZXBvcnQSDAoEcnVsZRgBIAEoCRIPCgdzZXNzaW9uGAIgASgDEg0KBWFja2VkGAMgASgDEgwKBHBhcnQYBCABKAESDAoEaWRsZRgFIAEoCBIRCglzaWxlbnRfbXMYBiABKAMSFAoMc3BlbnRfYmVmb3JlGAcgASgDIo8DCgtTaGFyZVJlcG9ydBIOCgZidWNrZXQYASABKAMSHQoEY2FsbBgCIAEoCzIPLmZseWJhbGwudjEuQXNrEg8KB3Nlc3Npb24YAyABKAMSDQoFYWNrZWQYBCABKAMSFAoMbGVhc2VkX3RvdGFsGAUgASgDEhAKCHJldHVybmVkGAYgASgDEg0KBWxldmVsGAcgASgDEhAKCHJlZnVuZGVkGAggASgDEhUKDXJlZnVuZF9hZ2VfbXMYCSABKAMSDAoEcGFydBgKIAEoARIPCgd0eXBpY2FsGAsgASgBEgwKBGlkbGUYDCABKAgSDAoEb3ZlchgNIAEoCBIPCgdsYXJnZXN0GA4gASgBEhUKDXBlcmlvZF9lbmRfbXMYDyABKAMSCwoDc2VxGBEgASgDEhAKCHJlZmlsbGVkGBIgASgDEhYKDnJlZmlsbGVkX2tub3duGBMgASgDEhUKDXNwZW50X3Vua25vd24YFCABKAMSEAoIcGVyc2lzdHMYFSABKAhKBAgQEBFSCGFsb25lX21zIpUDCgNBc2sSCgoCaWQYASABKAMSDQoFcnVsZXMYAiADKAkSDgoGdGVuYW50GAMgASgJEg0KBWFnZW50GAQgASgJEhQKDGFnZW50X2xpc3RlZBgFIAEoCBIMCgR1c2VyGAYgASgJEhUKDXVzZXJfdmVyaWZpZWQYByABKAgSDwoHc2Vzc2lvbhgIIAEoCRIMCgR0b29sGAkgASgJEg0KBW1vZGVsGAogASgJEhAKCHVwc3RyZWFtGAsgASgJEgsKA3BvZBgMIAEoCRIPCgdjb3N0X2F0GA0gAygNEhQKDGNvc3RfYW1vdW50cxgOIAMoARIQCghtZXRlcmluZxgPIAEoCRITCgttYXhfaG9sZF9tcxgQIAEoDRITCgtjYWxsZXJfaGFzaBgRIAEoBxIPCgdydW5uaW5nGBIgASgIEg8KB3BhdGllbnQYEyABKAgSJQoGb3V0cHV0GBQgASgLMhUuZmx5YmFsbC52MS5PdXRwdXRDYXASEgoKaGVsZF9maXJzdBgVIAEoCBIMCgRzdW1zGFogAygBIoQBCglPdXRwdXRDYXASDgoGdG9rZW5zGAEgASgBEg0KBWxlYXN0GAIgASgBEhQKDGxlYXN0X2Jlc2lkZRgDIAEoARIMCgRrZXB0GAQgASgIEhQKDGlucHV0X21pY3JvcxgFIAEoARIeChZvdXRwdXRfbWljcm9zX3Blcl9tdG9rGAYgASgBIiIKBkFza0VuZBIKCgJpZBgBIAEoAxIMCgR1c2VkGAIgAygBIjkKCEFza1RvcFVwEgoKAmlkGAEgASgDEhMKC3VzZWRfc29fZmFyGAIgAygBEgwKBGhlbGQYAyADKAEiMAoKQnVja2V0UGFydBITCgttaWxsaV9wZXJfcxgBIAEoAxINCgVidXJzdBgCIAEoAyJ3CglIZWxkTGVhc2USHQoEY2FsbBgBIAEoCzIPLmZseWJhbGwudjEuQXNrEiQKBHBhcnQYAiABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSJQoFZmxvb3IYAyABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQiwQEKC0xlYXNlUmVwb3J0Eg4KBmJ1Y2tldBgBIAEoAxIlCgZiZWZvcmUYAiABKAsyFS5mbHliYWxsLnYxLkhlbGRMZWFzZRIRCglsZWFzZV9zZXEYAyABKAMSEAoIcmV0dXJuZWQYBCABKAMSGgoSZGVtYW5kX21pbGxpX3Blcl9zGAUgASgDEhgKEHN1cmVfbWlsbGlfcGVyX3MYBiABKAMSEQoJY2FsbF9zaXplGAcgASgDEg0KBWxldmVsGAggASgDIpoCCgpTaGFyZFJlcGx5Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SEwoLaW5fcmVwbHlfdG8YBCABKAMSJgoHYW5zd2VycxgFIAMoCzIVLmZseWJhbGwudjEuQXNrQW5zd2VyEg0KBWVuZGVkGAYgAygDEiEKBmxlYXNlcxgHIAMoCzIRLmZseWJhbGwudjEuTGVhc2USIQoGc2hhcmVzGAggAygLMhEuZmx5YmFsbC52MS5TaGFyZRIPCgdzcHJlYWRzGAkgASgIEioKC2VxdWFsX3BhcnRzGAogAygLMhUuZmx5YmFsbC52MS5FcXVhbFBhcnQSDgoGY2xvc2VkGAsgAygDInoKCUVxdWFsUGFydBIMCgRydWxlGAEgASgJEg8KB3Nlc3Npb24YAiABKAMSDgoGbnVtYmVyGAMgASgDEgwKBHBhcnQYBCABKAESDwoHZ29vZF9tcxgFIAEoAxIMCgRjYWxtGAYgASgIEhEKCXNpbGVudF9tcxgHIAEoAyL7AQoFU2hhcmUSDgoGYnVja2V0GAEgASgDEg8KB3Nlc3Npb24YAiABKAMSDgoGbnVtYmVyGAMgASgDEhQKDGxlYXNlZF90b3RhbBgEIAEoAxIMCgRwYXJ0GAUgASgBEg0KBXNoYXJlGAYgASgDEgwKBGNhbG0YByABKAgSDwoHZ29vZF9tcxgIIAEoAxIRCgllbHNld2hlcmUYCSABKAMSFAoMZGVuaWVkX3VuaXRzGAogASgDEg8KB2RlbnlfbXMYCyABKAMSFQoNcGVyaW9kX2VuZF9tcxgMIAEoAxINCgVhc19vZhgNIAEoAxIPCgd0dXJuX21zGA4gASgDItABCglBc2tBbnN3ZXISCgoCaWQYASABKAMSFQoNcmVmdXNlZF9jbGFzcxgCIAEoCRIOCgZyZWFzb24YAyABKAkSDwoHd2FpdF9tcxgEIAEoAxIlCgZsaW1pdHMYBSADKAsyFS5mbHliYWxsLnYxLkxpbWl0TGVmdBIPCgdoZWxkX21zGAYgASgDEg0KBWFzX29mGAcgASgDEhcKCm91dHB1dF9jYXAYCCABKAFIAIgBARIQCghvdmVyZmxvdxgJIAEoCEINCgtfb3V0cHV0X2NhcCI/CglMaW1pdExlZnQSDAoEcnVsZRgBIAEoCRIRCglyZW1haW5pbmcYAiABKAESEQoJcmVxdWVzdGVkGAMgASgBIqMBCgVMZWFzZRIOCgZidWNrZXQYASABKAMSEQoJbGVhc2Vfc2VxGAIgASgDEiQKBHBhcnQYAyABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSJQoFZmxvb3IYBCABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSFwoPYXNrX21pbGxpX3Blcl9zGAUgASgDEhEKCWVsc2V3aGVyZRgGIAEoAzJYCg5Db250cm9sU2VydmljZRJGCgdDb25uZWN0EhouZmx5YmFsbC52MS5Db25uZWN0UmVxdWVzdBobLmZseWJhbGwudjEuQ29ubmVjdFJlc3BvbnNlKAEwAWIGcHJvdG8z", [file_flyball_v1_approval, file_flyball_v1_task_store]);
+  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSKeBAoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIABIsCgpxdWFyYW50aW5lGDwgASgLMhYuZmx5YmFsbC52MS5RdWFyYW50aW5lSAASJwoHcnVuYXdheRiMASABKAsyEy5mbHliYWxsLnYxLlJ1bmF3YXlIABI3ChBhcHByb3ZhbF9yZXF1ZXN0GFAgASgLMhsuZmx5YmFsbC52MS5BcHByb3ZhbFJlcXVlc3RIABIoCgV1c2FnZRh4IAEoCzIXLmZseWJhbGwudjEuVXNhZ2VSZXBvcnRIABIoCghhY3Rpdml0eRh5IAEoCzIULmZseWJhbGwudjEuQWN0aXZpdHlIABIuCgtwb2RfdHJhZmZpYxi0ASABKAsyFi5mbHliYWxsLnYxLlBvZFRyYWZmaWNIAEIJCgdtZXNzYWdlIosBCgpQb2RUcmFmZmljEhUKDWNoYW5nZWRfYXRfbXMYASABKAMSIgoEcGFzdBgCIAEoCzIULmZseWJhbGwudjEuU2lnaHRpbmcSKQoLbWF5X2dvX3Bhc3QYAyABKAsyFC5mbHliYWxsLnYxLlNpZ2h0aW5nEhcKD3VudXNlZF9zaW5jZV9tcxgEIAEoAyItCghTaWdodGluZxIQCgh1cHN0cmVhbRgBIAEoCRIPCgdhZGRyZXNzGAIgASgJIjkKB1J1bmF3YXkSDAoEcnVsZRgBIAEoCRINCgVhZ2VudBgCIAEoCRIRCglzZW50ZW5jZXMYAyABKAkiKAoLVXNhZ2VSZXBvcnQSCwoDc2VxGAEgASgDEgwKBHN1bXMYAiABKAkiMwoLVXNhZ2VTdG9yZWQSCwoDc2VxGAEgASgDEhcKD3JlcG9ydF9ldmVyeV9tcxgCIAEoDSIaCghBY3Rpdml0eRIOCgZhZ2VudHMYASABKAkiPQoKUXVhcmFudGluZRIPCgdydW5hd2F5GAEgASgJEg4KBnBvbGljeRgCIAEoCRIOCgZyZWFzb24YAyABKAki+QIKD0Nvbm5lY3RSZXNwb25zZRImCgd3ZWxjb21lGAEgASgLMhMuZmx5YmFsbC52MS5XZWxjb21lSAASKAoIcG9saWNpZXMYAiABKAsyFC5mbHliYWxsLnYxLlBvbGljaWVzSAASJAoGb3duZXJzGAMgASgLMhIuZmx5YmFsbC52MS5Pd25lcnNIABInCgVyZXBseRgEIAEoCzIWLmZseWJhbGwudjEuU2hhcmRSZXBseUgAEjAKCnRhc2tfcmVwbHkYBSABKAsyGi5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcGx5SAASIgoFc3RvcHMYBiABKAsyES5mbHliYWxsLnYxLlN0b3BzSAASMwoOYXBwcm92YWxfcmVwbHkYUCABKAsyGS5mbHliYWxsLnYxLkFwcHJvdmFsUmVwbHlIABIvCgx1c2FnZV9zdG9yZWQYeCABKAsyFy5mbHliYWxsLnYxLlVzYWdlU3RvcmVkSABCCQoHbWVzc2FnZSKMAQoFSGVsbG8SEAoIaW5zdGFuY2UYASABKAkSDAoEbmFtZRgCIAEoCRIRCgluYW1lc3BhY2UYAyABKAkSDQoFYWdlbnQYBCABKAkSDwoHdmVyc2lvbhgFIAEoCRIPCgdsaW5lYWdlGAYgASgJEhAKCHJldmlzaW9uGAcgASgDEg0KBXBsYWNlGAggASgJIp8BCgdXZWxjb21lEg8KB3JlcGxpY2EYASABKAkSDwoHbGluZWFnZRgCIAEoCRIUCgxzdG9yZXNfdGFza3MYAyABKAgSFwoPa2VlcHNfYXBwcm92YWxzGFAgASgIEhMKC2hlYWx0aF9wb3J0GG4gASgNEhUKDWlzX29uX2NsdXN0ZXIYbyABKAgSFwoPcmVwb3J0X2V2ZXJ5X21zGHggASgNIj8KCFBvbGljaWVzEhAKCHJldmlzaW9uGAEgASgDEg4KBmRpZ2VzdBgCIAEoCRIRCglkb2N1bWVudHMYAyADKAkiFQoFU3RvcHMSDAoEbGlzdBgBIAEoCSI0Cg9Qb2xpY2llc0FwcGxpZWQSEAoIcmV2aXNpb24YASABKAMSDwoHcHJvYmxlbRgCIAEoCSJoCgZPd25lcnMSEAoIcmV2aXNpb24YASABKAMSJQoIcmVwbGljYXMYAiADKAsyEy5mbHliYWxsLnYxLlJlcGxpY2ESJQoGc2hhcmRzGAMgAygLMhUuZmx5YmFsbC52MS5Pd25lcnNoaXAiLgoLT3duZXJzVGFrZW4SEAoIcmV2aXNpb24YASABKAMSDQoFYXNrZWQYAiADKA0iKAoHUmVwbGljYRIMCgRuYW1lGAEgASgJEg8KB2FkZHJlc3MYAiABKAkiOgoJT3duZXJzaGlwEg0KBXNoYXJkGAEgASgNEg8KB3JlcGxpY2EYAiABKAkSDQoFZXBvY2gYAyABKAMiwAMKC1NoYXJkUmVwb3J0Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SCwoDc2VxGAQgASgDEg8KB2RlY2lkZWQYBSADKAMSEwoLZW5kZWRfYmVsb3cYBiABKAMSHQoEYXNrcxgHIAMoCzIPLmZseWJhbGwudjEuQXNrEiAKBGVuZHMYCCADKAsyEi5mbHliYWxsLnYxLkFza0VuZBIlCgd0b3BfdXBzGAkgAygLMhQuZmx5YmFsbC52MS5Bc2tUb3BVcBInCgZsZWFzZXMYCiADKAsyFy5mbHliYWxsLnYxLkxlYXNlUmVwb3J0Eg8KB2xlYXZpbmcYCyABKAgSEAoIcmV2aXNpb24YDCABKAMSFAoMdG9sZF9ydW5uaW5nGA0gASgIEicKBnNoYXJlcxgOIAMoCzIXLmZseWJhbGwudjEuU2hhcmVSZXBvcnQSMAoLZXF1YWxfcGFydHMYDyADKAsyGy5mbHliYWxsLnYxLkVxdWFsUGFydFJlcG9ydBIQCghwcmlvcml0eRgoIAEoCRIYChBjbHVzdGVyX3ByaW9yaXR5GCkgASgJIoQBCg9FcXVhbFBhcnRSZXBvcnQSDAoEcnVsZRgBIAEoCRIPCgdzZXNzaW9uGAIgASgDEg0KBWFja2VkGAMgASgDEgwKBHBhcnQYBCABKAESDAoEaWRsZRgFIAEoCBIRCglzaWxlbnRfbXMYBiABKAMSFAoMc3BlbnRfYmVmb3JlGAcgASgDIo8DCgtTaGFyZVJlcG9ydBIOCgZidWNrZXQYASABKAMSHQoEY2FsbBgCIAEoCzIPLmZseWJhbGwudjEuQXNrEg8KB3Nlc3Npb24YAyABKAMSDQoFYWNrZWQYBCABKAMSFAoMbGVhc2VkX3RvdGFsGAUgASgDEhAKCHJldHVybmVkGAYgASgDEg0KBWxldmVsGAcgASgDEhAKCHJlZnVuZGVkGAggASgDEhUKDXJlZnVuZF9hZ2VfbXMYCSABKAMSDAoEcGFydBgKIAEoARIPCgd0eXBpY2FsGAsgASgBEgwKBGlkbGUYDCABKAgSDAoEb3ZlchgNIAEoCBIPCgdsYXJnZXN0GA4gASgBEhUKDXBlcmlvZF9lbmRfbXMYDyABKAMSCwoDc2VxGBEgASgDEhAKCHJlZmlsbGVkGBIgASgDEhYKDnJlZmlsbGVkX2tub3duGBMgASgDEhUKDXNwZW50X3Vua25vd24YFCABKAMSEAoIcGVyc2lzdHMYFSABKAhKBAgQEBFSCGFsb25lX21zIpUDCgNBc2sSCgoCaWQYASABKAMSDQoFcnVsZXMYAiADKAkSDgoGdGVuYW50GAMgASgJEg0KBWFnZW50GAQgASgJEhQKDGFnZW50X2xpc3RlZBgFIAEoCBIMCgR1c2VyGAYgASgJEhUKDXVzZXJfdmVyaWZpZWQYByABKAgSDwoHc2Vzc2lvbhgIIAEoCRIMCgR0b29sGAkgASgJEg0KBW1vZGVsGAogASgJEhAKCHVwc3RyZWFtGAsgASgJEgsKA3BvZBgMIAEoCRIPCgdjb3N0X2F0GA0gAygNEhQKDGNvc3RfYW1vdW50cxgOIAMoARIQCghtZXRlcmluZxgPIAEoCRITCgttYXhfaG9sZF9tcxgQIAEoDRITCgtjYWxsZXJfaGFzaBgRIAEoBxIPCgdydW5uaW5nGBIgASgIEg8KB3BhdGllbnQYEyABKAgSJQoGb3V0cHV0GBQgASgLMhUuZmx5YmFsbC52MS5PdXRwdXRDYXASEgoKaGVsZF9maXJzdBgVIAEoCBIMCgRzdW1zGFogAygBIoQBCglPdXRwdXRDYXASDgoGdG9rZW5zGAEgASgBEg0KBWxlYXN0GAIgASgBEhQKDGxlYXN0X2Jlc2lkZRgDIAEoARIMCgRrZXB0GAQgASgIEhQKDGlucHV0X21pY3JvcxgFIAEoARIeChZvdXRwdXRfbWljcm9zX3Blcl9tdG9rGAYgASgBIiIKBkFza0VuZBIKCgJpZBgBIAEoAxIMCgR1c2VkGAIgAygBIjkKCEFza1RvcFVwEgoKAmlkGAEgASgDEhMKC3VzZWRfc29fZmFyGAIgAygBEgwKBGhlbGQYAyADKAEiMAoKQnVja2V0UGFydBITCgttaWxsaV9wZXJfcxgBIAEoAxINCgVidXJzdBgCIAEoAyJ3CglIZWxkTGVhc2USHQoEY2FsbBgBIAEoCzIPLmZseWJhbGwudjEuQXNrEiQKBHBhcnQYAiABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSJQoFZmxvb3IYAyABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQiwQEKC0xlYXNlUmVwb3J0Eg4KBmJ1Y2tldBgBIAEoAxIlCgZiZWZvcmUYAiABKAsyFS5mbHliYWxsLnYxLkhlbGRMZWFzZRIRCglsZWFzZV9zZXEYAyABKAMSEAoIcmV0dXJuZWQYBCABKAMSGgoSZGVtYW5kX21pbGxpX3Blcl9zGAUgASgDEhgKEHN1cmVfbWlsbGlfcGVyX3MYBiABKAMSEQoJY2FsbF9zaXplGAcgASgDEg0KBWxldmVsGAggASgDIpoCCgpTaGFyZFJlcGx5Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SEwoLaW5fcmVwbHlfdG8YBCABKAMSJgoHYW5zd2VycxgFIAMoCzIVLmZseWJhbGwudjEuQXNrQW5zd2VyEg0KBWVuZGVkGAYgAygDEiEKBmxlYXNlcxgHIAMoCzIRLmZseWJhbGwudjEuTGVhc2USIQoGc2hhcmVzGAggAygLMhEuZmx5YmFsbC52MS5TaGFyZRIPCgdzcHJlYWRzGAkgASgIEioKC2VxdWFsX3BhcnRzGAogAygLMhUuZmx5YmFsbC52MS5FcXVhbFBhcnQSDgoGY2xvc2VkGAsgAygDInoKCUVxdWFsUGFydBIMCgRydWxlGAEgASgJEg8KB3Nlc3Npb24YAiABKAMSDgoGbnVtYmVyGAMgASgDEgwKBHBhcnQYBCABKAESDwoHZ29vZF9tcxgFIAEoAxIMCgRjYWxtGAYgASgIEhEKCXNpbGVudF9tcxgHIAEoAyL7AQoFU2hhcmUSDgoGYnVja2V0GAEgASgDEg8KB3Nlc3Npb24YAiABKAMSDgoGbnVtYmVyGAMgASgDEhQKDGxlYXNlZF90b3RhbBgEIAEoAxIMCgRwYXJ0GAUgASgBEg0KBXNoYXJlGAYgASgDEgwKBGNhbG0YByABKAgSDwoHZ29vZF9tcxgIIAEoAxIRCgllbHNld2hlcmUYCSABKAMSFAoMZGVuaWVkX3VuaXRzGAogASgDEg8KB2RlbnlfbXMYCyABKAMSFQoNcGVyaW9kX2VuZF9tcxgMIAEoAxINCgVhc19vZhgNIAEoAxIPCgd0dXJuX21zGA4gASgDItABCglBc2tBbnN3ZXISCgoCaWQYASABKAMSFQoNcmVmdXNlZF9jbGFzcxgCIAEoCRIOCgZyZWFzb24YAyABKAkSDwoHd2FpdF9tcxgEIAEoAxIlCgZsaW1pdHMYBSADKAsyFS5mbHliYWxsLnYxLkxpbWl0TGVmdBIPCgdoZWxkX21zGAYgASgDEg0KBWFzX29mGAcgASgDEhcKCm91dHB1dF9jYXAYCCABKAFIAIgBARIQCghvdmVyZmxvdxgJIAEoCEINCgtfb3V0cHV0X2NhcCI/CglMaW1pdExlZnQSDAoEcnVsZRgBIAEoCRIRCglyZW1haW5pbmcYAiABKAESEQoJcmVxdWVzdGVkGAMgASgBIqMBCgVMZWFzZRIOCgZidWNrZXQYASABKAMSEQoJbGVhc2Vfc2VxGAIgASgDEiQKBHBhcnQYAyABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSJQoFZmxvb3IYBCABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSFwoPYXNrX21pbGxpX3Blcl9zGAUgASgDEhEKCWVsc2V3aGVyZRgGIAEoAzJYCg5Db250cm9sU2VydmljZRJGCgdDb25uZWN0EhouZmx5YmFsbC52MS5Db25uZWN0UmVxdWVzdBobLmZseWJhbGwudjEuQ29ubmVjdFJlc3BvbnNlKAEwAWIGcHJvdG8z", [file_flyball_v1_approval, file_flyball_v1_task_store]);
 
 /**
  * From a sidecar.
@@ -109,6 +109,14 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
      */
     value: Activity;
     case: "activity";
+  } | {
+    /**
+     * From a sidecar in a pod, to every replica: after `welcome`, and when it has changed.
+     *
+     * @generated from field: flyball.v1.PodTraffic pod_traffic = 180;
+     */
+    value: PodTraffic;
+    case: "podTraffic";
   } | { case: undefined; value?: undefined };
 };
 
@@ -118,6 +126,76 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
  */
 export const ConnectRequestSchema: GenMessage<ConnectRequest> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 0);
+
+/**
+ * What a sidecar sees of the traffic of its pod. Whole each time; it has no answer. Times are in milliseconds since 1970.
+ *
+ * @generated from message flyball.v1.PodTraffic
+ */
+export type PodTraffic = Message<"flyball.v1.PodTraffic"> & {
+  /**
+   * Larger with every change: of the reports that replicas have of one pod, the newest counts.
+   *
+   * @generated from field: int64 changed_at_ms = 1;
+   */
+  changedAtMs: bigint;
+
+  /**
+   * Seen within ten minutes, at an address where nobody but the upstream is.
+   *
+   * @generated from field: flyball.v1.Sighting past = 2;
+   */
+  past?: Sighting | undefined;
+
+  /**
+   * Seen within ten minutes, at an address that other sites may share.
+   *
+   * @generated from field: flyball.v1.Sighting may_go_past = 3;
+   */
+  mayGoPast?: Sighting | undefined;
+
+  /**
+   * When the sidecar first started in the pod; 0 once a call has come to it.
+   *
+   * @generated from field: int64 unused_since_ms = 4;
+   */
+  unusedSinceMs: bigint;
+};
+
+/**
+ * Describes the message flyball.v1.PodTraffic.
+ * Use `create(PodTrafficSchema)` to create a new message.
+ */
+export const PodTrafficSchema: GenMessage<PodTraffic> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 1);
+
+/**
+ * A connection of a pod to an upstream that is not its sidecar's.
+ *
+ * @generated from message flyball.v1.Sighting
+ */
+export type Sighting = Message<"flyball.v1.Sighting"> & {
+  /**
+   * Its name; cut to 64 characters.
+   *
+   * @generated from field: string upstream = 1;
+   */
+  upstream: string;
+
+  /**
+   * With its port; cut to 64 characters.
+   *
+   * @generated from field: string address = 2;
+   */
+  address: string;
+};
+
+/**
+ * Describes the message flyball.v1.Sighting.
+ * Use `create(SightingSchema)` to create a new message.
+ */
+export const SightingSchema: GenMessage<Sighting> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 2);
 
 /**
  * For the notices of the control plane, in the namespace of the sidecar. It has no answer.
@@ -152,7 +230,7 @@ export type Runaway = Message<"flyball.v1.Runaway"> & {
  * Use `create(RunawaySchema)` to create a new message.
  */
 export const RunawaySchema: GenMessage<Runaway> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 1);
+  messageDesc(file_flyball_v1_control_service, 3);
 
 /**
  * What calls have used since the report before. It counts for the namespace of the sidecar.
@@ -182,7 +260,7 @@ export type UsageReport = Message<"flyball.v1.UsageReport"> & {
  * Use `create(UsageReportSchema)` to create a new message.
  */
 export const UsageReportSchema: GenMessage<UsageReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 2);
+  messageDesc(file_flyball_v1_control_service, 4);
 
 /**
  * A report of usage is in etcd.
@@ -210,7 +288,7 @@ export type UsageStored = Message<"flyball.v1.UsageStored"> & {
  * Use `create(UsageStoredSchema)` to create a new message.
  */
 export const UsageStoredSchema: GenMessage<UsageStored> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 3);
+  messageDesc(file_flyball_v1_control_service, 5);
 
 /**
  * What the agents of a sidecar do. Whole each time.
@@ -232,7 +310,7 @@ export type Activity = Message<"flyball.v1.Activity"> & {
  * Use `create(ActivitySchema)` to create a new message.
  */
 export const ActivitySchema: GenMessage<Activity> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 4);
+  messageDesc(file_flyball_v1_control_service, 6);
 
 /**
  * Asks for a stop of ten minutes, in the namespace of the sidecar. It has no answer but `stops`.
@@ -267,7 +345,7 @@ export type Quarantine = Message<"flyball.v1.Quarantine"> & {
  * Use `create(QuarantineSchema)` to create a new message.
  */
 export const QuarantineSchema: GenMessage<Quarantine> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 5);
+  messageDesc(file_flyball_v1_control_service, 7);
 
 /**
  * From a control replica.
@@ -352,7 +430,7 @@ export type ConnectResponse = Message<"flyball.v1.ConnectResponse"> & {
  * Use `create(ConnectResponseSchema)` to create a new message.
  */
 export const ConnectResponseSchema: GenMessage<ConnectResponse> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 6);
+  messageDesc(file_flyball_v1_control_service, 8);
 
 /**
  * Who connects. Where the certificate names a sidecar, namespace and name must be the same: its URI is
@@ -424,7 +502,7 @@ export type Hello = Message<"flyball.v1.Hello"> & {
  * Use `create(HelloSchema)` to create a new message.
  */
 export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 7);
+  messageDesc(file_flyball_v1_control_service, 9);
 
 /**
  * The replica takes the sidecar.
@@ -488,7 +566,7 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
  * Use `create(WelcomeSchema)` to create a new message.
  */
 export const WelcomeSchema: GenMessage<Welcome> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 8);
+  messageDesc(file_flyball_v1_control_service, 10);
 
 /**
  * All policies that are in force.
@@ -523,7 +601,7 @@ export type Policies = Message<"flyball.v1.Policies"> & {
  * Use `create(PoliciesSchema)` to create a new message.
  */
 export const PoliciesSchema: GenMessage<Policies> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 9);
+  messageDesc(file_flyball_v1_control_service, 11);
 
 /**
  * What `flyball stop` has stopped. Whole each time.
@@ -544,7 +622,7 @@ export type Stops = Message<"flyball.v1.Stops"> & {
  * Use `create(StopsSchema)` to create a new message.
  */
 export const StopsSchema: GenMessage<Stops> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 10);
+  messageDesc(file_flyball_v1_control_service, 12);
 
 /**
  * What became of policies.
@@ -572,7 +650,7 @@ export type PoliciesApplied = Message<"flyball.v1.PoliciesApplied"> & {
  * Use `create(PoliciesAppliedSchema)` to create a new message.
  */
 export const PoliciesAppliedSchema: GenMessage<PoliciesApplied> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 11);
+  messageDesc(file_flyball_v1_control_service, 13);
 
 /**
  * Who owns what. Whole each time.
@@ -607,7 +685,7 @@ export type Owners = Message<"flyball.v1.Owners"> & {
  * Use `create(OwnersSchema)` to create a new message.
  */
 export const OwnersSchema: GenMessage<Owners> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 12);
+  messageDesc(file_flyball_v1_control_service, 14);
 
 /**
  * The sidecar has heard who owns what. So a new owner knows who has nothing of an earlier one.
@@ -635,7 +713,7 @@ export type OwnersTaken = Message<"flyball.v1.OwnersTaken"> & {
  * Use `create(OwnersTakenSchema)` to create a new message.
  */
 export const OwnersTakenSchema: GenMessage<OwnersTaken> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 13);
+  messageDesc(file_flyball_v1_control_service, 15);
 
 /**
  * One control replica.
@@ -663,7 +741,7 @@ export type Replica = Message<"flyball.v1.Replica"> & {
  * Use `create(ReplicaSchema)` to create a new message.
  */
 export const ReplicaSchema: GenMessage<Replica> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 14);
+  messageDesc(file_flyball_v1_control_service, 16);
 
 /**
  * One shard that is owned.
@@ -698,7 +776,7 @@ export type Ownership = Message<"flyball.v1.Ownership"> & {
  * Use `create(OwnershipSchema)` to create a new message.
  */
 export const OwnershipSchema: GenMessage<Ownership> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 15);
+  messageDesc(file_flyball_v1_control_service, 17);
 
 /**
  * To the owner of a shard. Sent when there is something to say, at least once a second while anything is asked, open or leased,
@@ -834,7 +912,7 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
  * Use `create(ShardReportSchema)` to create a new message.
  */
 export const ShardReportSchema: GenMessage<ShardReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 16);
+  messageDesc(file_flyball_v1_control_service, 18);
 
 /**
  * The part that a sidecar has of every bucket of a rate, also of those that it has never used. It lives on it when it is cut off.
@@ -897,7 +975,7 @@ export type EqualPartReport = Message<"flyball.v1.EqualPartReport"> & {
  * Use `create(EqualPartReportSchema)` to create a new message.
  */
 export const EqualPartReportSchema: GenMessage<EqualPartReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 17);
+  messageDesc(file_flyball_v1_control_service, 19);
 
 /**
  * What a sidecar holds of a token bucket that spreads out over sidecars. Units are whole, and amounts are totals since it began.
@@ -1051,7 +1129,7 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
  * Use `create(ShareReportSchema)` to create a new message.
  */
 export const ShareReportSchema: GenMessage<ShareReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 18);
+  messageDesc(file_flyball_v1_control_service, 20);
 
 /**
  * One call asks for limits of one shard, all or none.
@@ -1223,7 +1301,7 @@ export type Ask = Message<"flyball.v1.Ask"> & {
  * Use `create(AskSchema)` to create a new message.
  */
 export const AskSchema: GenMessage<Ask> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 19);
+  messageDesc(file_flyball_v1_control_service, 21);
 
 /**
  * How long the answer to a call may get. Lengths are output tokens, over all of its answers.
@@ -1279,7 +1357,7 @@ export type OutputCap = Message<"flyball.v1.OutputCap"> & {
  * Use `create(OutputCapSchema)` to create a new message.
  */
 export const OutputCapSchema: GenMessage<OutputCap> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 20);
+  messageDesc(file_flyball_v1_control_service, 22);
 
 /**
  * A call is over. Repeated until acknowledged.
@@ -1307,7 +1385,7 @@ export type AskEnd = Message<"flyball.v1.AskEnd"> & {
  * Use `create(AskEndSchema)` to create a new message.
  */
 export const AskEndSchema: GenMessage<AskEnd> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 21);
+  messageDesc(file_flyball_v1_control_service, 23);
 
 /**
  * A call goes on.
@@ -1342,7 +1420,7 @@ export type AskTopUp = Message<"flyball.v1.AskTopUp"> & {
  * Use `create(AskTopUpSchema)` to create a new message.
  */
 export const AskTopUpSchema: GenMessage<AskTopUp> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 22);
+  messageDesc(file_flyball_v1_control_service, 24);
 
 /**
  * A part of a token bucket.
@@ -1370,7 +1448,7 @@ export type BucketPart = Message<"flyball.v1.BucketPart"> & {
  * Use `create(BucketPartSchema)` to create a new message.
  */
 export const BucketPartSchema: GenMessage<BucketPart> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 23);
+  messageDesc(file_flyball_v1_control_service, 25);
 
 /**
  * What the sidecar holds of a bucket, as an earlier owner lent it.
@@ -1405,7 +1483,7 @@ export type HeldLease = Message<"flyball.v1.HeldLease"> & {
  * Use `create(HeldLeaseSchema)` to create a new message.
  */
 export const HeldLeaseSchema: GenMessage<HeldLease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 24);
+  messageDesc(file_flyball_v1_control_service, 26);
 
 /**
  * How a bucket stands at a sidecar that has a lease of it, or so many calls for it that a lease may be worth it.
@@ -1475,7 +1553,7 @@ export type LeaseReport = Message<"flyball.v1.LeaseReport"> & {
  * Use `create(LeaseReportSchema)` to create a new message.
  */
 export const LeaseReportSchema: GenMessage<LeaseReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 25);
+  messageDesc(file_flyball_v1_control_service, 27);
 
 /**
  * From the owner of a shard.
@@ -1567,7 +1645,7 @@ export type ShardReply = Message<"flyball.v1.ShardReply"> & {
  * Use `create(ShardReplySchema)` to create a new message.
  */
 export const ShardReplySchema: GenMessage<ShardReply> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 26);
+  messageDesc(file_flyball_v1_control_service, 28);
 
 /**
  * The part that a sidecar has of every bucket of a rate. Those of all sidecars add up to a half at most.
@@ -1630,7 +1708,7 @@ export type EqualPart = Message<"flyball.v1.EqualPart"> & {
  * Use `create(EqualPartSchema)` to create a new message.
  */
 export const EqualPartSchema: GenMessage<EqualPart> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 27);
+  messageDesc(file_flyball_v1_control_service, 29);
 
 /**
  * What a sidecar is to hold of a token bucket.
@@ -1743,7 +1821,7 @@ export type Share = Message<"flyball.v1.Share"> & {
  * Use `create(ShareSchema)` to create a new message.
  */
 export const ShareSchema: GenMessage<Share> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 28);
+  messageDesc(file_flyball_v1_control_service, 30);
 
 /**
  * The answer to an ask.
@@ -1821,7 +1899,7 @@ export type AskAnswer = Message<"flyball.v1.AskAnswer"> & {
  * Use `create(AskAnswerSchema)` to create a new message.
  */
 export const AskAnswerSchema: GenMessage<AskAnswer> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 29);
+  messageDesc(file_flyball_v1_control_service, 31);
 
 /**
  * How one limit stands at its owner.
@@ -1856,7 +1934,7 @@ export type LimitLeft = Message<"flyball.v1.LimitLeft"> & {
  * Use `create(LimitLeftSchema)` to create a new message.
  */
 export const LimitLeftSchema: GenMessage<LimitLeft> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 30);
+  messageDesc(file_flyball_v1_control_service, 32);
 
 /**
  * A part of a bucket, lent until a time after the sending of the report that is answered.
@@ -1912,7 +1990,7 @@ export type Lease = Message<"flyball.v1.Lease"> & {
  * Use `create(LeaseSchema)` to create a new message.
  */
 export const LeaseSchema: GenMessage<Lease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 31);
+  messageDesc(file_flyball_v1_control_service, 33);
 
 /**
  * One control replica.

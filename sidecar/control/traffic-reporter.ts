@@ -1,0 +1,35 @@
+// Reports to every control replica what the sidecar sees of the traffic of its pod.
+
+import { type PodTraffic, toTrafficMessage } from '../../wire/pod-traffic.ts';
+import type { ReplicaStream } from './replica-stream.ts';
+
+type Stream = Pick<ReplicaStream, 'isFull' | 'send'>;
+
+/** Each stream gets each change once. Replicas of earlier versions ignore it. */
+export class TrafficReporter {
+  readonly #streams: () => readonly Stream[];
+  /** `changedAtMs` of what each has. */
+  readonly #sent = new WeakMap<Stream, number>();
+  #traffic: PodTraffic | undefined;
+
+  /** `streams`: those that are connected now. */
+  constructor(streams: () => readonly Stream[]) {
+    this.#streams = streams;
+  }
+
+  report(traffic: PodTraffic): void {
+    this.#traffic = traffic;
+    this.connect();
+  }
+
+  /** Streams may have changed: a new one gets it at once. */
+  connect(): void {
+    const traffic = this.#traffic;
+    if (traffic === undefined) return;
+    for (const stream of this.#streams()) {
+      if (stream.isFull || this.#sent.get(stream) === traffic.changedAtMs) continue;
+      stream.send({ message: { case: 'podTraffic', value: toTrafficMessage(traffic) } });
+      this.#sent.set(stream, traffic.changedAtMs);
+    }
+  }
+}

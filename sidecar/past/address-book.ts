@@ -1,0 +1,115 @@
+// Which upstream is at an address, and whether that is sure.
+
+import { BlockList, isIP } from 'node:net';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Sighting } from '../../wire/pod-traffic.ts';
+import type { Destination } from './destinations.ts';
+import { type Endpoint, formatEndpoint, toPlainAddress } from './endpoint.ts';
+
+/** The resolver of the system. Both may reject. */
+export type Names = {
+  addressesOf(host: string): Promise<readonly string[]>;
+  nameOf(address: string): Promise<string>;
+};
+
+/** sure: nobody else is at that address. hint: others may be. */
+export type JudgedSighting = Sighting & {
+  readonly certainty: 'sure' | 'hint';
+  /** The address is in the provider's own network, where it serves more than models. */
+  readonly isAtProvider: boolean;
+};
+
+type Entry = {
+  readonly destination: Destination;
+  readonly networks: BlockList;
+  /** With when each was last in an answer. Large providers answer with other addresses each time. */
+  readonly addresses: Map<string, number>;
+  /** Those of the last answer at which it is alone. */
+  alone: readonly string[];
+  askedMs: number;
+};
+
+/** An answer is good for so long. */
+const FRESH_MS = 30_000;
+
+/** An address that answers no longer have stays a hint for so long. */
+const REMEMBERED_MS = 600_000;
+
+/** For DNS. What takes longer serves the next judgement. */
+const PATIENCE_MS = 2_000;
+
+/** It resolves a name only while something is connected to its port. */
+export class AddressBook {
+  readonly #entries: readonly Entry[];
+  readonly #names: Names;
+  readonly #clock: Clock;
+  #resolving: Promise<void> | undefined;
+
+  constructor(destinations: readonly Destination[], names: Names, clock: Clock) {
+    const distinct = new Map(destinations.map((each) => [JSON.stringify(each), each]));
+    this.#entries = [...distinct.values()].map((destination) => ({
+      ...{ destination, networks: toBlockList(destination.networks) },
+      ...{ addresses: new Map(), alone: [], askedMs: Number.NEGATIVE_INFINITY },
+    }));
+    this.#names = names;
+    this.#clock = clock;
+  }
+
+  /** Those of these remote ends at which an upstream is. Never rejects. */
+  async judge(remotes: readonly Endpoint[]): Promise<readonly JudgedSighting[]> {
+    const ports = new Set(remotes.map(({ port }) => port));
+    const entries = this.#entries.filter(({ destination }) => ports.has(destination.port));
+    this.#resolving ??= this.#resolve(entries).finally(() => {
+      this.#resolving = undefined;
+    });
+    await Promise.race([this.#resolving, pause(PATIENCE_MS, undefined, { ref: false })]);
+    return remotes.flatMap((remote) => {
+      const there = entries.filter(({ destination }) => destination.port === remote.port);
+      const provider = there.find(({ networks }) => networks.check(remote.address, familyOf(remote.address)));
+      const sure = provider ?? there.find((entry) => this.#isAlone(entry, remote.address));
+      const found = sure ?? there.find(({ addresses }) => addresses.has(remote.address));
+      if (found === undefined) return [];
+      const certainty = sure === undefined ? 'hint' : 'sure';
+      const { upstream } = found.destination;
+      return { upstream, address: formatEndpoint(remote), certainty, isAtProvider: provider !== undefined };
+    });
+  }
+
+  #isAlone({ alone, askedMs }: Entry, address: string): boolean {
+    return alone.includes(address) && this.#clock.nowMs() - askedMs <= 2 * FRESH_MS;
+  }
+
+  /** One at a time: calls need the same few threads for their own names. */
+  async #resolve(entries: readonly Entry[]): Promise<void> {
+    for (const entry of entries) {
+      if (this.#clock.nowMs() - entry.askedMs < FRESH_MS) continue;
+      const { destination, addresses } = entry;
+      const answer = (await this.#names.addressesOf(destination.host).catch(() => [])).map(toPlainAddress);
+      entry.alone = await this.#findAlone(destination, answer);
+      entry.askedMs = this.#clock.nowMs();
+      for (const address of answer) addresses.set(address, entry.askedMs);
+      for (const [address, atMs] of addresses)
+        if (entry.askedMs - atMs > REMEMBERED_MS) addresses.delete(address);
+    }
+  }
+
+  /** The name of an address tells a Service from an alias, which may lead to an ingress or a CDN. */
+  async #findAlone({ host, isAlone }: Destination, answer: readonly string[]): Promise<readonly string[]> {
+    const [address] = answer;
+    if (isAlone !== 'if-service' || address === undefined) return isAlone ? answer : [];
+    const name = `.${await this.#names.nameOf(address).catch(() => '')}.`;
+    return name.includes('.svc.') && name.includes(`.${host.replace(/\.$/, '')}.`) ? answer : [];
+  }
+}
+
+function toBlockList(networks: readonly string[]): BlockList {
+  const list = new BlockList();
+  for (const [address = '', bits] of networks.map((each) => each.split('/')))
+    list.addSubnet(address, Number(bits), familyOf(address));
+  return list;
+}
+
+function familyOf(address: string): 'ipv4' | 'ipv6' {
+  return isIP(address) === 4 ? 'ipv4' : 'ipv6';
+}

@@ -1,0 +1,70 @@
+// Where the calls of a pod are meant to go through its sidecar, and what a connection to there proves.
+
+import { isIP } from 'node:net';
+import { providerOf } from '../../wire/base-urls.ts';
+import type { Provider } from '../protocol/providers.ts';
+import type { UpstreamProxy } from '../upstream/proxy-dispatcher.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+import { endpointOf, isLoopback } from './endpoint.ts';
+
+export type Destination = {
+  /** The name of the upstream, or of its provider. */
+  readonly upstream: string;
+  /** A name, or a plain address. */
+  readonly host: string;
+  readonly port: number;
+  /** Is it alone at that address and port? if-service: where its name is that of a Service of the cluster. */
+  readonly isAlone: boolean | 'if-service';
+  /** In CIDR notation: where nobody but its provider answers. */
+  readonly networks: readonly string[];
+};
+
+export type PodRoutes = {
+  readonly destinations: readonly Destination[];
+  /** Of proxies and gateways inside the pod. They open connections for the sidecar. */
+  readonly proxyPorts: readonly number[];
+};
+
+type Configured = Pick<Upstream, 'name' | 'origin' | 'paths' | 'service'>;
+
+/** Behind these ports a CDN or an ingress tells sites apart by their names. */
+const WEB_PORTS: ReadonlySet<number> = new Set([80, 443, 8_080, 8_443]);
+
+/** The upstreams of a sidecar, and the usual address of each provider even where another one is configured. */
+export function toPodRoutes(
+  upstreams: readonly Configured[],
+  providers: readonly Provider[],
+  proxy: UpstreamProxy | undefined,
+): PodRoutes {
+  const proxies = [proxy?.httpProxy, proxy?.httpsProxy]
+    .flatMap((text = '') => URL.parse(text.includes('://') ? text : `http://${text}`) ?? [])
+    .map(endpointOf);
+  const configured = upstreams.map((upstream) => ({ upstream, ...endpointOf(new URL(upstream.origin)) }));
+  const gateways = configured.filter(({ upstream }) => providers.some((each) => each === upstream.service));
+  const usual = providers.map(({ name, url, ownNetworks = [] }): Destination => {
+    const { address, port } = endpointOf(url);
+    return { upstream: name, host: address, port, isAlone: false, networks: ownNetworks };
+  });
+  // A server in the pod is also called by its own probes, and a proxy leads to any site.
+  const outside = configured
+    .filter(({ address }) => !isLoopback(address))
+    .filter(({ address, port }) => !proxies.some((each) => each.address === address && each.port === port))
+    .filter(({ upstream }) => !providers.some(({ url }) => url.origin === upstream.origin))
+    .map(({ upstream, address, port }) => ({
+      upstream: providerOf(providers, upstream.name)?.name ?? upstream.name,
+      ...{ host: address, port, isAlone: isAloneAt(upstream, address, port), networks: [] },
+    }));
+  return {
+    destinations: [...outside, ...usual],
+    proxyPorts: [...proxies, ...gateways]
+      .filter(({ address }) => isLoopback(address))
+      .map(({ port }) => port),
+  };
+}
+
+function isAloneAt({ paths }: Configured, host: string, port: number): Destination['isAlone'] {
+  // Other paths of that server may be anything.
+  if (paths.root !== '') return false;
+  if (isIP(host) !== 0 || !WEB_PORTS.has(port)) return true;
+  return /^[^.]+(?:\.[^.]+(?:\.svc(?:\..*)?)?)?$/.test(host) ? 'if-service' : false;
+}

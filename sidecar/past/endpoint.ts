@@ -1,0 +1,30 @@
+// One end of a TCP connection, in one spelling.
+
+import { isIPv6, SocketAddress } from 'node:net';
+
+export type Endpoint = { readonly address: string; readonly port: number };
+
+/** The shortest spelling of an IP address. One of IPv4 that is mapped into IPv6 becomes IPv4. */
+export function toPlainAddress(address: string): string {
+  if (!isIPv6(address)) return address;
+  return new SocketAddress({ address, family: 'ipv6' }).address.replace(/^::ffff:(?=\d+\.)/, '');
+}
+
+/** `10.0.0.1:80`, `[fd00::1]:80`. */
+export function formatEndpoint({ address, port }: Endpoint): string {
+  return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
+}
+
+/** Of a plain address, or the name `localhost`. */
+export function isLoopback(host: string): boolean {
+  return host === 'localhost' || host === '::1' || /^127(?:\.\d+){3}$/.test(host);
+}
+
+/** Where a URL leads; `address` may be a name. */
+export function endpointOf({ hostname, port, protocol }: URL): Endpoint {
+  const usualPort = protocol === 'https:' ? 443 : 80;
+  return {
+    address: toPlainAddress(hostname.replace(/^\[|\]$/g, '')),
+    port: port === '' ? usualPort : Number(port),
+  };
+}

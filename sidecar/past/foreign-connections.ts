@@ -1,0 +1,82 @@
+// The connections of a pod that are neither the sidecar's, nor those of a proxy that carries the sidecar's calls.
+
+import { Problem } from '../../runtime/problem.ts';
+import { type Endpoint, formatEndpoint, isLoopback } from './endpoint.ts';
+import type { OwnConnections } from './own-connections.ts';
+import { readSocketTable, type TcpSocket } from './socket-table.ts';
+
+export type ForeignOptions = {
+  /** Where the tables of sockets are: /proc/net. */
+  readonly folder: string;
+  readonly own: OwnConnections;
+  /** One that this process listens on. */
+  readonly ownPort: number;
+  /** Connections to other ports are of no interest. */
+  readonly remotePorts: ReadonlySet<number>;
+  /** Where proxies and gateways in the pod listen that the sidecar is configured to use. */
+  readonly proxyPorts: readonly number[];
+};
+
+/** Where the proxies of Istio, also in ambient mode, and of Linkerd receive what leaves a pod. */
+const MESH_PORTS = [15_001, 4_140];
+
+/** When in doubt it leaves a connection out. What is asynchronous rejects where the pod's sockets cannot be seen. */
+export class ForeignConnections {
+  readonly #options: ForeignOptions;
+  /** User ids of proxies. They stay: the closed connections of a proxy outlast it. */
+  readonly #proxies = new Set<number>();
+  #isFirst = true;
+
+  constructor(options: ForeignOptions) {
+    this.#options = options;
+  }
+
+  /** The remote ends of those that there are, or were within the last minute; each once. */
+  async find(): Promise<readonly Endpoint[]> {
+    const { folder, own, ownPort, remotePorts } = this.#options;
+    const sockets = await readSocketTable(
+      folder,
+      (state, localPort, remotePort) =>
+        state === 'listening' ||
+        remotePorts.has(remotePort) ||
+        (state === 'open' && (own.isOpenFrom(localPort) || own.isOpenFrom(remotePort))),
+    );
+    // As the table has it, which in a sandbox need not be that of the process.
+    const ownUid = sockets.find(({ state, local }) => state === 'listening' && local.port === ownPort)?.uid;
+    if (ownUid === undefined)
+      throw new Problem('UNSUPPORTED', `${folder}/tcp lacks the sidecar's own sockets`);
+    // A sidecar that ran before in this pod has left these.
+    if (this.#isFirst) for (const { state, local } of sockets) if (state === 'closed') own.adopt(local.port);
+    this.#isFirst = false;
+    this.#findProxies(sockets, ownUid);
+    const foreign = sockets.filter(
+      (each) => remotePorts.has(each.remote.port) && this.#isForeign(each, ownUid),
+    );
+    own.sweep(sockets);
+    return [...new Map(foreign.map(({ remote }) => [formatEndpoint(remote), remote])).values()];
+  }
+
+  #isForeign(socket: TcpSocket, ownUid: number): boolean {
+    const { own } = this.#options;
+    if (socket.state === 'closed') return this.#proxies.size === 0 && !own.mayOwn(socket);
+    return !this.#proxies.has(socket.uid) && !(socket.uid === ownUid && own.mayOwn(socket));
+  }
+
+  /** A proxy is known by its port, or by holding the other end of a connection that the sidecar has opened to the outside. */
+  #findProxies(sockets: readonly TcpSocket[], ownUid: number): void {
+    const { own, proxyPorts } = this.#options;
+    const open = sockets.filter(({ state }) => state === 'open');
+    const leaving = open.filter(
+      (each) => each.uid === ownUid && own.isOpenFrom(each.local.port) && leaves(each),
+    );
+    const ownEnds = new Set(leaving.map(({ local }) => formatEndpoint(local)));
+    for (const { remote, uid } of open) if (ownEnds.has(formatEndpoint(remote))) this.#proxies.add(uid);
+    const ports = new Set([...MESH_PORTS, ...proxyPorts]);
+    for (const { state, local, uid } of sockets)
+      if (state === 'listening' && ports.has(local.port)) this.#proxies.add(uid);
+  }
+}
+
+function leaves({ local, remote }: TcpSocket): boolean {
+  return !isLoopback(remote.address) && remote.address !== local.address;
+}

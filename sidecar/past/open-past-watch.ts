@@ -1,0 +1,60 @@
+// The watch for calls past the sidecar, put together. Only a sidecar in a pod has one: elsewhere the connections around it are anybody's.
+
+import { CLIENTS } from '../../wire/clients.ts';
+import type { ControlPlane } from '../control/control-plane.ts';
+import type { Metrics } from '../metrics.ts';
+import type { SidecarSettings } from '../settings.ts';
+import { CLOSE_GRACE_MS, type Foundation, type SidecarParts } from '../sidecar-parts.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+import { findProxy } from '../upstream/upstream-table.ts';
+import { toPodRoutes } from './destinations.ts';
+import { OwnConnections } from './own-connections.ts';
+import { PastWatch, type PastWatchOptions } from './past-watch.ts';
+import { TrafficRecord } from './traffic-record.ts';
+
+/** What is known once the sidecar listens. */
+type Listening = Pick<PastWatchOptions, 'ownPort'> & {
+  /** Has any call come to this process? */
+  readonly hasCalled: () => boolean;
+  readonly upstreams: ReadonlyMap<string, Upstream>;
+  readonly control: ControlPlane | undefined;
+};
+
+export type OpenedPastWatch = {
+  /** Takes the `User-Agent` of a request. */
+  readonly clientSeen: (userAgent: string | undefined) => void;
+  start(listening: Listening): Promise<void>;
+};
+
+const CONNECTING = CLIENTS.flatMap(({ userAgent, alsoConnectsTo }) =>
+  userAgent && alsoConnectsTo ? { userAgent, alsoConnectsTo } : [],
+);
+
+/** Call it before the process opens any connection. Undefined outside a pod. */
+export function openPastWatch(
+  settings: SidecarSettings,
+  { providers, log }: SidecarParts,
+  { clock, lifecycle, metrics }: Foundation & { readonly metrics: Metrics },
+): OpenedPastWatch | undefined {
+  const { podState } = settings;
+  if (podState === undefined) return undefined;
+  const own = new OwnConnections(clock);
+  lifecycle.onStop('own connections', () => own.close(), 0);
+  const excused = new Set<string>();
+  const clientSeen = (said = ''): void => {
+    for (const { userAgent, alsoConnectsTo } of CONNECTING)
+      if (userAgent.test(said)) excused.add(alsoConnectsTo);
+  };
+  const start = async ({ upstreams, control, ownPort, hasCalled }: Listening): Promise<void> => {
+    const watch = new PastWatch({
+      ...{ ownPort, folder: '/proc/net', own, clock, log, metrics },
+      routes: toPodRoutes([...upstreams.values()], providers, findProxy(settings)),
+      record: await TrafficRecord.open(podState, clock, log),
+      callers: () => ({ hasCalled: hasCalled(), excused: [...excused] }),
+      report: (traffic) => control?.traffic.report(traffic),
+    });
+    lifecycle.onStop('past watch', () => watch.close(), CLOSE_GRACE_MS);
+    watch.start();
+  };
+  return { clientSeen, start };
+}

@@ -1,0 +1,150 @@
+// What a sidecar has seen of the traffic of its pod. It persists across restarts of the sidecar, in the state folder of the pod.
+
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import * as z from 'zod/mini';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Log } from '../../runtime/log.ts';
+import { PAST_MEMORY_MS, type PodTraffic, type Sighting } from '../../wire/pod-traffic.ts';
+import { KeptFile } from '../control/kept-file.ts';
+import type { JudgedSighting } from './address-book.ts';
+
+const FILE = 'pod-traffic.json';
+
+/** In milliseconds since 1970. */
+const TIME = z.int().check(z.nonnegative());
+
+const KEPT = z.object({
+  format: z.literal(1),
+  startedAtMs: TIME,
+  changedAtMs: TIME,
+  hasCalled: z.boolean(),
+  excused: z.array(z.string()),
+  sightings: z.array(
+    z.object({
+      upstream: z.string(),
+      address: z.string(),
+      certainty: z.enum(['sure', 'hint']),
+      isAtProvider: z.boolean(),
+      seenAtMs: TIME,
+    }),
+  ),
+});
+
+type Kept = z.infer<typeof KEPT>;
+
+/** What is known of the calls that have come to this process. */
+export type Callers = {
+  readonly hasCalled: boolean;
+  /** Providers to which one of its clients is known to connect for other things than models. */
+  readonly excused: readonly string[];
+};
+
+const WARNINGS = {
+  sure: 'calls go past the sidecar, and no limit counts them: let the agent take its base URL from the environment (docs/past-sidecar.md)',
+  hint: 'calls may go past the sidecar: the pod connects to the address of an upstream, which other sites may share (docs/past-sidecar.md)',
+};
+
+/** The log says when a sighting begins, and when it is over. */
+export class TrafficRecord {
+  readonly #file: KeptFile;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  #kept: Kept;
+
+  /** Goes on with what is kept in the folder; begins empty where that is missing or broken. */
+  static async open(folder: string, clock: Clock, log: Log): Promise<TrafficRecord> {
+    const file = new KeptFile(join(folder, FILE), 'sightings of calls past the sidecar', log);
+    const atMs = clock.wallMs();
+    const kept = await readFile(file.path, 'utf8')
+      .then((text) => KEPT.parse(JSON.parse(text)))
+      .catch(
+        (): Kept => ({
+          format: 1,
+          startedAtMs: atMs,
+          changedAtMs: atMs,
+          hasCalled: false,
+          excused: [],
+          sightings: [],
+        }),
+      );
+    return new TrafficRecord(file, kept, clock, log);
+  }
+
+  private constructor(file: KeptFile, kept: Kept, clock: Clock, log: Log) {
+    this.#file = file;
+    this.#kept = kept;
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  /** One for each upstream and certainty, the oldest first. */
+  get sightings(): readonly JudgedSighting[] {
+    return this.#kept.sightings;
+  }
+
+  /** For the control plane. */
+  get traffic(): PodTraffic {
+    return toTraffic(this.#kept);
+  }
+
+  /** Adds what is seen now, and forgets what was last seen PAST_MEMORY_MS ago. */
+  take(seen: readonly JudgedSighting[], callers: Callers): void {
+    const before = this.#kept;
+    const wallMs = this.#clock.wallMs();
+    const excused = [...new Set([...before.excused, ...callers.excused])];
+    // Earlier ones too: a client may connect there before its first call says who it is.
+    const sightings = new Map(excuse(before.sightings, excused).map((each) => [keyOf(each), each]));
+    for (const each of excuse(seen, excused)) {
+      const known = sightings.get(keyOf(each));
+      if (known === undefined) this.#log.warn(WARNINGS[each.certainty], toSighting(each));
+      // The first address stays: each change is a write to etcd and to the status of policies.
+      sightings.set(keyOf(each), { ...(known ?? each), seenAtMs: wallMs });
+    }
+    for (const [key, each] of sightings) {
+      if (Math.abs(wallMs - each.seenAtMs) < PAST_MEMORY_MS) continue;
+      sightings.delete(key);
+      this.#log.info('no further connection past the sidecar was seen', toSighting(each));
+    }
+    const hasCalled = before.hasCalled || callers.hasCalled;
+    const after = { ...before, hasCalled, excused, sightings: [...sightings.values()] };
+    const isSame = JSON.stringify(toTraffic(after)) === JSON.stringify(toTraffic(before));
+    this.#kept = isSame ? after : { ...after, changedAtMs: Math.max(wallMs, before.changedAtMs + 1) };
+    if (!isSame || seen.length > 0) this.#file.keep(JSON.stringify(this.#kept));
+  }
+
+  /** Resolves once all is written. Never rejects. */
+  close(): Promise<void> {
+    this.#file.keep(JSON.stringify(this.#kept));
+    return this.#file.close();
+  }
+}
+
+function excuse<Seen extends JudgedSighting>(
+  seen: readonly Seen[],
+  providers: readonly string[],
+): readonly Seen[] {
+  return seen.map((each) =>
+    each.isAtProvider && providers.includes(each.upstream) ? { ...each, certainty: 'hint' } : each,
+  );
+}
+
+function toTraffic({ startedAtMs, changedAtMs, hasCalled, sightings }: Kept): PodTraffic {
+  const [past, mayGoPast] = ['sure', 'hint'].map((wanted) =>
+    sightings.find(({ certainty }) => certainty === wanted),
+  );
+  return {
+    changedAtMs,
+    ...(past && { past: toSighting(past) }),
+    ...(mayGoPast && { mayGoPast: toSighting(mayGoPast) }),
+    ...(!hasCalled && { unusedSinceMs: startedAtMs }),
+  };
+}
+
+function toSighting({ upstream, address }: Sighting): Sighting {
+  return { upstream, address };
+}
+
+function keyOf({ certainty, upstream }: JudgedSighting): string {
+  return `${certainty} ${upstream}`;
+}
