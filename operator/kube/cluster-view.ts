@@ -7,6 +7,7 @@ import { byNamespace } from './agent-pod.ts';
 import type { ClusterPolicies } from './cluster-policies.ts';
 import type { ClusterWatch } from './cluster-watch.ts';
 import { OwnerlessShards, type Ownerships } from './ownerless-shards.ts';
+import { newestTraffic } from './pods/calls-past.ts';
 import type { ClusterView, RunningPod } from './policy-status.ts';
 import { RevisionLog } from './revision-log.ts';
 
@@ -60,12 +61,20 @@ export class ClusterViewer {
   #look(register: Reading, ownerless: ReadonlySet<number>): ClusterView {
     const { policies, watch } = this.#options;
     const enforced = new Map<string, number>();
+    const sidecars = toSidecars(register);
+    const traffic = newestTraffic(sidecars, ({ podUid }) => podUid);
     // Several replicas know a sidecar, and one that is dead may have heard of it long ago. None goes back to older policies.
-    for (const { namespace, name, revision } of toSidecars(register))
+    for (const { namespace, name, revision } of sidecars)
       enforced.set(`${namespace}/${name}`, Math.max(revision, enforced.get(`${namespace}/${name}`) ?? 0));
     const pods = [...watch.pods]
       .filter(([, { isRunning }]) => isRunning)
-      .map(([name, pod]): RunningPod => ({ ...pod, enforced: enforced.get(name) ?? 0 }));
+      .map(
+        ([name, pod]): RunningPod => ({
+          ...pod,
+          enforced: enforced.get(name) ?? 0,
+          past: traffic.get(pod.uid)?.past,
+        }),
+      );
     return {
       ...{ policies: policies.resources, pods: byNamespace(pods), namespaceLabels: watch.namespaceLabels },
       ownerless,

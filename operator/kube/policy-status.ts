@@ -7,14 +7,18 @@ import { describeProblem } from '../../core/policy/problem.ts';
 import { holdsFor, type Labels } from '../../core/policy/selector.ts';
 import { shardOf } from '../../core/quota/shard.ts';
 import { toPrintable } from '../../runtime/printable.ts';
+import type { Sighting } from '../../wire/pod-traffic.ts';
 import type { AgentPod } from './agent-pod.ts';
 import type { Resource } from './api-client.ts';
+import { toPastVerdict } from './pods/calls-past.ts';
 import type { PolicyResource } from './policy-resource.ts';
 
 /** A pod that runs. */
 export type RunningPod = AgentPod & {
   /** Revision of the policies that its sidecar enforces; 0 for none. */
   readonly enforced: number;
+  /** Where it is known to call past its sidecar. */
+  readonly past?: Sighting | undefined;
 };
 
 /** Both by namespace. */
@@ -125,7 +129,7 @@ function toPublished({ parsed }: PolicyResource, revision: number | undefined): 
     : { status: 'False', reason: 'NotAccepted', message: 'it is not valid' };
 }
 
-type Selected = { readonly pods: readonly AgentPod[]; readonly late: readonly AgentPod[] };
+type Selected = { readonly pods: readonly RunningPod[]; readonly late: readonly AgentPod[] };
 
 function toEnforced(
   resource: PolicyResource,
@@ -148,6 +152,8 @@ function toEnforced(
     const message = `${leaking.length} of ${pods.length} pods: ${namesOf(leaking)}: ${leaking[0].ungoverned}`;
     return { status: 'False', reason: 'UpstreamUnknown', message };
   }
+  const past = toPastVerdict(pods, namesOf);
+  if (past !== undefined) return past;
   if (lacksOwner(parsed.policy, view)) return OWNER_MISSING;
   const enforcing = `${pods.length - late.length}/${pods.length} sidecars at revision ${revision}`;
   if (late.length > 0)

@@ -6,6 +6,7 @@
 // The second kind looks like the entry of a replica that is gone, and so it is deleted like one.
 
 import { LENT_MEMORY_MS } from '../../core/quota/clocks.ts';
+import type { PodTraffic } from '../../wire/pod-traffic.ts';
 import { type Change, type Entry, KEY_PREFIX, type Reading, type Store } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
 import type { SidecarIdentity } from './sidecar-hello.ts';
@@ -28,6 +29,8 @@ export const MISSED_MS = 24 * 60 * 60_000;
 export type RegisteredSidecar = SidecarIdentity & {
   /** Why it could not take the newest; empty when it could. */
   readonly problem: string;
+  /** Left out where it is in no pod, or of an earlier version. */
+  readonly traffic?: PodTraffic;
 };
 
 /** As its replica has written it. */

@@ -12,6 +12,7 @@ import type { Log } from '../../runtime/log.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { ApprovalDesk } from '../../wire/approvals/approval-keeper.ts';
+import type { PodTraffic } from '../../wire/pod-traffic.ts';
 import { toReplyMessage } from '../../wire/reply-message.ts';
 import { answerApprovalRequest } from '../approvals/approval-requests.ts';
 import type { ControlMetrics } from '../metrics.ts';
@@ -205,6 +206,10 @@ export class SidecarHub implements StreamListener {
 
   toldUse(stream: SidecarStream, sidecar: SidecarIdentity, message: ToldUse): void {
     this.#options.page.take(stream, sidecar, message);
+  }
+
+  trafficSeen({ instance }: SidecarIdentity, traffic: PodTraffic): void {
+    this.#options.register.setTraffic(instance, traffic);
   }
 
   drained(stream: SidecarStream): void {

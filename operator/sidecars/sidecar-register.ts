@@ -7,6 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { type Clock, readClock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { toProblem } from '../../runtime/problem.ts';
+import type { PodTraffic } from '../../wire/pod-traffic.ts';
 import { OrderedWriter } from '../store/ordered-writer.ts';
 import type { Change, Store } from '../store/store.ts';
 import {
@@ -88,7 +89,9 @@ export class SidecarRegister {
     const { instance } = sidecar;
     const known = this.#guests.get(instance);
     const { isSaved, part } = known ?? { isSaved: false, part: this.#added++ % PARTS };
-    this.#set({ sidecar: { ...sidecar, problem: '' }, part, leftMs: undefined, isSaved });
+    const traffic = known?.sidecar.traffic;
+    const registered = { ...sidecar, problem: '', ...(traffic && { traffic }) };
+    this.#set({ sidecar: registered, part, leftMs: undefined, isSaved });
     if (isSaved) this.#options.registered(instance);
     // It may have got newer policies before it came back, and then never speaks of them.
     const isAsSaved = known?.leftMs === undefined && known?.sidecar.revision === sidecar.revision;
@@ -163,6 +166,14 @@ export class SidecarRegister {
     const guest = this.#guests.get(instance);
     if (guest === undefined) return;
     guest.sidecar = { ...guest.sidecar, revision, problem };
+    this.#change(guest.part);
+  }
+
+  /** The sidecar has reported the traffic of its pod. */
+  setTraffic(instance: string, traffic: PodTraffic): void {
+    const guest = this.#guests.get(instance);
+    if (guest === undefined || traffic.changedAtMs <= (guest.sidecar.traffic?.changedAtMs ?? -1)) return;
+    guest.sidecar = { ...guest.sidecar, traffic };
     this.#change(guest.part);
   }
 

@@ -20,6 +20,7 @@ import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import { readList, readWhole } from '../../wire/field.ts';
+import { type PodTraffic, readTraffic } from '../../wire/pod-traffic.ts';
 import { checkFields, readReport } from '../../wire/report-message.ts';
 import { encodeOnce, type Received } from '../../wire/service-definition.ts';
 import type { ProvenIdentity } from './sidecar-access.ts';
@@ -61,6 +62,7 @@ export interface StreamListener {
   quarantine(sidecar: SidecarIdentity, quarantine: Quarantine): void;
   /** A Problem that it throws ends the stream. */
   toldUse(stream: SidecarStream, sidecar: SidecarIdentity, message: ToldUse): void;
+  trafficSeen(sidecar: SidecarIdentity, traffic: PodTraffic): void;
   /** It reads again. */
   drained(stream: SidecarStream): void;
   /** `problem`: the sidecar broke the protocol. Once. */
@@ -192,6 +194,9 @@ export class SidecarStream implements Worker {
       case 'usage':
       case 'activity':
         this.#listener.toldUse(this, sidecar, message);
+        return;
+      case 'podTraffic':
+        this.#listener.trafficSeen(sidecar, readTraffic(message.value));
         return;
       case undefined:
         // A sidecar of a later version may say what is not known here.

@@ -1,0 +1,37 @@
+// Which pods call past their sidecars, by what those have reported.
+
+import { PAST_MEMORY_MS, type PodTraffic, type Sighting } from '../../../wire/pod-traffic.ts';
+
+/**
+ * The newest report of each pod, by what `keyOf` says. Several replicas know a sidecar, and one that is dead or cut off has an old
+ * report.
+ */
+export function newestTraffic<Sidecar extends { readonly traffic?: PodTraffic }>(
+  sidecars: readonly Sidecar[],
+  keyOf: (sidecar: Sidecar) => string,
+): ReadonlyMap<string, PodTraffic> {
+  const newest = new Map<string, PodTraffic>();
+  for (const sidecar of sidecars) {
+    const { traffic } = sidecar;
+    if (traffic !== undefined && traffic.changedAtMs > (newest.get(keyOf(sidecar))?.changedAtMs ?? -1))
+      newest.set(keyOf(sidecar), traffic);
+  }
+  return newest;
+}
+
+/** The condition `Enforced` of a policy that selects these pods; undefined where none is known to call past its sidecar. */
+export function toPastVerdict<Pod extends { readonly past?: Sighting | undefined }>(
+  pods: readonly Pod[],
+  namesOf: (pods: readonly Pod[]) => string,
+): { readonly status: 'False'; readonly reason: string; readonly message: string } | undefined {
+  const passing = pods.filter(({ past }) => past !== undefined);
+  const first = passing[0]?.past;
+  if (first === undefined) return undefined;
+  const message = [
+    `${passing.length} of ${pods.length} pods call past their sidecar, and no limit counts that: ${namesOf(passing)}`,
+    `Seen: ${first.upstream} at ${first.address}`,
+    'Let the agent take its base URL from the environment (docs/past-sidecar.md)',
+    `This clears ${PAST_MEMORY_MS / 60_000} minutes after the last such connection`,
+  ].join('. ');
+  return { status: 'False', reason: 'CallsPastSidecar', message };
+}
