@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ControlPlaneView } from '../cli/control-plane-view.ts';
 import { CHECKS, type Diagnosis } from '../cli/doctor/checks.ts';
+import { PAST_CHECKS } from '../cli/doctor/past-checks.ts';
 import type { PodResource } from '../cli/doctor/resources.ts';
 import { createAuthority, issue } from '../operator/kube/certificate-authority.ts';
 import type { ProgramFailure } from './cluster/program.ts';
@@ -199,6 +200,8 @@ describe('the doctor', { timeout: 120_000 }, () => {
 
   it('is tried with every mistake that it knows', () => {
     const tried = [...Object.keys(TOGETHER), FROZEN, ...STOPPED, ...GONE];
+    // In past-sidecar.test.ts.
+    tried.push(...PAST_CHECKS.map(({ name }) => name));
     expect(tried.toSorted()).toEqual(CHECKS.map(({ name }) => name).toSorted());
   });
 });

@@ -44,6 +44,15 @@ groups:
       summary: 'The policy {{ $labels.policy }} is not enforced: {{ $labels.reason }}'
       description: Agents may run without its limits. kubectl describe of the policy names the pods and the fix.
       runbook_url: docs/notices.md#flyballpolicynotenforced
+  - alert: FlyballCallsPastSidecar
+    # A sidecar reports a sighting for ten minutes, so one connection is enough.
+    expr: count by (namespace, upstream) (flyball_past_sidecar{certainty="sure"} > 0)
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $value }} pods in {{ $labels.namespace }} call {{ $labels.upstream }} past their sidecar'
+      description: No limit or budget counts these calls. kubectl flyball doctor names the pods and the fix.
+      runbook_url: docs/notices.md#flyballcallspastsidecar
   - alert: FlyballBudgetNearlySpent
     expr: max by (policy, limit) (flyball_budget_used_ratio) >= 0.9
     for: 1m

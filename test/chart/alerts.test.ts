@@ -10,6 +10,7 @@ const SERVING = 'flyball_control_shards{state="serving"}';
 const OWNERLESS = 'flyball_ownerless_limits{instance="a"}';
 const DENIED = 'flyball_decisions_total{namespace="team",outcome="deny",class="UNAVAILABLE"}';
 const UNREADY = 'flyball_operator_unready_policies{policy="team/a",reason="PodsNotInjected"}';
+const PAST = 'flyball_past_sidecar{namespace="team",upstream="openai",certainty="sure"}';
 const BUDGET = 'flyball_budget_used_ratio{policy="team/a",limit="day"}';
 const FAILED = 'flyball_notices_total{receiver="slack",outcome="failed"}';
 const BEHIND = 'flyball_control_sidecars{policies="older"}';
@@ -82,6 +83,17 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
       FlyballPolicyNotEnforced: [
         'The policy team/a is not enforced: PodsNotInjected',
         { policy: 'team/a', reason: 'PodsNotInjected' },
+      ],
+    },
+  ],
+  ['a pod connects to an address that other sites share', { [PAST.replace('sure', 'hint')]: '1x40' }, {}],
+  [
+    'a pod has called past its sidecar once',
+    { [PAST]: '_x20 1x9 stale' },
+    {
+      FlyballCallsPastSidecar: [
+        '1 pods in team call openai past their sidecar',
+        { namespace: 'team', upstream: 'openai' },
       ],
     },
   ],

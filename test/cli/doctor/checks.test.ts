@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Snapshot } from '../../../cli/doctor/check.ts';
 import { CHECKS, diagnose } from '../../../cli/doctor/checks.ts';
+import { PAST_CHECKS } from '../../../cli/doctor/past-checks.ts';
 import type { PodResource, ResourceQuota } from '../../../cli/doctor/resources.ts';
 import { mapOf } from '../../../core/policy/finding.ts';
 import {
@@ -421,6 +422,8 @@ describe('the doctor', () => {
     const covered = new Set([
       ...MISTAKES.map(([check]) => check),
       ...['not-installed', 'label-misspelt', 'namespace-not-labelled'],
+      // In past-checks.test.ts.
+      ...PAST_CHECKS.map(({ name }) => name),
     ]);
     expect(CHECKS.map(({ name }) => name).filter((name) => !covered.has(name))).toEqual([]);
   });

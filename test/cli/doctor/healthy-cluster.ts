@@ -11,6 +11,7 @@ import { crdOf } from '../../../core/policy/crd/crd.ts';
 import { API_VERSION, POLICY_KINDS } from '../../../core/policy/description.ts';
 import type { ControlView } from '../../../operator/control-view.ts';
 import type { Resource } from '../../../operator/kube/api-client.ts';
+import type { PodTraffic } from '../../../wire/pod-traffic.ts';
 
 export const NOW_MS = Date.parse('2026-01-01T00:00:00Z');
 
@@ -152,18 +153,20 @@ export function replicaOf({
   endsMs = NOW_MS + 5 * DAY_MS,
   distrust,
   missing = [],
+  traffic,
 }: {
   readonly store: ControlView['store'];
   readonly endsMs?: number;
   readonly distrust?: string;
   readonly missing?: readonly Pick<ControlView['missing'][number], 'namespace' | 'name' | 'missingMs'>[];
+  readonly traffic?: PodTraffic;
 }): Snapshot['replicas'][number] {
   // Of its view only this is read.
   return {
     pod: 'flyball/flyball-operator',
     control: {
       ...{ store, missing, replica: 'flyball-operator', replicas: [{ name: 'flyball-operator' }] },
-      sidecars: [{ namespace: 'agents', name: 'review-5d8f-x' }],
+      sidecars: [{ namespace: 'agents', name: 'review-5d8f-x', traffic }],
     } as unknown as ControlView,
     certificate: { endsMs, distrust },
   };

@@ -1,0 +1,85 @@
+// Do the calls of agents go through their sidecars? By what the sidecars have reported.
+
+import { newestTraffic } from '../../operator/kube/pods/calls-past.ts';
+import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import type { PodTraffic, Sighting } from '../../wire/pod-traffic.ts';
+import { toDuration } from '../duration.ts';
+import type { Check, Finding, Snapshot } from './check.ts';
+import { byWorkload, countPods, governedPods } from './parts.ts';
+
+/** A pod may take so long for its first call. */
+const FIRST_CALL_MS = 600_000;
+
+const past: Check = {
+  name: 'calls-past-sidecar',
+  title: 'Pods connect to an upstream without their sidecar: no limit counts these calls.',
+  severity: 'mistake',
+  find: (cluster) =>
+    findPods(cluster, (traffic) => traffic.past).map(({ where, pods, seen }) => ({
+      where,
+      problem: `calls of ${pods} go past the sidecar, to ${seen.upstream} at ${seen.address}`,
+      fix: toFix(seen),
+    })),
+};
+
+const mayGoPast: Check = {
+  name: 'calls-may-go-past',
+  title: 'Pods connect without their sidecar to the address of an upstream, which other sites may share.',
+  severity: 'risk',
+  find: (cluster) =>
+    findPods(cluster, (traffic) => (traffic.past ? undefined : traffic.mayGoPast)).map(
+      ({ where, pods, seen }) => ({
+        where,
+        problem: `calls of ${pods} may go past the sidecar: ${seen.address} is an address of ${seen.upstream}, and perhaps of other sites`,
+        fix: `if it is ${seen.upstream}, ${toFix(seen)}`,
+      }),
+    ),
+};
+
+const unused: Check = {
+  name: 'sidecar-never-called',
+  title: 'Pods have run for ten minutes or more, and never called through their sidecar.',
+  severity: 'risk',
+  find: (cluster) =>
+    findPods(cluster, (traffic) => toUnusedMs(traffic, cluster.wallMs)).map(({ where, pods, seen }) => ({
+      where,
+      problem: `${pods} never called through the sidecar, in ${toDuration(seen)}`,
+      fix: `if it calls models, let it take its base URL from ${BASE_URLS}: docs/past-sidecar.md#pods-that-never-called`,
+    })),
+};
+
+export const PAST_CHECKS: readonly Check[] = [past, mayGoPast, unused];
+
+const BASE_URLS = PROVIDERS.map(({ baseUrlVariables }) => baseUrlVariables[0]).join(' or ');
+
+function toFix({ upstream }: Sighting): string {
+  const variable = PROVIDERS.find(({ name }) => name === upstream)?.baseUrlVariables[0];
+  const base = variable ?? `FLYBALL_URL, followed by /upstream/${upstream}`;
+  return `let the agent take its base URL from ${base}: docs/past-sidecar.md#fix-it`;
+}
+
+/** Undefined where a sighting says more. */
+function toUnusedMs({ unusedSinceMs, past }: PodTraffic, wallMs: number): number | undefined {
+  const unusedMs = wallMs - (unusedSinceMs ?? wallMs);
+  return past === undefined && unusedMs >= FIRST_CALL_MS ? unusedMs : undefined;
+}
+
+type Found<Seen> = Pick<Finding, 'where'> & { readonly pods: string; readonly seen: Seen };
+
+/** By workload, the pods in whose reports `see` finds something, with what it finds in the first. */
+function findPods<Seen>(
+  cluster: Snapshot,
+  see: (traffic: PodTraffic) => Seen | undefined,
+): readonly Found<Seen>[] {
+  const keyOf = ({ namespace, name }: { namespace?: string; name: string }): string => `${namespace}/${name}`;
+  const reports = newestTraffic(
+    cluster.replicas.flatMap(({ control }) => control?.sidecars ?? []),
+    keyOf,
+  );
+  const seenIn = new Map([...reports].map(([key, traffic]) => [key, see(traffic)]));
+  const found = governedPods(cluster).filter(({ pod }) => seenIn.get(keyOf(pod.metadata)) !== undefined);
+  return byWorkload(found.map(({ pod }) => pod)).flatMap(({ namespace, workload, pods }) => {
+    const seen = seenIn.get(keyOf(pods[0].metadata));
+    return seen === undefined ? [] : { where: `${workload} in ${namespace}`, pods: countPods(pods), seen };
+  });
+}

@@ -1,0 +1,39 @@
+import { expect, it } from 'vitest';
+import { diagnose } from '../../../cli/doctor/checks.ts';
+import type { PodTraffic } from '../../../wire/pod-traffic.ts';
+import { HEALTHY, NOW_MS, replicaOf } from './healthy-cluster.ts';
+
+const OPENAI = { upstream: 'openai', address: '10.96.0.7:80' };
+const UNUSED = { unusedSinceMs: NOW_MS - 600_000 };
+
+/** With one replica for each report, the oldest report first. */
+function lines(...reports: readonly Partial<PodTraffic>[]): readonly string[] {
+  const replicas = reports.map((report, at) =>
+    replicaOf({ store: 'well', traffic: { changedAtMs: at, ...report } }),
+  );
+  return diagnose({ ...HEALTHY, replicas }).map(
+    (each) => `${each.check} ${each.where}: ${each.problem}. ${each.fix}`,
+  );
+}
+
+it.each([
+  [
+    { past: OPENAI },
+    /^calls-past-sidecar deployment\/review in agents: .*openai at 10.96.0.7:80.*OPENAI_BASE_URL/,
+  ],
+  [{ past: { ...OPENAI, upstream: 'mail' } }, /FLYBALL_URL, followed by \/upstream\/mail/],
+  [{ mayGoPast: OPENAI }, /^calls-may-go-past .*may go past.*if it is openai/],
+  [UNUSED, /^sidecar-never-called .*1 pod never called through the sidecar, in 10 min/],
+  [{ past: OPENAI, mayGoPast: OPENAI, ...UNUSED }, /^calls-past-sidecar/],
+])('the doctor says one thing of a pod that reports %j', (report, line) => {
+  expect(lines(report)).toEqual([expect.stringMatching(line)]);
+});
+
+it('a pod has ten minutes for its first call', () => {
+  expect(lines({ unusedSinceMs: NOW_MS - 599_999 })).toEqual([]);
+});
+
+it('the newest report of a pod counts, whichever replica has it', () => {
+  expect(lines({ past: OPENAI }, {})).toEqual([]);
+  expect(lines({}, { past: OPENAI })).toHaveLength(1);
+});
