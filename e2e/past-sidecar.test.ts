@@ -28,7 +28,7 @@ beforeAll(async () => {
   await joinMesh();
 }, 900_000);
 
-afterAll(() => flyball?.cluster.stop());
+afterAll(() => flyball?.cluster.stop(), 120_000);
 
 /** As a mesh's network plugin does: what leaves the pod goes to its proxy. Then its agent begins. */
 async function joinMesh(): Promise<void> {

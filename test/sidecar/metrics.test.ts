@@ -71,6 +71,8 @@ describe('the metrics of a process', () => {
     metrics.buckets.observe((set) => set({ trust: 'trusted' }, 17));
     metrics.overflowBuckets.observe((set) => set({ trust: 'claimed' }, 0));
     metrics.stops.observe((set) => set({}, 1));
+    metrics.pastSidecar.observe((set) => set({ upstream: 'openai', certainty: 'sure' }, 1));
+    metrics.podSocketsVisible.observe((set) => set({}, 1));
     metrics.runawayCalls
       .at({ policy: 'agents/no-loops', action: 'Alert', rule: 'nothing_new', act: 'hold' })
       .add(1);
