@@ -36,9 +36,10 @@ const POLICY = policyOf([
   '{name: once, unit: Requests, match: {models: [gpt-5]}, budget: {limit: 1, period: Total}}',
 ]);
 
-/** What needs an API server, a full etcd or a failing webhook of another kind. */
+/** What needs an API server, a pod, a full etcd or a failing webhook of another kind. */
 const WITHOUT_SERIES = [
   'flyball_operator_unready_policies',
+  'flyball_past_sidecar{certainty="sure"}',
   'flyball_control_approval_webhooks_total{outcome="failed"}',
   'flyball_task_webhooks_total{outcome="failed"}',
   'flyball_control_use_writes_total{outcome="failed"}',

@@ -16,6 +16,8 @@ import { allow, readPolicy } from '../sample-policies.ts';
 
 const POLICIES = policyOf(['{name: calls, unit: Requests, rates: [{limit: 600, window: 1m}]}']);
 const PAST = { upstream: 'anthropic', address: '160.79.104.10:443' };
+/** A name is held for the whole machine, and other tests need the usual one. */
+const workload = { pod: 'calls-past' };
 const PATIENCE = { timeout: 90_000 };
 
 /** The state folder of a pod whose sidecar has seen a call go past it just now. */
@@ -69,7 +71,7 @@ const trafficAt = async (replica: WorldReplica) =>
 it('CallsPastSidecar survives a takeover of the publisher, and clears by itself', async () => {
   const { world, first } = await startWorld();
   const { settings, age } = createPodState();
-  const sidecar = await startControlled([first.address], { settings });
+  const sidecar = await startControlled([first.address], { settings, workload });
   const said =
     /^False CallsPastSidecar: 1 of 1 pods call past their sidecar.*agents\/a.*anthropic at 160.79.104.10:443/;
   await expect.poll(watchCondition(world, first), PATIENCE).toMatch(said);
@@ -86,13 +88,13 @@ it('CallsPastSidecar survives a takeover of the publisher, and clears by itself'
   // The register of the first replica still has the old report.
   await sidecar.close();
   age();
-  await startControlled([second.address], { settings });
+  await startControlled([second.address], { settings, workload });
   await expect.poll(condition, PATIENCE).toMatch(/^True Enforced/);
 });
 
 it('a pod counts as unused until its first call', async () => {
   const { first } = await startWorld();
-  const sidecar = await startControlled([first.address], { settings: createPodState().settings });
+  const sidecar = await startControlled([first.address], { settings: createPodState().settings, workload });
   await expect.poll(() => trafficAt(first), PATIENCE).toMatchObject([{ unusedSinceMs: 5 }]);
   await call(sidecar);
   await expect
@@ -102,7 +104,7 @@ it('a pod counts as unused until its first call', async () => {
 
 it('a pod whose Claude Code calls through the sidecar is not accused of connecting to Anthropic', async () => {
   const { first } = await startWorld();
-  const sidecar = await startControlled([first.address], { settings: createPodState().settings });
+  const sidecar = await startControlled([first.address], { settings: createPodState().settings, workload });
   await call(sidecar, { 'user-agent': 'claude-cli/2.1.0 (external, cli)' });
   await expect
     .poll(() => trafficAt(first), PATIENCE)
@@ -111,7 +113,7 @@ it('a pod whose Claude Code calls through the sidecar is not accused of connecti
 
 it('a sidecar outside a pod looks at nothing, and reports nothing', async () => {
   const { world, first } = await startWorld();
-  const sidecar = await startControlled([first.address]);
+  const sidecar = await startControlled([first.address], { workload });
   await expect.poll(() => trafficAt(first), PATIENCE).toEqual([undefined]);
   await expect.poll(watchCondition(world, first), PATIENCE).toMatch(/^True Enforced/);
   expect(await sidecar.metrics()).not.toMatch(/^flyball_pod_sockets_visible/m);
