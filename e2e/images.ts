@@ -2,16 +2,23 @@
 // Flyball.
 
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { rolldown } from 'rolldown';
+import { parse } from 'yaml';
 import { APP_START, createAppLayer } from '../scripts/image/app-layer.ts';
 import { createNodeLayer } from '../scripts/image/node-layer.ts';
 import { type Image, writeImage } from '../scripts/image/oci-image.ts';
 
 const ROOT = new URL('../', import.meta.url).pathname;
 const NODE = '/usr/local/bin/node';
+
+/** That of the chart, and that which earlier charts ask for. Both are the same program. */
+const ETCD_TAGS: readonly string[] = [
+  parse(readFileSync(join(ROOT, 'helm/flyball/values.yaml'), 'utf8')).etcd.image.tag,
+  '3.6.8',
+];
 
 /** Source files of programs by the names of their images. */
 export type Programs = Readonly<Record<string, string>>;
@@ -43,7 +50,8 @@ export async function buildImages(
     mkdirSync(at('etcd/usr/local/bin'), { recursive: true });
     const etcd = execFileSync(join(ROOT, 'scripts/etcd'), { encoding: 'utf8' }).trim();
     copyFileSync(etcd, at('etcd/usr/local/bin/etcd'));
-    await build('flyball.dev/etcd:3.6.8', ['etcd'], { command: ['/usr/local/bin/etcd'] });
+    for (const tag of ETCD_TAGS)
+      await build(`flyball.dev/etcd:${tag}`, ['etcd'], { command: ['/usr/local/bin/etcd'] });
     for (const [name, source] of Object.entries({ ...PROGRAMS, ...more })) {
       await bundle(source, at('program/app/main.js'));
       await build(name, ['node', 'program'], { command: [NODE, '/app/main.js'] });

@@ -122,13 +122,13 @@ etcd:
     # Any image with etcd 3.6 in its PATH.
     repository: flyball.dev/etcd
     # Its tag.
-    tag: 3.6.8
+    tag: 3.6.18
     # Its digest; wins over the tag.
     digest: ''
     # When it is pulled. [IfNotPresent|Always|Never]
     pullPolicy: IfNotPresent
   persistence:
-    # Without it a restart of etcd forgets policies and budgets. It cannot be changed later.
+    # Without it etcd forgets budgets and audit record with its pod, so upgrades do not restart it. It cannot be changed later.
     enabled: true
     # Of the volume of each member. One that is there already keeps its size. [quantity]
     size: 8Gi

@@ -87,11 +87,11 @@ export class EtcdUpkeep {
     const due = this.#mark?.revision;
     this.#mark = { revision, atMs: nowMs };
     if (due === undefined) return;
-    await client.call(terms, (etcd, call) => etcd.kv.compact({ revision: due }, call)).catch(unlessCompacted);
+    await client.call(terms, (etcd, call) => etcd.kv.compact({ revision: due }, call)).catch(unlessNeedless);
   }
 }
 
-/** Another replica was first, or etcd itself. */
-function unlessCompacted(error: unknown): void {
-  if (!(error instanceof Problem && error.code === 'NOT_FOUND')) throw error;
+/** Another replica was first, or etcd itself; or it is left to etcd's root user, who alone may compact since 3.6.9. */
+function unlessNeedless(error: unknown): void {
+  if (!(error instanceof Problem && ['NOT_FOUND', 'FORBIDDEN'].includes(error.code))) throw error;
 }

@@ -4,15 +4,16 @@ import { copyFileSync } from 'node:fs';
 import { Etcd3, Range } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { EtcdAddress } from '../../../operator/store/etcd-client.ts';
-import { toEtcdAddress } from '../../../operator/store/etcd-settings.ts';
+import { ETCD_SETTINGS, toEtcdAddress } from '../../../operator/store/etcd-settings.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
 import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { Secret } from '../../../runtime/secret.ts';
+import { writeHostPort } from '../../../runtime/setting-parsers.ts';
 import { type Certificate, createCertificate } from '../../certificate.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { until } from '../../sidecar/until.ts';
-import { startEtcd } from './etcd.ts';
+import { type Etcd, freePorts, startEtcd } from './etcd.ts';
 
 function open(address: EtcdAddress): Store {
   const store = createEtcdStore({ address, clock: createClock() });
@@ -71,19 +72,73 @@ describe('an etcd that asks for certificates', () => {
   });
 });
 
+/** With the user `flyball`, who may read and write our keys and nothing else. */
+async function startWithUsers(): Promise<Etcd> {
+  const etcd = await startEtcd();
+  const admin = new Etcd3({ hosts: etcd.url.origin });
+  onTestFinished(async () => {
+    admin.close();
+    await etcd.stop();
+  });
+  await (await admin.user('root').create('root')).addRole(await admin.role('root').create());
+  const role = await admin.role('flyball').create();
+  await role.grant({ permission: 'Readwrite', range: Range.prefix(KEY_PREFIX) });
+  await (await admin.user('flyball').create('right')).addRole(role);
+  await admin.auth.authEnable();
+  return etcd;
+}
+
+describe('an etcd on IPv6', () => {
+  it.each([
+    '::1',
+    '127.0.0.1',
+  ])('is reached at %s, where it listens as that of the chart does', async (host) => {
+    const folder = createFolder();
+    onTestFinished(() => folder.remove());
+    const { certFile, keyFile } = createCertificate(folder, 'etcd', `IP:${host}`);
+    const [port = 0] = await freePorts(1, '::');
+    const tls = ['--cert-file', certFile, '--key-file', keyFile];
+    const running = await startEtcd([...tls, '--listen-client-urls', `https://0.0.0.0:${port}`], 'https');
+    onTestFinished(() => running.stop());
+    const parsed = ETCD_SETTINGS.etcd.parser.parse(`https://${writeHostPort({ host, port })}`);
+    const store = open(byFiles({ etcd: parsed.kind === 'valid' ? parsed.value : [], etcdCa: certFile }));
+    await store.write([], [{ kind: 'put', key: `${KEY_PREFIX}a`, value: '1' }]);
+    expect((await store.read(KEY_PREFIX)).entries).toMatchObject([{ value: '1' }]);
+  });
+});
+
 describe('an etcd that asks for a password', () => {
-  it('lets those in who know it, with streams and leases', async () => {
-    const etcd = await startEtcd();
-    const admin = new Etcd3({ hosts: etcd.url.origin });
-    onTestFinished(async () => {
-      admin.close();
-      await etcd.stop();
+  it('is well although only its root user may compact it', async () => {
+    const { url } = await startWithUsers();
+    const user = { name: 'flyball', password: new Secret('right') };
+    const clock = createClock();
+    let readings = 0;
+    const nowMs = (): number => {
+      readings++;
+      return clock.nowMs();
+    };
+    const store = createEtcdStore({
+      address: { urls: [url], user },
+      clock: { ...clock, nowMs },
+      historyMs: 0,
     });
-    await (await admin.user('root').create('root')).addRole(await admin.role('root').create());
-    const role = await admin.role('flyball').create();
-    await role.grant({ permission: 'Readwrite', range: Range.prefix(KEY_PREFIX) });
-    await (await admin.user('flyball').create('right')).addRole(role);
-    await admin.auth.authEnable();
+    onTestFinished(() => store.close());
+    const kinds = new Set<string>();
+    await until(
+      () => store.health.kind,
+      (kind) => kind === 'well',
+    );
+    // Each look at etcd reads the clock, and each after the first compacts.
+    const first = readings;
+    await until(
+      () => kinds.add(store.health.kind),
+      () => readings >= first + 2,
+    );
+    expect([...kinds]).toEqual(['well']);
+  });
+
+  it('lets those in who know it, with streams and leases', async () => {
+    const etcd = await startWithUsers();
     const urls = [etcd.url];
     const unknown = { code: 'UNAUTHENTICATED', message: expect.stringContaining('check user, password') };
     await expect(open({ urls: [etcd.url] }).read(KEY_PREFIX)).rejects.toMatchObject(unknown);

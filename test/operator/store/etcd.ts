@@ -3,6 +3,7 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
+import { cpSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -17,8 +18,10 @@ export type Etcd = {
   resume(): void;
   /** It is gone without a word (SIGKILL). */
   kill(): Promise<void>;
-  /** Starts it after `kill`, on the same ports. `wiped`: its data is gone. */
-  restart(options?: { readonly wiped?: boolean }): Promise<void>;
+  /** Starts it after `kill`, on the same ports. `wiped`: its data is gone. `restored`: it is that of `snapshot`. */
+  restart(options?: { readonly wiped?: boolean; readonly restored?: boolean }): Promise<void>;
+  /** Copies its data, as a snapshot of its volume would. */
+  snapshot(): void;
   /** Ends it and removes its folder. */
   stop(): Promise<void>;
 };
@@ -103,8 +106,13 @@ async function startMember({ name, url, peers, flags }: Plan): Promise<Etcd> {
     pause: () => member.kill('SIGSTOP'),
     resume: () => member.kill('SIGCONT'),
     kill,
-    restart: async ({ wiped = false } = {}) => {
-      if (wiped) data++;
+    snapshot: () => {
+      member.kill('SIGSTOP');
+      cpSync(folder.pathOf(`data-${data}`), folder.pathOf(`data-${data + 1}`), { recursive: true });
+      member.kill('SIGCONT');
+    },
+    restart: async ({ wiped = false, restored = false } = {}) => {
+      if (wiped || restored) data += restored ? 1 : 2;
       member = await start();
     },
     stop: async () => {
@@ -114,7 +122,8 @@ async function startMember({ name, url, peers, flags }: Plan): Promise<Etcd> {
   };
 }
 
-async function findEtcd(): Promise<string> {
+/** The path of the program. */
+export async function findEtcd(): Promise<string> {
   try {
     const { stdout } = await promisify(execFile)(FIND_ETCD, { timeout: FIND_MS });
     return stdout.trim();
@@ -127,7 +136,7 @@ async function findEtcd(): Promise<string> {
 }
 
 /** Resolves once it serves clients. */
-async function startProcess(program: string, words: readonly string[]): Promise<ChildProcess> {
+export async function startProcess(program: string, words: readonly string[]): Promise<ChildProcess> {
   const member = spawn(program, words, { stdio: ['ignore', 'ignore', 'pipe'] });
   const end = (): boolean => member.kill('SIGKILL');
   process.once('exit', end);
