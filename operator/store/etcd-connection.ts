@@ -3,7 +3,15 @@
 // watcher loses events.
 
 import { type CallOptions, type Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
-import { type ICallable, KVClient, LeaseClient, MaintenanceClient, type Services, WatchClient } from 'etcd3';
+import {
+  ClusterClient,
+  type ICallable,
+  KVClient,
+  LeaseClient,
+  MaintenanceClient,
+  type Services,
+  WatchClient,
+} from 'etcd3';
 import { Host } from 'etcd3/lib/connection-pool.js';
 import { createTlsChannel, type TlsFiles } from '../../runtime/grpc-tls.ts';
 import type { Secret } from '../../runtime/secret.ts';
@@ -43,6 +51,7 @@ export class EtcdConnection implements ICallable<Host> {
   readonly watches = new WatchClient(this);
   readonly leases = new LeaseClient(this);
   readonly maintenance = new MaintenanceClient(this);
+  readonly cluster = new ClusterClient(this);
   readonly callOptionsFactory = undefined;
   readonly #host: Host;
   readonly #user: EtcdAccess['user'];

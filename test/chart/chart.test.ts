@@ -37,7 +37,7 @@ function podsOf(manifests: readonly Manifest[]): ReadonlyMap<string, Pod> {
   );
 }
 
-const PODS = ['limits', 'limits-etcd', 'limits-test'];
+const PODS = ['limits', 'limits-etcd', 'limits-pull-etcd-image', 'limits-test'];
 
 /** The rules of a role as the operator writes them. */
 function readRights({ rules }: Manifest): readonly Right[] {
@@ -104,9 +104,10 @@ describe.skipIf(!hasHelm())('the chart', () => {
         .flatMap(({ spec }) => spec.containers.map(({ image }) => image))
         .sort();
     const flyball = 'registry.bank/flyball:0.1.0';
-    expect(imagesOf()).toEqual(['registry.bank/etcd:3.6.8', flyball, flyball]);
+    const etcd = expect.stringMatching(/^registry\.bank\/etcd:3\.6\.\d+$/);
+    expect(imagesOf()).toEqual([etcd, etcd, flyball, flyball]);
     const pinned = 'registry.bank/flyball@sha256:12';
-    expect(imagesOf('image.digest=sha256:12')).toEqual(['registry.bank/etcd:3.6.8', pinned, pinned]);
+    expect(imagesOf('image.digest=sha256:12')).toEqual([etcd, etcd, pinned, pinned]);
   });
 
   it('labels every object, so that it can be found', () => {
@@ -156,6 +157,12 @@ describe.skipIf(!hasHelm())('the chart', () => {
   it('restarts etcd for nothing that concerns the control plane alone', () => {
     const etcdOf = (...values: string[]): unknown => podsOf(render(...values)).get('limits-etcd');
     expect(etcdOf('image.tag=v2', 'replicas=3', 'resources.limits.memory=1Gi')).toEqual(etcdOf());
+  });
+
+  it('replaces the pod of etcd at an upgrade only where its data stays', () => {
+    const strategyOf = (...values: string[]): unknown =>
+      find(render(...values), 'StatefulSet', 'limits-etcd').spec.updateStrategy?.rollingUpdate.partition;
+    expect([strategyOf(), strategyOf('etcd.persistence.enabled=false')]).toEqual([undefined, 1]);
   });
 
   it('limits the CPU of sidecars where it is told, and of the pod that tests one', () => {
@@ -245,14 +252,14 @@ describe.skipIf(!hasHelm())('the chart', () => {
     expect(egressPortsOf('limits')).toEqual([53, 53, 443, 6443, 2379]);
     const external = 'etcd.endpoints={https://10.0.0.1,http://b:12379}';
     expect(egressPortsOf('limits', external)).toEqual([53, 53, 443, 6443, 443, 12379]);
-    expect(egressPortsOf('limits-etcd')).toEqual([53, 53, 2380]);
+    expect(egressPortsOf('limits-etcd')).toEqual([53, 53, 2380, 2379]);
     expect(egressPortsOf('limits-test')).toEqual([53, 53, 15590]);
   });
 
   it('survives the loss of a node with values-ha.yaml', () => {
     const text = template('--values', VALUES_HA);
     expect(text.match(/^kind: PodDisruptionBudget$/gm)).toHaveLength(2);
-    expect(text.match(/whenUnsatisfiable: DoNotSchedule/g)).toHaveLength(3);
+    expect(text.match(/whenUnsatisfiable: DoNotSchedule/g)).toHaveLength(4);
     expect(text).toContain('failurePolicy: Fail');
     expect(text).toContain('limits-etcd-2=https://limits-etcd-2.limits-etcd.governance.svc:2380');
   });

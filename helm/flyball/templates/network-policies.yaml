@@ -68,7 +68,8 @@ spec:
     - podSelector:
         matchLabels: {{- include "flyball.selector" . | nindent 10 }}
           app.kubernetes.io/component: etcd
-    ports: [{port: peer}]
+    # A member that has lost its data asks the others to replace it.
+    ports: [{port: peer}, {port: client}]
   - from: [{namespaceSelector: {}}]
     ports: [{port: metrics}]
   egress:
@@ -77,7 +78,7 @@ spec:
     - podSelector:
         matchLabels: {{- include "flyball.selector" . | nindent 10 }}
           app.kubernetes.io/component: etcd
-    ports: [{port: 2380}]
+    ports: [{port: 2380}, {port: 2379}]
   {{- end }}
 ---
 # What `helm test` starts.

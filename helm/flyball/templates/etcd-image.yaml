@@ -1,0 +1,33 @@
+{{- /* An upgrade stops here, with nothing changed, where the image of etcd cannot be pulled: a member would end and not come back. */}}
+{{- if not .Values.etcd.endpoints }}
+{{- $image := include "flyball.image" .Values.etcd }}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-etcd" .Release.Name) | default dict }}
+{{- if ne $image (dig "spec" "template" "spec" "containers" (list (dict "image" "")) $running | first).image }}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ .Release.Name | trunc 47 }}-pull-etcd-image
+  labels: {{- include "flyball.labels" . | nindent 4 }}
+    app.kubernetes.io/component: etcd-image
+  annotations: {helm.sh/hook: pre-upgrade, helm.sh/hook-delete-policy: 'before-hook-creation,hook-succeeded'}
+spec:
+  backoffLimit: 0
+  # Less than Helm waits by default, so that its error names this Job.
+  activeDeadlineSeconds: 240
+  ttlSecondsAfterFinished: 3600
+  template:
+    metadata: {{- include "flyball.podMetadata" (dict "root" . "component" "etcd-image") | nindent 6 }}
+    spec:
+      {{- include "flyball.podSpec" (dict "root" . "component" "etcd-image") | nindent 6 }}
+      automountServiceAccountToken: false
+      restartPolicy: Never
+      securityContext: {runAsUser: 65532, runAsGroup: 65532}
+      containers:
+      - name: etcd
+        image: {{ $image }}
+        imagePullPolicy: {{ .Values.etcd.image.pullPolicy }}
+        command: [etcd, --version]
+        resources: {{- toYaml .Values.etcd.resources | nindent 10 }}
+        securityContext: {{- include "flyball.restricted" . | nindent 10 }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,47 @@
+// The flags of one member of etcd, and the same as a configuration file: etcd without a shell can be told nothing else at its start.
+
+import { Problem } from '../../runtime/problem.ts';
+
+/** Values by name, without the dashes. */
+export type MemberFlags = ReadonlyMap<string, string>;
+
+/** What a member without data does: it founds a cluster with the others, or joins theirs. */
+export type ClusterState = 'new' | 'existing';
+
+const TLS_FLAG = /^(peer-)?(cert-file|key-file|trusted-ca-file|client-cert-auth)$/;
+
+/** Reads `--name=value` and `--name`. Throws a Problem (INVALID) for other words. */
+export function readMemberFlags(words: readonly string[]): MemberFlags {
+  return new Map(
+    words.map((word) => {
+      const [, name, value = 'true'] = /^--([\w-]+)(?:=(.*))?$/.exec(word) ?? [];
+      if (name === undefined)
+        throw new Problem('INVALID', `"${word}" is no flag of etcd: write --name=value`);
+      return [name, value];
+    }),
+  );
+}
+
+/** Throws a Problem (INVALID) where it is missing. */
+export function flagOf(flags: MemberFlags, name: string): string {
+  const value = flags.get(name);
+  if (value === undefined) throw new Problem('INVALID', `missing flag of etcd: give --${name} behind --`);
+  return value;
+}
+
+/** The text for `etcd --config-file`. */
+export function toConfigFile(flags: MemberFlags, state: ClusterState): string {
+  const config: Record<string, unknown> = { 'initial-cluster-state': state };
+  const tls: Record<'client' | 'peer', Record<string, unknown>> = { client: {}, peer: {} };
+  for (const [name, text] of flags) {
+    const value: unknown = /^(true|false|[1-9]\d*)$/.test(text) ? JSON.parse(text) : text;
+    const [, peer, field] = TLS_FLAG.exec(name) ?? [];
+    if (field === undefined) config[name] = value;
+    else tls[peer === undefined ? 'client' : 'peer'][field] = value;
+  }
+  return JSON.stringify({
+    ...config,
+    'client-transport-security': tls.client,
+    'peer-transport-security': tls.peer,
+  });
+}

@@ -1,0 +1,92 @@
+// Runs before a member of etcd starts. One that has lost its data must not come back as itself: it has forgotten what it voted for and
+// acknowledged. So it is removed from the cluster and added as a new member, which gets a copy from the others.
+
+import { readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Log } from '../../runtime/log.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { type CallTerms, EtcdClient } from '../store/etcd-client.ts';
+import { type ClusterState, flagOf, type MemberFlags } from './member-flags.ts';
+import { answerAsEmpty, askPeer, type PeerTls } from './peer-port.ts';
+
+const AGAIN_MS = 500;
+const LOG_EVERY_MS = 30_000;
+const TERMS: CallTerms = { deadlineMs: 5_000, isRepeatable: false };
+
+/**
+ * Resolves to how the member is to start, once that is safe: that may be never, and the log says what it waits for. Rejects where a
+ * flag is missing, or a file cannot be read.
+ */
+export async function prepareMember(flags: MemberFlags, log: Log): Promise<ClusterState> {
+  // Should the data vanish later, etcd refuses to found a cluster whose peers know it.
+  if (await hasData(flagOf(flags, 'data-dir'))) return 'new';
+  const read = (name: string): Promise<Buffer> => readFile(flagOf(flags, `peer-${name}-file`));
+  const tls = { ca: await read('trusted-ca'), cert: await read('cert'), key: await read('key') };
+  const self = flagOf(flags, 'initial-advertise-peer-urls');
+  const all = flagOf(flags, 'initial-cluster').split(',');
+  const peers = all.map((member) => member.slice(member.indexOf('=') + 1)).filter((url) => url !== self);
+  const stopAnswering = await answerAsEmpty(new URL(flagOf(flags, 'listen-peer-urls')), tls);
+  try {
+    const clients = await untilDone(() => findCluster(peers, tls), log, UNHEARD);
+    if (clients.length === 0) return 'new';
+    const urls = clients
+      .filter((url) => url !== flags.get('advertise-client-urls'))
+      .map((url) => new URL(url));
+    const client = new EtcdClient({ urls, readTls: () => ({ ca: tls.ca, own: tls }) });
+    await untilDone(() => replace(client, self, log), log, NO_MAJORITY).finally(() => client.close());
+    return 'existing';
+  } finally {
+    await stopAnswering();
+  }
+}
+
+const UNHEARD = 'this member of etcd has no data, and waits until the others answer: one of them may have it';
+const NO_MAJORITY =
+  'this member of etcd has no data, and waits for a majority to add it: if most volumes are lost, see docs/backup.md';
+
+async function hasData(folder: string): Promise<boolean> {
+  const names = await readdir(join(folder, 'member/wal')).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return [];
+    throw error;
+  });
+  return names.some((name) => name.endsWith('.wal'));
+}
+
+/** The client URLs of the cluster that runs; none where every peer says that there is none. Rejects while that is open. */
+async function findCluster(peers: readonly string[], tls: PeerTls): Promise<readonly string[]> {
+  const answers = await Promise.allSettled(peers.map((peer) => askPeer(peer, tls)));
+  const urls = new Set(answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : [])));
+  const unheard = answers.find((answer) => answer.status === 'rejected');
+  if (urls.size === 0 && unheard !== undefined)
+    throw new Problem('UNAVAILABLE', 'a member does not answer', unheard.reason);
+  return [...urls];
+}
+
+/** Goes by the list of members, so it may be broken off anywhere and done again. etcd refuses a step that would cost its majority. */
+async function replace(client: EtcdClient, self: string, log: Log): Promise<void> {
+  const { members } = await client.call(TERMS, (etcd, call) => etcd.cluster.memberList({}, call));
+  const listed = members.find(({ peerURLs }) => peerURLs.includes(self));
+  // It has never run.
+  if (listed?.clientURLs.length === 0) return;
+  if (listed !== undefined)
+    await client.call(TERMS, (etcd, call) => etcd.cluster.memberRemove({ ID: listed.ID }, call));
+  await client.call(TERMS, (etcd, call) => etcd.cluster.memberAdd({ peerURLs: [self] }, call));
+  log.warn('this member of etcd has lost its data, and was replaced by a new one');
+}
+
+async function untilDone<T>(
+  attempt: () => Promise<T>,
+  log: Log,
+  waiting: typeof UNHEARD | typeof NO_MAJORITY,
+): Promise<T> {
+  for (let logAtMs = 0; ; await pause(AGAIN_MS)) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (performance.now() < logAtMs) continue;
+      log.warn(waiting, { error });
+      logAtMs = performance.now() + LOG_EVERY_MS;
+    }
+  }
+}

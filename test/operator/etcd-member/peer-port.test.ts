@@ -1,0 +1,22 @@
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import { expect, it, onTestFinished } from 'vitest';
+import { answerAsEmpty, askPeer } from '../../../operator/etcd-member/peer-port.ts';
+import { createCertificate } from '../../certificate.ts';
+import { createFolder } from '../../folder.ts';
+import { freePorts } from '../store/etcd.ts';
+
+it('a member without data says so, and frees its port for etcd while a peer is connecting', async () => {
+  const folder = createFolder();
+  onTestFinished(() => folder.remove());
+  const { certFile, keyFile } = createCertificate(folder, 'tls', 'IP:127.0.0.1');
+  const tls = { ca: readFileSync(certFile), cert: readFileSync(certFile), key: readFileSync(keyFile) };
+  const [port = 0] = await freePorts(1);
+  const url = new URL(`https://127.0.0.1:${port}`);
+  const stop = await answerAsEmpty(url, tls);
+  const peer = connect(port, '127.0.0.1').resume();
+  await once(peer, 'connect');
+  await expect.poll(() => askPeer(url.href, tls), { timeout: 30_000 }).toEqual([]);
+  await Promise.all([stop(), once(peer, 'close')]);
+});
