@@ -5,6 +5,7 @@ import { entriesOf, readAuditLog, verifyAuditLog } from '../operator/registry/au
 import type { AuditEntry, PolicyChange } from '../operator/registry/registry-layout.ts';
 import { ETCD_SETTINGS, toEtcdAddress } from '../operator/store/etcd-settings.ts';
 import { createClock } from '../runtime/clock.ts';
+import { toPrintable } from '../runtime/printable.ts';
 import { Problem } from '../runtime/problem.ts';
 import { boolean, string } from '../runtime/setting-parsers.ts';
 import { type Command, EXIT, type Invocation } from './command.ts';
@@ -103,9 +104,10 @@ function list({ settings, terminal }: Audit, lines: readonly string[]): number {
   return EXIT.ok;
 }
 
-function rowsOf({ revision, at, by, changes }: AuditEntry): string[][] {
+function rowsOf({ revision, at, by, changes, gap }: AuditEntry): string[][] {
+  if (gap !== undefined) return [[String(revision), at, by, 'restored', `gap since ${gap.since}`]];
   const what = changes.map((change) => [change.by ?? by, verbOf(change), change.policy]);
-  const rows = what.length === 0 ? [[by, 'no policies', '']] : what;
+  const rows = what.length === 0 ? [[by, revision === 1 ? 'no policies' : 'no change', '']] : what;
   return rows.map((cells) => [String(revision), at, ...cells]);
 }
 
@@ -123,10 +125,22 @@ function verify({ terminal }: Audit, lines: readonly string[]): number {
     case 'broken':
       terminal.out(`broken: ${verdict.problem}\n`);
       return EXIT.problems;
-    case 'unbroken':
+    case 'unbroken': {
+      const gaps = entriesOf(lines).flatMap(describeGap);
+      const whole =
+        gaps.length === 0
+          ? 'unbroken'
+          : `with ${gaps.length} ${gaps.length === 1 ? 'gap' : 'gaps'}, otherwise intact`;
       terminal.out(
-        `unbroken: ${verdict.entries} ${verdict.entries === 1 ? 'entry' : 'entries'}; the digest of the newest is ${verdict.newest}\n`,
+        `${whole}: ${verdict.entries} ${verdict.entries === 1 ? 'entry' : 'entries'}; the digest of the newest is ${verdict.newest}\n${gaps.join('')}`,
       );
       return EXIT.ok;
+    }
   }
+}
+
+function describeGap({ revision, at, by, gap }: AuditEntry): string[] {
+  if (gap === undefined) return [];
+  const line = `gap at entry ${revision}: ${by} restored a backup, and changes from ${gap.since} to ${at} are not recorded; ${gap.spentPercent}% of each budget was counted as spent`;
+  return [`${toPrintable(line, 1_024)}\n`];
 }

@@ -14,6 +14,7 @@ const COMMANDS = {
   mcp: async () => (await import('./mcp/command.ts')).mcp,
   control: async () => (await import('./control.ts')).control,
   operator: async () => (await import('./operator.ts')).operator,
+  'etcd-member': async () => (await import('./etcd-member.ts')).etcdMember,
   inject: async () => (await import('./inject.ts')).inject,
   check: async () => (await import('./check.ts')).check,
   explain: async () => (await import('./explain.ts')).explain,
@@ -30,6 +31,7 @@ const COMMANDS = {
   suggest: async () => (await import('./suggest.ts')).suggest,
   simulate: async () => (await import('./simulate/command.ts')).simulate,
   prices: async () => (await import('./prices.ts')).prices,
+  backup: async () => (await import('./backup.ts')).backup,
   audit: async () => (await import('./audit.ts')).audit,
 };
 

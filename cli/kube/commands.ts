@@ -3,6 +3,7 @@
 import type { Command, Program } from '../command.ts';
 import { clusterApprovals, clusterApprove, clusterDeny } from './approvals.ts';
 import { clusterAudit } from './audit.ts';
+import { clusterBackup } from './backup.ts';
 import { clusterBudget } from './budget.ts';
 import { clusterDoctor } from './doctor.ts';
 import { clusterExplain } from './explain.ts';
@@ -22,6 +23,7 @@ export const KUBECTL_FLYBALL: Program = {
     ...[clusterStop, clusterResume, clusterStops],
     ...[clusterApprovals, clusterApprove, clusterDeny],
     ...[clusterBudget, clusterUsage, clusterPage],
+    clusterBackup,
     ...[clusterInject, clusterUpgrade, clusterAudit],
   ] as unknown as readonly Command[],
 };

@@ -52,7 +52,7 @@ async function makeVolumes(
   run: (script: string, args: readonly string[]) => Promise<string>,
 ): Promise<string> {
   const make =
-    'cd "$(dirname "$KUBECONFIG")" && for i in 1 2 3 4 5 6; do mkdir -m 777 volume$i && echo "$PWD/volume$i"; done';
+    'cd "$(dirname "$KUBECONFIG")" && for i in 1 2 3 4 5 6 7 8; do mkdir -m 777 volume$i && echo "$PWD/volume$i"; done';
   const folders = (await run('enter', ['sh', '-c', make])).trim().split('\n');
   const items = folders.map((path, at) => ({
     ...{ apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name: `volume${at + 1}` } },

@@ -12,7 +12,7 @@ import { toAsked } from '../budgets/budget-register.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { type Change, type Entry, isAsRead, KEY_PREFIX, type Store } from '../store/store.ts';
 
-const BOOKS = `${KEY_PREFIX}v1/approvals/books/`;
+export const BOOKS = `${KEY_PREFIX}v1/approvals/books/`;
 export const ANSWERS = `${KEY_PREFIX}v1/approvals/answers/`;
 
 /** Ends each name, so that none is the prefix of another. */

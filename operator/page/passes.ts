@@ -30,7 +30,7 @@ export const PASS_PREFIX = 'fb1_';
 /** Browsers keep cookies of 4,096 bytes, name included. */
 const MAX_LENGTH = 4_000;
 
-const SALT_KEY = `${KEY_PREFIX}v1/page/salt`;
+export const SALT_KEY = `${KEY_PREFIX}v1/page/salt`;
 const SALT_REMEMBERED_MS = 2_000;
 
 const CIPHER = 'aes-256-gcm';

@@ -9,6 +9,7 @@ import {
   type RegistryHead,
   readEntry,
   readHead,
+  revisionAfter,
 } from './registry-layout.ts';
 
 /** All lines of the registry, at one moment. Rejects with the Problems of the store. */
@@ -43,7 +44,9 @@ export function verifyAuditLog(lines: readonly string[]): AuditVerdict {
   let previous = '';
   for (const [i, { entry, digest }] of links.entries()) {
     const problem =
-      misplaced(entry, i + 1, links) ?? unlinked(entry, previous) ?? lostDocument(entry, documents);
+      misplaced(entry, revisionAfter(links[i - 1]?.entry), links) ??
+      unlinked(entry, links[i - 1]) ??
+      lostDocument(entry, documents);
     if (problem !== undefined) return { kind: 'broken', problem };
     for (const { policy, to } of entry.changes) {
       if (to === undefined) inForce.delete(policy);
@@ -71,10 +74,10 @@ function missing(revision: number): string {
   return `entry ${revision} is missing, or is no entry any more`;
 }
 
-function unlinked({ revision, previous }: AuditEntry, expected: string): string | undefined {
-  return previous === expected
+function unlinked({ revision, previous }: AuditEntry, before: Link | undefined): string | undefined {
+  return previous === (before?.digest ?? '')
     ? undefined
-    : `entry ${revision} does not follow from entry ${revision - 1}: one of them was changed`;
+    : `entry ${revision} does not follow from entry ${before?.entry.revision ?? 0}: one of them was changed`;
 }
 
 function lostDocument({ revision, changes }: AuditEntry, documents: ReadonlySet<string>): string | undefined {
@@ -89,14 +92,15 @@ function wrongHead(
 ): string | undefined {
   if (head === undefined) return 'the head is missing, or is none any more: it names the newest entry';
   const revision = newest?.entry.revision ?? 0;
-  if (head.revision > revision) return missing(revision + 1);
+  if (head.revision > revision) return missing(revisionAfter(newest?.entry));
   if (head.revision < revision)
     return `the head names entry ${head.revision}, and entry ${revision} is newer`;
   if (head.entry !== newest?.digest) return `entry ${revision} was changed: the head knows another one`;
   const policies = Object.entries(head.policies);
   const isInForce =
     policies.length === inForce.size && policies.every(([policy, digest]) => inForce.get(policy) === digest);
-  return isInForce && head.lineage === newest.entry.lineage
+  const isSame = head.lineage === newest.entry.lineage && revisionAfter(head) === revisionAfter(newest.entry);
+  return isInForce && isSame
     ? undefined
     : `the head was changed: it has something else in force than entry ${revision} says`;
 }

@@ -13,6 +13,7 @@ import {
   HEAD_KEY,
   type PolicyChange,
   type RegistryHead,
+  revisionAfter,
 } from './registry-layout.ts';
 
 /** Who publishes, and when. `authors`: who changed each policy, where that is known. */
@@ -44,22 +45,17 @@ export function planPublication(
     const by = authors.get(change.policy);
     return by === undefined ? change : { ...change, by };
   });
-  if (head !== undefined && changes.length === 0) return { revision: head.revision, writes: [] };
+  // After a restore sidecars may have policies that were lost, and need a higher revision to give them up.
+  if (head !== undefined && head.gap === undefined && changes.length === 0)
+    return { revision: head.revision, writes: [] };
   const entry: AuditEntry = {
-    revision: (head?.revision ?? 0) + 1,
+    revision: revisionAfter(head),
     ...publisher,
     changes,
     digest: digestOf(documents.map(({ text }) => text)),
     previous: head?.entry ?? '',
   };
-  const text = JSON.stringify(entry);
-  const next: RegistryHead = {
-    lineage: entry.lineage,
-    revision: entry.revision,
-    entry: digestOf([text]),
-    policies: Object.fromEntries(documents.map(({ policy, digest }) => [policy, digest])),
-  };
-  const last = [put(auditKey(entry.revision), text), put(HEAD_KEY, JSON.stringify(next))];
+  const last = toNewest(entry, Object.fromEntries(documents.map(({ policy, digest }) => [policy, digest])));
   if (toWriteParts(last).length > 1) {
     throw new Problem('TOO_LARGE', `${documents.length} policies are more than the registry takes`);
   }
@@ -68,6 +64,14 @@ export function planPublication(
     .filter(({ policy }) => changed.has(policy))
     .map((document) => put(documentKey(document.policy, document.digest), document.text));
   return { revision: entry.revision, writes: toWriteParts([...last, ...puts]).reverse() };
+}
+
+/** The one write that makes this entry the newest, with these policies active. */
+export function toNewest(entry: AuditEntry, policies: RegistryHead['policies']): Put[] {
+  const { lineage, revision, gap } = entry;
+  const text = JSON.stringify(entry);
+  const head: RegistryHead = { lineage, revision, entry: digestOf([text]), policies, ...(gap && { gap }) };
+  return [put(auditKey(revision), text), put(HEAD_KEY, JSON.stringify(head))];
 }
 
 function changesBetween(

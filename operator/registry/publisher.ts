@@ -203,6 +203,7 @@ function textsOf(load: Loaded | undefined): readonly unknown[] {
   return [load?.documents, load?.kept];
 }
 
+/** What a backup has brought back counts as nothing: the source has what was published since. */
 function inForceOf(state: RegistryState): string | undefined {
-  return state.kind === 'current' ? state.policies.digest : undefined;
+  return state.kind === 'current' && !state.policies.isRestored ? state.policies.digest : undefined;
 }

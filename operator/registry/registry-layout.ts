@@ -40,9 +40,19 @@ export type PolicyChange = {
   readonly by?: string;
 };
 
-/** One publication. */
+/** What was published between a backup and its restore is lost. */
+export type RecordGap = {
+  /** When the backup was taken, in ISO 8601. */
+  readonly since: string;
+  /** Revision of the next entry: above all that were lost, which sidecars may have. */
+  readonly nextRevision: number;
+  /** So much of each budget was counted as spent in the gap. */
+  readonly spentPercent: number;
+};
+
+/** One publication, or one restore. */
 export type AuditEntry = {
-  /** 1 for the first, and one more each time. */
+  /** 1 for the first, and one more each time, except after a gap. */
   readonly revision: number;
   /** By the wall clock of the publisher, in ISO 8601. */
   readonly at: string;
@@ -55,10 +65,17 @@ export type AuditEntry = {
   readonly digest: string;
   /** Digest of the entry before; empty in the first. */
   readonly previous: string;
+  /** Of a restore, which changes no policy. */
+  readonly gap?: RecordGap;
 };
 
-/** What is in force. */
-export type RegistryHead = Pick<AuditEntry, 'lineage' | 'revision'> & {
+/** Revision of the entry that follows this one, or of the first. */
+export function revisionAfter(entry: Pick<AuditEntry, 'revision' | 'gap'> | undefined): number {
+  return entry?.gap?.nextRevision ?? (entry?.revision ?? 0) + 1;
+}
+
+/** What is in force. `gap` is that of the newest entry. */
+export type RegistryHead = Pick<AuditEntry, 'lineage' | 'revision' | 'gap'> & {
   /** Digest of the newest entry. */
   readonly entry: string;
   /** Digests of documents by policy. */
@@ -71,6 +88,7 @@ export function readEntry(text: string): AuditEntry | undefined {
   const isEntry =
     hasTexts(data, ['at', 'by', 'lineage', 'digest', 'previous']) &&
     typeof data.revision === 'number' &&
+    (data.gap === undefined || isGap(mapOf(data.gap))) &&
     Array.isArray(data.changes) &&
     data.changes.every((change) => hasTexts(mapOf(change), ['policy']));
   return isEntry ? (data as AuditEntry) : undefined; // Checked above, field by field.
@@ -82,6 +100,10 @@ export function readHead(text: string): RegistryHead | undefined {
   const isHead =
     hasTexts(data, ['lineage', 'entry']) && typeof data.revision === 'number' && isMap(data.policies);
   return isHead ? (data as RegistryHead) : undefined; // Checked above, field by field.
+}
+
+function isGap({ since, nextRevision, spentPercent }: Readonly<Record<string, unknown>>): boolean {
+  return typeof since === 'string' && Number.isSafeInteger(nextRevision) && typeof spentPercent === 'number';
 }
 
 function hasTexts(data: Readonly<Record<string, unknown>>, names: readonly string[]): boolean {

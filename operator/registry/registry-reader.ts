@@ -12,6 +12,7 @@ import {
   type RegistryHead,
   readEntry,
   readHead,
+  revisionAfter,
 } from './registry-layout.ts';
 
 /** All policies of one revision. */
@@ -24,6 +25,8 @@ export type PolicySet = {
   readonly digest: string;
   /** JSON, one line each, by policy. */
   readonly documents: readonly string[];
+  /** They are those of a backup, and nothing was published since its restore. */
+  readonly isRestored?: true;
 };
 
 /** What is in force. */
@@ -67,8 +70,8 @@ export class RegistryReader {
   /** The head's key, when no audit entry is newer. */
   async #headEntry(): Promise<Entry | undefined> {
     const stored = await this.#get(HEAD_KEY);
-    const revision = stored === undefined ? 0 : (readHead(stored.value)?.revision ?? 0);
-    if ((await this.#get(auditKey(revision + 1))) === undefined) return stored;
+    const next = revisionAfter(stored && readHead(stored.value));
+    if ((await this.#get(auditKey(next))) === undefined) return stored;
     // A publication came between the two, or somebody moved the head.
     const again = await this.#get(HEAD_KEY);
     if (again?.modRevision === stored?.modRevision)
@@ -101,13 +104,13 @@ export class RegistryReader {
 
   async #load(head: RegistryHead): Promise<PolicySet> {
     const { lineage, revision } = head;
-    const { digest } = await this.#entryOf(head);
+    const { digest, gap } = await this.#entryOf(head);
     const inForce = Object.entries(head.policies).sort(([a], [b]) => (a < b ? -1 : 1));
     const documents = await Promise.all(inForce.map(([policy, sha]) => this.#document(policy, sha)));
     if (digestOf(documents) !== digest)
       throw doubt(`has other policies in force than revision ${revision} says`);
     this.#documents = new Map(inForce.map(([, sha], i) => [sha, documents[i] ?? '']));
-    return { lineage, revision, digest, documents };
+    return { lineage, revision, digest, documents, ...(gap && { isRestored: true }) };
   }
 
   async #document(policy: string, digest: string): Promise<string> {
@@ -123,6 +126,6 @@ export class RegistryReader {
 
 function doubt(what: string): Problem {
   const advice =
-    'policies stay as they were. See `flyball audit verify`; when etcd was restored or emptied on purpose, restart the control plane';
+    'policies stay as they were. See `flyball audit verify`; when etcd was restored or emptied on purpose, restart the control plane as docs/backup.md says';
   return new Problem('CONFLICT', `the registry ${what}: ${advice}`);
 }

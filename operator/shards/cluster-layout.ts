@@ -3,6 +3,7 @@
 //   members/NAME   a replica that runs. With its lease.
 //   shards/07      who owns the shard. Written once for each ownership, with the owner's lease: its revision is the epoch.
 //   publisher      who publishes policies, in the same way.
+//   offset         added to every revision and epoch that sidecars get. Written by a restore, after which etcd counts from lower down.
 
 import { SHARDS } from '../../core/quota/shard.ts';
 import { parseJsonMap } from '../store/json-map.ts';
@@ -13,6 +14,7 @@ const MEMBERS = `${ROOT}members/`;
 const SHARD_KEYS = `${ROOT}shards/`;
 
 export const CLUSTER_PREFIX = ROOT;
+export const OFFSET_KEY = `${ROOT}offset`;
 
 /** What one replica has at a time: a shard, or the right to publish. */
 export type Claim = number | 'publisher';
@@ -51,6 +53,8 @@ export type Cluster = {
   readonly revision: number;
   readonly members: ReadonlyMap<string, Member>;
   readonly holders: ReadonlyMap<Claim, Holder>;
+  /** Sidecars know `revision` and every epoch as so much higher. Left out: 0. */
+  readonly offset?: number;
 };
 
 export function memberKey(name: string): string {
@@ -73,7 +77,8 @@ export function readCluster({ revision, entries }: Reading): Cluster {
     const member = readMember(entry);
     if (member !== undefined) members.set(entry.key.slice(MEMBERS.length), member);
   }
-  return { revision, members, holders };
+  const offset = Number(entries.find(({ key }) => key === OFFSET_KEY)?.value);
+  return { revision, members, holders, ...(Number.isSafeInteger(offset) && offset > 0 && { offset }) };
 }
 
 /** Does every replica know shares? Until then none gives any: another one would not know of them when it takes over. */

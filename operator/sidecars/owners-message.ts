@@ -5,12 +5,12 @@ import { type Owners, OwnersSchema } from '../../proto/gen/flyball/v1/control_se
 import type { Cluster } from '../shards/cluster-layout.ts';
 
 /** The message for the cluster at one revision. */
-export function toOwnersMessage({ revision, members, holders }: Cluster): Owners {
+export function toOwnersMessage({ revision, members, holders, offset = 0 }: Cluster): Owners {
   return create(OwnersSchema, {
-    revision: BigInt(revision),
+    revision: BigInt(revision + offset),
     replicas: [...members].map(([name, { address }]) => ({ name, address })),
     shards: [...holders].flatMap(([claim, { replica, epoch }]) =>
-      claim === 'publisher' ? [] : [{ shard: claim, replica, epoch: BigInt(epoch) }],
+      claim === 'publisher' ? [] : [{ shard: claim, replica, epoch: BigInt(epoch + offset) }],
     ),
   });
 }

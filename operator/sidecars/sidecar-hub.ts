@@ -139,7 +139,9 @@ export class SidecarHub implements StreamListener {
   /** Sends a reply. It is lost when the sidecar is not connected or does not read: then it will report again. */
   send(sidecar: string, reply: Reply): void {
     const way = this.#guests.get(sidecar)?.way;
-    if (way?.isFull === false) way.tell(toResponse({ case: 'reply', value: toReplyMessage(reply) }));
+    if (way?.isFull !== false) return;
+    const value = toReplyMessage({ ...reply, epoch: reply.epoch + this.#offset });
+    way.tell(toResponse({ case: 'reply', value }));
   }
 
   /** The sidecar is registered: its reports may be read. */
@@ -178,13 +180,13 @@ export class SidecarHub implements StreamListener {
     if (guest === undefined) return;
     guest.way = stream;
     guest.isLeaving ||= report.leaving;
-    const isTaken = this.#options.take(instance, report);
+    const isTaken = this.#options.take(instance, { ...report, epoch: report.epoch - this.#offset });
     this.#options.metrics.reports.at({ outcome: isTaken ? 'taken' : 'not-owned' }).add(1);
     if (!isTaken) this.#tellOwners(stream);
   }
 
   ownersTaken({ instance }: SidecarIdentity, revision: number, asked: ReadonlySet<number>): void {
-    this.#options.ownersTaken(instance, revision, asked);
+    this.#options.ownersTaken(instance, revision - this.#offset, asked);
   }
 
   answerTask(sidecar: SidecarIdentity, request: TaskStoreRequest): Promise<TaskStoreReply> {
@@ -234,6 +236,11 @@ export class SidecarHub implements StreamListener {
     for (const stream of guest?.streams ?? []) stream.end();
     this.#options.register.remove(instance);
     this.#options.gone(instance, death);
+  }
+
+  /** See `Cluster.offset`. */
+  get #offset(): number {
+    return this.#cluster?.offset ?? 0;
   }
 
   /** A sidecar that keeps crashing must not be kept out for a day by its earlier runs. Throws a Problem (EXHAUSTED) where all are recent. */

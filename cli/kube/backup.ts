@@ -1,0 +1,62 @@
+// `kubectl flyball backup save|restore`: the same as `flyball backup`, for the etcd of the chart. It needs no operator.
+
+import type { TlsFiles } from '../../runtime/grpc-tls.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { BACKUP_HELP, BACKUP_SETTINGS, runBackupTask, toBackupTask } from '../backup.ts';
+import { variableOf } from '../doctor/parts.ts';
+import type { PodResource } from '../doctor/resources.ts';
+import { clusterCommand } from './cluster-command.ts';
+import { findInstallation } from './installation.ts';
+import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
+import { withPortForward } from './port-forward.ts';
+
+const CLIENT_PORT = 2379;
+const MEMBERS = ['--selector', 'app.kubernetes.io/name=flyball,app.kubernetes.io/component=etcd'];
+
+export const clusterBackup = clusterCommand({
+  ...BACKUP_HELP,
+  usage: ['backup save FILE', 'backup restore (FILE | --snapshot-time TIME) --spent-percent COUNT'],
+  examples: [
+    ['kubectl flyball backup save flyball.backup', 'while operators run'],
+    ['kubectl flyball backup restore flyball.backup --spent-percent 5', 'while none does'],
+  ],
+  table: { ...BACKUP_SETTINGS, ...KUBECTL_SETTINGS },
+  run: async (invocation) => {
+    const task = await toBackupTask(invocation);
+    const kubectl = new Kubectl(invocation.settings);
+    const { operator } = await findInstallation(kubectl);
+    const { namespace = '' } = operator.metadata;
+    const secret = variableOf(operator, 'FLYBALL_OWN_ETCD');
+    if (secret === undefined)
+      throw new Problem(
+        'INVALID',
+        'this installation uses an etcd of yours: run `flyball backup` with --etcd URL',
+      );
+    const [name, tls, by] = await Promise.all([
+      findMember(kubectl, namespace),
+      readTls(kubectl, namespace, secret),
+      kubectl.currentUser(),
+    ]);
+    return withPortForward(kubectl, { namespace, name, ports: [CLIENT_PORT] }, (forward) => {
+      const url = new URL(`https://${forward.addressOf(CLIENT_PORT).host}`);
+      return runBackupTask(task, { urls: [url], readTls: () => tls }, by, invocation.terminal);
+    });
+  },
+});
+
+async function findMember(kubectl: Kubectl, namespace: string): Promise<string> {
+  const member = (await kubectl.list<PodResource>(['pods'], ...MEMBERS)).find(
+    ({ metadata, status }) => metadata.namespace === namespace && status?.containerStatuses?.[0]?.ready,
+  );
+  if (member === undefined)
+    throw new Problem('UNAVAILABLE', 'no member of etcd is ready: kubectl flyball doctor says why');
+  return member.metadata.name;
+}
+
+/** Members are clients of each other, so their certificate lets us in. */
+async function readTls(kubectl: Kubectl, namespace: string, secret: string): Promise<TlsFiles> {
+  const text = await kubectl.run('get', 'secret', secret, '--namespace', namespace, '-o', 'json');
+  const { data = {} } = JSON.parse(text) as { readonly data?: Readonly<Record<string, string>> }; // The API server's form.
+  const read = (name: string): Buffer => Buffer.from(data[name] ?? '', 'base64');
+  return { ca: read('ca.crt'), own: { cert: read('tls.crt'), key: read('tls.key') } };
+}

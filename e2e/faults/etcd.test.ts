@@ -1,0 +1,115 @@
+// The etcd of the chart is upgraded, loses a volume, and loses everything, as docs/backup.md tells it. Each line builds on those before.
+
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { AgentsUnderLimit } from '../agents-under-limit.ts';
+import { Installation } from '../installation.ts';
+
+const CHART = new URL('../../helm/flyball', import.meta.url).pathname;
+const PREVIOUS = new URL('../fixtures/flyball-0.1.0.tgz', import.meta.url).pathname;
+const WAIT = ['--wait', '--timeout', '5m'];
+const NO_VOLUME = ['--set', 'etcd.persistence.enabled=false'];
+
+/** More than agents spend in this story. */
+const BUDGET = 1_000_000;
+
+let flyball: Installation;
+const folder = mkdtempSync(join(tmpdir(), 'flyball-backup-'));
+const FILE = { 'flyball.backup': join(folder, 'flyball.backup') };
+
+beforeAll(async () => {
+  flyball = await Installation.create('flyball-etcd');
+}, 600_000);
+
+afterAll(async () => {
+  rmSync(folder, { recursive: true });
+  await flyball?.cluster.stop();
+});
+
+const helm = (...args: readonly string[]): Promise<string> =>
+  flyball.cluster.run('helm', [...args, '--namespace', 'flyball']);
+
+/** Pods, and how often their containers were started again. */
+function podsOf(namespace: string, selector: string): Promise<string> {
+  const path = 'jsonpath={range .items[*]}{.metadata.uid} {.status..restartCount}{"\\n"}{end}';
+  return flyball.kubectl('get', 'pods', '-n', namespace, '-l', selector, '-o', path);
+}
+
+const members = (): Promise<string> => podsOf('flyball', 'app.kubernetes.io/component=etcd');
+const agents = (): Promise<string> => podsOf('agents', 'app=code-review');
+const verify = (): Promise<string> => flyball.kubectl('flyball', 'audit', 'verify');
+
+async function applyPolicy(change: string): Promise<void> {
+  const budget = `  - {name: all, unit: Requests, budget: {limit: ${BUDGET}, period: Total}}\n`;
+  const other = `  - {name: ${change}, per: [pod], unit: Requests, rates: [{limit: 1000, window: 1s}]}\n`;
+  await flyball.apply('policy.yaml', (text) => text + budget + other);
+  await flyball.waitFor('Enforced=True');
+}
+
+describe('an etcd without a volume', { timeout: 600_000 }, () => {
+  let before = '';
+
+  it('runs in the previous version', async () => {
+    // The image is that of today, which wants more rights than the previous chart gives.
+    const grant = ['--clusterrole=cluster-admin', '--serviceaccount=flyball:flyball'];
+    await flyball.kubectl('create', 'clusterrolebinding', 'more-rights', ...grant);
+    await helm('install', 'flyball', PREVIOUS, '--create-namespace', ...NO_VOLUME, ...WAIT);
+    before = (await members()) + (await verify());
+  });
+
+  it('is left alone by an upgrade to an image that cannot be pulled', async () => {
+    const missing = ['--set', 'etcd.image.tag=missing,etcd.image.pullPolicy=Never', '--timeout', '15s'];
+    await expect(helm('upgrade', 'flyball', CHART, ...NO_VOLUME, ...missing)).rejects.toThrow(
+      /pre-upgrade hooks failed/,
+    );
+    const image = ['get', 'statefulset/flyball-etcd', '-n', 'flyball', '-o', 'jsonpath={..image}'];
+    expect(await flyball.kubectl(...image)).toBe('flyball.dev/etcd:3.6.8');
+  });
+
+  it('keeps its pod and its data through an upgrade', async () => {
+    await helm('upgrade', 'flyball', CHART, ...NO_VOLUME, ...WAIT);
+    expect((await members()) + (await verify())).toBe(before);
+  });
+
+  it('gets the new image when it is told to', async () => {
+    await flyball.follow('docs/backup.md#an-etcd-without-a-volume', { MEMBERS: '1' });
+    const image = ['get', 'pod/flyball-etcd-0', '-n', 'flyball', '-o', 'jsonpath={.spec..image}'];
+    expect(await flyball.kubectl(...image)).not.toBe('flyball.dev/etcd:3.6.8');
+    await helm('uninstall', 'flyball', '--wait');
+    await flyball.kubectl('delete', 'clusterrolebinding', 'more-rights');
+    await flyball.kubectl('wait', 'pod', '-n', 'flyball', '--all', '--for=delete', '--timeout=2m');
+  });
+});
+
+describe('an etcd of three members', { timeout: 900_000 }, () => {
+  it('begins, where traffic is denied by default', async () => {
+    await flyball.cluster.enforceNetworkPolicies();
+    await helm('install', 'flyball', CHART, '--set', 'etcd.replicas=3,networkPolicy.enabled=true', ...WAIT);
+    await flyball.startAgents();
+    await applyPolicy('first');
+  });
+
+  it('replaces a member that has lost its volume, and loses nothing', async () => {
+    const record = await verify();
+    expect(await flyball.follow('docs/backup.md#a-member-has-lost-its-volume')).toContain('was replaced');
+    // Now the new one is needed for a majority.
+    await flyball.kubectl('delete', 'pod', 'flyball-etcd-0', '-n', 'flyball');
+    await expect.poll(verify, { timeout: 120_000 }).toBe(record);
+  });
+
+  it('is restored from a backup: agents go on without a restart', async () => {
+    const before = await agents();
+    await flyball.follow('docs/backup.md#save', FILE);
+    await applyPolicy('lost');
+    await flyball.follow('docs/backup.md#begin-with-an-empty-etcd', { MEMBERS: '3' });
+    expect(await flyball.follow('docs/backup.md#restore', FILE)).toContain('with 1 gap');
+    await applyPolicy('after');
+    const revision = ['get', 'frlp', 'code-review', '-n', 'agents', '-o', 'jsonpath={.status.revision}'];
+    await expect.poll(() => flyball.kubectl(...revision), { timeout: 60_000 }).toMatch(/^\d{12}$/);
+    await flyball.waitFor('Enforced=True');
+    await new AgentsUnderLimit(flyball).recover(120_000);
+    expect(await agents()).toBe(before);
+  });
+});

@@ -1,0 +1,44 @@
+// Writes the keys of a backup into a store, in place of those that it has.
+
+import { HEAD_KEY, readHead } from '../history/history-layout.ts';
+import { type Change, KEY_PREFIX, type Store } from '../store/store.ts';
+import { toWriteParts } from '../store/write-parts.ts';
+import { type Backup, type BackupEntry, isTransient } from './backup.ts';
+
+/** Writes changes in one step, and resolves to its revision. */
+export type Write = (changes: readonly Change[]) => Promise<number>;
+
+/** These may be very many, and nobody asks in which order they were written. */
+const UNORDERED = ['use/', 'registry/', 'tasks/', 'task-results/'].map((name) => `${KEY_PREFIX}v1/${name}`);
+
+/** Transient keys stay. Rejects with the Problems of the store and of `write`; it may be done again then. */
+export async function loadBackup(
+  store: Pick<Store, 'read'>,
+  write: Write,
+  { entries }: Backup,
+): Promise<void> {
+  const old = (await store.read(KEY_PREFIX)).entries.filter(({ key }) => !isTransient(key));
+  for (const part of toWriteParts(old.map(({ key }) => ({ kind: 'delete', key })))) await write(part);
+  const isUnordered = ({ key }: BackupEntry): boolean => UNORDERED.some((prefix) => key.startsWith(prefix));
+  for (const part of toWriteParts(entries.filter(isUnordered).map(toPut))) await write(part);
+  const ordered = entries
+    .filter((entry) => !isUnordered(entry))
+    .sort((a, b) => a.modRevision - b.modRevision);
+  const revisions = new Map<number, number>();
+  for (const [before, together] of Map.groupBy(ordered, ({ modRevision }) => modRevision)) {
+    const puts = together.map((entry) => toPut(entry.key === HEAD_KEY ? rebased(entry, revisions) : entry));
+    for (const part of toWriteParts(puts)) revisions.set(before, await write(part));
+  }
+}
+
+function toPut({ key, value }: BackupEntry): Change {
+  return { kind: 'put', key, value };
+}
+
+/** The head of the usage history names revisions of the store, which are others now. `revisions`: new by old, ascending. */
+function rebased(entry: BackupEntry, revisions: ReadonlyMap<number, number>): BackupEntry {
+  const head = readHead({ revision: 0, entries: [{ ...entry, createRevision: 0 }] });
+  const toNew = (revision: number): number => [...revisions].findLast(([old]) => old <= revision)?.[1] ?? 0;
+  const folding = head.folding && { ...head.folding, revision: toNew(head.folding.revision) };
+  return { ...entry, value: JSON.stringify({ ...head, folded: 0, folding }) };
+}

@@ -1,0 +1,67 @@
+// A copy of what Flyball keeps in etcd, and its form as a file: a line that says what it is, and a line for each key.
+
+import { Problem } from '../../runtime/problem.ts';
+import { digestOf } from '../../wire/digest.ts';
+import { BOOKS } from '../approvals/stored-books.ts';
+import { HEAD_KEY } from '../registry/registry-layout.ts';
+import { CLUSTER_PREFIX } from '../shards/cluster-layout.ts';
+import { parseJsonMap } from '../store/json-map.ts';
+import { type Entry, KEY_PREFIX, type Store } from '../store/store.ts';
+
+export type BackupEntry = Omit<Entry, 'createRevision'>;
+
+/** All keys at one revision. */
+export type Backup = {
+  /** By the wall clock; nothing that was written before is missing. */
+  readonly takenMs: number;
+  readonly entries: readonly BackupEntry[];
+};
+
+const FORMAT = 'flyball-backup/1';
+
+/** What belongs to running replicas; and open requests for approval, whose answers could be used a second time. */
+const TRANSIENT = [CLUSTER_PREFIX, `${KEY_PREFIX}v1/page/`, BOOKS];
+
+/** Is such a key of no use after a restore? */
+export function isTransient(key: string): boolean {
+  return TRANSIENT.some((prefix) => key.startsWith(prefix));
+}
+
+/** Works while replicas run. Rejects with the Problems of the store, and with NOT_FOUND where no policies were ever published. */
+export async function takeBackup(store: Pick<Store, 'read'>, takenMs: number): Promise<Backup> {
+  const { entries } = await store.read(KEY_PREFIX);
+  if (!entries.some(({ key }) => key === HEAD_KEY))
+    throw new Problem(
+      'NOT_FOUND',
+      'this etcd has no data of Flyball, so nothing is saved: is it the right one?',
+    );
+  return { takenMs, entries: entries.filter(({ key }) => !isTransient(key)) };
+}
+
+/** The text of its file. */
+export function formatBackup({ takenMs, entries }: Backup): string {
+  const lines = entries.map(({ key, value, modRevision }) => JSON.stringify({ key, modRevision, value }));
+  const taken = new Date(takenMs).toISOString();
+  const head = { format: FORMAT, taken, digest: digestOf([taken, ...lines]) };
+  return [JSON.stringify(head), ...lines, ''].join('\n');
+}
+
+/** Throws a Problem (INVALID) for any text that `formatBackup` did not write. `name`: of the file. */
+export function parseBackup(text: string, name: string): Backup {
+  const [first = '', ...lines] = text.trimEnd().split('\n');
+  const { format, taken, digest } = parseJsonMap(first);
+  if (format !== FORMAT || typeof taken !== 'string')
+    throw new Problem(
+      'INVALID',
+      `${name} is no backup of this version: give a file that \`backup save\` wrote`,
+    );
+  const entries = lines.flatMap((line) => {
+    const { key, value, modRevision } = parseJsonMap(line);
+    const isEntry = typeof key === 'string' && typeof value === 'string' && typeof modRevision === 'number';
+    return isEntry && key.startsWith(KEY_PREFIX) && !isTransient(key) ? [{ key, value, modRevision }] : [];
+  });
+  const takenMs = Date.parse(taken);
+  if (digest !== digestOf([taken, ...lines]) || entries.length < lines.length || Number.isNaN(takenMs))
+    throw new Problem('INVALID', `${name} was cut off or changed: give another backup`);
+  return { takenMs, entries };
+}

@@ -1,0 +1,39 @@
+// What budgets count as used after a restore: what the backup knows, and a stated share for the time since.
+
+import { BudgetPeriods } from '../../core/engine/budget-periods.ts';
+import type { UseRecord } from '../../core/engine/durable-use.ts';
+import { toBucketName } from '../../core/engine/key-name.ts';
+import { periodAt } from '../../core/policy/calendar.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
+
+const ONLY_KEY = { values: [], verifiedUser: undefined, payer: undefined };
+
+/**
+ * The records of a rule with `percent` of its limit more used, at most all of it, in the period of `wallMs`. None for a rule that is
+ * no budget. A budget without `per` has one also where nothing was saved; keys that are not saved are not known.
+ */
+export function countGapUse(
+  rule: LimitRule,
+  saved: readonly UseRecord[],
+  percent: number,
+  wallMs: number,
+): UseRecord[] {
+  const { calendar, capacity } = rule.shape;
+  if (calendar === undefined) return [];
+  const { endMs } = periodAt(calendar, wallMs);
+  const unused = { used: 0, wallMs, mostAllowed: capacity, periodEndMs: endMs };
+  const records = saved.filter(({ ruleId }) => ruleId === rule.id);
+  if (records.length === 0 && rule.per.length === 0)
+    records.push({ ...toBucketName(rule, { kind: 'key', trust: 'trusted', key: ONLY_KEY }), ...unused });
+  const periods = new BudgetPeriods(calendar, endMs, 0);
+  return records.map((record) => {
+    const running = record.periodEndMs >= endMs ? record : { ...record, ...unused, extras: undefined };
+    const known = periods.usedSince(record, capacity, wallMs);
+    const allowed = capacity + (running.extras?.units ?? 0);
+    const used = Math.max(known, Math.min(allowed, known + Math.ceil((allowed * percent) / 100)));
+    // The last call may have been a moment ago.
+    const idleEnd =
+      rule.idleMs === undefined ? undefined : { afterMs: rule.idleMs, atMs: wallMs + rule.idleMs };
+    return { ...running, used, wallMs, idleEnd };
+  });
+}

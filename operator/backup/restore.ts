@@ -1,0 +1,176 @@
+// Makes an earlier state of etcd one that replicas and running sidecars can go on with: docs/adr/0047-etcd.md.
+//
+// It takes every claim, without a lease, and gives them back last. So no replica serves a restore that is half done.
+
+import { randomUUID } from 'node:crypto';
+import { setTimeout as pause } from 'node:timers/promises';
+import { parsePolicies } from '../../core/policy/parse.ts';
+import type { Policy } from '../../core/policy/policy.ts';
+import { SHARDS } from '../../core/quota/shard.ts';
+import { planShard } from '../../core/quota/shard-rules.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { SALT_KEY } from '../page/passes.ts';
+import { toNewest } from '../registry/publication.ts';
+import { type AuditEntry, revisionAfter } from '../registry/registry-layout.ts';
+import { RegistryReader, type RegistryReading } from '../registry/registry-reader.ts';
+import { CLAIMS, CLUSTER_PREFIX, claimKey, OFFSET_KEY, readCluster } from '../shards/cluster-layout.ts';
+import { UseTable } from '../shards/use-table.ts';
+import { type Change, isAsRead, KEY_PREFIX, type Reading, type Store } from '../store/store.ts';
+import { toWriteParts } from '../store/write-parts.ts';
+import { type Backup, isTransient } from './backup.ts';
+import { loadBackup, type Write } from './backup-load.ts';
+import { countGapUse } from './gap-use.ts';
+
+export type RestoreOptions = {
+  readonly store: Store;
+  readonly clock: Clock;
+  /** Without `entries` etcd has them already: it was restored from a snapshot of its own, taken at that time. */
+  readonly from: Backup | Pick<Backup, 'takenMs'>;
+  /** So much of each budget counts as spent since. */
+  readonly spentPercent: number;
+  /** Who restores, for the record. */
+  readonly by: string;
+  /** The longest wait for replicas that have stopped to be unlisted; by default longer than their leases. */
+  readonly patienceMs?: number;
+};
+
+/** `budgetKeys`: how many buckets of budgets were charged. */
+export type Restored = { readonly entry: AuditEntry; readonly budgetKeys: number };
+
+const PATIENCE_MS = 15_000;
+const LOOK_MS = 250;
+
+/**
+ * Sidecars obey only higher numbers than they have, and those that are cut off cannot be asked. So both go on from the clock, which
+ * counts faster than etcd writes and than policies are published.
+ */
+const EPOCHS_PER_MS = 1_000;
+const MS_PER_REVISION = 10;
+
+/**
+ * Rejects with a Problem. Nothing has changed where replicas run (CONFLICT), or the backup is of no use (INVALID). After any other
+ * Problem nothing is served until it is done again.
+ */
+export async function restore(options: RestoreOptions): Promise<Restored> {
+  const { store, clock, from, spentPercent } = options;
+  if (from.takenMs > clock.wallMs())
+    throw new Problem(
+      'INVALID',
+      'the backup is from the future: check its time, and the clock of this machine',
+    );
+  const cluster = await untilStopped(options);
+  const registry = await readRegistry('entries' in from ? toReadable(from) : store);
+  const policies = toPolicies(registry);
+  const epoch = await takeClaims(store, cluster, clock.wallMs());
+  const write = toWrite(store, epoch);
+  if ('entries' in from) await loadBackup(store, write, from);
+  await dropTransient(store, write);
+  let budgetKeys = 0;
+  for (let shard = 0; shard < SHARDS; shard++) {
+    const wallMs = Math.floor(clock.wallMs());
+    const table = new UseTable(store, { shard, epoch });
+    // This also deletes what an owner handed over, which is outdated.
+    const { saved } = await table.load(wallMs);
+    const { rules } = planShard(policies, shard, registry.head.revision);
+    const records = rules.flatMap((rule) => countGapUse(rule, saved, spentPercent, wallMs));
+    await table.save({ forgotten: [], records });
+    budgetKeys += records.length;
+  }
+  const entry = toGapEntry(registry, options);
+  await write([
+    ...toNewest(entry, registry.head.policies),
+    // Links to the page that were revoked since must not open it again.
+    { kind: 'put', key: SALT_KEY, value: randomUUID() },
+    ...CLAIMS.map((claim): Change => ({ kind: 'delete', key: claimKey(claim) })),
+  ]);
+  return { entry, budgetKeys };
+}
+
+/** The keys of the cluster, once no replica is listed. A snapshot lists those that ran then, until their leases are over. */
+async function untilStopped({ store, clock, patienceMs = PATIENCE_MS }: RestoreOptions): Promise<Reading> {
+  const endMs = clock.nowMs() + patienceMs;
+  for (; ; await pause(LOOK_MS)) {
+    const reading = await store.read(CLUSTER_PREFIX);
+    const { size } = readCluster(reading).members;
+    if (size === 0) return reading;
+    if (clock.nowMs() >= endMs)
+      throw new Problem(
+        'CONFLICT',
+        `the control plane runs (replicas: ${size}): stop it first, as docs/backup.md says`,
+      );
+  }
+}
+
+function toReadable({ entries }: Backup): Pick<Store, 'read'> {
+  const byKey = new Map(entries.map((entry) => [entry.key, { ...entry, createRevision: 0 }]));
+  // The reader asks for whole keys.
+  return { read: async (key) => ({ revision: 0, entries: [byKey.get(key) ?? []].flat() }) };
+}
+
+async function readRegistry(store: Pick<Store, 'read'>): Promise<RegistryReading> {
+  const reading = await new RegistryReader(store).read().catch((error: unknown) => {
+    if (!(error instanceof Problem && error.code === 'CONFLICT')) throw error;
+    throw new Problem('INVALID', 'the record of policies in this backup is damaged: take another one', error);
+  });
+  if (reading === undefined)
+    throw new Problem(
+      'INVALID',
+      'there is no data of Flyball to go on with: restore the snapshot into etcd first',
+    );
+  return reading;
+}
+
+function toPolicies({ policies: { documents } }: RegistryReading): Policy[] {
+  const resources = documents.map((document): unknown => JSON.parse(document));
+  return parsePolicies(resources, 'stored').map((parsed) => {
+    if (parsed.kind === 'valid') return parsed.policy;
+    throw new Problem(
+      'INVALID',
+      'the backup has a policy that this version does not know: use that of the control plane',
+    );
+  });
+}
+
+/** Resolves to the epoch of all of them. */
+async function takeClaims(store: Store, cluster: Reading, wallMs: number): Promise<number> {
+  const keys = CLAIMS.map(claimKey);
+  const entries = new Map(cluster.entries.map((entry) => [entry.key, entry]));
+  const offset = Math.max(Math.floor(wallMs) * EPOCHS_PER_MS, readCluster(cluster).offset ?? 0);
+  const value = JSON.stringify({ replica: 'unfinished-restore', lease: 'none' });
+  const written = await store.write(
+    keys.map((key) => isAsRead(key, entries.get(key))),
+    [
+      ...keys.map((key): Change => ({ kind: 'put', key, value })),
+      { kind: 'put', key: OFFSET_KEY, value: String(offset) },
+    ],
+  );
+  if (written.kind === 'written') return written.revision;
+  throw new Problem('CONFLICT', 'a replica or another restore has just begun: stop it, and restore again');
+}
+
+function toWrite(store: Store, epoch: number): Write {
+  const fence = { kind: 'unchanged', key: claimKey('publisher'), modRevision: epoch } as const;
+  return async (changes) => {
+    const written = await store.write([fence], changes);
+    if (written.kind === 'written') return written.revision;
+    throw new Problem('CONFLICT', 'another restore has begun, and this one stops');
+  };
+}
+
+async function dropTransient(store: Store, write: Write): Promise<void> {
+  const keys = (await store.read(KEY_PREFIX)).entries.map(({ key }) => key);
+  const dropped = keys.filter((key) => isTransient(key) && !key.startsWith(CLUSTER_PREFIX));
+  for (const part of toWriteParts(dropped.map((key) => ({ kind: 'delete', key })))) await write(part);
+}
+
+function toGapEntry({ head, policies }: RegistryReading, options: RestoreOptions): AuditEntry {
+  const { clock, from, spentPercent, by } = options;
+  const revision = revisionAfter(head);
+  const nextRevision = Math.max(revision + 1, Math.ceil(clock.wallMs() / MS_PER_REVISION));
+  return {
+    ...{ revision, at: new Date(clock.wallMs()).toISOString(), by, lineage: head.lineage },
+    ...{ changes: [], digest: policies.digest, previous: head.entry },
+    gap: { since: new Date(from.takenMs).toISOString(), nextRevision, spentPercent },
+  };
+}

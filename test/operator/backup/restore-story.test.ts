@@ -1,0 +1,168 @@
+// etcd loses what was written since a backup, and the commands of the manual bring it back: with a real etcd, replicas as processes,
+// sidecars that never restart, and the provider as the judge.
+
+import { fileURLToPath } from 'node:url';
+import { expect, it, onTestFinished } from 'vitest';
+import { type Placeholders, type Section, scriptOf } from '../../../e2e/manual.ts';
+import { flyball, type Running, startFlyball } from '../../cli/flyball.ts';
+import { createFolder } from '../../folder.ts';
+import { startControlled } from '../../sidecar/control/controlled.ts';
+import { type Governed, policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
+import { type Etcd, freePorts, startEtcd } from '../store/etcd.ts';
+
+const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+const LIMIT = 200;
+const BUDGET = `{name: all, unit: Requests, budget: {limit: ${LIMIT}, period: Total}}`;
+
+/** Each number makes another revision. */
+const policy = (rate: number): string =>
+  policyOf([BUDGET, `{name: own, per: [pod], unit: Requests, rates: [{limit: ${rate}, window: 1s}]}`]);
+
+/** One replica, and two sidecars with a provider each. */
+class World {
+  readonly folder = createFolder({ 'policy.yaml': policy(1_000) });
+  readonly sidecars: Governed[] = [];
+  readonly etcd: Etcd;
+  readonly #address: string;
+  #replica: Running | undefined;
+
+  constructor(etcd: Etcd, port: number) {
+    this.etcd = etcd;
+    this.#address = `127.0.0.1:${port}`;
+  }
+
+  async startReplica(): Promise<void> {
+    const places = ['--etcd', this.etcd.url.origin, '--listen', this.#address, '--health', '127.0.0.1:0'];
+    this.#replica = startFlyball(['control', '--policies', this.folder.pathOf('policy.yaml'), ...places]);
+    await this.#replica.said('listening');
+  }
+
+  async stopReplica(signal: NodeJS.Signals): Promise<void> {
+    this.#replica?.process.kill(signal);
+    await this.#replica?.finished;
+  }
+
+  async addSidecar(pod: string): Promise<void> {
+    this.sidecars.push(await startControlled([this.#address], { workload: { pod } }));
+  }
+
+  /** Resolves to the revision that all sidecars have, once it is this one or a higher one. */
+  async revision(least: number): Promise<number> {
+    const read = async (sidecar: Governed): Promise<number> =>
+      Number(/^flyball_policy_revision\S* (\S+)/m.exec(await sidecar.metrics())?.[1]);
+    const all = await until(
+      () => Promise.all(this.sidecars.map(read)),
+      (revisions) => revisions.every((revision) => revision >= least),
+    );
+    return Math.min(...all);
+  }
+
+  /** Calls that have reached the providers. */
+  get metered(): number {
+    return this.sidecars.reduce((sum, { provider }) => sum + provider.meter.report().total.calls, 0);
+  }
+
+  /** The sidecars call in turn, until so many calls are metered or each is denied for the budget. */
+  async spend(upTo: number): Promise<void> {
+    const denied = new Set<Governed>();
+    const round = async (): Promise<unknown> => {
+      const answers = [];
+      for (const sidecar of this.sidecars) {
+        if (this.metered >= upTo) break;
+        const response = await fetch(`${sidecar.openaiBaseUrl}/chat/completions`, REQUEST);
+        const body = await response.text();
+        if (response.ok) denied.clear();
+        else if (body.includes('BUDGET')) denied.add(sidecar);
+        answers.push(body.slice(0, 300));
+      }
+      return { metered: this.metered, answers };
+    };
+    const isOver = (): boolean => this.metered >= upTo || denied.size === this.sidecars.length;
+    while (!isOver()) {
+      const before = this.metered;
+      await until(round, () => isOver() || this.metered > before);
+    }
+  }
+
+  /** Runs a section of the manual; resolves to what it prints. */
+  async follow(section: Section, more: Placeholders = {}): Promise<string> {
+    const script = scriptOf(section, { ETCD_URL: this.etcd.url.origin, ...more });
+    const file = this.folder.pathOf('flyball.backup');
+    const { code, out, err } = await flyball(
+      ['-ec', `cd "$0"\n${script.replace('flyball.backup', file)}`, ROOT],
+      { file: 'sh' },
+    );
+    expect(err).toBe('');
+    expect(code).toBe(0);
+    return out;
+  }
+}
+
+const REQUEST = {
+  method: 'POST',
+  headers: { 'content-type': 'application/json' },
+  body: JSON.stringify({ model: 'gpt-4o-mini', max_tokens: 1, messages: [{ role: 'user', content: 'hi' }] }),
+};
+
+/** 40 calls, the backup, 60 calls, and all that makes sidecars know higher numbers than the backup has. */
+async function loseSince(save: (world: World) => unknown): Promise<World> {
+  const [etcd, [port = 0]] = await Promise.all([startEtcd(), freePorts(1)]);
+  const world = new World(etcd, port);
+  onTestFinished(async () => {
+    await world.stopReplica('SIGKILL');
+    await etcd.stop();
+    world.folder.remove();
+  });
+  await world.startReplica();
+  await Promise.all(['a', 'b'].map((pod) => world.addSidecar(pod)));
+  await world.spend(40);
+  await save(world);
+  for (const revision of [2, 3, 4]) {
+    world.folder.write('policy.yaml', policy(1_000 + revision));
+    await world.revision(revision);
+  }
+  await world.stopReplica('SIGTERM');
+  await world.startReplica();
+  await world.spend(100);
+  await world.stopReplica('SIGKILL');
+  await etcd.kill();
+  return world;
+}
+
+async function expectToGoOn(world: World): Promise<void> {
+  await world.startReplica();
+  expect(await world.revision(5)).toBeGreaterThan(4);
+  await world.spend(2 * LIMIT);
+  expect(world.metered).toBeLessThanOrEqual(LIMIT);
+  // Stated: 90. Spent: 60, and what sidecars held.
+  expect(world.metered).toBeGreaterThan(130);
+  const verified = await flyball(['audit', 'verify', '--etcd', world.etcd.url.origin]);
+  expect(verified).toMatchObject({
+    code: 0,
+    out: expect.stringMatching(/^with 1 gap, otherwise intact: 3 entries/),
+  });
+  expect(verified.out).toMatch(
+    /gap at entry 2: .* changes from \S+ to \S+ are not recorded; 45% of each budget/,
+  );
+}
+
+const STATED = { '--spent-percent 5': '--spent-percent 45' };
+
+it('goes on from a backup in an empty etcd, within the budget', { timeout: 600_000 }, async () => {
+  const world = await loseSince((running) => running.follow('docs/backup.md#an-etcd-of-your-own'));
+  await world.etcd.restart({ wiped: true });
+  await world.follow('docs/backup.md#restore-into-an-etcd-of-your-own', STATED);
+  await expectToGoOn(world);
+});
+
+it('goes on from a snapshot of etcd, within the budget', { timeout: 600_000 }, async () => {
+  let taken = '';
+  const world = await loseSince(({ etcd }) => {
+    taken = new Date().toISOString();
+    etcd.snapshot();
+  });
+  await world.etcd.restart({ restored: true });
+  await world.follow('docs/backup.md#go-on-from-a-snapshot-of-etcd', { SNAPSHOT_TIME: taken, ...STATED });
+  await expectToGoOn(world);
+});

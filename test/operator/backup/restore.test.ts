@@ -1,0 +1,168 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { UseRecord } from '../../../core/engine/durable-use.ts';
+import { HOUR_MS } from '../../../core/history/hour-sum.ts';
+import { shardOf } from '../../../core/quota/shard.ts';
+import { type Backup, formatBackup, parseBackup, takeBackup } from '../../../operator/backup/backup.ts';
+import { type RestoreOptions, restore } from '../../../operator/backup/restore.ts';
+import { foldJournal } from '../../../operator/history/journal-fold.ts';
+import { StoredHistory } from '../../../operator/history/stored-history.ts';
+import { UsageIntake } from '../../../operator/history/usage-intake.ts';
+import { entriesOf, readAuditLog, verifyAuditLog } from '../../../operator/registry/audit-log.ts';
+import { Registry } from '../../../operator/registry/registry.ts';
+import { auditKey } from '../../../operator/registry/registry-layout.ts';
+import {
+  CLAIMS,
+  CLUSTER_PREFIX,
+  claimKey,
+  memberKey,
+  readCluster,
+} from '../../../operator/shards/cluster-layout.ts';
+import { readSavedUse, UseTable } from '../../../operator/shards/use-table.ts';
+import { toOwnersMessage } from '../../../operator/sidecars/owners-message.ts';
+import { createMemoryStore } from '../../../operator/store/memory-store.ts';
+import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
+import { createClock } from '../../../runtime/clock.ts';
+import { EVER, START_MS, sumOf } from '../history/sample-sums.ts';
+
+const DAY_MS = 24 * HOUR_MS;
+const SHARD = shardOf({ namespace: 'default', policy: 'test' });
+const POLICY = JSON.stringify({
+  ...{ apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy', metadata: { name: 'test' } },
+  spec: {
+    limits: [
+      { name: 'all', unit: 'Requests', budget: { limit: 1_000, period: 'Day' } },
+      { name: 'each', per: ['user'], unit: 'Requests', budget: { limit: 100, period: 'Day' } },
+    ],
+  },
+});
+
+let wallMs: number;
+const clock = { ...createClock(), wallMs: () => wallMs };
+let lost: Store;
+let store: Store;
+
+const publish = (into: Store) =>
+  new Registry(into, clock).publish({ documents: [POLICY], by: 'ann', conditions: [] });
+const put = (into: Store, key: string, value: string) => into.write([], [{ kind: 'put', key, value }]);
+const save = async (): Promise<Backup> => parseBackup(formatBackup(await takeBackup(lost, wallMs)), 'file');
+const restoreFrom = (from: Backup, more: Partial<RestoreOptions> = {}) =>
+  restore({ store, clock, from, spentPercent: 10, by: 'bob', patienceMs: 0, ...more });
+
+/** Its writes fail after so many. */
+function breaking(inner: Store, writes: number): Store {
+  let left = writes;
+  return {
+    ...inner,
+    write: (...words) => (left-- > 0 ? inner.write(...words) : Promise.reject(new Error('cut off'))),
+  };
+}
+
+beforeEach(async () => {
+  wallMs = START_MS;
+  [lost, store] = [createMemoryStore(clock), createMemoryStore(clock)];
+  await publish(lost);
+});
+
+describe('a backup', () => {
+  it('is not taken of an etcd without data, so that it replaces no good file', async () => {
+    await expect(takeBackup(store, wallMs)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+  });
+
+  it.each([
+    ['cut off', (text: string) => text.slice(0, text.trimEnd().lastIndexOf('\n')), 'cut off or changed'],
+    ['edited', (text: string) => text.replace('1000', '9000'), 'cut off or changed'],
+    ['something else', () => 'hello', 'is no backup'],
+  ])('is not read when it is %s', async (_, damage, problem) => {
+    const text = damage(formatBackup(await save()));
+    expect(() => parseBackup(text, 'file')).toThrow(problem);
+  });
+});
+
+describe('a restore', () => {
+  it('changes nothing while a replica runs, or when the record of the backup is damaged', async () => {
+    const good = await save();
+    await put(lost, auditKey(1), '{}');
+    await expect(restoreFrom(await save())).rejects.toThrow('is damaged');
+    await put(store, memberKey('a'), '{"address":"a:1"}');
+    await expect(restoreFrom(good)).rejects.toThrow('stop it first');
+    expect((await store.read(KEY_PREFIX)).entries).toHaveLength(1);
+  });
+
+  it('lets no replica own anything when it breaks off, and can be done again', async () => {
+    const backup = await save();
+    const holders = async (): Promise<number> => readCluster(await store.read(CLUSTER_PREFIX)).holders.size;
+    await expect(restoreFrom(backup, { store: breaking(store, 3) })).rejects.toThrow('cut off');
+    expect(await holders()).toBe(CLAIMS.length);
+    await restoreFrom(backup);
+    expect(await holders()).toBe(0);
+    expect(verifyAuditLog(await readAuditLog(store))).toMatchObject({ kind: 'unbroken', entries: 2 });
+  });
+
+  it('goes on above all that sidecars have, also when the same backup is restored again', async () => {
+    const backup = await save();
+    let last = { policies: 1_000_000, owners: 1_000_000_000n };
+    for (const _ of [1, 2]) {
+      [store, wallMs] = [createMemoryStore(clock), wallMs + 1_000];
+      await restoreFrom(backup);
+      const published = await publish(store);
+      const policies = published.kind === 'published' ? published.revision : 0;
+      const owners = toOwnersMessage(readCluster(await store.read(CLUSTER_PREFIX))).revision;
+      expect([policies > last.policies, owners > last.owners]).toEqual([true, true]);
+      last = { policies, owners };
+    }
+    expect(await publish(store)).toMatchObject({ kind: 'unchanged' });
+  });
+
+  it('leaves an entry for the gap, which cannot be taken out without a trace', async () => {
+    const backup = await save();
+    wallMs += HOUR_MS;
+    await restoreFrom(backup);
+    await publish(store);
+    const lines = await readAuditLog(store);
+    expect(verifyAuditLog(lines)).toMatchObject({ kind: 'unbroken', entries: 3 });
+    expect(entriesOf(lines)[1]).toMatchObject({
+      ...{ by: 'bob', at: '2026-03-02T01:00:00.000Z' },
+      gap: { since: '2026-03-02T00:00:00.000Z', spentPercent: 10 },
+    });
+    expect(verifyAuditLog(lines.toSpliced(1, 1))).toMatchObject({
+      problem: expect.stringContaining('entry 2 is missing'),
+    });
+  });
+
+  it.each([
+    ['the same period', HOUR_MS, { all: 100, 'each ann': 30, 'each bob': 100, 'each eve': 130 }],
+    ['the next period', DAY_MS, { all: 100, 'each ann': 10, 'each bob': 10, 'each eve': 40 }],
+  ])('counts the stated share of each budget as spent, in %s', async (_, laterMs, expected) => {
+    const claim = await put(lost, claimKey(SHARD), '');
+    const records = Object.entries({ ann: 20, bob: 95, eve: 130 }).map(
+      ([user, used]): UseRecord => ({
+        ...{ ruleId: 'RateLimitPolicy/default/test/each/Requests/user/Day', kind: 'key', payer: '' },
+        ...{ key: ['trusted', user, user], used, wallMs, mostAllowed: 100, periodEndMs: START_MS + DAY_MS },
+      }),
+    );
+    const epoch = claim.kind === 'written' ? claim.revision : 0;
+    await new UseTable(lost, { shard: SHARD, epoch }).save({ forgotten: [], records });
+    const backup = await save();
+    wallMs += laterMs;
+    await restoreFrom(backup);
+    const saved = await readSavedUse(store, SHARD);
+    const used = saved.map(({ ruleId, key, used }) => [`${ruleId.split('/')[3]} ${key[1]}`.trim(), used]);
+    expect(Object.fromEntries(used)).toEqual(expected);
+    expect(saved.map(({ periodEndMs }) => periodEndMs > wallMs)).not.toContain(false);
+  });
+
+  it('brings back each call of the usage history once, also from the middle of a fold', async () => {
+    const intake = new UsageIntake(lost, clock);
+    const report = async (seq: number): Promise<void> => {
+      const sums = [sumOf(), sumOf({ hourMs: START_MS - HOUR_MS })];
+      intake.take({ namespace: 'team', instance: 'one' }, { seq, sums }, () => undefined);
+      await intake.write();
+    };
+    for (let other = 0; other < 500; other++) await put(lost, 'other', '');
+    for (const seq of [1, 2]) await report(seq);
+    await expect(foldJournal(breaking(lost, 1), wallMs)).rejects.toThrow('cut off');
+    await report(3);
+    await restoreFrom(await save());
+    expect(await new StoredHistory(store).query({ ...EVER, by: [] })).toMatchObject([{ calls: 6 }]);
+  });
+});
