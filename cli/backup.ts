@@ -30,7 +30,7 @@ export const BACKUP_SETTINGS = {
   spentPercent: {
     flag: '--spent-percent',
     parser: count(0, 100),
-    doc: 'restore: so much of each budget counts as spent since the backup. With 100 they are used up.',
+    doc: 'restore: so much of each budget counts as spent since the backup, beside what sidecars may hold. With 100 they are used up.',
   },
   snapshotTime: {
     flag: '--snapshot-time',
@@ -99,7 +99,7 @@ export async function toBackupTask({
     const { entry, budgetKeys } = await restore({ store, clock: createClock(), from, spentPercent, by });
     return (
       `restored the state of ${entry.gap?.since}; entry ${entry.revision} of the audit record shows the gap\n` +
-      `budget keys with ${spentPercent}% more counted as spent: ${budgetKeys}\nstart the control plane now\n`
+      `budget keys with ${spentPercent}% or more counted as spent: ${budgetKeys}\nstart the control plane now\n`
     );
   };
 }

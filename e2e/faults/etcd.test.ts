@@ -92,6 +92,7 @@ describe('an etcd of three members', { timeout: 900_000 }, () => {
   });
 
   it('replaces a member that has lost its volume, and loses nothing', async () => {
+    await expect.poll(verify, { timeout: 120_000 }).toContain('unbroken');
     const record = await verify();
     expect(await flyball.follow('docs/backup.md#a-member-has-lost-its-volume')).toContain('was replaced');
     // Now the new one is needed for a majority.

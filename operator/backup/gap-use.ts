@@ -1,16 +1,21 @@
-// What budgets count as used after a restore: what the backup knows, and a stated share for the time since.
+// What budgets count as used after a restore: what the backup knows, a stated share for the time since, and what
+// sidecars may hold.
 
 import { BudgetPeriods } from '../../core/engine/budget-periods.ts';
 import type { UseRecord } from '../../core/engine/durable-use.ts';
 import { toBucketName } from '../../core/engine/key-name.ts';
 import { periodAt } from '../../core/policy/calendar.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
+import { SLACK } from '../../core/share/messages.ts';
+import { leasable } from '../../core/share/owner/share-size.ts';
+import { isSpreadable, toSharedLimit } from '../../core/share/shared-limit.ts';
 
 const ONLY_KEY = { values: [], verifiedUser: undefined, payer: undefined };
 
 /**
- * The records of a rule with `percent` of its limit more used, at most all of it, in the period of `wallMs`. None for a rule that is
- * no budget. A budget without `per` has one also where nothing was saved; keys that are not saved are not known.
+ * The records of a rule with `percent` of its limit more used, and all that sidecars may hold, in the period of `wallMs`; with 0
+ * nothing has happened since. None for a rule that is no budget.
+ * A budget without `per` has one also where nothing was saved; keys that are not saved are not known.
  */
 export function countGapUse(
   rule: LimitRule,
@@ -30,7 +35,10 @@ export function countGapUse(
     const running = record.periodEndMs >= endMs ? record : { ...record, ...unused, extras: undefined };
     const known = periods.usedSince(record, capacity, wallMs);
     const allowed = capacity + (running.extras?.units ?? 0);
-    const used = Math.max(known, Math.min(allowed, known + Math.ceil((allowed * percent) / 100)));
+    // Shares that were leased after the backup are in no bill yet, and sidecars go on spending them.
+    const held =
+      percent > 0 && isSpreadable(rule) ? SLACK * leasable(toSharedLimit(rule), allowed - known) : 0;
+    const used = Math.max(known, Math.min(allowed, known + Math.ceil((allowed * percent) / 100 + held)));
     // The last call may have been a moment ago.
     const idleEnd =
       rule.idleMs === undefined ? undefined : { afterMs: rule.idleMs, atMs: wallMs + rule.idleMs };

@@ -47,15 +47,13 @@ class World {
     this.sidecars.push(await startControlled([this.#address], { workload: { pod } }));
   }
 
-  /** Resolves to the revision that all sidecars have, once it is this one or a higher one. */
-  async revision(least: number): Promise<number> {
+  /** Resolves once all sidecars have this revision, or a higher one. */
+  async revision(least: number): Promise<void> {
     const read = async (sidecar: Governed): Promise<number> =>
       Number(/^flyball_policy_revision\S* (\S+)/m.exec(await sidecar.metrics())?.[1]);
-    const all = await until(
-      () => Promise.all(this.sidecars.map(read)),
-      (revisions) => revisions.every((revision) => revision >= least),
-    );
-    return Math.min(...all);
+    const lowest = async (): Promise<number> => Math.min(...(await Promise.all(this.sidecars.map(read))));
+    // After an outage sidecars connect again with a backoff.
+    await expect.poll(lowest, { timeout: 180_000, interval: 200 }).toBeGreaterThanOrEqual(least);
   }
 
   /** Calls that have reached the providers. */
@@ -105,8 +103,8 @@ const REQUEST = {
   body: JSON.stringify({ model: 'gpt-4o-mini', max_tokens: 1, messages: [{ role: 'user', content: 'hi' }] }),
 };
 
-/** 40 calls, the backup, 60 calls, and all that makes sidecars know higher numbers than the backup has. */
-async function loseSince(save: (world: World) => unknown): Promise<World> {
+/** Some calls, the backup, the rest of 100 calls, and all that makes sidecars know higher numbers than the backup has. */
+async function loseSince(calls: number, save: (world: World) => unknown): Promise<World> {
   const [etcd, [port = 0]] = await Promise.all([startEtcd(), freePorts(1)]);
   const world = new World(etcd, port);
   onTestFinished(async () => {
@@ -116,7 +114,8 @@ async function loseSince(save: (world: World) => unknown): Promise<World> {
   });
   await world.startReplica();
   await Promise.all(['a', 'b'].map((pod) => world.addSidecar(pod)));
-  await world.spend(40);
+  await world.revision(1);
+  await world.spend(calls);
   await save(world);
   for (const revision of [2, 3, 4]) {
     world.folder.write('policy.yaml', policy(1_000 + revision));
@@ -132,37 +131,40 @@ async function loseSince(save: (world: World) => unknown): Promise<World> {
 
 async function expectToGoOn(world: World): Promise<void> {
   await world.startReplica();
-  expect(await world.revision(5)).toBeGreaterThan(4);
+  await world.revision(5);
   await world.spend(2 * LIMIT);
   expect(world.metered).toBeLessThanOrEqual(LIMIT);
-  // Stated: 90. Spent: 60, and what sidecars held.
-  expect(world.metered).toBeGreaterThan(130);
+  expect(world.metered).toBeGreaterThan(110);
   const verified = await flyball(['audit', 'verify', '--etcd', world.etcd.url.origin]);
   expect(verified).toMatchObject({
     code: 0,
     out: expect.stringMatching(/^with 1 gap, otherwise intact: 3 entries/),
   });
   expect(verified.out).toMatch(
-    /gap at entry 2: .* changes from \S+ to \S+ are not recorded; 45% of each budget/,
+    /gap at entry 2: .* changes from \S+ to \S+ are not recorded; \d+% of each budget/,
   );
 }
 
-const STATED = { '--spent-percent 5': '--spent-percent 45' };
+/** Exactly so many calls, and nothing to spare. */
+const stating = (calls: number) => ({ '--spent-percent 5': `--spent-percent ${(100 * calls) / LIMIT}` });
 
 it('goes on from a backup in an empty etcd, within the budget', { timeout: 600_000 }, async () => {
-  const world = await loseSince((running) => running.follow('docs/backup.md#an-etcd-of-your-own'));
+  const world = await loseSince(40, (running) => running.follow('docs/backup.md#an-etcd-of-your-own'));
   await world.etcd.restart({ wiped: true });
-  await world.follow('docs/backup.md#restore-into-an-etcd-of-your-own', STATED);
+  await world.follow('docs/backup.md#restore-into-an-etcd-of-your-own', stating(60));
   await expectToGoOn(world);
 });
 
 it('goes on from a snapshot of etcd, within the budget', { timeout: 600_000 }, async () => {
   let taken = '';
-  const world = await loseSince(({ etcd }) => {
+  const world = await loseSince(0, ({ etcd }) => {
     taken = new Date().toISOString();
     etcd.snapshot();
   });
   await world.etcd.restart({ restored: true });
-  await world.follow('docs/backup.md#go-on-from-a-snapshot-of-etcd', { SNAPSHOT_TIME: taken, ...STATED });
+  await world.follow('docs/backup.md#go-on-from-a-snapshot-of-etcd', {
+    SNAPSHOT_TIME: taken,
+    ...stating(100),
+  });
   await expectToGoOn(world);
 });

@@ -130,9 +130,9 @@ describe('a restore', () => {
   });
 
   it.each([
-    ['the same period', HOUR_MS, { all: 100, 'each ann': 30, 'each bob': 100, 'each eve': 130 }],
-    ['the next period', DAY_MS, { all: 100, 'each ann': 10, 'each bob': 10, 'each eve': 40 }],
-  ])('counts the stated share of each budget as spent, in %s', async (_, laterMs, expected) => {
+    ['the same period', HOUR_MS, { all: 375, 'each ann': 52, 'each bob': 100, 'each eve': 130 }],
+    ['the next period', DAY_MS, { all: 375, 'each ann': 38, 'each bob': 38, 'each eve': 60 }],
+  ])('counts what was stated and what sidecars may hold, in %s', async (_, laterMs, expected) => {
     const claim = await put(lost, claimKey(SHARD), '');
     const records = Object.entries({ ann: 20, bob: 95, eve: 130 }).map(
       ([user, used]): UseRecord => ({
