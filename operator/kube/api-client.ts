@@ -16,6 +16,8 @@ export type ApiRequest = {
   readonly path: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly body?: Resource;
+  /** Of the body; by default JSON, and for PATCH that of server-side apply. */
+  readonly contentType?: string;
 };
 
 /** One line of a watch. */
@@ -94,7 +96,7 @@ export class ApiClient {
   }
 
   async #request(
-    { method, path, query, body }: ApiRequest,
+    { method, path, query, body, contentType }: ApiRequest,
     bodyTimeout: number,
     signal?: AbortSignal,
   ): Promise<Dispatcher.ResponseData> {
@@ -103,6 +105,7 @@ export class ApiClient {
       authorization: `Bearer ${await this.#readToken()}`,
       'user-agent': 'flyball',
       ...(body !== undefined && { 'content-type': method === 'PATCH' ? APPLY : 'application/json' }),
+      ...(contentType !== undefined && { 'content-type': contentType }),
     };
     const response = await this.#agent
       .request({
