@@ -6,7 +6,7 @@
 import type { Clock } from '../../runtime/clock.ts';
 import type { ApiClient } from './api-client.ts';
 import { createAuthority, isDue, isKeyPair, issue, type KeyPair, termOf } from './certificate-authority.ts';
-import { type Files, keepSecret } from './shared-secret.ts';
+import { type Files, keepSecret, type Renewal } from './shared-secret.ts';
 
 const DAY_MS = 86_400_000;
 const AUTHORITY_LASTS_MS = 365 * DAY_MS;
@@ -56,18 +56,24 @@ export class Certificates {
     return this.#authorities.map(({ key }) => key);
   }
 
-  /** Makes what is due, and hears what other replicas have made. Call it every minute. Rejects with the Problems of the API server. */
-  async renew(): Promise<void> {
+  /** Makes what is due, and hears what other replicas have made. Call it at least every minute. Rejects with the Problems of the API server. */
+  async renew(): Promise<Renewal> {
     const { client, namespace, clock, names } = this.#options;
     const wallMs = clock.wallMs();
-    const files = await keepSecret({ client, namespace, name: AUTHORITY_SECRET }, async (kept) =>
-      toFiles(await this.#revise(readAuthorities(kept), wallMs)),
-    );
+    let isRestored = false;
+    const files = await keepSecret({ client, namespace, name: AUTHORITY_SECRET }, async (found) => {
+      const kept = readAuthorities(found);
+      const isLost = (known: KeyPair): boolean =>
+        termOf(known).untilMs > wallMs && !kept.some(({ cert }) => cert === known.cert);
+      isRestored = this.#authorities.some(isLost);
+      return toFiles(await this.#revise(kept, wallMs));
+    });
     this.#authorities = readAuthorities(files);
     const signer = signerOf(this.#authorities, wallMs);
-    if (this.#own?.signer === signer.cert && !isDue(this.#own, wallMs)) return;
+    if (this.#own?.signer === signer.cert && !isDue(this.#own, wallMs)) return { isRestored };
     const own = await issue(signer, { names, lastsMs: OWN_LASTS_MS }, wallMs);
     this.#own = { ...own, signer: signer.cert };
+    return { isRestored };
   }
 
   /** All that are good. What this replica knows and somebody has removed or damaged is kept again: others trust it. */

@@ -4,7 +4,7 @@
 import { X509Certificate } from 'node:crypto';
 import type { TlsFiles } from '../../runtime/grpc-tls.ts';
 import { createAuthority, isDue, isKeyPair, issue, type KeyPair } from './certificate-authority.ts';
-import { type Files, keepSecret, type SecretPlace } from './shared-secret.ts';
+import { type Files, keepSecret, type Renewal, type SecretPlace } from './shared-secret.ts';
 
 const DAY_MS = 86_400_000;
 const AUTHORITY_LASTS_MS = 3_650 * DAY_MS;
@@ -29,12 +29,18 @@ export class EtcdCertificates {
   }
 
   /** Makes and renews what is due. Rejects with the Problems of the API server. */
-  async renew(wallMs: number): Promise<void> {
-    const authority = readPair(await keepSecret(this.#place, (files) => this.#revise(files, wallMs)), 'ca');
+  async renew(wallMs: number): Promise<Renewal> {
+    let isRestored = false;
+    const kept = await keepSecret(this.#place, (files) => {
+      isRestored = this.#authority !== undefined && readPair(files, 'ca') === undefined;
+      return this.#revise(files, wallMs);
+    });
+    const authority = readPair(kept, 'ca');
     if (authority === undefined) throw new Error('what was just written is no key pair');
     if (this.#own === undefined || isDue(this.#own, wallMs) || !isSigned(this.#own, authority))
       this.#own = await issue(authority, { names: ['flyball-operator'], lastsMs: LASTS_MS }, wallMs);
     this.#authority = authority;
+    return { isRestored };
   }
 
   /** What somebody has removed or damaged is kept again: the members that run trust no other authority. */

@@ -7,6 +7,9 @@ import { type ApiClient, type Resource, undefinedIfAbsent } from './api-client.t
 /** Texts by name. */
 export type Files = Readonly<Record<string, string>>;
 
+/** `isRestored`: the Secret lacked a CA that this replica knew, and has it again. */
+export type Renewal = { readonly isRestored: boolean };
+
 export type SecretPlace = {
   readonly client: Pick<ApiClient, 'send'>;
   readonly namespace: string;

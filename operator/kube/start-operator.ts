@@ -25,7 +25,7 @@ import { Events } from './events.ts';
 import { OPERATOR_METRICS, type OperatorMetrics } from './metrics.ts';
 import type { OperatorSettings } from './operator-settings.ts';
 import { exportOwnMetrics } from './own-metrics.ts';
-import { ownSecrets, readOwner } from './owner.ts';
+import { readOwner } from './owner.ts';
 import { PodAccess } from './pod-access.ts';
 import { PodIdentities } from './pod-identity.ts';
 import { conditionOf } from './policy-status.ts';
@@ -47,9 +47,6 @@ const LEAVE_GRACE_MS = 20_000;
 
 /** Between two searches for pods that are gone. */
 const DEAD_LOOK_MS = 2_500;
-
-/** Certificates of an etcd of our own are looked at this often. An operator that starts while somebody has deleted them makes others. */
-const ETCD_LOOK_MS = 60_000;
 
 /** What everything here is started with. */
 type Foundation = Pick<WebhookParts, 'client' | 'clock' | 'log' | 'lifecycle'>;
@@ -78,7 +75,7 @@ async function start(parts: OperatorParts, lifecycle: Lifecycle): Promise<string
   lifecycle.onStop('API client', () => client.close(), CLOSE_GRACE_MS);
   await checkRights(client, settings);
   const foundation = { client, clock, log, lifecycle };
-  const address = await toOwnEtcd(parts.etcd, settings, foundation);
+  const { address, etcdCertificates } = await toOwnEtcd(parts.etcd, settings, foundation);
   const certificates = await openCertificates(settings, foundation);
   const store = createEtcdStore({ address, clock });
   const deletions = new Deletions(store);
@@ -89,7 +86,6 @@ async function start(parts: OperatorParts, lifecycle: Lifecycle): Promise<string
   lifecycle.onStop('cluster policies', () => policies.close(), 0);
   lifecycle.onStop('cluster watch', () => watch.close(), 0);
   const owner = await readOwner(client, settings.service);
-  await ownSecrets(client, owner, settings);
   const access = new PodAccess(certificates, new PodIdentities(client), clock);
   const events = new Events(client, clock, log);
   const telemetry = createTelemetry(clock);
@@ -97,7 +93,7 @@ async function start(parts: OperatorParts, lifecycle: Lifecycle): Promise<string
   await exportOwnMetrics(parts, telemetry, foundation);
   // Nobody is ready who does not answer the API server.
   const known = { certificates, owner, access, watch, policies, deletions, events, metrics };
-  await serveWebhooks({ ...parts, ...foundation, ...known });
+  await serveWebhooks({ ...parts, ...foundation, ...known, etcdCertificates });
   const page = toPage(settings, { ...foundation, store, certificates, watch });
   const replica = await startReplica(
     { ...settings, actor: 'kubernetes', isOnCluster: true },
@@ -170,19 +166,14 @@ function openCertificates(
   return Certificates.open({ client, clock, namespace, names });
 }
 
-/** How an etcd of our own is reached; any other one as it was given. */
+/** How an etcd of our own is reached, and its certificates; any other one as it was given. */
 async function toOwnEtcd(
   etcd: EtcdAddress,
   { ownEtcd: name, namespace }: OperatorParts['settings'],
-  { client, clock, log, lifecycle }: Foundation,
-): Promise<EtcdAddress> {
-  if (name === undefined) return etcd;
-  const certificates = new EtcdCertificates({ client, namespace, name });
-  await certificates.renew(clock.wallMs());
-  const renew = (): Promise<void> => certificates.renew(clock.wallMs());
-  const stop = repeat(ETCD_LOOK_MS, renew, (error) =>
-    log.error('certificates of etcd cannot be renewed: those that there are stay', { error }),
-  );
-  lifecycle.onStop('certificates of etcd', stop, 0);
-  return { ...etcd, readTls: () => certificates.files };
+  { client, clock }: Foundation,
+): Promise<{ readonly address: EtcdAddress } & Pick<WebhookParts, 'etcdCertificates'>> {
+  if (name === undefined) return { address: etcd, etcdCertificates: undefined };
+  const etcdCertificates = new EtcdCertificates({ client, namespace, name });
+  await etcdCertificates.renew(clock.wallMs());
+  return { address: { ...etcd, readTls: () => etcdCertificates.files }, etcdCertificates };
 }

@@ -7,20 +7,21 @@ import type { Log } from '../../runtime/log.ts';
 import type { InjectionSettings } from '../inject/injection-settings.ts';
 import { AdmissionServer } from './admission-server.ts';
 import type { ApiClient } from './api-client.ts';
+import { TrustKeeper } from './certificates/trust-keeper.ts';
 import type { Certificates } from './certificates.ts';
 import type { ClusterPolicies } from './cluster-policies.ts';
 import type { ClusterWatch } from './cluster-watch.ts';
 import type { Deletions } from './deletions.ts';
+import type { EtcdCertificates } from './etcd-certificates.ts';
 import type { Events } from './events.ts';
 import type { OperatorMetrics } from './metrics.ts';
 import type { OperatorSettings } from './operator-settings.ts';
-import { type Owner, ownSecrets } from './owner.ts';
+import type { Owner } from './owner.ts';
 import type { PodAccess } from './pod-access.ts';
 import { PodAdmission } from './pod-admission.ts';
 import { PolicyAdmission } from './policy-admission.ts';
 import { repeat } from './repeat.ts';
 import { TrustBundles } from './trust-bundles.ts';
-import { trustWebhooks } from './webhook-trust.ts';
 
 export type WebhookParts = {
   readonly settings: Pick<OperatorSettings, 'namespace' | 'service' | 'webhook' | 'ownEtcd'>;
@@ -31,6 +32,7 @@ export type WebhookParts = {
   /** Ends what is started here. */
   readonly lifecycle: Lifecycle;
   readonly certificates: Certificates;
+  readonly etcdCertificates: EtcdCertificates | undefined;
   readonly owner: Owner;
   readonly access: PodAccess;
   readonly watch: ClusterWatch;
@@ -43,15 +45,15 @@ export type WebhookParts = {
 /** How soon namespaces hear whom to trust, where no new pod asks for it. */
 const SPREAD_MS = 10_000;
 
-/** Certificates, and whether everybody trusts them, are looked at this often. */
-const TRUST_LOOK_MS = 60_000;
+/** Certificates, and whether everybody trusts them, are looked at this often. A replica that starts while their Secret is missing makes others. */
+const TRUST_LOOK_MS = 5_000;
 
 const CLOSE_GRACE_MS = 5_000;
 
 /** Resolves once the API server can ask. Rejects with its Problems, and with the system's error when nobody can listen. */
 export async function serveWebhooks(parts: WebhookParts): Promise<void> {
-  const { settings, injection, client, clock, log, lifecycle, metrics } = parts;
-  const { certificates, owner, access, watch, policies, deletions, events } = parts;
+  const { settings, injection, clock, log, lifecycle, metrics } = parts;
+  const { certificates, access, watch, policies, deletions, events } = parts;
   const bundles = spreadTrust(parts);
   const labelsOf = (namespace: string): Promise<Labels> => watch.labelsOf(namespace);
   const pods = new PodAdmission({ settings: injection, bundles, events, clock, log, metrics, labelsOf });
@@ -63,23 +65,26 @@ export async function serveWebhooks(parts: WebhookParts): Promise<void> {
   });
   await server.listen(settings.webhook);
   lifecycle.onStop('admission server', () => server.close(CLOSE_GRACE_MS), CLOSE_GRACE_MS);
-  const trust = async (): Promise<void> => {
-    if (!(await trustWebhooks(client, settings.service, certificates.trusted)))
-      log.error('no new pod gets a sidecar: there is no webhook configuration', { name: settings.service });
-  };
-  await trust();
-  const renew = async (): Promise<void> => {
-    const before = certificates.trusted;
-    await certificates.renew();
-    if (certificates.trusted !== before) bundles.renew();
-    await ownSecrets(client, owner, settings);
+  const renewed = (): void => {
     server.renew(certificates.own);
     access.renew();
-    await trust();
   };
-  const stop = repeat(TRUST_LOOK_MS, renew, (error) =>
-    log.error('not everybody was told of new certificates', { error }),
-  );
+  await keepTrust(new TrustKeeper({ ...parts, bundles, renewed }), parts);
+}
+
+/** Resolves after the first reconcile, and rejects with its Problems. Of later failures in a row the first is logged. */
+async function keepTrust(keeper: TrustKeeper, { log, lifecycle }: WebhookParts): Promise<void> {
+  await keeper.reconcile();
+  let isFailing = false;
+  const reconcile = async (): Promise<void> => {
+    await keeper.reconcile();
+    if (isFailing) log.warn('certificates are renewed and distributed again');
+    isFailing = false;
+  };
+  const stop = repeat(TRUST_LOOK_MS, reconcile, (error) => {
+    if (!isFailing) log.error('failed to renew or distribute certificates: the present ones stay', { error });
+    isFailing = true;
+  });
   lifecycle.onStop('certificates', stop, 0);
 }
 

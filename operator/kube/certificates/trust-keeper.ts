@@ -1,0 +1,96 @@
+// Keeps certificates current, and everything that holds them present: Secrets, CA bundles, and the caBundle of the webhooks.
+
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Log } from '../../../runtime/log.ts';
+import type { ApiClient } from '../api-client.ts';
+import { AUTHORITY_SECRET, type Certificates } from '../certificates.ts';
+import type { EtcdCertificates } from '../etcd-certificates.ts';
+import type { OperatorSettings } from '../operator-settings.ts';
+import { type Owner, ownSecrets, readOwner } from '../owner.ts';
+import type { TrustBundles } from '../trust-bundles.ts';
+import { trustWebhooks } from '../webhook-trust.ts';
+
+export type TrustKeeperOptions = {
+  readonly settings: Pick<OperatorSettings, 'namespace' | 'service' | 'ownEtcd'>;
+  readonly client: Pick<ApiClient, 'apply' | 'send'>;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly certificates: Certificates;
+  /** Undefined where etcd is not that of the chart. */
+  readonly etcdCertificates: EtcdCertificates | undefined;
+  readonly bundles: TrustBundles;
+  /** As it was at the start. */
+  readonly owner: Owner;
+  /** This replica has another certificate. */
+  renewed(): void;
+};
+
+const RESTORED = 'a Secret was deleted or damaged, and was made again with the same CA';
+
+/** A caBundle that somebody else has written is corrected only so often, so that two writers never chase each other. */
+const CORRECT_MS = 60_000;
+
+export class TrustKeeper {
+  readonly #options: TrustKeeperOptions;
+  #owner: Owner;
+  #hasWebhooks = true;
+  #corrected = { trusted: '', atMs: 0 };
+
+  constructor(options: TrustKeeperOptions) {
+    this.#options = options;
+    this.#owner = options.owner;
+  }
+
+  /** Writes only what is missing or due. Rejects with the Problems of the API server. */
+  async reconcile(): Promise<void> {
+    const { settings, client } = this.#options;
+    // First: without a role the chart may be uninstalled, and what was made now would stay for ever.
+    await this.#followOwner();
+    await this.#renewOwn();
+    await this.#renewEtcd();
+    await ownSecrets(client, this.#owner, settings);
+    await this.#trustWebhooks();
+  }
+
+  async #followOwner(): Promise<void> {
+    const { settings, client, log } = this.#options;
+    const owner = await readOwner(client, settings.service);
+    if (owner.uid === this.#owner.uid) return;
+    this.#owner = owner;
+    const fields = { name: settings.service };
+    log.warn('the ClusterRole was replaced: Secrets and CA bundles now belong to the new one', fields);
+    this.#rewriteBundles();
+  }
+
+  async #renewOwn(): Promise<void> {
+    const { certificates, log, renewed } = this.#options;
+    const { own, trusted } = certificates;
+    if ((await certificates.renew()).isRestored) log.warn(RESTORED, { name: AUTHORITY_SECRET });
+    if (certificates.trusted !== trusted) this.#rewriteBundles();
+    if (certificates.own !== own) renewed();
+  }
+
+  async #renewEtcd(): Promise<void> {
+    const { settings, etcdCertificates, clock, log } = this.#options;
+    const renewal = await etcdCertificates?.renew(clock.wallMs());
+    if (renewal?.isRestored) log.warn(RESTORED, { name: String(settings.ownEtcd) });
+  }
+
+  #rewriteBundles(): void {
+    const { bundles, clock } = this.#options;
+    bundles.renew(this.#owner);
+    // Thousands of namespaces take minutes, and Secrets must not wait for them.
+    void bundles.spread(clock.nowMs());
+  }
+
+  async #trustWebhooks(): Promise<void> {
+    const { settings, client, certificates, clock, log } = this.#options;
+    const now = { trusted: certificates.trusted, atMs: clock.nowMs() };
+    const isRecent = now.trusted === this.#corrected.trusted && now.atMs < this.#corrected.atMs + CORRECT_MS;
+    const hasWebhooks = await trustWebhooks(client, settings.service, now.trusted, isRecent);
+    if (!isRecent) this.#corrected = now;
+    if (this.#hasWebhooks && !hasWebhooks)
+      log.error('no new pod gets a sidecar: there is no webhook configuration', { name: settings.service });
+    this.#hasWebhooks = hasWebhooks;
+  }
+}
