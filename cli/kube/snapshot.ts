@@ -80,17 +80,19 @@ async function askReplicas(kubectl: Kubectl, cluster: Readable): Promise<readonl
       ca: Buffer.from(caBundle, 'base64').toString(),
       servername: `${service?.name}.${service?.namespace}.svc`,
     }));
-    return operatorPods(cluster, operator).map(({ metadata: { namespace, name } }) =>
-      withPortForward(
+    return operatorPods(cluster, operator).map(({ metadata: { namespace, name }, spec }) => {
+      const named = spec.containers[0]?.ports?.find((port) => port.name === 'webhook');
+      const webhookPort = named?.containerPort ?? OPERATOR_PORTS.webhook;
+      return withPortForward(
         kubectl,
-        { namespace, name, ports: [OPERATOR_PORTS.health, OPERATOR_PORTS.webhook] },
+        { namespace, name, ports: [OPERATOR_PORTS.health, webhookPort] },
         async (forward): Promise<ReplicaAnswer> => ({
           pod: `${namespace}/${name}`,
           control: await askControl(forward),
-          certificate: await judgeCertificate(forward, trusts),
+          certificate: await judgeCertificate(forward.addressOf(webhookPort), trusts),
         }),
-      ),
-    );
+      );
+    });
   });
   const answers = await Promise.allSettled(asked);
   return answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
@@ -107,10 +109,10 @@ const TIMEOUT_MS = 5_000;
 
 /** Shakes hands as the API server does for each webhook; without any it asks nobody, and there is none to distrust. */
 async function judgeCertificate(
-  forward: PortForward,
+  forwarded: URL,
   trusts: readonly Trust[],
 ): Promise<ReplicaAnswer['certificate']> {
-  const port = Number(forward.addressOf(OPERATOR_PORTS.webhook).port);
+  const port = Number(forwarded.port);
   const seen = await Promise.all(
     (trusts.length === 0 ? [undefined] : trusts).map((trust) => shakeHands(port, trust)),
   );

@@ -79,6 +79,8 @@ webhook:
   failurePolicy: Ignore
   # How long the API server waits for an answer. [1..30]
   timeoutSeconds: 5
+  # Port of the replicas that the API server calls. Where it reaches only 443 and 10250, as in some private clusters, take 10250. [1..65535]
+  port: 15594
 
 # The page, on port 15598 of the Service: see docs/page-access.md.
 page:

@@ -119,6 +119,33 @@ describe.skipIf(!hasHelm())('the chart', () => {
     }
   });
 
+  it('gives every namespaced object its namespace, and no other one', () => {
+    const clusterWide = /^(ClusterRole|CustomResourceDefinition|MutatingWebhook|ValidatingAdmission)/;
+    for (const { kind, metadata } of render(...EVERYTHING)) {
+      const namespace = clusterWide.test(kind) ? undefined : 'governance';
+      expect(metadata.namespace, `${kind} ${metadata.name}`).toBe(namespace);
+    }
+  });
+
+  it('lets the webhook listen on another port, to which Service and NetworkPolicy lead by its name', () => {
+    const manifests = render('webhook.port=10250', 'networkPolicy.enabled=true');
+    const { spec } = find(manifests, 'Deployment', 'limits').spec.template;
+    expect(spec.containers[0].env).toContainEqual({ name: 'FLYBALL_WEBHOOK', value: '*:10250' });
+    expect(spec.containers[0].ports).toContainEqual({ name: 'webhook', containerPort: 10_250 });
+    expect(spec.securityContext).toBeUndefined();
+    const served = { name: 'webhook', port: 443, targetPort: 'webhook' };
+    expect(find(manifests, 'Service', 'limits').spec.ports).toContainEqual(served);
+    const opened = { ports: [{ port: 'webhook' }] };
+    expect(find(manifests, 'NetworkPolicy', 'limits').spec.ingress).toContainEqual(opened);
+  });
+
+  it('keeps the default port of the webhook with values that know of none', () => {
+    const operator = find(render('webhook.port=null'), 'Deployment', 'limits');
+    expect(operator).toEqual(find(render(), 'Deployment', 'limits'));
+    const { name, containerPort } = operator.spec.template.spec.containers[0].ports[2];
+    expect([name, `*:${containerPort}`]).toEqual(['webhook', OPERATOR_SETTINGS.webhook.default]);
+  });
+
   // Kubernetes refuses to change them: an upgrade would fail.
   it('selects pods by labels that no version and no value changes', () => {
     for (const [kind, name, component] of [
@@ -317,6 +344,7 @@ describe.skipIf(!hasHelm())('the chart', () => {
   it.each([
     ['image.tagg=1', "at '/image': additional properties 'tagg' not allowed"],
     ['replicas=0', "at '/replicas': minimum"],
+    ['webhook.port=15590', 'webhook.port: the control plane uses 15590 for something else'],
     ['etcd.replicas=2', "at '/etcd/replicas': value must be one of"],
     ['sidecar.memory=128MB', "at '/sidecar/memory'"],
     ['sidecar.cpuLimit=1core', "at '/sidecar/cpuLimit'"],

@@ -13,7 +13,11 @@ const CHART = fileURLToPath(new URL('../../helm/flyball', import.meta.url));
 export type Manifest = {
   readonly apiVersion: string;
   readonly kind: string;
-  readonly metadata: { readonly name: string; readonly labels?: Readonly<Record<string, string>> };
+  readonly metadata: {
+    readonly name: string;
+    readonly namespace?: string;
+    readonly labels?: Readonly<Record<string, string>>;
+  };
   // Each kind has fields of its own; what is missing fails the test.
   // biome-ignore lint/suspicious/noExplicitAny: as above.
   readonly [field: string]: any;

@@ -1,7 +1,12 @@
+{{- $webhookPort := (.Values.webhook).port | default 15594 | int }}
+{{- if has $webhookPort (list 15590 15592 15596 15598) }}
+{{- fail (printf "webhook.port: the control plane uses %d for something else: choose another port, such as 10250" $webhookPort) }}
+{{- end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ .Release.Name }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "flyball.labels" . | nindent 4 }}
     app.kubernetes.io/component: operator
 spec:
@@ -18,6 +23,10 @@ spec:
       serviceAccountName: {{ include "flyball.account" . }}
       # 5 s below, and 30 s to hand over and to close.
       terminationGracePeriodSeconds: 40
+      {{- if lt $webhookPort 1024 }}
+      # It runs without root and without capabilities.
+      securityContext: {sysctls: [{name: net.ipv4.ip_unprivileged_port_start, value: '{{ $webhookPort }}'}]}
+      {{- end }}
       containers:
       - name: operator
         image: {{ include "flyball.ownImage" . }}
@@ -32,6 +41,9 @@ spec:
         - {name: FLYBALL_NAMESPACE, value: {{ .Release.Namespace }}}
         - {name: FLYBALL_SERVICE, value: {{ .Release.Name }}}
         - {name: FLYBALL_ADVERTISE, value: '$(POD_IP):15590'}
+        {{- if ne $webhookPort 15594 }}
+        - {name: FLYBALL_WEBHOOK, value: '*:{{ $webhookPort }}'}
+        {{- end }}
         - {name: FLYBALL_ETCD, value: '{{ include "flyball.etcd" . }}'}
         {{- with .Values.etcd }}
         {{- if not .endpoints }}
@@ -88,7 +100,7 @@ spec:
         ports:
         - {name: control, containerPort: 15590}
         - {name: health, containerPort: 15592}
-        - {name: webhook, containerPort: 15594}
+        - {name: webhook, containerPort: {{ $webhookPort }}}
         - {name: page, containerPort: 15598}
         {{- if (.Values.approvals).keySecret }}
         - {name: approvals, containerPort: 15596}
@@ -117,6 +129,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ .Release.Name }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "flyball.labels" . | nindent 4 }}
     app.kubernetes.io/component: operator
 spec:
@@ -135,6 +148,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ .Release.Name }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "flyball.labels" . | nindent 4 }}
     app.kubernetes.io/component: operator
 spec:

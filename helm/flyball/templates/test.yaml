@@ -5,6 +5,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ .Release.Name }}-test
+  namespace: {{ .Release.Namespace | quote }}
   {{- include "flyball.podMetadata" (dict "root" . "component" "test" "annotations" $hook) | nindent 2 }}
 spec:
   {{- include "flyball.podSpec" (dict "root" . "component" "test") | nindent 2 }}
