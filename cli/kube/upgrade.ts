@@ -1,7 +1,6 @@
 // `kubectl flyball upgrade`: running sidecars get the image of the installation, and their agents go on.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, duration } from '../../runtime/setting-parsers.ts';
@@ -12,13 +11,7 @@ import { clusterCommand } from './cluster-command.ts';
 import { findInstallation, injectionOf } from './installation.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
 import { planUpgrade } from './upgrade-plan.ts';
-
-/** For the image to be pulled and the sidecar to be ready. */
-const MAX_LOOKS = 120;
-const LOOK_MS = 1_000;
-
-/** Longest name of an image that is shown: whoever made the pod wrote it. */
-const MAX_IMAGE = 256;
+import { MAX_IMAGE, upgradePod } from './upgrade-pod.ts';
 
 export const clusterUpgrade = clusterCommand({
   name: 'upgrade',
@@ -27,7 +20,8 @@ export const clusterUpgrade = clusterCommand({
   description:
     'Pods keep the sidecar that they started with. This changes its image in the running pods of a namespace, one after the\n' +
     'other: Kubernetes restarts that container alone, and until it is up, for some seconds, connections of the agent are\n' +
-    'refused, which SDKs try again. It stops at the first sidecar that does not become ready.',
+    'refused, which SDKs try again. It stops at the first sidecar whose image cannot be pulled or that does not\n' +
+    'become ready, and gives that one its old image back.',
   examples: [
     ['kubectl flyball upgrade -A --dry-run', 'which sidecars are of another version'],
     ['kubectl flyball upgrade -n agents --pause 30s', 'slowly'],
@@ -67,7 +61,7 @@ export const clusterUpgrade = clusterCommand({
       const { metadata } = governed.pod;
       const before = toPrintable(governed.image, MAX_IMAGE);
       terminal.out(`${metadata.namespace}/${metadata.name}: ${before} -> ${image}\n`);
-      if (!settings.dryRun) await upgradeOne(kubectl, governed, image);
+      if (!settings.dryRun) await upgradePod(kubectl, governed, image);
     }
     terminal.err(`${sumUp(due, image, settings.dryRun)}\n`);
     return EXIT.ok;
@@ -77,22 +71,4 @@ export const clusterUpgrade = clusterCommand({
 function sumUp(due: readonly Governed[], image: string, isDryRun: boolean): string {
   if (due.length === 0) return `every sidecar has the image ${image} already`;
   return `${countPods(due)} ${isDryRun ? 'would be' : 'were'} upgraded`;
-}
-
-async function upgradeOne(kubectl: Kubectl, { pod, status }: Governed, image: string): Promise<void> {
-  const { namespace = '', name } = pod.metadata;
-  const patch = { spec: { initContainers: [{ name: SIDECAR, image }] } };
-  await kubectl.run('patch', 'pod', name, '-n', namespace, '--type=strategic', '-p', JSON.stringify(patch));
-  for (let look = 0; look < MAX_LOOKS; look++) {
-    await pause(LOOK_MS);
-    const now = JSON.parse(
-      await kubectl.run('get', 'pod', name, '-n', namespace, '-o', 'json'),
-    ) as PodResource;
-    const sidecar = now.status?.initContainerStatuses?.find((each) => each.name === SIDECAR);
-    if (sidecar?.ready === true && sidecar.restartCount > (status?.restartCount ?? 0)) return;
-  }
-  throw new Problem(
-    'UNAVAILABLE',
-    `the new sidecar of ${namespace}/${name} is not ready, so the others stay as they are: kubectl describe pod ${name} -n ${namespace}`,
-  );
 }
