@@ -25,6 +25,7 @@ export function toReplyMessage(reply: Reply): ShardReply {
     equalParts: reply.equalParts.map(toEqualPartMessage),
     closed: reply.closed.map(BigInt),
     spreads: reply.spreads,
+    holdsMs: reply.holdsMs ?? 0,
   });
 }
 
@@ -63,6 +64,7 @@ export function readReply(message: ShardReply): Reply {
     equalParts: message.equalParts.map(readEqualPart),
     closed: message.closed.map((number) => readWhole('closed', number)),
     spreads: message.spreads,
+    ...(message.holdsMs > 0 && { holdsMs: message.holdsMs }),
   };
 }
 

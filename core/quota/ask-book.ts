@@ -18,7 +18,8 @@ export type OpenAsk = {
   readonly sinceMs: number;
   /** What became of it so far. */
   state: /** The owner cannot decide yet. */
-    | { readonly kind: 'early' }
+  /** `notBeforeMs`: to look at it sooner is not worth the time. */
+    | { readonly kind: 'early'; readonly notBeforeMs?: number }
     | { readonly kind: 'held'; readonly held: HeldCall }
     /** Reserved; `answer` goes out, or waits until what it spends is saved. */
     | {

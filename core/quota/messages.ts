@@ -170,6 +170,8 @@ export type Reply = ShareAnswers & {
   readonly answers: readonly Answer[];
   /** Ends that were taken in. */
   readonly ended: readonly number[];
+  /** The owner holds asks for so long at most, beyond what their limits allow: see `AskedShares.isUnknown`. Left out: it holds none. */
+  readonly holdsMs?: number;
 };
 
 /** A part of a token bucket. Whole numbers, so that parts add up exactly. */

@@ -25,6 +25,9 @@ export class OwnerSession {
   readonly #listeners: Listeners;
   #mustAdopt = false;
   #mustLease = false;
+  /** The last end of a hold that it was to hear of, and the length of one that it is yet to hear of. */
+  #holdsUntilMs = Number.NEGATIVE_INFINITY;
+  #holdsMs = 0;
   #answers: Answer[] = [];
   #ended: number[] = [];
   /** Ends that are acknowledged once it is saved what the calls used, with the buckets that they used it of. */
@@ -47,6 +50,14 @@ export class OwnerSession {
   lease(): void {
     this.#mustLease = true;
     this.#listeners.add(this);
+  }
+
+  /** It is to hear, once, that an ask may be held until then. */
+  hold(untilMs: number, nowMs: number): void {
+    if (untilMs <= this.#holdsUntilMs) return;
+    this.#holdsUntilMs = untilMs;
+    this.#holdsMs = Math.ceil(untilMs - nowMs);
+    this.lease();
   }
 
   answer(answer: Answer): void {
@@ -94,6 +105,13 @@ export class OwnerSession {
     this.#answers = [];
     this.#ended = [];
     const inReplyTo = mustAdopt ? 0 : this.seq;
-    return { ...from, session: this.number, inReplyTo, answers, ended, ...(shares ?? NO_SHARE_ANSWERS) };
+    const told = { ...(shares ?? NO_SHARE_ANSWERS), ...this.#takeHold() };
+    return { ...from, session: this.number, inReplyTo, answers, ended, ...told };
+  }
+
+  #takeHold(): Pick<Reply, 'holdsMs'> {
+    const holdsMs = this.#holdsMs;
+    this.#holdsMs = 0;
+    return holdsMs > 0 ? { holdsMs } : {};
   }
 }

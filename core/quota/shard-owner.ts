@@ -36,6 +36,12 @@ export type Holder = {
 /** Sidecars have this time to take over changed policies. It is shorter than they wait for an owner. */
 const FOLLOWING_MS = 1_500;
 
+/** An ask waits so long at most for a new owner to learn what is left: as long as a call waits for its sidecar's part to begin. */
+const UNKNOWN_HOLD_MS = 15_000;
+/** So many wait for that at most, and each is looked at so often: there may be thousands of reports a second. */
+const MAX_UNKNOWN_HOLDS = 1_024;
+const UNKNOWN_LOOK_MS = 100;
+
 /** Calls that run for long are renewed, full buckets forgotten. */
 const SWEEP_INTERVAL_MS = 5_000;
 
@@ -350,7 +356,8 @@ export class ShardOwner {
    * use?
    */
   #canDecide(open: OpenAsk, nowMs: number): boolean {
-    const { sidecar, ask } = open;
+    const { sidecar, ask, state } = open;
+    if (state.kind === 'early' && nowMs < (state.notBeforeMs ?? nowMs)) return false;
     if (this.#revision < (this.#sessions.get(sidecar)?.revision ?? 0)) return false;
     if (ask.isRunning) return true;
     if (nowMs < this.#takeover.grantsFromMs) return false;
@@ -384,13 +391,17 @@ export class ShardOwner {
     } else this.#decided(open, decision, nowMs);
   }
 
-  /** Undefined while others may give back what it lacks. */
+  /** Undefined while others may give back what it lacks, or turn out not to have it. */
   #decideAsked(open: OpenAsk, request: DecideRequest, nowMs: number): Decision | undefined {
     const asking = toAskingCall(open);
-    const { kept, comesByMs } = this.#shares.asked(asking, nowMs);
-    if (comesByMs > nowMs) {
+    const { kept, comesByMs, isUnknown } = this.#shares.asked(asking, nowMs);
+    const mayHold = isUnknown && this.#early.size < MAX_UNKNOWN_HOLDS;
+    const heldUntilMs = mayHold ? open.sinceMs + UNKNOWN_HOLD_MS : nowMs;
+    if (heldUntilMs > nowMs) this.#sessions.get(open.sidecar)?.hold(heldUntilMs, nowMs);
+    if (comesByMs > nowMs)
       this.#comesByMs = this.#comesByMs > nowMs ? Math.min(this.#comesByMs, comesByMs) : comesByMs;
-      open.state = { kind: 'early' };
+    if (Math.max(comesByMs, heldUntilMs) > nowMs) {
+      open.state = { kind: 'early', notBeforeMs: comesByMs > nowMs ? nowMs : nowMs + UNKNOWN_LOOK_MS };
       this.#early.add(open);
       return undefined;
     }

@@ -95,19 +95,17 @@ export class AskedCall implements Grant {
 
   #lookAt(part: Part, nowMs: number): void {
     const { desk, rules } = part;
+    const { request } = this.#options;
+    const lastMs = this.#sinceMs + Math.min(request.maxHoldMs, request.patienceMs ?? request.maxHoldMs);
+    if (nowMs < Math.min(desk.heldUntilMs, lastMs)) return;
     const isLate = nowMs >= desk.patientUntilMs(this.#sinceMs, this.#holdMs);
     if (isLate) desk.gaveUp();
     else if (!desk.isLost(nowMs)) return;
-    const { request } = this.#options;
     const hereAtMs = Math.max(
       ...rules.map((rule) => (mayBeAlone(rule) ? nowMs : desk.hereAtMs(rule, request, nowMs))),
     );
     if (hereAtMs <= nowMs) this.#goOnWithout(part, true);
-    else if (
-      isLate &&
-      hereAtMs > this.#sinceMs + Math.min(request.maxHoldMs, request.patienceMs ?? request.maxHoldMs)
-    )
-      this.#goOnWithout(part, false);
+    else if (isLate && hereAtMs > lastMs) this.#goOnWithout(part, false);
   }
 
   #ask({ desk, rules }: AskedPart): Part {

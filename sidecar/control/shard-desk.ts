@@ -29,6 +29,7 @@ export class ShardDesk {
   /** There is one, and it left a call without an answer. */
   #isSilent = false;
   #heardMs = Number.NEGATIVE_INFINITY;
+  #heldUntilMs = Number.NEGATIVE_INFINITY;
 
   /** `shares`: what the owner gives. `said` is told whenever there is something to `send`. */
   constructor(shard: number, shares: ShareHolder | undefined, said: () => void, nowMs: number) {
@@ -53,6 +54,11 @@ export class ShardDesk {
     const fromMs =
       this.#missingSinceMs === undefined ? sinceMs + holdMs : Math.max(sinceMs, this.#missingSinceMs);
     return fromMs + PARK_MS;
+  }
+
+  /** Until when the owner has said that it holds asks, whatever their limits allow. */
+  get heldUntilMs(): number {
+    return this.#heldUntilMs;
   }
 
   /** See `ShareHolder.hereAtMs`. An owner that says anything is not missing, though it may leave a call waiting. */
@@ -95,6 +101,7 @@ export class ShardDesk {
   take(reply: Reply, nowMs: number): void {
     this.#isSilent = false;
     this.#heardMs = nowMs;
+    if (reply.holdsMs !== undefined) this.#heldUntilMs = nowMs + reply.holdsMs + PARK_MS;
     for (const answer of this.#borrower.take(reply, nowMs)) {
       const answered = this.#waiting.get(answer.id);
       this.#waiting.delete(answer.id);
@@ -106,6 +113,7 @@ export class ShardDesk {
   connect(stream: OwnerStream | undefined, nowMs: number): void {
     if (stream === this.#stream) return;
     this.#stream = stream;
+    this.#heldUntilMs = Number.NEGATIVE_INFINITY;
     this.#isSilent = false;
     this.#missingSinceMs = stream === undefined ? nowMs : undefined;
     if (stream !== undefined) this.#borrower.repeat();

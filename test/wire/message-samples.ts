@@ -127,6 +127,7 @@ const answer: fc.Arbitrary<Answer> = fc.oneof(
 export const replies: fc.Arbitrary<Reply> = fc.record({
   ...{ shard: fc.nat(63), epoch: whole, session: uint32, inReplyTo: whole },
   spreads: fc.boolean(),
+  holdsMs: fc.integer({ min: 1, max: 15_000 }),
   closed: fc.array(whole, { maxLength: 4 }),
   equalParts: fc.array(
     fc.record({

@@ -29,8 +29,8 @@ export type Beginning = {
   readonly emptyAtMs: number;
 };
 
-/** `told`: the part in the last answer. */
-type Member = { isIdle: boolean; told: number };
+/** `told`: the part in the last answer. `isNewAmongOld`: see the method. */
+type Member = { isIdle: boolean; told: number; readonly isNewAmongOld: boolean };
 
 /** Time is whole monotonic milliseconds. */
 export class LimitBook {
@@ -114,6 +114,11 @@ export class LimitBook {
     return this.#members.has(id) && this.parts.partOf(id) <= ROUNDING;
   }
 
+  /** Did the sidecar come without a part, where others have parts of an earlier owner? */
+  isNewAmongOld(id: string): boolean {
+    return this.#members.get(id)?.isNewAmongOld === true;
+  }
+
   /** The rule has other numbers; undefined: it is gone. Of one that spreads out no more nothing may be held. */
   reshape(rule: LimitRule | undefined): void {
     this.#rule = rule ?? this.#rule;
@@ -125,7 +130,8 @@ export class LimitBook {
   report(id: string, report: EqualPartReport, nowMs: number): number {
     const known = this.#members.get(id);
     if (known === undefined && report.part > 0) this.#hear(report, nowMs);
-    this.#members.set(id, { isIdle: report.isIdle, told: known?.told ?? report.part });
+    const isNewAmongOld = known?.isNewAmongOld ?? (report.part === 0 && this.unheardEqual + this.#heard > 0);
+    this.#members.set(id, { isIdle: report.isIdle, told: known?.told ?? report.part, isNewAmongOld });
     const sinceMs = known === undefined ? this.unheardSinceMs(nowMs) : nowMs;
     this.parts.report(id, report, report.part > 0 ? sinceMs : undefined, nowMs);
     this.#isChanged = true;

@@ -97,10 +97,14 @@ export class ShareBook {
 
   /** Is less than half of it in use? */
   isCalm(nowMs: number): boolean {
-    const limit = this.#limit;
     this.free.refill(nowMs);
-    const isLight = limit.isBudget || 2 * this.#use.units(limit, nowMs) < limit.perMs * memoryMsOf(limit);
-    return isLight && 2 * this.#left > limit.burst;
+    return this.isLight(nowMs) && 2 * this.#left > this.#limit.burst;
+  }
+
+  /** Have calls lately used less than half of its rate, as far as this owner has seen? */
+  isLight(nowMs: number): boolean {
+    const limit = this.#limit;
+    return limit.isBudget || 2 * this.#use.units(limit, nowMs) < limit.perMs * memoryMsOf(limit);
   }
 
   /** What a sidecar holds, and what it uses; undefined for one that is not known. */

@@ -29,6 +29,8 @@ const SWEEP_MS = 150;
 const CLOSE_MS = 2_000;
 /** A book takes more memory than its bucket: beyond so many, none is opened only to be charged. */
 const MANY_BOOKS = 4_096;
+/** A sidecar that a new owner has not heard after this time is not waited for. Kubelet may need 90 s to bring it a new CA. */
+const UNHEARD_MS = 120_000;
 
 /** What one sidecar has of one bucket. */
 export type LentPart = Holding & {
@@ -48,6 +50,11 @@ export type AskedShares = {
   readonly kept: ReadonlyMap<Slot, number>;
   /** Until then others may give back what it lacks. */
   readonly comesByMs: number;
+  /**
+   * It is of a new sidecar, and lacks units of a lightly used rate of which a new owner does not know yet what is left. Older sidecars
+   * have their parts meanwhile; to deny this one would be for use that may never have been.
+   */
+  readonly isUnknown: boolean;
 };
 
 /** The sidecars as their owner knows them. */
@@ -135,14 +142,16 @@ export class ShareDesk {
   asked(asking: AskingCall, nowMs: number): AskedShares {
     const kept = new Map<Slot, number>();
     let comesByMs = nowMs;
+    let isUnknown = false;
     for (const { book, units } of this.#booksOf(asking, nowMs)) {
       book.note(asking.sidecar, asking.call, true);
       const asked = book.asked(asking.sidecar, units, nowMs);
       if (asked.kept > 0) kept.set(book.free.slot, asked.kept);
       comesByMs = Math.max(comesByMs, asked.comesByMs, this.#releasedByMs(book, units + asked.kept, nowMs));
+      isUnknown ||= book.free.level < units + asked.kept && this.#isUnknown(book, asking.sidecar, nowMs);
       for (const other of asked.recalled) this.#notify(other).dueBooks.add(book);
     }
-    return { kept, comesByMs };
+    return { kept, comesByMs, isUnknown };
   }
 
   /** See `ShareBook.recallAll`. */
@@ -319,6 +328,14 @@ export class ShareDesk {
     // While all of the limit is set aside, no wait that could be announced is true.
     if (of.unheardEqual === HALF) return nowMs + SWEEP_MS;
     return Math.max(this.#cameBackMs + SLOW_RECALL_MS, this.#takeover.heardByMs);
+  }
+
+  #isUnknown(book: ShareBook, sidecar: string, nowMs: number): boolean {
+    const { of } = book;
+    if (nowMs >= this.#takeover.startedAtMs + UNHEARD_MS || !of.isNewAmongOld(sidecar)) return false;
+    if (of.limit.isSlow || of.rule.shadow || !book.isLight(nowMs)) return false;
+    const knownMs = Math.max(this.#cameBackMs + SLOW_RECALL_MS, of.emptyAtMs + of.limit.fillMs);
+    return of.unheardEqual > 0 || nowMs < knownMs;
   }
 
   /** So many units may have been spent of any bucket of the limit, and nobody will say of which. */

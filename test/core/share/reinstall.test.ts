@@ -1,0 +1,71 @@
+// The control plane is installed again. Old sidecars reach it late, since they must get its new CA first; a new one is there at once.
+
+import { describe, expect, it } from 'vitest';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { createRate, MINUTE_MS } from './figures.ts';
+import { excessOf } from './meter.ts';
+import { type DecidedCall, SharedWorld } from './shared-world.ts';
+
+const RULE = createRate(600, MINUTE_MS);
+const OLD = [0, 1, 2];
+const NEW = 3;
+
+type Reinstall = {
+  /** `killOwner`: etcd stopped first, as that of the chart does. */
+  readonly end?: 'killOwner' | 'stopOwner';
+  /** From the start of the new sidecar until the first old one is back. */
+  readonly backMs: number;
+  /** Calls of each sidecar. */
+  readonly perS?: number;
+  readonly rule?: LimitRule;
+};
+
+function reinstall({ end = 'killOwner', backMs, perS = 1, rule = RULE }: Reinstall): readonly DecidedCall[] {
+  const world = new SharedWorld({ seed: 1, rule, sidecars: OLD.length });
+  const pace = (at: number): void => {
+    world.call(at);
+    world.agenda.at(world.nowMs + 1_000 / perS, () => pace(at));
+  };
+  for (const at of OLD) world.agenda.at(1_000, () => pace(at));
+  world.run(20_000);
+  world[end]();
+  for (const at of OLD) world.cutOff(at);
+  world.run(25_000);
+  world.startOwner();
+  world.run(3_000);
+  world.start(NEW, undefined);
+  world.agenda.at(world.nowMs + 500, () => pace(NEW));
+  for (const at of OLD) world.agenda.at(world.nowMs + backMs + 4_000 * at, () => world.heal(at));
+  world.run(backMs + 40_000);
+  return world.calls;
+}
+
+const waitsOf = (calls: readonly DecidedCall[]): number[] =>
+  calls.filter(({ sidecar }) => sidecar === NEW).map(({ atMs, cameMs }) => atMs - cameMs);
+
+describe('a new sidecar at a new owner that has not heard the old ones', () => {
+  it.each<Reinstall>([
+    { backMs: 600 },
+    { backMs: 5_000 },
+    { backMs: 70_000 },
+    { backMs: 600, end: 'stopOwner' },
+    { backMs: 12_000, end: 'stopOwner' },
+  ])('is denied nothing of a lightly used limit: %j', (given) => {
+    const calls = reinstall(given);
+    expect(waitsOf(calls).length).toBeGreaterThan(35);
+    expect(calls.filter(({ reason }) => reason !== '')).toEqual([]);
+  });
+
+  it('gets no more than a full limit has, is denied for that limit, and waits 15 s at most', () => {
+    const calls = reinstall({ backMs: 20_000, perS: 4 });
+    expect(excessOf(RULE, calls)).toBe(0);
+    const reasons = calls.filter(({ sidecar }) => sidecar === NEW).map(({ reason }) => reason);
+    expect(new Set(reasons)).toEqual(new Set(['', 'TOKEN_RATE_EXCEEDED']));
+    expect(Math.max(...waitsOf(calls))).toBeLessThan(16_000);
+  });
+
+  it('does not wait for a limit that only records', () => {
+    const calls = reinstall({ backMs: 12_000, rule: { ...RULE, shadow: true } });
+    expect(Math.max(...waitsOf(calls))).toBeLessThan(1_000);
+  });
+});
