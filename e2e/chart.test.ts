@@ -98,13 +98,22 @@ describe('the chart', () => {
     await expectHarmless(() => withMoreRights(() => helm('governance', 'rollback', 'limits', '1', ...WAIT)));
   }, 180_000);
 
-  it('has three of each with values-ha.yaml, and goes on when an etcd is lost', async () => {
-    await helm('governance', 'uninstall', 'limits', '--wait');
-    const values = ['--values', `${CHART}/values-ha.yaml`, '--set', 'crds.enabled=false'];
-    await helm('safe', 'install', 'safe', CHART, '--create-namespace', ...values, ...WAIT);
-    await expect(helm('safe', 'upgrade', 'safe', CHART, '--set', 'crds.enabled=false')).rejects.toThrow(
-      /etcd has 3 member/,
+  it('is installed again under another name, and enforces the policies that were there', async () => {
+    await expect(helm('safe', 'install', 'safe', CHART, '--dry-run=server')).rejects.toThrow(
+      /invalid ownership metadata/,
     );
+    await flyball.follow('docs/gitops.md#install-again-under-another-name', {
+      ...{ OLD_NAME: 'limits', OLD_SPACE: 'governance', NEW_NAME: 'safe', NEW_SPACE: 'safe' },
+      VALUES: `${CHART}/values-ha.yaml`,
+    });
+    await flyball.apply('policy.yaml', (text) => text.replace('limit: 600', 'limit: 590'));
+    await expect
+      .poll(() => flyball.conditionOf('Enforced'), { timeout: 120_000, interval: 1_000 })
+      .toMatchObject({ status: 'True', observedGeneration: 2 });
+  }, 480_000);
+
+  it('has three of each with values-ha.yaml, and goes on when an etcd is lost', async () => {
+    await expect(helm('safe', 'upgrade', 'safe', CHART)).rejects.toThrow(/etcd has 3 member/);
     await flyball.kubectl('delete', 'pod', 'safe-etcd-1', '-n', 'safe', '--wait=false');
     expect(await helm('safe', 'test', 'safe')).toContain('Phase:          Succeeded');
   }, 180_000);

@@ -1,0 +1,121 @@
+// An installation from rendered manifests, as docs/gitops.md has it. Each line builds on those before.
+
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { PodResource } from '../cli/doctor/resources.ts';
+import { Installation } from './installation.ts';
+
+const PATIENT = { timeout: 90_000, interval: 1_000 };
+const OPERATORS = ['-n', 'flyball', '--selector', 'app.kubernetes.io/component=operator'];
+
+/** Nothing listens there, on the node itself. */
+const UNPULLABLE = '127.0.0.1:1/flyball:next';
+
+const folder = mkdtempSync(join(tmpdir(), 'flyball-gitops-'));
+let flyball: Installation;
+
+beforeAll(async () => {
+  flyball = await Installation.create('flyball-gitops');
+}, 300_000);
+
+afterAll(async () => {
+  rmSync(folder, { recursive: true });
+  await flyball?.cluster.stop();
+});
+
+/** A line for each object: these fields of it. */
+function fieldsOf(fields: string, ...what: readonly string[]): Promise<string> {
+  return flyball.kubectl('get', ...what, '-o', `jsonpath={range .items[*]}${fields}{"\\n"}{end}`);
+}
+
+/** The pods of agents and of etcd, and how often their containers were restarted. */
+const restarts = (): Promise<string> =>
+  fieldsOf(
+    '{.metadata.uid} {..restartCount}',
+    ...['pods', '-A', '--selector', 'app.kubernetes.io/component!=operator'],
+    '--field-selector=metadata.namespace!=kube-system',
+  );
+
+/** What the control plane has made for the role with this uid: names, and contents. */
+async function ownedBy(uid: string): Promise<readonly string[]> {
+  const fields = '{.metadata.ownerReferences[*].uid}|{.metadata.namespace}/{.metadata.name} {.data.ca\\.crt}';
+  const text = await fieldsOf(`${fields}|END`, 'secrets,configmaps', '-A');
+  return text.split('|END\n').flatMap((each) => (each.includes(uid) ? (each.split('|')[1] ?? []) : []));
+}
+
+const roleUid = (): Promise<string> =>
+  flyball.kubectl('get', 'clusterrole', 'flyball', '-o', 'jsonpath={.metadata.uid}');
+
+/** Resolves once a change of the policy has gone through etcd to every sidecar. */
+async function changeLimit(limit: number): Promise<void> {
+  await flyball.apply('policy.yaml', (text) => text.replace('limit: 600', `limit: ${limit}`));
+  const generation = await fieldsOf('{.metadata.generation}', 'frlp', '-n', 'agents');
+  await expect
+    .poll(() => flyball.conditionOf('Enforced'), { ...PATIENT, timeout: 150_000 })
+    .toMatchObject({ status: 'True', observedGeneration: Number(generation) });
+}
+
+describe('an installation from rendered manifests', () => {
+  it('injects sidecars with its webhook on port 443', async () => {
+    const [values, manifests] = [join(folder, 'values.yaml'), join(folder, 'flyball.yaml')];
+    writeFileSync(values, 'webhook: {port: 443}');
+    await flyball.follow('docs/gitops.md#install-from-rendered-manifests', {
+      VALUES: values,
+      MANIFESTS: manifests,
+    });
+    await flyball.startAgents();
+    await changeLimit(600);
+  }, 600_000);
+
+  it('has its certificate checked by the doctor on that port', async () => {
+    const callAs = (value: string): Promise<string> => {
+      const patch = JSON.stringify([{ op: 'replace', path: '/webhooks/2/clientConfig/service/name', value }]);
+      return flyball.kubectl('patch', 'mutatingwebhookconfiguration/flyball', '--type=json', '-p', patch);
+    };
+    await callAs('not-in-the-certificate');
+    const examine = (): Promise<string> =>
+      flyball.cluster.run('sh', ['-c', 'kubectl flyball doctor --json || true']);
+    await expect.poll(examine, PATIENT).toContain('webhook-distrusted');
+    await callAs('flyball');
+  }, 240_000);
+
+  it('makes Secrets and CA bundles again when its role is replaced, and says so', async () => {
+    const before = await ownedBy(await roleUid());
+    expect(before).toHaveLength(4);
+    const etcdSecret = (path: string): Promise<string> =>
+      flyball.kubectl('get', 'secret/flyball-etcd', '-n', 'flyball', '-o', `jsonpath={.metadata.${path}}`);
+    await expect.poll(() => etcdSecret('ownerReferences[*].kind'), PATIENT).toContain('StatefulSet');
+    const etcdUid = await etcdSecret('uid');
+    await flyball.follow('docs/gitops.md#when-the-role-is-replaced');
+    const uid = await roleUid();
+    await expect.poll(() => ownedBy(uid), PATIENT).toEqual(before);
+    await expect
+      .poll(() => flyball.kubectl('logs', ...OPERATORS, '--tail=-1'), PATIENT)
+      .toContain('the ClusterRole was replaced');
+    expect(await etcdSecret('uid'), 'the Secret of etcd was deleted on the way').toBe(etcdUid);
+  }, 240_000);
+
+  it('starts new replicas after that, which the running etcd and sidecars trust', async () => {
+    const before = await restarts();
+    const deployment = ['deployment/flyball', '-n', 'flyball'];
+    await flyball.kubectl('set', 'env', ...deployment, `FLYBALL_SIDECAR_IMAGE=${UNPULLABLE}`);
+    await flyball.kubectl('rollout', 'status', ...deployment, '--timeout=4m');
+    await changeLimit(590);
+    expect(await restarts()).toBe(before);
+  }, 420_000);
+
+  it('gives a sidecar its old image back when the new one cannot be pulled', async () => {
+    await expect(flyball.kubectl('flyball', 'upgrade', '-n', 'agents')).rejects.toThrow(
+      /127.0.0.1:1\/flyball:next cannot be pulled .* runs flyball.dev\/flyball:0.1.0 again/,
+    );
+    const listed = await flyball.kubectl('get', 'pods', '-n', 'agents', '-o', 'json');
+    const { items } = JSON.parse(listed) as { readonly items: readonly PodResource[] };
+    const well = {
+      spec: { initContainers: [{ image: 'flyball.dev/flyball:0.1.0' }] },
+      status: { initContainerStatuses: [{ ready: true }], containerStatuses: [{ restartCount: 0 }] },
+    };
+    expect(items).toMatchObject([well, well, well]);
+  }, 300_000);
+});
