@@ -1638,6 +1638,14 @@ export type ShardReply = Message<"flyball.v1.ShardReply"> & {
    * @generated from field: repeated int64 closed = 11;
    */
   closed: bigint[];
+
+  /**
+   * Asks of this sidecar wait, for so many milliseconds at most, for units that are set aside for sidecars that the owner has not heard.
+   * The sidecar should not take the owner to be missing meanwhile.
+   *
+   * @generated from field: uint32 holds_ms = 155;
+   */
+  holdsMs: number;
 };
 
 /**
