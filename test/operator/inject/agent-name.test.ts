@@ -12,6 +12,7 @@ const owned = (kind: string, name: string, labels = {}): Metadata => ({
 
 it.each<[string, Metadata, string]>([
   ['a Deployment', owned('ReplicaSet', 'coder-6d4cf56db6', { 'pod-template-hash': '6d4cf56db6' }), 'coder'],
+  ['an Argo Rollout', owned('ReplicaSet', 'coder-7b9c', { 'rollouts-pod-template-hash': '7b9c' }), 'coder'],
   ['a ReplicaSet alone', owned('ReplicaSet', 'coder-blue'), 'coder-blue'],
   ['a StatefulSet', owned('StatefulSet', 'memory'), 'memory'],
   ['a Job', owned('Job', 'import-2'), 'import-2'],
