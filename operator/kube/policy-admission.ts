@@ -14,7 +14,7 @@ import type { Admission, AdmissionRequest } from './admission-server.ts';
 import type { Resource } from './api-client.ts';
 import { CHANGED_BY, toChangedBy } from './changed-by.ts';
 import type { Deletions } from './deletions.ts';
-import { idOf, toDocument } from './policy-resource.ts';
+import { markedIdOf, toDocument } from './policy-resource.ts';
 
 /** Longer names are cut. */
 const MAX_NAME = 256;
@@ -76,7 +76,7 @@ export class PolicyAdmission {
 }
 
 function identify({ kind, metadata }: Resource): string {
-  return idOf(kind as PolicyKind, mapOf(metadata));
+  return markedIdOf(kind as PolicyKind, mapOf(metadata));
 }
 
 /** The API server has not made the name yet that `generateName` asks for. */

@@ -38,13 +38,13 @@ export function readPolicyResource(
   { metadata, spec, status }: Resource,
   secrets: readonly string[] = [],
 ): PolicyResource {
-  const { name, namespace, uid, generation, annotations } = mapOf(metadata);
+  const { name, namespace, uid, generation } = mapOf(metadata);
   const document = toDocument(kind, { metadata, spec });
   const id = idOf(kind, { namespace, name });
   return {
     kind,
     id,
-    changedBy: readChangedBy(mapOf(annotations)[CHANGED_BY], { id, generation: Number(generation) }, secrets),
+    changedBy: authorOf(kind, mapOf(metadata), secrets),
     namespace: namespace === undefined ? undefined : String(namespace),
     name: String(name),
     uid: String(uid),
@@ -53,6 +53,19 @@ export function readPolicyResource(
     parsed: parsePolicy(document, 'stored'),
     status: mapOf(status),
   };
+}
+
+function authorOf(kind: PolicyKind, metadata: Resource, secrets: readonly string[]): string | undefined {
+  const annotation = mapOf(metadata.annotations)[CHANGED_BY];
+  const generation = Number(metadata.generation);
+  const read = (given: Resource) =>
+    readChangedBy(annotation, { id: markedIdOf(kind, given), generation }, secrets);
+  return read(metadata) ?? (generation === 1 ? read({ ...metadata, name: undefined }) : undefined);
+}
+
+/** The id that the mark of an author is for. The API server makes a name of `generateName` only after it has asked the webhook. */
+export function markedIdOf(kind: PolicyKind, { namespace, name, generateName }: Resource): string {
+  return idOf(kind, { namespace, name: name ?? `${generateName ?? ''}*` });
 }
 
 /** Only what people wrote. */

@@ -121,6 +121,14 @@ describe.skipIf(!hasKubernetes())('an operator', () => {
     expect(await until(record, (people) => people.length === 3)).toEqual(['ann', 'bob', 'dan']);
   });
 
+  it('keeps on record who created a policy with generateName', async () => {
+    const body = { ...policyOf(1), metadata: { generateName: 'trial-' } };
+    const { metadata } = await ask({ as: 'fay', method: 'POST', path: POLICIES, body });
+    await until(record, (people) => people.length === 4);
+    await ask({ as: 'gus', method: 'DELETE', path: `${POLICIES}/${mapOf(metadata).name}` });
+    expect((await until(record, (people) => people.length === 5)).slice(3)).toEqual(['fay', 'gus']);
+  });
+
   it('says how a policy stands, and gets in the way of nobody who applies it', async () => {
     const apply = (limit: number) =>
       ask({
