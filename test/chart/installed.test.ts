@@ -205,6 +205,27 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('a namespace that enforces', () 
     );
   });
 
+  // The API server gives each expression a budget, and denies the pod when that is spent.
+  it.each([
+    ['of the agent, which other webhooks copy', 'SETTING_'],
+    ['that say where the calls of containers go', 'FLYBALL_1_SETTING_'],
+  ])('takes a pod with 2,000 variables %s', async (_, prefix) => {
+    const env = Array.from({ length: 2_000 }, (__, at) => ({ name: `${prefix}${at}`, value: 'x' }));
+    const [sidecar] = injected(podOf({ env })).spec.initContainers ?? [];
+    const { body } = await create(injected(podOf({ env }), { env: [...env, ...(sidecar?.env ?? [])] }));
+    expect(body.message).toBeUndefined();
+  });
+
+  it('takes a pod of 30 containers that each have 8 sources of variables', async () => {
+    const containers = Array.from({ length: 30 }, (_, at) => ({
+      ...{ name: `agent-${at}`, image: 'example.com/agent:1' },
+      envFrom: Array.from({ length: 8 }, (__, source) => ({ configMapRef: { name: `c${at}-${source}` } })),
+    }));
+    const pod = injected({ metadata: { name: 'agent' }, spec: { ...podOf().spec, containers } });
+    expect(pod.spec.initContainers?.[0]?.env?.length).toBeGreaterThan(500);
+    expect((await create(pod)).body.message).toBeUndefined();
+  });
+
   it('lets a pod be changed, but not its sidecar into something else', async () => {
     expect(await create(injected(podOf()), '')).toMatchObject({ status: 201 });
     const patch = (path: string, body: unknown): Promise<ApiAnswer> =>

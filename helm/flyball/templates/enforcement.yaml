@@ -26,7 +26,8 @@ spec:
     expression: >-
       namespaceObject.metadata.labels.map(k, k != 'kubernetes.io/metadata.name', k + '=' + namespaceObject.metadata.labels[k])
   # Of any version, so that replicas of the old and of the new one can serve during an upgrade. Clouds put variables and tokens of
-  # their own into every container; what would make the sidecar run other code is refused.
+  # their own into every container; what would make the sidecar run other code is refused. Numbered variables, of which there
+  # may be thousands, are not compared with all others: that would spend the cost budget of the expression, and they may hold anything.
   - name: isGoverned
     expression: >-
       variables.inits.exists(c, c.name == 'flyball' &&
@@ -35,7 +36,7 @@ spec:
       c.?env.orValue([]).exists(e, e.name == 'FLYBALL_CONTROL' && e.?value.orValue('') == '{{ include "flyball.control" . }}') &&
       !has(c.envFrom) && !has(c.lifecycle) && !c.?env.orValue([]).exists(e, e.name.matches('^(NODE|LD|OPENSSL)_')) &&
       c.?env.orValue([]).filter(e, e.name.startsWith('FLYBALL_')).all(e, e.name.matches(variables.names) &&
-      c.env.exists_one(other, other.name == e.name)) &&
+      (e.name.matches('^FLYBALL_[0-9]') || c.env.exists_one(other, other.name == e.name))) &&
       c.?volumeMounts.orValue([]).all(m, m.mountPath.startsWith('/var/run/') && !m.mountPath.contains('..')))
   # Else a pod could choose which policies of the cluster hold for it, or whose.
   - name: isOfHere
