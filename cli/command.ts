@@ -1,5 +1,6 @@
 // What a command is: its words, its settings, and what it does.
 
+import type { LogLevel } from '../runtime/log.ts';
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
 
 /** Where a command reads from and writes to. */
@@ -7,10 +8,12 @@ export type Terminal = {
   readonly env: NodeJS.ProcessEnv;
   /** Results: what a pipe would want. */
   out(text: string): void;
-  /** Everything said to a person beside the result. */
-  err(text: string): void;
+  /** Everything said to a person beside the result. In a pod it is a line of the log, by default of the level `info`. */
+  err(text: string, level?: LogLevel): void;
+  /** In place of `err` for whole lines of the log, where `err` would make a line of each. */
+  writeLog?(lines: string): void;
   /** In place of `err` for what waits for the person, where `err` may keep a text for later. */
-  alert?(text: string): void;
+  alert?(text: string, level?: LogLevel): void;
   /** Whether what is said to a person goes to a screen, and not into a file or a pipe. */
   isErrOnScreen(): boolean;
   /** The next line of standard input; '' at its end. The question is shown where somebody types. */

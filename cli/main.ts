@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { isGiven, readSettings } from '../runtime/settings.ts';
 import { parseArguments, suggestion } from './arguments.ts';
-import { type Command, EXIT, type Program } from './command.ts';
+import { type Command, EXIT, type Program, type Terminal } from './command.ts';
 import { renderHelp, renderOverview } from './help.ts';
 import { createProcessTerminal } from './process-terminal.ts';
 
@@ -44,7 +44,16 @@ const FLYBALL: Omit<Program, 'commands'> = {
 /** The first word when we were started as kubectl-flyball. */
 const KUBE = 'kube';
 
-const terminal = createProcessTerminal();
+const terminal = await openTerminal(process.argv[2]);
+
+/** Injection sets the variable of a sidecar, Kubernetes that of an operator. */
+async function openTerminal(command: string | undefined): Promise<Terminal> {
+  const { FLYBALL_POD_STATE, KUBERNETES_SERVICE_HOST } = process.env;
+  const isInPod = command === 'serve' ? FLYBALL_POD_STATE : command === 'operator' && KUBERNETES_SERVICE_HOST;
+  if (!isInPod) return createProcessTerminal();
+  const { openPodTerminal } = await import('./pod-terminal.ts');
+  return openPodTerminal(createProcessTerminal(), command === 'serve' ? 'sidecar' : 'operator');
+}
 
 async function main(args: readonly string[]): Promise<number> {
   if (args[0] !== KUBE) return runProgram({ ...FLYBALL, commands: await loadCommands(args[0]) }, args);
@@ -97,7 +106,7 @@ function help(program: Program, name: string | undefined): number {
 }
 
 function refuse(called: string, problems: readonly string[]): number {
-  for (const problem of problems) terminal.err(`${called}: ${problem}\n`);
+  for (const problem of problems) terminal.err(`${called}: ${problem}\n`, 'error');
   terminal.err(`See ${called} --help\n`);
   return EXIT.usage;
 }

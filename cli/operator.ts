@@ -38,7 +38,7 @@ export const operator: Command<typeof TABLE> = {
       return EXIT.ok;
     } catch (error) {
       const message = error instanceof Error ? error.message : 'could not start';
-      terminal.err(`flyball operator: ${message}\n`);
+      terminal.err(`flyball operator: ${message}\n`, 'error');
       return error instanceof Problem && error.code === 'INVALID' ? EXIT.usage : EXIT.failed;
     }
   },

@@ -21,7 +21,7 @@ export function announcePolicies({
   let followed = 0;
   return (load, revision) => {
     if (load.kind === 'broken') {
-      terminal.err(describeBroken(load, revision));
+      terminal.err(describeBroken(load, revision), 'error');
       return;
     }
     if (settings.control !== undefined) {

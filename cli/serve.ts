@@ -54,7 +54,7 @@ export const serve: Command<typeof TABLE> = {
       settingsProblem(given) ??
       pageProblem(settings.pagePort === 'off' ? undefined : given.get('pagePort'), given);
     if (problem !== undefined) {
-      terminal.err(`flyball serve: ${problem}\n`);
+      terminal.err(`flyball serve: ${problem}\n`, 'error');
       return EXIT.usage;
     }
     const agent = settings.agent ?? UNKNOWN;
@@ -73,7 +73,7 @@ export const serve: Command<typeof TABLE> = {
       terminal,
     });
     if (started.kind === 'failed') {
-      for (const problem of started.problems) terminal.err(`flyball serve: ${problem}\n`);
+      for (const problem of started.problems) terminal.err(`flyball serve: ${problem}\n`, 'error');
       return EXIT.failed;
     }
     return serveUntilStopped(started.sidecar, settings, terminal);
@@ -83,7 +83,7 @@ export const serve: Command<typeof TABLE> = {
 /** Resolves to the exit code. */
 async function serveUntilStopped(
   sidecar: Sidecar,
-  { pagePort, control, summary }: SettingsOf<typeof TABLE>,
+  { pagePort, control, summary, podState }: SettingsOf<typeof TABLE>,
   terminal: Terminal,
 ): Promise<number> {
   const page = pagePort === 'off' || control !== undefined ? undefined : await servePage(sidecar, pagePort);
@@ -93,10 +93,13 @@ async function serveUntilStopped(
     return EXIT.failed;
   }
   const stopped = untilStopped();
-  terminal.err(describeServing(sidecar, page));
+  // In a pod, injection has led the agents here, and the control plane knows who spent what.
+  const isInPod = podState !== undefined;
+  terminal.err(isInPod ? `listening on http://127.0.0.1:${sidecar.port}` : describeServing(sidecar, page));
   await stopped;
   await sidecar.close();
-  terminal.err(renderSummary(summary, sidecar.usage(), { heading: 'who spent what', exitCode: EXIT.ok }));
+  const ending = { heading: 'who spent what', exitCode: EXIT.ok };
+  terminal.err(isInPod ? 'stopped' : renderSummary(summary, sidecar.usage(), ending));
   return EXIT.ok;
 }
 

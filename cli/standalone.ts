@@ -3,7 +3,6 @@
 import { hostname } from 'node:os';
 import { policyOf } from '../core/policy/plan.ts';
 import { policyLabel } from '../core/refusal.ts';
-import type { LineWriter } from '../runtime/line-writer.ts';
 import { createLog } from '../runtime/log.ts';
 import { Problem } from '../runtime/problem.ts';
 import type { Confirmation } from '../sidecar/identity/confirmation.ts';
@@ -24,6 +23,7 @@ import { createPolicyDirectory } from './policy-directory.ts';
 import { announcePolicies } from './policy-notes.ts';
 import { NO_STATE, userStateFolder } from './state-folder.ts';
 import { describeStop, describeTarget } from './stop/stop-words.ts';
+import { writerOf } from './terminal-writer.ts';
 
 /** What a sidecar of our own is started with. */
 export type Standalone = {
@@ -68,7 +68,7 @@ export async function startStandalone(standalone: Standalone): Promise<Started> 
         budgets: standalone.budgets,
         confirmation,
         approvalAsked: (asked) =>
-          alert(`flyball: ${describeWaiting(asked, standalone.settings, confirmation)}\n`),
+          alert(`flyball: ${describeWaiting(asked, standalone.settings, confirmation)}\n`, 'warn'),
       };
       const sidecar = await startSidecar({ ...standalone.settings, state, ...ports }, parts);
       return { kind: 'started', sidecar: confirmation ? offer(sidecar, confirmation, standalone) : sidecar };
@@ -77,7 +77,7 @@ export async function startStandalone(standalone: Standalone): Promise<Started> 
       if (takenPortOf(error) === undefined) break;
     }
   }
-  return { kind: 'failed', problems: [startProblem(failure)] };
+  return { kind: 'failed', problems: [startProblem(failure, standalone.settings)] };
 }
 
 function confirmationOf({
@@ -117,30 +117,19 @@ function toParts(
     limitWarned: ({ standing: { rule, usedPercent } }) => {
       if (rule.shadow) return;
       const name = `${policyLabel(policyOf(rule))} ${rule.limit}`;
-      terminal.err(`flyball: ${usedPercent} % of the limit ${name} is used\n`);
+      terminal.err(`flyball: ${usedPercent} % of the limit ${name} is used\n`, 'warn');
     },
     ...(callLimited && { callLimited }),
     stopFolder: settings.podState === undefined ? userStateFolder(terminal.env) : undefined,
     stopChanged: (stop, isLifted) =>
       terminal.err(
         `flyball: ${isLifted ? `the stop of ${describeTarget(stop.target)} is lifted` : describeStop(stop)}\n`,
+        'warn',
       ),
     approvalAnswered: (approval) => terminal.err(`flyball: ${describeAnswer(approval)}\n`),
     budgetChanged: (act, done) => terminal.err(`flyball: ${describeChange(act, done)}\n`),
-    runawayNoticed: (sentences) => terminal.err(`flyball: ${sentences}\n`),
+    runawayNoticed: (sentences) => terminal.err(`flyball: ${sentences}\n`, 'warn'),
     policiesChanged,
-  };
-}
-
-/** For the log: what else is said to people may have to wait, and so must it. */
-function writerOf({ err }: Terminal): LineWriter {
-  return {
-    write: (lines) => {
-      err(lines);
-      return true;
-    },
-    flushSync: () => undefined,
-    close: () => Promise.resolve(),
   };
 }
 
@@ -151,8 +140,10 @@ function takenPortOf(error: unknown): number | undefined {
   return code === 'EADDRINUSE' ? (port ?? 0) : takenPortOf(error.cause);
 }
 
-function startProblem(error: unknown): string {
+function startProblem(error: unknown, { podState }: SidecarSettings): string {
   const port = takenPortOf(error);
+  if (port !== undefined && podState !== undefined)
+    return `port ${port} is taken by another container of the pod; give that one another port`;
   if (port !== undefined)
     return `port ${port} is taken; choose others with --port and --health-port (0 = any)`;
   if (error instanceof Problem) return error.message;

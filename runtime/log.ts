@@ -90,6 +90,7 @@ export function createLog(options: LogOptions): Log {
       base: { process: options.process },
       formatters: { level: (label) => ({ level: label }) },
       serializers: {},
+      timestamp: writeTimes,
     },
     { write: (line: string) => options.writer.write(line) },
   );
@@ -97,6 +98,12 @@ export function createLog(options: LogOptions): Log {
     if (logger.isLevelEnabled(level)) logger[level](keepListed(fields ?? {}), message);
   };
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') };
+}
+
+/** One moment twice: `time` in milliseconds since 1970, and `timestamp` by ISO 8601 in UTC. */
+function writeTimes(): string {
+  const now = new Date();
+  return `,"time":${now.getTime()},"timestamp":"${now.toISOString()}"`;
 }
 
 function keepListed(fields: LogFields): Record<string, unknown> {

@@ -253,7 +253,9 @@ export class SidecarHub implements StreamListener {
   #logNamesakes({ namespace, name }: SidecarIdentity): void {
     const complaint = `${namespace}/${name}`;
     if (this.#isNew(complaint))
-      this.#options.log.warn('two sidecars have one name: give each its own with --pod', { name: complaint });
+      this.#options.log.warn('two sidecars have one name: outside Kubernetes, give each its own with --pod', {
+        name: complaint,
+      });
   }
 
   /** Was it not complained of before? */

@@ -42,10 +42,13 @@ export function createPriceLookup(prices: PriceTable, unpriced: UnpricedModels, 
     if (similar === undefined) return undefined;
     if (!told.has(model) && told.size < MAX_TOLD) {
       told.add(model);
-      log.warn('a model has no price and counts as another one: give its own with --prices', {
-        name: model,
-        value: similar.model,
-      });
+      log.warn(
+        'a model has no price and counts as another one: give its own in a price file (docs/prices.md)',
+        {
+          name: model,
+          value: similar.model,
+        },
+      );
     }
     return similar.price;
   });

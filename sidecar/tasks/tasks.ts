@@ -151,7 +151,9 @@ export class Tasks {
     for (const running of this.#running.values()) running.drain();
     const count = [...this.#running.values()].filter(({ task }) => task.state === 'running').length;
     if (count > 0)
-      this.#log.warn('tasks are running; those that outlast --grace fail, and may have run', { count });
+      this.#log.warn('tasks are running; those that outlast the grace period fail, and may have run', {
+        count,
+      });
   }
 
   /** Ends the running tasks for which a stop holds. To be called after the proxy has answered or broken off their open calls. */

@@ -33,7 +33,7 @@ function logged(fields: LogFields): Record<string, unknown> {
 
 describe('a log line', () => {
   it('is one JSON object with level, time, process, message and the given fields', () => {
-    const { time, ...rest } = logged({ upstream: 'openai', status: 200, durationMs: 12 });
+    const { time, timestamp, ...rest } = logged({ upstream: 'openai', status: 200, durationMs: 12 });
     expect(rest).toEqual({
       level: 'info',
       process: 'sidecar',
@@ -43,6 +43,7 @@ describe('a log line', () => {
       msg: 'something happened',
     });
     expect(time).toBeTypeOf('number');
+    expect(timestamp).toBe(new Date(Number(time)).toISOString());
   });
 
   it('holds no field that is not listed, whatever a caller passes', () => {
@@ -59,6 +60,7 @@ describe('a log line', () => {
       'msg',
       'process',
       'time',
+      'timestamp',
     ]);
   });
 
