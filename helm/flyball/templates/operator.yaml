@@ -93,6 +93,19 @@ spec:
         {{- if (.Values.approvals).keySecret }}
         - {name: approvals, containerPort: 15596}
         {{- end }}
+        # Each probe that fails is a Warning event. This one holds the two below back until the replica is ready, or for 50 s.
+        startupProbe:
+          exec:
+            command:
+            - /usr/local/bin/node
+            - --eval
+            - |
+              setTimeout(() => process.exit(), 50_000);
+              const again = () => setTimeout(ask, 200);
+              const ask = () => http.get('http://127.0.0.1:15592/readyz', (answer) => answer.resume().statusCode === 200 ? process.exit() : again()).on('error', again);
+              ask();
+          periodSeconds: 1
+          timeoutSeconds: 90
         readinessProbe: {httpGet: {path: /readyz, port: health}, periodSeconds: 2}
         livenessProbe: {httpGet: {path: /healthz, port: health}, periodSeconds: 10, failureThreshold: 6}
         # Until the API server knows that this replica ends, it goes on asking it about pods.
@@ -120,6 +133,7 @@ metadata:
   labels: {{- include "flyball.labels" . | nindent 4 }}
     app.kubernetes.io/component: operator
 spec:
+  ipFamilyPolicy: PreferDualStack
   selector: {{- include "flyball.selector" . | nindent 4 }}
     app.kubernetes.io/component: operator
   ports:
