@@ -98,9 +98,9 @@ export async function injectFile(
   { settings, placeOf }: InjectionTarget,
 ): Promise<number> {
   const injected = injectYaml(await read(file), ({ pod, namespace: named }) => {
-    const { namespace, namespaceLabels } = placeOf(named);
+    const { namespaceLabels, ...place } = placeOf(named);
     const labels = { [POD_KEYS.injectLabel.key]: 'enabled', ...namespaceLabels };
-    return injectSidecar(pod, { namespace, namespaceLabels: labels }, settings);
+    return injectSidecar(pod, { ...place, namespaceLabels: labels }, settings);
   });
   const said = injected.kind === 'invalid' ? injected.problems : injected.pods.flatMap(describe);
   for (const line of said) terminal.err(`flyball inject: ${toPrintable(line, MAX_LINE)}\n`);

@@ -1,88 +1,121 @@
-// Does a ResourceQuota keep pods with a sidecar from starting?
+// Do LimitRanges and ResourceQuotas have room for sidecars? Said before a pod is denied.
 
 import { INJECTION_SETTINGS } from '../../operator/inject/injection-settings.ts';
-import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
-import type { Check, Snapshot } from './check.ts';
-import { decide } from './injection-checks.ts';
-import { helmUpgrade, livePods, operatorsOf, variableOf } from './parts.ts';
-import type { PodResource, QuotaScope, ResourceQuota } from './resources.ts';
+import {
+  boundsIn,
+  type NamespaceBounds,
+  QUOTA_NAMES,
+  type QuotaScope,
+  type ResourceQuota,
+  scopesOf,
+} from '../../operator/inject/namespace-bounds.ts';
+import { amountsOf, qosClassOf } from '../../operator/inject/pod-resources.ts';
+import { readAmount, writeAmount } from '../../operator/inject/quantity.ts';
+import { readSettings } from '../../runtime/settings.ts';
+import type { Check, Finding, Snapshot } from './check.ts';
+import { operatorsOf, variableOf } from './parts.ts';
+import { type PlannedPods, plannedPods } from './planned-pods.ts';
+import type { PodResource } from './resources.ts';
 
-const CPU_LIMIT = 'limits.cpu';
+const rangeWithoutRoom: Check = {
+  name: 'limit-range-without-room',
+  title: 'The maximum of a LimitRange leaves too little for a sidecar: the next pod of a workload is denied.',
+  severity: 'mistake',
+  find: (cluster) =>
+    plannedIn(cluster, cluster.limitRanges).flatMap(({ namespace, workload, noRoom }) =>
+      noRoom === undefined
+        ? []
+        : {
+            where: `limitrange ${namespace}/${noRoom.limitRange}`,
+            problem: `${noRoom.problem} of ${workload}`,
+            fix: noRoom.fix,
+          },
+    ),
+};
 
-const withoutCpuLimit: Check = {
-  name: 'sidecar-without-cpu-limit',
-  title: `A ResourceQuota demands \`${CPU_LIMIT}\` of every container, and sidecars have no CPU limit: no new pod with a sidecar starts there.`,
+const quotaWithoutRoom: Check = {
+  name: 'quota-without-room',
+  title:
+    'A ResourceQuota has room for the pods of its namespace, but not for their sidecars: new pods are denied, or a rolling update stalls.',
   severity: 'mistake',
   find: (cluster) => {
-    const [operator] = operatorsOf(cluster);
-    if (operator === undefined || variableOf(operator, INJECTION_SETTINGS.cpuLimit.env)) return [];
-    return cluster.resourceQuotas
-      .filter((quota) => !hasDefaultLimit(cluster, quota) && refusesSidecar(cluster, quota))
-      .map(({ metadata: { name, namespace } }) => ({
-        where: `resourcequota ${namespace}/${name}`,
-        problem: `it demands ${CPU_LIMIT}, which sidecars do not have: no new pod with a sidecar starts there`,
-        fix: `${helmUpgrade(operator, 'sidecar.cpuLimit=1')}, or give these pods the annotation ${POD_KEYS.cpuLimit.key}: '1'`,
-      }));
+    const planned = plannedIn(cluster, cluster.resourceQuotas);
+    return cluster.resourceQuotas.flatMap((quota) => {
+      const { namespace } = quota.metadata;
+      const here = planned.filter((each) => each.namespace === namespace);
+      return findShortage(quota, here, boundsIn(namespace, cluster));
+    });
   },
 };
 
-export const QUOTA_CHECKS: readonly Check[] = [withoutCpuLimit];
+export const QUOTA_CHECKS: readonly Check[] = [rangeWithoutRoom, quotaWithoutRoom];
 
-function hasDefaultLimit({ limitRanges }: Snapshot, { metadata }: ResourceQuota): boolean {
-  return limitRanges
-    .filter((each) => each.metadata.namespace === metadata.namespace)
-    .some(({ spec }) => spec.limits.some((limit) => limit.type === 'Container' && limit.default?.cpu));
-}
-
-function refusesSidecar(cluster: Snapshot, quota: ResourceQuota): boolean {
-  const { hard, scopes = [], scopeSelector } = quota.spec;
-  if (hard?.[CPU_LIMIT] === undefined) return false;
-  const all: readonly QuotaScope[] = [
-    ...scopes.map((scopeName) => ({ scopeName, operator: 'Exists' as const })),
-    ...(scopeSelector?.matchExpressions ?? []),
-  ];
-  return nextPods(cluster, quota).some(
-    (pod) =>
-      all.every((scope) => isInScope(scope, pod)) &&
-      // A limit of the whole pod is enough for the quota.
-      pod.spec.resources?.limits?.cpu === undefined &&
-      pod.metadata.annotations?.[POD_KEYS.cpuLimit.key] === undefined &&
-      decide(cluster, pod).kind === 'injected',
-  );
-}
-
-/** Pods as they would be created next in the namespace of the quota. Where there are none yet, one that says nothing. */
-function nextPods(
+/** In the namespaces that have one of these objects. None without an installation. */
+function plannedIn(
   cluster: Snapshot,
-  { metadata: { namespace = '' } }: ResourceQuota,
-): readonly PodResource[] {
-  const templates = [...cluster.deployments, ...cluster.statefulSets].map(
-    ({ metadata, spec: { template } }): PodResource => ({
-      metadata: {
-        ...metadata,
-        labels: template.metadata?.labels ?? {},
-        annotations: template.metadata?.annotations ?? {},
-      },
-      spec: template.spec,
-    }),
-  );
-  // Those that run may have a sidecar already, and the next ones like them have not.
-  const running = livePods(cluster).map((pod) => ({ ...pod, spec: { ...pod.spec, initContainers: [] } }));
-  const here = [...templates, ...running].filter(({ metadata }) => metadata.namespace === namespace);
-  return here.length > 0 ? here : [{ metadata: { name: '', namespace }, spec: { containers: [] } }];
+  objects: Snapshot['limitRanges' | 'resourceQuotas'],
+): readonly PlannedPods[] {
+  const [operator] = operatorsOf(cluster);
+  if (operator === undefined) return [];
+  const env = { get: (name: string) => variableOf(operator, name) };
+  const read = readSettings(INJECTION_SETTINGS, { flag: { get: () => undefined }, env });
+  if (read.kind === 'invalid') return [];
+  const namespaces = new Set(objects.map(({ metadata }) => metadata.namespace ?? ''));
+  return [...namespaces].flatMap((namespace) => plannedPods(cluster, namespace, read.settings));
+}
+
+/** One finding for all amounts of the quota that are too small because of sidecars. */
+function findShortage(
+  quota: ResourceQuota,
+  planned: readonly PlannedPods[],
+  bounds: NamespaceBounds,
+): Finding[] {
+  const short = Object.entries(QUOTA_NAMES).flatMap(([name, [resource, side]]) => {
+    const hard = readAmount(resource, quota.spec.hard?.[name]) ?? Infinity;
+    const countOf = (spec: PodResource['spec']): number =>
+      scopesOf(quota).every((scope) => isInScope(scope, spec, bounds))
+        ? amountsOf(spec, resource, bounds).total[side]
+        : 0;
+    const before = demandOf(planned, ({ withoutSidecar }) => countOf(withoutSidecar));
+    const after = demandOf(planned, ({ withSidecar }) => countOf(withSidecar));
+    // A quota that had no room for a rolling update before is not blamed for that.
+    const needed = before.rolling <= hard ? after.rolling : after.steady;
+    if (before.steady > hard || needed <= hard) return [];
+    return [{ name, hard: writeAmount(resource, hard), needed: writeAmount(resource, needed) }];
+  });
+  if (short.length === 0) return [];
+  const { name, namespace } = quota.metadata;
+  const patch = { spec: { hard: Object.fromEntries(short.map((each) => [each.name, each.needed])) } };
+  const amounts = short.map((each) => `${each.needed} of ${each.name}, and it allows ${each.hard}`);
+  return [
+    {
+      where: `resourcequota ${namespace}/${name}`,
+      problem: `with their sidecars its pods need ${amounts.join('; ')}`,
+      fix: `kubectl patch resourcequota ${name} -n ${namespace} --type merge -p '${JSON.stringify(patch)}'`,
+    },
+  ];
+}
+
+/** Of all pods, and of these with one more, which a rolling update starts before it ends an old one. */
+function demandOf(planned: readonly PlannedPods[], amountOf: (pods: PlannedPods) => number) {
+  const steady = planned.reduce((sum, pods) => sum + pods.count * amountOf(pods), 0);
+  return { steady, rolling: steady + Math.max(0, ...planned.filter(({ surges }) => surges).map(amountOf)) };
 }
 
 /** As the API server decides it: `podMatchesScopeFunc` in pkg/quota/v1/evaluator/core/pods.go of Kubernetes. */
-function isInScope({ scopeName, operator, values = [] }: QuotaScope, { spec }: PodResource): boolean {
+function isInScope(
+  { scopeName, operator, values = [] }: QuotaScope,
+  spec: PodResource['spec'],
+  bounds: NamespaceBounds,
+): boolean {
   const { activeDeadlineSeconds, priorityClassName } = spec;
   switch (scopeName) {
     case 'Terminating':
       return activeDeadlineSeconds !== undefined;
     case 'NotTerminating':
       return activeDeadlineSeconds === undefined;
-    // A sidecar requests memory.
     case 'NotBestEffort':
-      return true;
+      return qosClassOf(spec, bounds) !== 'BestEffort';
     case 'PriorityClass':
       if (operator === 'In' || operator === 'NotIn')
         return values.some((value) => value === priorityClassName) === (operator === 'In');

@@ -17,8 +17,6 @@ export type PodResource = Labelled &
       readonly containers: readonly ImageContainer[];
       readonly activeDeadlineSeconds?: number;
       readonly priorityClassName?: string;
-      /** For all containers together. */
-      readonly resources?: { readonly limits?: Readonly<Record<string, string>> };
     };
     readonly status?: {
       readonly phase?: string;
@@ -54,6 +52,10 @@ export type ContainerStatus = {
 export type WorkloadResource = Labelled & {
   readonly spec: {
     readonly replicas?: number;
+    readonly strategy?: {
+      readonly type?: string;
+      readonly rollingUpdate?: { readonly maxSurge?: number | string };
+    };
     readonly template: Pick<Pod, 'metadata'> & {
       readonly spec: Omit<PodResource['spec'], 'volumes'> & {
         readonly volumes?: readonly { readonly name: string; readonly emptyDir?: unknown }[];
@@ -76,30 +78,7 @@ export type WebhookConfiguration = Labelled & {
   }[];
 };
 
-export type ResourceQuota = Named & {
-  readonly spec: {
-    readonly hard?: Readonly<Record<string, string>>;
-    readonly scopes?: readonly string[];
-    readonly scopeSelector?: { readonly matchExpressions?: readonly QuotaScope[] };
-  };
-};
-
-/** Which pods a quota is for. */
-export type QuotaScope = {
-  readonly scopeName: string;
-  readonly operator: 'In' | 'NotIn' | 'Exists' | 'DoesNotExist';
-  readonly values?: readonly string[];
-};
-
-/** What containers get that do not say it themselves. */
-export type LimitRange = Named & {
-  readonly spec: {
-    readonly limits: readonly {
-      readonly type: string;
-      readonly default?: Readonly<Record<string, string>>;
-    }[];
-  };
-};
+export type { LimitRange, ResourceQuota } from '../../operator/inject/namespace-bounds.ts';
 
 /** By which a node says that it is alive, twelve times in two minutes. */
 export type NodeLease = Named & {

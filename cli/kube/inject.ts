@@ -1,9 +1,11 @@
 // `kubectl flyball inject -f FILE`: the sidecar put into workloads, as the cluster's own installation would do it.
 
 import type { Labels } from '../../core/policy/selector.ts';
+import { boundsIn } from '../../operator/inject/namespace-bounds.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { Labelled } from '../doctor/resources.ts';
 import { INJECT_FILE, injectFile } from '../inject.ts';
+import { readBounds } from './bounds.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { findInstallation, injectionOf } from './installation.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
@@ -14,7 +16,7 @@ export const clusterInject = clusterCommand({
   usage: ['inject -f FILE|- [-n NAMESPACE]'],
   description:
     'Reads workloads and writes them with the sidecar in their pods, as the webhook does it in a labelled namespace: with the\n' +
-    'image and the settings of the installation, and the labels that the namespaces have in the cluster.',
+    'image and the settings of the installation, and the labels, LimitRanges and quotas that the namespaces have in the cluster.',
   examples: [
     ['kubectl flyball inject -f agent.yaml | kubectl apply -f -', 'where the webhook is not wanted'],
   ],
@@ -24,9 +26,10 @@ export const clusterInject = clusterCommand({
     if (file === undefined || words.length > 0)
       throw new Problem('INVALID', 'which workloads? For example: inject -f agent.yaml');
     const kubectl = new Kubectl(settings);
-    const [installation, namespaces, current] = await Promise.all([
+    const [installation, namespaces, bounds, current] = await Promise.all([
       findInstallation(kubectl),
       kubectl.list<Labelled>(['namespaces']),
+      readBounds(kubectl),
       settings.namespace ?? kubectl.currentNamespace(),
     ]);
     const labels = new Map<string, Labels>(
@@ -34,7 +37,11 @@ export const clusterInject = clusterCommand({
     );
     return injectFile(file, terminal, {
       settings: injectionOf(installation),
-      placeOf: (namespace = current) => ({ namespace, namespaceLabels: labels.get(namespace) ?? {} }),
+      placeOf: (namespace = current) => ({
+        namespace,
+        namespaceLabels: labels.get(namespace) ?? {},
+        bounds: boundsIn(namespace, bounds),
+      }),
     });
   },
 });

@@ -75,11 +75,30 @@ spec:
   terminationGracePeriodSeconds: 0
   containers: [{name: agent, image: 'example.com/agent:1', command: [node, -e, 'setInterval(() => {}, 1e6)']}]
 ---
-# Sidecars have no CPU limit.
+# No room for sidecars.
 apiVersion: v1
 kind: ResourceQuota
 metadata: {name: compute, namespace: early}
-spec: {hard: {limits.cpu: '8'}}
+spec: {hard: {requests.memory: 64Mi}}
+---
+apiVersion: v1
+kind: Namespace
+metadata: {name: tight, labels: {flyball.dev/inject: enabled}}
+---
+apiVersion: v1
+kind: LimitRange
+metadata: {name: sizes, namespace: tight}
+spec: {limits: [{type: Container, max: {memory: 100Mi}}]}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: small, namespace: tight}
+spec:
+  replicas: 0
+  selector: {matchLabels: {app: small}}
+  template:
+    metadata: {labels: {app: small}}
+    spec: {containers: [{name: agent, image: 'example.com/agent:1'}]}
 ---
 # An agent whose base URL is made of something else.
 apiVersion: v1

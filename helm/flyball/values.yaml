@@ -56,7 +56,7 @@ serviceAccount:
 sidecar:
   # CPU that it asks for. [quantity]
   cpu: 50m
-  # CPU that it may use; by default there is no limit, because a slowed sidecar slows every call. Set it where a ResourceQuota demands limits.cpu. [limit]
+  # CPU that it may use; by default there is a limit only where every container of the pod has one: see docs/resources.md. [limit]
   cpuLimit: ''
   # Memory that it asks for. [quantity]
   memory: 128Mi

@@ -45,7 +45,7 @@ export const INJECTION_SETTINGS = {
     flag: '--sidecar-cpu-limit',
     env: 'FLYBALL_SIDECAR_CPU_LIMIT',
     parser: quantity(),
-    doc: 'CPU that an injected sidecar may use; by default there is no limit. A slowed sidecar slows every call: set it where a ResourceQuota demands limits.cpu.',
+    doc: 'CPU that an injected sidecar may use; by default there is a limit only where every container of the pod has one: docs/resources.md.',
   },
   memory: {
     flag: '--sidecar-memory',

@@ -6,10 +6,12 @@ import { agentNameOf } from './agent-name.ts';
 import { governedVariables, type Lead, SIDECAR_ORIGIN, setVariables } from './container-environment.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
+import { type NamespaceBounds, NO_BOUNDS } from './namespace-bounds.ts';
 import { type OwnVariables, ownBaseUrls, ownProxy } from './own-variables.ts';
 import type { Container, EnvVariable, Pod } from './pod.ts';
 import { POD_KEYS, type ReadPodKeys, readPodKey, readPodKeys } from './pod-keys.ts';
 import { SIDECAR, sidecarContainer, sidecarVolumes, webhookVariables } from './sidecar-container.ts';
+import { fitSidecar } from './sidecar-resources.ts';
 import { ToldContainers } from './told-containers.ts';
 
 /** The annotation of a pod that says which of its calls do not go through its sidecar, and why. Whoever enforces policies reads it. */
@@ -19,7 +21,12 @@ export const UNGOVERNED = 'flyball.dev/ungoverned';
 const EVICTABLE = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes';
 
 /** Where a pod is created. */
-export type InjectionPlace = { readonly namespace: string; readonly namespaceLabels: Labels };
+export type InjectionPlace = {
+  readonly namespace: string;
+  readonly namespaceLabels: Labels;
+  /** Undefined where no cluster can be asked. */
+  readonly bounds?: NamespaceBounds | undefined;
+};
 
 /** What is to be done with a pod. Warnings are for the person who creates it, each one sentence. */
 export type Injection =
@@ -117,8 +124,11 @@ function inject(pod: Pod, place: InjectionPlace, settings: InjectionSettings, sa
   const { [NAMESPACE_NAME_LABEL]: _, ...otherLabels } = place.namespaceLabels;
   const upstreams = metadata?.annotations?.[POD_KEYS.upstreams.key];
   const { cpuLimit = settings.cpuLimit } = said.values;
+  const resources = fitSidecar(spec, { ...settings, cpuLimit }, place.bounds ?? NO_BOUNDS);
+  if (resources.kind === 'no-room')
+    return { kind: 'refused', problem: `${resources.problem}: ${resources.fix}` };
   const volumes = sidecarVolumes((spec.volumes ?? []).map(({ name }) => name));
-  const sidecar = sidecarContainer({ ...settings, cpuLimit }, volumes, [
+  const sidecar = sidecarContainer(settings, volumes, [
     { name: 'FLYBALL_AGENT', value: agent },
     { name: 'FLYBALL_AGENTS', value: agent },
     ...labelVariable('FLYBALL_LABELS', metadata?.labels ?? {}),
@@ -137,8 +147,9 @@ function inject(pod: Pod, place: InjectionPlace, settings: InjectionSettings, sa
         [EVICTABLE]: evictable,
       }),
       ...led.flatMap(({ patch }) => patch),
+      ...resources.patch,
       ...putFirst('volumes', spec.volumes, [volumes.identity, volumes.state]),
-      ...putFirst('initContainers', spec.initContainers, [sidecar]),
+      ...putFirst('initContainers', spec.initContainers, [{ ...sidecar, resources: resources.sidecar }]),
     ],
     warnings: [
       ...said.warnings,

@@ -61,8 +61,8 @@ export const POD_KEYS = {
     key: `${PREFIX}sidecar-cpu-limit`,
     kind: 'annotation',
     parser: quantity(),
-    otherwise: 'that of the installation, else no limit',
-    doc: 'CPU that the sidecar of the pod may use. A ResourceQuota for limits.cpu admits no pod without a limit for each container.',
+    otherwise: 'that of the installation, else [as the pod demands](resources.md)',
+    doc: 'CPU that the sidecar of the pod may use.',
   },
 } as const satisfies Readonly<Record<string, PodKey>>;
 

@@ -1,6 +1,7 @@
 // A pod as injection reads it: raw JSON, of which only these fields are looked at.
 
 import type { Labels } from '../../core/policy/selector.ts';
+import type { Quantities } from './quantity.ts';
 
 /** A pod, or the template of pods. It may hold any other field, and none of them is changed. */
 export type Pod = {
@@ -21,15 +22,20 @@ export type PodSpec = {
   readonly hostNetwork?: boolean;
   readonly hostPID?: boolean;
   readonly shareProcessNamespace?: boolean;
+  /** For all containers together. */
+  readonly resources?: Resources | null;
   readonly os?: { readonly name: string } | null;
   readonly containers: readonly Container[];
   readonly initContainers?: readonly Container[] | null;
   readonly volumes?: readonly { readonly name: string }[] | null;
 };
 
+export type Resources = { readonly requests?: Quantities | null; readonly limits?: Quantities | null };
+
 export type Container = {
   readonly name: string;
   readonly restartPolicy?: string;
+  readonly resources?: Resources | null;
   readonly command?: readonly string[] | null;
   readonly args?: readonly string[] | null;
   readonly env?: readonly EnvVariable[] | null;

@@ -2,12 +2,30 @@
 
 import type { SettingParser } from '../../runtime/setting-parsers.ts';
 
-const QUANTITY = /^(\d+(?:\.\d+)?)(m|k|[MGT]|[KMGT]i)?$/;
+/** What a sidecar needs of a node. Amounts are whole numbers: millicores and bytes. */
+export const COMPUTE_RESOURCES = ['cpu', 'memory'] as const;
+export type ComputeResource = (typeof COMPUTE_RESOURCES)[number];
 
-const FACTORS: Readonly<Record<string, number>> = {
-  ...{ m: 1e-3, k: 1e3, M: 1e6, G: 1e9, T: 1e12 },
-  ...{ Ki: 2 ** 10, Mi: 2 ** 20, Gi: 2 ** 30, Ti: 2 ** 40 },
+/** By resource. In a file that the API server has not seen yet, an amount may be a number. */
+export type Quantities = Readonly<Record<string, string | number>>;
+
+const SETTING = /^\d+(?:\.\d+)?(?:m|k|[MGT]|[KMGT]i)?$/;
+const QUANTITY = /^\+?(\d+\.?\d*|\.\d+)(?:[eE]([+-]?\d+)|([KMGTPE])i|([numkMGTPE]))?$/;
+
+/** Powers of ten. */
+const DECIMAL: Readonly<Record<string, number>> = {
+  n: -9,
+  u: -6,
+  m: -3,
+  k: 3,
+  M: 6,
+  G: 9,
+  T: 12,
+  P: 15,
+  E: 18,
 };
+
+export const MIB = 2 ** 20;
 
 /** With an amount that Kubernetes does not know, no pod could be created. */
 export function quantity(): SettingParser<string> {
@@ -17,18 +35,27 @@ export function quantity(): SettingParser<string> {
     hint,
     secret: false,
     parse: (text) =>
-      QUANTITY.test(text)
+      SETTING.test(text)
         ? { kind: 'valid', value: text }
         : { kind: 'invalid', problem: `is not an amount; write ${hint}` },
   };
 }
 
-/** The smaller of two amounts that `quantity` took, as it was written. */
-export function smaller(one: string, other: string): string {
-  return toNumber(other) < toNumber(one) ? other : one;
+/** In millicores or bytes, rounded up as Kubernetes does. Undefined for what is no amount. */
+export function readAmount(resource: ComputeResource, text: string | number | undefined): number | undefined {
+  const thousandths = resource === 'cpu' ? 3 : 0;
+  const [, digits, exponent, binary, decimal = ''] = QUANTITY.exec(String(text)) ?? [];
+  if (digits === undefined) return undefined;
+  // As a text, because 1.1 * 1000 is more than 1100.
+  const amount = Number(`${digits}e${Number(exponent ?? DECIMAL[decimal] ?? 0) + thousandths}`);
+  const whole = Math.ceil(amount * 1_024 ** (binary === undefined ? 0 : 'KMGTPE'.indexOf(binary) + 1));
+  return Number.isFinite(whole) ? whole : undefined;
 }
 
-function toNumber(text: string): number {
-  const [, amount, suffix = ''] = QUANTITY.exec(text) ?? [];
-  return Number(amount) * (FACTORS[suffix] ?? 1);
+/** Millicores or bytes, exactly, in the largest usual unit. */
+export function writeAmount(resource: ComputeResource, amount: number): string {
+  if (resource === 'cpu') return amount % 1_000 === 0 ? String(amount / 1_000) : `${amount}m`;
+  const units = [['Gi', 1_024 * MIB] as const, ['Mi', MIB] as const, ['Ki', 1_024] as const];
+  const [suffix, bytes] = units.find(([, each]) => amount > 0 && amount % each === 0) ?? ['', 1];
+  return `${amount / bytes}${suffix}`;
 }

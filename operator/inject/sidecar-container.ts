@@ -3,7 +3,7 @@
 import { CALL_PORT, GRPC_PORT, HEALTH_PORT } from '../../wire/ports.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import type { EnvVariable } from './pod.ts';
-import { smaller } from './quantity.ts';
+import { STARTUP_PROBE } from './startup-probe.ts';
 
 /** Name of the container. A pod that has one of this name is injected. */
 export const SIDECAR = 'flyball';
@@ -58,7 +58,6 @@ export function sidecarContainer(
   volumes: SidecarVolumes,
   env: readonly EnvVariable[],
 ) {
-  const { cpuLimit } = settings;
   return {
     name: SIDECAR,
     image: settings.image,
@@ -67,14 +66,8 @@ export function sidecarContainer(
     restartPolicy: 'Always',
     env: [...ownVariables(settings), ...otlpVariables(settings), ...env],
     ports: [{ name: 'flyball-metrics', containerPort: HEALTH_PORT }],
-    // The sidecar answers within 5 s, without a control plane too, so no agent waits for one.
-    startupProbe: { ...probe('/healthz'), periodSeconds: 1, failureThreshold: 60 },
-    readinessProbe: probe('/readyz'),
-    resources: {
-      // Kubernetes refuses a pod that requests more than its limit.
-      requests: { cpu: smaller(settings.cpu, cpuLimit ?? settings.cpu), memory: settings.memory },
-      limits: { ...(cpuLimit !== undefined && { cpu: cpuLimit }), memory: settings.memoryLimit },
-    },
+    startupProbe: STARTUP_PROBE,
+    readinessProbe: { httpGet: { path: '/readyz', port: HEALTH_PORT }, timeoutSeconds: 5 },
     securityContext: {
       runAsNonRoot: true,
       runAsUser: settings.uid,
@@ -109,10 +102,6 @@ function otlpVariables({ otlpEndpoint, otlpSignals, traceRatio }: InjectionSetti
     { name: 'FLYBALL_OTLP_SIGNALS', value: otlpSignals },
     { name: 'FLYBALL_TRACE_RATIO', value: String(traceRatio ?? 1) },
   ];
-}
-
-function probe(path: string) {
-  return { httpGet: { path, port: HEALTH_PORT }, timeoutSeconds: 5 };
 }
 
 function ownVariables({ control }: InjectionSettings): EnvVariable[] {

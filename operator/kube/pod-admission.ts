@@ -6,6 +6,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { type Injection, injectSidecar } from '../inject/injection.ts';
 import type { InjectionSettings } from '../inject/injection-settings.ts';
+import type { NamespaceBounds } from '../inject/namespace-bounds.ts';
 import type { Pod } from '../inject/pod.ts';
 import type { Admission, AdmissionRequest } from './admission-server.ts';
 import type { Resource } from './api-client.ts';
@@ -20,6 +21,8 @@ export type PodAdmissionOptions = {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Pick<OperatorMetrics, 'injections'>;
+  /** What a namespace demands of the resources of its pods, as far as that is known now. */
+  boundsOf?(namespace: string): NamespaceBounds;
   /** Of a namespace. */
   labelsOf(namespace: string): Promise<Labels>;
 };
@@ -35,7 +38,8 @@ export class PodAdmission {
   async admit({ object, namespace = '', dryRun }: AdmissionRequest): Promise<Admission> {
     const { settings, bundles, clock, log, metrics, labelsOf } = this.#options;
     const place = { namespace, namespaceLabels: await labelsOf(namespace) };
-    const injection = injectSidecar(object as unknown as Pod, place, settings);
+    const bounds = this.#options.boundsOf?.(namespace);
+    const injection = injectSidecar(object as unknown as Pod, { ...place, bounds }, settings);
     if (dryRun !== true) {
       // A sidecar waits for it. A pod that got none would never have one.
       if (injection.kind === 'injected')

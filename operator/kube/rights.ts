@@ -25,6 +25,13 @@ type Installed = Pick<OperatorSettings, 'namespace' | 'service' | 'ownEtcd'>;
 /** Earlier charts do not grant it, and an operator runs without it: see dead-pods.ts. */
 const READ_NODES: Right = { group: '', resources: ['nodes'], verbs: ['get'] };
 
+/** Nor this: without it sidecars are fitted to their pods, but not to their namespaces. */
+const READ_BOUNDS: Right = {
+  group: '',
+  resources: ['limitranges', 'resourcequotas'],
+  verbs: ['list', 'watch'],
+};
+
 /** Nor this: without it nobody can sign in to the page. */
 const REVIEW_ACCESS: Right = {
   group: 'authorization.k8s.io',
@@ -41,6 +48,7 @@ export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Ri
       { group: 'flyball.dev', resources: policies, verbs: read },
       { group: 'flyball.dev', resources: policies.map((each) => `${each}/status`), verbs: ['patch'] },
       { group: '', resources: ['pods', 'namespaces'], verbs: read },
+      READ_BOUNDS,
       READ_NODES,
       { group: '', resources: ['configmaps'], verbs: ['create'] },
       { group: '', resources: ['configmaps'], names: [CA_CONFIG_MAP], verbs: ['patch', 'delete'] },
@@ -68,7 +76,7 @@ export async function checkRights(client: Pick<ApiClient, 'send'>, installed: In
   const { cluster, own } = rightsOf(installed);
   const wanted = [
     ...cluster
-      .filter((right) => right !== READ_NODES && right !== REVIEW_ACCESS)
+      .filter((right) => right !== READ_BOUNDS && right !== READ_NODES && right !== REVIEW_ACCESS)
       .flatMap((right) => toQuestions(right)),
     ...own.flatMap((right) => toQuestions(right, installed.namespace)),
   ];

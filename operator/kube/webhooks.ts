@@ -5,6 +5,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { InjectionSettings } from '../inject/injection-settings.ts';
+import { BoundsWatch } from './admission/bounds-watch.ts';
 import { AdmissionServer } from './admission-server.ts';
 import type { ApiClient } from './api-client.ts';
 import type { Certificates } from './certificates.ts';
@@ -54,7 +55,12 @@ export async function serveWebhooks(parts: WebhookParts): Promise<void> {
   const { certificates, owner, access, watch, policies, deletions, events } = parts;
   const bundles = spreadTrust(parts);
   const labelsOf = (namespace: string): Promise<Labels> => watch.labelsOf(namespace);
-  const pods = new PodAdmission({ settings: injection, bundles, events, clock, log, metrics, labelsOf });
+  const bounds = new BoundsWatch(client, log);
+  lifecycle.onStop('bounds watch', () => bounds.close(), 0);
+  const pods = new PodAdmission({
+    ...{ settings: injection, bundles, events, clock, log, metrics, labelsOf },
+    boundsOf: (namespace) => bounds.boundsOf(namespace),
+  });
   const exists = (id: string): boolean => policies.resources.some((policy) => policy.id === id);
   const changes = new PolicyAdmission({ deletions, clock, log, exists, secrets: () => certificates.secrets });
   const server = new AdmissionServer({

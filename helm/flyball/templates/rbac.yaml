@@ -26,6 +26,10 @@ rules:
 - apiGroups: ['']
   resources: [pods, namespaces]
   verbs: [get, list, watch]
+# The CPU and memory of a sidecar must fit its namespace.
+- apiGroups: ['']
+  resources: [limitranges, resourcequotas]
+  verbs: [list, watch]
 # A pod that was deleted by force may run on while its node is not Ready.
 - apiGroups: ['']
   resources: [nodes]

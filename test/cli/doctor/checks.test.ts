@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Snapshot } from '../../../cli/doctor/check.ts';
 import { CHECKS, diagnose } from '../../../cli/doctor/checks.ts';
-import type { PodResource, ResourceQuota } from '../../../cli/doctor/resources.ts';
+import type { PodResource } from '../../../cli/doctor/resources.ts';
 import { mapOf } from '../../../core/policy/finding.ts';
 import {
   agentPod,
@@ -35,10 +35,13 @@ function policies(...given: Snapshot['policies']): Partial<Snapshot> {
   return { policies: given };
 }
 
-function cpuQuota(spec: ResourceQuota['spec'] = {}): Pick<Snapshot, 'resourceQuotas'> {
-  const metadata = { name: 'compute', namespace: 'agents' };
-  return { resourceQuotas: [{ metadata, spec: { hard: { 'limits.cpu': '8' }, ...spec } }] };
-}
+const BOUNDS = { name: 'bounds', namespace: 'agents' };
+
+/** With a Deployment that has no pod yet. */
+const WITH_PLANNED = [
+  ...HEALTHY.deployments,
+  { metadata: { name: 'next', namespace: 'agents' }, spec: { template: { spec: barePod().spec } } },
+];
 
 /** A replica that has not seen the sidecar agents/lost for so long. */
 function missing(missingMs: number): Snapshot['replicas'][number] {
@@ -160,9 +163,17 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<Snapshot>, sa
     /calls of 1 pod go past the sidecar: a proxy is unknown.*kubectl edit deployment\/review/,
   ],
   [
-    'sidecar-without-cpu-limit',
-    cpuQuota(),
-    /^.*resourcequota agents\/compute: it demands limits\.cpu.*--set sidecar\.cpuLimit=1, or .*flyball\.dev\/sidecar-cpu-limit: '1'/,
+    'quota-without-room',
+    { resourceQuotas: [{ metadata: BOUNDS, spec: { hard: { memory: '64Mi' } } }], deployments: WITH_PLANNED },
+    /resourcequota agents\/bounds: with their sidecars its pods need 256Mi of memory, and it allows 64Mi/,
+  ],
+  [
+    'limit-range-without-room',
+    {
+      limitRanges: [{ metadata: BOUNDS, spec: { limits: [{ type: 'Container', max: { memory: '64Mi' } }] } }],
+      deployments: WITH_PLANNED,
+    },
+    /limitrange agents\/bounds: .* too little for the sidecar of deployment\/next.*kubectl patch limitrange/,
   ],
   [
     'image-not-pulled',
@@ -322,63 +333,6 @@ describe('the doctor', () => {
     };
     const replicas = [{ ...replica, control }] as unknown as Snapshot['replicas'];
     expect(lines({ ...HEALTHY, replicas })).toEqual([]);
-  });
-
-  it.each<[string, Partial<Snapshot>]>([
-    ['demands other amounts', cpuQuota({ hard: { 'limits.memory': '8Gi', 'requests.cpu': '4' } })],
-    ['is for pods that end', cpuQuota({ scopes: ['NotBestEffort', 'Terminating'] })],
-    [
-      'is for pods of another priority',
-      cpuQuota({
-        scopeSelector: {
-          matchExpressions: [{ scopeName: 'PriorityClass', operator: 'In', values: ['high'] }],
-        },
-      }),
-    ],
-    ['is in a namespace without sidecars', { ...cpuQuota(), ...namespaceWith({}) }],
-    [
-      'has a LimitRange beside it that gives every container a CPU limit',
-      {
-        ...cpuQuota(),
-        limitRanges: [
-          {
-            metadata: { name: 'defaults', namespace: 'agents' },
-            spec: { limits: [{ type: 'Container', default: { cpu: '1' } }] },
-          },
-        ],
-      },
-    ],
-    [
-      'finds a limit at sidecars because the installation has one',
-      { ...cpuQuota(), deployments: [operatorOf('flyball', 2, { FLYBALL_SIDECAR_CPU_LIMIT: '1' })] },
-    ],
-    [
-      'finds a limit at sidecars because their pods have the annotation',
-      {
-        ...cpuQuota(),
-        pods: [
-          ...[OPERATOR, ETCD],
-          {
-            ...AGENT,
-            metadata: { ...AGENT.metadata, annotations: { 'flyball.dev/sidecar-cpu-limit': '1' } },
-          },
-        ],
-      },
-    ],
-    [
-      'finds a limit of the whole pod',
-      {
-        ...cpuQuota(),
-        pods: [OPERATOR, ETCD, { ...AGENT, spec: { ...AGENT.spec, resources: { limits: { cpu: '2' } } } }],
-      },
-    ],
-  ])('is content with a ResourceQuota that %s', (_why, change) => {
-    expect(lines({ ...HEALTHY, ...change })).toEqual([]);
-  });
-
-  it('looks at the quota of a namespace before there is a pod', () => {
-    const found = lines({ ...HEALTHY, ...cpuQuota(), policies: [], pods: [OPERATOR, ETCD] });
-    expect(found).toEqual([expect.stringMatching(/^sidecar-without-cpu-limit /)]);
   });
 
   it('believes no Deployment that only has the labels of an operator', () => {

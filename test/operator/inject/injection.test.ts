@@ -94,7 +94,7 @@ it('a pod keeps volumes that have the names of ours, and what it says of them', 
 it.each<[installation: string | undefined, annotation: string | undefined, request: string, limit?: string]>([
   [undefined, undefined, '50m'],
   ['1', undefined, '50m', '1'],
-  [undefined, '0.5', '50m', '0.5'],
+  [undefined, '0.5', '50m', '500m'],
   ['1', '500m', '50m', '500m'],
   ['1', '20m', '20m', '20m'],
 ])('a sidecar with the CPU limit %s of the installation and %s of the pod has %s and %s', (...row) => {

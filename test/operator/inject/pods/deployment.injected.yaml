@@ -185,23 +185,19 @@ spec:
         - name: flyball-metrics
           containerPort: 15582
         startupProbe:
-          httpGet:
-            path: /healthz
-            port: 15582
-          timeoutSeconds: 5
+          exec:
+            command:
+            - /usr/local/bin/node
+            - --eval
+            - (function wait() { net.connect(15581, '127.0.0.1', () => process.exit()).on('error', () => setTimeout(wait, 50)) })()
           periodSeconds: 1
-          failureThreshold: 60
+          timeoutSeconds: 60
+          failureThreshold: 3
         readinessProbe:
           httpGet:
             path: /readyz
             port: 15582
           timeoutSeconds: 5
-        resources:
-          requests:
-            cpu: 50m
-            memory: 128Mi
-          limits:
-            memory: 512Mi
         securityContext:
           runAsNonRoot: true
           runAsUser: 15580
@@ -220,6 +216,12 @@ spec:
           readOnly: true
         - name: flyball-state
           mountPath: /var/run/flyball-state
+        resources:
+          requests:
+            cpu: 50m
+            memory: 128Mi
+          limits:
+            memory: 512Mi
       - name: prepare
         image: example.com/prepare:1
         env:

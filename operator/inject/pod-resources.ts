@@ -1,0 +1,79 @@
+// The CPU and memory of a pod as the API server counts them: `SetDefaults_Pod`, the admission plugin LimitRanger and `ComputePodQOS` of
+// Kubernetes 1.36. A template has had no defaults yet, so they are applied here.
+
+import { type NamespaceBounds, rangeAmounts } from './namespace-bounds.ts';
+import type { PodSpec, Resources } from './pod.ts';
+import { COMPUTE_RESOURCES, type ComputeResource, readAmount } from './quantity.ts';
+
+/** Of one resource, in millicores or bytes; undefined where none is stated. */
+export type Amounts = { readonly request: number | undefined; readonly limit: number | undefined };
+
+/** One resource of a pod. */
+export type PodAmounts = {
+  /** Of each container, init containers too. */
+  readonly containers: readonly Amounts[];
+  /** The most that its containers have at one time. */
+  readonly sum: { readonly request: number; readonly limit: number };
+  /** Those of `spec.resources`. */
+  readonly podLevel: Amounts;
+  /** What LimitRanges and quotas count: `podLevel`, else `sum`. */
+  readonly total: { readonly request: number; readonly limit: number };
+};
+
+export function amountsOf(spec: PodSpec, resource: ComputeResource, bounds: NamespaceBounds): PodAmounts {
+  const all = [...(spec.initContainers ?? []), ...spec.containers];
+  const written = all.map(({ resources }) => {
+    const { request, limit } = read(resources, resource);
+    return { request: request ?? limit, limit };
+  });
+  const [request, limit] = (['defaultRequest', 'default'] as const).map(
+    (field) => rangeAmounts(bounds, 'Container', field, resource).at(-1)?.amount,
+  );
+  const containers = written.map((own) => ({ request: own.request ?? request, limit: own.limit ?? limit }));
+  const sum = { request: peakOf(spec, containers, 'request'), limit: peakOf(spec, containers, 'limit') };
+  const podLevel = podLevelOf(spec, resource, written);
+  const total = { request: podLevel.request ?? sum.request, limit: podLevel.limit ?? sum.limit };
+  return { containers, sum, podLevel, total };
+}
+
+/** The class by which Kubernetes chooses whom to evict. */
+export function qosClassOf(
+  spec: PodSpec,
+  bounds: NamespaceBounds,
+): 'Guaranteed' | 'Burstable' | 'BestEffort' {
+  const all = COMPUTE_RESOURCES.map((resource) => amountsOf(spec, resource, bounds));
+  const isStated = ({ request = 0, limit = 0 }: Amounts): boolean => request + limit > 0;
+  const podLevel = all.map((each) => each.podLevel);
+  const deciding = podLevel.some(isStated) ? podLevel : all.flatMap(({ containers }) => containers);
+  if (!deciding.some(isStated)) return 'BestEffort';
+  return deciding.every((each) => isStated(each) && each.request === each.limit) ? 'Guaranteed' : 'Burstable';
+}
+
+function read(resources: Resources | null | undefined, resource: ComputeResource): Amounts {
+  return {
+    request: readAmount(resource, resources?.requests?.[resource]),
+    limit: readAmount(resource, resources?.limits?.[resource]),
+  };
+}
+
+/** A pod with any limit of its own requests what its containers do, or else its limit. */
+function podLevelOf(spec: PodSpec, resource: ComputeResource, containers: readonly Amounts[]): Amounts {
+  const { request, limit } = read(spec.resources, resource);
+  if (request !== undefined || Object.keys(spec.resources?.limits ?? {}).length === 0)
+    return { request, limit };
+  const isRequested = containers.some((each) => each.request !== undefined);
+  return { request: isRequested ? peakOf(spec, containers, 'request') : limit, limit };
+}
+
+/** An init container that ends runs only beside the native sidecars before it. */
+function peakOf({ initContainers }: PodSpec, containers: readonly Amounts[], side: keyof Amounts): number {
+  let running = 0;
+  let peak = 0;
+  for (const [position, amounts] of containers.entries()) {
+    const init = initContainers?.[position];
+    const withIt = running + (amounts[side] ?? 0);
+    peak = Math.max(peak, withIt);
+    if (init === undefined || init.restartPolicy === 'Always') running = withIt;
+  }
+  return peak;
+}

@@ -1,0 +1,197 @@
+// The CPU and memory of a sidecar: what the installation wants, changed as little as its pod and its namespace demand. A pod that the API
+// server admits without the sidecar is admitted with it, and a Guaranteed one stays so. docs/resources.md has the rules.
+
+import type { InjectionSettings } from './injection-settings.ts';
+import { type JsonPatchOperation, pointer } from './json-patch.ts';
+import {
+  type NamespaceBounds,
+  QUOTA_NAMES,
+  type RangeAmount,
+  rangeAmounts,
+  scopesOf,
+} from './namespace-bounds.ts';
+import type { PodSpec, Resources } from './pod.ts';
+import { type Amounts, amountsOf, type PodAmounts, qosClassOf } from './pod-resources.ts';
+import { type ComputeResource, MIB, readAmount, writeAmount } from './quantity.ts';
+
+export type WantedResources = Pick<InjectionSettings, 'cpu' | 'cpuLimit' | 'memory' | 'memoryLimit'>;
+
+/** A LimitRange under which no sidecar could run. `problem` is one clause, `fix` a command. */
+export type NoRoom = {
+  readonly kind: 'no-room';
+  readonly limitRange: string;
+  readonly problem: string;
+  readonly fix: string;
+};
+
+export type SidecarResources =
+  | {
+      readonly kind: 'fitted';
+      readonly sidecar: Resources;
+      /** Of `spec.resources`, where the pod has that. */
+      readonly patch: readonly (JsonPatchOperation & { readonly value: Resources })[];
+    }
+  | NoRoom;
+
+/** With less, a sidecar runs out of memory under load, or takes minutes to start. */
+const LEAST_LIMIT = { cpu: 50, memory: 128 * MIB } as const;
+
+/** A CPU limit that nobody chose lies between these. Calls are served by one thread, so more than a core is of no use. */
+const LOW_CPU_LIMIT = 250;
+const HIGH_CPU_LIMIT = 1_000;
+
+export function fitSidecar(
+  spec: PodSpec,
+  wanted: WantedResources,
+  bounds: NamespaceBounds,
+): SidecarResources {
+  const qosClass = qosClassOf(spec, bounds);
+  if (qosClass === 'BestEffort' && sparesBestEffort(bounds))
+    return { kind: 'fitted', sidecar: {}, patch: [] };
+  const fitOne = (resource: ComputeResource): Fitted | NoRoom => {
+    const pod = amountsOf(spec, resource, bounds);
+    const situation = { resource, pod, bounds, isGuaranteed: qosClass === 'Guaranteed' };
+    return fitResource(resource === 'cpu' ? wantedCpu(wanted, situation) : wantedMemory(wanted), situation);
+  };
+  const [cpu, memory] = [fitOne('cpu'), fitOne('memory')];
+  if (cpu.kind === 'no-room') return cpu;
+  if (memory.kind === 'no-room') return memory;
+  const sidecar = write(cpu.sidecar, memory.sidecar);
+  if (spec.resources == null) return { kind: 'fitted', sidecar, patch: [] };
+  const value = write(cpu.podLevel, memory.podLevel, spec.resources);
+  return { kind: 'fitted', sidecar, patch: [{ op: 'replace', path: pointer('spec', 'resources'), value }] };
+}
+
+/** One request of the sidecar would bring the pod under such a quota, which then denies it for the containers without any. */
+function sparesBestEffort({ resourceQuotas }: NamespaceBounds): boolean {
+  return resourceQuotas.some(
+    (quota) =>
+      scopesOf(quota).some(({ scopeName }) => scopeName === 'NotBestEffort') &&
+      Object.keys(QUOTA_NAMES).some((name) => quota.spec.hard?.[name] !== undefined),
+  );
+}
+
+type Situation = {
+  readonly resource: ComputeResource;
+  readonly pod: PodAmounts;
+  readonly bounds: NamespaceBounds;
+  readonly isGuaranteed: boolean;
+};
+
+type Own = Amounts & { readonly request: number };
+type Fitted = { readonly kind: 'fitted'; readonly sidecar: Own; readonly podLevel: Amounts };
+
+function wantedMemory({ memory, memoryLimit }: WantedResources): Own {
+  return { request: readAmount('memory', memory) ?? 0, limit: readAmount('memory', memoryLimit) };
+}
+
+/** Whatever demands a CPU limit of each container (a quota, a LimitRange, a policy engine), the pod shows it: all of its own have one. */
+function wantedCpu({ cpu, cpuLimit }: WantedResources, { pod, isGuaranteed }: Situation): Own {
+  const request = readAmount('cpu', cpu) ?? 0;
+  if (cpuLimit !== undefined) return { request, limit: readAmount('cpu', cpuLimit) };
+  const limits = pod.containers.flatMap(({ limit }) => limit ?? []);
+  if (limits.length < pod.containers.length) return { request, limit: undefined };
+  // The limit of a Guaranteed pod is reserved on its node.
+  const likeTheAgent = isGuaranteed ? 0 : Math.min(Math.max(...limits), HIGH_CPU_LIMIT);
+  return { request, limit: Math.max(request, LOW_CPU_LIMIT, likeTheAgent) };
+}
+
+/** The strictest of what LimitRanges say about containers, or about pods. */
+function rangeOf({ bounds, resource }: Situation, type: 'Container' | 'Pod') {
+  const [maxAt] = rangeAmounts(bounds, type, 'max', resource);
+  const [ratio] = rangeAmounts(bounds, type, 'maxLimitRequestRatio', resource);
+  return {
+    min: rangeAmounts(bounds, type, 'min', resource).at(-1)?.amount ?? 0,
+    max: maxAt?.amount ?? Infinity,
+    maxAt,
+    leastRequest: (limit = 0): number =>
+      ratio === undefined ? 0 : leastRequest(resource, limit, ratio.amount),
+  };
+}
+
+/** The API server divides in floating point, where a quotient that is exactly the ratio may come out above it. */
+function leastRequest(resource: ComputeResource, limit: number, ratioThousandths: number): number {
+  const step = resource === 'cpu' ? 1 : MIB;
+  const request = Math.ceil((limit * 1_000) / ratioThousandths / step) * step;
+  return Math.min(limit, (limit / request) * 1_000 > ratioThousandths ? request + step : request);
+}
+
+function fitResource(wanted: Own, situation: Situation): Fitted | NoRoom {
+  const { resource, pod } = situation;
+  const [each, whole] = [rangeOf(situation, 'Container'), rangeOf(situation, 'Pod')];
+  const used = Math.max(pod.total.request, pod.total.limit);
+  // It is denied without the sidecar too, and the API server says why.
+  if (used > whole.max) return { kind: 'fitted', sidecar: wanted, podLevel: pod.podLevel };
+  const { limit: wantedLimit = 0 } = wanted;
+  const leastLimit = Math.min(LEAST_LIMIT[resource], wantedLimit);
+  if (each.maxAt !== undefined && each.max < leastLimit) return noRoom(resource, each.maxAt, wantedLimit);
+  const limit = fitLimit(wanted, situation);
+  const demanded = Math.max(each.min, each.leastRequest(limit));
+  const alone = { request: Math.min(Math.max(wanted.request, demanded), limit ?? Infinity), limit };
+  const podLevel = growPod(alone, situation);
+  const request = fitRequest(alone, podLevel, situation);
+  if (whole.maxAt !== undefined && (request < demanded || (limit ?? Infinity) < leastLimit))
+    return noRoom(resource, whole.maxAt, used + Math.max(wantedLimit, wanted.request, each.min));
+  return { kind: 'fitted', sidecar: { request, limit }, podLevel };
+}
+
+/** From what would do for a container alone, to what does for its pod too. */
+function fitRequest({ request, limit }: Own, podLevel: Amounts, situation: Situation): number {
+  const { sum } = situation.pod;
+  const whole = rangeOf(situation, 'Pod');
+  if (podLevel.request !== undefined) return Math.max(0, Math.min(request, podLevel.request - sum.request));
+  const forRatio = whole.leastRequest(sum.limit + (limit ?? 0)) - sum.request;
+  const raised = situation.isGuaranteed ? Infinity : Math.max(request, forRatio);
+  return Math.min(raised, limit ?? request, whole.max - sum.request);
+}
+
+function fitLimit({ limit }: Own, situation: Situation): number | undefined {
+  if (limit === undefined) return undefined;
+  const { podLevel, sum } = situation.pod;
+  const [each, whole] = [rangeOf(situation, 'Container'), rangeOf(situation, 'Pod')];
+  // Under a limit of the pod, those of its containers are not added up.
+  const others = podLevel.limit === undefined ? sum.limit : 0;
+  const forPod = podLevel.limit === undefined ? whole.min - others : 0;
+  return Math.min(Math.max(limit, each.min, forPod), each.max, whole.max - others);
+}
+
+/** The agent keeps what it had: the pod grows by the sidecar, as far as it may. Beyond that they share. */
+function growPod({ request, limit }: Own, situation: Situation): Amounts {
+  const { podLevel, sum } = situation.pod;
+  const whole = rangeOf(situation, 'Pod');
+  const grow = (own: number, more: number, max: number): number => Math.max(own, Math.min(own + more, max));
+  const podLimit =
+    podLevel.limit === undefined ? undefined : grow(podLevel.limit, limit ?? request, whole.max);
+  if (podLevel.request === undefined) return { request: undefined, limit: podLimit };
+  if (situation.isGuaranteed) return { request: podLimit, limit: podLimit };
+  const forRatio = whole.leastRequest(podLimit ?? sum.limit + (limit ?? 0)) - podLevel.request;
+  return {
+    request: grow(podLevel.request, Math.max(request, forRatio), podLimit ?? whole.max),
+    limit: podLimit,
+  };
+}
+
+function noRoom(resource: ComputeResource, { amount, range, position }: RangeAmount, enough: number): NoRoom {
+  const { name, namespace } = range.metadata;
+  const each = range.spec.limits?.[position]?.type.toLowerCase();
+  const path = `/spec/limits/${position}/max/${resource}`;
+  const patch = JSON.stringify([{ op: 'replace', path, value: writeAmount(resource, enough) }]);
+  return {
+    kind: 'no-room',
+    limitRange: name,
+    problem: `the LimitRange ${name} allows a ${each} ${writeAmount(resource, amount)} of ${resource}, which leaves too little for the sidecar`,
+    fix: `kubectl patch limitrange ${name} -n ${namespace} --type json -p '${patch}'`,
+  };
+}
+
+/** What else stands in `given` stays. */
+function write(cpu: Amounts, memory: Amounts, given: Resources = {}): Resources {
+  const quantities = (side: keyof Amounts, others: Resources['limits']) => ({
+    ...others,
+    ...(cpu[side] !== undefined && { cpu: writeAmount('cpu', cpu[side]) }),
+    ...(memory[side] !== undefined && { memory: writeAmount('memory', memory[side]) }),
+  });
+  const both = { requests: quantities('request', given.requests), limits: quantities('limit', given.limits) };
+  const stated = Object.entries(both).filter(([, each]) => Object.keys(each).length > 0);
+  return { ...given, ...Object.fromEntries(stated) };
+}

@@ -1,0 +1,38 @@
+// The LimitRanges and ResourceQuotas of all namespaces, so that the webhook has them without asking the API server.
+
+import { mapOf } from '../../../core/policy/finding.ts';
+import type { Log } from '../../../runtime/log.ts';
+import {
+  boundsIn,
+  type LimitRange,
+  type NamespaceBounds,
+  type ResourceQuota,
+} from '../../inject/namespace-bounds.ts';
+import type { ApiClient, Resource } from '../api-client.ts';
+import { ResourceFollower } from '../resource-follower.ts';
+
+/** Follows from its making until it is closed. Without the right to, it knows of none, and the log says so. */
+export class BoundsWatch {
+  readonly #ranges: ResourceFollower<LimitRange>;
+  readonly #quotas: ResourceFollower<ResourceQuota>;
+
+  constructor(client: Pick<ApiClient, 'send' | 'watch'>, log: Log) {
+    this.#ranges = new ResourceFollower({ client, log, path: '/api/v1/limitranges', toItem: keepSpec });
+    this.#quotas = new ResourceFollower({ client, log, path: '/api/v1/resourcequotas', toItem: keepSpec });
+  }
+
+  boundsOf(namespace: string): NamespaceBounds {
+    const limitRanges = [...this.#ranges.items.values()];
+    return boundsIn(namespace, { limitRanges, resourceQuotas: [...this.#quotas.items.values()] });
+  }
+
+  close(): void {
+    this.#ranges.stop();
+    this.#quotas.stop();
+  }
+}
+
+function keepSpec({ metadata, spec }: Resource): LimitRange & ResourceQuota {
+  const { name, namespace } = mapOf(metadata);
+  return { metadata: { name: String(name), namespace: String(namespace) }, spec: mapOf(spec) };
+}

@@ -1,0 +1,132 @@
+// The amounts that docs/resources.md promises. test/kube/resources.test.ts asks a real API server whether it admits them.
+
+import { describe, expect, it } from 'vitest';
+import { injectSidecar } from '../../../operator/inject/injection.ts';
+import { type LimitRange, NO_BOUNDS } from '../../../operator/inject/namespace-bounds.ts';
+import type { PodSpec, Resources } from '../../../operator/inject/pod.ts';
+import { readAmount } from '../../../operator/inject/quantity.ts';
+import { patched } from './kubelet.ts';
+import { injectionSettings, PLACE } from './settings.ts';
+
+/** From `CPU MEMORY` of requests and of limits; `-` is none. */
+function resourcesOf(requests: string, limits: string): Resources {
+  const sides = Object.entries({ requests, limits }).flatMap(([side, text]) => {
+    const amounts = text.split(' ').map((amount, at) => [at === 0 ? 'cpu' : 'memory', amount]);
+    const stated = amounts.filter(([, amount]) => amount !== '-');
+    return stated.length === 0 ? [] : [[side, Object.fromEntries(stated)]];
+  });
+  return Object.fromEntries(sides);
+}
+
+const agent = (requests: string, limits: string): PodSpec => ({
+  containers: [{ name: 'agent', resources: resourcesOf(requests, limits) }],
+});
+
+const BARE = agent('- -', '- -');
+
+type Items = NonNullable<LimitRange['spec']['limits']>;
+
+function inject(spec: PodSpec, limits: Items = []) {
+  const limitRanges = [{ metadata: { name: 'sizes', namespace: 'agents' }, spec: { limits } }];
+  const place = { ...PLACE, bounds: { ...NO_BOUNDS, limitRanges } };
+  const injection = injectSidecar({ spec }, place, injectionSettings());
+  if (injection.kind !== 'injected') return injection;
+  const after = patched({ spec }, injection.patch).spec;
+  return { sidecar: after.initContainers?.[0]?.resources, pod: after.resources };
+}
+
+describe('a sidecar', () => {
+  it.each<[string, PodSpec, Items, requests: string, limits: string]>([
+    ['has what the installation wants', BARE, [], '50m 128Mi', '- 512Mi'],
+    ['has the CPU limit of its agent', agent('100m -', '0.5 -'), [], '50m 128Mi', '500m 512Mi'],
+    ['has no CPU limit above one core', agent('1 -', '8 -'), [], '50m 128Mi', '1 512Mi'],
+    ['has no CPU limit below 250m', agent('10m -', '20m -'), [], '50m 128Mi', '250m 512Mi'],
+    [
+      'has no CPU limit where one container has none',
+      { ...agent('1 -', '2 -'), initContainers: [{ name: 'fetch' }] },
+      [],
+      '50m 128Mi',
+      '- 512Mi',
+    ],
+    ['keeps its pod Guaranteed', agent('- -', '4 1G'), [], '250m 512Mi', '250m 512Mi'],
+    [
+      'keeps a pod Guaranteed that is so by defaults',
+      BARE,
+      [{ type: 'Container', default: { cpu: 1, memory: '1Gi' }, defaultRequest: { cpu: 1, memory: '1Gi' } }],
+      '250m 512Mi',
+      '250m 512Mi',
+    ],
+    [
+      'stays below the maximum of containers',
+      agent('50m 64Mi', '100m 128Mi'),
+      [{ type: 'Container', max: { cpu: '200m', memory: '256Mi' } }],
+      '50m 128Mi',
+      '200m 256Mi',
+    ],
+    [
+      'stays above the minimum of containers',
+      agent('200m 1Gi', '- -'),
+      [{ type: 'Container', min: { cpu: '200m', memory: '1Gi' } }],
+      '200m 1Gi',
+      '- 1Gi',
+    ],
+    [
+      'requests what the ratio demands',
+      agent('500m 1Gi', '1 2Gi'),
+      [{ type: 'Container', maxLimitRequestRatio: { cpu: 2, memory: 3 } }],
+      '500m 171Mi',
+      '1 512Mi',
+    ],
+    [
+      'takes what the maximum of pods leaves',
+      agent('100m 256Mi', '900m 768Mi'),
+      [{ type: 'Pod', max: { cpu: 1, memory: '1Gi' } }],
+      '50m 128Mi',
+      '100m 256Mi',
+    ],
+  ])('%s', (_, spec, limits, ...amounts) => {
+    expect(inject(spec, limits)).toEqual({ sidecar: resourcesOf(...amounts) });
+  });
+
+  it.each<[string, Resources, Items, Resources]>([
+    ['grow by it', resourcesOf('1 1Gi', '2 2Gi'), [], resourcesOf('1050m 1152Mi', '2050m 2560Mi')],
+    ['stay Guaranteed', resourcesOf('- -', '1 1Gi'), [], resourcesOf('1050m 1536Mi', '1050m 1536Mi')],
+    [
+      'are shared where the pod may not grow',
+      resourcesOf('- -', '1 1Gi'),
+      [{ type: 'Pod', max: { cpu: 1, memory: '1Gi' } }],
+      resourcesOf('1 1Gi', '1 1Gi'),
+    ],
+  ])('in a pod with resources of its own: they %s', (_, resources, limits, pod) => {
+    expect(inject({ ...BARE, resources }, limits)).toEqual({
+      sidecar: resourcesOf('50m 128Mi', '- 512Mi'),
+      pod,
+    });
+  });
+
+  it.each([
+    ['Container', '100Mi', '512Mi'],
+    ['Pod', '200Mi', '612Mi'],
+  ])('that would run out of memory is not started: a %s of at most %s', (type, memory, enough) => {
+    expect(inject(agent('- -', '- 100Mi'), [{ type, max: { memory } }])).toEqual({
+      kind: 'refused',
+      problem:
+        `the LimitRange sizes allows a ${type.toLowerCase()} ${memory} of memory, which leaves too little for the sidecar: ` +
+        `kubectl patch limitrange sizes -n agents --type json -p '[{"op":"replace","path":"/spec/limits/0/max/memory","value":"${enough}"}]'`,
+    });
+  });
+});
+
+it.each<['cpu' | 'memory', string | number, number | undefined]>([
+  ['cpu', 1.1, 1_100],
+  ['cpu', '.5', 500],
+  ['cpu', '100u', 1],
+  ['memory', '1.5Gi', 1_610_612_736],
+  ['memory', '129e6', 129_000_000],
+  ['memory', '1E', 1e18],
+  ['memory', '400m', 1],
+  ['memory', '1e999', undefined],
+  ['memory', 'much', undefined],
+])('an amount of %s that is written %s is %s', (resource, text, amount) => {
+  expect(readAmount(resource, text)).toBe(amount);
+});
