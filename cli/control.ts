@@ -9,6 +9,7 @@ import { createClock } from '../runtime/clock.ts';
 import { createLineWriter } from '../runtime/line-writer.ts';
 import { createLog } from '../runtime/log.ts';
 import { Problem } from '../runtime/problem.ts';
+import { writeHostPort } from '../runtime/setting-parsers.ts';
 import type { Confirmation } from '../sidecar/identity/confirmation.ts';
 import { describeProblems } from './check.ts';
 import { type Command, EXIT, type Invocation } from './command.ts';
@@ -49,8 +50,10 @@ export const control: Command<typeof TABLE> = {
       const confirmation = chooseConfirmation(settings.confirmation, terminal);
       const replica = await start(invocation, confirmation);
       const stopped = untilStopped();
+      const host = settings.health.host === '*' ? '127.0.0.1' : settings.health.host;
+      const health = writeHostPort({ host, port: replica.healthPort });
       terminal.err(
-        `flyball control: listening for sidecars on ${replica.address}, metrics on http://127.0.0.1:${replica.healthPort}/metrics\n`,
+        `flyball control: listening for sidecars on ${replica.address}, metrics on http://${health}/metrics\n`,
       );
       terminal.err(describePage(replica.pagePort, confirmation));
       await stopped;

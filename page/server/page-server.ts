@@ -8,6 +8,7 @@ import { listen } from '../../runtime/listen.ts';
 import type { Log } from '../../runtime/log.ts';
 import { createServer } from '../../runtime/node-http.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
+import { writeHostPort } from '../../runtime/setting-parsers.ts';
 import type { PageAccess } from './access.ts';
 import { createPageFiles } from './page-files.ts';
 import { type PageReply, sendReply, toProblemReply } from './page-reply.ts';
@@ -63,7 +64,7 @@ export async function createPageServer(options: PageServerOptions): Promise<Page
   const port = await listen(server, host, options.port).catch((error: NodeJS.ErrnoException) => {
     throw new Problem(
       'UNAVAILABLE',
-      `the page cannot listen on ${host}:${options.port} (${error.code})`,
+      `the page cannot listen on ${writeHostPort({ host, port: options.port })} (${error.code})`,
       error,
     );
   });
