@@ -23,7 +23,12 @@ const RANGES: Readonly<Record<string, readonly object[]>> = {
   'pod-min': [{ type: 'Pod', min: { cpu: '500m', memory: '1Gi' } }],
   'pod-ratio': [{ type: 'Pod', maxLimitRequestRatio: { cpu: 2, memory: '1.1' } }],
   all: [
-    { type: 'Container', min: { cpu: '100m' }, max: { cpu: 1, memory: '1Gi' }, maxLimitRequestRatio: { cpu: 5, memory: 4 } },
+    {
+      type: 'Container',
+      min: { cpu: '100m' },
+      max: { cpu: 1, memory: '1Gi' },
+      maxLimitRequestRatio: { cpu: 5, memory: 4 },
+    },
     { type: 'Pod', max: { cpu: 2, memory: '2Gi' }, maxLimitRequestRatio: { cpu: 2, memory: 2 } },
   ],
 };
@@ -73,7 +78,11 @@ describe.skipIf(!hasKubernetes())('a pod that is admitted without a sidecar', ()
   let watch: BoundsWatch;
 
   const post = (path: string, body: object) => server.call({ method: 'POST', path: `/api/v1/${path}`, body });
-  const tryPod = (namespace: string, pod: Pod) => post(`namespaces/${namespace}/pods?dryRun=All`, { ...pod, spec: { ...pod.spec, serviceAccountName: 'default' } });
+  const tryPod = (namespace: string, pod: Pod) =>
+    post(`namespaces/${namespace}/pods?dryRun=All`, {
+      ...pod,
+      spec: { ...pod.spec, serviceAccountName: 'default' },
+    });
 
   beforeAll(async () => {
     server = await startApiServer(['--disable-admission-plugins', 'ServiceAccount']);

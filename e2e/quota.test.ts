@@ -1,0 +1,94 @@
+// Agents get sidecars in a namespace with a quota and a LimitRange, and their pods start without warnings and with logs in JSON.
+
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Diagnosis } from '../cli/doctor/checks.ts';
+import type { ProgramFailure } from './cluster/program.ts';
+import { Installation } from './installation.ts';
+
+let flyball: Installation;
+
+beforeAll(async () => {
+  flyball = await Installation.create('flyball-quota');
+  await flyball.install('etcd.persistence.enabled=false', 'replicas=1');
+  await flyball.apply('quota.yaml');
+  await flyball.apply('policy.yaml');
+  await rolledOut('agents');
+}, 600_000);
+
+afterAll(() => flyball?.cluster.stop(), 120_000);
+
+const rolledOut = (namespace: string): Promise<string> =>
+  flyball.kubectl('rollout', 'status', 'deployment', '-n', namespace, '--timeout=8m');
+
+/** A line for each item. */
+async function list(type: string, namespace: string, path: string, ...words: readonly string[]) {
+  const form = `jsonpath={range .items[*]}${path}{"\\n"}{end}`;
+  const printed = await flyball.kubectl('get', type, '-n', namespace, '-o', form, ...words);
+  return printed.split('\n').filter((line) => line !== '');
+}
+
+async function findingsOfRoom(): Promise<readonly Diagnosis[]> {
+  const printed = await flyball
+    .kubectl('flyball', 'doctor', '--json')
+    .catch((failure: ProgramFailure) => failure.printed);
+  const lines = printed.split('\n').filter((line) => line.includes('-without-room'));
+  return lines.map((line) => JSON.parse(line) as Diagnosis);
+}
+
+/** Those of readiness say that something is really missing, which on a busy machine it may be for a moment. */
+async function failedStartupProbes(namespace: string): Promise<readonly string[]> {
+  const path = '{.involvedObject.name}: {.message}';
+  const warnings = await list('events', namespace, path, '--field-selector', 'type=Warning');
+  return warnings.filter((line) => line.includes('Startup probe') && !line.includes('-etcd-'));
+}
+
+describe('a namespace with a quota', { timeout: 600_000 }, () => {
+  it('is named by the doctor before a pod is denied, with a fix that makes room', async () => {
+    await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
+    const found = await findingsOfRoom();
+    expect(found.map(({ where }) => where).sort()).toEqual([
+      'limitrange tight/sizes',
+      'resourcequota agents/compute',
+    ]);
+    for (const { fix } of found) await flyball.cluster.run('sh', ['-ec', fix]);
+    expect(await findingsOfRoom()).toEqual([]);
+  });
+
+  it('admits its agents with sidecars, and they are governed', async () => {
+    await flyball.kubectl('rollout', 'restart', 'deployment', '-n', 'agents');
+    await flyball.kubectl('scale', 'deployment/small', '-n', 'tight', '--replicas=1');
+    await rolledOut('agents');
+    await flyball.waitFor('Enforced=True');
+    expect(await flyball.follow('docs/resources.md#what-a-sidecar-gets')).toMatch(
+      /^code-review-\S+ +Burstable +100m +128Mi +400m +256Mi$/m,
+    );
+  });
+
+  it('starts no container before the sidecar listens', async () => {
+    const restarts = await list('pods', 'agents', '{.status.initContainerStatuses[*].restartCount}');
+    expect(restarts.filter((counts) => counts === '0 0').length, restarts.join()).toBeGreaterThanOrEqual(2);
+  });
+
+  it('keeps a pod Guaranteed, whose sidecar starts with a tenth of a core', async () => {
+    await rolledOut('tight');
+    const path = '{.status.qosClass} {.spec.initContainers[0].resources.limits.cpu}';
+    expect(await list('pods', 'tight', path)).toEqual(['Guaranteed 100m']);
+  });
+});
+
+describe('new pods of agents and of the operator', { timeout: 60_000 }, () => {
+  it('are not probed before they listen', async () => {
+    expect((await Promise.all(['agents', 'tight', 'flyball'].map(failedStartupProbes))).flat()).toEqual([]);
+  });
+
+  it.each([
+    ['sidecar', ['-n', 'tight', 'deployment/small', '-c', 'flyball']],
+    ['operator', ['-n', 'flyball', 'deployment/flyball']],
+  ])('have a log of JSON lines: %s', async (process, words) => {
+    const lines = (await flyball.kubectl('logs', ...words)).trimEnd().split('\n');
+    expect(lines.filter((line) => !/^\{.*"timestamp":"\d{4}-[\d-]+T[\d:.]+Z"/.test(line))).toEqual([]);
+    expect(lines.map((line) => JSON.parse(line))).toContainEqual(
+      expect.objectContaining({ process, msg: expect.stringMatching(/^listening /) }),
+    );
+  });
+});
