@@ -74,6 +74,16 @@ describe('the annotation of who changed a policy', () => {
     expect(read(undefined)).toBeUndefined();
   });
 
+  it('counts for a policy whose name is generated, and for none with another prefix', async () => {
+    const metadata = { generateName: 'trial-', namespace: 'agents' };
+    const { patch = [] } = await admit({ operation: 'CREATE', object: { ...policy(1), metadata } });
+    const stored = { ...metadata, name: 'trial-x7k2p', generation: 1, annotations: patch[0]?.value };
+    const authorOf = (change: Resource) =>
+      readPolicyResource('RateLimitPolicy', { metadata: { ...stored, ...change } }, ['new']).changedBy;
+    const changes = [{}, { generation: 2 }, { generateName: 'other-' }];
+    expect(changes.map(authorOf)).toEqual(['bob', undefined, undefined]);
+  });
+
   it('counts from replicas alone, also while none of them is asked', () => {
     for (const forged of [
       'ann',
