@@ -174,7 +174,7 @@ describe.skipIf(!hasKubernetes() || !HAS_IPV6)('on IPv6', { timeout: 480_000 }, 
     operators = [first, second];
     await ask('POST', WEBHOOKS, webhooksAt({ host: '::1', port: first.webhook }));
     await Promise.all(operators.map((ports) => startOperator(ports, first)));
-  });
+  }, 480_000);
 
   afterAll(async () => {
     for (const each of running) each.process.kill('SIGKILL');
