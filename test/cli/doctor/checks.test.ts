@@ -40,7 +40,10 @@ const BOUNDS = { name: 'bounds', namespace: 'agents' };
 /** With a Deployment that has no pod yet. */
 const WITH_PLANNED = [
   ...HEALTHY.deployments,
-  { metadata: { name: 'next', namespace: 'agents' }, spec: { template: { spec: { containers: [{ name: 'agent' }] } } } },
+  {
+    metadata: { name: 'next', namespace: 'agents' },
+    spec: { template: { spec: { containers: [{ name: 'agent' }] } } },
+  },
 ];
 
 /** A replica that has not seen the sidecar agents/lost for so long. */
