@@ -2,7 +2,7 @@
 
 import { hostname } from 'node:os';
 import { INJECTION_SETTINGS, toInjectionSettings } from '../operator/inject/injection-settings.ts';
-import { API_SETTINGS } from '../operator/kube/api-address.ts';
+import { API_SETTINGS, toApiAddress } from '../operator/kube/api-address.ts';
 import { OPERATOR_SETTINGS } from '../operator/kube/operator-settings.ts';
 import { ETCD_SETTINGS, toEtcdAddress } from '../operator/store/etcd-settings.ts';
 import { createLineWriter } from '../runtime/line-writer.ts';
@@ -22,7 +22,8 @@ export const operator: Command<typeof TABLE> = {
   description:
     'Starts a replica of the control plane in a pod. As flyball control, with the policies that `kubectl apply` brings, and the\n' +
     'pods of the cluster as its sidecars: it puts them in, knows them by their service accounts, and says in the status of each\n' +
-    'policy whether it is enforced. The chart in helm/flyball gives it all of its settings.',
+    'policy whether it is enforced. The chart in helm/flyball gives it all of its settings. With --kubeconfig it runs outside the\n' +
+    'cluster: docs/outside-cluster.md.',
   examples: [
     ['helm install flyball helm/flyball --namespace flyball --create-namespace --wait', 'the way to run it'],
   ],
@@ -44,14 +45,15 @@ export const operator: Command<typeof TABLE> = {
   },
 };
 
-async function start({ settings }: Invocation<typeof TABLE>) {
+async function start({ settings, given }: Invocation<typeof TABLE>) {
   const address = toEtcdAddress(settings);
   if (address === undefined) throw new Problem('INVALID', 'where is etcd? Give --etcd URL');
   const injection = toInjectionSettings(settings, PROVIDERS);
+  const api = toApiAddress(settings, given);
   // Other commands need none of this, and it takes memory.
   const { startOperator } = await import('../operator/kube/start-operator.ts');
   return startOperator({
-    settings: { ...settings, name: settings.name ?? hostname() },
+    settings: { ...settings, ...api, name: settings.name ?? hostname() },
     injection,
     etcd: address,
     log: createLog({

@@ -1,10 +1,12 @@
-// Speaks to the API server of Kubernetes: plain JSON, so that fields which this version does not know are never lost. Why not the
-// official client: docs/adr/0017-operator.md.
+// Speaks to the API server of Kubernetes in plain JSON, so that fields which this version does not know are never lost. How the official
+// client is used for it: docs/adr/0045-kubernetes-client.md.
 
-import { readFile } from 'node:fs/promises';
+import { setMaxListeners } from 'node:events';
 import type { Readable } from 'node:stream';
-import { Agent, type Dispatcher } from 'undici';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { V1Status } from '@kubernetes/client-node';
 import { Problem, type ProblemCode, toProblem } from '../../runtime/problem.ts';
+import type { ApiConnection, ApiResponse } from './api/api-connection.ts';
 import type { ApiAddress } from './api-address.ts';
 
 /** A resource as the API server sends it. */
@@ -21,13 +23,14 @@ export type ApiRequest = {
 /** One line of a watch. */
 export type WatchEvent = { readonly type: string; readonly object: Resource };
 
-const REQUEST_TIMEOUT_MS = 15_000;
-
 /** The API server sends a bookmark every minute or two: a watch that is silent for longer is dead. */
 const WATCH_SILENCE_MS = 150_000;
 
-/** Tokens of service accounts are replaced long before they are over. */
-const TOKEN_AGE_MS = 60_000;
+/** A request that is told to come back later is repeated for so long. */
+const PATIENCE_MS = 60_000;
+
+/** Whatever `Retry-After` says, no wait is longer. */
+const MAX_RETRY_AFTER_S = 300;
 
 const CODES: Readonly<Record<number, ProblemCode>> = {
   400: 'INVALID',
@@ -40,34 +43,41 @@ const CODES: Readonly<Record<number, ProblemCode>> = {
   429: 'EXHAUSTED',
 };
 
-/** Every method rejects with a Problem; its message is that of the API server. */
+/**
+ * Every method rejects with a Problem; its message is that of the API server. A request that gets 429 or 503 with `Retry-After` is sent
+ * again after that time, for a minute.
+ */
 export class ApiClient {
-  readonly #address: ApiAddress;
+  readonly #connection: ApiConnection;
   readonly #silenceMs: number;
-  readonly #agent: Agent;
-  #token: { readonly text: string; readonly readMs: number } | undefined;
+  readonly #closed = new AbortController();
+  /** Set during `patiently`. */
+  #onBusy: ((waitMs: number) => void) | undefined;
 
-  private constructor(address: ApiAddress, ca: string, silenceMs: number) {
-    this.#address = address;
+  private constructor(connection: ApiConnection, silenceMs: number) {
+    this.#connection = connection;
     this.#silenceMs = silenceMs;
-    // In HTTP/2 all requests share one connection: when it is dead, they all wait until that is noticed.
-    this.#agent = new Agent({ allowH2: false, connect: { ca, timeout: REQUEST_TIMEOUT_MS } });
+    setMaxListeners(0, this.#closed.signal);
   }
 
   /**
-   * Connects when it is first used. A watch that is silent for longer than `silenceMs` breaks. Rejects with a Problem (INVALID) when
-   * the certificates cannot be read.
+   * Logs in, and connects when it is first used. A watch that is silent for longer than `silenceMs` breaks. Rejects with a Problem:
+   * INVALID for files that cannot be used, UNAVAILABLE for a login that fails.
    */
   static async open(address: ApiAddress, silenceMs = WATCH_SILENCE_MS): Promise<ApiClient> {
-    return new ApiClient(address, await read(address.kubeCa), silenceMs);
+    // Other commands import this file too, and must not load the library.
+    const { ApiConnection } = await import('./api/api-connection.ts');
+    return new ApiClient(await ApiConnection.open(address), silenceMs);
   }
 
   /** Resolves to the answer. */
   async send(request: ApiRequest): Promise<Resource> {
-    const response = await this.#request(request, REQUEST_TIMEOUT_MS);
-    return (await response.body.json().catch((error: unknown) => {
+    const { body } = await this.#request(() => this.#connection.send(request), this.#closed.signal);
+    try {
+      return JSON.parse(await body.text()) as Resource;
+    } catch (error) {
       throw new Problem('UNAVAILABLE', 'the API server sent no whole answer', error);
-    })) as Resource;
+    }
   }
 
   /**
@@ -85,47 +95,60 @@ export class ApiClient {
     signal: AbortSignal,
   ): AsyncGenerator<WatchEvent> {
     const request = { method: 'GET', path, query: { ...query, watch: 'true' } } as const;
-    const { body } = await this.#request(request, this.#silenceMs, signal);
+    const send = () => this.#connection.stream(request, this.#silenceMs, signal);
+    const { body } = await this.#request(send, AbortSignal.any([signal, this.#closed.signal]));
     for await (const line of readLines(body)) yield JSON.parse(line) as WatchEvent;
   }
 
+  /** While `task` runs, no request gives up on a busy API server, and none fails with 429. `onBusy` is called before each wait. */
+  async patiently<Result>(task: () => Promise<Result>, onBusy: (waitMs: number) => void): Promise<Result> {
+    this.#onBusy = onBusy;
+    try {
+      return await task();
+    } finally {
+      this.#onBusy = undefined;
+    }
+  }
+
   async close(): Promise<void> {
-    await this.#agent.destroy();
+    this.#closed.abort();
+    await this.#connection.config.close();
   }
 
-  async #request(
-    { method, path, query, body }: ApiRequest,
-    bodyTimeout: number,
-    signal?: AbortSignal,
-  ): Promise<Dispatcher.ResponseData> {
-    const headers = {
-      accept: 'application/json',
-      authorization: `Bearer ${await this.#readToken()}`,
-      'user-agent': 'flyball',
-      ...(body !== undefined && { 'content-type': method === 'PATCH' ? APPLY : 'application/json' }),
-    };
-    const response = await this.#agent
-      .request({
-        ...{ origin: this.#address.kubeApi.origin, path, method, headers, bodyTimeout },
-        headersTimeout: REQUEST_TIMEOUT_MS,
-        ...(query !== undefined && { query }),
-        ...(body !== undefined && { body: JSON.stringify(body) }),
-        ...(signal !== undefined && { signal }),
-      })
-      .catch((error: unknown) => {
-        throw new Problem('UNAVAILABLE', 'the API server does not answer', error);
-      });
-    if (response.statusCode < 300) return response;
-    // It may have been replaced before its time.
-    if (response.statusCode === 401) this.#token = undefined;
-    throw await toProblemOf(response);
+  async #request<Body>(
+    send: () => Promise<ApiResponse<Body>>,
+    signal: AbortSignal,
+  ): Promise<ApiResponse<Body>> {
+    const endMs = performance.now() + PATIENCE_MS;
+    for (;;) {
+      const response = await this.#authenticated(send);
+      if (response.status < 300) return response;
+      const problem = await toProblemOf(response);
+      const isPatient = this.#onBusy !== undefined;
+      const waitMs = retryAfterMs(response) ?? (isPatient && response.status === 429 ? 1_000 : undefined);
+      if (waitMs === undefined || (!isPatient && performance.now() > endMs)) throw problem;
+      this.#onBusy?.(waitMs);
+      // Requests that were turned away together do not come back together.
+      await pause(waitMs * (1 + Math.random() / 4), undefined, { signal }).catch(() =>
+        Promise.reject(problem),
+      );
+    }
   }
 
-  async #readToken(): Promise<string> {
-    const nowMs = performance.now();
-    if (this.#token === undefined || nowMs - this.#token.readMs > TOKEN_AGE_MS)
-      this.#token = { text: (await read(this.#address.kubeToken)).trim(), readMs: nowMs };
-    return this.#token.text;
+  /** Credentials may have been replaced before their time, so a request that gets 401 is sent once more. */
+  async #authenticated<Body>(send: () => Promise<ApiResponse<Body>>): Promise<ApiResponse<Body>> {
+    const { config } = this.#connection;
+    try {
+      this.#closed.signal.throwIfAborted();
+      const response = await send();
+      if (response.status !== 401) return response;
+      await response.body.text();
+      config.logOut();
+      return await send();
+    } catch (error) {
+      config.reload();
+      throw error instanceof Problem ? error : toUnreached(error);
+    }
   }
 }
 
@@ -144,20 +167,28 @@ async function* readLines(body: Readable): AsyncGenerator<string> {
   }
 }
 
-/** YAML is allowed here, and JSON is YAML. */
-const APPLY = 'application/apply-patch+yaml';
-
-async function read(file: string): Promise<string> {
-  try {
-    return await readFile(file, 'utf8');
-  } catch (error) {
-    const message = `the file ${file} cannot be read: outside a cluster give --kube-api, --kube-ca and --kube-token`;
-    throw new Problem('INVALID', message, error);
-  }
+/** Undefined where the API server does not ask for the request again. It gives whole seconds. */
+function retryAfterMs({ status, retryAfter = '' }: ApiResponse<unknown>): number | undefined {
+  if ((status !== 429 && status !== 503) || !/^\d+$/.test(retryAfter)) return undefined;
+  return 1_000 * Math.min(Math.max(Number(retryAfter), 1), MAX_RETRY_AFTER_S);
 }
 
-async function toProblemOf({ statusCode, body }: Dispatcher.ResponseData): Promise<Problem> {
-  const status = (await body.json().catch(() => undefined)) as { readonly message?: unknown } | undefined;
-  const message = typeof status?.message === 'string' ? status.message : `status ${statusCode}`;
-  return new Problem(CODES[statusCode] ?? 'UNAVAILABLE', `the API server says: ${message}`);
+/** Codes of OpenSSL for a certificate that no known CA has signed. */
+const UNTRUSTED = /^(UNABLE_TO_(VERIFY|GET_ISSUER)|(DEPTH_ZERO_)?SELF_SIGNED|CERT_SIGNATURE)/;
+
+function toUnreached(error: unknown): Problem {
+  const { cause = error } = error as { readonly cause?: unknown }; // `fetch` wraps the errors of the network.
+  const message = UNTRUSTED.test(String((cause as { readonly code?: unknown }).code))
+    ? 'the certificate of the API server is not signed by the CA of --kube-ca or of the kubeconfig: put the new CA there'
+    : 'the API server does not answer';
+  return new Problem('UNAVAILABLE', message, cause);
+}
+
+async function toProblemOf({ status, body }: ApiResponse<unknown>): Promise<Problem> {
+  const said: V1Status | undefined = await body
+    .text()
+    .then(JSON.parse)
+    .catch(() => undefined);
+  const message = typeof said?.message === 'string' ? said.message : `status ${status}`;
+  return new Problem(CODES[status] ?? 'UNAVAILABLE', `the API server says: ${message}`);
 }

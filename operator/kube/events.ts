@@ -1,18 +1,15 @@
 // What people find with `kubectl describe` and `kubectl get events`.
 
+import type { V1ObjectReference } from '@kubernetes/client-node';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { ApiClient } from './api-client.ts';
 
-/** What an event is about, as in `involvedObject`. */
-export type EventObject = {
-  readonly apiVersion: string;
-  readonly kind: string;
-  /** Empty for what has no namespace. */
-  readonly namespace: string;
-  readonly name: string;
-  readonly uid?: string;
-};
+/** What an event is about, as in `involvedObject`. `namespace` is empty for what has none. */
+export type EventObject = Readonly<
+  Required<Pick<V1ObjectReference, 'apiVersion' | 'kind' | 'namespace' | 'name'>> &
+    Pick<V1ObjectReference, 'uid'>
+>;
 
 export type EventText = {
   readonly type: 'Normal' | 'Warning';

@@ -1,5 +1,6 @@
 // What an operator may do. The chart grants exactly this, and an operator that has less says so at once instead of failing later.
 
+import type { V1ResourceAttributes, V1SelfSubjectAccessReview } from '@kubernetes/client-node';
 import { mapOf } from '../../core/policy/finding.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { CA_CONFIG_MAP } from '../inject/sidecar-container.ts';
@@ -79,22 +80,14 @@ export async function checkRights(client: Pick<ApiClient, 'send'>, installed: In
   throw new Problem('FORBIDDEN', message);
 }
 
-/** One thing that a client may or may not do: resourceAttributes of a SelfSubjectAccessReview. */
-type Question = {
-  readonly group: string;
-  readonly resource: string;
-  readonly subresource?: string | undefined;
-  readonly verb: string;
-  readonly name?: string | undefined;
-  readonly namespace?: string | undefined;
-};
+/** One thing that a client may or may not do. */
+type Question = Readonly<V1ResourceAttributes>;
 
 function toQuestions({ group, resources, names, verbs }: Right, namespace?: string): Question[] {
   return resources.flatMap((path) => {
     const [resource = '', subresource] = path.split('/');
-    return verbs.flatMap((verb) =>
-      (names ?? [undefined]).map((name) => ({ group, resource, subresource, verb, name, namespace })),
-    );
+    const place = { group, resource, ...(subresource && { subresource }), ...(namespace && { namespace }) };
+    return verbs.flatMap((verb) => names?.map((name) => ({ ...place, verb, name })) ?? { ...place, verb });
   });
 }
 
@@ -106,7 +99,7 @@ async function isAllowed(client: Pick<ApiClient, 'send'>, question: Question): P
       apiVersion: 'authorization.k8s.io/v1',
       kind: 'SelfSubjectAccessReview',
       spec: { resourceAttributes: question },
-    },
+    } satisfies V1SelfSubjectAccessReview,
   });
   return mapOf(status).allowed === true;
 }

@@ -94,4 +94,82 @@ describe('a request', () => {
     folder.write('token', 'second');
     expect(await ask()).toEqual({});
   });
+
+  it.each([
+    'POST',
+    'PUT',
+    'PATCH',
+    'DELETE',
+  ] as const)('by %s loses no field, in either direction', async (method) => {
+    const client = await open((request, response) => request.pipe(response));
+    const metadata = { name: 'a', creationTimestamp: '2026-01-02T03:04:05Z', ofNextYear: 1 };
+    for (const type of [
+      { apiVersion: 'v1', kind: 'Secret' },
+      { apiVersion: 'admissionregistration.k8s.io/v1', kind: 'MutatingWebhookConfiguration' },
+      { apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy' },
+    ]) {
+      const body = { ...type, metadata, ofNextYear: { too: true } };
+      expect(await client.send({ method, path: '/api/v1/things/a', body })).toEqual(body);
+    }
+  });
+
+  it('to apply a status is a server-side apply by flyball', async () => {
+    const client = await open(({ method, url, headers }, response) => {
+      response.end(JSON.stringify({ said: [method, url, headers['content-type'], headers['user-agent']] }));
+    });
+    expect((await client.apply('/api/v1/things/a/status', {})).said).toEqual([
+      ...['PATCH', '/api/v1/things/a/status?fieldManager=flyball&force=true'],
+      ...['application/apply-patch+yaml', 'flyball'],
+    ]);
+  });
+});
+
+describe('requests and watches', () => {
+  it('share connections: 200 of them, 4 at a time, take 8 at most', async () => {
+    const sockets = new Set<unknown>();
+    const client = await open(({ socket }, response) => {
+      sockets.add(socket);
+      response.end('{}\n');
+    });
+    const send = () => client.send({ method: 'GET', path: '/api/v1/pods' });
+    for (let round = 0; round < 50; round++) await Promise.all([send(), send(), send(), watch(client)]);
+    expect(sockets.size).toBeLessThanOrEqual(8);
+  });
+});
+
+describe('a busy API server', () => {
+  /** Turns the first request away, and notes when each has come. */
+  function busyOnce(status: number, headers: Readonly<Record<string, string>>, timesMs: number[] = []) {
+    return open((_, response) => {
+      if (timesMs.push(performance.now()) === 1) response.writeHead(status, headers);
+      response.end('{}\n');
+    });
+  }
+
+  it.each([
+    ['request', 429, (client: ApiClient) => client.send({ method: 'POST', path: '/api/v1/pods', body: {} })],
+    ['request', 503, (client: ApiClient) => client.send({ method: 'GET', path: '/api/v1/pods' })],
+    ['watch', 429, watch],
+  ])('gets a %s again after %s, not before its Retry-After', async (_what, status, ask) => {
+    const timesMs: number[] = [];
+    await ask(await busyOnce(status, { 'retry-after': '2' }, timesMs));
+    const [firstMs = 0, secondMs = 0] = timesMs;
+    expect(secondMs - firstMs).toBeGreaterThan(1_990);
+  });
+
+  it('that names no time fails no request of a patient task', async () => {
+    const client = await busyOnce(429, {});
+    const waitsMs: number[] = [];
+    const send = () => client.send({ method: 'GET', path: '/api/v1/pods' });
+    expect(await client.patiently(send, (waitMs) => waitsMs.push(waitMs))).toEqual({});
+    expect(waitsMs).toEqual([1_000]);
+  });
+
+  it('is not waited for by a client that is closed', async () => {
+    const client = await busyOnce(429, { 'retry-after': '300' });
+    const send = () => client.send({ method: 'GET', path: '/api/v1/pods' });
+    await expect(client.patiently(send, () => void client.close())).rejects.toMatchObject({
+      code: 'EXHAUSTED',
+    });
+  });
 });

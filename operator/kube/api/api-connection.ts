@@ -1,0 +1,132 @@
+// Single requests to the API server, through @kubernetes/client-node. Objects go out and come back as plain JSON: the library's models
+// drop every field that they do not know.
+
+import type { Configuration, KubernetesObject, ResponseContext } from '@kubernetes/client-node';
+import type { Dispatcher } from 'undici';
+import type { ApiAddress } from '../api-address.ts';
+import type { ApiRequest, Resource } from '../api-client.ts';
+import {
+  createConfiguration,
+  KubernetesObjectApi,
+  ObjectSerializer,
+  PatchStrategy,
+  type RequestContext,
+  ServerConfiguration,
+} from './kubernetes-library.ts';
+import { SharedKubeConfig } from './shared-kube-config.ts';
+
+/** A response of any status. Its body must be read. */
+export type ApiResponse<Body> = {
+  readonly status: number;
+  readonly retryAfter: string | undefined;
+  readonly body: Body & { text(): Promise<string> };
+};
+
+/** Its requests reject with the Problems of a login, and with the errors of the network. */
+export class ApiConnection {
+  readonly config: SharedKubeConfig;
+  readonly #configuration: Configuration;
+
+  private constructor(config: SharedKubeConfig) {
+    this.config = config;
+    const baseServer = new ServerConfiguration(config.server, {});
+    this.#configuration = createConfiguration({ baseServer, authMethods: { default: config } });
+  }
+
+  /** Rejects as `SharedKubeConfig.open`. */
+  static async open(address: ApiAddress): Promise<ApiConnection> {
+    return new ApiConnection(await SharedKubeConfig.open(address));
+  }
+
+  /** A PATCH is a server-side apply. */
+  async send(request: ApiRequest): Promise<ApiResponse<unknown>> {
+    const response = await new PathObjectApi(this.#configuration, request).send();
+    return {
+      status: response.httpStatusCode,
+      retryAfter: response.headers['retry-after'],
+      body: response.body,
+    };
+  }
+
+  /** A GET whose body is a stream, over the same Agent. It breaks when it is silent for `silenceMs`. */
+  async stream(
+    { path, query = {} }: ApiRequest,
+    silenceMs: number,
+    signal: AbortSignal,
+  ): Promise<ApiResponse<Dispatcher.ResponseData['body']>> {
+    const context = this.#configuration.baseServer.makeRequestContext(path, 'GET');
+    await this.config.applySecurityAuthentication(context);
+    const { origin, pathname } = new URL(context.getUrl());
+    const agent = context.getDispatcher() as Dispatcher; // SharedKubeConfig gives every request one.
+    const { statusCode, headers, body } = await agent.request({
+      ...{ origin, path: pathname, query, method: 'GET', bodyTimeout: silenceMs, signal },
+      headers: { ...context.getHeaders(), accept: 'application/json' },
+    });
+    return { status: statusCode, retryAfter: headers['retry-after']?.toString(), body };
+  }
+}
+
+/** For `read` and `delete`, which find the object by its path here. */
+const AT_PATH = { apiVersion: 'v1', kind: '', metadata: { name: '' } };
+
+/** The library's object API for one request. A path stands in for discovery, and also reaches `/status` and collections. */
+class PathObjectApi extends KubernetesObjectApi {
+  readonly #request: ApiRequest;
+
+  constructor(configuration: Configuration, request: ApiRequest) {
+    super(configuration);
+    this.#request = request;
+  }
+
+  send(): Promise<ResponseContext> {
+    return this.#call() as Promise<ResponseContext>; // See `processResponse`.
+  }
+
+  #call(): Promise<unknown> {
+    const { method, body = {} } = this.#request;
+    keepFields(body);
+    switch (method) {
+      case 'GET':
+        return this.read(AT_PATH);
+      case 'DELETE':
+        return this.delete(AT_PATH);
+      case 'POST':
+        return this.create(body);
+      case 'PUT':
+        return this.replace(body);
+      case 'PATCH':
+        return this.patch(body, undefined, undefined, undefined, undefined, PatchStrategy.ServerSideApply);
+    }
+  }
+
+  protected override async specUriPath(): Promise<string> {
+    return this.#request.path;
+  }
+
+  protected override requestPromise<T extends KubernetesObject>(context: RequestContext): Promise<T> {
+    const { method, query = {}, body } = this.#request;
+    for (const [name, value] of Object.entries(query)) context.setQueryParam(name, value);
+    if (method === 'DELETE' && body !== undefined) {
+      context.setHeaderParam('content-type', 'application/json');
+      context.setBody(JSON.stringify(body));
+    }
+    return super.requestPromise(context);
+  }
+
+  /** The response as it came, not a model. */
+  protected override async processResponse<T>(response: ResponseContext): Promise<T> {
+    return response as T;
+  }
+}
+
+const UNCHANGED = { serialize: (data: unknown) => data, deserialize: (data: unknown) => data };
+const keptKinds = new Set<string>();
+
+/** Makes the library send objects of this kind as they are. */
+function keepFields({ apiVersion, kind }: Resource): void {
+  if (typeof apiVersion !== 'string' || typeof kind !== 'string' || keptKinds.has(`${apiVersion} ${kind}`))
+    return;
+  keptKinds.add(`${apiVersion} ${kind}`);
+  const [version = '', group = ''] = apiVersion.split('/').reverse();
+  ObjectSerializer.registerModel({ group, version, kind }, UNCHANGED);
+}

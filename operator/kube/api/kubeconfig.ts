@@ -1,0 +1,91 @@
+// Which cluster an operator speaks to, and as which user: from kubeconfig files, or from the files of a pod.
+
+import { readFile } from 'node:fs/promises';
+import { delimiter, dirname, resolve } from 'node:path';
+import type { Cluster, User } from '@kubernetes/client-node';
+import { parse } from 'yaml';
+import { listOf, mapOf } from '../../../core/policy/finding.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import type { ApiAddress } from '../api-address.ts';
+import { KubeConfig } from './kubernetes-library.ts';
+
+/** One context of a kubeconfig. `name` is undefined where there is no kubeconfig. */
+export type KubeContext = {
+  readonly name: string | undefined;
+  readonly cluster: Cluster;
+  readonly user: User;
+};
+
+/** As the files are now. Rejects with a Problem (INVALID) that quotes nothing of them but names. */
+export async function readContext(address: ApiAddress): Promise<KubeContext> {
+  if (address.kubeconfig !== undefined) return readKubeconfig(address.kubeconfig, address.kubeContext);
+  const fix = 'outside a cluster give --kubeconfig, or --kube-api, --kube-ca and --kube-token';
+  const caData = Buffer.from(await read(address.kubeCa, fix)).toString('base64');
+  const token = (await read(address.kubeToken, fix)).trim();
+  const { origin: server, protocol } = address.kubeApi;
+  // The library speaks plain HTTP only to a cluster that is marked so.
+  const cluster = { name: 'cluster', server, caData, skipTLSVerify: protocol === 'http:' };
+  return { name: undefined, cluster, user: { name: 'operator', token } };
+}
+
+/** As in kubectl, the first file that has a name wins; the library refuses to merge such files. */
+async function readKubeconfig(paths: string, wanted: string | undefined): Promise<KubeContext> {
+  const files = await Promise.all(paths.split(delimiter).filter(Boolean).map(loadFile));
+  const find = <Entry>(get: (config: KubeConfig) => Entry | null) =>
+    files.map(({ config }) => get(config)).find(Boolean);
+  const name = wanted ?? find((config) => config.currentContext);
+  const context = find((config) => config.getContextObject(name ?? ''));
+  if (!context) {
+    const known = files.flatMap(({ config }) => config.contexts.map((each) => each.name)).join(', ');
+    const missing = name ? `context "${name}"` : 'current context';
+    throw new Problem('INVALID', `${paths} has no ${missing}: give --kube-context, one of [${known}]`);
+  }
+  const cluster = find((config) => config.getCluster(context.cluster));
+  const home = files.find(({ config }) => config.getUser(context.user));
+  const user = home?.config.getUser(context.user);
+  if (!cluster || !home || !user) {
+    const missing = cluster ? `user "${context.user}"` : `cluster "${context.cluster}"`;
+    throw new Problem('INVALID', `${paths} lacks the ${missing} of the context "${name}": add it`);
+  }
+  return { name: context.name, cluster, user: await complete(user, home) };
+}
+
+type KubeconfigFile = { readonly config: KubeConfig; readonly folder: string; readonly users: unknown };
+
+async function loadFile(path: string): Promise<KubeconfigFile> {
+  const text = await read(path, 'correct --kubeconfig or KUBECONFIG');
+  const folder = dirname(resolve(path));
+  const config = new KubeConfig();
+  try {
+    config.loadFromString(text);
+    config.makePathsAbsolute(folder);
+    return { config, folder, users: mapOf(parse(text, { logLevel: 'error' })).users };
+  } catch (error) {
+    throw new Problem('INVALID', `${path} is no kubeconfig: \`kubectl config view\` says why`, error);
+  }
+}
+
+/** Adds what kubectl does and the library leaves out: `tokenFile`, and how a credential plugin is found and what it is told. */
+async function complete(user: User, { folder, users }: KubeconfigFile): Promise<User> {
+  const written = listOf(users).find((each) => mapOf(each).name === user.name);
+  const { tokenFile } = mapOf(mapOf(written).user);
+  if (typeof tokenFile === 'string')
+    return { ...user, token: (await read(resolve(folder, tokenFile), 'correct tokenFile')).trim() };
+  const { apiVersion, command, env } = mapOf(user.exec);
+  if (typeof command !== 'string') return user;
+  const value = JSON.stringify({ apiVersion, kind: 'ExecCredential', spec: { interactive: false } });
+  const exec = {
+    ...mapOf(user.exec),
+    command: command.includes('/') ? resolve(folder, command) : command,
+    env: [...listOf(env), { name: 'KUBERNETES_EXEC_INFO', value }],
+  };
+  return { ...user, exec };
+}
+
+async function read(file: string, fix: string): Promise<string> {
+  try {
+    return await readFile(file, 'utf8');
+  } catch (error) {
+    throw new Problem('INVALID', `the file ${file} cannot be read: ${fix}`, error);
+  }
+}

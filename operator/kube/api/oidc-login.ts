@@ -1,0 +1,80 @@
+// The `oidc` auth provider of a kubeconfig: an ID token, renewed with a refresh token. The library's own renewal always throws in 2.0.2
+// (docs/adr/0045-kubernetes-client.md).
+
+import { readFile } from 'node:fs/promises';
+import { Agent } from 'undici';
+import { mapOf } from '../../../core/policy/finding.ts';
+
+/** `config` of the auth provider. */
+type OidcConfig = Readonly<Record<string, string | undefined>>;
+
+/** A token that ends sooner is renewed. */
+const MARGIN_MS = 10_000;
+const TIMEOUT_MS = 15_000;
+
+/** Renewed tokens stay in memory: the kubeconfig is never written. */
+export class OidcLogin {
+  readonly #config: OidcConfig;
+  #idToken: string;
+  #refreshToken: string;
+
+  constructor(config: OidcConfig) {
+    this.#config = config;
+    this.#idToken = config['id-token'] ?? '';
+    this.#refreshToken = config['refresh-token'] ?? '';
+  }
+
+  /** An ID token that is good now. One call at a time: a provider may accept each refresh token once. Rejects when it gives none. */
+  async idToken(): Promise<string> {
+    if (endMsOf(this.#idToken) > Date.now() + MARGIN_MS) return this.#idToken;
+    const { 'idp-certificate-authority': file, 'idp-certificate-authority-data': data } = this.#config;
+    const ca = file === undefined ? data && Buffer.from(data, 'base64') : await readFile(file);
+    const agent = new Agent({ connect: ca ? { ca } : {} });
+    try {
+      await this.#refresh(agent);
+      return this.#idToken;
+    } finally {
+      await agent.destroy();
+    }
+  }
+
+  /** RFC 6749, sections 2.3.1 and 6. */
+  async #refresh(agent: Agent): Promise<void> {
+    const { 'idp-issuer-url': issuer = '', 'client-id': id = '', 'client-secret': secret } = this.#config;
+    const discovery = await ask(agent, `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`, {});
+    const form = { grant_type: 'refresh_token', refresh_token: this.#refreshToken, client_id: id };
+    const basic = btoa(`${encodeURIComponent(id)}:${encodeURIComponent(secret ?? '')}`);
+    const headers = {
+      'content-type': 'application/x-www-form-urlencoded',
+      ...(secret && { authorization: `Basic ${basic}` }),
+    };
+    const body = new URLSearchParams(form).toString();
+    const tokens = await ask(agent, String(discovery.token_endpoint), { method: 'POST', headers, body });
+    if (typeof tokens.id_token !== 'string') throw new Error('the provider gave no ID token');
+    this.#idToken = tokens.id_token;
+    if (typeof tokens.refresh_token === 'string') this.#refreshToken = tokens.refresh_token;
+  }
+}
+
+async function ask(agent: Agent, url: string, request: object): Promise<Readonly<Record<string, unknown>>> {
+  const { protocol, origin, pathname, search } = new URL(url);
+  if (protocol !== 'https:') throw new Error('tokens are sent by https alone');
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
+  const { body } = await agent.request({
+    origin,
+    path: pathname + search,
+    method: 'GET',
+    signal,
+    ...request,
+  });
+  return mapOf(await body.json());
+}
+
+/** 0 for what is no JWT. The API server checks the signature. */
+function endMsOf(token: string): number {
+  try {
+    return 1_000 * Number(JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()).exp);
+  } catch {
+    return 0;
+  }
+}

@@ -1,0 +1,137 @@
+// A KubeConfig whose requests share one Agent and one login. The library's own makes an Agent, and so a connection, for each request,
+// and starts a credential plugin for each request that finds no token.
+
+import type { AgentOptions } from 'node:https';
+import type { Cluster, DispatcherOptions, User } from '@kubernetes/client-node';
+import { Agent, type Dispatcher } from 'undici';
+import { Problem } from '../../../runtime/problem.ts';
+import type { ApiAddress } from '../api-address.ts';
+import { type KubeContext, readContext } from './kubeconfig.ts';
+import { KubeConfig, RequestContext } from './kubernetes-library.ts';
+import { OidcLogin } from './oidc-login.ts';
+import { within } from './within.ts';
+
+/** Files are read again after this time. Kubernetes replaces tokens and certificates long before the old ones stop working. */
+const LOGIN_AGE_MS = 60_000;
+
+/** For a credential plugin or an identity provider. */
+const LOGIN_TIMEOUT_MS = 60_000;
+
+/** For the head of a response, and between two parts of its body unless the request says otherwise. */
+const REQUEST_TIMEOUT_MS = 15_000;
+
+type Login = { readonly headers: Readonly<Record<string, string>>; readonly agent: Dispatcher };
+
+export class SharedKubeConfig extends KubeConfig {
+  readonly #address: ApiAddress;
+  #agent: Dispatcher = new Agent();
+  #login: Promise<Login> | undefined;
+  /** Infinity while a login is under way. */
+  #loginEndMs = 0;
+  /** What the Agent was made with, as JSON. */
+  #connectionText = '';
+  /** As it was last read, as JSON. */
+  #userText = '';
+  #oidc: OidcLogin | undefined;
+  readonly server: string;
+
+  private constructor(address: ApiAddress, { name, cluster }: KubeContext) {
+    super();
+    // `kubectl config use-context` must not move a running operator to another cluster.
+    this.#address = { ...address, kubeContext: name };
+    this.server = cluster.server;
+  }
+
+  /** Logs in. Rejects with a Problem: INVALID for files that cannot be used, UNAVAILABLE for a login that fails. */
+  static async open(address: ApiAddress): Promise<SharedKubeConfig> {
+    const config = new SharedKubeConfig(address, await readContext(address));
+    await config.#currentLogin();
+    return config;
+  }
+
+  /** Rejects as `open`. */
+  override async applySecurityAuthentication(context: RequestContext): Promise<void> {
+    const { headers, agent } = await this.#currentLogin();
+    for (const [name, value] of Object.entries(headers)) context.setHeaderParam(name, value);
+    context.setDispatcher(agent);
+  }
+
+  /** Asks the library for a new Agent only when certificates or the proxy have changed. */
+  override createDispatcherOptions(cluster: Cluster | null, tls: AgentOptions): DispatcherOptions {
+    const options = super.createDispatcherOptions(cluster, tls);
+    const before = this.#connectionText;
+    this.#connectionText = JSON.stringify(options);
+    return this.#connectionText === before ? { type: 'none' } : options;
+  }
+
+  /** The API server was not reached: the next request reads the files again, which may hold another CA by now. */
+  reload(): void {
+    if (this.#loginEndMs !== Number.POSITIVE_INFINITY) this.#loginEndMs = 0;
+  }
+
+  /** The API server did not accept the credentials: the next request also runs the credential plugin again. */
+  logOut(): void {
+    // The library's way to empty its cache of credentials.
+    this.setExecCredentialPluginPolicy(undefined);
+    this.reload();
+  }
+
+  /** Breaks the requests of its Agent off. */
+  async close(): Promise<void> {
+    await this.#agent.destroy();
+  }
+
+  #currentLogin(): Promise<Login> {
+    if (this.#login !== undefined && performance.now() < this.#loginEndMs) return this.#login;
+    this.#loginEndMs = Number.POSITIVE_INFINITY;
+    this.#login = this.#logIn();
+    this.#login.then(
+      () => (this.#loginEndMs = performance.now() + LOGIN_AGE_MS),
+      () => (this.#loginEndMs = 0),
+    );
+    return this.#login;
+  }
+
+  async #logIn(): Promise<Login> {
+    const { cluster, user } = await readContext(this.#address);
+    if (cluster.server !== this.server)
+      throw new Problem('INVALID', 'the kubeconfig names another API server now: restart the operator');
+    // What a plugin or a provider says may hold a token, so it is only the cause.
+    const failed = `the login of the user "${user.name}" failed: \`kubectl version\` with the same kubeconfig says why`;
+    const login = await within(LOGIN_TIMEOUT_MS, this.#authenticate(cluster, user)).catch(
+      (error: unknown) => {
+        throw new Problem('UNAVAILABLE', failed, error);
+      },
+    );
+    if (login === undefined) throw new Problem('UNAVAILABLE', failed);
+    return login;
+  }
+
+  async #authenticate(cluster: Cluster, user: User): Promise<Login> {
+    if (JSON.stringify(user) !== this.#userText) {
+      this.#userText = JSON.stringify(user);
+      this.#oidc =
+        user.authProvider?.name === 'oidc' ? new OidcLogin(user.authProvider.config ?? {}) : undefined;
+      this.logOut();
+    }
+    const token = await this.#oidc?.idToken();
+    this.loadFromClusterAndUser(cluster, token === undefined ? user : { ...user, authProvider: null, token });
+    const probe = new RequestContext(this.server, 'GET');
+    await super.applySecurityAuthentication(probe);
+    const headers = { ...probe.getHeaders(), 'user-agent': 'flyball' };
+    const made = probe.getDispatcher();
+    if (made !== undefined) {
+      // It serves its open requests to the end.
+      this.#agent.close().catch(() => undefined);
+      this.#agent = made;
+    }
+    return { headers, agent: this.#agent.compose(withDefaults) };
+  }
+}
+
+/** In HTTP/2 all requests share one connection: when it is dead, they all wait until that is noticed. */
+const withDefaults: Dispatcher.DispatcherComposeInterceptor = (dispatch) => (options, handler) => {
+  const bodyTimeout = options.bodyTimeout ?? REQUEST_TIMEOUT_MS;
+  const own = { allowH2: false, headersTimeout: REQUEST_TIMEOUT_MS, bodyTimeout };
+  return dispatch({ ...options, ...own }, handler);
+};

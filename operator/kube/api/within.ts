@@ -1,0 +1,14 @@
+// A bound on a wait.
+
+/** Settles as `work` does, or resolves to undefined after `limitMs`. The work goes on then, and how it ends is ignored. */
+export async function within<Result>(limitMs: number, work: Promise<Result>): Promise<Result | undefined> {
+  let timer: NodeJS.Timeout | undefined;
+  const late = new Promise<undefined>((resolve) => {
+    timer = setTimeout(resolve, limitMs, undefined);
+  });
+  try {
+    return await Promise.race([work, late]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
