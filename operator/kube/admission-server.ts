@@ -50,6 +50,9 @@ export type AdmissionServerOptions = {
   readonly metrics: Pick<OperatorMetrics, 'webhookLatency' | 'webhookRequests'>;
 };
 
+/** The longest that an answer waits for anything outside this process: half of the shortest `timeoutSeconds` of a webhook. */
+export const ADMISSION_WAIT_MS = 500;
+
 const TIMEOUT_MS = 10_000;
 
 /** The API server closes idle connections after 90 s. It must be first: what it sends on one that we close is lost. */

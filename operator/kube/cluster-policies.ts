@@ -43,6 +43,11 @@ export class ClusterPolicies implements PolicySource {
     return this.#followers.every(({ isSynced }) => isSynced);
   }
 
+  /** See `ResourceFollower.isStale`. */
+  get isStale(): boolean {
+    return this.#followers.some(({ isStale }) => isStale);
+  }
+
   /** See `ResourceFollower.version`. */
   get version(): string {
     return this.#followers.map(({ version }) => version).join(' ');

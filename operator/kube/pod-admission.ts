@@ -37,9 +37,9 @@ export class PodAdmission {
     const place = { namespace, namespaceLabels: await labelsOf(namespace) };
     const injection = injectSidecar(object as unknown as Pod, place, settings);
     if (dryRun !== true) {
-      // A sidecar waits for it. A pod that got none would never have one.
+      // A sidecar can wait for it. The API server cannot: it would start the pod without one.
       if (injection.kind === 'injected')
-        await bundles
+        void bundles
           .ensure(namespace, clock.nowMs())
           .catch((error: unknown) => log.warn('sidecars find no certificates', { name: namespace, error }));
       this.#tell(injection, namespace, object);

@@ -10,7 +10,8 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { type JsonPatchOperation, pointer } from '../inject/json-patch.ts';
-import type { Admission, AdmissionRequest } from './admission-server.ts';
+import { ADMISSION_WAIT_MS, type Admission, type AdmissionRequest } from './admission-server.ts';
+import { within } from './api/within.ts';
 import type { Resource } from './api-client.ts';
 import { CHANGED_BY, toChangedBy } from './changed-by.ts';
 import type { Deletions } from './deletions.ts';
@@ -69,9 +70,11 @@ export class PolicyAdmission {
     const { deletions, clock, log, exists } = this.#options;
     const id = identify(policy);
     if (!exists(id)) return;
-    await deletions.note(id, by, clock.wallMs()).catch((error: unknown) => {
+    const noted = deletions.note(id, by, clock.wallMs()).catch((error: unknown) => {
       log.warn('it is not known who deleted a policy', { policy: id, error });
     });
+    // Without a head start the deletion could be published before the note is there, and the record would name nobody.
+    await within(ADMISSION_WAIT_MS, noted);
   }
 }
 

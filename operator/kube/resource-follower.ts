@@ -12,7 +12,7 @@ export type FollowerOptions<Item> = {
   readonly log: Log;
   /** Of the collection, such as `/api/v1/pods`. */
   readonly path: string;
-  readonly pace?: FollowerPace;
+  readonly pace?: Partial<FollowerPace>;
   /** What is kept of a resource. */
   toItem(resource: Resource): Item;
   /** Told once everything is known, and after every change. */
@@ -36,6 +36,8 @@ export type FollowerPace = {
   readonly maxPauseMs: number;
   /** A doubt after this time without any is the first one again. */
   readonly calmMs: number;
+  /** What is known is stale after this time without a list, an event or a bookmark. */
+  readonly staleMs: number;
 };
 
 const PACE: FollowerPace = {
@@ -44,6 +46,8 @@ const PACE: FollowerPace = {
   minPauseMs: 800,
   maxPauseMs: 30_000,
   calmMs: 120_000,
+  // Longer than a silent watch, the longest pause and a list together.
+  staleMs: 240_000,
 };
 
 /** Follows from its making until it is stopped. */
@@ -58,10 +62,11 @@ export class ResourceFollower<Item> {
   /** In a row. */
   #doubts = 0;
   #doubtedMs = Number.NEGATIVE_INFINITY;
+  #receivedMs = performance.now();
 
   constructor(options: FollowerOptions<Item>) {
     this.#options = options;
-    this.#pace = options.pace ?? PACE;
+    this.#pace = { ...PACE, ...options.pace };
     this.#tell = onceATurn(() => {
       if (!this.#stopped.signal.aborted) options.changed?.();
     });
@@ -71,6 +76,11 @@ export class ResourceFollower<Item> {
   /** Has everything been listed once? */
   get isSynced(): boolean {
     return this.#version !== undefined;
+  }
+
+  /** Has the API server sent nothing for minutes? Then changes may have been missed. */
+  get isStale(): boolean {
+    return performance.now() - this.#receivedMs > this.#pace.staleMs;
   }
 
   /** Another one whenever something has changed; now and then also when nothing has. */
@@ -103,12 +113,14 @@ export class ResourceFollower<Item> {
   /** Resolves when it is time to list again. */
   async #doubt(error: unknown): Promise<void> {
     const { log, path } = this.#options;
-    const { calmMs, minPauseMs, maxPauseMs } = this.#pace;
+    const { calmMs, minPauseMs, maxPauseMs, staleMs } = this.#pace;
     const nowMs = performance.now();
     this.#doubts = nowMs - this.#doubtedMs > calmMs ? 0 : this.#doubts + 1;
     // One watch that breaks is nothing; what lasts must be seen.
     log[this.#doubts > 0 ? 'warn' : 'debug']('resources are listed anew', { name: path, error });
-    const longestMs = Math.min(maxPauseMs, minPauseMs * 2 ** this.#doubts);
+    // After an outage every replica is unready. They must be ready again before kubelet can report that, or new pods get no sidecar.
+    const isUrgent = nowMs + maxPauseMs - this.#receivedMs > staleMs;
+    const longestMs = Math.min(maxPauseMs, minPauseMs * 2 ** (isUrgent ? 1 : this.#doubts));
     await pause(Math.random() * longestMs, undefined, { signal: this.#stopped.signal }).catch(
       () => undefined,
     );
@@ -129,6 +141,7 @@ export class ResourceFollower<Item> {
     } while (next !== '');
     this.#items = items;
     this.#version = versionOf(list);
+    this.#receivedMs = performance.now();
     this.#tell();
   }
 
@@ -151,6 +164,7 @@ export class ResourceFollower<Item> {
   #take({ type, object }: WatchEvent): void {
     if (type === 'ERROR') throw new Error(`the watch ended: ${object.reason}`);
     this.#version = versionOf(object);
+    this.#receivedMs = performance.now();
     if (type === 'BOOKMARK') return;
     if (type === 'DELETED') this.#items.delete(keyOf(object));
     else this.#items.set(keyOf(object), this.#options.toItem(object));

@@ -2,7 +2,6 @@
 // server's questions about pods.
 
 import { createClock } from '../../runtime/clock.ts';
-import type { ReadinessCheck } from '../../runtime/health-server.ts';
 import { createInstruments } from '../../runtime/instruments.ts';
 import { createLifecycle, type Lifecycle } from '../../runtime/lifecycle.ts';
 import type { Log } from '../../runtime/log.ts';
@@ -12,6 +11,7 @@ import { createClusterPage } from '../page/cluster-page.ts';
 import { type ReplicaParts, type RunningReplica, startReplica } from '../start-replica.ts';
 import type { EtcdAddress } from '../store/etcd-client.ts';
 import { createEtcdStore } from '../store/etcd-store.ts';
+import { checkCluster, serveStartProbes } from './api/probes.ts';
 import type { ApiAddress } from './api-address.ts';
 import { ApiClient } from './api-client.ts';
 import { Certificates } from './certificates.ts';
@@ -64,20 +64,23 @@ export async function startOperator(
       parts.log.error('stop failed', { name, error });
   };
   try {
-    return { address: await start(parts, lifecycle), close };
+    const client = await ApiClient.open(parts.settings);
+    lifecycle.onStop('API client', () => client.close(), CLOSE_GRACE_MS);
+    const onBusy = (durationMs: number): void =>
+      parts.log.warn('the API server is busy: the start waits', { durationMs });
+    return { address: await client.patiently(() => start(parts, client, lifecycle), onBusy), close };
   } catch (error) {
     await close();
     throw error;
   }
 }
 
-async function start(parts: OperatorParts, lifecycle: Lifecycle): Promise<string> {
+async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecycle): Promise<string> {
   const { settings, log } = parts;
   const clock = createClock();
-  const client = await ApiClient.open(settings);
-  lifecycle.onStop('API client', () => client.close(), CLOSE_GRACE_MS);
-  await checkRights(client, settings);
   const foundation = { client, clock, log, lifecycle };
+  const endStartProbes = await serveStartProbes(settings.health, foundation);
+  await checkRights(client, settings);
   const address = await toOwnEtcd(parts.etcd, settings, foundation);
   const certificates = await openCertificates(settings, foundation);
   const store = createEtcdStore({ address, clock });
@@ -99,11 +102,12 @@ async function start(parts: OperatorParts, lifecycle: Lifecycle): Promise<string
   const known = { certificates, owner, access, watch, policies, deletions, events, metrics };
   await serveWebhooks({ ...parts, ...foundation, ...known });
   const page = toPage(settings, { ...foundation, store, certificates, watch });
+  await endStartProbes();
   const replica = await startReplica(
     { ...settings, actor: 'kubernetes', isOnCluster: true },
     {
       ...{ store, access, log, telemetry, page, source: policies, policiesRead: () => undefined },
-      checks: () => [checkCluster(watch.isSynced && policies.isSynced)],
+      checks: () => [checkCluster([watch, policies])],
     },
   );
   lifecycle.onStop('replica', () => replica.close(), LEAVE_GRACE_MS);
@@ -125,13 +129,6 @@ function toPage(
     secrets: () => parts.certificates.secrets,
     namespaces: () => [...parts.watch.namespaceLabels.keys()],
   });
-}
-
-function checkCluster(isKnown: boolean): ReadinessCheck {
-  const detail = isKnown
-    ? 'its pods and policies are known'
-    : 'the API server has not told yet what there is';
-  return { name: 'cluster', ok: isKnown, detail };
 }
 
 function observePolicies(metrics: OperatorMetrics, policies: ClusterPolicies): void {

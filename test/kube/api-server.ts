@@ -4,6 +4,7 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
+import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -44,6 +45,8 @@ export type ApiServer = {
   kubectl(...words: readonly string[]): string;
   /** Ends it without a word and starts it again; resolves once it is ready. */
   restart(): Promise<void>;
+  /** Restarts it with a certificate of a new authority, which `caFile` holds from then on. */
+  replaceAuthority(): Promise<void>;
   /** Ends it and its etcd and removes their files. */
   stop(): Promise<void>;
 };
@@ -83,13 +86,16 @@ export async function startApiServer(flags: readonly string[] = []): Promise<Api
   let server = start();
   const end = (): boolean => server.kill('SIGKILL');
   process.once('exit', end);
-  const agent = new Agent({ connect: { ca: readFileSync(caFile) } });
+  const connect = (): Agent => new Agent({ connect: { ca: readFileSync(caFile) } });
+  let agent = connect();
   const call = (request: ApiRequest): Promise<ApiAnswer> => ask(agent, { url, token }, request);
   const kill = async (): Promise<void> => {
     if (end()) await once(server, 'exit');
   };
   const restart = async (): Promise<void> => {
     await kill();
+    await agent.destroy();
+    agent = connect();
     server = start();
     await untilReady(server, call);
   };
@@ -112,7 +118,18 @@ export async function startApiServer(flags: readonly string[] = []): Promise<Api
   const access = ['--kubeconfig', kubeconfig, '--cache-dir', '/dev/null'];
   const kubectl = (...given: readonly string[]): string =>
     execFileSync(join(programs, 'kubectl'), [...access, ...given], { encoding: 'utf8' });
-  return { url, caFile, token, kubeconfig, call, kubectl, restart, stop };
+  const replaceAuthority = (): Promise<void> => issueAgain({ caFile, certFile, keyFile }).then(restart);
+  return { url, caFile, token, kubeconfig, call, kubectl, restart, replaceAuthority, stop };
+}
+
+/** Overwrites the files with those of a new authority. */
+async function issueAgain(files: Readonly<Record<'caFile' | 'certFile' | 'keyFile', string>>): Promise<void> {
+  const authority = createAuthority();
+  const { certFile, keyFile } = authority.issue('kube-apiserver');
+  await copyFile(authority.certFile, files.caFile);
+  await copyFile(certFile, files.certFile);
+  await copyFile(keyFile, files.keyFile);
+  authority.remove();
 }
 
 /**

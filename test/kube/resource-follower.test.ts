@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { mapOf } from '../../core/policy/finding.ts';
 import { startRelay as startWire } from '../../examples/cluster/relay.ts';
 import type { ApiClient, Resource } from '../../operator/kube/api-client.ts';
-import { type FollowerPace, ResourceFollower } from '../../operator/kube/resource-follower.ts';
+import { ResourceFollower } from '../../operator/kube/resource-follower.ts';
 import { startRelay } from '../sidecar/grpc-api/relay.ts';
 import { until } from '../sidecar/until.ts';
 import { SILENT } from '../silent-log.ts';
@@ -17,7 +17,7 @@ const CRDS = fileURLToPath(new URL('../../crds/', import.meta.url));
 const POLICIES = '/apis/flyball.dev/v1alpha1/ratelimitpolicies';
 const OWN = '/apis/flyball.dev/v1alpha1/namespaces/default/ratelimitpolicies';
 
-const PACE: FollowerPace = { relistMs: 60_000, shortWatchMs: 20, minPauseMs: 20, maxPauseMs: 40, calmMs: 0 };
+const PACE = { relistMs: 60_000, shortWatchMs: 20, minPauseMs: 20, maxPauseMs: 40, calmMs: 0 };
 
 const versionOf = ({ metadata }: Resource): string => String(mapOf(metadata).resourceVersion);
 

@@ -166,6 +166,10 @@ describe('who deleted a policy', () => {
     expect((await deletions.authors()).size).toBe(0);
   });
 
+  it('keeps nobody from deleting while the store hangs', async () => {
+    expect(await admit(request, { note: () => new Promise(() => undefined) })).toEqual({});
+  });
+
   it('keeps nobody from deleting while the store is away', async () => {
     const note = () => Promise.reject(new Problem('UNAVAILABLE', 'etcd does not answer'));
     expect(await admit(request, { note })).toEqual({});

@@ -2,6 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { mapOf } from '../../../core/policy/finding.ts';
+import { checkCluster } from '../../../operator/kube/api/probes.ts';
 import type { Resource } from '../../../operator/kube/api-client.ts';
 import { type FollowerPace, ResourceFollower } from '../../../operator/kube/resource-follower.ts';
 import { Problem } from '../../../runtime/problem.ts';
@@ -13,11 +14,15 @@ const PODS = '/api/v1/pods';
 const podAt = (n: number): string => `/api/v1/namespaces/agents/pods/${n}`;
 
 /** Nobody waits. */
-const HASTE: FollowerPace = { relistMs: 60_000, shortWatchMs: 0, minPauseMs: 0, maxPauseMs: 0, calmMs: 0 };
+const HASTE = { relistMs: 60_000, shortWatchMs: 0, minPauseMs: 0, maxPauseMs: 0, calmMs: 0 };
 
 const versionOf = ({ metadata }: Resource): unknown => mapOf(metadata).resourceVersion;
 
-function follow(api: FakeApi, pace: FollowerPace = HASTE, changed?: () => void): ResourceFollower<unknown> {
+function follow(
+  api: FakeApi,
+  pace: Partial<FollowerPace> = HASTE,
+  changed?: () => void,
+): ResourceFollower<unknown> {
   const follower = new ResourceFollower({
     ...{ client: api, log: SILENT, path: PODS, toItem: versionOf, pace },
     ...(changed && { changed }),
@@ -129,5 +134,34 @@ describe('whoever follows resources', () => {
     await turn();
     await turn();
     expect(told).toBe(before);
+  });
+});
+
+describe('a replica', () => {
+  it('is unready while it has heard nothing for long, and tries again soon however long that lasts', async () => {
+    const api = new FakeApi();
+    api.watchEnds.push({ after: 0, how: 'breaks' });
+    const follower = follow(api, { minPauseMs: 1, maxPauseMs: 3_600_000, calmMs: 3_600_000, staleMs: 200 });
+    api.before = () => {
+      throw new Problem('UNAVAILABLE', 'the API server does not answer');
+    };
+    const check = () => checkCluster([follower]);
+    await until(check, ({ ok, detail }) => !ok && detail.includes('nothing for minutes'));
+    // With pauses that double, the fortieth would be an hour.
+    await until(
+      () => listsOf(api),
+      (lists) => lists > 40,
+    );
+    api.before = () => undefined;
+    await until(check, ({ ok }) => ok);
+  });
+
+  it('is ready again with the next event of a watch', async () => {
+    const api = new FakeApi();
+    const follower = follow(api, { staleMs: 200 });
+    await until(() => follower.isSynced && follower.isStale, Boolean);
+    const changeAndCheck = () => api.put(podAt(1), {}) && checkCluster([follower]);
+    await until(changeAndCheck, ({ ok }) => ok);
+    expect(listsOf(api)).toBe(1);
   });
 });

@@ -1,0 +1,37 @@
+// What the probes of an operator say about its API server.
+
+import type { Clock } from '../../../runtime/clock.ts';
+import { createHealthServer, type ReadinessCheck } from '../../../runtime/health-server.ts';
+import type { Lifecycle } from '../../../runtime/lifecycle.ts';
+import type { Log } from '../../../runtime/log.ts';
+import type { HostPort } from '../../../runtime/setting-parsers.ts';
+import type { ResourceFollower } from '../resource-follower.ts';
+
+const UNKNOWN = { name: 'cluster', ok: false, detail: 'the API server has not told yet what there is' };
+const STALE =
+  'the API server has sent nothing for minutes, so changes of pods and policies may be missing: the log says why';
+
+/** Ready while every watch is synced and none is stale. */
+export function checkCluster(
+  watches: readonly Pick<ResourceFollower<unknown>, 'isSynced' | 'isStale'>[],
+): ReadinessCheck {
+  if (!watches.every(({ isSynced }) => isSynced)) return UNKNOWN;
+  const ok = !watches.some(({ isStale }) => isStale);
+  return { name: 'cluster', ok, detail: ok ? 'its pods and policies are known' : STALE };
+}
+
+/**
+ * Answers "alive, not ready" until the replica takes the health port, so that kubelet does not restart an operator that waits for a busy
+ * API server. Resolves to what frees the port. Rejects as `createHealthServer`.
+ */
+export async function serveStartProbes(
+  health: HostPort,
+  { clock, log, lifecycle }: { readonly clock: Clock; readonly log: Log; readonly lifecycle: Lifecycle },
+): Promise<() => Promise<void>> {
+  const server = await createHealthServer({
+    ...{ ...health, clock, readiness: () => [UNKNOWN], scrape: async () => '' },
+    onError: (error) => log.warn('the health port failed', { error }),
+  });
+  lifecycle.onStop('probes of the start', () => server.close(0), 1_000);
+  return () => server.close(0);
+}
