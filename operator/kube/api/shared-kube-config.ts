@@ -61,7 +61,8 @@ export class SharedKubeConfig extends KubeConfig {
     const options = super.createDispatcherOptions(cluster, tls);
     const before = this.#connectionText;
     this.#connectionText = JSON.stringify(options);
-    return this.#connectionText === before ? { type: 'none' } : options;
+    if (this.#connectionText === before) return { type: 'none' };
+    return options.type === 'none' ? { type: 'agent', connect: {} } : options;
   }
 
   /** The API server was not reached: the next request reads the files again, which may hold another CA by now. */
