@@ -16,7 +16,7 @@ imagePullSecrets: []
 
 # What a replica of the control plane asks for and may use. [resources]
 resources:
-  requests: {cpu: 100m, memory: 256Mi}
+  requests: {cpu: 100m, memory: 288Mi}
   limits: {memory: 2Gi}
 
 # Labels of nodes on which control plane and etcd may run; likewise the five below are for both. [strings]
