@@ -1,0 +1,63 @@
+// docs/outside-cluster.md on a cluster: the operator and its etcd are processes of this machine.
+
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it, onTestFailed } from 'vitest';
+import { AgentsUnderLimit } from './agents-under-limit.ts';
+import { Installation } from './installation.ts';
+import { scriptOf } from './manual.ts';
+
+const ETCD_URL = 'http://127.0.0.1:15579';
+const NODE_ADDRESS = 'jsonpath={.items[0].status.addresses[?(@.type=="InternalIP")].address}';
+
+const folder = mkdtempSync(join(tmpdir(), 'flyball-outside-'));
+const pids: number[] = [];
+let flyball: Installation;
+
+beforeAll(async () => {
+  flyball = await Installation.create('flyball-out');
+}, 900_000);
+
+afterAll(async () => {
+  for (const pid of pids) if (existsSync(`/proc/${pid}`)) process.kill(pid, 'SIGKILL');
+  await flyball?.cluster.stop();
+  rmSync(folder, { recursive: true });
+}, 120_000);
+
+/** Starts a command where kubectl runs, and leaves it running. Its output goes to a file of this name. */
+async function start(name: string, command: string): Promise<void> {
+  const script = `sh -c "exec $0" > ${join(folder, name)} 2>&1 < /dev/null & echo $!`;
+  pids.push(Number(await flyball.cluster.run('sh', ['-c', script, command])));
+}
+
+const logOf = (name: string): string => readFileSync(join(folder, name), 'utf8');
+
+/** The address of this machine, as the node sees it. */
+async function findAddress(): Promise<string> {
+  const [node] = (await flyball.kubectl('get', 'nodes', '-o', NODE_ADDRESS)).split(' ');
+  return /src (\S+)/.exec(await flyball.cluster.run('sh', ['-c', `ip route get ${node}`]))?.[1] ?? '';
+}
+
+it('an operator outside the cluster injects sidecars, and they enforce its policies', async () => {
+  const ADDRESS = await findAddress();
+  await flyball.follow('docs/outside-cluster.md#prepare-the-cluster', { ADDRESS });
+  await flyball.follow('docs/outside-cluster.md#give-it-a-login', { FOLDER: folder });
+  const etcd = execFileSync(new URL('../scripts/etcd', import.meta.url).pathname, {
+    encoding: 'utf8',
+  }).trim();
+  const urls = `--listen-client-urls ${ETCD_URL} --advertise-client-urls ${ETCD_URL} --listen-peer-urls http://127.0.0.1:15578`;
+  await start('etcd.log', `${etcd} --data-dir ${join(folder, 'etcd')} --unsafe-no-fsync ${urls}`);
+  const image = { 'REGISTRY/flyball:dev': 'flyball.dev/flyball:0.1.0' };
+  const placeholders = { ...image, FOLDER: folder, ETCD_URL, ADDRESS };
+  await start('operator.log', scriptOf('docs/outside-cluster.md#run-it', placeholders));
+  onTestFailed(() => void process.stderr.write(logOf('operator.log')));
+  await expect.poll(() => logOf('operator.log'), { timeout: 120_000 }).toContain('listening for sidecars');
+
+  await flyball.startAgents();
+  await flyball.apply('policy.yaml');
+  await flyball.waitFor('Enforced=True');
+  const agents = new AgentsUnderLimit(flyball);
+  expect((await agents.during(() => agents.recover(60_000))).over).toBe(0);
+}, 600_000);
