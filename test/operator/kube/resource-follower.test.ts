@@ -138,6 +138,13 @@ describe('whoever follows resources', () => {
 });
 
 describe('a replica', () => {
+  /** Changes a pod all the time: on a slow machine one event could be stale before anybody looks. */
+  const untilReady = (api: FakeApi, follower: ResourceFollower<unknown>) =>
+    until(
+      () => api.put(podAt(1), {}) && checkCluster([follower]),
+      ({ ok }) => ok,
+    );
+
   it('is unready while it has heard nothing for long, and tries again soon however long that lasts', async () => {
     const api = new FakeApi();
     api.watchEnds.push({ after: 0, how: 'breaks' });
@@ -153,15 +160,14 @@ describe('a replica', () => {
       (lists) => lists > 40,
     );
     api.before = () => undefined;
-    await until(check, ({ ok }) => ok);
+    await untilReady(api, follower);
   });
 
   it('is ready again with the next event of a watch', async () => {
     const api = new FakeApi();
     const follower = follow(api, { staleMs: 200 });
     await until(() => follower.isSynced && follower.isStale, Boolean);
-    const changeAndCheck = () => api.put(podAt(1), {}) && checkCluster([follower]);
-    await until(changeAndCheck, ({ ok }) => ok);
+    await untilReady(api, follower);
     expect(listsOf(api)).toBe(1);
   });
 });
