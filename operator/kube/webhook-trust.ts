@@ -35,8 +35,9 @@ export async function trustWebhooks(
   try {
     await client.send({
       ...{ method: 'PATCH', path, query: { fieldManager: MANAGER } },
-      contentType: 'application/strategic-merge-patch+json',
+      isMerge: true,
       body: {
+        ...{ apiVersion: 'admissionregistration.k8s.io/v1', kind: 'MutatingWebhookConfiguration' },
         metadata: { resourceVersion, managedFields: others },
         webhooks: webhooks.map((webhook) => ({ name: webhook.name, clientConfig: { caBundle } })),
       },
