@@ -56,6 +56,10 @@ check: build ## types and walls, style, contracts, dead code, generated files
 image: node_modules/.installed ## the container image, as flyball.tar; needs no Docker
 	@$(NODE) scripts/build-image.ts
 
+.PHONY: plugin
+plugin: node_modules/.installed ## `kubectl flyball` as one file, kubectl-flyball, for machines like this one; needs no Node there
+	@$(NODE) scripts/build-plugin.ts
+
 # Needs root and the testbed ($FLYBALL_TESTBED), or Docker and kind.
 .PHONY: e2e
 e2e: build etcd ## the story of a user on a real Kubernetes cluster; KUBE=v1.35.12: on that version

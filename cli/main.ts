@@ -1,11 +1,8 @@
-// The `flyball` command: finds the command, reads its settings, runs it.
+// The `flyball` command, and `kubectl flyball` in a checkout.
 
 import { readFileSync } from 'node:fs';
-import { isGiven, readSettings } from '../runtime/settings.ts';
-import { parseArguments, suggestion } from './arguments.ts';
-import { type Command, EXIT, type Program } from './command.ts';
-import { renderHelp, renderOverview } from './help.ts';
-import { createProcessTerminal } from './process-terminal.ts';
+import type { Command, Program } from './command.ts';
+import { runProgram } from './run-program.ts';
 
 /** In the order of the help. Each is loaded when it is needed: the others would take memory for as long as a sidecar runs. */
 const COMMANDS = {
@@ -44,13 +41,12 @@ const FLYBALL: Omit<Program, 'commands'> = {
 /** The first word when we were started as kubectl-flyball. */
 const KUBE = 'kube';
 
-const terminal = createProcessTerminal();
-
 async function main(args: readonly string[]): Promise<number> {
-  if (args[0] !== KUBE) return runProgram({ ...FLYBALL, commands: await loadCommands(args[0]) }, args);
+  if (args[0] !== KUBE)
+    return runProgram({ ...FLYBALL, commands: await loadCommands(args[0]) }, args, version());
   // A sidecar needs none of this, and it takes memory.
   const { KUBECTL_FLYBALL } = await import('./kube/commands.ts');
-  return runProgram(KUBECTL_FLYBALL, args.slice(1));
+  return runProgram(KUBECTL_FLYBALL, args.slice(1), version());
 }
 
 /** The command of this name; all of them where it names none. */
@@ -59,47 +55,6 @@ async function loadCommands(word: string | undefined): Promise<readonly Command[
   const named = all.filter(([name]) => name === word);
   const commands = await Promise.all((named.length > 0 ? named : all).map(([, load]) => load()));
   return commands as unknown as readonly Command[]; // Each reads only the settings of its own table.
-}
-
-async function runProgram(program: Program, args: readonly string[]): Promise<number> {
-  const [name, ...rest] = args;
-  if (name === undefined || name === '--help' || name === '-h' || name === 'help')
-    return help(program, rest[0]);
-  if (name === '--version' || name === 'version') {
-    terminal.out(`${version()}\n`);
-    return EXIT.ok;
-  }
-  const command = program.commands.find((candidate) => candidate.name === name);
-  if (command === undefined) {
-    const hint = suggestion(
-      name,
-      program.commands.map((candidate) => candidate.name),
-    );
-    terminal.err(`${program.name}: there is no command ${name}${hint}; see ${program.name} --help\n`);
-    return EXIT.usage;
-  }
-  const called = `${program.name} ${name}`;
-  const parsed = parseArguments(command.table, rest);
-  if (parsed.kind === 'invalid') return refuse(called, parsed.problems);
-  if (parsed.wantsHelp) return help(program, name);
-  const env = { get: (variable: string) => process.env[variable] };
-  const read = readSettings(command.table, { flag: parsed.flag, env });
-  if (read.kind === 'invalid') return refuse(called, read.problems);
-  const given = new Map(read.inUse.filter(isGiven).map((setting) => [setting.name, setting.origin]));
-  const { words, rest: behind } = parsed;
-  return command.run({ settings: read.settings, given, words, rest: behind, terminal, version: version() });
-}
-
-function help(program: Program, name: string | undefined): number {
-  const command = program.commands.find((candidate) => candidate.name === name);
-  terminal.out(command === undefined ? renderOverview(program, version()) : renderHelp(program, command));
-  return EXIT.ok;
-}
-
-function refuse(called: string, problems: readonly string[]): number {
-  for (const problem of problems) terminal.err(`${called}: ${problem}\n`);
-  terminal.err(`See ${called} --help\n`);
-  return EXIT.usage;
 }
 
 /** From the package's manifest, two folders above the compiled file. */
