@@ -9,17 +9,20 @@ import { type Command, EXIT, type Terminal } from './command.ts';
 import { toDuration } from './duration.ts';
 import { tableLines } from './table.ts';
 
+/** Of `flyball forget` and `kubectl flyball forget`. */
+export const INSTANCE_SETTING = {
+  flag: '--instance',
+  parser: string('ID'),
+  doc: 'Which one, where several sidecars have the name: the command lists them.',
+} as const;
+
 const TABLE = {
   control: {
     flag: '--control',
     parser: url('http://127.0.0.1:15592'),
     doc: 'The health address of any control replica; it takes this from programs of its own machine alone.',
   },
-  instance: {
-    flag: '--instance',
-    parser: string('ID'),
-    doc: 'Which one, where several sidecars have the name: the command lists them.',
-  },
+  instance: INSTANCE_SETTING,
 } as const;
 
 /** Tells the control plane that a sidecar is dead. */
@@ -45,7 +48,7 @@ export const forget: Command<typeof TABLE> = {
       return EXIT.usage;
     }
     try {
-      return show(await tell(control, sidecar, instance), { sidecar, instance }, terminal);
+      return await forgetAt(control, { sidecar, instance }, terminal);
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
       terminal.err(`flyball forget: ${error.message}\n`);
@@ -53,6 +56,11 @@ export const forget: Command<typeof TABLE> = {
     }
   },
 };
+
+/** Asks the replica with this health address, and prints its answer. Resolves to the exit code; rejects with a Problem (UNAVAILABLE). */
+export async function forgetAt(control: URL, asked: Asked, terminal: Terminal): Promise<number> {
+  return show(await tell(control, asked.sidecar, asked.instance), asked, terminal);
+}
 
 function problemOf(words: readonly string[], control: URL | undefined): string | undefined {
   const [sidecar = '', more] = words;

@@ -6,6 +6,7 @@ import { clusterAudit } from './audit.ts';
 import { clusterBudget } from './budget.ts';
 import { clusterDoctor } from './doctor.ts';
 import { clusterExplain } from './explain.ts';
+import { clusterForget } from './forget.ts';
 import { clusterInject } from './inject.ts';
 import { clusterPage } from './page.ts';
 import { clusterResume, clusterStop, clusterStops } from './stop.ts';
@@ -18,7 +19,7 @@ export const KUBECTL_FLYBALL: Program = {
   purpose: 'Flyball in the cluster that kubectl speaks to: the same contexts, credentials and proxies.',
   start: 'kubectl flyball doctor',
   commands: [
-    ...[clusterDoctor, clusterTop, clusterExplain],
+    ...[clusterDoctor, clusterTop, clusterExplain, clusterForget],
     ...[clusterStop, clusterResume, clusterStops],
     ...[clusterApprovals, clusterApprove, clusterDeny],
     ...[clusterBudget, clusterUsage, clusterPage],
