@@ -48,19 +48,29 @@ export type Snapshot = {
 
 /** One mistake that is there. */
 export type Finding = {
-  /** KIND NAMESPACE/NAME, or a name that people know. */
+  /** KIND NAMESPACE/NAME, TYPE/NAME in NAMESPACE, KIND NAME, or a name that people know. */
   readonly where: string;
   /** One clause. */
   readonly problem: string;
-  /** A command to copy, or what to do. */
+  /** A line for a shell in the checkout, where a word in capitals stands for something of the reader's. Else what to do. */
   readonly fix: string;
+  /** What to know before the fix is run, or another way. One clause or a few. */
+  readonly note?: string;
 };
 
-export type Check = {
+export type Check<Seen = Snapshot> = {
   readonly name: string;
   /** What is wrong, for the list of all checks. */
   readonly title: string;
   /** A risk is no mistake yet: what is wrong now does not come from it. */
   readonly severity: 'mistake' | 'risk';
-  find(cluster: Snapshot): readonly Finding[];
+  find(cluster: Seen): readonly Finding[];
+};
+
+/** What a check found, with its name. */
+export type Diagnosis = Finding & {
+  readonly check: string;
+  readonly severity: Check['severity'];
+  /** The check of another finding that this one follows from. */
+  readonly cause?: string;
 };

@@ -1,6 +1,7 @@
 // Every mistake that `kubectl flyball doctor` knows.
 
-import type { Check, Finding, Snapshot } from './check.ts';
+import { causesFirst } from './causes.ts';
+import type { Check, Diagnosis, Snapshot } from './check.ts';
 import { DEFINITION_CHECKS } from './definition-checks.ts';
 import { INJECTION_CHECKS } from './injection-checks.ts';
 import { INSTALLATION_CHECKS } from './installation-checks.ts';
@@ -19,16 +20,18 @@ export const CHECKS: readonly Check[] = [
   ...POLICY_CHECKS,
 ];
 
-/** What a check found, with its name. */
-export type Diagnosis = Finding & { readonly check: string; readonly severity: Check['severity'] };
+export type { Diagnosis };
 
-/** Mistakes first, then risks. */
+/** What is wrong with an installation, in the order of `causesFirst`. */
 export function diagnose(cluster: Snapshot): readonly Diagnosis[] {
-  const all = CHECKS.flatMap(({ name, severity, find }) =>
-    find(cluster).map((finding) => ({ check: name, severity, ...finding })),
+  return runChecks(CHECKS, cluster);
+}
+
+/** All that these checks find, in the order of `causesFirst`. */
+export function runChecks<Seen>(checks: readonly Check<Seen>[], cluster: Seen): readonly Diagnosis[] {
+  return causesFirst(
+    checks.flatMap(({ name, severity, find }) =>
+      find(cluster).map((finding) => ({ check: name, severity, ...finding })),
+    ),
   );
-  return [
-    ...all.filter(({ severity }) => severity === 'mistake'),
-    ...all.filter(({ severity }) => severity === 'risk'),
-  ];
 }

@@ -6,7 +6,7 @@ import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import { mapOf } from '../../core/policy/finding.ts';
 import { POLICY_PLURALS } from '../../operator/kube/policy-resource.ts';
 import type { Check, Snapshot } from './check.ts';
-import { operatorsOf } from './parts.ts';
+import { INSTALL, operatorsOf } from './parts.ts';
 import { whereOf } from './policy-words.ts';
 import { type FieldSchema, missingFields, specSchemaOf, unknownFields } from './schema.ts';
 
@@ -21,7 +21,7 @@ const missing: Check = {
       where: `crd ${POLICY_PLURALS[kind]}.flyball.dev`,
       problem: 'it is not there',
       // Helm takes over none that others made.
-      fix: operatorsOf(cluster).length === 0 ? 'helm install brings it' : APPLY,
+      fix: operatorsOf(cluster).length === 0 ? INSTALL : APPLY,
     })),
 };
 
@@ -62,7 +62,9 @@ const dropped: Check = {
         return {
           where: whereOf(policy),
           problem: `it was applied with ${path}, which means nothing and was dropped`,
-          fix: `${nearest === undefined ? 'take it out of the file' : `write ${nearest} in the file`}, and apply it again`,
+          note:
+            nearest === undefined ? 'take it out of its file first' : `write ${nearest} in its file first`,
+          fix: 'kubectl apply -f FILE',
         };
       });
     }),

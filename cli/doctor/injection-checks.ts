@@ -75,7 +75,8 @@ const olderThanLabel: Check = {
       (group) => ({
         where: `${group.workload} in ${group.namespace}`,
         problem: `${countPods(group.pods)} started without the sidecar that the namespace or the pod asks for`,
-        fix: `${restartOf(group)}${orNetworkPolicy(cluster, operatorsOf(cluster)[0]?.metadata.namespace)}`,
+        note: `only new pods get one${orNetworkPolicy(cluster, operatorsOf(cluster)[0]?.metadata.namespace)}`,
+        fix: restartOf(group),
       }),
     ),
 };
@@ -97,7 +98,8 @@ const skipped: Check = {
         {
           where: `${group.workload} in ${group.namespace}`,
           problem: `${countPods(group.pods)} can have no sidecar: ${reason}`,
-          fix: `kubectl edit ${group.workload} -n ${group.namespace}, or say there that it wants none: label ${LABEL}=disabled`,
+          note: `change that, or give the pods the label ${LABEL}=disabled`,
+          fix: `kubectl edit ${group.workload} -n ${group.namespace}`,
         },
       ];
     }),

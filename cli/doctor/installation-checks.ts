@@ -1,19 +1,22 @@
 // Is Flyball there, once, and well?
 
-import type { Check, Finding } from './check.ts';
+import type { Check, Finding, Snapshot } from './check.ts';
 import {
   COMPONENT_LABEL,
   helmUpgrade,
+  INSTALL,
   INSTANCE_LABEL,
   isPart,
   operatorPods,
   operatorsOf,
   orNetworkPolicy,
+  releaseOf,
+  variableOf,
 } from './parts.ts';
 import type { PodResource, WorkloadResource } from './resources.ts';
 
-const INSTALL =
-  'helm install flyball helm/flyball --namespace flyball --create-namespace --wait, with your images: docs/kubernetes.md';
+const BEFORE_INSTALL =
+  'see docs/kubernetes.md#install, and run kubectl flyball doctor --before-install first';
 
 const missing: Check = {
   name: 'not-installed',
@@ -22,7 +25,7 @@ const missing: Check = {
   find: (cluster) =>
     operatorsOf(cluster).length > 0
       ? []
-      : [{ where: 'cluster', problem: 'Flyball is not installed', fix: INSTALL }],
+      : [{ where: 'cluster', problem: 'Flyball is not installed', note: BEFORE_INSTALL, fix: INSTALL }],
 };
 
 const twice: Check = {
@@ -32,10 +35,11 @@ const twice: Check = {
   find: (cluster) =>
     operatorsOf(cluster)
       .slice(1)
-      .map(({ metadata: { name, namespace } }) => ({
-        where: `deployment ${namespace}/${name}`,
+      .map((operator) => ({
+        where: `deployment ${nameOf(operator)}`,
         problem: `there is another installation beside ${nameOf(operatorsOf(cluster)[0])}`,
-        fix: `helm uninstall ${name} -n ${namespace}`,
+        note: 'this is the newer one; start the pods again whose sidecars follow it',
+        fix: `helm uninstall ${releaseOf(operator)} -n ${operator.metadata.namespace}`,
       })),
 };
 
@@ -47,20 +51,24 @@ const down: Check = {
     operatorsOf(cluster).flatMap((operator) => {
       const pods = operatorPods(cluster, operator);
       if (pods.some(({ status }) => status?.containerStatuses?.some(({ ready }) => ready))) return [];
-      const { name, namespace } = operator.metadata;
-      const selector = `${INSTANCE_LABEL}=${operator.metadata.labels?.[INSTANCE_LABEL]},${COMPONENT_LABEL}=operator`;
-      return [
-        {
-          where: `deployment ${namespace}/${name}`,
-          problem: pods.length === 0 ? 'it has no pod' : `none of its ${pods.length} pods is ready`,
-          fix:
-            pods.length === 0
-              ? `kubectl scale deployment/${name} -n ${namespace} --replicas=2`
-              : `kubectl logs -n ${namespace} -l ${selector} --tail=20 says why`,
-        },
-      ];
+      return [{ where: `deployment ${nameOf(operator)}`, ...whyDown(operator, pods) }];
     }),
 };
+
+function whyDown(operator: WorkloadResource, pods: readonly PodResource[]): Omit<Finding, 'where'> {
+  const { name, namespace } = operator.metadata;
+  if (operator.spec.replicas === 0)
+    return { problem: 'it has no pod', fix: `kubectl scale deployment/${name} -n ${namespace} --replicas=2` };
+  const denied = operator.status?.conditions?.find(({ type }) => type === 'ReplicaFailure');
+  const problem = pods.length === 0 ? 'it has no pod' : `none of its ${pods.length} pods is ready`;
+  if (pods.some(({ status }) => status?.phase === 'Running'))
+    return { problem, note: 'their log says why', fix: logsOf(operator, 'operator') };
+  return {
+    problem: denied === undefined ? problem : `${problem}: ${denied.message}`,
+    note: 'the events say why',
+    fix: warningsIn(namespace),
+  };
+}
 
 const alone: Check = {
   name: 'one-replica',
@@ -80,37 +88,54 @@ const etcdUnwell: Check = {
   name: 'etcd-unwell',
   title: 'etcd is full, or does not answer: policies and budgets cannot be written.',
   severity: 'mistake',
-  find: ({ pods, replicas, networkPolicies }) => {
-    const etcd = pods.filter((pod) => isPart(pod, 'etcd'));
-    const waiting = etcd.flatMap(findUnscheduled);
+  find: (cluster) => {
+    const waiting = cluster.pods.filter((pod) => isPart(pod, 'etcd')).flatMap(findUnscheduled);
     if (waiting.length > 0) return waiting;
-    const full = replicas.find(({ control }) => control?.store === 'full');
-    const unwell = full ?? replicas.find(({ control }) => control?.store === 'silent');
-    if (unwell === undefined) return [];
-    const isFull = unwell === full;
-    return [
-      {
-        where: 'etcd',
-        problem: isFull
-          ? 'it is full and takes no writes (alarm NOSPACE)'
-          : `it does not answer ${unwell.pod}`,
-        fix: isFull
-          ? 'etcdctl defrag --cluster && etcdctl alarm disarm, or give it more room (--quota-backend-bytes)'
-          : `kubectl get pods -A -l app.kubernetes.io/component=etcd shows whether it runs${orNetworkPolicy({ networkPolicies }, etcd[0]?.metadata.namespace)}`,
-      },
-    ];
+    if (cluster.replicas.some(({ control }) => control?.store === 'full')) return [FULL];
+    const asking = cluster.replicas.find(({ control }) => control?.store === 'silent');
+    return asking === undefined ? [] : [{ where: 'etcd', ...whyUnavailable(cluster, asking.pod) }];
   },
 };
+
+const FULL: Finding = {
+  where: 'etcd',
+  problem: 'it is full and takes no writes (alarm NOSPACE)',
+  note: 'etcdctl needs its address and certificates; if it stays full, see docs/audit.md#when-etcd-is-full',
+  fix: 'etcdctl defrag --cluster && etcdctl alarm disarm',
+};
+
+/** `asking` is the NAMESPACE/NAME of an operator's pod. */
+function whyUnavailable(cluster: Snapshot, asking: string): Omit<Finding, 'where'> {
+  const isHere = ({ metadata }: WorkloadResource): boolean => asking.startsWith(`${metadata.namespace}/`);
+  const problem = `it does not answer ${asking}`;
+  const [namespace, pod] = asking.split('/');
+  const etcd = cluster.statefulSets.find((each) => isPart(each, 'etcd') && isHere(each));
+  const operator = operatorsOf(cluster).find(isHere);
+  const members = (operator && variableOf(operator, 'FLYBALL_ETCD'))?.split(',').length ?? 1;
+  if (etcd !== undefined && (etcd.spec.replicas ?? 1) < members)
+    return {
+      problem: `${problem}, and is scaled to ${etcd.spec.replicas} of ${members}`,
+      fix: `kubectl scale statefulset/${etcd.metadata.name} -n ${namespace} --replicas=${members}`,
+    };
+  return {
+    problem,
+    note: `the log says why${orNetworkPolicy(cluster, namespace)}`,
+    fix: etcd === undefined ? `kubectl logs ${pod} -n ${namespace} --tail=20` : logsOf(etcd, 'etcd'),
+  };
+}
 
 /** A pod that no node can take yet, mostly because nobody gives it a volume. */
 function findUnscheduled({ metadata: { name, namespace }, status }: PodResource): readonly Finding[] {
   const scheduled = status?.conditions?.find(({ type }) => type === 'PodScheduled');
   if (scheduled?.status !== 'False') return [];
+  const found = { where: `pod ${namespace}/${name}`, problem: `it does not start: ${scheduled.message}` };
+  if (!/unbound.*PersistentVolumeClaims/.test(scheduled.message ?? ''))
+    return [{ ...found, note: 'the events say more', fix: warningsIn(namespace) }];
   return [
     {
-      where: `pod ${namespace}/${name}`,
-      problem: `it does not start: ${scheduled.message}`,
-      fix: `kubectl get pvc,storageclass -n ${namespace}: without a default StorageClass install anew with --set etcd.persistence.storageClassName=NAME`,
+      ...found,
+      note: 'without a default StorageClass, name one of kubectl get storageclass; a claim that has one cannot be given another',
+      fix: `kubectl patch pvc data-${name} -n ${namespace} -p '{"spec":{"storageClassName":"CLASS"}}'`,
     },
   ];
 }
@@ -124,10 +149,12 @@ const etcdForgets: Check = {
     statefulSets
       .filter((each) => isPart(each, 'etcd'))
       .filter(({ spec }) => spec.template.spec.volumes?.some(({ emptyDir }) => emptyDir !== undefined))
-      .map(({ metadata: { name, namespace } }) => ({
-        where: `statefulset ${namespace}/${name}`,
+      .map((etcd) => ({
+        where: `statefulset ${nameOf(etcd)}`,
         problem: 'its data lies in an emptyDir',
-        fix: `install anew with --set etcd.persistence.enabled=true: a StatefulSet cannot be given a volume later`,
+        note: 'the fix begins with an empty etcd: the use of budgets and the record of changes are lost, and agents must start again',
+        // A StatefulSet cannot be given a volume later.
+        fix: `kubectl delete statefulset ${etcd.metadata.name} -n ${etcd.metadata.namespace} --cascade=foreground && ${helmUpgrade(etcd, 'etcd.persistence.enabled=true')}`,
       })),
 };
 
@@ -148,7 +175,7 @@ const clock: Check = {
         {
           where: `node ${metadata.name}`,
           problem: `its clock is ${Math.round(Math.abs(skewMs) / 1_000)} s ${skewMs > 0 ? 'ahead of' : 'behind'} that of the API server`,
-          fix: 'start a time service there: systemctl enable --now chronyd',
+          fix: 'start a time service on that node, such as chrony',
         },
       ];
     }),
@@ -157,6 +184,15 @@ const clock: Check = {
 export const INSTALLATION_CHECKS: readonly Check[] = [
   ...[missing, twice, down, alone, etcdUnwell, etcdForgets, clock],
 ];
+
+function logsOf(part: WorkloadResource, component: 'operator' | 'etcd'): string {
+  const selector = `${INSTANCE_LABEL}=${releaseOf(part)},${COMPONENT_LABEL}=${component}`;
+  return `kubectl logs -n ${part.metadata.namespace} -l ${selector} --tail=20`;
+}
+
+function warningsIn(namespace: string | undefined): string {
+  return `kubectl get events -n ${namespace} --field-selector type=Warning`;
+}
 
 function nameOf(operator: WorkloadResource | undefined): string {
   return `${operator?.metadata.namespace}/${operator?.metadata.name}`;

@@ -19,14 +19,17 @@ export const INSTANCE_LABEL = 'app.kubernetes.io/instance';
 export const COMPONENT_LABEL = 'app.kubernetes.io/component';
 
 /**
- * The Deployments of operators: one for each installation. Whoever may create a Deployment can give it our labels, and would have people
- * uninstall the real one or believe what it says; so those count that the API server asks, where there are any.
+ * The Deployments of operators: one for each installation, the oldest first. Whoever may create a Deployment can give it our labels, and would
+ * have people uninstall the real one or believe what it says; so those count that the API server asks, where there are any.
  */
 export function operatorsOf({
   deployments,
   webhookConfigurations,
 }: Pick<Snapshot, 'deployments' | 'webhookConfigurations'>): readonly WorkloadResource[] {
-  const found = deployments.filter((each) => isPart(each, 'operator'));
+  const createdOf = ({ metadata }: WorkloadResource): string => metadata.creationTimestamp ?? '';
+  const found = deployments
+    .filter((each) => isPart(each, 'operator'))
+    .toSorted((a, b) => createdOf(a).localeCompare(createdOf(b)));
   const asked = new Set(webhookConfigurations.filter(isOurs).flatMap(placesOf));
   const real = found.filter(({ metadata }) => asked.has(metadata.namespace));
   return real.length > 0 ? real : found;
@@ -53,11 +56,20 @@ export function variableOf({ spec }: WorkloadResource, name: string): string | u
 }
 
 /** How helm changes an installation, with a value or as it is. */
-export function helmUpgrade({ metadata }: WorkloadResource, value?: string): string {
-  const release = metadata.labels?.[INSTANCE_LABEL] ?? metadata.name;
+export function helmUpgrade(part: WorkloadResource, value?: string): string {
   const change = value === undefined ? '' : ` --set ${value}`;
-  return `helm upgrade ${release} helm/flyball -n ${metadata.namespace} --reuse-values${change}`;
+  return `helm upgrade ${releaseOf(part)} helm/flyball -n ${part.metadata.namespace} --reuse-values${change}`;
 }
+
+/** The release of helm that a part of Flyball belongs to. */
+export function releaseOf({ metadata }: Labelled): string {
+  return metadata.labels?.[INSTANCE_LABEL] ?? metadata.name;
+}
+
+/** How Flyball is installed, as docs/kubernetes.md says it. */
+export const INSTALL =
+  'helm install flyball helm/flyball --namespace flyball --create-namespace --wait ' +
+  '--set image.repository=REGISTRY/flyball,etcd.image.repository=REGISTRY/etcd';
 
 /** Pods that run or will run, and do not end. */
 export function livePods({ pods }: Pick<Snapshot, 'pods'>): readonly PodResource[] {
@@ -128,15 +140,17 @@ export function byWorkload(pods: readonly PodResource[]): readonly PodGroup[] {
   return [...groups.values()];
 }
 
-/** How kubectl starts the pods of a workload anew. */
-export function restartOf({ namespace, workload }: Pick<PodGroup, 'namespace' | 'workload'>): string {
-  return /^(?:deployment|statefulset|daemonset)\//.test(workload)
-    ? `kubectl rollout restart ${workload} -n ${namespace}`
-    : `delete and create ${workload} in ${namespace} anew`;
+/** How kubectl starts the pods of a workload again. A pod without an owner is deleted and created; other owners replace theirs. */
+export function restartOf({ namespace, workload, pods }: PodGroup): string {
+  if (/^(?:deployment|statefulset|daemonset)\//.test(workload))
+    return `kubectl rollout restart ${workload} -n ${namespace}`;
+  return workload.startsWith('pod/')
+    ? `kubectl get ${workload} -n ${namespace} -o json | kubectl replace --force -f -`
+    : `kubectl delete pod ${pods.map(({ metadata }) => metadata.name).join(' ')} -n ${namespace}`;
 }
 
 /**
- * What to add to a fix where something is not reached between these namespaces: that a NetworkPolicy may be the cause. Empty where
+ * What to add to a note where something is not reached between these namespaces: that a NetworkPolicy may be the cause. Empty where
  * they have none.
  */
 export function orNetworkPolicy(

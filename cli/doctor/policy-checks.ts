@@ -48,10 +48,9 @@ const idle: Check = {
         return {
           where: whereOf(resource),
           problem: `no pod has the labels ${toSelectorText(policy.selector)}${meant}`,
-          fix:
-            typo === undefined
-              ? `kubectl edit ${wordsOf(resource)}, or start its agents`
-              : toPatch(resource, typo),
+          ...(typo === undefined
+            ? { note: 'start its agents, or change its selector', fix: `kubectl edit ${wordsOf(resource)}` }
+            : { fix: toPatch(resource, typo) }),
         };
       }),
 };
@@ -67,7 +66,8 @@ const partitioned: Check = {
       .map(({ resource }) => ({
         where: whereOf(resource),
         problem: 'an agent that names N users or sessions can spend N times its limits',
-        fix: `add a limit with the same unit whose per has neither: kubectl edit ${wordsOf(resource)}`,
+        note: 'add a limit with the same unit whose per has neither',
+        fix: `kubectl edit ${wordsOf(resource)}`,
       })),
 };
 
@@ -80,7 +80,8 @@ const uncoveredTools: Check = {
       ...warnAboutTools(selecting.policy).map((problem) => ({
         where: whereOf(selecting.resource),
         problem,
-        fix: `see ${TOOLS_PAGE}`,
+        note: `see ${TOOLS_PAGE}`,
+        fix: `kubectl edit ${wordsOf(selecting.resource)}`,
       })),
       ...findIdleRules(selecting, cluster),
     ]),
@@ -103,7 +104,8 @@ function findIdleRules({ resource, policy, pods }: SelectingPolicy, cluster: Sna
   ].map((problem) => ({
     where: whereOf(resource),
     problem,
-    fix: `name tool servers in the annotation ${key}; see ${TOOLS_PAGE}`,
+    note: `name tool servers in the annotation ${key} of its pods, or change the rule; see ${TOOLS_PAGE}`,
+    fix: `kubectl edit ${wordsOf(resource)}`,
   }));
 }
 

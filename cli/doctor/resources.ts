@@ -5,7 +5,11 @@ import type { Container, Pod, PodSpec } from '../../operator/inject/pod.ts';
 
 export type Named = {
   readonly kind?: string;
-  readonly metadata: { readonly name: string; readonly namespace?: string };
+  readonly metadata: {
+    readonly name: string;
+    readonly namespace?: string;
+    readonly creationTimestamp?: string;
+  };
 };
 
 export type Labelled = Named & { readonly metadata: { readonly labels?: Labels } };
@@ -60,6 +64,7 @@ export type WorkloadResource = Labelled & {
       };
     };
   };
+  readonly status?: { readonly conditions?: readonly { readonly type: string; readonly message?: string }[] };
 };
 
 export type EndpointSlice = Labelled & {

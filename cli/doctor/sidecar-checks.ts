@@ -1,7 +1,9 @@
 // Do the sidecars run, and are they of the version of the control plane?
 
+import { quoted } from '../../core/stop/target-words.ts';
+import { INJECTION_SETTINGS } from '../../operator/inject/injection-settings.ts';
 import { toDuration } from '../duration.ts';
-import { forgetCommand, longMissing } from '../missing-sidecars.ts';
+import { longMissing } from '../missing-sidecars.ts';
 import type { Check, Finding, Snapshot } from './check.ts';
 import {
   byWorkload,
@@ -10,12 +12,14 @@ import {
   governedPods,
   helmUpgrade,
   livePods,
-  OPERATOR_PORTS,
+  operatorPods,
   operatorsOf,
   orNetworkPolicy,
+  type PodGroup,
+  restartOf,
   variableOf,
 } from './parts.ts';
-import type { ContainerStatus, PodResource } from './resources.ts';
+import type { ContainerStatus, PodResource, WorkloadResource } from './resources.ts';
 
 const PULL_FAILURES: ReadonlySet<string> = new Set([
   ...['ErrImagePull', 'ImagePullBackOff', 'ErrImageNeverPull', 'InvalidImageName'],
@@ -32,7 +36,8 @@ const notPulled: Check = {
         return {
           where: `${workload} in ${namespace}`,
           problem: `${countPods(pods)} cannot get the image ${image} (${state?.waiting?.reason})`,
-          fix: `push it there, or give imagePullSecrets to the service account: kubectl describe pod ${pods[0].metadata.name} -n ${namespace} says what the registry answers`,
+          note: 'push it there, or give imagePullSecrets to the service account; the events say what the registry answers',
+          fix: `kubectl events --for pod/${pods[0].metadata.name} -n ${namespace}`,
         };
       },
     ),
@@ -45,10 +50,13 @@ const outOfMemory: Check = {
   find: (cluster) => {
     const [operator] = operatorsOf(cluster);
     if (operator === undefined) return [];
+    const gibibytes = /^(\d+)Gi$/.exec(variableOf(operator, INJECTION_SETTINGS.memoryLimit.env) ?? '')?.[1];
+    const upgrade = helmUpgrade(operator, `sidecar.memoryLimit=${2 * Number(gibibytes ?? 0.5)}Gi`);
     return toFindings(
       governedPods(cluster).filter(({ status }) => status?.lastState?.terminated?.reason === 'OOMKilled'),
       (pods) => `the sidecars of ${countPods(pods)} ran out of memory`,
-      () => `${helmUpgrade(operator, 'sidecar.memoryLimit=1Gi')}, and start them anew`,
+      // Until the last old operator has ended, it gives new pods the old limit.
+      (group) => ({ fix: `${upgrade} && ${untilReplaced(cluster, operator)} && ${restartOf(group)}` }),
     );
   },
 };
@@ -63,7 +71,7 @@ const notReady: Check = {
         ({ pod, status }) => status?.ready === false && unpulled(pod) === undefined,
       ),
       (pods) => `the sidecars of ${countPods(pods)} are not ready`,
-      (pod) => lookAtLog(cluster, pod),
+      ({ pods }) => lookAtLog(cluster, pods[0]),
     ),
 };
 
@@ -87,28 +95,23 @@ const notConnected: Check = {
           status?.ready === true && !connected.has(`${metadata.namespace}/${metadata.name}`),
       ),
       (pods) => `the sidecars of ${countPods(pods)} are connected to no operator`,
-      (pod) => lookAtLog(cluster, pod),
+      ({ pods }) => lookAtLog(cluster, pods[0]),
     );
   },
 };
-
-/** Any free port of the user's machine will do. */
-const FORWARDED_PORT = 25_592;
 
 const missing: Check = {
   name: 'sidecar-missing',
   title:
     'No operator has seen a sidecar for a minute or more, and it is not known to be dead: its part of shared limits stays set aside, for a day at most.',
   severity: 'risk',
-  find: ({ replicas }) => {
-    const [namespace, operator] = replicas.find(({ control }) => control !== undefined)?.pod.split('/') ?? [];
-    const forward = `kubectl port-forward ${operator} -n ${namespace} ${FORWARDED_PORT}:${OPERATOR_PORTS.health}`;
-    return [...longMissing(replicas.flatMap(({ control }) => control ?? []))].map(([sidecar, missingMs]) => ({
+  find: ({ replicas }) =>
+    [...longMissing(replicas.flatMap(({ control }) => control ?? []))].map(([sidecar, missingMs]) => ({
       where: `sidecar ${sidecar}`,
       problem: `it was last seen ${toDuration(missingMs)} ago, and its part of shared limits stays set aside`,
-      fix: `only if it is dead, as when its node is off: ${forward}, and meanwhile ${forgetCommand(sidecar, `http://127.0.0.1:${FORWARDED_PORT}`)}`,
-    }));
-  },
+      note: 'run the fix only if it is dead, as when its node is off',
+      fix: `kubectl flyball forget ${quoted(sidecar)}`,
+    })),
 };
 
 const outdated: Check = {
@@ -121,7 +124,7 @@ const outdated: Check = {
     return toFindings(
       governedPods(cluster).filter(({ image }) => !images.includes(image)),
       (pods) => `the sidecars of ${countPods(pods)} are not of the image ${images[0]}`,
-      ({ metadata }) => `kubectl flyball upgrade -n ${metadata.namespace}`,
+      ({ namespace }) => ({ fix: `kubectl flyball upgrade -n ${namespace}` }),
     );
   },
 };
@@ -130,22 +133,36 @@ export const SIDECAR_CHECKS: readonly Check[] = [
   ...[notPulled, outOfMemory, notReady, notConnected, missing, outdated],
 ];
 
+type Fix = Pick<Finding, 'fix' | 'note'>;
+
+/** Waits until the present pods of an operator have ended. */
+function untilReplaced(cluster: Snapshot, operator: WorkloadResource): string {
+  const { name, namespace } = operator.metadata;
+  const pods = operatorPods(cluster, operator).map(({ metadata }) => `pod/${metadata.name}`);
+  return pods.length === 0
+    ? `kubectl rollout status deployment/${name} -n ${namespace}`
+    : `kubectl wait --for=delete ${pods.join(' ')} -n ${namespace} --timeout=5m`;
+}
+
 /** Where it stands why a sidecar has no control plane. */
-function lookAtLog(cluster: Snapshot, { metadata: { name, namespace } }: PodResource): string {
+function lookAtLog(cluster: Snapshot, { metadata: { name, namespace } }: PodResource): Fix {
   const between = orNetworkPolicy(cluster, namespace, operatorsOf(cluster)[0]?.metadata.namespace);
-  return `kubectl logs ${name} -n ${namespace} -c flyball --tail=20 says why${between}`;
+  return {
+    note: `the log says why${between}`,
+    fix: `kubectl logs ${name} -n ${namespace} -c flyball --tail=20`,
+  };
 }
 
 /** One for each workload. */
 function toFindings(
   governed: readonly Governed[],
   problemOf: (pods: readonly PodResource[]) => string,
-  fixOf: (pod: PodResource) => string,
+  fixOf: (group: PodGroup) => Fix,
 ): readonly Finding[] {
-  return byWorkload(governed.map(({ pod }) => pod)).map(({ namespace, workload, pods }) => ({
-    where: `${workload} in ${namespace}`,
-    problem: problemOf(pods),
-    fix: fixOf(pods[0]),
+  return byWorkload(governed.map(({ pod }) => pod)).map((group) => ({
+    where: `${group.workload} in ${group.namespace}`,
+    problem: problemOf(group.pods),
+    ...fixOf(group),
   }));
 }
 

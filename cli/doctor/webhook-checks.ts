@@ -39,11 +39,17 @@ const unreachable: Check = {
         endpoints?.some(({ conditions }) => conditions?.ready !== false),
       );
       if (isReached) return [];
+      const operator = operatorsOf(cluster).find(({ metadata }) => metadata.namespace === namespace);
       return [
         {
           where: `mutatingwebhookconfiguration ${configuration.metadata.name}`,
           problem: `the Service ${namespace}/${name} that it calls has no ready endpoint`,
-          fix: `kubectl get service,endpointslices,pods -n ${namespace} --show-labels: the selector of the Service must match ready operators`,
+          ...(operator === undefined
+            ? {
+                note: 'it is left from an installation that is gone',
+                fix: `kubectl delete mutatingwebhookconfiguration ${configuration.metadata.name}`,
+              }
+            : { note: 'helm restores the Service and its selector', fix: helmUpgrade(operator) }),
         },
       ];
     }),
@@ -61,7 +67,8 @@ const distrusted: Check = {
         {
           where: `pod ${pod}`,
           problem: `the caBundle of its webhook does not match its certificate (${certificate.distrust})`,
-          fix: `kubectl delete pod ${nameOf(pod)}: an operator writes the caBundle when it starts`,
+          note: 'an operator writes the caBundle when it starts',
+          fix: `kubectl delete pod ${nameOf(pod)}`,
         },
       ];
     }),
@@ -78,7 +85,8 @@ const ending: Check = {
         {
           where: `pod ${pod}`,
           problem: `its certificate ends at ${new Date(certificate.endsMs).toISOString()}, and was not renewed`,
-          fix: `kubectl delete pod ${nameOf(pod)}; if it comes back, kubectl logs says why`,
+          note: 'an operator makes a new one when it starts; read first in its log why it did not',
+          fix: `kubectl delete pod ${nameOf(pod)}`,
         },
       ];
     }),

@@ -1,12 +1,14 @@
-// `kubectl flyball doctor`: what is wrong with an installation, and the fix.
+// `kubectl flyball doctor`: what is wrong with an installation, or would keep one from working, and the fix.
 
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { boolean } from '../../runtime/setting-parsers.ts';
-import { EXIT } from '../command.ts';
-import { CHECKS, type Diagnosis, diagnose } from '../doctor/checks.ts';
+import { boolean, string } from '../../runtime/setting-parsers.ts';
+import { EXIT, type Terminal } from '../command.ts';
+import { BEFORE_INSTALL_CHECKS } from '../doctor/before-install.ts';
+import { CHECKS, type Diagnosis, diagnose, runChecks } from '../doctor/checks.ts';
 import { clusterCommand } from './cluster-command.ts';
-import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
+import { readInstallSnapshot } from './install-snapshot.ts';
+import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
 import { readSnapshot } from './snapshot.ts';
 
 /** Longest line that is said. */
@@ -15,30 +17,74 @@ const MAX_LINE = 4_096;
 export const clusterDoctor = clusterCommand({
   name: 'doctor',
   summary: 'what is wrong with Flyball in this cluster, and the fix',
-  usage: ['doctor [--json]'],
+  usage: ['doctor [--json]', 'doctor --before-install [-n NAMESPACE] [--release NAME] [--json]'],
   description:
-    `Looks for ${CHECKS.length} mistakes that people make, and changes nothing. Each line says what is wrong, where, and the fix. The exit\n` +
-    'code is 1 when there is a mistake; a risk, such as one replica alone, is said and is none. docs/kubectl.md lists them.',
+    `Looks for ${CHECKS.length} mistakes that people make, and changes nothing. Each line says what is wrong, where, and the fix. What\n` +
+    'only follows from another finding is left out. The exit code is 1 when there is a mistake; a risk, such as one replica\n' +
+    'alone, is said and is none. docs/kubectl.md lists them.',
   examples: [
     ['kubectl flyball doctor', 'the current cluster'],
-    ['kubectl flyball doctor --json | jq -r .fix', 'only what to do'],
+    ['kubectl flyball doctor --before-install', 'would helm install work here?'],
+    ["kubectl flyball doctor --json | jq -r 'select(.cause | not).fix'", 'only what to do'],
   ],
   table: {
-    json: { flag: '--json', parser: boolean(), default: 'false', doc: 'One line of JSON for each finding.' },
+    json: {
+      flag: '--json',
+      parser: boolean(),
+      default: 'false',
+      doc: 'One line of JSON for each finding, also for those that follow from another: they have a `cause`.',
+    },
+    beforeInstall: {
+      flag: '--before-install',
+      parser: boolean(),
+      default: 'false',
+      doc: 'Look for what would make helm install with the default values fail.',
+    },
+    namespace: {
+      ...NAMESPACE_SETTING,
+      default: 'flyball',
+      doc: 'With --before-install: where it will be installed.',
+    },
+    release: {
+      flag: '--release',
+      parser: string('NAME'),
+      default: 'flyball',
+      doc: 'With --before-install: the name that helm will be given.',
+    },
     ...KUBECTL_SETTINGS,
   },
-  run: async ({ settings, words, terminal }) => {
+  run: async ({ settings, given, words, terminal }) => {
+    const { json, beforeInstall, namespace, release } = settings;
     if (words.length > 0)
       throw new Problem('INVALID', `what is "${words[0]}"? It looks at the whole cluster`);
-    const found = diagnose(await readSnapshot(new Kubectl(settings)));
-    const toLine = settings.json ? (each: Diagnosis) => JSON.stringify(each) : describe;
-    terminal.out(found.map((each) => `${toLine(each)}\n`).join(''));
-    const mistakes = found.filter(({ severity }) => severity === 'mistake').length;
-    if (mistakes === 0) terminal.err(`${CHECKS.length} checks found no mistake\n`);
-    return mistakes === 0 ? EXIT.ok : EXIT.problems;
+    const flag = given.get('namespace') ?? given.get('release');
+    if (flag !== undefined && !beforeInstall)
+      throw new Problem(
+        'INVALID',
+        `${flag} is for --before-install; without it the whole cluster is looked at`,
+      );
+    const kubectl = new Kubectl(settings);
+    const found = beforeInstall
+      ? runChecks(BEFORE_INSTALL_CHECKS, await readInstallSnapshot(kubectl, { namespace, release }))
+      : diagnose(await readSnapshot(kubectl));
+    if (json) terminal.out(found.map((each) => `${JSON.stringify(each)}\n`).join(''));
+    else printCauses(found, terminal);
+    if (found.some(({ severity }) => severity === 'mistake')) return EXIT.problems;
+    terminal.err(`${(beforeInstall ? BEFORE_INSTALL_CHECKS : CHECKS).length} checks found no mistake\n`);
+    return EXIT.ok;
   },
 });
 
-function describe({ check, severity, where, problem, fix }: Diagnosis): string {
-  return toPrintable(`${severity} ${check}: ${where}: ${problem}. Fix: ${fix}`, MAX_LINE);
+function printCauses(found: readonly Diagnosis[], terminal: Terminal): void {
+  const causes = found.filter(({ cause }) => cause === undefined);
+  terminal.out(causes.map((each) => `${describe(each)}\n`).join(''));
+  const leftOut = found.length - causes.length;
+  if (leftOut > 0)
+    terminal.err(`left out, because they follow from these: ${leftOut} more; --json lists them\n`);
+}
+
+/** The fix ends the line, so that it can be copied. */
+function describe({ check, severity, where, problem, note, fix }: Diagnosis): string {
+  const before = note === undefined ? '' : ` Note: ${note}.`;
+  return toPrintable(`${severity} ${check}: ${where}: ${problem}.${before} Fix: ${fix}`, MAX_LINE);
 }

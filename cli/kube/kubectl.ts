@@ -47,9 +47,14 @@ export class Kubectl {
 
   /** Resolves to what kubectl prints. Rejects with a Problem (UNAVAILABLE) that says what it complains of. */
   run(...words: readonly string[]): Promise<string> {
+    return this.runWith('', words);
+  }
+
+  /** The same, with this standard input. */
+  runWith(input: string, words: readonly string[]): Promise<string> {
     return new Promise((resolve, reject) => {
       const options = { maxBuffer: MAX_OUTPUT_BYTES };
-      execFile('kubectl', [...this.select, ...words], options, (error, out, complaint) => {
+      const child = execFile('kubectl', [...this.select, ...words], options, (error, out, complaint) => {
         if (error === null) return resolve(out);
         const isMissing = 'code' in error && error.code === 'ENOENT';
         const said = isMissing
@@ -57,6 +62,8 @@ export class Kubectl {
           : withoutLog(complaint);
         reject(new Problem('UNAVAILABLE', `kubectl: ${toPrintable(said, MAX_MESSAGE)}`, error));
       });
+      // It may end before it has read everything.
+      child.stdin?.on('error', () => undefined).end(input);
     });
   }
 

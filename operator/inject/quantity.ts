@@ -28,7 +28,8 @@ export function smaller(one: string, other: string): string {
   return toNumber(other) < toNumber(one) ? other : one;
 }
 
-function toNumber(text: string): number {
+/** In cores, bytes or pieces; NaN where it is no amount. */
+export function toNumber(text: string): number {
   const [, amount, suffix = ''] = QUANTITY.exec(text) ?? [];
   return Number(amount) * (FACTORS[suffix] ?? 1);
 }

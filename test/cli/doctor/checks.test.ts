@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Snapshot } from '../../../cli/doctor/check.ts';
 import { CHECKS, diagnose } from '../../../cli/doctor/checks.ts';
+import { INSTALL } from '../../../cli/doctor/parts.ts';
 import type { PodResource, ResourceQuota } from '../../../cli/doctor/resources.ts';
 import { mapOf } from '../../../core/policy/finding.ts';
 import {
@@ -66,6 +67,19 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<Snapshot>, sa
     /other\/flyball.*beside flyball\/flyball/,
   ],
   ['operator-not-ready', { pods: [ownPod('operator', false), ETCD, AGENT] }, /none of its 1 pods is ready/],
+  [
+    'operator-not-ready',
+    {
+      pods: [ETCD, AGENT],
+      deployments: [
+        {
+          ...operatorOf('flyball'),
+          status: { conditions: [{ type: 'ReplicaFailure', message: 'exceeded quota' }] },
+        },
+      ],
+    },
+    /it has no pod: exceeded quota.*kubectl get events -n flyball/,
+  ],
   ['one-replica', { deployments: [operatorOf('flyball', 1)] }, /--set replicas=2/],
   ['etcd-unwell', { replicas: [replicaOf({ store: 'full' })] }, /NOSPACE.*alarm disarm/],
   [
@@ -76,7 +90,7 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<Snapshot>, sa
   [
     'etcd-unwell',
     { pods: [OPERATOR, unscheduled(ETCD, 'pod has unbound PersistentVolumeClaims'), AGENT] },
-    /pod flyball\/flyball-etcd: it does not start: pod has unbound.*etcd\.persistence\.storageClassName/,
+    /pod flyball\/flyball-etcd: it does not start: pod has unbound.*kubectl patch pvc data-flyball-etcd -n flyball/,
   ],
   [
     'etcd-forgets',
@@ -194,7 +208,7 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<Snapshot>, sa
   [
     'sidecar-missing',
     { replicas: [missing(3_600_000), missing(600_000)] },
-    /sidecar agents\/lost: it was last seen 10 min ago.*port-forward flyball-operator -n flyball 25592:15592.*flyball forget agents\/lost --control http:\/\/127.0.0.1:25592$/,
+    /sidecar agents\/lost: it was last seen 10 min ago.*kubectl flyball forget agents\/lost$/,
   ],
   [
     'sidecar-outdated',
@@ -273,7 +287,9 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<Snapshot>, sa
 ];
 
 function lines(cluster: Snapshot): string[] {
-  return diagnose(cluster).map(({ check, where, problem, fix }) => `${check} ${where}: ${problem}. ${fix}`);
+  return diagnose(cluster).map(
+    ({ check, where, problem, note, fix }) => `${check} ${where}: ${problem}. ${note ?? ''}. ${fix}`,
+  );
 }
 
 describe('the doctor', () => {
@@ -296,7 +312,7 @@ describe('the doctor', () => {
   it('leaves the CustomResourceDefinitions to helm before it is installed, which takes over none that others made', () => {
     const found = diagnose({ ...HEALTHY, deployments: [], definitions: [] });
     const fixes = found.flatMap(({ check, fix }) => (check === 'crd-missing' ? [fix] : []));
-    expect(fixes).toEqual(['helm install brings it', 'helm install brings it']);
+    expect(fixes).toEqual([INSTALL, INSTALL]);
   });
 
   it.each<[string, string, Partial<Snapshot>]>([
@@ -379,6 +395,17 @@ describe('the doctor', () => {
   it('looks at the quota of a namespace before there is a pod', () => {
     const found = lines({ ...HEALTHY, ...cpuQuota(), policies: [], pods: [OPERATOR, ETCD] });
     expect(found).toEqual([expect.stringMatching(/^sidecar-without-cpu-limit /)]);
+  });
+
+  it('offers to uninstall the newer of two installations, whatever their names are', () => {
+    const since = (namespace: string, creationTimestamp: string) => {
+      const operator = operatorOf(namespace);
+      return { ...operator, metadata: { ...operator.metadata, creationTimestamp } };
+    };
+    const deployments = [since('a-trial', '2026-01-01T00:00:00Z'), since('flyball', '2025-01-01T00:00:00Z')];
+    const webhookConfigurations = [webhooksOf('a-trial'), webhooksOf('flyball')];
+    const [first] = diagnose({ ...HEALTHY, deployments, webhookConfigurations });
+    expect(first).toMatchObject({ check: 'installed-twice', fix: 'helm uninstall flyball -n a-trial' });
   });
 
   it('believes no Deployment that only has the labels of an operator', () => {

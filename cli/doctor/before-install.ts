@@ -1,0 +1,243 @@
+// What would make `helm install` with the default values fail, or wait for ever.
+
+import type { Labels } from '../../core/policy/selector.ts';
+import { quoted } from '../../core/stop/target-words.ts';
+import type { Check, Finding } from './check.ts';
+import { type CountedQuota, INSTALL_QUOTA_CHECKS } from './install-quota-checks.ts';
+import { isOurs, isPart, releaseOf } from './parts.ts';
+import type { Labelled, LimitRange, WebhookConfiguration } from './resources.ts';
+
+/** The oldest Kubernetes that the chart takes is 1.MIN_MINOR. */
+export const MIN_MINOR = 34;
+
+/** Any resource, with the few fields that these checks read. */
+export type Present = Labelled & {
+  readonly metadata: { readonly annotations?: Labels; readonly deletionTimestamp?: string };
+  readonly spec?: { readonly storageClassName?: string };
+  readonly status?: { readonly phase?: string };
+};
+
+/** The names that are given to helm. */
+export type Target = { readonly release: string; readonly namespace: string };
+
+/** A cluster before an installation. */
+export type InstallSnapshot = Target & {
+  /** Such as v1.36.3. */
+  readonly version: string;
+  readonly user: string;
+  /** What the user may not do, such as `create clusterroles`. Where there is any, nothing below was read. */
+  readonly missingRights: readonly string[];
+  readonly found?: {
+    /** Of the whole cluster: what has no namespace, and Deployments of operators. */
+    readonly resources: readonly Present[];
+    /** Of the namespace: claims, NetworkPolicies, quotas and LimitRanges. */
+    readonly claims: readonly Present[];
+    readonly networkPolicies: readonly Labelled[];
+    readonly quotas: readonly CountedQuota[];
+    readonly limitRanges: readonly LimitRange[];
+    /** What the API server says against a pod like ours there, but for quotas. */
+    readonly podDenial: string | undefined;
+  };
+};
+
+/** A cluster that could be read. */
+export type ReadCluster = Target & NonNullable<InstallSnapshot['found']>;
+
+const tooOld: Check<InstallSnapshot> = {
+  name: 'kubernetes-old',
+  title: `Kubernetes is older than 1.${MIN_MINOR}: helm does not install the chart.`,
+  severity: 'mistake',
+  find: ({ version }) =>
+    Number(/^v1\.(\d+)/.exec(version)?.[1]) < MIN_MINOR
+      ? [{ where: 'cluster', problem: `it runs ${version}`, fix: `upgrade it to 1.${MIN_MINOR} or later` }]
+      : [],
+};
+
+const rights: Check<InstallSnapshot> = {
+  name: 'rights-missing',
+  title: 'You may not create all that the chart has. Nothing below is checked then.',
+  severity: 'mistake',
+  find: ({ user, missingRights }) =>
+    missingRights.length === 0
+      ? []
+      : [
+          {
+            where: `user ${user}`,
+            problem: `it may not ${missingRights.join(', ')}`,
+            note: 'an administrator installs, or runs the fix and deletes the binding afterwards',
+            fix: `kubectl create clusterrolebinding flyball-installer --clusterrole=cluster-admin --user=${quoted(user)}`,
+          },
+        ],
+};
+
+const installed: Check<ReadCluster> = {
+  name: 'already-installed',
+  title: 'The cluster has an installation, perhaps one that failed. It takes only one.',
+  severity: 'mistake',
+  find: (cluster) =>
+    operatorsIn(cluster).map((operator) => ({
+      where: `deployment ${operator.metadata.namespace}/${operator.metadata.name}`,
+      problem: 'Flyball is installed already',
+      note: 'if it is in use, upgrade it instead: docs/kubernetes.md',
+      fix: `helm uninstall ${releaseOf(operator)} -n ${operator.metadata.namespace}`,
+    })),
+};
+
+const leftover: Check<ReadCluster> = {
+  name: 'leftover',
+  title:
+    'A CustomResourceDefinition, role, webhook or admission policy is left from another release: helm does not take it over.',
+  severity: 'mistake',
+  find: (cluster) =>
+    operatorsIn(cluster).length > 0 ? [] : cluster.resources.flatMap((each) => findLeftover(each, cluster)),
+};
+
+const ending: Check<ReadCluster> = {
+  name: 'namespace-ending',
+  title: 'The namespace is being deleted: nothing can be created in it.',
+  severity: 'mistake',
+  find: (cluster) =>
+    ofKind(cluster, 'Namespace')
+      .filter(({ metadata }) => metadata.name === cluster.namespace && metadata.deletionTimestamp)
+      .map(({ metadata: { name } }) => ({
+        where: `namespace ${name}`,
+        problem: 'it is being deleted',
+        fix: `kubectl wait --for=delete namespace/${name} --timeout=5m`,
+      })),
+};
+
+const DEFAULT_CLASS = 'storageclass.kubernetes.io/is-default-class';
+
+const noStorage: Check<ReadCluster> = {
+  name: 'no-default-storage',
+  title: 'There is no default StorageClass, and no free volume without a class: etcd waits for ever.',
+  severity: 'mistake',
+  find: (cluster) => {
+    const classes = ofKind(cluster, 'StorageClass');
+    const hasVolume =
+      classes.some(({ metadata }) => metadata.annotations?.[DEFAULT_CLASS] === 'true') ||
+      ownClaims(cluster).some(({ status }) => status?.phase === 'Bound') ||
+      ofKind(cluster, 'PersistentVolume').some(
+        ({ spec, status }) => status?.phase === 'Available' && !spec?.storageClassName,
+      );
+    if (hasVolume) return [];
+    const names = classes.map(({ metadata }) => metadata.name).join(', ') || 'none yet';
+    return [
+      {
+        where: 'cluster',
+        problem: `no StorageClass is the default (it has ${names})`,
+        note: 'the fix is for the whole cluster; for Flyball alone, install with --set etcd.persistence.storageClassName=CLASS',
+        fix: `kubectl annotate --overwrite storageclass CLASS ${DEFAULT_CLASS}=true`,
+      },
+    ];
+  },
+};
+
+const denied: Check<ReadCluster> = {
+  name: 'pods-denied',
+  title:
+    'The API server denies a pod like those of Flyball in the namespace: a LimitRange, Pod Security, or an admission policy.',
+  severity: 'mistake',
+  find: ({ namespace, podDenial, limitRanges }) => {
+    if (podDenial === undefined) return [];
+    const isOfLimitRange = limitRanges.length > 0 && / per (?:Container|Pod) is /.test(podDenial);
+    return [
+      {
+        where: `namespace ${namespace}`,
+        problem: `a dry run of a pod was denied: ${podDenial}`,
+        note: 'or install with values that meet the rule, such as resources or podLabels',
+        fix: isOfLimitRange
+          ? `kubectl edit limitrange -n ${namespace}`
+          : 'ask the owner of the rule for an exception',
+      },
+    ];
+  },
+};
+
+const volumeLeft: Check<ReadCluster> = {
+  name: 'volume-left',
+  title: 'A volume of an earlier etcd is there: the new one goes on with its budgets and its record.',
+  severity: 'risk',
+  find: (cluster) =>
+    (operatorsIn(cluster).length > 0 ? [] : ownClaims(cluster)).map(({ metadata: { name, namespace } }) => ({
+      where: `pvc ${namespace}/${name}`,
+      problem: 'the new etcd would go on with its data, and must have as many members as the old one',
+      note: 'run the fix only to begin empty: the use of budgets and the record of changes are lost',
+      fix: `kubectl delete pvc ${name} -n ${namespace}`,
+    })),
+};
+
+const fenced: Check<ReadCluster> = {
+  name: 'traffic-restricted',
+  title: 'The namespace has a NetworkPolicy: operators may not reach etcd and the API server.',
+  severity: 'risk',
+  find: ({ networkPolicies }) =>
+    networkPolicies
+      .filter(({ metadata }) => metadata.labels?.['app.kubernetes.io/name'] !== 'flyball')
+      .slice(0, 1)
+      .map(({ metadata: { name, namespace } }) => ({
+        where: `networkpolicy ${namespace}/${name}`,
+        problem: 'it may block the control plane',
+        fix: 'install with --set networkPolicy.enabled=true',
+      })),
+};
+
+export const BEFORE_INSTALL_CHECKS: readonly Check<InstallSnapshot>[] = [
+  ...[tooOld, rights],
+  ...[installed, leftover, ending, noStorage, denied, ...INSTALL_QUOTA_CHECKS, volumeLeft, fenced].map(
+    (check: Check<ReadCluster>) => ({
+      ...check,
+      find: ({ release, namespace, found }: InstallSnapshot) =>
+        found === undefined ? [] : check.find({ release, namespace, ...found }),
+    }),
+  ),
+];
+
+/** By kind, the names of what the chart creates outside of its namespace. */
+export function clusterNamesOf(release: string): Readonly<Record<string, readonly string[]>> {
+  return {
+    CustomResourceDefinition: ['clusterratelimitpolicies.flyball.dev', 'ratelimitpolicies.flyball.dev'],
+    ClusterRole: [release, `${release}-edit`, `${release}-view`],
+    ClusterRoleBinding: [release],
+    MutatingWebhookConfiguration: [release],
+    ValidatingAdmissionPolicy: [`${release}-enforce`],
+    ValidatingAdmissionPolicyBinding: [`${release}-enforce`],
+  };
+}
+
+function findLeftover(resource: Present, { release, namespace }: Target): readonly Finding[] {
+  const { kind = '', metadata } = resource;
+  const where = `${kind.toLowerCase()} ${metadata.name}`;
+  if (!clusterNamesOf(release)[kind]?.includes(metadata.name))
+    return kind === 'MutatingWebhookConfiguration' && isOurs(resource as WebhookConfiguration)
+      ? [{ where, problem: 'it calls operators that are gone', fix: `kubectl delete ${where}` }]
+      : [];
+  // As helm decides it: `checkOwnership` in pkg/action/validate.go.
+  const owner = { 'meta.helm.sh/release-name': release, 'meta.helm.sh/release-namespace': namespace };
+  const marks = Object.entries(owner);
+  const isOwned =
+    metadata.labels?.['app.kubernetes.io/managed-by'] === 'Helm' &&
+    marks.every(([key, value]) => metadata.annotations?.[key] === value);
+  if (isOwned) return [];
+  const annotations = marks.map(([key, value]) => `${key}=${quoted(value)}`).join(' ');
+  return [
+    {
+      where,
+      problem: `it does not belong to the release ${release} in ${namespace}`,
+      note: 'the fix hands it to the new release, and deletes nothing',
+      fix: `kubectl annotate --overwrite ${where} ${annotations} && kubectl label --overwrite ${where} app.kubernetes.io/managed-by=Helm`,
+    },
+  ];
+}
+
+function ofKind({ resources }: ReadCluster, kind: string): readonly Present[] {
+  return resources.filter((each) => each.kind === kind);
+}
+
+function operatorsIn(cluster: ReadCluster): readonly Present[] {
+  return ofKind(cluster, 'Deployment').filter((each) => isPart(each, 'operator'));
+}
+
+function ownClaims({ claims, release }: ReadCluster): readonly Present[] {
+  return claims.filter(({ metadata }) => metadata.name.replace(/\d+$/, '') === `data-${release}-etcd-`);
+}

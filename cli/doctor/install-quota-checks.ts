@@ -1,0 +1,101 @@
+// Do the quotas of a namespace have room for the chart with its default values?
+
+import { toNumber } from '../../operator/inject/quantity.ts';
+import type { Check } from './check.ts';
+import type { LimitRange, ResourceQuota } from './resources.ts';
+
+export type CountedQuota = ResourceQuota & {
+  readonly status?: { readonly used?: Readonly<Record<string, string>> };
+};
+
+type Quotas = { readonly quotas: readonly CountedQuota[]; readonly limitRanges: readonly LimitRange[] };
+
+/** Of an operator, as in the values of the chart: a test compares them. */
+export const OPERATOR_RESOURCES = {
+  requests: { cpu: '100m', memory: '256Mi' },
+  limits: { memory: '2Gi' },
+} as const;
+
+/** Of two operators and etcd, by the names that quotas have for it: a test compares it with the chart. */
+export const CHART_NEEDS: Readonly<Record<string, string>> = {
+  ...{
+    'requests.cpu': '300m',
+    'requests.memory': '640Mi',
+    'limits.memory': '5Gi',
+    'requests.storage': '8Gi',
+  },
+  // The Secrets: the authority, the certificates of etcd, and the release of helm.
+  ...{ pods: '3', services: '2', persistentvolumeclaims: '1', secrets: '3' },
+};
+
+const tooSmall: Check<Quotas> = {
+  name: 'quota-too-small',
+  title: 'A ResourceQuota of the namespace has no room for two operators and etcd.',
+  severity: 'mistake',
+  find: ({ quotas }) =>
+    quotas.filter(countsOurPods).flatMap(({ metadata: { name, namespace }, spec, status }) => {
+      const short = Object.entries(spec.hard ?? {}).flatMap(([key, hard]) => {
+        const needed = CHART_NEEDS[key.replace(/^count\//, '').replace(/^(?=cpu$|memory$)/, 'requests.')];
+        const used = status?.used?.[key] ?? '0';
+        const enough = toAmount(key, toNumber(used) + toNumber(needed ?? '0'));
+        return needed !== undefined && toNumber(enough) > toNumber(hard)
+          ? [{ key, enough, says: `${needed} of ${key} (${used} of ${hard} used)` }]
+          : [];
+      });
+      if (short.length === 0) return [];
+      const patch = { spec: { hard: Object.fromEntries(short.map(({ key, enough }) => [key, enough])) } };
+      return [
+        {
+          where: `resourcequota ${namespace}/${name}`,
+          problem: `Flyball needs ${short.map(({ says }) => says).join(', ')}`,
+          note: 'an upgrade needs room for one more operator',
+          fix: `kubectl patch resourcequota ${name} -n ${namespace} -p '${JSON.stringify(patch)}'`,
+        },
+      ];
+    }),
+};
+
+const cpuLimit: Check<Quotas> = {
+  name: 'quota-demands-cpu-limit',
+  title: 'A ResourceQuota of the namespace demands `limits.cpu`, which operators and etcd do not have.',
+  severity: 'mistake',
+  find: ({ quotas, limitRanges }) => {
+    const hasDefault = limitRanges.some(({ spec }) => spec.limits.some((limit) => limit.default?.cpu));
+    const quota = quotas.filter(countsOurPods).find(({ spec }) => spec.hard?.['limits.cpu'] !== undefined);
+    if (hasDefault || quota === undefined) return [];
+    const { name, namespace } = quota.metadata;
+    const range = {
+      ...{ apiVersion: 'v1', kind: 'LimitRange', metadata: { name: 'cpu-limit' } },
+      spec: { limits: [{ type: 'Container', default: { cpu: '1' }, defaultRequest: { cpu: '100m' } }] },
+    };
+    return [
+      {
+        where: `resourcequota ${namespace}/${name}`,
+        problem: 'it demands limits.cpu of every container',
+        note: 'the fix is for the whole namespace; for Flyball alone, install with --set resources.limits.cpu=1,etcd.resources.limits.cpu=1',
+        fix: `echo '${JSON.stringify(range)}' | kubectl create -n ${namespace} -f -`,
+      },
+    ];
+  },
+};
+
+export const INSTALL_QUOTA_CHECKS: readonly Check<Quotas>[] = [tooSmall, cpuLimit];
+
+/** Our pods have requests, no deadline and no priority class. */
+function countsOurPods({ spec: { scopes = [], scopeSelector } }: CountedQuota): boolean {
+  return (
+    scopes.every(isOurScope) &&
+    (scopeSelector?.matchExpressions ?? []).every(({ scopeName, operator }) =>
+      scopeName === 'PriorityClass' ? ['NotIn', 'DoesNotExist'].includes(operator) : isOurScope(scopeName),
+    )
+  );
+}
+
+function isOurScope(scope: string): boolean {
+  return scope === 'NotTerminating' || scope === 'NotBestEffort';
+}
+
+function toAmount(key: string, amount: number): string {
+  if (key.endsWith('cpu')) return `${Math.round(amount * 1_000)}m`;
+  return /memory|storage/.test(key) ? `${Math.ceil(amount / 2 ** 20)}Mi` : String(amount);
+}

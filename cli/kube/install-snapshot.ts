@@ -1,0 +1,150 @@
+// Reads what `doctor --before-install` looks at. It stores nothing: reviews of rights and dry runs are only answered.
+
+import { Problem } from '../../runtime/problem.ts';
+import type { InstallSnapshot, Present, Target } from '../doctor/before-install.ts';
+import { type CountedQuota, OPERATOR_RESOURCES } from '../doctor/install-quota-checks.ts';
+import type { LimitRange } from '../doctor/resources.ts';
+import type { Kubectl } from './kubectl.ts';
+
+const RBAC = 'rbac.authorization.k8s.io';
+const ADMISSION = 'admissionregistration.k8s.io';
+
+/** What the chart creates, as RESOURCE.GROUP: a test compares them. */
+export const CHART_TYPES = {
+  cluster: [
+    ...[
+      'customresourcedefinitions.apiextensions.k8s.io',
+      `clusterroles.${RBAC}`,
+      `clusterrolebindings.${RBAC}`,
+    ],
+    ...[`mutatingwebhookconfigurations.${ADMISSION}`, `validatingadmissionpolicies.${ADMISSION}`],
+    `validatingadmissionpolicybindings.${ADMISSION}`,
+  ],
+  namespaced: [
+    ...[
+      'deployments.apps',
+      'statefulsets.apps',
+      'services',
+      'serviceaccounts',
+      'poddisruptionbudgets.policy',
+    ],
+    ...[`roles.${RBAC}`, `rolebindings.${RBAC}`],
+  ],
+} as const;
+
+const CLUSTER_TYPES = [
+  ...CHART_TYPES.cluster,
+  'namespaces',
+  'storageclasses.storage.k8s.io',
+  'persistentvolumes',
+];
+const NAMESPACED_TYPES = [
+  'persistentvolumeclaims',
+  'networkpolicies.networking.k8s.io',
+  'resourcequotas',
+  'limitranges',
+];
+
+/** Rejects with the Problems of kubectl. */
+export async function readInstallSnapshot(kubectl: Kubectl, target: Target): Promise<InstallSnapshot> {
+  const [version, user, missingRights] = await Promise.all([
+    kubectl.run('get', '--raw', '/version'),
+    kubectl.currentUser(),
+    findMissingRights(kubectl, target),
+  ]);
+  const { gitVersion } = JSON.parse(version) as { readonly gitVersion: string };
+  const known = { ...target, version: gitVersion, user, missingRights };
+  return missingRights.length > 0 ? known : { ...known, found: await readResources(kubectl, target) };
+}
+
+async function readResources(
+  kubectl: Kubectl,
+  { namespace }: Target,
+): Promise<NonNullable<InstallSnapshot['found']>> {
+  const [ofCluster, deployments, printed] = await Promise.all([
+    kubectl.list<Present>(CLUSTER_TYPES),
+    kubectl.list<Present>(['deployments.apps'], '--selector', 'app.kubernetes.io/name=flyball'),
+    kubectl.run('get', NAMESPACED_TYPES.join(','), '--namespace', namespace, '-o', 'json'),
+  ]);
+  const { items } = JSON.parse(printed) as { readonly items: readonly Present[] };
+  // The API server says what they are.
+  const ofKind = <Item>(kind: string) =>
+    items.filter((each) => each.kind === kind) as readonly unknown[] as readonly Item[];
+  const isOpen = ofCluster.some(
+    ({ kind, metadata }) =>
+      kind === 'Namespace' && metadata.name === namespace && !metadata.deletionTimestamp,
+  );
+  return {
+    resources: [...ofCluster, ...deployments],
+    claims: ofKind<Present>('PersistentVolumeClaim'),
+    networkPolicies: ofKind<Present>('NetworkPolicy'),
+    quotas: ofKind<CountedQuota>('ResourceQuota'),
+    limitRanges: ofKind<LimitRange>('LimitRange'),
+    podDenial: isOpen ? await tryPod(kubectl, namespace) : undefined,
+  };
+}
+
+async function findMissingRights(kubectl: Kubectl, { namespace }: Target): Promise<readonly string[]> {
+  const rights = [
+    ...CHART_TYPES.cluster.map((type) => toRight('create', type)),
+    // Helm keeps its release in a Secret.
+    ...[...CHART_TYPES.namespaced, 'secrets'].map((type) => toRight('create', type, namespace)),
+    // Else nobody may hand out rights that they do not have, and nobody has those on our policies yet.
+    ...['escalate', 'bind'].map((verb) => toRight(verb, `clusterroles.${RBAC}`)),
+  ];
+  const items = rights.map((resourceAttributes) => ({
+    ...{ apiVersion: 'authorization.k8s.io/v1', kind: 'SelfSubjectAccessReview' },
+    spec: { resourceAttributes },
+  }));
+  const printed = await create(
+    kubectl,
+    { apiVersion: 'v1', kind: 'List', items },
+    '-o',
+    'jsonpath={.status.allowed} ',
+  );
+  const allowed = printed.trim().split(/\s+/);
+  return rights.filter((_, at) => allowed[at] !== 'true').map(({ verb, resource }) => `${verb} ${resource}`);
+}
+
+function toRight(verb: string, type: string, namespace?: string) {
+  const [resource, ...group] = type.split('.');
+  return { verb, resource, group: group.join('.'), namespace };
+}
+
+/** The image is not known yet. */
+const ANY_IMAGE = 'image-of-flyball';
+
+/** Quotas are judged for all pods together. Rights, the image and the account are not those of the real pods. */
+const SAYS_NOTHING = new RegExp(
+  `quota: |cannot create resource|${ANY_IMAGE}|serviceaccount "default" not found`,
+);
+
+/** Resolves to why a pod like that of an operator is denied; undefined where it is not. */
+async function tryPod(kubectl: Kubectl, namespace: string): Promise<string | undefined> {
+  const labels = { 'app.kubernetes.io/name': 'flyball', 'flyball.dev/inject': 'disabled' };
+  const pod = {
+    ...{ apiVersion: 'v1', kind: 'Pod', metadata: { generateName: 'flyball-', namespace, labels } },
+    spec: { containers: [{ name: 'operator', image: `${ANY_IMAGE}:1`, ...OPERATOR_CONTAINER }] },
+  };
+  try {
+    await create(kubectl, pod, '--dry-run=server');
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof Problem)) throw error;
+    return SAYS_NOTHING.test(error.message) ? undefined : error.message.replace(/^.*?"STDIN": /, '');
+  }
+}
+
+/** What admission judges of the container of an operator: a test compares it with the chart. */
+export const OPERATOR_CONTAINER = {
+  resources: OPERATOR_RESOURCES,
+  securityContext: {
+    ...{ runAsNonRoot: true, allowPrivilegeEscalation: false, readOnlyRootFilesystem: true },
+    ...{ capabilities: { drop: ['ALL'] }, seccompProfile: { type: 'RuntimeDefault' } },
+  },
+} as const;
+
+function create(kubectl: Kubectl, resource: object, ...words: readonly string[]): Promise<string> {
+  // To validate, kubectl would list CustomResourceDefinitions, which not everybody may.
+  return kubectl.runWith(JSON.stringify(resource), ['create', '--validate=false', '-f', '-', ...words]);
+}

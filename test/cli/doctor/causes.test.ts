@@ -1,0 +1,79 @@
+import { describe, expect, it } from 'vitest';
+import { CONSEQUENCES, causesFirst } from '../../../cli/doctor/causes.ts';
+import { CHECKS } from '../../../cli/doctor/checks.ts';
+
+const severityOf = (check: string) => CHECKS.find(({ name }) => name === check)?.severity;
+
+/** Of findings written as `CHECK: WHERE`: their checks in order, each with its cause. */
+function sorted(...findings: readonly string[]): string[] {
+  const found = findings.map((text) => {
+    const [check = '', where = ''] = text.split(': ');
+    return { check, where, severity: severityOf(check) ?? 'mistake', problem: '', fix: '' };
+  });
+  return causesFirst(found).map(({ check, cause }) => (cause === undefined ? check : `${check} < ${cause}`));
+}
+
+describe('findings of the doctor', () => {
+  it('begin with the deepest cause, then risks, and end with what follows', () => {
+    expect(
+      sorted(
+        'operator-not-ready: deployment flyball/flyball',
+        'etcd-forgets: statefulset flyball/flyball-etcd',
+        'webhook-unreachable: mutatingwebhookconfiguration flyball',
+        'etcd-unwell: etcd',
+        'policy-selects-nothing: ratelimitpolicy agents/review',
+      ),
+    ).toEqual([
+      ...['etcd-unwell', 'policy-selects-nothing', 'etcd-forgets'],
+      ...['operator-not-ready < etcd-unwell', 'webhook-unreachable < operator-not-ready'],
+    ]);
+  });
+
+  it.each([
+    ['sidecar-out-of-memory: pod/a in x', 'sidecar-not-ready: pod/a in x', 'sidecar-not-ready: pod/b in x'],
+    [
+      'label-misspelt: namespace a',
+      'namespace-not-labelled: namespace a',
+      'namespace-not-labelled: namespace b',
+    ],
+    [
+      'image-not-pulled: deployment/f in a',
+      'operator-not-ready: deployment a/f',
+      'operator-not-ready: deployment b/f',
+    ],
+    ['installed-twice: deployment a/f', 'one-replica: deployment a/f', 'one-replica: deployment b/f'],
+    [
+      'crd-old: crd ratelimitpolicies.flyball.dev',
+      'field-dropped: ratelimitpolicy a/p',
+      'field-dropped: clusterratelimitpolicy p',
+    ],
+  ])('follow from %s there, and nowhere else', (cause, there, elsewhere) => {
+    expect(sorted(cause, there).join()).toContain(' < ');
+    expect(sorted(cause, elsewhere).join()).not.toContain(' < ');
+  });
+
+  it('about agents are not blamed on the operators of a second installation', () => {
+    expect(
+      sorted(
+        'installed-twice: deployment b/f',
+        'operator-not-ready: deployment b/f',
+        'sidecar-not-ready: pod/a in x',
+      ),
+    ).toEqual(['installed-twice', 'sidecar-not-ready', 'operator-not-ready < installed-twice']);
+  });
+
+  it('are hidden only by mistakes, and never in a circle, so a line explains exit code 1', () => {
+    for (const [at, { cause, effects }] of CONSEQUENCES.entries()) {
+      expect(severityOf(cause), cause).toBe('mistake');
+      expect(
+        effects.filter((effect) => severityOf(effect) === undefined),
+        'no such checks',
+      ).toEqual([]);
+      const earlier = CONSEQUENCES.slice(0, at + 1).map((each) => each.cause);
+      expect(
+        effects.filter((effect) => earlier.includes(effect)),
+        `deeper than ${cause}`,
+      ).toEqual([]);
+    }
+  });
+});
