@@ -1,27 +1,38 @@
-// `kubectl flyball` on a real cluster. The doctor comes last: each mistake that it knows is made, and named.
+// `kubectl flyball` on a real cluster. The doctor comes last: each mistake that it knows is made, named and fixed.
 
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ControlPlaneView } from '../cli/control-plane-view.ts';
-import { CHECKS, type Diagnosis } from '../cli/doctor/checks.ts';
 import type { PodResource } from '../cli/doctor/resources.ts';
 import { createAuthority, issue } from '../operator/kube/certificate-authority.ts';
 import type { ProgramFailure } from './cluster/program.ts';
+import { Doctor } from './doctor.ts';
 import { Installation } from './installation.ts';
 
 const HOUR_MS = 3_600_000;
 
 let flyball: Installation;
+let doctor: Doctor;
+
+/** For the files of the user. */
+const folder = mkdtempSync(join(tmpdir(), 'flyball-doctor-'));
 
 beforeAll(async () => {
   flyball = await Installation.create('flyball-doctor');
+  doctor = new Doctor(flyball.cluster);
   // Without a volume: that is a risk, and no mistake.
   await flyball.install('etcd.persistence.enabled=false');
   await flyball.startAgents();
   await flyball.apply('policy.yaml');
   await flyball.waitFor('Enforced=True');
-}, 240_000);
+}, 600_000);
 
-afterAll(() => flyball?.cluster.stop());
+afterAll(async () => {
+  rmSync(folder, { recursive: true });
+  await flyball?.cluster.stop();
+});
 
 const plugin = (...words: readonly string[]): Promise<string> => flyball.kubectl('flyball', ...words);
 
@@ -71,7 +82,7 @@ describe('kubectl flyball', { timeout: 180_000 }, () => {
     expect(await plugin('upgrade', '-A', '--dry-run')).toBe(
       'agents/old: example.com/agent:1 -> flyball.dev/flyball:0.1.0\n',
     );
-    await plugin('upgrade', '-n', 'agents');
+    await doctor.fix('sidecar-outdated');
     const { status } = JSON.parse(
       await flyball.kubectl('get', 'pod', 'old', '-n', 'agents', '-o', 'json'),
     ) as PodResource;
@@ -84,35 +95,6 @@ describe('kubectl flyball', { timeout: 180_000 }, () => {
   });
 });
 
-type Examined = { readonly code: number | null; readonly found: readonly Diagnosis[] };
-
-async function examine(): Promise<Examined> {
-  const ended = await plugin('doctor', '--json').then(
-    (printed) => ({ code: 0, printed }),
-    (failure: ProgramFailure) => failure,
-  );
-  const lines = ended.printed.split('\n').filter((line) => line !== '');
-  return { code: ended.code, found: lines.map((line) => JSON.parse(line) as Diagnosis) };
-}
-
-/**
- * Examines until every one of these has been named; then what is missing is told by the assertion. Not all need be there at once:
- * operators mend the trust in their webhooks within a minute.
- */
-async function untilNamed(mistakes: Readonly<Record<string, string>>): Promise<Examined> {
-  const found: Diagnosis[] = [];
-  let code: number | null = null;
-  for (let look = 0; look < 30; look++) {
-    const examined = await examine();
-    code = examined.code;
-    found.push(...examined.found);
-    const isNamed = ([check, where]: readonly [string, string]): boolean =>
-      found.some((each) => each.check === check && each.where.includes(where));
-    if (Object.entries(mistakes).every(isNamed)) break;
-  }
-  return { code, found };
-}
-
 /** Mistakes that can all be made at once, each with where it is found. */
 const TOGETHER: Readonly<Record<string, string>> = {
   'installed-twice': 'deployment other/other',
@@ -121,19 +103,14 @@ const TOGETHER: Readonly<Record<string, string>> = {
   'clock-off': 'node hasty',
   'crd-old': 'crd clusterratelimitpolicies.flyball.dev',
   'field-dropped': 'ratelimitpolicy agents/dropped',
-  'webhook-missing': 'mutatingwebhookconfiguration other',
-  'webhook-distrusted': 'pod flyball/flyball-',
   'certificate-ends': 'pod other/other-',
   'label-misspelt': 'namespace typo',
   'namespace-not-labelled': 'namespace bare',
   'pods-not-restarted': 'pod/agent in early',
   'pods-skipped': 'pod/on-host in agents',
-  'calls-ungoverned': 'pod/past in agents',
-  'sidecar-without-cpu-limit': 'resourcequota early/compute',
+  'calls-ungoverned': 'deployment/past in agents',
+  'sidecar-without-cpu-limit': 'resourcequota tight/compute',
   'image-not-pulled': 'pod/unpulled in agents',
-  'sidecar-out-of-memory': 'pod/hungry in agents',
-  'sidecar-not-ready': 'pod/hungry in agents',
-  'sidecar-not-connected': 'pod/unconnected in agents',
   'sidecar-outdated': 'pod/unpulled in agents',
   'policy-not-accepted': 'ratelimitpolicy agents/zone',
   'policy-selects-nothing': 'ratelimitpolicy agents/letter',
@@ -141,16 +118,11 @@ const TOGETHER: Readonly<Record<string, string>> = {
   'tools-not-covered': 'ratelimitpolicy agents/users',
 };
 
-/** What becomes of an installation whose etcd stops and whose Service leads nowhere. */
-const STOPPED = ['etcd-unwell', 'operator-not-ready', 'webhook-unreachable'];
-
 const FROZEN = 'sidecar-missing';
 
-const GONE = ['not-installed', 'crd-missing'];
-
-describe('the doctor', { timeout: 120_000 }, () => {
+describe('the doctor', { timeout: 600_000 }, () => {
   it('finds no mistake in a new installation', async () => {
-    const { code, found } = await examine();
+    const { code, found } = await doctor.examine();
     expect(found.map(({ check }) => check)).toEqual(['etcd-forgets']);
     expect(code).toBe(0);
   });
@@ -158,50 +130,118 @@ describe('the doctor', { timeout: 120_000 }, () => {
   // Here, so that the minute passes while other mistakes are made.
   it('does not name a sidecar as missing that froze just now', async () => {
     await freezeSidecar();
-    expect((await examine()).found.map(({ check }) => check)).not.toContain(FROZEN);
+    expect((await doctor.examine()).found.map(({ check }) => check)).not.toContain(FROZEN);
   });
 
-  describe('names', () => {
-    let examined: Examined;
-    beforeAll(async () => {
-      await makeMistakes();
-      examined = await untilNamed(TOGETHER);
-    }, 180_000);
-
-    it.each(Object.entries(TOGETHER))('%s at %s', (check, where) => {
-      const named = examined.found.filter((each) => each.check === check).map((each) => each.where);
-      expect(named).toContainEqual(expect.stringContaining(where));
-      expect(examined.code).toBe(1);
-    });
+  it('names all mistakes that are made together', async () => {
+    await makeMistakes();
+    await Promise.all(Object.entries(TOGETHER).map(([check, where]) => doctor.named(check, where)));
+    expect((await doctor.examine()).code).toBe(1);
   });
 
-  it(`names ${FROZEN} a minute after a sidecar froze`, { timeout: 240_000 }, async () => {
-    const where = 'sidecar agents/frozen';
-    await expect
-      .poll(async () => (await examine()).found, { timeout: 200_000, interval: 2_000 })
-      .toContainEqual(expect.objectContaining({ check: FROZEN, where }));
+  it('offers fixes that end a certificate that is not renewed, and a second installation', async () => {
+    // What stands in for an operator there reads its certificate from this Secret.
+    await flyball.cluster.run('kubectl', ['apply', '-f', '-'], await certificateLasting(100 * HOUR_MS));
+    await doctor.runFix('certificate-ends');
+    await flyball.kubectl('rollout', 'status', 'deployment/other', '-n', 'other', '--timeout=5m');
+    await doctor.gone('certificate-ends');
+    await doctor.fix('installed-twice');
   });
 
-  it(`names ${STOPPED.join(', ')} when etcd stops and the Service is changed`, async () => {
-    await flyball.kubectl('delete', 'deployment', 'other', '-n', 'other');
-    await flyball.kubectl('scale', 'statefulset/flyball-etcd', '-n', 'flyball', '--replicas=0');
-    const selector = '{"spec":{"selector":{"app.kubernetes.io/component":"nobody"}}}';
-    await flyball.kubectl('patch', 'service', 'flyball', '-n', 'flyball', '-p', selector);
-    const { found } = await untilNamed(Object.fromEntries(STOPPED.map((check) => [check, ''])));
-    expect(found.map(({ check }) => check)).toEqual(expect.arrayContaining(STOPPED));
+  it('offers fixes that give pods their sidecars', async () => {
+    await Promise.all([
+      doctor.fix('label-misspelt'),
+      doctor.fix('namespace-not-labelled', { at: 'namespace bare' }),
+      doctor.fix('pods-not-restarted', { at: 'pod/agent in early' }),
+      doctor.fix('pods-skipped', { edit: 's|app: on-host$|flyball.dev/inject: disabled|' }),
+      doctor.fix('calls-ungoverned', { edit: 's|value: http://..HOST.|value: http://provider.models.svc|' }),
+      doctor.fix('image-not-pulled', { reads: { cause: /Failed to pull image/, mend: giveKnownImage } }),
+    ]);
+    for (const namespace of ['bare', 'early']) {
+      const sidecars = ['get', 'pods', '-n', namespace, '-o', 'jsonpath={..initContainers[0].name}'];
+      expect(await flyball.kubectl(...sidecars), `sidecars in ${namespace}`).toBe('flyball');
+    }
   });
 
-  it(`names ${GONE.join(', ')} when Flyball is gone`, async () => {
-    await flyball.cluster.run('helm', ['uninstall', 'flyball', '--namespace', 'flyball', '--wait']);
+  it('offers fixes that correct policies and their definitions', async () => {
+    const FILE = join(folder, 'policy.yaml');
+    writeFileSync(FILE, WITH_UNKNOWN_FIELD.replace('failureMod:', 'failureMode:'));
+    const forAll = '  - {name: all, unit: TotalTokens, rates: [{limit: 1M, window: 1h}]}';
+    await doctor.runFix('limit-per-caller-only', { edit: `s|^  limits:$|&\\n${forAll}|` });
+    await Promise.all([
+      doctor.gone('limit-per-caller-only'),
+      doctor.fix('crd-old'),
+      doctor.fix('field-dropped', { placeholders: { FILE } }),
+      doctor.fix('policy-not-accepted', { edit: 's|timeZone: Mars/Olympus|timeZone: UTC|' }),
+      doctor.fix('policy-selects-nothing', { at: 'agents/letter' }),
+      doctor.fix('tools-not-covered', { edit: 's|^spec:$|&\\n  governAgentTools: All|' }),
+    ]);
     await flyball.kubectl('delete', 'crd', 'clusterratelimitpolicies.flyball.dev');
-    expect((await examine()).found.map(({ check }) => check)).toEqual(expect.arrayContaining(GONE));
+    await doctor.fix('crd-missing');
   });
 
-  it('is tried with every mistake that it knows', () => {
-    const tried = [...Object.keys(TOGETHER), FROZEN, ...STOPPED, ...GONE];
-    expect(tried.toSorted()).toEqual(CHECKS.map(({ name }) => name).toSorted());
+  it(`names ${FROZEN} a minute after a sidecar froze, and its fix frees the part`, async () => {
+    await doctor.fix('sidecar-missing', { at: 'sidecar agents/frozen' });
+    await flyball.kubectl('delete', 'pod/frozen', 'pod/unpulled', 'deployment/past', '-n', 'agents');
+  });
+
+  it('offers fixes that give sidecars a CPU limit, and more memory', async () => {
+    await doctor.fix('sidecar-without-cpu-limit', { placeholders: { ', or give': ' #' } });
+    const little = ['sidecar.memory=24Mi', 'sidecar.memoryLimit=24Mi'];
+    await flyball.install('etcd.persistence.enabled=false', 'replicas=1', ...little);
+    // Operators that are ending still give pods the old limit.
+    const operators = () => flyball.kubectl('get', 'pods', '-n', 'flyball', '-l', OPERATOR, '-o', 'name');
+    await expect.poll(operators, { timeout: 300_000, interval: 500 }).toMatch(/^\S+\n$/);
+    await flyball.kubectl(
+      'create',
+      'deployment',
+      'hungry',
+      '--image=example.com/agent:1',
+      '-n',
+      'agents',
+      ...IDLE,
+    );
+    await doctor.fix('sidecar-out-of-memory', { at: 'deployment/hungry' });
+    await flyball.kubectl('rollout', 'status', 'deployment/hungry', '-n', 'agents', '--timeout=5m');
+    await flyball.kubectl('delete', 'deployment/hungry', '-n', 'agents');
+  });
+
+  it('offers fixes that let the API server ask the operators again', async () => {
+    // Operators mend it by themselves within a minute.
+    await doctor.runFix('webhook-distrusted', { provoke: distrust });
+    await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=5m');
+    await doctor.gone('webhook-distrusted');
+    await flyball.kubectl('delete', 'mutatingwebhookconfiguration', 'flyball');
+    await doctor.fix('webhook-missing');
+  });
+
+  it('prints etcd alone as the cause when it stops, and its fix ends all that followed', async () => {
+    await flyball.kubectl('scale', 'statefulset/flyball-etcd', '-n', 'flyball', '--replicas=0');
+    const effects = ['operator-not-ready', 'webhook-unreachable'];
+    await Promise.all(['etcd-unwell', ...effects].map((check) => doctor.named(check)));
+    const { printed, message } = (await plugin('doctor').catch((failure) => failure)) as ProgramFailure;
+    expect(printed).toMatch(/^mistake etcd-unwell: .* Fix: kubectl scale statefulset/);
+    expect(printed).not.toMatch(new RegExp(effects.join('|')));
+    expect(message).toContain('left out, because they follow from these');
+    await doctor.fix('operator-not-ready', {
+      reads: { cause: /etcd does not answer/, mend: () => doctor.fix('etcd-unwell') },
+    });
+    await doctor.gone('webhook-unreachable');
+  });
+
+  it('offers fixes that give etcd a volume, and the control plane a second replica', async () => {
+    await doctor.runFix('etcd-forgets');
+    await doctor.fix('one-replica');
+    await doctor.gone('etcd-forgets');
+    await flyball.kubectl('rollout', 'status', 'statefulset/flyball-etcd', '-n', 'flyball', '--timeout=5m');
+    await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=5m');
   });
 });
+
+const OPERATOR = 'app.kubernetes.io/component=operator';
+
+/** The command of a pod that does nothing, and ends when it is asked to. */
+const IDLE = ['--', 'node', '-e', 'setInterval(() => {}, 1e6); process.on("SIGTERM", () => process.exit())'];
 
 /** kubectl refuses it, unless it is told not to look. */
 const WITH_UNKNOWN_FIELD = `
@@ -226,21 +266,36 @@ async function freezeSidecar(): Promise<void> {
 
 async function makeMistakes(): Promise<void> {
   // While nobody answers the API server about policies it stores one that is not valid.
-  await patch('mutatingwebhookconfiguration', 'flyball', '/webhooks/2/clientConfig/service/path', '/nowhere');
+  const path = '/webhooks/2/clientConfig/service/path';
+  await patch('mutatingwebhookconfiguration', 'flyball', path, '/nowhere');
   await flyball.cluster.run('kubectl', ['apply', '--validate=false', '-f', '-'], WITH_UNKNOWN_FIELD);
-  const wallMs = Date.now();
-  const authority = await createAuthority(HOUR_MS, wallMs);
-  const ending = await issue(authority, { names: ['other'], lastsMs: HOUR_MS }, wallMs);
-  const quote = (pem: string): string => JSON.stringify(pem);
-  const manifest = await flyball.apply('mistakes.yaml', (text) =>
-    text.replace('CERTIFICATE', quote(ending.cert)).replace('KEY', quote(ending.key)),
-  );
-  expect(manifest).toContain('lease.coordination.k8s.io/hasty created');
+  expect(await flyball.apply('mistakes.yaml')).toContain('lease.coordination.k8s.io/hasty created');
+  await patch('mutatingwebhookconfiguration', 'flyball', path, '/policies');
+  await flyball.cluster.run('kubectl', ['apply', '-f', '-'], await certificateLasting(HOUR_MS));
+  await flyball.cluster.run('helm', ['install', 'other', OTHER_CHART, '-n', 'other']);
   await flyball.kubectl('label', 'namespace', 'early', 'flyball.dev/inject=enabled');
-  const caBundle = Buffer.from(authority.cert).toString('base64');
-  await patch('mutatingwebhookconfiguration', 'flyball', '/webhooks/0/clientConfig/caBundle', caBundle);
   const schema = '/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties';
   await patch('crd', 'clusterratelimitpolicies.flyball.dev', `${schema}/failureMode`);
+}
+
+const OTHER_CHART = new URL('fixtures/other', import.meta.url).pathname;
+
+/** The Secret of the other installation. */
+async function certificateLasting(lastsMs: number): Promise<string> {
+  const authority = await createAuthority(lastsMs, Date.now());
+  const { cert, key } = await issue(authority, { names: ['other'], lastsMs }, Date.now());
+  const metadata = { name: 'other', namespace: 'other' };
+  return JSON.stringify({ apiVersion: 'v1', kind: 'Secret', metadata, stringData: { cert, key } });
+}
+
+async function distrust(): Promise<void> {
+  const caBundle = Buffer.from((await createAuthority(HOUR_MS, Date.now())).cert).toString('base64');
+  await patch('mutatingwebhookconfiguration', 'flyball', '/webhooks/0/clientConfig/caBundle', caBundle);
+}
+
+/** A push would be noticed only after the pause that the node makes between two pulls. */
+function giveKnownImage(): Promise<string> {
+  return flyball.kubectl('set', 'image', 'pod/unpulled', 'flyball=flyball.dev/flyball:0.1.0', '-n', 'agents');
 }
 
 /** Replaces what is there, or takes it out. */

@@ -1,44 +1,9 @@
 # What goes wrong in clusters: each thing here is a mistake that `kubectl flyball doctor` names.
 
-# Another installation, which is none: its certificate ends soon, its webhook has a wrong name, and one replica alone.
+# For the chart in fixtures/other.
 apiVersion: v1
 kind: Namespace
 metadata: {name: other}
----
-apiVersion: apps/v1
-kind: Deployment
-metadata:
-  name: other
-  namespace: other
-  labels: &other {app.kubernetes.io/name: flyball, app.kubernetes.io/instance: other, app.kubernetes.io/component: operator}
-spec:
-  replicas: 1
-  selector: {matchLabels: *other}
-  template:
-    metadata: {labels: *other}
-    spec:
-      terminationGracePeriodSeconds: 0
-      containers:
-      - name: operator
-        image: flyball.dev/flyball:0.1.0
-        command: [node, -e, 'require("https").createServer(process.env, () => {}).listen(15594); require("http").createServer().listen(15592)']
-        env:
-        - {name: cert, value: CERTIFICATE}
-        - {name: key, value: KEY}
----
-apiVersion: v1
-kind: Service
-metadata: {name: other, namespace: other}
-spec: {selector: {app.kubernetes.io/instance: other}, ports: [{port: 443, targetPort: 15594}]}
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: MutatingWebhookConfiguration
-metadata: {name: misnamed}
-webhooks:
-- name: pods.flyball.dev
-  clientConfig: {service: {name: other, namespace: other}}
-  admissionReviewVersions: [v1]
-  sideEffects: None
 ---
 # Agents before the label, without it, and with one that means nothing.
 apiVersion: v1
@@ -69,7 +34,7 @@ spec:
 ---
 apiVersion: v1
 kind: Pod
-metadata: {name: on-host, namespace: agents}
+metadata: {name: on-host, namespace: agents, labels: {app: on-host}}
 spec:
   hostNetwork: true
   terminationGracePeriodSeconds: 0
@@ -77,23 +42,31 @@ spec:
 ---
 # Sidecars have no CPU limit.
 apiVersion: v1
+kind: Namespace
+metadata: {name: tight, labels: {flyball.dev/inject: enabled}}
+---
+apiVersion: v1
 kind: ResourceQuota
-metadata: {name: compute, namespace: early}
+metadata: {name: compute, namespace: tight}
 spec: {hard: {limits.cpu: '8'}}
 ---
 # An agent whose base URL is made of something else.
-apiVersion: v1
-kind: Pod
+apiVersion: apps/v1
+kind: Deployment
 metadata: {name: past, namespace: agents}
 spec:
-  terminationGracePeriodSeconds: 0
-  containers:
-  - name: agent
-    image: example.com/agent:1
-    command: [node, -e, 'setInterval(() => {}, 1e6)']
-    env: [{name: HOST, value: provider.models.svc}, {name: OPENAI_BASE_URL, value: 'http://$(HOST)/v1'}]
+  selector: {matchLabels: {app: past}}
+  template:
+    metadata: {labels: {app: past}}
+    spec:
+      terminationGracePeriodSeconds: 0
+      containers:
+      - name: agent
+        image: example.com/agent:1
+        command: [node, -e, 'setInterval(() => {}, 1e6)']
+        env: [{name: HOST, value: provider.models.svc}, {name: OPENAI_BASE_URL, value: 'http://$(HOST)/v1'}]
 ---
-# Sidecars whose image nobody has, and that need more memory than they may.
+# A sidecar whose image nobody has.
 apiVersion: v1
 kind: Pod
 metadata: {name: unpulled, namespace: agents}
@@ -101,32 +74,6 @@ spec:
   terminationGracePeriodSeconds: 0
   containers: [{name: agent, image: 'example.com/agent:1', command: [node, -e, 'setInterval(() => {}, 1e6)']}]
   initContainers: [{name: flyball, restartPolicy: Always, image: 'flyball.dev/flyball:0.0.1'}]
----
-apiVersion: v1
-kind: Pod
-metadata: {name: hungry, namespace: agents}
-spec:
-  terminationGracePeriodSeconds: 0
-  containers: [{name: agent, image: 'example.com/agent:1', command: [node, -e, 'setInterval(() => {}, 1e6)']}]
-  initContainers:
-  - name: flyball
-    restartPolicy: Always
-    image: example.com/agent:1
-    command: [node, -e, 'setTimeout(() => Buffer.alloc(1e9, 1), 500)']
-    resources: {limits: {memory: 64Mi}}
----
-# What runs as its sidecar speaks to no control plane.
-apiVersion: v1
-kind: Pod
-metadata: {name: unconnected, namespace: agents}
-spec:
-  terminationGracePeriodSeconds: 0
-  containers: [{name: agent, image: 'example.com/agent:1', command: [node, -e, 'setInterval(() => {}, 1e6)']}]
-  initContainers:
-  - name: flyball
-    restartPolicy: Always
-    image: example.com/agent:1
-    command: [node, -e, 'setInterval(() => {}, 1e6)']
 ---
 # Policies: one selects nobody because of a letter, one has no such time zone, one counts users alone and restricts a tool.
 apiVersion: flyball.dev/v1alpha1

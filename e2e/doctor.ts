@@ -1,0 +1,111 @@
+// The doctor as a user has it: findings, and their fixes run as they are printed.
+
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Diagnosis } from '../cli/doctor/checks.ts';
+import type { Cluster } from './cluster/cluster.ts';
+import type { ProgramFailure } from './cluster/program.ts';
+import type { Placeholders } from './manual.ts';
+
+const ROOT = new URL('../', import.meta.url).pathname;
+
+/** For a busy machine. */
+const PATIENCE_MS = 300_000;
+
+export type Examined = { readonly code: number | null; readonly found: readonly Diagnosis[] };
+
+/** What the person adds to a fix. */
+export type Person = {
+  /** A part of the finding's `where`, where the check has several findings. */
+  readonly at?: string;
+  /** Makes the mistake before each look, where something else may mend it first. */
+  readonly provoke?: () => Promise<unknown>;
+  readonly placeholders?: Placeholders;
+  /** What they do in the editor of `kubectl edit`, as a script for sed. */
+  readonly edit?: string;
+  /** For a fix that only shows the cause: what it must print, and what they do about it. */
+  readonly reads?: { readonly cause: RegExp; readonly mend: () => Promise<unknown> };
+};
+
+/** test/cli/doctor/fixes.test.ts demands that some test calls `fix` or `runFix` with the name of each check. */
+export class Doctor {
+  readonly #cluster: Cluster;
+  #looking: Promise<Examined> | undefined;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  /** Those who ask at the same time share one run. Rejects when the doctor itself fails. */
+  examine(): Promise<Examined> {
+    this.#looking ??= this.#look().finally(() => {
+      this.#looking = undefined;
+    });
+    return this.#looking;
+  }
+
+  /** Resolves to the finding of this check, once there is one. */
+  named(check: string, at = '', provoke?: Person['provoke']): Promise<Diagnosis> {
+    const see = (found: readonly Diagnosis[]) =>
+      found.find((each) => each.check === check && each.where.includes(at));
+    return this.#until(`${check} is not named at "${at}"`, see, provoke);
+  }
+
+  /** Resolves once the check finds nothing there. */
+  async gone(check: string, at = ''): Promise<void> {
+    await this.#until(`${check} is still named at "${at}"`, (found) =>
+      found.some((each) => each.check === check && each.where.includes(at)) ? undefined : true,
+    );
+  }
+
+  /** Waits for the finding, runs its fix, and waits until the finding is gone. */
+  async fix(check: string, person: Person = {}): Promise<void> {
+    await this.runFix(check, person);
+    await this.gone(check, person.at);
+  }
+
+  /** The same without the last wait. */
+  async runFix(
+    check: string,
+    { at, provoke, placeholders = {}, edit, reads }: Person = {}): Promise<void> {
+    const finding = await this.named(check, at, provoke);
+    const command = Object.entries(placeholders).reduce(
+      (text, [placeholder, value]) => text.replaceAll(placeholder, value),
+      finding.fix,
+    );
+    const editor = edit === undefined ? 'false' : `sed -i -E -e "${edit}"`;
+    const run = () =>
+      this.#cluster.run('sh', ['-ec', `cd "$0"; export KUBE_EDITOR="$1"; ${command}`, ROOT, editor]);
+    let printed = await run();
+    if (reads === undefined) return;
+    for (const endMs = performance.now() + PATIENCE_MS; !reads.cause.test(printed); printed = await run()) {
+      if (performance.now() > endMs)
+        throw new Error(`the fix of ${check} shows no ${reads.cause}: ${printed}`);
+      await pause(1_000);
+    }
+    await reads.mend();
+  }
+
+  async #look(): Promise<Examined> {
+    const ended = await this.#cluster.run('kubectl', ['flyball', 'doctor', '--json']).then(
+      (printed) => ({ code: 0, printed }),
+      (failure: ProgramFailure) => (failure.code === 1 ? failure : Promise.reject(failure)),
+    );
+    const lines = ended.printed.split('\n').filter((line) => line !== '');
+    return { code: ended.code, found: lines.map((line) => JSON.parse(line) as Diagnosis) };
+  }
+
+  async #until<Seen>(
+    failure: string,
+    see: (found: readonly Diagnosis[]) => Seen | undefined,
+    provoke?: Person['provoke'],
+  ): Promise<Seen> {
+    for (const endMs = performance.now() + PATIENCE_MS; ; await pause(500)) {
+      await provoke?.();
+      // It fails while an API goes away under it.
+      const examined = await this.examine().catch(String);
+      const seen = typeof examined === 'string' ? undefined : see(examined.found);
+      if (seen !== undefined) return seen;
+      if (performance.now() > endMs) throw new Error(`${failure}: ${JSON.stringify(examined)}`);
+    }
+  }
+}
