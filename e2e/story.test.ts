@@ -47,7 +47,9 @@ async function findNewestPod(): Promise<string> {
 
 describe('a user of a cluster', () => {
   it('installs Flyball with helm', async () => {
-    await flyball.install('page.url=http://flyball.flyball.svc:15598');
+    // The node has the images under the names that the chart has by default.
+    const withPage = '--wait --set page.url=http://flyball.flyball.svc:15598';
+    await flyball.follow('docs/kubernetes.md#the-chart', { REGISTRY: 'flyball.dev', '--wait': withPage });
     expect(await flyball.kubectl('get', 'deployment', 'flyball', '-n', 'flyball')).toContain('2/2');
   }, 150_000);
 
@@ -66,13 +68,15 @@ describe('a user of a cluster', () => {
   }, 120_000);
 
   it('labels the namespace, starts them anew, and sees that the policy is enforced in all of them', async () => {
-    await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
-    await flyball.kubectl('rollout', 'restart', 'deployment/code-review', '-n', 'agents');
-    await flyball.kubectl('rollout', 'status', 'deployment/code-review', '-n', 'agents');
+    // The limit of policy.yaml, by which the provider judges below.
+    const limit = { 'window: 1m}]': 'window: 1m, burst: 10}], onLimit: {action: Deny}' };
+    expect(await flyball.follow('docs/kubernetes.md#the-first-policy', limit)).toMatch(
+      /^code-review +Enforce /m,
+    );
     await flyball.waitFor('Enforced=True');
-    expect(await flyball.conditionOf('Enforced')).toMatchObject({
-      message: expect.stringContaining('3/3 sidecars'),
-    });
+    await expect
+      .poll(() => flyball.conditionOf('Enforced'), { timeout: 60_000 })
+      .toMatchObject({ message: expect.stringContaining('3/3 sidecars') });
   }, 120_000);
 
   it('has one exact limit over all pods: the provider sees what it allows, and hardly less', async () => {
