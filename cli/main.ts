@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import type { Command, Program } from './command.ts';
+import { createProcessTerminal } from './process-terminal.ts';
 import { runProgram } from './run-program.ts';
 
 /** In the order of the help. Each is loaded when it is needed: the others would take memory for as long as a sidecar runs. */
@@ -41,12 +42,14 @@ const FLYBALL: Omit<Program, 'commands'> = {
 /** The first word when we were started as kubectl-flyball. */
 const KUBE = 'kube';
 
+const terminal = createProcessTerminal();
+
 async function main(args: readonly string[]): Promise<number> {
-  if (args[0] !== KUBE)
-    return runProgram({ ...FLYBALL, commands: await loadCommands(args[0]) }, args, version());
+  const host = { terminal, version: version() };
+  if (args[0] !== KUBE) return runProgram({ ...FLYBALL, commands: await loadCommands(args[0]) }, args, host);
   // A sidecar needs none of this, and it takes memory.
   const { KUBECTL_FLYBALL } = await import('./kube/commands.ts');
-  return runProgram(KUBECTL_FLYBALL, args.slice(1), version());
+  return runProgram(KUBECTL_FLYBALL, args.slice(1), host);
 }
 
 /** The command of this name; all of them where it names none. */

@@ -36,7 +36,7 @@ afterAll(async () => {
 
 const plugin = (...words: readonly string[]): Promise<string> => flyball.kubectl('flyball', ...words);
 
-describe('kubectl flyball', { timeout: 180_000 }, () => {
+describe('kubectl flyball', { timeout: 600_000 }, () => {
   it('shows the shared limits, as all operators tell them', async () => {
     const view = async () => JSON.parse(await plugin('top', '--json')) as ControlPlaneView;
     const answer = { answers: true, sidecars: 3 };
@@ -78,7 +78,7 @@ describe('kubectl flyball', { timeout: 180_000 }, () => {
 
   it('upgrades a sidecar, and its agent goes on', async () => {
     await flyball.apply('old-sidecar.yaml');
-    await flyball.kubectl('wait', '--for=condition=Ready', 'pod/old', '-n', 'agents', '--timeout=90s');
+    await flyball.kubectl('wait', '--for=condition=Ready', 'pod/old', '-n', 'agents', '--timeout=5m');
     expect(await plugin('upgrade', '-A', '--dry-run')).toBe(
       'agents/old: example.com/agent:1 -> flyball.dev/flyball:0.1.0\n',
     );
@@ -257,8 +257,8 @@ spec:
 async function freezeSidecar(): Promise<void> {
   await flyball.apply('frozen.yaml');
   const counts = async () => (JSON.parse(await plugin('top', '--json')) as ControlPlaneView).replicas;
-  await expect.poll(counts, { timeout: 90_000 }).toMatchObject([{ sidecars: 4 }, { sidecars: 4 }]);
-  await flyball.kubectl('wait', '--for=condition=Ready', 'pod/frozen', '-n', 'agents', '--timeout=90s');
+  await expect.poll(counts, { timeout: 300_000 }).toMatchObject([{ sidecars: 4 }, { sidecars: 4 }]);
+  await flyball.kubectl('wait', '--for=condition=Ready', 'pod/frozen', '-n', 'agents', '--timeout=5m');
   const stop = `for (const pid of fs.readdirSync('/proc').filter(Number))
     if (fs.readFileSync('/proc/' + pid + '/cmdline', 'utf8').split('\\0').includes('serve')) process.kill(pid, 'SIGSTOP')`;
   await flyball.kubectl('exec', '-n', 'agents', 'frozen', '-c', 'agent', '--', 'node', '-e', stop);

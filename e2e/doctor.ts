@@ -64,9 +64,7 @@ export class Doctor {
   }
 
   /** The same without the last wait. */
-  async runFix(
-    check: string,
-    { at, provoke, placeholders = {}, edit, reads }: Person = {}): Promise<void> {
+  async runFix(check: string, { at, provoke, placeholders = {}, edit, reads }: Person = {}): Promise<void> {
     const finding = await this.named(check, at, provoke);
     const command = Object.entries(placeholders).reduce(
       (text, [placeholder, value]) => text.replaceAll(placeholder, value),

@@ -21,6 +21,8 @@ import type { PodResource } from './resources.ts';
 
 const LABEL = POD_KEYS.injectLabel.key;
 
+const REPLACES_PODS = 'only new pods get a sidecar, so the fix ends these; a Job counts that as a failure';
+
 /** Keys that are further from ours mean something else. */
 const MAX_EDITS = 4;
 
@@ -60,6 +62,7 @@ const notLabelled: Check = {
       return {
         where: `namespace ${namespace}`,
         problem: `policies select ${countPods(here)} here without a sidecar, and the namespace has no label ${LABEL}`,
+        note: REPLACES_PODS,
         fix: `kubectl label namespace ${namespace} ${LABEL}=enabled && ${byWorkload(here).map(restartOf).join(' && ')}`,
       };
     });
@@ -75,7 +78,7 @@ const olderThanLabel: Check = {
       (group) => ({
         where: `${group.workload} in ${group.namespace}`,
         problem: `${countPods(group.pods)} started without the sidecar that the namespace or the pod asks for`,
-        note: `only new pods get one${orNetworkPolicy(cluster, operatorsOf(cluster)[0]?.metadata.namespace)}`,
+        note: `${REPLACES_PODS}${orNetworkPolicy(cluster, operatorsOf(cluster)[0]?.metadata.namespace)}`,
         fix: restartOf(group),
       }),
     ),

@@ -37,8 +37,8 @@ const tooSmall: Check<Quotas> = {
       const short = Object.entries(spec.hard ?? {}).flatMap(([key, hard]) => {
         const needed = CHART_NEEDS[key.replace(/^count\//, '').replace(/^(?=cpu$|memory$)/, 'requests.')];
         const used = status?.used?.[key] ?? '0';
-        const enough = toAmount(key, toNumber(used) + toNumber(needed ?? '0'));
-        return needed !== undefined && toNumber(enough) > toNumber(hard)
+        const enough = toText(key, amountOf(key, used) + amountOf(key, needed ?? '0'));
+        return needed !== undefined && amountOf(key, enough) > amountOf(key, hard)
           ? [{ key, enough, says: `${needed} of ${key} (${used} of ${hard} used)` }]
           : [];
       });
@@ -95,7 +95,12 @@ function isOurScope(scope: string): boolean {
   return scope === 'NotTerminating' || scope === 'NotBestEffort';
 }
 
-function toAmount(key: string, amount: number): string {
-  if (key.endsWith('cpu')) return `${Math.round(amount * 1_000)}m`;
+/** In millicores, bytes or pieces, by the name that a quota has for it. */
+export function amountOf(key: string, text: string): number {
+  return Math.round(toNumber(text) * (key.endsWith('cpu') ? 1_000 : 1));
+}
+
+function toText(key: string, amount: number): string {
+  if (key.endsWith('cpu')) return `${amount}m`;
   return /memory|storage/.test(key) ? `${Math.ceil(amount / 2 ** 20)}Mi` : String(amount);
 }

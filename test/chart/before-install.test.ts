@@ -6,9 +6,8 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { BEFORE_INSTALL_CHECKS, clusterNamesOf, MIN_MINOR } from '../../cli/doctor/before-install.ts';
 import { type Diagnosis, runChecks } from '../../cli/doctor/checks.ts';
-import { CHART_NEEDS } from '../../cli/doctor/install-quota-checks.ts';
+import { amountOf, CHART_NEEDS } from '../../cli/doctor/install-quota-checks.ts';
 import { CHART_TYPES, OPERATOR_CONTAINER } from '../../cli/kube/install-snapshot.ts';
-import { toNumber } from '../../operator/inject/quantity.ts';
 import { createFolder } from '../folder.ts';
 import { type ApiServer, findPrograms, hasKubernetes, startApiServer } from '../kube/api-server.ts';
 import { find, hasHelm, render, template } from './chart.ts';
@@ -62,9 +61,9 @@ describe.skipIf(!hasHelm())('what the doctor knows of the chart', () => {
       const [bound = '', resource = ''] = key.split('.');
       const [ofOperators = 0, ofEtcd = 0] = [operator, etcd].map(
         ({ replicas, template: { spec } }) =>
-          replicas * toNumber(spec.containers[0].resources[bound][resource]),
+          replicas * amountOf(key, spec.containers[0].resources[bound][resource]),
       );
-      expect(toNumber(CHART_NEEDS[key] ?? ''), `change ${key} in CHART_NEEDS`).toBeCloseTo(
+      expect(amountOf(key, CHART_NEEDS[key] ?? ''), `change ${key} in CHART_NEEDS`).toBe(
         ofOperators + ofEtcd,
       );
     }

@@ -29,9 +29,12 @@ function hasRegistry(): boolean {
 /** Resolves to its HOST:PORT, and to a shell in the checkout in which skopeo takes it without TLS. */
 async function startRegistry() {
   const address = `127.0.0.1:${(await freePorts(1))[0]}`;
-  const folder = createFolder({
-    'registries.conf': `[[registry]]\nlocation = "${address}"\ninsecure = true\n`,
-  });
+  const folder = createFolder();
+  mkdirSync(folder.pathOf('.config/containers'), { recursive: true });
+  folder.write(
+    '.config/containers/registries.conf',
+    `[[registry]]\nlocation = "${address}"\ninsecure = true`,
+  );
   const storage = { filesystem: { rootdirectory: folder.pathOf('data') } };
   folder.write('registry.yaml', JSON.stringify({ version: '0.1', http: { addr: address }, storage }));
   const registry = spawn('docker-registry', ['serve', folder.pathOf('registry.yaml')], { stdio: 'ignore' });
@@ -43,7 +46,7 @@ async function startRegistry() {
     .poll(async () => (await fetch(`http://${address}/v2/`)).status, { timeout: 120_000 })
     .toBe(200);
   const PATH = [findPrograms() ?? [], process.env.PATH].flat().join(':');
-  const env = { PATH, HOME: folder.path, CONTAINERS_REGISTRIES_CONF: folder.pathOf('registries.conf') };
+  const env = { PATH, HOME: folder.path };
   const shell = async (script: string): Promise<string> =>
     (await promisify(execFile)('sh', ['-ec', script], { cwd: ROOT, env })).stdout;
   return { address, folder, shell };
