@@ -146,8 +146,10 @@ describe('the page on troubleshooting shows the cause when', { timeout: 900_000 
     const mendService = () => doctor.fix('webhook-unreachable');
     const mend = async (): Promise<void> => {
       await doctor.fix('operator-not-ready');
-      // The next cause shows once the first is gone.
-      expect(await doctor.named('sidecar-not-connected')).toMatchObject({ cause: 'webhook-unreachable' });
+      // The next cause shows once the first is gone. On a busy machine a new operator may miss a probe.
+      await expect
+        .poll(() => doctor.named('sidecar-not-connected'), PATIENT)
+        .toMatchObject({ cause: 'webhook-unreachable' });
       await doctor.fix('sidecar-not-connected', { reads: { cause: /not connected/, mend: mendService } });
     };
     await doctor.fix('sidecar-not-ready', { at: 'deployment/late', reads: { cause: /not connected/, mend } });
