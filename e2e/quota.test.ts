@@ -1,8 +1,7 @@
 // Agents get sidecars in a namespace with a quota and a LimitRange, and their pods start without warnings and with logs in JSON.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Diagnosis } from '../cli/doctor/checks.ts';
-import type { ProgramFailure } from './cluster/program.ts';
+import { Doctor } from './doctor.ts';
 import { Installation } from './installation.ts';
 
 let flyball: Installation;
@@ -27,14 +26,6 @@ async function list(type: string, namespace: string, path: string, ...words: rea
   return printed.split('\n').filter((line) => line !== '');
 }
 
-async function findingsOfRoom(): Promise<readonly Diagnosis[]> {
-  const printed = await flyball
-    .kubectl('flyball', 'doctor', '--json')
-    .catch((failure: ProgramFailure) => failure.printed);
-  const lines = printed.split('\n').filter((line) => line.includes('-without-room'));
-  return lines.map((line) => JSON.parse(line) as Diagnosis);
-}
-
 /** Those of readiness say that something is really missing, which on a busy machine it may be for a moment. */
 async function failedStartupProbes(namespace: string): Promise<readonly string[]> {
   const path = '{.involvedObject.name}: {.message}';
@@ -45,13 +36,9 @@ async function failedStartupProbes(namespace: string): Promise<readonly string[]
 describe('a namespace with a quota', { timeout: 600_000 }, () => {
   it('is named by the doctor before a pod is denied, with a fix that makes room', async () => {
     await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
-    const found = await findingsOfRoom();
-    expect(found.map(({ where }) => where).sort()).toEqual([
-      'limitrange tight/sizes',
-      'resourcequota agents/compute',
-    ]);
-    for (const { fix } of found) await flyball.cluster.run('sh', ['-ec', fix]);
-    expect(await findingsOfRoom()).toEqual([]);
+    const doctor = new Doctor(flyball.cluster);
+    await doctor.fix('quota-without-room', { at: 'resourcequota agents/compute' });
+    await doctor.fix('limit-range-without-room', { at: 'limitrange tight/sizes' });
   });
 
   it('admits its agents with sidecars, and they are governed', async () => {

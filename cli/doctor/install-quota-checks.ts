@@ -20,7 +20,7 @@ export const OPERATOR_RESOURCES = {
 export const CHART_NEEDS: Readonly<Record<string, string>> = {
   ...{
     'requests.cpu': '300m',
-    'requests.memory': '640Mi',
+    'requests.memory': '704Mi',
     'limits.memory': '5Gi',
     'requests.storage': '8Gi',
   },

@@ -16,10 +16,11 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 /** Checks whose fix is run otherwise than by `fix('CHECK')` or `runFix('CHECK')`, each with the test that does it. */
 const RUN_BY: Readonly<Record<string, string>> = {
   'namespace-ending': 'test/chart/before-install.test.ts',
+  'calls-past-sidecar': 'e2e/past-sidecar.test.ts',
 };
 
 /** Checks whose fix is a sentence, because no command does it from where the doctor runs. */
-const NO_COMMAND = ['clock-off', 'kubernetes-old', 'traffic-restricted'];
+const NO_COMMAND = ['clock-off', 'kubernetes-old', 'traffic-restricted', 'calls-may-go-past', 'sidecar-never-called'];
 
 const NAMES = [...CHECKS, ...BEFORE_INSTALL_CHECKS].map(({ name }) => name);
 
