@@ -8,6 +8,7 @@ import { ETCD_SETTINGS, toEtcdAddress } from '../operator/store/etcd-settings.ts
 import { createLineWriter } from '../runtime/line-writer.ts';
 import { createLog } from '../runtime/log.ts';
 import { Problem } from '../runtime/problem.ts';
+import { parseClusterSettings } from '../sidecar/cluster-settings.ts';
 import { PROVIDERS } from '../sidecar/protocol/providers.ts';
 import { type Command, EXIT, type Invocation } from './command.ts';
 import { untilStopped } from './stop-signal.ts';
@@ -47,6 +48,8 @@ export const operator: Command<typeof TABLE> = {
 async function start({ settings }: Invocation<typeof TABLE>) {
   const address = toEtcdAddress(settings);
   if (address === undefined) throw new Problem('INVALID', 'where is etcd? Give --etcd URL');
+  // A replica with prices that no sidecar could use must not replace one that runs.
+  parseClusterSettings(settings.sidecarSettings ?? '');
   const injection = toInjectionSettings(settings, PROVIDERS);
   // Other commands need none of this, and it takes memory.
   const { startOperator } = await import('../operator/kube/start-operator.ts');

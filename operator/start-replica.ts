@@ -60,6 +60,8 @@ export type ReplicaSettings = Pick<ControlSettings, 'listen' | 'advertise' | 'he
     readonly actor: string;
     /** People reach it with kubectl. Left out: false. */
     readonly isOnCluster?: boolean;
+    /** Prices and user keys, which every sidecar is sent as they are. Left out: none. */
+    readonly sidecarSettings?: string | undefined;
   };
 
 /** A running replica. */
@@ -140,6 +142,7 @@ async function start(
   const leaveStops = stops.follow((list) => replica.hub.setStops(list));
   lifecycle.onStop('stops', leaveStops, 0);
   replica.hub.resumeAt = { healthPort: health.port, isOnCluster: settings.isOnCluster === true };
+  replica.hub.sidecarSettings = settings.sidecarSettings ?? '';
   replica.notices.start(settings, health.port, lifecycle);
   const server = new ControlServer(replica.hub, access);
   const port = await server.listen(settings.listen);

@@ -184,6 +184,11 @@ export function string(form = 'TEXT'): SettingParser<string> {
   return { form, hint, secret: false, parse };
 }
 
+/** Text of any length that a program has written, and that its reader checks. */
+export function longText(form: string, hint: string): SettingParser<string> {
+  return { form, hint, secret: false, parse: valid };
+}
+
 /** One of a few words. */
 export function oneOf<const W extends string>(words: readonly W[]): SettingParser<W> {
   const hint = `one of ${words.join(', ')}`;

@@ -4,9 +4,8 @@ import { NAMESPACE_NAME_LABEL } from '../core/policy/selector.ts';
 import { name, names, pairs, upstreams } from '../runtime/name-parsers.ts';
 import { OTLP_SETTINGS } from '../runtime/otlp/otlp-settings.ts';
 import {
-  bytes,
   count,
-  duration,
+  longText,
   oneOf,
   port,
   type SettingParser,
@@ -16,11 +15,11 @@ import {
 } from '../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
 import { webhookKeys } from '../runtime/webhook-keys.ts';
+import { CALL_SETTINGS } from '../wire/call-settings.ts';
 import { NOTICE_SETTINGS } from '../wire/notices/notice-settings.ts';
 import { CALL_PORT, HEALTH_PORT } from '../wire/ports.ts';
 import { controlUrls } from './control/control-addresses.ts';
 import { createHeaderRoles } from './http-proxy/header-pass.ts';
-import { STRICT_CAPS } from './meter/model-meter.ts';
 import { UNPRICED_MODELS } from './meter/price-lookup.ts';
 import { OTHER_SERVICE, PROVIDERS } from './protocol/providers.ts';
 
@@ -185,6 +184,16 @@ export const SIDECAR_SETTINGS = {
     default: '0',
     doc: 'Set by injection: of how many containers the sidecar knows base URLs and proxies. FLYBALL_1_OPENAI_BASE_URL is that of the first.',
   },
+  providerKeys: {
+    env: 'FLYBALL_PROVIDER_KEYS',
+    parser: pairs('NAME=FILE', 'openai=/var/run/flyball-keys/llm-keys/OPENAI_API_KEY'),
+    doc: 'Set by injection: for an address of a provider, the file with the key that replaces the placeholder: docs/provider-keys.md.',
+  },
+  podCas: {
+    env: 'FLYBALL_POD_CAS',
+    parser: longText('PATH:...', 'files and folders, separated by colons'),
+    doc: 'Set by injection: files and folders of PEM certificates to trust for upstreams. Read again when they change.',
+  },
   state: {
     flag: '--state',
     env: 'FLYBALL_STATE',
@@ -220,13 +229,6 @@ export const SIDECAR_SETTINGS = {
     parser: oneOf(UNPRICED_MODELS),
     default: 'family',
     doc: 'What limits in dollars make of a model that is not in the price table: it costs as much as the dearest of its family (family), or is denied (deny).',
-  },
-  strictCaps: {
-    flag: '--strict-caps',
-    env: 'FLYBALL_STRICT_CAPS',
-    parser: oneOf(STRICT_CAPS),
-    default: 'lower',
-    doc: 'What happens under `reserve: Strict` to a model call whose cap on output tokens does not fit: the cap is lowered to what is free (lower), or the call is denied (keep).',
   },
   port: {
     flag: '--port',
@@ -268,53 +270,7 @@ export const SIDECAR_SETTINGS = {
     doc: 'Append every decision as a JSON line to this file; `flyball explain --from` reads it.',
   },
   ...OTLP_SETTINGS,
-  maxBody: {
-    flag: '--max-body',
-    env: 'FLYBALL_MAX_BODY',
-    parser: bytes(1_024, 2 ** 30),
-    default: '32MiB',
-    doc: 'Largest body of a model call under a limit that counts tokens or dollars; where none does, any size passes. Held requests keep at most four times as much together, or 128 MiB if that is more.',
-  },
-  upstreamTimeout: {
-    flag: '--upstream-timeout',
-    env: 'FLYBALL_UPSTREAM_TIMEOUT',
-    parser: duration(1),
-    doc: 'Longest wait for the head of an answer; by default as long as the client says that it waits, and at least 20 minutes.',
-  },
-  streamTimeout: {
-    flag: '--stream-timeout',
-    env: 'FLYBALL_STREAM_TIMEOUT',
-    parser: duration(1),
-    doc: 'Longest silence inside an answer; by default the same.',
-  },
-  connectTimeout: {
-    flag: '--connect-timeout',
-    env: 'FLYBALL_CONNECT_TIMEOUT',
-    parser: duration(1),
-    default: '10s',
-    doc: 'Longest wait for a connection to an upstream.',
-  },
-  requestTimeout: {
-    flag: '--request-timeout',
-    env: 'FLYBALL_REQUEST_TIMEOUT',
-    parser: duration(1_000),
-    default: '2m',
-    doc: 'Longest time for a whole request to arrive.',
-  },
-  headersTimeout: {
-    flag: '--headers-timeout',
-    env: 'FLYBALL_HEADERS_TIMEOUT',
-    parser: duration(1_000),
-    default: '5s',
-    doc: 'Longest time for the headers of a request to arrive.',
-  },
-  grace: {
-    flag: '--grace',
-    env: 'FLYBALL_GRACE',
-    parser: duration(),
-    default: '10s',
-    doc: 'Time for open calls to end when the sidecar stops.',
-  },
+  ...CALL_SETTINGS,
   upstreamCa: {
     flag: '--upstream-ca',
     env: 'FLYBALL_UPSTREAM_CA',

@@ -10,14 +10,12 @@ import { createLifecycle } from '../runtime/lifecycle.ts';
 import { createTelemetry, type Telemetry } from '../runtime/telemetry.ts';
 import type { ApprovalGate } from './approvals/approval-gate.ts';
 import { createDecisionIds } from './call/decision-id.ts';
+import { followClusterSettings } from './cluster-settings.ts';
 import type { GrpcContext } from './grpc-api/grpc-context.ts';
 import { HttpProxy } from './http-proxy/http-proxy.ts';
 import type { PersonRoutes } from './http-proxy/person-routes.ts';
 import { AgentRoster } from './identity/agent-roster.ts';
-import { openUserTokens } from './identity/user-tokens.ts';
 import { createModelMeter } from './meter/model-meter.ts';
-import { readPrices } from './meter/price-file.ts';
-import { createPriceLookup } from './meter/price-lookup.ts';
 import { ToolMeter } from './meter/tool-meter.ts';
 import { createMetrics, type Metrics } from './metrics.ts';
 import { RecordStore } from './model-tools/record-store.ts';
@@ -79,17 +77,15 @@ async function start(
   const kept = openKeptUse(placeOfUse(settings, parts), { clock, lifecycle, log: parts.log, metrics });
   const governed = await openGovernor(settings, parts, { clock, lifecycle, metrics, kept });
   const { governor, control, stops } = governed;
-  const prices = await readPrices(settings.prices);
-  const userTokens = await openUserTokens(settings, clock);
+  const { priceOf, userTokens } = await followClusterSettings(settings, control?.sent, clock, parts.log);
   const records = openCallRecords({
     ...{ clock, lifecycle, governor, metrics, closeGraceMs: CLOSE_GRACE_MS },
     ...toRecordPlaces(settings, parts),
     allowed: (call) => governed.runaways.allowed(call),
   });
   await followPolicies(settings, parts, { ...governed, metrics, lifecycle, kept });
-  const { upstreams, close: closeUpstreams } = openUpstreams(settings, parts.providers, parts.upstreams);
-  lifecycle.onStop('upstreams', closeUpstreams, CLOSE_GRACE_MS);
-  const priceOf = createPriceLookup(prices, settings.unpricedModels, parts.log);
+  const { upstreams, close } = openUpstreams(settings, parts.providers, parts.upstreams, parts.log);
+  lifecycle.onStop('upstreams', close, CLOSE_GRACE_MS);
   const shared = await shareForCalls(settings, parts, { ...governed, clock, lifecycle, telemetry, records });
   const views = createOwnViews({
     ...{ version: parts.version, governor, workload: parts.workload, clock, upstreams },

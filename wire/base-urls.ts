@@ -8,6 +8,8 @@ export type ProviderAddress = {
   readonly url: URL;
   /** Variables that SDKs read a base URL from, the one that wins first. */
   readonly baseUrlVariables: readonly string[];
+  /** The variable that SDKs read the key from. */
+  readonly keyVariable: string;
   /** What its paths begin with, such as `/v1`. */
   readonly version: string;
   /** Whether base URLs end in the version. Otherwise SDKs append it. */

@@ -64,6 +64,20 @@ sidecar:
   memoryLimit: 512Mi
   # Its user id. No container of an agent should have it. [1..2147483647]
   uid: 15580
+  # A price table in JSON, as `--set-file sidecar.prices=prices.json` gives it: see docs/prices.md. Sidecars that run get it too, as the values below.
+  prices: ''
+  # What limits in dollars make of a model without a price: it costs as much as the dearest of its family, or is denied. [family|deny]
+  unpricedModels: family
+  # Public keys that user tokens are verified with, as a JSON Web Key Set or in PEM: see docs/identity.md.
+  userKeys: ''
+  # Issuer (iss) that user tokens must have; by default any.
+  userIssuer: ''
+  # Audience (aud) that user tokens must have; by default any.
+  userAudience: ''
+  # Claim that names the user; by default sub.
+  userClaim: ''
+  # Header that carries the token; by default flyball-user-token.
+  userTokenHeader: ''
 
 # Traces and metrics of sidecars, and the metrics of operators, to an OpenTelemetry collector: see docs/opentelemetry.md.
 otlp:

@@ -1,11 +1,12 @@
 // The settings of an operator beside those of its store, of the API server and of injection.
 
-import { hostPort, string } from '../../runtime/setting-parsers.ts';
+import { hostPort, longText, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
 import { NOTICE_SETTINGS, type NoticeSettings } from '../../wire/notices/notice-settings.ts';
 import { WEBHOOK_SETTINGS, type WebhookSettings } from '../approvals/webhook-settings.ts';
 import { CONTROL_SETTINGS } from '../control-settings.ts';
 import { CLUSTER_PAGE_SETTINGS, type ClusterPageSettings } from '../page/page-settings.ts';
+import type { ReplicaSettings } from '../start-replica.ts';
 
 const { name, listen, advertise, health } = CONTROL_SETTINGS;
 
@@ -41,6 +42,11 @@ export const OPERATOR_SETTINGS = {
     parser: string('NAME'),
     doc: 'The Service of an etcd that the chart brings, and the Secret with the certificates of its members, which are made here.',
   },
+  sidecarSettings: {
+    env: 'FLYBALL_SIDECAR_SETTINGS',
+    parser: longText('JSON', 'an object of texts, such as {"unpricedModels": "deny"}'),
+    doc: 'Prices and user keys, which every sidecar is sent: the values below `sidecar` of the chart, as a JSON object of texts.',
+  },
   ...CLUSTER_PAGE_SETTINGS,
   ...WEBHOOK_SETTINGS,
   ...NOTICE_SETTINGS,
@@ -48,8 +54,9 @@ export const OPERATOR_SETTINGS = {
 
 export type OperatorSettings = Omit<
   SettingsOf<typeof OPERATOR_SETTINGS>,
-  keyof WebhookSettings | keyof ClusterPageSettings | keyof NoticeSettings
+  keyof WebhookSettings | keyof ClusterPageSettings | keyof NoticeSettings | 'sidecarSettings'
 > &
+  Pick<ReplicaSettings, 'sidecarSettings'> &
   ClusterPageSettings &
   NoticeSettings &
   WebhookSettings;

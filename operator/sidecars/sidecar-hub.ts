@@ -86,6 +86,8 @@ type Guest = {
 export class SidecarHub implements StreamListener {
   /** Where people lift a quarantine. Set before any sidecar connects. */
   resumeAt = { healthPort: 0, isOnCluster: false };
+  /** As `Welcome.sidecar_settings` of the contract. */
+  sidecarSettings = '';
   readonly #options: HubOptions;
   readonly #turns = new TurnQueue();
   readonly #push = new PolicyPush();
@@ -284,6 +286,7 @@ export class SidecarHub implements StreamListener {
           replica: this.#options.replica,
           lineage,
           storesTasks: true,
+          sidecarSettings: this.sidecarSettings,
           keepsApprovals: true,
           reportEveryMs: this.#options.page.reportEveryMs,
           ...this.resumeAt,

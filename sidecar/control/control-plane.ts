@@ -35,6 +35,7 @@ import { KeptParts } from './kept-parts.ts';
 import { KeptPolicies, type KeptRevision } from './kept-policies.ts';
 import { type Place, takePlace } from './place.ts';
 import type { Hello } from './replica-stream.ts';
+import { SentSettings } from './sent-settings.ts';
 import { SharedAsks } from './shared-asks.ts';
 import { UsageReporter } from './usage-reporter.ts';
 
@@ -65,6 +66,8 @@ export class ControlPlane {
   );
   /** Reports what was used, for the history and the page. */
   readonly usage: UsageReporter;
+  /** Prices and user keys. To be followed before `start`. */
+  readonly sent: SentSettings;
   readonly #options: ControlPlaneOptions;
   readonly #asks: SharedAsks;
   readonly #instance = randomUUID();
@@ -91,6 +94,7 @@ export class ControlPlane {
     this.#kept = folder === undefined ? undefined : new KeptPolicies(folder, options.log);
     this.#keptParts = folder === undefined ? undefined : new KeptParts(folder, options.log);
     this.#stops = new ControlStops(folder, options.log, options.stopsChanged);
+    this.sent = new SentSettings(folder, options.log);
     this.usage = new UsageReporter(() => this.#link?.streams ?? [], options.clock);
     this.#asks = new SharedAsks({
       clock: options.clock,
@@ -137,7 +141,7 @@ export class ControlPlane {
     ]);
     this.#place = place;
     // Without kept policies it may follow another registry, and allows nothing before it has heard the stops of that one.
-    if (kept !== undefined) await this.#stops.resume();
+    if (kept !== undefined) await Promise.all([this.#stops.resume(), this.sent.resume()]);
     await new Promise<void>((resolve) => {
       const policies = new ControlPolicies((load, revision) => {
         changed(load, revision);
@@ -177,7 +181,7 @@ export class ControlPlane {
     clearTimeout(this.#patience);
     this.usage.close();
     this.#asks.leave();
-    await Promise.all([this.#link?.close(), this.#kept?.close(), this.#stops.close()]);
+    await Promise.all([this.#link?.close(), this.#kept?.close(), this.#stops.close(), this.sent.close()]);
     this.#place?.close();
   }
 
@@ -249,6 +253,7 @@ export class ControlPlane {
         approvalReply: (reply) => this.approvals.take(reply),
         usageStored: (stored) => this.usage.stored(stored),
         changed: () => {
+          this.sent.take(this.#link?.streams.map(({ sidecarSettings }) => sidecarSettings) ?? []);
           this.#asks.connect();
           this.#tasks.advance();
           this.usage.connect();

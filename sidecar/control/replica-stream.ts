@@ -59,6 +59,7 @@ const CONNECT = toDefinition(ControlService.method.connect);
 export class ReplicaStream {
   /** By its welcome. */
   storesTasks = false;
+  sidecarSettings = '';
   resumeAt: Pick<Welcome, 'healthPort' | 'isOnCluster'> | undefined;
   keepsApprovals = false;
   reportEveryMs = 0;
@@ -129,6 +130,7 @@ export class ReplicaStream {
       if (message.case === 'welcome' && !this.#isWelcome) {
         this.#isWelcome = true;
         this.storesTasks = message.value.storesTasks;
+        this.sidecarSettings = message.value.sidecarSettings;
         this.resumeAt = message.value;
         this.keepsApprovals = message.value.keepsApprovals;
         this.reportEveryMs = message.value.reportEveryMs;

@@ -3,7 +3,7 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 // A well-kept library: what a token may claim about how it is to be verified is where home-made readers fail.
-import type { JSONWebKeySet, JWK, JWTVerifyOptions, JWTVerifyResult } from 'jose';
+import type { JSONWebKeySet, JWK, JWTVerifyGetKey, JWTVerifyOptions, JWTVerifyResult } from 'jose';
 import { isMap } from '../../core/policy/finding.ts';
 import { Problem } from '../../runtime/problem.ts';
 
@@ -32,16 +32,23 @@ export async function readUserKeys(file: string): Promise<UserKeys> {
   const text = await readFile(file, 'utf8').catch((error: unknown) => {
     throw new Problem('INVALID', `the user keys ${file} cannot be read`, error);
   });
-  // Only who has keys needs it in memory.
-  const { createLocalJWKSet, jwtVerify } = await import('jose');
-  if (text.trimStart().startsWith('{')) {
-    const keys = createLocalJWKSet(toKeySet(text, file));
-    return {
-      verify: (token, options) => jwtVerify(token, keys, { ...options, algorithms: [...ALL_ALGORITHMS] }),
-    };
-  }
-  const { key, algorithms } = toPublicKey(text, file);
-  return { verify: (token, options) => jwtVerify(token, key, { ...options, algorithms: [...algorithms] }) };
+  return parseUserKeys(text, file);
+}
+
+/** The same of the text of such a file. `file` says in problems where it is from. */
+export function parseUserKeys(text: string, file: string): UserKeys {
+  const read = text.trimStart().startsWith('{')
+    ? { set: toKeySet(text, file), algorithms: ALL_ALGORITHMS }
+    : toPublicKey(text, file);
+  let keys: JWTVerifyGetKey | undefined;
+  return {
+    verify: async (token, options) => {
+      // Only who verifies tokens needs it in memory.
+      const { createLocalJWKSet, jwtVerify } = await import('jose');
+      keys ??= 'set' in read ? createLocalJWKSet(read.set) : () => read.key;
+      return jwtVerify(token, keys, { ...options, algorithms: [...read.algorithms] });
+    },
+  };
 }
 
 function toPublicKey(text: string, file: string): { key: KeyObject; algorithms: readonly string[] } {

@@ -21,10 +21,8 @@ export interface UserTokens {
   check(token: string): TokenCheck | Promise<TokenCheck>;
 }
 
-type UserSettings = Pick<
-  SidecarSettings,
-  'userKeys' | 'userTokenHeader' | 'userClaim' | 'userIssuer' | 'userAudience'
->;
+type TokenSettings = Pick<SidecarSettings, 'userTokenHeader' | 'userClaim' | 'userIssuer' | 'userAudience'>;
+type UserSettings = TokenSettings & Pick<SidecarSettings, 'userKeys'>;
 
 /** Between the clocks of an issuer and of this machine. */
 const CLOCK_SKEW_MS = 30_000;
@@ -38,14 +36,20 @@ const MAX_REMEMBERED = 1_000;
 /** Reads the keys. Throws a Problem (INVALID) that says what is wrong with them. */
 export async function openUserTokens(settings: UserSettings, clock: Clock): Promise<UserTokens> {
   const { userKeys, userIssuer, userAudience } = settings;
-  if (userKeys !== undefined) return new VerifiedTokens(settings, await readUserKeys(userKeys), clock);
+  if (userKeys !== undefined) return createUserTokens(settings, await readUserKeys(userKeys), clock);
   if (userIssuer !== undefined || userAudience !== undefined)
     throw new Problem('INVALID', '--user-issuer and --user-audience have no effect without --user-keys');
   const refused = {
     kind: 'refused',
-    detail: 'User tokens cannot be verified here: set --user-keys.',
+    detail:
+      'User tokens cannot be verified here: set --user-keys. In a cluster that is the value sidecar.userKeys of the chart.',
   } as const;
   return { header: settings.userTokenHeader, check: () => refused };
+}
+
+/** Tokens that these keys verify. */
+export function createUserTokens(settings: TokenSettings, keys: UserKeys, clock: Clock): UserTokens {
+  return new VerifiedTokens(settings, keys, clock);
 }
 
 class VerifiedTokens implements UserTokens {
@@ -58,7 +62,7 @@ class VerifiedTokens implements UserTokens {
   readonly #known = new Map<string, { readonly user: string; readonly endsMs: number }>();
 
   constructor(
-    { userTokenHeader, userClaim, userIssuer, userAudience }: UserSettings,
+    { userTokenHeader, userClaim, userIssuer, userAudience }: TokenSettings,
     keys: UserKeys,
     clock: Clock,
   ) {

@@ -11,13 +11,10 @@ import { billMicros } from '../../core/price/bill.ts';
 import type { Price } from '../../core/price/price-table.ts';
 import { type Service, spendOf, strictPriceOf } from '../../core/price/spend.ts';
 import type { Usage } from '../../core/usage.ts';
+import type { StrictCaps } from '../../wire/call-settings.ts';
 import type { OutputField } from '../protocol/output-field.ts';
 import type { EstimateError, Meter, MeteredCall, MeteredUse } from './meter.ts';
 import type { PriceLookup } from './price-lookup.ts';
-
-/** What happens to a call whose cap does not fit under a strict limit: it goes out with a lower one, or is denied. */
-export const STRICT_CAPS = ['lower', 'keep'] as const;
-export type StrictCaps = (typeof STRICT_CAPS)[number];
 
 /** A meter that learns in `estimator` and takes prices from `priceOf`. */
 export function createModelMeter(

@@ -11,11 +11,7 @@ const BYTE_ORDER_MARK = /^\uFEFF/;
 
 /** Reads the table in this file; undefined = the built-in one. Throws a Problem (INVALID) for what is no price table. */
 export async function readPrices(file: string | undefined): Promise<PriceTable> {
-  const builtIn = parse(LIST_PRICES, '(built in)');
-  return file === undefined ? builtIn : parse(await readJson(file), file, builtIn);
-}
-
-async function readJson(file: string): Promise<unknown> {
+  if (file === undefined) return builtInPrices();
   const text = await readFile(file, 'utf8').catch((error: unknown) => {
     const isMissing = (error as { code?: unknown }).code === 'ENOENT';
     throw new Problem(
@@ -24,11 +20,22 @@ async function readJson(file: string): Promise<unknown> {
       error,
     );
   });
+  return parsePrices(text, file);
+}
+
+/** The same of the text of such a file. `name` says in problems where it is from. */
+export function parsePrices(text: string, name: string): PriceTable {
+  let raw: unknown;
   try {
-    return JSON.parse(text.replace(BYTE_ORDER_MARK, ''));
+    raw = JSON.parse(text.replace(BYTE_ORDER_MARK, ''));
   } catch (error) {
-    throw new Problem('INVALID', `the price table ${file} cannot be read as JSON`, error);
+    throw new Problem('INVALID', `the price table ${name} cannot be read as JSON`, error);
   }
+  return parse(raw, name, builtInPrices());
+}
+
+function builtInPrices(): PriceTable {
+  return parse(LIST_PRICES, '(built in)');
 }
 
 function parse(raw: unknown, name: string, builtIn?: PriceTable): PriceTable {

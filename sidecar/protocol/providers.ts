@@ -21,6 +21,8 @@ export type Service = {
   readonly sessionNames: readonly string[];
   /** Headers that hold the key of the caller. */
   readonly keyHeaders: readonly string[];
+  /** A parameter of the query that may stand for the first of them. */
+  readonly keyParameter?: string;
   /** Headers in which clients say after how many seconds they give up. */
   readonly timeoutHeaders: readonly string[];
   /** The header in which clients say how often they have sent the call before. */
@@ -59,6 +61,7 @@ export const PROVIDERS: readonly Provider[] = [
     name: 'openai',
     url: new URL('https://api.openai.com/v1'),
     baseUrlVariables: ['OPENAI_BASE_URL', 'OPENAI_API_BASE'],
+    keyVariable: 'OPENAI_API_KEY',
     isVersionInBaseUrl: true,
     version: '/v1',
     freePosts: openaiFreePosts,
@@ -72,6 +75,7 @@ export const PROVIDERS: readonly Provider[] = [
     name: 'anthropic',
     url: new URL('https://api.anthropic.com'),
     baseUrlVariables: ['ANTHROPIC_BASE_URL'],
+    keyVariable: 'ANTHROPIC_API_KEY',
     isVersionInBaseUrl: false,
     version: '/v1',
     freePosts: anthropicFreePosts,
@@ -84,6 +88,7 @@ export const PROVIDERS: readonly Provider[] = [
     name: 'gemini',
     url: new URL('https://generativelanguage.googleapis.com'),
     baseUrlVariables: ['GOOGLE_GEMINI_BASE_URL'],
+    keyVariable: 'GEMINI_API_KEY',
     isVersionInBaseUrl: false,
     // Callers choose between several.
     version: '',
@@ -92,6 +97,7 @@ export const PROVIDERS: readonly Provider[] = [
     freePosts: geminiFreePosts,
     sessionNames: [...SESSION_HEADERS, MCP],
     keyHeaders: ['x-goog-api-key', 'authorization'],
+    keyParameter: 'key',
     timeoutHeaders: ['x-server-timeout'],
     repeatsHeader: STAINLESS.repeatsHeader,
     genAiName: 'gcp.gemini',

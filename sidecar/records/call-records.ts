@@ -8,6 +8,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { createLineWriter } from '../../runtime/line-writer.ts';
 import type { Log } from '../../runtime/log.ts';
+import { STANDARD_OUTPUT } from '../../wire/call-settings.ts';
 import type { Governor } from '../call/governor.ts';
 import type { Metrics } from '../metrics.ts';
 import type { OpenCount } from '../views/top-view.ts';
@@ -96,10 +97,15 @@ export function openCallRecords(context: RecordsContext): CallRecords {
 }
 
 function openLedger({ decisionLog, metrics, lifecycle, closeGraceMs }: RecordsContext): Ledger {
+  // The user of a container may not open what its runtime has given it as standard output.
   const writer =
     decisionLog === undefined
       ? undefined
-      : createLineWriter({ to: decisionLog, bufferBytes: 0, flushMs: LEDGER_FLUSH_MS });
+      : createLineWriter({
+          to: decisionLog === STANDARD_OUTPUT ? 1 : decisionLog,
+          bufferBytes: 0,
+          flushMs: LEDGER_FLUSH_MS,
+        });
   const ledger = createLedger({
     write: (lines) => writer === undefined || writer.write(lines),
     capacity: REMEMBERED_DECISIONS,

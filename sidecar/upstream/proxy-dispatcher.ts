@@ -30,7 +30,8 @@ export function createProxyDispatcher(
   const tls = ca === undefined ? {} : { ca };
   const settings = { maxHeaderSize: maxHeadBytes, pipelining: 1, connect: { timeout: connectMs, ...tls } };
   const loading = import('undici').then(
-    ({ EnvHttpProxyAgent }) => new EnvHttpProxyAgent({ ...settings, ...proxy, requestTls: tls }),
+    ({ EnvHttpProxyAgent }) =>
+      new EnvHttpProxyAgent({ ...settings, ...proxy, requestTls: tls, proxyTls: tls }),
   );
   // A failure is reported to each call.
   const loaded = loading.catch(() => undefined);

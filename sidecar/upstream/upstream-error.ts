@@ -8,7 +8,7 @@ const DNS = 'The name of the upstream cannot be resolved: check its address, and
 const NO_ROUTE = 'There is no way to the address of the upstream from this machine.';
 const SLOW = 'The upstream did not accept a connection in time (--connect-timeout).';
 const UNTRUSTED =
-  'The certificate of the upstream is not trusted here: name the one that signed it with --upstream-ca.';
+  'The certificate of the upstream is not trusted here: name the CA that signed it with --upstream-ca, in a pod with the annotation flyball.dev/upstream-ca.';
 const NO_TLS = 'The upstream speaks no TLS that we know: its address may have to begin with http://.';
 const PROXY = 'The proxy did not connect to the upstream: check HTTPS_PROXY, HTTP_PROXY and NO_PROXY.';
 const PROXY_LOGIN =
@@ -29,8 +29,9 @@ const UNREACHABLE: Readonly<Record<string, string>> = {
   UNABLE_TO_GET_ISSUER_CERT: UNTRUSTED,
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: UNTRUSTED,
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: UNTRUSTED,
-  CERT_HAS_EXPIRED: 'The certificate of the upstream has expired.',
-  ERR_TLS_CERT_ALTNAME_INVALID: 'The certificate of the upstream is for another host name.',
+  CERT_HAS_EXPIRED: 'The certificate of the upstream has expired: renew it there.',
+  ERR_TLS_CERT_ALTNAME_INVALID:
+    'The certificate of the upstream is for another host name: use a name that it has in the address.',
   EPROTO: NO_TLS,
   ERR_SSL_WRONG_VERSION_NUMBER: NO_TLS,
   ERR_SSL_PACKET_LENGTH_TOO_LONG: NO_TLS,
@@ -39,12 +40,27 @@ const UNREACHABLE: Readonly<Record<string, string>> = {
   UND_ERR_PRX_TLS: PROXY,
 };
 
+/** Codes of OpenSSL for a chain that it rejects, beside those above. */
+const BAD_CERTIFICATE = /^(?:\w*CERT\w*|INVALID_CA|INVALID_PURPOSE|PATH_LENGTH_EXCEEDED|UNSPECIFIED)$/;
+
+/** The sidecar has not sent the call. The message is one sentence for the caller. */
+export class UnsentError extends Error {}
+
 /** What an error of a call to an upstream says. Only what certainly was not sent may be called unreachable. */
 export function upstreamFailed(error: unknown, wasSent: boolean): Refusal {
   return { class: 'UPSTREAM_FAILED', ...causeOf(error, wasSent), waitMs: 0, violations: [] };
 }
 
+function describeUnreachable(code: string, message: string): string {
+  const known = UNREACHABLE[code];
+  if (known !== undefined) return known;
+  if (BAD_CERTIFICATE.test(code))
+    return `The certificate of the upstream is not valid (${code}): check it with openssl verify, and the clock of this machine.`;
+  return message.startsWith('Proxy ') ? PROXY : 'No connection to the upstream could be made.';
+}
+
 function causeOf(error: unknown, wasSent: boolean): Cause {
+  if (error instanceof UnsentError) return { reason: 'UPSTREAM_UNREACHABLE', detail: error.message };
   const { code: given, message: text } = (error ?? {}) as {
     readonly code?: unknown;
     readonly message?: unknown;
@@ -54,10 +70,7 @@ function causeOf(error: unknown, wasSent: boolean): Cause {
   if (/^Proxy .*\(407\)/.test(message)) return { reason: 'UPSTREAM_UNREACHABLE', detail: PROXY_LOGIN };
   if (code === 'RESPONSE_TIMEOUT' || code === 'UND_ERR_HEADERS_TIMEOUT' || code === 'UND_ERR_BODY_TIMEOUT')
     return { reason: 'UPSTREAM_TIMEOUT', detail: 'The upstream did not answer in time.' };
-  if (!wasSent) {
-    const otherwise = message.startsWith('Proxy ') ? PROXY : 'No connection to the upstream could be made.';
-    return { reason: 'UPSTREAM_UNREACHABLE', detail: UNREACHABLE[code] ?? otherwise };
-  }
+  if (!wasSent) return { reason: 'UPSTREAM_UNREACHABLE', detail: describeUnreachable(code, message) };
   const isNoHttp = code === 'MALFORMED_RESPONSE' || code.startsWith('HPE_');
   return {
     reason: 'UPSTREAM_BROKEN',

@@ -1,10 +1,14 @@
 // All upstreams of a sidecar: the providers, and what the user named.
 
+import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { disguiseProblem, providerOf } from '../../wire/base-urls.ts';
 import { knownEnvironments, PROXY_VARIABLES } from '../../wire/told-environment.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
 import type { SidecarSettings } from '../settings.ts';
+import { KeyedDispatcher } from './keyed-dispatcher.ts';
+import { PodCas } from './pod-cas.ts';
+import { ProviderKey } from './provider-key.ts';
 import type { UpstreamProxy } from './proxy-dispatcher.ts';
 import { createUpstream, type Upstream } from './upstream.ts';
 
@@ -22,6 +26,7 @@ export function openUpstreams(
   settings: SidecarSettings,
   providers: readonly Provider[],
   builtIn: ReadonlyMap<string, URL>,
+  log: Pick<Log, 'warn'>,
 ): UpstreamTable {
   const upstreams = new Map<string, Upstream>();
   const dispatchers = new Map<string, Upstream['dispatcher']>();
@@ -32,6 +37,7 @@ export function openUpstreams(
       bodyMs: settings.streamTimeout,
     },
     caFile: settings.upstreamCa,
+    podCas: settings.podCas === undefined ? undefined : new PodCas(settings.podCas.split(':'), log),
     proxy: findProxy(settings),
   };
   const usual = providers.map(({ name, url }) => [name, url] as const);
@@ -46,12 +52,36 @@ export function openUpstreams(
     dispatchers.set(url.origin, upstream.dispatcher);
     upstreams.set(name, upstream);
   }
+  for (const [address, file] of settings.providerKeys ?? [])
+    giveKey(upstreams, providers, { address, file }, log);
   return {
     upstreams,
     close: async () => {
       await Promise.all([...dispatchers.values()].map((dispatcher) => dispatcher.destroy()));
     },
   };
+}
+
+/** The key goes to the URL of this address, under whichever name a container calls that, and to no other. */
+function giveKey(
+  upstreams: Map<string, Upstream>,
+  providers: readonly Provider[],
+  { address, file }: { readonly address: string; readonly file: string },
+  log: Pick<Log, 'warn'>,
+): void {
+  const provider = providerOf(providers, address);
+  const meant = upstreams.get(address);
+  if (provider === undefined || meant === undefined)
+    throw new Problem('INVALID', `FLYBALL_PROVIDER_KEYS: ${address} is no address of a provider`);
+  const dispatcher = new KeyedDispatcher(
+    meant.dispatcher,
+    provider,
+    new ProviderKey(provider.name, file, log),
+  );
+  for (const [name, upstream] of upstreams) {
+    const isSame = upstream.origin === meant.origin && upstream.paths.base === meant.paths.base;
+    if (isSame && providerOf(providers, name) === provider) upstreams.set(name, { ...upstream, dispatcher });
+  }
 }
 
 function providerAt(providers: readonly Provider[], { hostname }: URL): Provider | undefined {

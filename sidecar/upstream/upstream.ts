@@ -6,7 +6,9 @@ import { ConnectionPool } from '../http1/connection-pool.ts';
 import type { Dispatcher } from '../http1/dispatcher.ts';
 import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
 import type { Service } from '../protocol/providers.ts';
+import type { PodCas } from './pod-cas.ts';
 import { createProxyDispatcher, type UpstreamProxy } from './proxy-dispatcher.ts';
+import { TrustingDispatcher } from './trusting-dispatcher.ts';
 
 /** One service that calls are forwarded to. */
 export type Upstream = {
@@ -50,6 +52,8 @@ export type UpstreamOptions = {
   readonly timeouts: UpstreamTimeouts;
   /** A file of PEM certificates to trust beside the system's; undefined = none. */
   readonly caFile: string | undefined;
+  /** Trusted beside both. */
+  readonly podCas?: PodCas | undefined;
   readonly proxy: UpstreamProxy | undefined;
   /** That of another upstream at the same origin: one server has one pool. */
   readonly dispatcher?: Dispatcher | undefined;
@@ -77,23 +81,30 @@ export function createUpstream(name: string, url: URL, service: Service, options
   };
 }
 
-function createDispatcher(url: URL, { timeouts, caFile, proxy }: UpstreamOptions): Dispatcher {
-  const pool = {
-    connectMs: timeouts.connectMs,
-    maxAgeMs: MAX_CONNECTION_AGE_MS,
-    maxHeadBytes: MAX_HEAD_BYTES,
-    ca: caFile === undefined ? undefined : trustedWith(caFile),
+function createDispatcher(url: URL, { timeouts, caFile, podCas, proxy }: UpstreamOptions): Dispatcher {
+  const named = caFile === undefined ? [] : [readCaFile(caFile)];
+  const open = (more: readonly string[]): Dispatcher => {
+    const pool = {
+      connectMs: timeouts.connectMs,
+      maxAgeMs: MAX_CONNECTION_AGE_MS,
+      maxHeadBytes: MAX_HEAD_BYTES,
+      ca: trustedWith([...named, ...more]),
+    };
+    return proxy === undefined ? new ConnectionPool(url, pool) : createProxyDispatcher(url, proxy, pool);
   };
-  return proxy === undefined ? new ConnectionPool(url, pool) : createProxyDispatcher(url, proxy, pool);
+  const mayUseTls = url.protocol === 'https:' || proxy !== undefined;
+  return podCas !== undefined && mayUseTls ? new TrustingDispatcher(podCas, open) : open([]);
 }
 
-/** The system's certificates and those of a file: naming a private one must not distrust all others. */
-function trustedWith(caFile: string): string[] {
+/** The system's certificates and these: naming a private one must not distrust all others. */
+function trustedWith(certificates: readonly string[]): string[] | undefined {
+  if (certificates.length === 0) return undefined;
+  return [...process.getBuiltinModule('node:tls').getCACertificates('default'), ...certificates];
+}
+
+function readCaFile(caFile: string): string {
   try {
-    return [
-      ...process.getBuiltinModule('node:tls').getCACertificates('default'),
-      readFileSync(caFile, 'utf8'),
-    ];
+    return readFileSync(caFile, 'utf8');
   } catch (error) {
     throw new Problem('INVALID', `the certificates ${caFile} cannot be read`, error);
   }

@@ -201,7 +201,8 @@ describe('a user token', () => {
     const { check } = await open(defaultSettings());
     expect(await check(await issuer.sign())).toEqual({
       kind: 'refused',
-      detail: 'User tokens cannot be verified here: set --user-keys.',
+      detail:
+        'User tokens cannot be verified here: set --user-keys. In a cluster that is the value sidecar.userKeys of the chart.',
     });
   });
 });

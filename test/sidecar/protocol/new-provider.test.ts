@@ -15,6 +15,7 @@ const PARROT: Provider = {
   url: new URL('https://api.parrot.example'),
   baseUrlVariables: ['PARROT_BASE_URL'],
   version: '/v1beta',
+  keyVariable: 'PARROT_API_KEY',
   isVersionInBaseUrl: false,
   sessionNames: ['x-perch'],
   protocol: parrot,

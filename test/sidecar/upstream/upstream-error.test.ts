@@ -12,6 +12,8 @@ describe('an upstream that gave no answer', () => {
     ['a slow connection', { code: 'UND_ERR_CONNECT_TIMEOUT' }, 'UPSTREAM_UNREACHABLE', '--connect-timeout'],
     ['a private authority', { code: 'SELF_SIGNED_CERT_IN_CHAIN' }, 'UPSTREAM_UNREACHABLE', '--upstream-ca'],
     ['an old certificate', { code: 'CERT_HAS_EXPIRED' }, 'UPSTREAM_UNREACHABLE', 'expired'],
+    ['an early certificate', { code: 'CERT_NOT_YET_VALID' }, 'UPSTREAM_UNREACHABLE', 'certificate'],
+    ['a CA that is none', { code: 'INVALID_PURPOSE' }, 'UPSTREAM_UNREACHABLE', 'certificate'],
     ['no TLS', { code: 'EPROTO' }, 'UPSTREAM_UNREACHABLE', 'http://'],
     [
       'only HTTP/2',

@@ -9,6 +9,7 @@ import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { openUpstreams } from '../../../sidecar/upstream/upstream-table.ts';
 import { createCertificate } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
+import { SILENT } from '../../silent-log.ts';
 import { defaultSettings } from '../defaults.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { chatBody } from '../http-proxy/chat.ts';
@@ -39,7 +40,7 @@ describe('an upstream', () => {
     ['openai', '/v1beta/openai', openai],
   ])('%s at the host of Gemini is read, as it may have been named before', async (name, path, protocol) => {
     const url = new URL(`https://generativelanguage.googleapis.com${path}`);
-    const { upstreams, close } = openUpstreams(defaultSettings(), PROVIDERS, new Map([[name, url]]));
+    const { upstreams, close } = openUpstreams(defaultSettings(), PROVIDERS, new Map([[name, url]]), SILENT);
     expect(upstreams.get(name)?.service.protocol).toBe(protocol);
     await close();
   });

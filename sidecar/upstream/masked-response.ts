@@ -1,0 +1,78 @@
+// A response without the key that its request was sent with. Providers and gateways quote a key that they do not accept.
+
+import { NO_BYTES } from '../http1/body-piece.ts';
+import type { ResponseHandler } from '../http1/dispatcher.ts';
+import { type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
+import type { ResponseHead } from '../http1/head.ts';
+
+/** A shorter key may be a word that a model writes, such as `anything`: it is masked in errors alone. */
+const MIN_UNIQUE_LENGTH = 16;
+
+/** Each character of the key becomes `*`, so lengths stay. Bytes wait only while they may be the beginning of the key. */
+export class MaskedResponse implements ResponseHandler {
+  readonly #handler: ResponseHandler;
+  readonly #key: string;
+  #treatment: 'mask' | 'pass' | 'drop' = 'mask';
+  #held: Buffer = NO_BYTES;
+
+  /** `key`: ASCII, not empty. */
+  constructor(handler: ResponseHandler, key: string) {
+    this.#handler = handler;
+    this.#key = key;
+  }
+
+  onSent(): void {
+    this.#handler.onSent();
+  }
+
+  onHead({ status, reason, fields, ...rest }: ResponseHead): void {
+    const isCompressed = (fieldValue(fields, 'content-encoding') ?? 'identity').toLowerCase() !== 'identity';
+    if (status >= 300) this.#treatment = isCompressed ? 'drop' : 'mask';
+    else this.#treatment = this.#key.length < MIN_UNIQUE_LENGTH ? 'pass' : 'mask';
+    const kept =
+      this.#treatment === 'drop' ? withoutFields(fields, ['content-encoding', 'content-length']) : fields;
+    this.#handler.onHead({ ...rest, status, reason: this.#maskText(reason), fields: this.#maskFields(kept) });
+  }
+
+  onData(data: Buffer): void {
+    const masked = this.#mask(data);
+    const end = masked.length - this.#begunBytes(masked);
+    this.#held = masked.subarray(end);
+    if (end > 0) this.#handler.onData(masked.subarray(0, end));
+  }
+
+  onEnd(data: Buffer, trailers: Fields): void {
+    this.#handler.onEnd(this.#mask(data), this.#maskFields(trailers));
+  }
+
+  onError(error: unknown): void {
+    this.#handler.onError(error);
+  }
+
+  #maskText(text: string): string {
+    return this.#treatment === 'pass' ? text : text.replaceAll(this.#key, '*'.repeat(this.#key.length));
+  }
+
+  #maskFields(fields: Fields): Fields {
+    return fields.map((text, at) => (at % 2 === 0 ? text : this.#maskText(text)));
+  }
+
+  /** What was held, and these bytes. */
+  #mask(data: Buffer): Buffer {
+    if (this.#treatment !== 'mask') return this.#treatment === 'pass' ? data : NO_BYTES;
+    const bytes = this.#held.length === 0 ? data : Buffer.concat([this.#held, data]);
+    return bytes.includes(this.#key)
+      ? Buffer.from(this.#maskText(bytes.toString('latin1')), 'latin1')
+      : bytes;
+  }
+
+  /** How many bytes at the end are the beginning of the key. */
+  #begunBytes(bytes: Buffer): number {
+    if (this.#treatment !== 'mask') return 0;
+    const tail = bytes.toString('latin1', Math.max(0, bytes.length - this.#key.length + 1));
+    const first = this.#key.charAt(0);
+    for (let at = tail.indexOf(first); at >= 0; at = tail.indexOf(first, at + 1))
+      if (this.#key.startsWith(tail.slice(at))) return tail.length - at;
+    return 0;
+  }
+}

@@ -1,0 +1,81 @@
+// The private CAs of a pod: files and folders in volumes of its containers. They may come late, as when an init container writes them,
+// and they are rotated.
+
+import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Log } from '../../runtime/log.ts';
+
+const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+
+/** The bundles of Linux distributions have a few hundred KiB, and their folders some 300 entries. */
+const MAX_FILE_BYTES = 4 * 2 ** 20;
+const MAX_FILES = 2_000;
+
+export class PodCas {
+  readonly #paths: readonly string[];
+  readonly #log: Pick<Log, 'warn'>;
+  #version: string | undefined;
+  #certificates: readonly string[] = [];
+
+  constructor(paths: readonly string[], log: Pick<Log, 'warn'>) {
+    this.#paths = paths;
+    this.#log = log;
+  }
+
+  /** In PEM; the same list until one of them has changed. What cannot be read is logged and left out. Never throws. */
+  get certificates(): readonly string[] {
+    const version = this.#paths.map(versionOf).join();
+    if (version === this.#version) return this.#certificates;
+    this.#version = version;
+    const read = [...new Set(this.#paths.flatMap((path) => this.#read(path)))];
+    if (read.join() !== this.#certificates.join()) this.#certificates = read;
+    return this.#certificates;
+  }
+
+  #read(path: string): string[] {
+    const found = filesAt(path).flatMap(certificatesIn);
+    if (found.length === 0)
+      this.#log.warn(
+        'no CA certificate can be read: the file must exist, hold PEM, and be readable for all users',
+        {
+          file: path,
+        },
+      );
+    return found;
+  }
+}
+
+function statOf(path: string): Stats | undefined {
+  try {
+    return statSync(path);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Kubelet renews a volume by a link in its folder, which changes the folder and every file. */
+function versionOf(path: string): string {
+  const stats = statOf(path);
+  return stats === undefined ? '' : `${stats.ino} ${stats.size} ${stats.ctimeMs}`;
+}
+
+function filesAt(path: string): string[] {
+  try {
+    return readdirSync(path)
+      .slice(0, MAX_FILES)
+      .map((name) => join(path, name));
+  } catch {
+    return [path];
+  }
+}
+
+function certificatesIn(file: string): string[] {
+  const stats = statOf(file);
+  // Reading a pipe would stop every call.
+  if (stats?.isFile() !== true || stats.size > MAX_FILE_BYTES) return [];
+  try {
+    return readFileSync(file, 'latin1').match(CERTIFICATE) ?? [];
+  } catch {
+    return [];
+  }
+}

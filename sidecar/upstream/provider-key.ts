@@ -1,0 +1,57 @@
+// The key of a provider, in the file that kubelet makes of an entry of a Secret.
+
+import { readFileSync } from 'node:fs';
+import { basename, dirname } from 'node:path';
+import type { Log } from '../../runtime/log.ts';
+
+/** The key, or one sentence about why there is none. That never holds anything of the file. */
+export type ReadKey =
+  | { readonly kind: 'key'; readonly key: string }
+  | { readonly kind: 'missing'; readonly problem: string };
+
+const KEY = /^[\x21-\x7e]{1,8192}$/;
+
+export class ProviderKey {
+  readonly #provider: string;
+  readonly #file: string;
+  readonly #log: Pick<Log, 'warn'>;
+  /** What the log was told last; '' while there is a key. */
+  #problem = '';
+
+  /** `file` ends in SECRET/ENTRY. The log says at once when it has no key. */
+  constructor(provider: string, file: string, log: Pick<Log, 'warn'>) {
+    this.#provider = provider;
+    this.#file = file;
+    this.#log = log;
+    this.read();
+  }
+
+  /** What the file holds now: it lies in memory, so each call can ask. Never throws. */
+  read(): ReadKey {
+    const key = readText(this.#file);
+    if (key !== undefined && KEY.test(key)) {
+      this.#problem = '';
+      return { kind: 'key', key };
+    }
+    const problem = `The sidecar has no key for ${this.#provider}: ${this.#describe(key)}.`;
+    if (problem !== this.#problem) this.#log.warn(problem);
+    this.#problem = problem;
+    return { kind: 'missing', problem };
+  }
+
+  #describe(text: string | undefined): string {
+    const [secret, entry] = [basename(dirname(this.#file)), basename(this.#file)];
+    return text === undefined
+      ? `create the Secret ${secret} with the entry ${entry} in the namespace of the pod, which needs no restart`
+      : `the entry ${entry} of the Secret ${secret} must hold the key alone, as one word of ASCII`;
+  }
+}
+
+/** Without the line break that `echo` and editors add. */
+function readText(file: string): string | undefined {
+  try {
+    return readFileSync(file, 'utf8').trim();
+  } catch {
+    return undefined;
+  }
+}

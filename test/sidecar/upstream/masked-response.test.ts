@@ -1,0 +1,51 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import type { Fields } from '../../../sidecar/http1/fields.ts';
+import { MaskedResponse } from '../../../sidecar/upstream/masked-response.ts';
+
+const KEY = 'sk-sk-0123456789sk';
+
+/** What the caller gets: the fields, and each piece of the body. The last piece comes with the end. */
+function pass(pieces: readonly string[], { status = 200, key = KEY, fields = [] as Fields } = {}) {
+  const got = { fields, pieces: [] as string[] };
+  const take = (data: Buffer): void => void got.pieces.push(data.toString('latin1'));
+  const ignore = (): void => undefined;
+  const onHead = (head: { readonly fields: Fields }): void =>
+    void Object.assign(got, { fields: head.fields });
+  const masked = new MaskedResponse(
+    { onSent: ignore, onError: ignore, onHead, onData: take, onEnd: take },
+    key,
+  );
+  masked.onHead({ status, reason: '', fields });
+  const bytes = pieces.map((piece) => Buffer.from(piece, 'latin1'));
+  for (const piece of bytes.slice(0, -1)) masked.onData(piece);
+  masked.onEnd(bytes.at(-1) ?? Buffer.alloc(0), []);
+  return got;
+}
+
+it('a body is that without the key, wherever it is cut', () => {
+  const parts = fc.array(fc.constantFrom(KEY, KEY.slice(0, -1), KEY.slice(2), 'sk-', 's', '\xff', '\n'));
+  fc.assert(
+    fc.property(parts, fc.array(fc.nat(100)), (chosen, cuts) => {
+      const body = chosen.join('');
+      const ends = [0, ...cuts.toSorted((a, b) => a - b), body.length + 100];
+      const pieces = ends.slice(1).map((end, at) => body.slice(ends[at], end));
+      expect(pass(pieces).pieces.join('')).toBe(body.replaceAll(KEY, '*'.repeat(KEY.length)));
+    }),
+    { numRuns: 1_000 },
+  );
+});
+
+it('an event of a stream does not wait for the next', () => {
+  expect(pass(['data: sk-\n\n', 'data: 2\n\n', '']).pieces).toEqual(['data: sk-\n\n', 'data: 2\n\n', '']);
+});
+
+it('a key that is a word is masked in errors, and not in what a model writes', () => {
+  const bodies = [200, 401].map((status) => pass(['say anything'], { status, key: 'anything' }).pieces);
+  expect(bodies).toEqual([['say anything'], ['say ********']]);
+});
+
+it('an error that is compressed comes without its body', () => {
+  const fields = ['Content-Encoding', 'gzip', 'Content-Length', '4', 'Retry-After', '1'];
+  expect(pass(['ab', 'cd'], { status: 403, fields })).toEqual({ fields: ['Retry-After', '1'], pieces: [''] });
+});

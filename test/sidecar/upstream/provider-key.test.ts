@@ -1,0 +1,138 @@
+// A key that the sidecar alone has, through a whole sidecar.
+
+import { mkdirSync, rmSync } from 'node:fs';
+import Anthropic from '@anthropic-ai/sdk';
+import { GoogleGenAI } from '@google/genai';
+import OpenAI from 'openai';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { KEY_PLACEHOLDER } from '../../../wire/key-placeholder.ts';
+import { createFolder } from '../../folder.ts';
+import { SILENT } from '../../silent-log.ts';
+import { type GovernedOptions, policyOf, startGoverned } from '../governed.ts';
+import { readRecord, readUsed, untilNothingOpen } from '../http-proxy/books.ts';
+import { chatBody } from '../http-proxy/chat.ts';
+import { createScriptedUpstream, everyUpstream } from '../http-proxy/scripted-upstream.ts';
+
+const POLICIES = policyOf(['{name: tokens, unit: TotalTokens, rates: [{limit: 100000, window: 744h}]}']);
+const PROVIDERS = ['openai', 'anthropic', 'gemini'];
+const BEARER = { authorization: `Bearer ${KEY_PLACEHOLDER}` };
+const keyOf = (provider: string): string => `sk-the-real-key-of-${provider}`;
+
+/** The Secret `llm` has an entry for each provider. */
+async function start(options: Partial<GovernedOptions> = {}, addresses = PROVIDERS) {
+  const folder = createFolder();
+  mkdirSync(folder.pathOf('llm'));
+  for (const name of PROVIDERS) folder.write(`llm/${name}`, `${keyOf(name)}\n`);
+  const providerKeys = new Map(addresses.map((name) => [name, folder.pathOf(`llm/${name.split('.')[0]}`)]));
+  const logged: string[] = [];
+  const governed = await startGoverned({
+    ...{ policies: POLICIES, log: { ...SILENT, warn: (message) => void logged.push(message) } },
+    ...options,
+    settings: { providerKeys, ...options.settings },
+  });
+  onTestFinished(() => governed.close().then(folder.remove));
+  const body = JSON.stringify(chatBody({}));
+  return {
+    ...{ governed, folder, logged },
+    chat: (headers = BEARER) =>
+      fetch(`${governed.openaiBaseUrl}/chat/completions`, { method: 'POST', headers, body }),
+    accounts: () => governed.provider.meter.report().arrivals.map(({ account }) => account),
+  };
+}
+
+/** In front of an upstream that shows what it gets. */
+async function startScripted() {
+  const upstream = await createScriptedUpstream();
+  onTestFinished(() => upstream.close());
+  const started = await start({ policies: '', settings: { upstreams: everyUpstream(upstream) } });
+  return { ...started, upstream };
+}
+
+describe('the placeholder', () => {
+  it('of each official SDK becomes the key of its provider', async () => {
+    const { governed, accounts } = await start();
+    const apiKey = KEY_PLACEHOLDER;
+    const messages = [{ role: 'user' as const, content: 'Go on.' }];
+    const openai = new OpenAI({ apiKey, baseURL: governed.openaiBaseUrl });
+    const stream = openai.chat.completions.stream({ model: 'gpt-5-mini', messages });
+    expect(await stream.finalContent()).not.toBe('');
+    for (const key of [{ apiKey }, { apiKey: null, authToken: apiKey }]) {
+      const anthropic = new Anthropic({ ...key, baseURL: governed.anthropicBaseUrl });
+      await anthropic.messages.create({ model: 'claude-haiku-4-5', max_tokens: 8, messages });
+    }
+    const gemini = new GoogleGenAI({ apiKey, httpOptions: { baseUrl: governed.geminiBaseUrl } });
+    await gemini.models.generateContent({ model: 'gemini-2.5-flash', contents: 'Go on.' });
+    expect(accounts()).toEqual(['openai', 'anthropic', 'anthropic', 'gemini'].map(keyOf));
+  });
+
+  it('is replaced by the new key from the next call on, and any other key passes', async () => {
+    const { chat, folder, accounts } = await start();
+    await chat();
+    folder.write('llm/openai', 'sk-$&-rotated');
+    await chat();
+    await chat({ authorization: 'Bearer sk-of-a-customer' });
+    expect(accounts()).toEqual([keyOf('openai'), 'sk-$&-rotated', 'sk-of-a-customer']);
+  });
+
+  it('is replaced at the base URL that the key is for, and nowhere else', async () => {
+    const upstreams = { 'openai.1': '/gateway/v1', 'openai.2': '/gateway/v1/', mail: '/gateway/v1' };
+    const { governed, accounts } = await start({ policies: '', upstreams }, ['openai.1']);
+    for (const path of ['openai.1/v1', 'openai.2/v1', 'openai/v1', 'upstream/mail', 'anthropic/v1'])
+      await fetch(`${governed.url}/${path}/models`, { headers: BEARER });
+    expect(accounts()).toEqual([keyOf('openai'), keyOf('openai'), ...Array(3).fill(KEY_PLACEHOLDER)]);
+  });
+
+  it('moves from the query of Gemini to its header, and stays where no key belongs', async () => {
+    const { governed, upstream } = await startScripted();
+    const headers = { 'x-goog-user-project': KEY_PLACEHOLDER };
+    const answer = fetch(`${governed.geminiBaseUrl}/v1beta/models?key=${KEY_PLACEHOLDER}&pageSize=1`, {
+      headers,
+    });
+    const call = await upstream.next();
+    expect(call.requestLine).toBe('GET /v1beta/models?pageSize=1 HTTP/1.1');
+    expect(call.headers.filter(([name]) => /^x-goog|^accept-encoding/.test(name))).toEqual([
+      ['x-goog-user-project', KEY_PLACEHOLDER],
+      ['x-goog-api-key', keyOf('gemini')],
+      ['accept-encoding', 'identity'],
+    ]);
+    await call.write('HTTP/1.1 204 No Content\r\n\r\n');
+    await answer;
+  });
+});
+
+it('an error that quotes the key reaches the agent without it', async () => {
+  const { chat, upstream } = await startScripted();
+  const answer = chat();
+  const body = `Consumer 'api_key:${keyOf('openai')}' has been suspended.`;
+  const head = `HTTP/1.1 403 ${keyOf('openai')}\r\nx-key: ${keyOf('openai')}\r\ncontent-length: ${body.length}`;
+  await (await upstream.next()).write(`${head}\r\n\r\n${body}`);
+  const response = await answer;
+  const stars = '*'.repeat(keyOf('openai').length);
+  expect([
+    response.status,
+    response.statusText,
+    response.headers.get('x-key'),
+    await response.text(),
+  ]).toEqual([...[403, stars, stars], `Consumer 'api_key:${stars}' has been suspended.`]);
+});
+
+it.each([
+  [undefined, 'create the Secret llm with the entry openai in the namespace of the pod'],
+  ['', 'the entry openai of the Secret llm must hold the key alone'],
+  ['sk-one\r\nx-other: sk-two', 'the entry openai of the Secret llm must hold the key alone'],
+])('with the entry %j nothing is sent or charged, and agent and log are told the fix', async (text, fix) => {
+  const { governed, chat, folder, accounts, logged } = await start();
+  if (text === undefined) rmSync(folder.pathOf('llm/openai'));
+  else folder.write('llm/openai', text);
+  await chat();
+  const response = await chat();
+  const said = await response.text();
+  expect([response.status, said]).toEqual([502, expect.stringContaining(fix)]);
+  expect(logged).toEqual([expect.stringContaining(fix)]);
+  expect(said + logged + JSON.stringify(await readRecord(governed, response))).not.toContain('sk-');
+  await untilNothingOpen(governed);
+  expect([accounts(), (await readUsed(governed)).tokens]).toEqual([[], 0]);
+  expect((await fetch(`http://127.0.0.1:${governed.sidecar.healthPort}/readyz`)).status).toBe(200);
+  folder.write('llm/openai', 'sk-late');
+  expect((await chat()).status).toBe(200);
+});

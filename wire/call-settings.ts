@@ -1,0 +1,68 @@
+// Settings of a sidecar that a pod may choose, too: none of them lets a call past a limit.
+
+import { bytes, duration, oneOf } from '../runtime/setting-parsers.ts';
+import type { SettingsTable } from '../runtime/settings.ts';
+
+/** What happens to a call whose cap does not fit under a strict limit: it goes out with a lower one, or is denied. */
+const STRICT_CAPS = ['lower', 'keep'] as const;
+export type StrictCaps = (typeof STRICT_CAPS)[number];
+
+export const CALL_SETTINGS = {
+  strictCaps: {
+    flag: '--strict-caps',
+    env: 'FLYBALL_STRICT_CAPS',
+    parser: oneOf(STRICT_CAPS),
+    default: 'lower',
+    doc: 'What happens under `reserve: Strict` to a model call whose cap on output tokens does not fit: the cap is lowered to what is free (lower), or the call is denied (keep).',
+  },
+  maxBody: {
+    flag: '--max-body',
+    env: 'FLYBALL_MAX_BODY',
+    parser: bytes(1_024, 2 ** 30),
+    default: '32MiB',
+    doc: 'Largest body of a model call under a limit that counts tokens or dollars; where none does, any size passes. Held requests keep at most four times as much together, or 128 MiB if that is more.',
+  },
+  upstreamTimeout: {
+    flag: '--upstream-timeout',
+    env: 'FLYBALL_UPSTREAM_TIMEOUT',
+    parser: duration(1),
+    doc: 'Longest wait for the head of an answer; by default as long as the client says that it waits, and at least 20 minutes.',
+  },
+  streamTimeout: {
+    flag: '--stream-timeout',
+    env: 'FLYBALL_STREAM_TIMEOUT',
+    parser: duration(1),
+    doc: 'Longest silence inside an answer; by default the same.',
+  },
+  connectTimeout: {
+    flag: '--connect-timeout',
+    env: 'FLYBALL_CONNECT_TIMEOUT',
+    parser: duration(1),
+    default: '10s',
+    doc: 'Longest wait for a connection to an upstream.',
+  },
+  requestTimeout: {
+    flag: '--request-timeout',
+    env: 'FLYBALL_REQUEST_TIMEOUT',
+    parser: duration(1_000),
+    default: '2m',
+    doc: 'Longest time for a whole request to arrive.',
+  },
+  headersTimeout: {
+    flag: '--headers-timeout',
+    env: 'FLYBALL_HEADERS_TIMEOUT',
+    parser: duration(1_000),
+    default: '5s',
+    doc: 'Longest time for the headers of a request to arrive.',
+  },
+  grace: {
+    flag: '--grace',
+    env: 'FLYBALL_GRACE',
+    parser: duration(),
+    default: '10s',
+    doc: 'Time for open calls to end when the sidecar stops.',
+  },
+} as const satisfies SettingsTable;
+
+/** As a decision log: the standard output of the sidecar, which `kubectl logs` shows. */
+export const STANDARD_OUTPUT = '/dev/stdout';
