@@ -2,6 +2,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { POD_KEYS, type PodKey } from '../operator/inject/pod-keys.ts';
+import { describeWay, SETTINGS_IN_CLUSTER } from './settings-in-cluster.ts';
 
 const KEYS = Object.values<PodKey>(POD_KEYS);
 
@@ -35,7 +36,7 @@ A pod with a value that is not valid is refused, with the reason. A key that beg
   containers, in Jobs too. It needs no rights: the restricted Pod Security Standard admits it.
 - Every container finds it by \`OPENAI_BASE_URL\`, \`OPENAI_API_BASE\`, \`ANTHROPIC_BASE_URL\`, \`GOOGLE_GEMINI_BASE_URL\`,
   \`FLYBALL_URL\` and \`FLYBALL_GRPC\`. \`NO_PROXY\` and \`no_proxy\` get the addresses of the pod itself. \`FLYBALL_RUN\` is the name of the pod, which
-  stands in these URLs as the [id of the run](sessions.md#what-a-session-is). No other variable changes.
+  stands in these URLs as the [id of the run](sessions.md#what-a-session-is). No other variable changes, but for [keys that the sidecar holds](provider-keys.md).
 - The sidecar has a token for the control plane alone. No other container can read it, unless the pod has \`shareProcessNamespace\` or
   \`hostPID\`: a warning says so.
 - The volume \`flyball-state\`, an \`emptyDir\` that the sidecar alone mounts, holds its policies.
@@ -60,6 +61,79 @@ What nobody can see from outside:
 
 - A base URL that the image sets (\`ENV\` in its Dockerfile). Give it as \`env\`, too, or calls go to the provider instead.
 - An agent whose code sets the address itself, or a container that another webhook adds later, does not use the sidecar.
+
+## Private CAs
+
+The sidecar speaks TLS to upstreams in place of the agent, so it must trust what the agent trusted. Beside the public CAs it takes over:
+
+- What \`NODE_EXTRA_CA_CERTS\`, \`SSL_CERT_FILE\`, \`SSL_CERT_DIR\`, \`REQUESTS_CA_BUNDLE\` and \`CURL_CA_BUNDLE\` name, where the path stands in \`env\`
+  and lies in a volume. The sidecar mounts that volume read-only.
+- Volumes that are mounted at or below \`/etc/ssl/certs\`, \`/etc/pki/tls/certs\` or \`/etc/pki/ca-trust/extracted/pem\`.
+
+The files must be readable for the user of the sidecar: for all users, or by \`fsGroup\`. They are read again when they change, so a CA can be
+rotated, or written by an init container. They count for the upstreams and the proxy of the whole pod, never for the control plane.
+
+The sidecar cannot see a file in the agent's image, nor a path that comes from a ConfigMap or a Secret. Calls then get 502, "The certificate
+of the upstream is not trusted here". Where \`env\` shows such a variable, a warning says so when the pod is created. Put the certificates into
+a ConfigMap, and name it:
+
+\`\`\`sh
+kubectl create configmap company-ca -n agents --from-file=ca.crt=CA_FILE
+kubectl patch deployment code-review -n agents \\
+  -p '{"spec": {"template": {"metadata": {"annotations": {"flyball.dev/upstream-ca": "company-ca"}}}}}'
+kubectl rollout status deployment code-review -n agents
+\`\`\`
+
+The pod starts without the ConfigMap, too, and the log of the sidecar says that no certificate can be read.
+
+## Prices and user keys
+
+A pod that chose its own prices could make its calls free, and with its own user keys it could be any user. So these are values of the chart,
+for the whole cluster. The control plane sends them to every sidecar, also to those that run.
+
+\`\`\`sh
+helm upgrade flyball helm/flyball --namespace flyball --reuse-values --wait --set-file sidecar.prices=PRICES_FILE
+\`\`\`
+
+| value | as the flag |
+|---|---|
+| \`sidecar.prices\`, \`sidecar.unpricedModels\` | \`--prices\`, \`--unpriced-models\`: [prices](prices.md) |
+| \`sidecar.userKeys\`, \`userIssuer\`, \`userAudience\`, \`userClaim\`, \`userTokenHeader\` | \`--user-keys\` and the others: [verified users](identity.md#verified-users) |
+
+\`prices\` and \`userKeys\` hold the text of the file, at most 127 KiB together. With a value that is not valid the new replica does not start,
+and its log says why. The replicas that run go on with the old values.
+
+## The decision log
+
+With this annotation the sidecar prints each decision and each settlement as a JSON line, for \`kubectl logs -c flyball\` and your log store.
+The lines name users, sessions and tools, never prompts, arguments or keys.
+
+\`\`\`sh
+kubectl patch deployment code-review -n agents \\
+  -p '{"spec": {"template": {"metadata": {"annotations": {"flyball.dev/decision-log": "true"}}}}}'
+kubectl rollout status deployment code-review -n agents
+\`\`\`
+
+### Limits from the decision log
+
+Once the agents have worked, this prints a policy with limits to start with:
+
+\`\`\`sh
+kubectl flyball suggest -n agents
+\`\`\`
+
+A node keeps the newest 10 MiB of a log by default, and nothing of a pod that is gone. For a longer time, export the lines from your log
+store and give them to \`flyball suggest\`.
+
+## Every setting of a sidecar
+
+What [a sidecar can be told](settings.md), and how in a cluster.
+
+| setting | in a cluster |
+|---|---|
+${Object.entries(SETTINGS_IN_CLUSTER)
+  .map(([name, way]) => `| \`${name}\` | ${describeWay(way)} |`)
+  .join('\n')}
 
 ## Who gets none
 

@@ -2,13 +2,17 @@
 
 import { type Labels, NAMESPACE_NAME_LABEL } from '../../core/policy/selector.ts';
 import { addressOf, disguiseProblem, type ProviderAddress } from '../../wire/base-urls.ts';
+import { KEY_PLACEHOLDER } from '../../wire/key-placeholder.ts';
 import { agentNameOf } from './agent-name.ts';
 import { governedVariables, type Lead, SIDECAR_ORIGIN, setVariables } from './container-environment.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
+import { type Route, type RoutedContainer, takeKeys } from './key-custody.ts';
 import { type OwnVariables, ownBaseUrls, ownProxy } from './own-variables.ts';
 import type { Container, EnvVariable, Pod } from './pod.ts';
-import { POD_KEYS, type ReadPodKeys, readPodKey, readPodKeys } from './pod-keys.ts';
+import { POD_KEYS, type ReadPodKeys, readPodKey, readPodKeys, settingVariables } from './pod-keys.ts';
+import { takeCas } from './private-cas.ts';
+import { joinAdditions } from './sidecar-additions.ts';
 import { SIDECAR, sidecarContainer, sidecarVolumes, webhookVariables } from './sidecar-container.ts';
 import { ToldContainers } from './told-containers.ts';
 
@@ -43,6 +47,7 @@ export function injectSidecar(pod: Pod, place: InjectionPlace, settings: Injecti
   return (
     findObstacle(pod, place) ??
     findDisguise(pod, said.values.upstreams, settings.providers) ??
+    findUnknownProvider(said.values.providerKeys, settings.providers) ??
     inject(pod, place, settings, said)
   );
 }
@@ -98,22 +103,21 @@ function findDisguise(
   return { kind: 'refused', problem: `the annotation ${key}: the value ${value} cannot be used: ${problem}` };
 }
 
+function findUnknownProvider(
+  keys: ReadonlyMap<string, unknown> = new Map(),
+  providers: readonly ProviderAddress[],
+): Injection | undefined {
+  const names = providers.map(({ name }) => name);
+  if ([...keys.keys()].every((name) => names.includes(name))) return undefined;
+  const problem = `the annotation ${POD_KEYS.providerKeys.key} names an unknown provider; write one of ${names.join(', ')}`;
+  return { kind: 'refused', problem };
+}
+
 function inject(pod: Pod, place: InjectionPlace, settings: InjectionSettings, said: Said): Injection {
   const { spec, metadata } = pod;
   const agent = said.values.agent ?? agentNameOf(pod);
   const told = new ToldContainers();
-  const init = spec.initContainers ?? [];
-  const led = [...placesOf('initContainers', init), ...placesOf('containers', spec.containers)].map(
-    ({ path, container }) => {
-      const { addresses, warnings } = leadTo(container, settings.providers, said.values.upstreams, told);
-      const governed = governedVariables(container, settings.providers, { agent, addresses });
-      return {
-        patch: setVariables(path, container, governed.variables),
-        ungoverned: warnings,
-        warnings: governed.warnings,
-      };
-    },
-  );
+  const { led, additions } = leadContainers(pod, settings.providers, { ...said.values, agent }, told);
   const { [NAMESPACE_NAME_LABEL]: _, ...otherLabels } = place.namespaceLabels;
   const upstreams = metadata?.annotations?.[POD_KEYS.upstreams.key];
   const { cpuLimit = settings.cpuLimit } = said.values;
@@ -125,8 +129,11 @@ function inject(pod: Pod, place: InjectionPlace, settings: InjectionSettings, sa
     ...labelVariable('FLYBALL_NAMESPACE_LABELS', otherLabels),
     ...(upstreams === undefined ? [] : [{ name: 'FLYBALL_UPSTREAMS', value: upstreams }]),
     ...webhookVariables(said.values.taskWebhooks),
+    ...settingVariables(pod),
+    ...additions.env,
     ...told.variables,
   ]);
+  const volumeMounts = [...sidecar.volumeMounts, ...additions.mounts];
   const ungoverned = led.flatMap((each) => each.ungoverned);
   const evictable = [metadata?.annotations?.[EVICTABLE], volumes.state.name].filter(Boolean).join(',');
   return {
@@ -137,16 +144,50 @@ function inject(pod: Pod, place: InjectionPlace, settings: InjectionSettings, sa
         [EVICTABLE]: evictable,
       }),
       ...led.flatMap(({ patch }) => patch),
-      ...putFirst('volumes', spec.volumes, [volumes.identity, volumes.state]),
-      ...putFirst('initContainers', spec.initContainers, [sidecar]),
+      ...putFirst('volumes', spec.volumes, [volumes.identity, volumes.state, ...additions.volumes]),
+      ...putFirst('initContainers', spec.initContainers, [{ ...sidecar, volumeMounts }]),
     ],
     warnings: [
       ...said.warnings,
       ...ungoverned,
       ...led.flatMap(({ warnings }) => warnings),
+      ...additions.warnings,
       ...(spec.shareProcessNamespace === true || spec.hostPID === true ? [SEEN] : []),
     ],
   };
+}
+
+/** What changes in each container, and what the sidecar takes over from them. */
+function leadContainers(
+  { spec }: Pod,
+  providers: readonly ProviderAddress[],
+  said: Said['values'] & { readonly agent: string },
+  told: ToldContainers,
+) {
+  const route = ({ path, container }: ContainerPlace) => ({
+    ...{ path, container },
+    ...leadTo(container, providers, said.upstreams, told),
+  });
+  const inits = placesOf('initContainers', spec.initContainers ?? []).map(route);
+  const containers = [...placesOf('containers', spec.containers).map(route), ...inits];
+  const volumes = spec.volumes ?? [];
+  const keys = takeKeys({ entries: said.providerKeys ?? new Map(), providers, containers, volumes });
+  const cas = takeCas(
+    containers.map(({ container }) => container),
+    volumes,
+    said.upstreamCa,
+  );
+  const led = containers.map((routed) => {
+    const { path, container, addresses, warnings } = routed;
+    const governed = governedVariables(container, providers, { agent: said.agent, addresses });
+    const placeholders = keys.placeholdersOf(routed).map((name) => [name, KEY_PLACEHOLDER] as const);
+    return {
+      patch: setVariables(path, container, new Map([...governed.variables, ...placeholders])),
+      ungoverned: warnings,
+      warnings: governed.warnings,
+    };
+  });
+  return { led, additions: joinAdditions(keys, cas) };
 }
 
 const SEEN =
@@ -176,11 +217,12 @@ function leadTo(
   known: readonly ProviderAddress[],
   upstreams: ReadonlyMap<string, URL> | undefined,
   told: ToldContainers,
-): { readonly addresses: Lead['addresses']; readonly warnings: readonly string[] } {
+): Pick<Lead, 'addresses'> & Pick<RoutedContainer, 'routes'> & { readonly warnings: readonly string[] } {
   const proxy = ownProxy(container);
   if (proxy.kind === 'unknown')
     return {
       addresses: {},
+      routes: {},
       warnings: [`${notGoverned(container)} ${proxy.problem}; take it whole from a Secret`],
     };
   const providers = known.map((provider) => {
@@ -194,16 +236,21 @@ function leadTo(
   const all = [...variables, ...proxy.variables];
   const number = all.length === 0 ? 0 : told.numberOf(all);
   const addresses: Record<string, string> = {};
+  const routes: Record<string, Route> = {};
   const warnings: string[] = [];
   for (const { provider, own } of providers) {
-    if (own.kind === 'known')
-      addresses[provider] = own.variables.length === 0 ? provider : addressOf(provider, number);
-    else if (own.problem !== undefined) {
+    const usual = { address: provider, baseUrl: '' };
+    if (own.kind === 'known') {
+      const further = { address: addressOf(provider, number), baseUrl: JSON.stringify(own.variables) };
+      routes[provider] = own.variables.length === 0 ? usual : further;
+      addresses[provider] = routes[provider].address;
+    } else if (own.problem === undefined) routes[provider] = usual;
+    else {
       const fix = `say where they go in the annotation ${POD_KEYS.upstreams.key} of the pod: ${provider}=URL`;
       warnings.push(`${notGoverned(container, provider)} ${own.problem}; ${fix}`);
     }
   }
-  return { addresses, warnings };
+  return { addresses, routes, warnings };
 }
 
 function notGoverned({ name }: Container, target = 'any provider'): string {

@@ -4,8 +4,10 @@ import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import type { Labels } from '../../core/policy/selector.ts';
 import { name, upstreams } from '../../runtime/name-parsers.ts';
 import { boolean, oneOf, type SettingParser, urls } from '../../runtime/setting-parsers.ts';
-import type { SettingsOf } from '../../runtime/settings.ts';
-import type { Pod } from './pod.ts';
+import type { SettingRow, SettingsOf } from '../../runtime/settings.ts';
+import { CALL_SETTINGS, STANDARD_OUTPUT } from '../../wire/call-settings.ts';
+import { configMapEntry, secretEntries } from './entry-reference.ts';
+import type { EnvVariable, Pod } from './pod.ts';
 import { quantity } from './quantity.ts';
 
 /** One key. A pod need not have it. */
@@ -20,6 +22,12 @@ export type PodKey<T = unknown> = {
 };
 
 const PREFIX = 'flyball.dev/';
+
+/** The annotation for a setting of the sidecar has the name of its flag. */
+function toAnnotation<T>(row: SettingRow<T> & { readonly flag: string }): PodKey<T> {
+  const { flag, parser, default: otherwise = '-', doc } = row;
+  return { key: PREFIX + flag.slice('--'.length), kind: 'annotation', parser, otherwise, doc };
+}
 
 export const POD_KEYS = {
   injectLabel: {
@@ -50,6 +58,35 @@ export const POD_KEYS = {
     otherwise: 'none',
     doc: 'Tool servers, reached at $FLYBALL_URL/upstream/NAME/. The names openai, anthropic and gemini say where calls of all containers to these go.',
   },
+  providerKeys: {
+    key: `${PREFIX}provider-keys`,
+    kind: 'annotation',
+    parser: secretEntries(),
+    otherwise: 'the agent has its keys',
+    doc: 'Keys of openai, anthropic and gemini that the sidecar alone gets. The agent holds a placeholder: [provider keys](provider-keys.md).',
+  },
+  upstreamCa: {
+    key: `${PREFIX}upstream-ca`,
+    kind: 'annotation',
+    parser: configMapEntry(),
+    otherwise: 'those that containers have in volumes',
+    doc: 'More [CA certificates](#private-cas) to trust for upstreams, in PEM. The entry is `ca.crt` unless one is named.',
+  },
+  decisionLog: {
+    key: `${PREFIX}decision-log`,
+    kind: 'annotation',
+    parser: boolean(),
+    otherwise: 'false',
+    doc: 'The sidecar prints [every decision](#the-decision-log) as a JSON line.',
+  },
+  maxBody: toAnnotation(CALL_SETTINGS.maxBody),
+  strictCaps: toAnnotation(CALL_SETTINGS.strictCaps),
+  upstreamTimeout: toAnnotation(CALL_SETTINGS.upstreamTimeout),
+  streamTimeout: toAnnotation(CALL_SETTINGS.streamTimeout),
+  connectTimeout: toAnnotation(CALL_SETTINGS.connectTimeout),
+  requestTimeout: toAnnotation(CALL_SETTINGS.requestTimeout),
+  headersTimeout: toAnnotation(CALL_SETTINGS.headersTimeout),
+  grace: toAnnotation(CALL_SETTINGS.grace),
   taskWebhooks: {
     key: `${PREFIX}task-webhooks`,
     kind: 'annotation',
@@ -103,10 +140,22 @@ export function readPodKey<T>(
       ? parser.parse(text)
       : { kind: 'invalid' as const, problem: 'is no text; write it in quotes' };
   if (parsed.kind === 'valid') return parsed;
-  return {
-    kind: 'invalid',
-    problem: `the ${kind} ${key}: the value ${typeof text === 'string' ? JSON.stringify(text) : text} ${parsed.problem}`,
-  };
+  const shown = typeof text === 'string' ? JSON.stringify(text) : text;
+  const value = parser.secret ? 'the value' : `the value ${shown}`;
+  return { kind: 'invalid', problem: `the ${kind} ${key}: ${value} ${parsed.problem}` };
+}
+
+/** The settings that the valid annotations of a pod choose, as variables of its sidecar. */
+export function settingVariables({ metadata }: Pod): EnvVariable[] {
+  const given = metadata?.annotations ?? {};
+  const log = readPodKey(POD_KEYS.decisionLog, given);
+  return [
+    ...Object.values(CALL_SETTINGS).flatMap((row) => {
+      const value = given[toAnnotation<unknown>(row).key];
+      return value === undefined ? [] : [{ name: row.env, value }];
+    }),
+    ...(log?.kind === 'valid' && log.value ? [{ name: 'FLYBALL_DECISION_LOG', value: STANDARD_OUTPUT }] : []),
+  ];
 }
 
 function unknownKey(key: string): string[] {

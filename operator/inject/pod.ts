@@ -24,7 +24,29 @@ export type PodSpec = {
   readonly os?: { readonly name: string } | null;
   readonly containers: readonly Container[];
   readonly initContainers?: readonly Container[] | null;
-  readonly volumes?: readonly { readonly name: string }[] | null;
+  readonly volumes?: readonly Volume[] | null;
+};
+
+export type Volume = {
+  readonly name: string;
+  readonly configMap?: unknown;
+  readonly secret?: (SecretItems & { readonly secretName?: string }) | null;
+  readonly projected?: {
+    readonly sources?:
+      | readonly { readonly secret?: (SecretItems & { readonly name?: string }) | null }[]
+      | null;
+  } | null;
+};
+
+/** The entries of a Secret that a volume shows; all where it names none. */
+type SecretItems = { readonly items?: readonly { readonly key: string }[] | null };
+
+export type VolumeMount = {
+  readonly name: string;
+  readonly mountPath: string;
+  readonly readOnly?: boolean;
+  readonly subPath?: string | null;
+  readonly subPathExpr?: string | null;
 };
 
 export type Container = {
@@ -34,6 +56,7 @@ export type Container = {
   readonly args?: readonly string[] | null;
   readonly env?: readonly EnvVariable[] | null;
   readonly envFrom?: readonly EnvSource[] | null;
+  readonly volumeMounts?: readonly VolumeMount[] | null;
 };
 
 /** A variable that has its value here, or that refers to it. */

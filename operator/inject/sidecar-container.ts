@@ -46,7 +46,8 @@ export function sidecarVolumes(taken: readonly string[]) {
   };
 }
 
-function freeName(wanted: string, taken: readonly string[]): string {
+/** A name for a volume that is none of `taken`. */
+export function freeName(wanted: string, taken: readonly string[]): string {
   let name = wanted;
   for (let number = 2; taken.includes(name); number++) name = `${wanted}-${number}`;
   return name;

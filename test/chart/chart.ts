@@ -43,7 +43,11 @@ export function template(...args: readonly string[]): string {
 
 /** The objects of the release `limits` in the namespace `governance`, with these values (`name=value`). */
 export function render(...values: readonly string[]): readonly Manifest[] {
-  const text = template(...values.flatMap((value) => ['--set', value]));
+  return parse(template(...values.flatMap((value) => ['--set', value])));
+}
+
+/** The objects of what helm has printed. */
+export function parse(text: string): readonly Manifest[] {
   return parseAllDocuments(text).flatMap((document) => {
     const [error] = document.errors;
     if (error !== undefined) throw error;

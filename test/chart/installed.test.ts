@@ -114,6 +114,9 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('a namespace that enforces', () 
     inject: 'true',
     agent: 'coder',
     upstreams: 'mail=http://mail.tools:9000',
+    ...{ providerKeys: 'openai=llm,gemini=llm/google', upstreamCa: 'company', decisionLog: 'true' },
+    ...{ strictCaps: 'keep', maxBody: '1MiB', upstreamTimeout: '1m', streamTimeout: '1m' },
+    ...{ connectTimeout: '1m', requestTimeout: '1m', headersTimeout: '1m', grace: '1m' },
     taskWebhooks: 'http://agent.agents:8080/hooks',
     cpuLimit: '1',
   };
@@ -166,6 +169,12 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('a namespace that enforces', () 
       'not as it is injected',
     ],
     ['other prices', withVariable('FLYBALL_PRICES', '/var/run/free.json'), 'not as it is injected'],
+    ['other user keys', withVariable('FLYBALL_USER_KEYS', '/var/run/own.json'), 'not as it is injected'],
+    [
+      'a CA for every connection',
+      withVariable('NODE_EXTRA_CA_CERTS', '/var/run/ca'),
+      'not as it is injected',
+    ],
     ['a variable that is there twice', withVariable('FLYBALL_AGENT', 'other'), 'not as it is injected'],
     ['labels of another namespace', injected(podOf(), {}, { team: 'other' }), 'not as it is injected'],
     [

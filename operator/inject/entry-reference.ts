@@ -1,0 +1,59 @@
+// An entry of a Secret or of a ConfigMap, as annotations name it: NAME or NAME/ENTRY.
+
+import { pairs } from '../../runtime/name-parsers.ts';
+import type { SettingParser } from '../../runtime/setting-parsers.ts';
+
+/** Without `entry` it is the usual one. */
+export type EntryReference = { readonly name: string; readonly entry: string | undefined };
+
+/** As the API server checks them. */
+const OBJECT_NAME = /^(?=.{1,253}$)[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/;
+const ENTRY = /^(?!\.$|\.\.)[\w.-]{1,253}$/;
+
+function toReference(text: string): EntryReference | undefined {
+  const [name = '', entry, ...more] = text.split('/');
+  const isValid = OBJECT_NAME.test(name) && (entry === undefined || ENTRY.test(entry)) && more.length === 0;
+  return isValid ? { name, entry } : undefined;
+}
+
+/** One entry of a ConfigMap. */
+export function configMapEntry(): SettingParser<EntryReference> {
+  const hint = 'a ConfigMap of the namespace and its entry, such as company-ca or company-ca/bundle.pem';
+  return {
+    form: 'CONFIGMAP[/ENTRY]',
+    hint,
+    secret: false,
+    parse: (text) => {
+      const value = toReference(text);
+      return value === undefined
+        ? { kind: 'invalid', problem: `names no ConfigMap; write ${hint}` }
+        : { kind: 'valid', value };
+    },
+  };
+}
+
+/** Entries of Secrets by provider. Somebody may paste the key itself, so no problem quotes anything. */
+export function secretEntries(): SettingParser<ReadonlyMap<string, EntryReference>> {
+  const example = 'openai=llm-keys,anthropic=claude/api-key';
+  const inner = pairs('PROVIDER=SECRET[/ENTRY]', example);
+  const invalid = {
+    kind: 'invalid',
+    problem: `must name one Secret for each provider; write for example ${example}`,
+  } as const;
+  return {
+    form: inner.form,
+    hint: `a provider, a Secret of the namespace and its entry; several with commas, such as ${example}`,
+    secret: true,
+    parse: (text) => {
+      const parsed = inner.parse(text);
+      if (parsed.kind === 'invalid') return invalid;
+      const value = new Map<string, EntryReference>();
+      for (const [provider, written] of parsed.value) {
+        const reference = toReference(written);
+        if (reference === undefined) return invalid;
+        value.set(provider, reference);
+      }
+      return { kind: 'valid', value };
+    },
+  };
+}

@@ -1,0 +1,139 @@
+// Keys of providers that the sidecar alone gets. Containers hold a placeholder.
+
+import type { ProviderAddress } from '../../wire/base-urls.ts';
+import type { EntryReference } from './entry-reference.ts';
+import type { Container, Volume } from './pod.ts';
+import { NO_ADDITIONS, type SidecarAdditions } from './sidecar-additions.ts';
+import { freeName } from './sidecar-container.ts';
+
+const FOLDER = '/var/run/flyball-keys';
+
+/** Where the calls of a container to a provider go. */
+export type Route = {
+  /** At the sidecar, such as `openai.1`. */
+  readonly address: string;
+  /** What the container had as its base URL: equal where it is the same for sure, '' for none. */
+  readonly baseUrl: string;
+};
+
+/** A container, with a route for each provider that it reaches through the sidecar. */
+export type RoutedContainer = {
+  readonly container: Container;
+  readonly routes: Readonly<Record<string, Route>>;
+};
+
+export type KeyCustody = SidecarAdditions & {
+  /** The variables of this container that get the placeholder. */
+  placeholdersOf(routed: RoutedContainer): readonly string[];
+};
+
+/** One key, and the one address that it is sent to. */
+type Key = {
+  readonly provider: ProviderAddress;
+  readonly secret: string;
+  readonly entry: string;
+  /** Undefined where no container calls the provider through the sidecar. */
+  readonly route: Route | undefined;
+};
+
+/** What the annotation says, and what it is about. */
+export type KeyWish = {
+  readonly entries: ReadonlyMap<string, EntryReference>;
+  readonly providers: readonly ProviderAddress[];
+  /** Containers before init containers. */
+  readonly containers: readonly RoutedContainer[];
+  readonly volumes: readonly Volume[];
+};
+
+/** The pod starts without the Secrets, and the sidecar gets their keys once they are there. */
+export function takeKeys({ entries, providers, containers, volumes }: KeyWish): KeyCustody {
+  const keys = providers.flatMap((provider): Key[] => {
+    const { name: secret, entry = provider.keyVariable } = entries.get(provider.name) ?? {};
+    if (secret === undefined) return [];
+    const key = { provider, secret, entry };
+    return [{ ...key, route: routeOf(key, containers) }];
+  });
+  if (keys.length === 0) return { ...NO_ADDITIONS, placeholdersOf: () => [] };
+  const name = freeName(
+    'flyball-keys',
+    volumes.map((volume) => volume.name),
+  );
+  const sources = [...new Map(keys.map((key) => [pathOf(key), key]))].map(([path, { secret, entry }]) => ({
+    secret: { name: secret, optional: true, items: [{ key: entry, path }] },
+  }));
+  const files = keys.flatMap((key) => (key.route ? [`${key.route.address}=${FOLDER}/${pathOf(key)}`] : []));
+  return {
+    env: [{ name: 'FLYBALL_PROVIDER_KEYS', value: files.join(',') }],
+    mounts: [{ name, mountPath: FOLDER, readOnly: true }],
+    volumes: [{ name, projected: { sources } }],
+    warnings: containers.flatMap((routed) => keys.flatMap((key) => describeLeak(key, routed, volumes))),
+    placeholdersOf: (routed) => keys.flatMap((key) => placeholdersOf(key, routed)),
+  };
+}
+
+/** By this the sidecar knows what to name when the file is missing. */
+function pathOf({ secret, entry }: Key): string {
+  return `${secret}/${entry}`;
+}
+
+/** That of the container which the key is most likely meant for: the key of a gateway must not reach the provider, nor the reverse. */
+function routeOf(key: Omit<Key, 'route'>, containers: readonly RoutedContainer[]): Route | undefined {
+  const { name, keyVariable } = key.provider;
+  const routed = containers.filter(({ routes }) => routes[name] !== undefined);
+  const meant =
+    routed.find(({ container }) => variablesOf(key, container).length > 0) ??
+    routed.find(({ container }) => container.env?.some((variable) => variable.name === keyVariable)) ??
+    routed.find(({ routes }) => routes[name]?.baseUrl !== '') ??
+    routed[0];
+  return meant?.routes[name];
+}
+
+/** A container that calls another address has its own key for that. */
+function placeholdersOf(key: Key, { container, routes }: RoutedContainer): string[] {
+  const { name, keyVariable } = key.provider;
+  const route = routes[name];
+  if (route === undefined) return [];
+  const own = variablesOf(key, container);
+  if (own.length > 0) return own;
+  return route.baseUrl === key.route?.baseUrl ? [keyVariable] : [];
+}
+
+/** The variables of a container that have their value from the entry. */
+function variablesOf({ secret, entry }: Omit<Key, 'route'>, { env, envFrom }: Container): string[] {
+  const single = (env ?? []).filter(({ valueFrom }) => {
+    const { secretKeyRef } = (valueFrom ?? {}) as { secretKeyRef?: { name?: string; key?: string } };
+    return secretKeyRef?.name === secret && secretKeyRef.key === entry;
+  });
+  const whole = (envFrom ?? [])
+    .filter(({ secretRef }) => secretRef?.name === secret)
+    .map(({ prefix = '' }) => prefix + entry);
+  return [...single.map(({ name }) => name), ...whole];
+}
+
+function describeLeak(
+  key: Key,
+  { container, routes }: RoutedContainer,
+  volumes: readonly Volume[],
+): string[] {
+  const { name } = key.provider;
+  const keeps = `the container ${container.name} still has the key for ${name}`;
+  const mounted = volumes.find(
+    (volume) => holds(volume, key) && container.volumeMounts?.some((mount) => mount.name === volume.name),
+  );
+  if (mounted !== undefined)
+    return [`${keeps}, in the volume ${mounted.name}; leave the Secret ${key.secret} out of it`];
+  return routes[name] === undefined && variablesOf(key, container).length > 0
+    ? [`${keeps}, because its calls there do not go through the sidecar`]
+    : [];
+}
+
+function holds({ secret, projected }: Volume, key: Key): boolean {
+  const sources = [
+    ...(secret == null ? [] : [{ name: secret.secretName, items: secret.items }]),
+    ...(projected?.sources ?? []).flatMap((source) => source.secret ?? []),
+  ];
+  return sources.some(
+    ({ name, items }) =>
+      name === key.secret && (!items?.length || items.some((item) => item.key === key.entry)),
+  );
+}

@@ -1,0 +1,122 @@
+// The CAs that the containers of a pod trust, for its sidecar: it speaks TLS to their upstreams in their place. It gets them as a
+// setting of its own, so they never count for the control plane.
+
+import { posix } from 'node:path';
+import type { EntryReference } from './entry-reference.ts';
+import type { Container, EnvVariable, Volume, VolumeMount } from './pod.ts';
+import { POD_KEYS } from './pod-keys.ts';
+import { NO_ADDITIONS, type SidecarAdditions } from './sidecar-additions.ts';
+import { freeName } from './sidecar-container.ts';
+
+/** Of Node, of OpenSSL with Go and httpx, of requests, and of curl. */
+const VARIABLES = [
+  'NODE_EXTRA_CA_CERTS',
+  'SSL_CERT_FILE',
+  'SSL_CERT_DIR',
+  'REQUESTS_CA_BUNDLE',
+  'CURL_CA_BUNDLE',
+];
+
+/** Where programs look without a variable: Debian and Alpine; Red Hat. */
+const SYSTEM_FOLDERS = ['/etc/ssl/certs', '/etc/pki/tls/certs', '/etc/pki/ca-trust/extracted/pem'];
+
+/** Kubernetes mounts it into every container, and a template does not show that yet. */
+const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount';
+
+const FOLDER = '/var/run/flyball-ca';
+
+/** A file or folder of certificates in a volume; without one, at the same path in the sidecar. */
+type CaPlace = { readonly volume: string | undefined; readonly path: string };
+
+/** `named`: what the annotation says. With it nobody is warned of what cannot be taken over. */
+export function takeCas(
+  containers: readonly Container[],
+  volumes: readonly Volume[],
+  named: EntryReference | undefined,
+): SidecarAdditions {
+  const own = containers.map(casOf);
+  const added = named === undefined ? [] : [volumeOf(named, volumes)];
+  const places = [
+    ...added.map(({ name }) => ({ volume: name, path: 'ca.crt' })),
+    ...own.flatMap(({ places }) => places),
+  ];
+  const warnings = named === undefined ? own.flatMap((each) => each.warnings) : [];
+  if (places.length === 0) return { ...NO_ADDITIONS, warnings };
+  const paths = places.map(({ volume, path }) =>
+    volume === undefined ? path : posix.join(FOLDER, volume, path),
+  );
+  // Whole: kubelet would make a folder of a subPath that an init container has yet to write, and does not renew one.
+  const mounts = [...new Set(places.flatMap(({ volume }) => volume ?? []))].map((name) => ({
+    name,
+    mountPath: `${FOLDER}/${name}`,
+    readOnly: true,
+  }));
+  const env = [{ name: 'FLYBALL_POD_CAS', value: [...new Set(paths)].join(':') }];
+  return { env, mounts, volumes: added, warnings };
+}
+
+function volumeOf({ name, entry = 'ca.crt' }: EntryReference, volumes: readonly Volume[]): Volume {
+  const taken = volumes.map((volume) => volume.name);
+  return {
+    name: freeName('flyball-upstream-ca', taken),
+    configMap: { name, optional: true, items: [{ key: entry, path: 'ca.crt' }] },
+  };
+}
+
+function casOf({ name, env, volumeMounts }: Container): { places: CaPlace[]; warnings: string[] } {
+  const mounts = volumeMounts ?? [];
+  const places = SYSTEM_FOLDERS.flatMap((folder) => mountedBelow(folder, mounts));
+  const problems: string[] = [];
+  for (const variable of VARIABLES.flatMap((each) => env?.findLast(({ name }) => name === each) ?? [])) {
+    const found = placesOf(variable, mounts);
+    if (typeof found === 'string') problems.push(`${variable.name} ${found}`);
+    else places.push(...found);
+  }
+  const fix = `if an upstream needs them, name a ConfigMap with them in the annotation ${POD_KEYS.upstreamCa.key}`;
+  const warnings = problems
+    .slice(0, 1)
+    .map(
+      (problem) =>
+        `the sidecar lacks the CA certificates of the container ${name}, because ${problem}; ${fix}`,
+    );
+  return { places, warnings };
+}
+
+/** Or why they cannot be known. */
+function placesOf(
+  { value = '', valueFrom }: EnvVariable,
+  mounts: readonly VolumeMount[],
+): CaPlace[] | string {
+  if (valueFrom != null || value.includes('$(')) return 'is not written out in env';
+  // SSL_CERT_DIR is a list.
+  const paths = value.split(':').filter((path) => path !== '');
+  if (!paths.every((path) => posix.isAbsolute(path))) return 'is no absolute path';
+  const places = paths.flatMap((path) => [...mountedAbove(path, mounts), ...mountedBelow(path, mounts)]);
+  return places.length === 0 && paths.length > 0 ? 'names no file of a volume' : places;
+}
+
+/** The path in the volume that holds it. */
+function mountedAbove(path: string, mounts: readonly VolumeMount[]): CaPlace[] {
+  if (pathBelow(SERVICE_ACCOUNT, path) !== undefined) return [{ volume: undefined, path }];
+  const [nearest] = mounts
+    .filter(({ mountPath }) => pathBelow(mountPath, path) !== undefined)
+    .toSorted((a, b) => b.mountPath.length - a.mountPath.length);
+  return nearest === undefined ? [] : placeIn(nearest, pathBelow(nearest.mountPath, path) ?? '');
+}
+
+/** What is mounted into a folder. */
+function mountedBelow(folder: string, mounts: readonly VolumeMount[]): CaPlace[] {
+  return mounts
+    .filter(({ mountPath }) => pathBelow(folder, mountPath) !== undefined)
+    .flatMap((mount) => placeIn(mount, ''));
+}
+
+function placeIn({ name, subPath, subPathExpr }: VolumeMount, path: string): CaPlace[] {
+  return subPathExpr ? [] : [{ volume: name, path: posix.join(subPath ?? '', path) }];
+}
+
+/** '' for the folder itself, undefined for what is not in it. */
+function pathBelow(folder: string, path: string): string | undefined {
+  const relative = posix.relative(posix.join('/', folder), posix.join('/', path));
+  return relative === '..' || relative.startsWith('../') ? undefined : relative;
+}

@@ -1,0 +1,116 @@
+// What a sidecar can be told on a laptop it can be told in a cluster, or the manual says why not.
+
+import { describe, expect, it } from 'vitest';
+import { injectSidecar } from '../../operator/inject/injection.ts';
+import { INJECTION_SETTINGS, toInjectionSettings } from '../../operator/inject/injection-settings.ts';
+import type { Container, Pod } from '../../operator/inject/pod.ts';
+import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
+import { OPERATOR_SETTINGS } from '../../operator/kube/operator-settings.ts';
+import { readSettings, type SettingsTable } from '../../runtime/settings.ts';
+import { SETTINGS_IN_CLUSTER } from '../../scripts/settings-in-cluster.ts';
+import { CLUSTER_SETTINGS, parseClusterSettings } from '../../sidecar/cluster-settings.ts';
+import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import { SIDECAR_SETTINGS } from '../../sidecar/settings.ts';
+import { createFolder } from '../folder.ts';
+import { patched } from '../operator/inject/kubelet.ts';
+import { PLACE } from '../operator/inject/settings.ts';
+import { createIssuer } from '../sidecar/identity/token-issuer.ts';
+import { find, hasHelm, type Manifest, parse, template } from './chart.ts';
+
+const ANNOTATIONS: Partial<Record<keyof typeof POD_KEYS, string>> = {
+  ...{ agent: 'coder', upstreams: 'mail=http://mail', taskWebhooks: 'http://agent/hooks' },
+  ...{ providerKeys: 'openai=llm', upstreamCa: 'company', decisionLog: 'true' },
+  ...{ strictCaps: 'keep', maxBody: '1MiB', upstreamTimeout: '1s', streamTimeout: '2s' },
+  ...{ connectTimeout: '3s', requestTimeout: '4s', headersTimeout: '6s', grace: '7s' },
+};
+
+/** Longer than other settings may be, and with what Kubernetes takes for variables. */
+const PRICES = JSON.stringify({ extends: 'built-in', date: '2026-12-24', models: { a$$b: 'gpt-5' } }).padEnd(
+  9_000,
+  '\n',
+);
+
+const VALUES = {
+  otlp: { endpoint: 'http://collector:4318' },
+  sidecar: {
+    ...{
+      prices: PRICES,
+      unpricedModels: 'deny',
+      userKeys: JSON.stringify({ keys: [createIssuer('one').jwk] }),
+    },
+    ...{ userTokenHeader: 'x-who', userClaim: 'email', userIssuer: 'us', userAudience: 'agents' },
+  },
+};
+
+function renderWith(values: object): readonly Manifest[] {
+  const folder = createFolder({ 'values.json': JSON.stringify(values) });
+  try {
+    return parse(template('-f', folder.pathOf('values.json')));
+  } finally {
+    folder.remove();
+  }
+}
+
+/** As the process reads what is written out in its container. */
+function read<Table extends SettingsTable>(table: Table, container: Container | undefined) {
+  const env = new Map(container?.env?.map(({ name, value }) => [name, value?.replaceAll('$$', '$')]));
+  const settings = readSettings(table, { flag: new Map(), env });
+  if (settings.kind === 'invalid') throw new Error(settings.problems.join('\n'));
+  return settings.settings;
+}
+
+/** The sidecar of a pod with these annotations under these values, and what it is sent. */
+function install(values: object, given: typeof ANNOTATIONS) {
+  const [operator] = find(renderWith(values), 'Deployment', 'limits').spec.template.spec.containers;
+  const annotations = Object.fromEntries(
+    Object.entries(given).map(([name, value]) => [POD_KEYS[name as keyof typeof POD_KEYS].key, value]),
+  );
+  const containers = [{ name: 'agent', env: [{ name: 'OPENAI_BASE_URL', value: 'http://gateway/v1' }] }];
+  const pod: Pod = { metadata: { labels: { app: 'coder' }, annotations }, spec: { containers } };
+  const injection = injectSidecar(
+    pod,
+    PLACE,
+    toInjectionSettings(read(INJECTION_SETTINGS, operator), PROVIDERS),
+  );
+  if (injection.kind !== 'injected') throw new Error(JSON.stringify(injection));
+  const [sidecar] = patched(pod, injection.patch).spec.initContainers ?? [];
+  const { sidecarSettings } = OPERATOR_SETTINGS;
+  return { sidecar, sent: read({ sidecarSettings }, operator).sidecarSettings ?? '' };
+}
+
+describe.skipIf(!hasHelm())('in a cluster', () => {
+  it('each setting of a sidecar is reached as the manual says, or has a reason why not', () => {
+    const { sidecar, sent } = install(VALUES, ANNOTATIONS);
+    const variables = new Set(sidecar?.env?.map(({ name }) => name));
+    const reached = Object.entries(SIDECAR_SETTINGS)
+      .filter(
+        ([name, { env }]) => variables.has(env) || (name in CLUSTER_SETTINGS && name in JSON.parse(sent)),
+      )
+      .map(([name]) => name);
+    const promised = Object.entries(SETTINGS_IN_CLUSTER).flatMap(([name, way]) =>
+      'none' in way ? [] : [name],
+    );
+    expect(Object.keys(SETTINGS_IN_CLUSTER).sort()).toEqual(Object.keys(SIDECAR_SETTINGS).sort());
+    expect(reached.sort()).toEqual(promised.sort());
+  });
+
+  it('sidecars read what annotations and values say', () => {
+    const { sidecar, sent } = install(VALUES, ANNOTATIONS);
+    expect(read(SIDECAR_SETTINGS, sidecar)).toMatchObject({
+      ...{ strictCaps: 'keep', maxBody: 2 ** 20, upstreamTimeout: 1_000, streamTimeout: 2_000 },
+      ...{ connectTimeout: 3_000, requestTimeout: 4_000, headersTimeout: 6_000, grace: 7_000 },
+    });
+    expect(JSON.parse(sent)).toEqual(VALUES.sidecar);
+    expect(parseClusterSettings(sent)).toMatchObject({ unpricedModels: 'deny', userAudience: 'agents' });
+  });
+
+  it('the values of an earlier chart, which lack these, change nothing', () => {
+    const absent = Object.fromEntries(Object.keys(CLUSTER_SETTINGS).map((name) => [name, null]));
+    expect(parseClusterSettings(install({ sidecar: absent }, {}).sent)).toEqual(parseClusterSettings(''));
+    expect(parseClusterSettings(install({}, {}).sent)).toEqual(parseClusterSettings(''));
+  });
+
+  it('prices that no process could be started with are denied by helm', () => {
+    expect(() => renderWith({ sidecar: { prices: ' '.repeat(2 ** 17) } })).toThrow('exceed 127 KiB');
+  });
+});

@@ -1,0 +1,211 @@
+// What a sidecar takes over from its pod: keys of providers, and private CAs.
+
+import { describe, expect, it } from 'vitest';
+import { parse, stringify } from 'yaml';
+import { injectYaml } from '../../../cli/inject-yaml.ts';
+import { injectSidecar } from '../../../operator/inject/injection.ts';
+import type { Container, Pod, Volume } from '../../../operator/inject/pod.ts';
+import { KEY_PLACEHOLDER } from '../../../wire/key-placeholder.ts';
+import { environmentOf, patched } from './kubelet.ts';
+import { injectionSettings, PLACE } from './settings.ts';
+
+const SETTINGS = injectionSettings();
+const DATA = { 'secret/llm': { OPENAI_API_KEY: 'REAL', token: 'REAL', OTHER: 'kept' } };
+
+type Fields = Omit<Container, 'name'>;
+
+function decide(
+  annotations: Record<string, string>,
+  all: readonly Fields[],
+  volumes: readonly Volume[] = [],
+) {
+  const containers = all.map((fields, at) => ({ name: `agent-${at}`, ...fields }));
+  const pod: Pod = { metadata: { annotations }, spec: { containers, volumes } };
+  return { pod, injection: injectSidecar(pod, PLACE, SETTINGS) };
+}
+
+function inject(...given: Parameters<typeof decide>) {
+  const { pod, injection } = decide(...given);
+  if (injection.kind !== 'injected') throw new Error(JSON.stringify(injection));
+  const { spec } = patched(pod, injection.patch);
+  const [sidecar = { name: '' }] = spec.initContainers ?? [];
+  const agents = spec.containers.map((container) => environmentOf(container, DATA));
+  return { spec, sidecar, told: environmentOf(sidecar, DATA), agents, warnings: injection.warnings };
+}
+
+const keys = (value: string): Record<string, string> => ({ 'flyball.dev/provider-keys': value });
+const env = (values: Record<string, string>): Fields => ({
+  env: Object.entries(values).map(([name, value]) => ({ name, value })),
+});
+const fromSecret = (name: string, key: string) => ({
+  name,
+  valueFrom: { secretKeyRef: { name: 'llm', key } },
+});
+
+describe('a key of a provider', () => {
+  it.each<[string, Fields, Record<string, string>]>([
+    ['openai=llm', {}, { OPENAI_API_KEY: KEY_PLACEHOLDER }],
+    ['openai=llm', env({ OPENAI_API_KEY: 'REAL' }), { OPENAI_API_KEY: KEY_PLACEHOLDER }],
+    ['openai=llm/token', { env: [fromSecret('LLM_KEY', 'token')] }, { LLM_KEY: KEY_PLACEHOLDER }],
+    [
+      'anthropic=llm/token',
+      { env: [fromSecret('ANTHROPIC_AUTH_TOKEN', 'token')] },
+      { ANTHROPIC_AUTH_TOKEN: KEY_PLACEHOLDER },
+    ],
+    [
+      'gemini=llm',
+      env({ ANTHROPIC_API_KEY: 'own' }),
+      { GEMINI_API_KEY: KEY_PLACEHOLDER, ANTHROPIC_API_KEY: 'own' },
+    ],
+    [
+      'openai=llm,gemini=llm/token',
+      { envFrom: [{ prefix: 'MY_', secretRef: { name: 'llm' } }] },
+      { MY_OPENAI_API_KEY: KEY_PLACEHOLDER, MY_token: KEY_PLACEHOLDER, MY_OTHER: 'kept' },
+    ],
+  ])('%s is a placeholder in a container with %j', (annotation, container, expected) => {
+    const { agents, warnings } = inject(keys(annotation), [container]);
+    const others = Object.entries(agents[0] ?? {}).filter(
+      ([name]) => !/^FLYBALL_|_BASE|^no_proxy$/i.test(name),
+    );
+    expect([Object.fromEntries(others), warnings]).toEqual([expected, []]);
+  });
+
+  it('is a file of the sidecar alone, for which the pod does not wait', () => {
+    const { spec, sidecar, told } = inject(
+      keys('openai=llm/token,gemini=llm/token'),
+      [{}],
+      [{ name: 'flyball-keys' }],
+    );
+    const secret = { name: 'llm', optional: true, items: [{ key: 'token', path: 'llm/token' }] };
+    expect(spec.volumes).toContainEqual({ name: 'flyball-keys-2', projected: { sources: [{ secret }] } });
+    expect(sidecar.volumeMounts).toContainEqual({
+      name: 'flyball-keys-2',
+      mountPath: '/var/run/flyball-keys',
+      readOnly: true,
+    });
+    expect(told.FLYBALL_PROVIDER_KEYS).toBe(
+      'openai=/var/run/flyball-keys/llm/token,gemini=/var/run/flyball-keys/llm/token',
+    );
+    expect(spec.containers[0]?.volumeMounts).toBeUndefined();
+  });
+
+  it('is for the base URL of the container that had it, and one with another base URL keeps its own', () => {
+    const local = env({ OPENAI_BASE_URL: 'http://vllm/v1', OPENAI_API_KEY: 'own' });
+    const gateway = {
+      env: [{ name: 'OPENAI_BASE_URL', value: 'http://gateway/v1' }, fromSecret('OPENAI_API_KEY', 'token')],
+    };
+    const { told, agents } = inject(keys('openai=llm/token'), [
+      local,
+      gateway,
+      env({ OPENAI_API_KEY: 'public' }),
+    ]);
+    expect(told).toMatchObject({
+      FLYBALL_PROVIDER_KEYS: expect.stringMatching(/^openai\.2=/),
+      FLYBALL_2_OPENAI_BASE_URL: 'http://gateway/v1',
+    });
+    expect(agents.map(({ OPENAI_API_KEY }) => OPENAI_API_KEY)).toEqual(['own', KEY_PLACEHOLDER, 'public']);
+  });
+
+  it.each([
+    ['http://gateway/v1', 'openai.1=/var/run/flyball-keys/llm/token'],
+    ['http://$(HOST)/v1', ''],
+  ])('of the gateway %s is not for the provider itself', (url, files) => {
+    const others = files === '' ? [] : [{}];
+    const { told } = inject(keys('openai=llm/token'), [...others, env({ OPENAI_BASE_URL: url })]);
+    expect(told.FLYBALL_PROVIDER_KEYS).toBe(files);
+  });
+
+  it.each<[Fields, Volume, string]>([
+    [
+      { volumeMounts: [{ name: 'files', mountPath: '/keys' }] },
+      { name: 'files', secret: { secretName: 'llm' } },
+      'in the volume files; leave the Secret llm out of it',
+    ],
+    [
+      { volumeMounts: [{ name: 'files', mountPath: '/keys' }] },
+      { name: 'files', projected: { sources: [{ secret: { name: 'llm', items: [{ key: 'token' }] } }] } },
+      'in the volume files; leave the Secret llm out of it',
+    ],
+    [
+      {
+        env: [{ name: 'OPENAI_BASE_URL', value: 'http://$(HOST)/v1' }, fromSecret('OPENAI_API_KEY', 'token')],
+      },
+      { name: 'files', secret: { secretName: 'llm' } },
+      'because its calls there do not go through the sidecar',
+    ],
+  ])('that a container keeps draws a warning: %j', (container, volume, why) => {
+    const { warnings } = inject(keys('openai=llm/token'), [container], [volume]);
+    expect(warnings.filter((warning) => warning.includes('still has'))).toEqual([
+      `the container agent-0 still has the key for openai, ${why}`,
+    ]);
+  });
+
+  it.each([
+    ['openai=sk-proj-PASTED', 'must name one Secret for each provider'],
+    ['sk-PASTED', 'must name one Secret for each provider'],
+    ['openai=llm/../PASTED', 'must name one Secret for each provider'],
+    ['sk-PASTED=llm', 'names an unknown provider; write one of openai, anthropic, gemini'],
+  ])('%s is denied without being quoted', (value, problem) => {
+    const { injection } = decide(keys(value), [{}]);
+    expect(injection).toEqual({ kind: 'refused', problem: expect.stringContaining(problem) });
+    expect(JSON.stringify(injection)).not.toContain('PASTED');
+  });
+});
+
+it('a file gets keys and CAs as the webhook gives them', () => {
+  const annotations = { ...keys('openai=llm'), 'flyball.dev/upstream-ca': 'company' };
+  const container = { ...env({ SSL_CERT_DIR: '/ca' }), volumeMounts: [{ name: 'ca', mountPath: '/ca' }] };
+  const given: Parameters<typeof decide> = [annotations, [container], [{ name: 'ca' }]];
+  const text = stringify({ apiVersion: 'v1', kind: 'Pod', ...decide(...given).pod });
+  const injected = injectYaml(text, ({ pod }) => injectSidecar(pod, PLACE, SETTINGS));
+  expect(injected.kind === 'read' && parse(injected.text).spec).toEqual(inject(...given).spec);
+});
+
+describe('private CAs', () => {
+  const volumeMounts = [
+    { name: 'app', mountPath: '/opt' },
+    { name: 'ca', mountPath: '/opt/ca/' },
+    { name: 'one', mountPath: '/usr/share/ca/company.pem', subPath: 'bundle/ca.crt' },
+  ];
+  const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount/ca.crt';
+
+  it.each<[Record<string, string>, string]>([
+    [{ NODE_EXTRA_CA_CERTS: '/opt/ca/root.pem' }, 'ca/root.pem'],
+    [{ REQUESTS_CA_BUNDLE: '/opt/cab.pem', CURL_CA_BUNDLE: '/opt/cab.pem' }, 'app/cab.pem'],
+    [{ SSL_CERT_FILE: '/usr/share/ca/company.pem' }, 'one/bundle/ca.crt'],
+    [{ SSL_CERT_DIR: '/etc/ssl/certs:/usr/share/ca' }, 'one/bundle/ca.crt'],
+    [{ SSL_CERT_DIR: '/opt/ca' }, 'ca'],
+  ])('of %j are found in their volume, which the sidecar may only read', (values, path) => {
+    const { told, sidecar, agents, warnings } = inject({}, [{ ...env(values), volumeMounts }]);
+    const [name] = path.split('/');
+    expect([told.FLYBALL_POD_CAS, warnings]).toEqual([`/var/run/flyball-ca/${path}`, []]);
+    expect(sidecar.volumeMounts?.slice(2)).toEqual([
+      { name, mountPath: `/var/run/flyball-ca/${name}`, readOnly: true },
+    ]);
+    expect(agents[0]).toMatchObject(values);
+    // These would count for the control plane too.
+    expect(Object.keys(told).filter((variable) => !variable.startsWith('FLYBALL_'))).toEqual([]);
+  });
+
+  it('are found where the system keeps them, and beside the token of the service account', () => {
+    const system = { volumeMounts: [{ name: 'trust', mountPath: '/etc/ssl/certs' }] };
+    const { told } = inject({}, [system, env({ SSL_CERT_FILE: SERVICE_ACCOUNT })]);
+    expect(told.FLYBALL_POD_CAS).toBe(`/var/run/flyball-ca/trust:${SERVICE_ACCOUNT}`);
+  });
+
+  it.each<[Fields, string]>([
+    [env({ SSL_CERT_FILE: '/opt/../app/ca.pem' }), 'names no file of a volume'],
+    [env({ SSL_CERT_FILE: 'ca.pem' }), 'is no absolute path'],
+    [env({ SSL_CERT_FILE: '$(HOME)/ca.pem' }), 'is not written out in env'],
+    [{ env: [fromSecret('SSL_CERT_FILE', 'path')] }, 'is not written out in env'],
+  ])('of %j cannot be taken over: a warning names the annotation, which ends it', (fields, why) => {
+    const container = { ...fields, volumeMounts };
+    expect(inject({}, [container]).warnings).toEqual([
+      expect.stringMatching(`because SSL_CERT_FILE ${why}; .* flyball.dev/upstream-ca$`),
+    ]);
+    const { warnings, told, spec } = inject({ 'flyball.dev/upstream-ca': 'company/all.pem' }, [container]);
+    expect([warnings, told.FLYBALL_POD_CAS]).toEqual([[], '/var/run/flyball-ca/flyball-upstream-ca/ca.crt']);
+    const configMap = { name: 'company', optional: true, items: [{ key: 'all.pem', path: 'ca.crt' }] };
+    expect(spec.volumes).toContainEqual({ name: 'flyball-upstream-ca', configMap });
+  });
+});
