@@ -22,7 +22,8 @@ const UNITS_TOLD: readonly Unit[] = [
   'USD',
 ];
 
-const TABLE = {
+/** How limits are made of a log. */
+export const SUGGEST_SETTINGS = {
   headroom: {
     flag: '--headroom',
     parser: factor(),
@@ -44,7 +45,7 @@ const TABLE = {
 } as const;
 
 /** Prints one policy for each namespace of the log. */
-export const suggest: Command<typeof TABLE> = {
+export const suggest: Command<typeof SUGGEST_SETTINGS> = {
   name: 'suggest',
   summary: 'limits to start with, from a decision log',
   usage: ['suggest FILE... [--headroom FACTOR] [--units UNIT,...] [--markdown]'],
@@ -61,14 +62,15 @@ export const suggest: Command<typeof TABLE> = {
     ],
     ['flyball suggest decisions.jsonl* --headroom 2', 'rotated parts, more room'],
   ],
-  table: TABLE,
+  table: SUGGEST_SETTINGS,
   run: async ({ settings, words, terminal }) => {
     if (words.length === 0) {
       terminal.err('flyball suggest: which FILE? One that run or serve wrote with --decision-log\n');
       return EXIT.usage;
     }
     try {
-      return await suggestFrom(words, settings, terminal);
+      const empty = `there is no admitted call in ${words.join(', ')}; give a file that --decision-log wrote while an agent worked`;
+      return await suggestFrom({ paths: words, command: 'flyball suggest', empty }, settings, terminal);
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
       terminal.err(`flyball suggest: ${error.message}\n`);
@@ -77,10 +79,17 @@ export const suggest: Command<typeof TABLE> = {
   },
 };
 
-/** Throws a Problem for a file that cannot be read. */
-async function suggestFrom(
-  paths: readonly string[],
-  settings: SettingsOf<typeof TABLE>,
+/** Decision logs, the command that reads them, and what it says when they hold no allowed call. */
+type SuggestionSource = {
+  readonly paths: readonly string[];
+  readonly command: string;
+  readonly empty: string;
+};
+
+/** Prints the suggestion, and resolves to the exit code. Throws a Problem for a file that cannot be read. */
+export async function suggestFrom(
+  { paths, command, empty }: SuggestionSource,
+  settings: SettingsOf<typeof SUGGEST_SETTINGS>,
   terminal: Terminal,
 ): Promise<number> {
   const log = await observeLog(mergeLedgerFiles(paths));
@@ -93,11 +102,9 @@ async function suggestFrom(
     warnings.push(...doubtsOf(profile, limits));
   }
   if (documents.size > 0) warnings.push(...logDoubts(log));
-  for (const warning of warnings) terminal.err(`flyball suggest: warning: ${warning}\n`);
+  for (const warning of warnings) terminal.err(`${command}: warning: ${warning}\n`);
   if (documents.size === 0) {
-    terminal.err(
-      `flyball suggest: there is no admitted call in ${paths.join(', ')}; give a file that --decision-log wrote while an agent worked\n`,
-    );
+    terminal.err(`${command}: ${empty}\n`);
     return EXIT.problems;
   }
   const yaml = [...documents.values()].join('---\n');

@@ -9,6 +9,7 @@ import { clusterExplain } from './explain.ts';
 import { clusterInject } from './inject.ts';
 import { clusterPage } from './page.ts';
 import { clusterResume, clusterStop, clusterStops } from './stop.ts';
+import { clusterSuggest } from './suggest.ts';
 import { clusterTop } from './top.ts';
 import { clusterUpgrade } from './upgrade.ts';
 import { clusterUsage } from './usage.ts';
@@ -21,7 +22,7 @@ export const KUBECTL_FLYBALL: Program = {
     ...[clusterDoctor, clusterTop, clusterExplain],
     ...[clusterStop, clusterResume, clusterStops],
     ...[clusterApprovals, clusterApprove, clusterDeny],
-    ...[clusterBudget, clusterUsage, clusterPage],
+    ...[clusterBudget, clusterUsage, clusterSuggest, clusterPage],
     ...[clusterInject, clusterUpgrade, clusterAudit],
   ] as unknown as readonly Command[],
 };

@@ -1,0 +1,117 @@
+// `kubectl flyball suggest`: limits to start with, from the decisions that the sidecars of a namespace have printed.
+
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
+import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { string } from '../../runtime/setting-parsers.ts';
+import { SIDECAR_SETTINGS } from '../../sidecar/settings.ts';
+import type { Terminal } from '../command.ts';
+import type { PodResource } from '../doctor/resources.ts';
+import { SUGGEST_SETTINGS, suggestFrom } from '../suggest.ts';
+import { clusterCommand } from './cluster-command.ts';
+import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
+
+const NAME = 'kubectl flyball suggest';
+
+/** Logs that are fetched at the same time. */
+const AT_ONCE = 4;
+
+export const clusterSuggest = clusterCommand({
+  name: 'suggest',
+  summary: 'limits to start with, from the decision logs of pods',
+  usage: ['suggest [-n NAMESPACE] [-l SELECTOR] [--headroom FACTOR] [--units UNIT,...] [--markdown]'],
+  description:
+    `As flyball suggest, from the logs of the pods with the annotation ${POD_KEYS.decisionLog.key}: "true". It needs the right\n` +
+    'to read their logs. A node keeps only the newest 10 MiB of each, by default, and none of a pod that is gone: for a longer\n' +
+    'time give flyball suggest what your log store has.',
+  examples: [
+    [
+      'kubectl flyball suggest -n agents > suggested.yaml',
+      'then read it, and kubectl apply -f suggested.yaml',
+    ],
+    ['kubectl flyball suggest -n agents -l app=code-review', 'from some of the pods'],
+  ],
+  table: {
+    namespace: NAMESPACE_SETTING,
+    selector: {
+      ...{ flag: '--selector', short: '-l', parser: string('SELECTOR') },
+      doc: 'Only pods with these labels, as kubectl takes them.',
+    },
+    ...SUGGEST_SETTINGS,
+    ...KUBECTL_SETTINGS,
+  },
+  run: async ({ settings, words, terminal }) => {
+    if (words.length > 0)
+      throw new Problem('INVALID', `what is "${words[0]}"? For a file: flyball suggest ${words[0]}`);
+    const kubectl = new Kubectl(settings);
+    const namespace = settings.namespace ?? (await kubectl.currentNamespace());
+    const pods = await findLoggingPods(kubectl, { namespace, selector: settings.selector }, terminal);
+    const folder = await mkdtemp(join(tmpdir(), 'flyball-suggest-'));
+    try {
+      const paths = await fetchLogs(kubectl, { namespace, pods, folder }, terminal);
+      const empty = `the pods of ${namespace} have logged no allowed call; try again once they have worked`;
+      return await suggestFrom({ paths, command: NAME, empty }, settings, terminal);
+    } finally {
+      await rm(folder, { recursive: true, force: true });
+    }
+  },
+});
+
+/** Their names. Rejects with a Problem (NOT_FOUND) where there are none. */
+async function findLoggingPods(
+  kubectl: Kubectl,
+  { namespace, selector }: { readonly namespace: string; readonly selector: string | undefined },
+  terminal: Terminal,
+): Promise<string[]> {
+  const chosen = selector === undefined ? [] : [`--selector=${selector}`];
+  const printed = await kubectl.run('get', 'pods', `--namespace=${namespace}`, '-o', 'json', ...chosen);
+  const { items } = JSON.parse(printed) as { readonly items: readonly PodResource[] }; // The API server's form.
+  const sidecars = items.flatMap(({ metadata, spec }) => {
+    const sidecar = spec.initContainers?.find(({ name }) => name === SIDECAR);
+    const logs = sidecar?.env?.some(({ name }) => name === SIDECAR_SETTINGS.decisionLog.env) === true;
+    return sidecar === undefined ? [] : [{ pod: metadata.name, logs }];
+  });
+  const pods = sidecars.filter(({ logs }) => logs).map(({ pod }) => pod);
+  const fix = `give their template the annotation ${POD_KEYS.decisionLog.key}: "true"`;
+  if (pods.length === 0) {
+    const which = selector === undefined ? '' : ` with the labels ${selector}`;
+    throw new Problem('NOT_FOUND', `no pods of ${namespace}${which} log their decisions; ${fix}`);
+  }
+  if (pods.length < sidecars.length)
+    terminal.err(
+      `${NAME}: warning: ${sidecars.length - pods.length} of ${sidecars.length} pods log no decisions and are left out; ${fix}\n`,
+    );
+  return pods;
+}
+
+/** A file for each pod whose log can be read. Rejects with the Problem of kubectl where none can. */
+async function fetchLogs(
+  kubectl: Kubectl,
+  { namespace, pods, folder }: { namespace: string; pods: readonly string[]; folder: string },
+  terminal: Terminal,
+): Promise<string[]> {
+  const paths: string[] = [];
+  const failures = new Map<string, Problem>();
+  const waiting = pods.values();
+  const work = async (): Promise<void> => {
+    for (const pod of waiting) {
+      try {
+        const path = join(folder, pod);
+        await writeFile(path, await kubectl.run('logs', pod, `--namespace=${namespace}`, '-c', SIDECAR));
+        paths.push(path);
+      } catch (error) {
+        if (!(error instanceof Problem)) throw error;
+        failures.set(pod, error);
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: AT_ONCE }, work));
+  for (const [pod, problem] of failures) {
+    if (paths.length === 0) throw problem;
+    terminal.err(`${NAME}: warning: the pod ${pod} is left out: ${problem.message}\n`);
+  }
+  return paths.sort();
+}
