@@ -7,7 +7,11 @@ const labels = z.record(z.string(), z.string()).default({});
 const selector = z.strictObject({ matchLabels: labels });
 const peers = z
   .array(
-    z.union([z.strictObject({ podSelector: selector }), z.strictObject({ namespaceSelector: selector })]),
+    z.union([
+      z.strictObject({ podSelector: selector }),
+      z.strictObject({ namespaceSelector: selector }),
+      z.strictObject({ ipBlock: z.strictObject({ cidr: z.cidrv4() }) }),
+    ]),
   )
   .optional();
 const protocol = z.enum(['TCP', 'UDP']).transform((name) => name.toLowerCase());
@@ -19,7 +23,7 @@ const policy = z.object({
   metadata: z.object({ namespace: z.string() }),
   spec: z.strictObject({
     podSelector: selector,
-    policyTypes: z.tuple([z.literal('Ingress'), z.literal('Egress')]),
+    policyTypes: z.array(z.enum(['Ingress', 'Egress'])),
     ingress: z.array(z.strictObject({ from: peers, ports: z.array(ownPort) })).default([]),
     egress: z.array(z.strictObject({ to: peers, ports: z.array(port) })).default([]),
   }),
@@ -58,17 +62,27 @@ export function toNetworkRules(printed: string): string {
     .flatMap((policy) =>
       choose([{ podSelector: policy.spec.podSelector }], policy, items).map((pod) => ({ pod, policy })),
     );
+  const isolated = (type: 'Ingress' | 'Egress') =>
+    governed.filter(({ policy }) => policy.spec.policyTypes.includes(type));
   return `
     table ip network-policies
     delete table ip network-policies
     table ip network-policies {
       chain arriving {
-        ${governed.flatMap(({ pod, policy }) => arriving(pod, policy, items)).join('\n')}
-        ${governed.map(({ pod }) => `ip daddr ${pod.status.podIP} drop`).join('\n')}
+        ${isolated('Ingress')
+          .flatMap(({ pod, policy }) => arriving(pod, policy, items))
+          .join('\n')}
+        ${isolated('Ingress')
+          .map(({ pod }) => `ip daddr ${pod.status.podIP} drop`)
+          .join('\n')}
       }
       chain leaving {
-        ${governed.flatMap(({ pod, policy }) => leaving(pod, policy, items)).join('\n')}
-        ${governed.map(({ pod }) => `ip saddr ${pod.status.podIP} drop`).join('\n')}
+        ${isolated('Egress')
+          .flatMap(({ pod, policy }) => leaving(pod, policy, items))
+          .join('\n')}
+        ${isolated('Egress')
+          .map(({ pod }) => `ip saddr ${pod.status.podIP} drop`)
+          .join('\n')}
       }
       chain between-pods {
         type filter hook forward priority filter
@@ -112,7 +126,9 @@ function leaving({ status }: Pod, policy: Policy, items: readonly Item[]): reado
 }
 
 function addressesOf(peers: Peers | undefined, policy: Policy, items: readonly Item[]): readonly string[] {
-  return peers === undefined ? ['0.0.0.0/0'] : choose(peers, policy, items).map(({ status }) => status.podIP);
+  if (peers === undefined) return ['0.0.0.0/0'];
+  const blocks = peers.flatMap((peer) => ('ipBlock' in peer ? [peer.ipBlock.cidr] : []));
+  return [...blocks, ...choose(peers, policy, items).map(({ status }) => status.podIP)];
 }
 
 /** The pods that one of these in a policy means. */
@@ -124,7 +140,7 @@ function choose(peers: Peers, { metadata: { namespace } }: Policy, items: readon
     peers.some((peer) =>
       'podSelector' in peer
         ? metadata.namespace === namespace && holds(peer.podSelector, metadata.labels)
-        : holds(peer.namespaceSelector, labelsOf(metadata.namespace)),
+        : 'namespaceSelector' in peer && holds(peer.namespaceSelector, labelsOf(metadata.namespace)),
     );
   return items.filter((item) => item.kind === 'Pod').filter((pod) => hasAddress(pod) && isMeant(pod));
 }

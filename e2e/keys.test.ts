@@ -1,0 +1,246 @@
+// Private CAs, keys that the sidecar alone has, prices and the decision log, in a namespace that enforces. Each line builds on those
+// before it.
+
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Installation } from './installation.ts';
+
+const PATIENCE = { timeout: 120_000, interval: 500 };
+const STEP_MS = 300_000;
+const [FIRST_KEY, SECOND_KEY] = ['sk-first-of-the-sidecar', 'sk-second-of-the-sidecar'];
+const DEAR = { inputPerMTok: '900000', outputPerMTok: '900000' };
+
+let flyball: Installation;
+const folder = mkdtempSync(join(tmpdir(), 'flyball-keys-'));
+const at = (name: string): string => join(folder, name);
+
+/** What people have on their machine: keys, prices, and a CA that has signed the certificate of the provider. */
+function writeFiles(): void {
+  writeFileSync(at('first'), `${FIRST_KEY}\n`);
+  writeFileSync(at('second'), SECOND_KEY);
+  const prices = { extends: 'built-in', date: '2026-12-24', models: { 'gpt-5-mini*': DEAR } };
+  writeFileSync(at('prices.json'), JSON.stringify(prices, undefined, 2));
+  const signed = '-CA ca.crt -CAkey ca.key -addext subjectAltName=DNS:private.models.svc';
+  for (const [name, more] of [
+    ['ca', '-days 2'],
+    ['tls', `-days 1 ${signed}`],
+  ]) {
+    const words = `req -x509 -newkey rsa:2048 -nodes -subj /CN=${name} -keyout ${name}.key -out ${name}.crt ${more}`;
+    execFileSync('openssl', words.split(' '), { cwd: folder, stdio: 'ignore' });
+  }
+}
+
+beforeAll(async () => {
+  flyball = await Installation.create('flyball-keys', {
+    'example.com/private-models:1': 'e2e/programs/private-models.ts',
+  });
+  await flyball.install('replicas=1');
+  writeFiles();
+  await flyball.kubectl(
+    'create',
+    'secret',
+    'tls',
+    'private',
+    '-n',
+    'models',
+    `--cert=${at('tls.crt')}`,
+    `--key=${at('tls.key')}`,
+  );
+  await flyball.kubectl('create', 'namespace', 'agents');
+  await flyball.follow('docs/injection.md#sidecars-in-pods');
+  await inAgents('label', 'namespace', 'agents', 'flyball.dev/enforce=true');
+  await inAgents('create', 'configmap', 'own-ca', `--from-file=ca.crt=${at('ca.crt')}`);
+  // Until the API server reaches the webhook, the namespace takes no pod.
+  await expect
+    .poll(() => flyball.apply('private-models.yaml').catch(String), PATIENCE)
+    .toMatch(/^pod\/private/);
+  await flyball.kubectl('wait', '--for=condition=Ready', 'pod/private', '-n', 'models', '--timeout=2m');
+  await inAgents('wait', '--for=condition=Ready', 'pod/early', '--timeout=2m');
+  await inAgents('rollout', 'status', 'deployment/code-review', '--timeout=2m');
+}, 900_000);
+
+afterAll(async () => {
+  await flyball?.cluster.stop();
+  rmSync(folder, { recursive: true });
+});
+
+function inAgents(...words: readonly string[]): Promise<string> {
+  return flyball.kubectl('-n', 'agents', ...words);
+}
+
+/** The newest pod of the Deployment. */
+async function reviewer(): Promise<string> {
+  const newest = ['--sort-by=.metadata.creationTimestamp', '-o', 'jsonpath={.items[-1].metadata.name}'];
+  return inAgents('get', 'pods', '-l', 'app=code-review', ...newest);
+}
+
+function exec(pod: string, ...command: readonly string[]): Promise<string> {
+  return inAgents('exec', pod, '-c', 'agent', '--', ...command);
+}
+
+/** `served`, or the error of the SDK. */
+async function call(pod: string, provider: string): Promise<string> {
+  return (await exec(pod, 'node', '/app/main.js', 'call', provider)).trim();
+}
+
+/** The same from an agent with the address in its code. */
+async function callPast(pod: string): Promise<string> {
+  const words = ['/app/main.js', 'call', 'openai', 'https://private.models.svc/v1'];
+  const script = `
+    const env = { ...process.env, NODE_EXTRA_CA_CERTS: '/opt/ca/ca.crt' };
+    require('child_process').execFileSync(process.execPath, ${JSON.stringify(words)}, { env, stdio: 'inherit' });`;
+  return (await exec(pod, 'node', '-e', script)).trim();
+}
+
+/** Kubelet renews the volumes of a pod within a minute or two, or as soon as the pod changes. */
+async function callAfterRenewal(pod: string, provider: string): Promise<string> {
+  await inAgents('annotate', 'pod', pod, '--overwrite', `renewed=${Date.now()}`);
+  return call(pod, provider);
+}
+
+/** The key of the latest call that has reached the provider. */
+async function latestKey(): Promise<string> {
+  const script = `
+    const options = { ca: process.argv[1], servername: 'private.models.svc' };
+    require('https').get('https://127.0.0.1/meter', options, (response) => response.pipe(process.stdout));`;
+  const ca = readFileSync(at('ca.crt'), 'utf8');
+  const meter = await flyball.kubectl(
+    'exec',
+    '-n',
+    'models',
+    'private',
+    '--',
+    'node',
+    '-e',
+    script,
+    '--',
+    ca,
+  );
+  return JSON.parse(meter).arrivals.at(-1).account;
+}
+
+describe('a private CA', () => {
+  it(
+    'is taken over from the variable and the volume of the agent',
+    async () => {
+      await expect.poll(() => call('early', 'openai'), PATIENCE).toBe('served');
+    },
+    STEP_MS,
+  );
+
+  it(
+    'that the sidecar cannot see gives a 502 with the fix, and the fix works',
+    async () => {
+      expect(await call(await reviewer(), 'openai')).toMatch(
+        /502 The certificate .* flyball\.dev\/upstream-ca/,
+      );
+      await flyball.follow('docs/injection.md#private-cas', { CA_FILE: at('ca.crt') });
+      expect(await call(await reviewer(), 'openai')).toBe('served');
+    },
+    STEP_MS,
+  );
+});
+
+describe('the key in the sidecar', () => {
+  it(
+    'a pod whose Secret is missing is ready, and its calls say what to create',
+    async () => {
+      expect(await call('early', 'anthropic')).toContain(
+        'create the Secret llm-keys with the entry OPENAI_API_KEY',
+      );
+    },
+    STEP_MS,
+  );
+
+  it(
+    'an agent with the address in its code is denied by the provider, and served through the sidecar',
+    async () => {
+      expect(await callPast(await reviewer())).toBe('served');
+      await flyball.follow('docs/provider-keys.md#set-it-up', { KEY_FILE: at('first') });
+      const pod = await reviewer();
+      expect(await callPast(pod)).toMatch(/^Error: 401 /);
+      expect(await call(pod, 'openai')).toBe('served');
+      expect(await latestKey()).toBe(FIRST_KEY);
+      expect(await exec(pod, 'node', '-p', 'JSON.stringify(process.env)')).not.toContain('sk-');
+    },
+    STEP_MS,
+  );
+
+  it(
+    'a Secret that comes late is used, by the SDKs of Anthropic and Gemini too',
+    async () => {
+      await expect.poll(() => callAfterRenewal('early', 'anthropic'), PATIENCE).toBe('served');
+      expect(await call('early', 'gemini')).toBe('served');
+    },
+    STEP_MS,
+  );
+
+  it(
+    'a rotated key is used without a restart, and no key is logged',
+    async () => {
+      await flyball.follow('docs/provider-keys.md#rotate-a-key', { KEY_FILE: at('second') });
+      await expect
+        .poll(() => callAfterRenewal('early', 'anthropic').then(latestKey), PATIENCE)
+        .toBe(SECOND_KEY);
+      expect(await inAgents('get', 'pod', 'early', '-o', 'jsonpath={..restartCount}')).toBe('0 0');
+      expect(await inAgents('logs', 'early', '-c', 'flyball')).not.toContain('sk-');
+    },
+    STEP_MS,
+  );
+
+  it(
+    'under the egress policy of the manual the provider is reached, and no other one',
+    async () => {
+      const pod = await reviewer();
+      const script = `
+      require('net').connect(80, 'provider.models.svc').setTimeout(3_000)
+        .on('connect', () => process.exit(console.log('open'))).on('timeout', () => process.exit(console.log('closed')));`;
+      const other = async (): Promise<string> => (await exec(pod, 'node', '-e', script).catch(String)).trim();
+      await expect.poll(other, PATIENCE).toBe('open');
+      const address = await flyball.kubectl(
+        'get',
+        'pod/private',
+        '-n',
+        'models',
+        '-o',
+        'jsonpath={.status.podIP}',
+      );
+      await flyball.follow('docs/provider-keys.md#close-other-ways-out', { PROVIDER_CIDR: `${address}/32` });
+      await flyball.cluster.enforceNetworkPolicies();
+      await expect.poll(other, PATIENCE).toBe('closed');
+      expect(await call(pod, 'openai')).toBe('served');
+      // The policy is for the pod: it is the key that this container lacks.
+      expect(await callPast(pod)).toMatch(/^Error: 401 /);
+    },
+    STEP_MS,
+  );
+});
+
+describe('what else a sidecar is told', () => {
+  it(
+    'prices of the chart reach a sidecar that runs, and its decision log makes a policy',
+    async () => {
+      await flyball.follow('docs/injection.md#the-decision-log');
+      const pod = await reviewer();
+      await flyball.follow('docs/injection.md#prices-and-user-keys', { PRICES_FILE: at('prices.json') });
+      const dearestMicros = async (): Promise<number> => {
+        await call(pod, 'openai');
+        const log = await inAgents('logs', pod, '-c', 'flyball');
+        return Math.max(...[...log.matchAll(/"costMicros":(\d+)/g)].map(([, micros]) => Number(micros)));
+      };
+      await expect.poll(dearestMicros, PATIENCE).toBeGreaterThan(1e6);
+      const suggested = await flyball.follow('docs/injection.md#limits-from-the-decision-log');
+      const applied = await flyball.cluster.run(
+        'kubectl',
+        ['apply', '--dry-run=server', '-f', '-'],
+        suggested,
+      );
+      expect(applied).toMatch(/^ratelimitpolicy.* created/);
+      expect(suggested).toContain('namespace: agents');
+    },
+    STEP_MS,
+  );
+});
