@@ -53,13 +53,6 @@ beforeAll(async () => {
   await flyball.follow('docs/injection.md#sidecars-in-pods');
   await inAgents('label', 'namespace', 'agents', 'flyball.dev/enforce=true');
   await inAgents('create', 'configmap', 'own-ca', `--from-file=ca.crt=${at('ca.crt')}`);
-  // Until the API server reaches the webhook, the namespace takes no pod.
-  await expect
-    .poll(() => flyball.apply('private-models.yaml').catch(String), PATIENCE)
-    .toMatch(/^pod\/private/);
-  await flyball.kubectl('wait', '--for=condition=Ready', 'pod/private', '-n', 'models', '--timeout=2m');
-  await inAgents('wait', '--for=condition=Ready', 'pod/early', '--timeout=2m');
-  await inAgents('rollout', 'status', 'deployment/code-review', '--timeout=2m');
 }, 900_000);
 
 afterAll(async () => {
@@ -121,6 +114,16 @@ async function latestKey(): Promise<string> {
   );
   return JSON.parse(meter).arrivals.at(-1).account;
 }
+
+it('agents start in a namespace that enforces', async () => {
+  // Until the API server reaches the webhook, the namespace takes no pod.
+  await expect
+    .poll(() => flyball.apply('private-models.yaml').catch(String), PATIENCE)
+    .toMatch(/^pod\/private/);
+  await flyball.kubectl('wait', '--for=condition=Ready', 'pod/private', '-n', 'models', '--timeout=2m');
+  await inAgents('wait', '--for=condition=Ready', 'pod/early', '--timeout=2m');
+  await inAgents('rollout', 'status', 'deployment/code-review', '--timeout=2m');
+}, 600_000);
 
 describe('a private CA', () => {
   it(

@@ -35,10 +35,7 @@ async function suggest(pods: Record<string, boolean>, logs: Record<string, strin
 it('suggests what flyball suggest does of the logs of all pods, and names those that are left out', async () => {
   const lines = logOf(createTraffic(1, 1).slice(0, 200)).split(/(?<=\n)/);
   const logs = { 'a.log': `listening\n${lines.slice(0, 100).join('')}`, 'b.log': lines.slice(100).join('') };
-  const { code, out, err, folder } = await suggest(
-    { a: true, b: true, gone: true, silent: false },
-    logs,
-  );
+  const { code, out, err, folder } = await suggest({ a: true, b: true, gone: true, silent: false }, logs);
   const fromFiles = await flyball(['suggest', folder.pathOf('a.log'), folder.pathOf('b.log')]);
   expect(out).toContain('from 200 calls');
   expect([code, out]).toEqual([0, fromFiles.out]);
