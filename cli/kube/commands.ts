@@ -11,6 +11,7 @@ import { clusterForget } from './forget.ts';
 import { clusterInject } from './inject.ts';
 import { clusterPage } from './page.ts';
 import { clusterResume, clusterStop, clusterStops } from './stop.ts';
+import { clusterSuggest } from './suggest.ts';
 import { clusterTop } from './top.ts';
 import { clusterUpgrade } from './upgrade.ts';
 import { clusterUsage } from './usage.ts';
@@ -23,7 +24,7 @@ export const KUBECTL_FLYBALL: Program = {
     ...[clusterDoctor, clusterTop, clusterExplain, clusterForget],
     ...[clusterStop, clusterResume, clusterStops],
     ...[clusterApprovals, clusterApprove, clusterDeny],
-    ...[clusterBudget, clusterUsage, clusterPage],
+    ...[clusterBudget, clusterUsage, clusterSuggest, clusterPage],
     clusterBackup,
     ...[clusterInject, clusterUpgrade, clusterAudit],
   ] as unknown as readonly Command[],

@@ -533,6 +533,13 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
   storesTasks: boolean;
 
   /**
+   * Prices and user keys for every sidecar: a JSON object of texts, by the names of the settings. Empty for none.
+   *
+   * @generated from field: string sidecar_settings = 170;
+   */
+  sidecarSettings: string;
+
+  /**
    * It answers `approval_request`. Earlier versions do not.
    *
    * @generated from field: bool keeps_approvals = 80;
