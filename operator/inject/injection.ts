@@ -7,8 +7,8 @@ import { agentNameOf } from './agent-name.ts';
 import { governedVariables, type Lead, SIDECAR_ORIGIN, setVariables } from './container-environment.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
-import { type NamespaceBounds, NO_BOUNDS } from './namespace-bounds.ts';
 import { type Route, type RoutedContainer, takeKeys } from './key-custody.ts';
+import { type NamespaceBounds, NO_BOUNDS } from './namespace-bounds.ts';
 import { type OwnVariables, ownBaseUrls, ownProxy } from './own-variables.ts';
 import type { Container, EnvVariable, Pod } from './pod.ts';
 import { POD_KEYS, type ReadPodKeys, readPodKey, readPodKeys, settingVariables } from './pod-keys.ts';
@@ -156,7 +156,9 @@ function inject(pod: Pod, place: InjectionPlace, settings: InjectionSettings, sa
       ...led.flatMap(({ patch }) => patch),
       ...resources.patch,
       ...putFirst('volumes', spec.volumes, [volumes.identity, volumes.state, ...additions.volumes]),
-      ...putFirst('initContainers', spec.initContainers, [{ ...sidecar, volumeMounts, resources: resources.sidecar }]),
+      ...putFirst('initContainers', spec.initContainers, [
+        { ...sidecar, volumeMounts, resources: resources.sidecar },
+      ]),
     ],
     warnings: [
       ...said.warnings,

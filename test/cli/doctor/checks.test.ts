@@ -3,9 +3,9 @@
 import { describe, expect, it } from 'vitest';
 import type { Snapshot } from '../../../cli/doctor/check.ts';
 import { CHECKS, diagnose } from '../../../cli/doctor/checks.ts';
+import { INSTALL } from '../../../cli/doctor/parts.ts';
 import { PAST_CHECKS } from '../../../cli/doctor/past-checks.ts';
 import type { PodResource } from '../../../cli/doctor/resources.ts';
-import { INSTALL } from '../../../cli/doctor/parts.ts';
 import { mapOf } from '../../../core/policy/finding.ts';
 import {
   agentPod,

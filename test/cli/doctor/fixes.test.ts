@@ -20,7 +20,13 @@ const RUN_BY: Readonly<Record<string, string>> = {
 };
 
 /** Checks whose fix is a sentence, because no command does it from where the doctor runs. */
-const NO_COMMAND = ['clock-off', 'kubernetes-old', 'traffic-restricted', 'calls-may-go-past', 'sidecar-never-called'];
+const NO_COMMAND = [
+  'clock-off',
+  'kubernetes-old',
+  'traffic-restricted',
+  'calls-may-go-past',
+  'sidecar-never-called',
+];
 
 const NAMES = [...CHECKS, ...BEFORE_INSTALL_CHECKS].map(({ name }) => name);
 
