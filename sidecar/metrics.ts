@@ -1,5 +1,5 @@
 // Every metric of the sidecar in one table. docs/metrics.md is made from it (scripts/generate-metrics-docs.ts).
-// A policy is written `namespace/name`, one for the cluster `/name`; a model is its family, never the name that a caller wrote.
+// A policy is written `namespace/name`, one for the cluster `/name`; a model is named without platform, owner and date.
 
 import { TROUBLES } from '../core/adaptive/pace.ts';
 import { CALL_KINDS } from '../core/call.ts';

@@ -54,6 +54,19 @@ export function modelFamily(model: string): string {
   return family === '' ? UNKNOWN_FAMILY : family;
 }
 
+/** What providers append to the name of the same model: a date, a release, `latest`, and at Bedrock a revision behind the date. */
+const RELEASE = /-(?:latest|\d{4}-\d{2}-\d{2}|\d{2}-\d{4}|\d{2}-\d{2}|\d{8}(?:-v\d+)?|\d{3,4})$/;
+
+const MAX_NAME_LENGTH = 64;
+
+/**
+ * A model without platform, owner and date, for metrics: `gpt-5-mini-2025-08-07` -> `gpt-5-mini`. Unlike its family it tells apart
+ * models with different prices. At most 64 characters; `unknown` for an empty name.
+ */
+export function modelName(model: string): string {
+  return bareName(model).replace(RELEASE, '').slice(0, MAX_NAME_LENGTH) || UNKNOWN_FAMILY;
+}
+
 /** Lower case, without path, platform, fine-tuning owner, tag and version. */
 function bareName(model: string): string {
   const path = model.trim().toLowerCase();

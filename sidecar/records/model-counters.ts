@@ -1,7 +1,7 @@
 // The counters of one agent, upstream and model: found once per call, not once per number.
 
 import type { Call } from '../../core/call.ts';
-import { modelFamily } from '../../core/estimate/model-family.ts';
+import { modelName } from '../../core/estimate/model-family.ts';
 import type { Usage } from '../../core/usage.ts';
 import type { CounterSeries } from '../../runtime/telemetry.ts';
 import type { Metrics } from '../metrics.ts';
@@ -59,5 +59,5 @@ export class ModelCounters {
 }
 
 function labelsOf(call: Call): { readonly agent: string; readonly upstream: string; readonly model: string } {
-  return { agent: call.agent, upstream: call.upstream, model: modelFamily(call.model) };
+  return { agent: call.agent, upstream: call.upstream, model: modelName(call.model) };
 }

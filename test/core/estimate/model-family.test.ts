@@ -1,6 +1,18 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { modelFamily } from '../../../core/estimate/model-family.ts';
+import { modelFamily, modelName } from '../../../core/estimate/model-family.ts';
+
+test.each([
+  ['openai/gpt-5-mini-2025-08-07', 'gpt-5-mini'],
+  ['ft:gpt-4o-mini-2024-07-18:acme::b9xQ', 'gpt-4o-mini'],
+  ['us.anthropic.claude-sonnet-4-5-20250929-v1:0', 'claude-sonnet-4-5'],
+  ['models/gemini-2.0-flash-001', 'gemini-2.0-flash'],
+  ['deepseek-v3', 'deepseek-v3'],
+  ['x'.repeat(100), 'x'.repeat(64)],
+  ['', 'unknown'],
+])('the name of %j in metrics is %s', (model, name) => {
+  expect(modelName(model)).toBe(name);
+});
 
 describe('modelFamily', () => {
   test.each([
