@@ -9,14 +9,15 @@ export const KEYS_OF_STEP = 2_000;
 
 /**
  * Tells `begin` of each such budget, and what that returns of each of its keys. Yields after every KEYS_OF_STEP keys, and returns their
- * number. Keys may come and go between steps.
+ * number. Keys may come and go between steps. `rules`: to walk others than these budgets.
  */
 export function* walkBudgets(
   source: LimitsSource,
   begin: (rule: LimitRule) => (entry: KeyStanding) => void,
+  rules = source.rules.filter(isEnforcedBudget),
 ): Generator<undefined, number> {
   let keys = 0;
-  for (const rule of source.rules.filter(isEnforcedBudget)) {
+  for (const rule of rules) {
     const take = begin(rule);
     for (const entry of source.standingsByKey(rule)) {
       take(entry);
@@ -27,6 +28,7 @@ export function* walkBudgets(
   return keys;
 }
 
-function isEnforcedBudget({ shape, shadow }: LimitRule): boolean {
+/** Is it a budget that denies calls once it is used up? */
+export function isEnforcedBudget({ shape, shadow }: LimitRule): boolean {
   return shape.calendar !== undefined && shape.capacity > 0 && !shadow;
 }

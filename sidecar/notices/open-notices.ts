@@ -33,8 +33,8 @@ export function openNotices(
   { budgets, stopFolder, workload, log }: SidecarParts,
   { clock, lifecycle, metrics, governor, stops, control }: Context,
 ): ((report: RunawayReport) => void) | undefined {
+  observeBudgetUse(metrics, governor, ({ shared }) => control === undefined || !shared);
   if (control !== undefined) return (report) => control.reportRunaway(report);
-  observeBudgetUse(metrics, governor);
   if (!hasReceivers(settings)) return undefined;
   const place = settings.state ?? budgets?.path;
   const folder = stopFolder ?? place;

@@ -1,7 +1,9 @@
-// The metrics of notices and budgets: rows of the tables of sidecars and of replicas.
+// The metrics of notices, and of how full limits are: rows of the tables of sidecars and of replicas.
 
 import type { LimitsSource } from '../../core/limit-view.ts';
-import { type BudgetUse, readBudgetUse } from '../../core/notice/budget-use.ts';
+import { isEnforcedBudget } from '../../core/notice/budget-keys.ts';
+import { type RuleUse, readUse } from '../../core/notice/budget-use.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
 import { inSteps } from '../../runtime/in-steps.ts';
 import type { Instruments, MetricsTable } from '../../runtime/instruments.ts';
 
@@ -12,6 +14,13 @@ export const NOTICE_METRICS = {
     unit: '',
     labels: { policy: 'open', limit: 'open' },
     doc: 'Used share of the fullest key of each enforced budget that this process keeps; at least 1 where one is used up',
+  },
+  limitUse: {
+    name: 'flyball_limit_used_ratio',
+    type: 'gauge',
+    unit: '',
+    labels: { policy: 'open', limit: 'open', mode: ['Enforce', 'Shadow'] },
+    doc: 'Used share of the fullest key and rate of each other limit that this process keeps: rates, concurrency, and budgets in mode Shadow',
   },
   notices: {
     name: 'flyball_notices_total',
@@ -24,27 +33,50 @@ export const NOTICE_METRICS = {
 
 export type NoticeMetrics = Instruments<typeof NOTICE_METRICS>;
 
-/** Each scrape begins a reading. Where that takes more than one step, the scrape gets the reading before. */
+/** `isKept`: false for limits that another process keeps, and reports. */
 export function observeBudgetUse(
-  { budgetUse }: Pick<NoticeMetrics, 'budgetUse'>,
+  { budgetUse, limitUse }: Pick<NoticeMetrics, 'budgetUse' | 'limitUse'>,
   source: LimitsSource,
+  isKept: (rule: LimitRule) => boolean = () => true,
 ): void {
-  let uses: readonly BudgetUse[] = [];
+  const budgets = createReading(source, (rule) => isKept(rule) && isEnforcedBudget(rule));
+  budgetUse.observe((set) => {
+    for (const { rule, policy, share } of budgets()) set({ policy, limit: rule.limit }, share);
+  });
+  // A limit of 0 forbids something, and would always be full.
+  const others = createReading(
+    source,
+    (rule) => isKept(rule) && !isEnforcedBudget(rule) && rule.shape.capacity > 0,
+  );
+  limitUse.observe((set) => {
+    const fullestLast = others().toSorted((a, b) => a.share - b.share);
+    const byLimit = new Map(fullestLast.map((use) => [`${use.policy} ${use.rule.limit}`, use]));
+    for (const { rule, policy, share } of byLimit.values())
+      set({ policy, limit: rule.limit, mode: rule.shadow ? 'Shadow' : 'Enforce' }, share);
+  });
+}
+
+/** Each call begins a reading. Where that takes more than one step, the call gets the reading before. */
+function createReading(
+  source: LimitsSource,
+  isWanted: (rule: LimitRule) => boolean,
+): () => readonly RuleUse[] {
+  let uses: readonly RuleUse[] = [];
   let isReading = false;
   function* renew(): Generator<undefined, void> {
     isReading = true;
     try {
-      uses = yield* readBudgetUse(source);
+      uses = yield* readUse(source, source.rules.filter(isWanted));
     } finally {
       isReading = false;
     }
   }
-  budgetUse.observe((set) => {
+  return () => {
     // No series rather than one that stands still.
     if (!isReading)
       inSteps(renew()).catch(() => {
         uses = [];
       });
-    for (const { share, ...labels } of uses) set(labels, share);
-  });
+    return uses;
+  };
 }

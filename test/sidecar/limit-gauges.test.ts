@@ -1,0 +1,52 @@
+// What Prometheus reads of models and limits, from real sidecars and a real replica.
+
+import { expect, it, onTestFinished } from 'vitest';
+import { ControlWorld } from '../operator/control-world.ts';
+import { call, startControlled } from './control/controlled.ts';
+import { policyOf, startGoverned } from './governed.ts';
+import { askChat, chatBody } from './http-proxy/chat.ts';
+import { until } from './until.ts';
+
+async function scrape(port: number, name: RegExp): Promise<string[]> {
+  const text = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
+  return text
+    .split('\n')
+    .filter((line) => name.test(line) && !line.startsWith('#'))
+    .sort();
+}
+
+it('gpt-5-mini is not counted as gpt-5, and its dates are one model', async () => {
+  const governed = await startGoverned({ policies: policyOf(['{name: slots, unit: Concurrency, max: 9}']) });
+  onTestFinished(() => governed.close());
+  for (const model of ['gpt-5-mini', 'gpt-5-mini-2025-08-07', 'gpt-5'])
+    await askChat(governed, chatBody({ model }));
+  const lines = await until(
+    () => scrape(governed.sidecar.healthPort, /^flyball_spend_micros_total/),
+    ({ length }) => length > 1,
+  );
+  expect(lines.map((line) => /model="(.*?)"/.exec(line)?.[1]).sort()).toEqual(['gpt-5', 'gpt-5-mini']);
+});
+
+it('how full a limit is comes from whoever keeps it: its owner, or the sidecar where it is per pod', async () => {
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  const replica = await world.start(
+    policyOf([
+      '{name: all, unit: Requests, rates: [{limit: 4, window: 24h, strict: true}, {limit: 100, window: 48h, strict: true}]}',
+      '{name: own, per: [pod], unit: Concurrency, max: 5}',
+    ]),
+  );
+  const governed = await startControlled([replica.address]);
+  await until(
+    () => call(governed),
+    ({ status }) => status === 200,
+  );
+  const line = (limit: string, share: number) =>
+    `flyball_limit_used_ratio{policy="default/test",limit="${limit}",mode="Enforce"} ${share}`;
+  await expect
+    .poll(() => scrape(replica.healthPort, /_used_ratio/), { timeout: 30_000 })
+    .toEqual([line('all', 0.25)]);
+  await expect
+    .poll(() => scrape(governed.sidecar.healthPort, /_used_ratio/), { timeout: 30_000 })
+    .toEqual([line('own', 0)]);
+});
