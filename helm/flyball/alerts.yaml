@@ -65,6 +65,27 @@ groups:
       summary: 'Messages of Flyball do not reach the receiver for {{ $labels.receiver }}'
       description: Limits hold, but nobody may be notified. The log line "was not delivered" has the host and the status.
       runbook_url: docs/notices.md#flyballwebhookfailing
+  - alert: FlyballAdmissionFailing
+    # Only the API server knows of requests that never arrive. A series begins with its first failure, which increase() does not see.
+    expr: >-
+      sum(increase(apiserver_admission_webhook_fail_open_count{name=~".+[.]flyball[.]dev"}[10m])) > 0
+      or sum(increase(apiserver_admission_webhook_rejection_count{name=~".+[.]flyball[.]dev",error_type="calling_webhook_error"}[10m])) > 0
+      or sum(increase(controller_runtime_webhook_requests_total{webhook=~"/pods|/policies",code=~"429|5.."}[10m])) > 0
+      or sum(apiserver_admission_webhook_fail_open_count{name=~".+[.]flyball[.]dev"} unless last_over_time(apiserver_admission_webhook_fail_open_count[1h] offset 10m)) > 0
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: The admission webhook of Flyball fails
+      description: New pods start without a sidecar, or with failurePolicy Fail not at all. kubectl flyball doctor says why, and names the pods to restart.
+      runbook_url: docs/notices.md#flyballadmissionfailing
+  - alert: FlyballSidecarsNotScraped
+    expr: max(flyball_control_sidecars) > 0 and absent(flyball_control_replicas)
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: Sidecars run, and Prometheus scrapes none of them
+      description: Limits hold, but the alerts on denied agents and on sidecars without an owner cannot fire. Look at the PodMonitor and at network policies for port 15582.
+      runbook_url: docs/notices.md#flyballsidecarsnotscraped
   - alert: FlyballWithoutPublisher
     expr: (sum(flyball_control_publisher) or vector(0)) < 1
     for: 2m
@@ -74,7 +95,8 @@ groups:
       description: Changes of policies wait; those that are active stay so. Look at the pods of the control plane and of etcd.
       runbook_url: docs/notices.md#flyballwithoutpublisher
   - alert: FlyballSidecarsBehind
-    expr: sum(flyball_control_sidecars{policies=~"older|refused"}) > 0
+    # Every replica counts every sidecar.
+    expr: max(sum without (policies) (flyball_control_sidecars{policies=~"older|refused"})) > 0
     for: 5m
     labels: {severity: warning}
     annotations:

@@ -13,6 +13,9 @@ const UNREADY = 'flyball_operator_unready_policies{policy="team/a",reason="PodsN
 const BUDGET = 'flyball_budget_used_ratio{policy="team/a",limit="day"}';
 const FAILED = 'flyball_notices_total{receiver="slack",outcome="failed"}';
 const BEHIND = 'flyball_control_sidecars{policies="older"}';
+const SCRAPED = 'flyball_control_replicas{state="connected"}';
+const FAILED_OPEN = 'apiserver_admission_webhook_fail_open_count{name="namespaces.flyball.dev"}';
+const ADMISSION = { FlyballAdmissionFailing: ['The admission webhook of Flyball fails'] } as const;
 const UNSAVED = 'flyball_control_use_writes_total{outcome="failed"}';
 const ETCD = 'etcd_mvcc_db_total_size_in_bytes{pod="flyball-etcd-0"}';
 
@@ -21,6 +24,9 @@ const WELL: Record<string, string> = {
   ...{ [SILENCE]: '0x40', [SERVING]: '64x40', flyball_control_publisher: '1x40', [BUDGET]: '0.89x40' },
   ...{ [ETCD]: '79x40', 'etcd_server_quota_backend_bytes{pod="flyball-etcd-0"}': '100x40' },
   'flyball_decisions_total{namespace="team",outcome="deny",class="THROTTLED"}': '0+9x40',
+  ...{ [SCRAPED]: '2x40', 'flyball_control_sidecars{policies="newest"}': '3x40' },
+  'apiserver_admission_webhook_fail_open_count{name="other.example.com"}': '0+1x40',
+  'apiserver_admission_webhook_rejection_count{name="pods.flyball.dev",error_type="no_error"}': '0+1x40',
 };
 
 const ONCE = '0x5 9x35';
@@ -102,8 +108,28 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
   ['tasks fail', { 'flyball_task_webhooks_total{outcome="failed"}': '0+1x40' }, webhook('tasks')],
   [
     'sidecars are behind',
-    { [BEHIND]: '3x40' },
+    { [BEHIND]: '3x40', [BEHIND.replace('}', ',pod="second"}')]: '3x40' },
     { FlyballSidecarsBehind: ['3 sidecars do not enforce the newest policies'] },
+  ],
+  ['the API server reaches no operator', { [FAILED_OPEN]: '0+1x40' }, ADMISSION],
+  ['one pod starts without being looked at', { [FAILED_OPEN]: '_x20 1x20' }, ADMISSION],
+  [
+    'pods are not created because no operator answers',
+    {
+      'apiserver_admission_webhook_rejection_count{name="pods.flyball.dev",error_type="calling_webhook_error"}':
+        '0+1x40',
+    },
+    ADMISSION,
+  ],
+  [
+    'operators fail to answer',
+    { 'controller_runtime_webhook_requests_total{webhook="/pods",code="503"}': '0+1x40' },
+    ADMISSION,
+  ],
+  [
+    'the series of all sidecars are gone',
+    { [SCRAPED]: GONE },
+    { FlyballSidecarsNotScraped: ['Sidecars run, and Prometheus scrapes none of them'] },
   ],
   ['writes fail', { [UNSAVED]: '0+1x40' }, { FlyballUseNotSaved: ['The use of budgets cannot be saved'] }],
   [
