@@ -31,6 +31,9 @@ spec:
         - name: Pods
           type: integer
           jsonPath: .status.targets.pods
+        - name: Reason
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Enforced")].reason
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp

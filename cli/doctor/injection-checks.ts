@@ -5,6 +5,7 @@ import type { Labels } from '../../core/policy/selector.ts';
 import { type Injection, injectSidecar, UNGOVERNED } from '../../operator/inject/injection.ts';
 import type { InjectionSettings } from '../../operator/inject/injection-settings.ts';
 import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';
+import { readPodRole } from '../../operator/kube/pods/pod-role.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { Check, Snapshot } from './check.ts';
 import {
@@ -125,11 +126,13 @@ function misspeltLabel(labels: Labels): string | undefined {
   return Object.keys(labels).find((key) => didYouMean(key, [LABEL], MAX_EDITS) !== undefined);
 }
 
-/** Agents without a sidecar. What Flyball itself runs needs none. */
+/** Agents without a sidecar. What Flyball itself runs needs none, nor does a database. */
 function ungoverned(cluster: Snapshot): readonly PodResource[] {
   const governed = new Set(governedPods(cluster).map(({ pod }) => pod));
   const own = new Set(operatorsOf(cluster).map(({ metadata }) => metadata.namespace));
-  return livePods(cluster).filter((pod) => !governed.has(pod) && !own.has(pod.metadata.namespace));
+  return livePods(cluster).filter(
+    (pod) => !governed.has(pod) && !own.has(pod.metadata.namespace) && readPodRole(pod) !== 'database',
+  );
 }
 
 /** What the webhook would do with the pod now. The settings change nothing of that. */

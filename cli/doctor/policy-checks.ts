@@ -38,7 +38,7 @@ const idle: Check = {
   severity: 'mistake',
   find: (cluster) =>
     selectingPolicies(cluster)
-      .filter(({ pods, policy }) => pods.length === 0 && policy.selector.length > 0)
+      .filter(({ pods, leftOut, policy }) => pods.length + leftOut.length === 0 && policy.selector.length > 0)
       .map(({ resource, policy }) => {
         const labels = cluster.pods
           .filter(({ metadata }) => policy.namespace === undefined || metadata.namespace === policy.namespace)

@@ -4,15 +4,14 @@ import type { PolicyKind } from '../../core/policy/description.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { type AgentPod, byNamespace, readAgentPod } from '../../operator/kube/agent-pod.ts';
 import type { Resource } from '../../operator/kube/api-client.ts';
+import { type PodSelection, selectPods } from '../../operator/kube/policies/pod-selection.ts';
 import { readPolicyResource } from '../../operator/kube/policy-resource.ts';
-import { selectPods } from '../../operator/kube/policy-status.ts';
 import type { Snapshot } from './check.ts';
 
 /** A policy that this version understands. */
-export type SelectingPolicy = {
+export type SelectingPolicy = PodSelection<AgentPod> & {
   readonly resource: Resource;
   readonly policy: Policy;
-  readonly pods: readonly AgentPod[];
 };
 
 /** Valid policies with the pods that each selects, those that start or have ended too: an agent may run once an hour. */
@@ -24,6 +23,6 @@ export function selectingPolicies({ policies, pods, namespaces }: Snapshot): rea
   return policies.flatMap((resource) => {
     const { parsed } = readPolicyResource(resource.kind as PolicyKind, resource);
     if (parsed.kind === 'invalid') return [];
-    return [{ resource, policy: parsed.policy, pods: selectPods(parsed.policy, view) }];
+    return [{ resource, policy: parsed.policy, ...selectPods(parsed.policy, view) }];
   });
 }

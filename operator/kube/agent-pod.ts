@@ -5,6 +5,7 @@ import type { Labels } from '../../core/policy/selector.ts';
 import { UNGOVERNED } from '../inject/injection.ts';
 import { SIDECAR } from '../inject/sidecar-container.ts';
 import type { Resource } from './api-client.ts';
+import { type PodRole, readPodRole } from './pods/pod-role.ts';
 
 export type AgentPod = {
   readonly namespace: string;
@@ -13,6 +14,8 @@ export type AgentPod = {
   readonly labels: Labels;
   /** Has it a sidecar? */
   readonly isInjected: boolean;
+  /** Of a pod without one. */
+  readonly role?: PodRole;
   /** Can its agent make calls now? One that has not started, is ending or has ended makes none. */
   readonly isRunning: boolean;
   /** All its containers have stopped for good. */
@@ -42,6 +45,7 @@ export function readAgentPod({ metadata, spec, status }: Resource): AgentPod {
     uid: String(uid),
     labels: mapOf(labels) as Labels, // The API server takes only strings.
     isInjected,
+    ...(!isInjected && { role: readPodRole({ metadata, spec }) }),
     isRunning: hasStarted && deletionTimestamp === undefined,
     hasEnded,
     ungoverned: typeof ungoverned === 'string' ? ungoverned : undefined,

@@ -4,23 +4,17 @@ import { listOf, mapOf } from '../../core/policy/finding.ts';
 import { isShareable } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { describeProblem } from '../../core/policy/problem.ts';
-import { holdsFor, type Labels } from '../../core/policy/selector.ts';
 import { shardOf } from '../../core/quota/shard.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { AgentPod } from './agent-pod.ts';
 import type { Resource } from './api-client.ts';
+import { type PodSelection, type SelectablePods, selectPods } from './policies/pod-selection.ts';
 import type { PolicyResource } from './policy-resource.ts';
 
 /** A pod that runs. */
 export type RunningPod = AgentPod & {
   /** Revision of the policies that its sidecar enforces; 0 for none. */
   readonly enforced: number;
-};
-
-/** Both by namespace. */
-export type SelectablePods<Pod extends AgentPod> = {
-  readonly pods: ReadonlyMap<string, readonly Pod[]>;
-  readonly namespaceLabels: ReadonlyMap<string, Labels>;
 };
 
 /** What is known of the cluster. */
@@ -59,17 +53,20 @@ const MAX_MESSAGE = 8_192;
 /** Names in a message. */
 const MAX_NAMED = 3;
 
+const NO_PODS: PodSelection<RunningPod> = { pods: [], leftOut: [], bareNamespaces: [] };
+
 /** The status of a policy as it should be now. */
 export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wallMs: number): PolicyStatus {
   const { parsed, generation } = resource;
   const revision = parsed.kind === 'valid' ? toRevision(resource, view) : undefined;
-  const pods = parsed.kind === 'valid' ? selectPods(parsed.policy, view) : [];
+  const selection = parsed.kind === 'valid' ? selectPods(parsed.policy, view) : NO_PODS;
+  const { pods } = selection;
   const injected = pods.filter(({ isInjected }) => isInjected);
   const late = injected.filter(({ enforced }) => enforced < (revision ?? Number.POSITIVE_INFINITY));
   const verdicts = {
     Accepted: toAccepted(resource),
     Published: toPublished(resource, revision),
-    Enforced: toEnforced(resource, revision, { pods, late }, view),
+    Enforced: toEnforced(resource, revision, { ...selection, late }, view),
   };
   const conditions = Object.entries({ ...verdicts, Ready: toReady(verdicts) }).map(([type, verdict]) => ({
     ...{
@@ -96,17 +93,6 @@ function toRevision({ text, generation, status }: PolicyResource, view: ClusterV
   return known === undefined || told === undefined ? undefined : Math.min(known, told);
 }
 
-/** Without a selector a policy is for agents, which are the pods that have a sidecar. */
-export function selectPods<Pod extends AgentPod>(
-  { namespace, selector, namespaceSelector }: Policy,
-  { pods, namespaceLabels }: SelectablePods<Pod>,
-): readonly Pod[] {
-  return (namespace === undefined ? [...pods.keys()] : [namespace])
-    .filter((each) => holdsFor(namespaceSelector, namespaceLabels.get(each) ?? {}))
-    .flatMap((each) => pods.get(each) ?? [])
-    .filter((pod) => (selector.length > 0 ? holdsFor(selector, pod.labels) : pod.isInjected));
-}
-
 function toAccepted({ parsed }: PolicyResource): Verdict {
   if (parsed.kind === 'valid')
     return { status: 'True', reason: 'Valid', message: parsed.warnings.join('; ') };
@@ -125,22 +111,23 @@ function toPublished({ parsed }: PolicyResource, revision: number | undefined): 
     : { status: 'False', reason: 'NotAccepted', message: 'it is not valid' };
 }
 
-type Selected = { readonly pods: readonly AgentPod[]; readonly late: readonly AgentPod[] };
+type Selected = PodSelection<AgentPod> & { readonly late: readonly AgentPod[] };
 
 function toEnforced(
   resource: PolicyResource,
   revision: number | undefined,
-  { pods, late }: Selected,
+  { pods, late, ...rest }: Selected,
   view: ClusterView,
 ): Verdict {
   const { parsed } = resource;
   if (parsed.kind === 'invalid') return { ...toAccepted(resource), reason: 'NotAccepted' };
   if (revision === undefined)
     return { status: 'Unknown', reason: 'NotPublished', message: 'it is not published yet' };
-  if (pods.length === 0) return { status: 'Unknown', reason: 'NoPods', message: 'it selects no running pod' };
+  if (pods.length === 0)
+    return { status: 'Unknown', reason: 'NoPods', message: `it selects no running pod${toRemarks(rest)}` };
   const bare = pods.filter(({ isInjected }) => !isInjected);
   if (bare.length > 0) {
-    const message = `${bare.length} of ${pods.length} pods have no sidecar: ${namesOf(bare)}. Label the namespace flyball.dev/inject=enabled and start them anew`;
+    const message = `${bare.length} of ${pods.length} pods have no sidecar: ${namesOf(bare)}${toRemarks(rest)}. ${INJECT}`;
     return { status: 'False', reason: 'PodsNotInjected', message };
   }
   const leaking = pods.filter(({ ungoverned }) => ungoverned !== undefined);
@@ -158,8 +145,31 @@ function toEnforced(
     };
   return parsed.policy.mode === 'Shadow'
     ? { status: 'False', reason: 'Shadow', message: `${enforcing}; mode Shadow records and refuses nothing` }
-    : { status: 'True', reason: 'Enforced', message: enforcing };
+    : { status: 'True', reason: 'Enforced', message: `${enforcing}${toRemarks(rest)}` };
 }
+
+const INJECT =
+  'Label the namespace flyball.dev/inject=enabled and restart these pods. Label those that are no agents flyball.dev/inject=disabled instead';
+
+/** What the policy matches and does not govern; '' for nothing. No numbers: the status would be written for every pod of a cluster. */
+function toRemarks({ leftOut, bareNamespaces }: Omit<PodSelection<AgentPod>, 'pods'>): string {
+  const kinds = Object.entries(LEFT_OUT)
+    .filter(([role]) => leftOut.some((pod) => pod.role === role))
+    .map(([, words]) => words);
+  const where = bareNamespaces.length === 1 ? 'the namespace' : 'the namespaces';
+  return [
+    bareNamespaces.length === 0 ? '' : `; no pod has a sidecar in ${where} ${someOf(bareNamespaces)}`,
+    kinds.length === 0 ? '' : `; left out: ${[...new Set(kinds)].join(', ')}`,
+  ].join('');
+}
+
+const LEFT_OUT = {
+  'opted-out': 'pods that opted out',
+  // Only the label of its namespace leaves an agent out.
+  agent: 'pods that opted out',
+  database: 'databases',
+  unknown: 'pods that ask for no sidecar',
+} as const;
 
 const OWNER_MISSING: Verdict = {
   status: 'False',
@@ -182,8 +192,12 @@ function toReady(verdicts: Readonly<Record<'Accepted' | 'Published' | 'Enforced'
 }
 
 function namesOf(pods: readonly AgentPod[]): string {
-  const named = pods.slice(0, MAX_NAMED).map(({ namespace, name }) => `${namespace}/${name}`);
-  return [...named, ...(pods.length > MAX_NAMED ? [`and ${pods.length - MAX_NAMED} more`] : [])].join(', ');
+  return someOf(pods.map(({ namespace, name }) => `${namespace}/${name}`));
+}
+
+function someOf(names: readonly string[]): string {
+  const more = names.length > MAX_NAMED ? [`and ${names.length - MAX_NAMED} more`] : [];
+  return [...names.slice(0, MAX_NAMED), ...more].join(', ');
 }
 
 /** What a status says of one type; nothing where it does not. */

@@ -23,6 +23,7 @@ const COLUMNS = [
   { name: 'Mode', type: 'string', jsonPath: '.spec.mode' },
   { name: 'Enforced', type: 'string', jsonPath: '.status.conditions[?(@.type=="Enforced")].status' },
   { name: 'Pods', type: 'integer', jsonPath: '.status.targets.pods' },
+  { name: 'Reason', type: 'string', jsonPath: '.status.conditions[?(@.type=="Enforced")].reason' },
   { name: 'Age', type: 'date', jsonPath: '.metadata.creationTimestamp' },
 ];
 

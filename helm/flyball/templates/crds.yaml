@@ -36,6 +36,9 @@ spec:
         - name: Pods
           type: integer
           jsonPath: .status.targets.pods
+        - name: Reason
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Enforced")].reason
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
@@ -895,6 +898,9 @@ spec:
         - name: Pods
           type: integer
           jsonPath: .status.targets.pods
+        - name: Reason
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Enforced")].reason
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp

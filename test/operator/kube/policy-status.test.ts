@@ -123,12 +123,12 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     },
   ],
   [
-    'only pods without a sidecar run, and it is for agents',
+    'only pods without a sidecar run, and it has no selector',
     allow(1),
     viewOf(pod('a', { isInjected: false })),
     {
-      conditions: ['True Valid', 'True Published', 'Unknown NoPods', 'True NoPods'],
-      message: /no running pod/,
+      conditions: ['True Valid', 'True Published', 'False PodsNotInjected', 'False PodsNotInjected'],
+      message: /no pod has a sidecar in the namespace agents/,
     },
   ],
   [

@@ -1,0 +1,55 @@
+// What a pod says, or shows, about whether it needs a sidecar.
+
+import { listOf, mapOf } from '../../../core/policy/finding.ts';
+import type { Labels } from '../../../core/policy/selector.ts';
+import { POD_KEYS, readPodKey } from '../../inject/pod-keys.ts';
+import type { Resource } from '../api-client.ts';
+
+/**
+ * `opted-in`, `opted-out`: by its own label or annotation; Flyball's own pods opt out. `system`: it can never get a sidecar.
+ * `agent`: it has a variable of a model provider. `database`: by its first container. `unknown`: nothing shows what it is.
+ */
+export type PodRole = 'opted-in' | 'opted-out' | 'system' | 'agent' | 'database' | 'unknown';
+
+const PROVIDER_VARIABLE = /(?:^|_)(?:OPENAI|ANTHROPIC|GEMINI)_/;
+
+/** The last part of the name of an image. Whole names only: `postgres-agent` may well be an agent. */
+const DATABASE_IMAGES: ReadonlySet<string> = new Set([
+  ...['postgres', 'postgresql', 'pgvector', 'timescaledb', 'mysql', 'mariadb', 'cockroach'],
+  ...['redis', 'redis-stack-server', 'valkey', 'memcached', 'etcd', 'mongo', 'mongodb', 'cassandra'],
+  ...['elasticsearch', 'opensearch', 'clickhouse-server', 'neo4j', 'qdrant', 'weaviate', 'milvus', 'chroma'],
+]);
+
+/** Of PostgreSQL, MySQL, SQL Server, Redis, Memcached, MongoDB and Cassandra, whatever their image is called. */
+const DATABASE_PORTS: ReadonlySet<unknown> = new Set([5432, 3306, 1433, 6379, 11_211, 27_017, 9042]);
+
+/** Reads a pod as the API server has it. */
+export function readPodRole({ metadata, spec }: Resource): PodRole {
+  const { namespace, labels, annotations } = mapOf(metadata);
+  if (namespace === 'kube-system' || 'kubernetes.io/config.mirror' in mapOf(annotations)) return 'system';
+  // The API server takes only strings.
+  const wish = readWish(mapOf(labels) as Labels, mapOf(annotations) as Labels);
+  if (wish !== undefined) return wish;
+  const containers = listOf(mapOf(spec).containers).map(mapOf);
+  const variables = containers.flatMap(({ env }) => listOf(env).map(mapOf));
+  if (variables.some(({ name }) => PROVIDER_VARIABLE.test(String(name)))) return 'agent';
+  return isDatabase(containers[0] ?? {}) ? 'database' : 'unknown';
+}
+
+/** A value that is not valid opts nobody out. */
+function readWish(labels: Labels, annotations: Labels): PodRole | undefined {
+  const label = readPodKey(POD_KEYS.injectLabel, labels);
+  const annotation = readPodKey(POD_KEYS.inject, annotations);
+  if (label === undefined && annotation === undefined) return undefined;
+  const saysNo = [label, annotation].some(
+    (read) => read?.kind === 'valid' && (read.value === 'disabled' || read.value === false),
+  );
+  return saysNo ? 'opted-out' : 'opted-in';
+}
+
+function isDatabase({ image, ports }: Resource): boolean {
+  const [name = ''] = String(image).split('/').at(-1)?.split(/[:@]/) ?? [];
+  return (
+    DATABASE_IMAGES.has(name) || listOf(ports).some((port) => DATABASE_PORTS.has(mapOf(port).containerPort))
+  );
+}

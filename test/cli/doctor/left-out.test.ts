@@ -1,0 +1,16 @@
+// What the doctor does not ask people to restart.
+
+import { expect, it } from 'vitest';
+import { diagnose } from '../../../cli/doctor/checks.ts';
+import { barePod, HEALTHY } from './healthy-cluster.ts';
+
+const DATABASE = { ...barePod(), spec: { containers: [{ name: 'db', image: 'postgres:17' }] } };
+const OPTED_OUT = barePod({ labels: { 'flyball.dev/inject': 'disabled' } });
+const OWN = HEALTHY.pods.filter(({ metadata }) => metadata.namespace === 'flyball');
+
+it.each([
+  ['labelled', HEALTHY.namespaces],
+  ['not labelled', []],
+])('a database and a pod that opted out are no findings where a policy selects them and the namespace is %s', (_, namespaces) => {
+  expect(diagnose({ ...HEALTHY, namespaces, pods: [...OWN, DATABASE, OPTED_OUT] })).toEqual([]);
+});
