@@ -8,6 +8,7 @@ import { type Injection, injectSidecar } from '../inject/injection.ts';
 import type { InjectionSettings } from '../inject/injection-settings.ts';
 import type { Pod } from '../inject/pod.ts';
 import type { Admission, AdmissionRequest } from './admission-server.ts';
+import { readAgentPod } from './agent-pod.ts';
 import type { Resource } from './api-client.ts';
 import type { EventObject, Events } from './events.ts';
 import type { OperatorMetrics } from './metrics.ts';
@@ -43,7 +44,8 @@ export class PodAdmission {
           .ensure(namespace, clock.nowMs())
           .catch((error: unknown) => log.warn('sidecars find no certificates', { name: namespace, error }));
       this.#tell(injection, namespace, object);
-      metrics.injections.at({ outcome: injection.kind }).add(1);
+      // The API server asks again about a pod that has just got its sidecar, once anybody else has changed it.
+      if (!readAgentPod(object).isInjected) metrics.injections.at({ outcome: injection.kind }).add(1);
     }
     return toAdmission(injection);
   }

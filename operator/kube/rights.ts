@@ -3,6 +3,7 @@
 import { mapOf } from '../../core/policy/finding.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { CA_CONFIG_MAP } from '../inject/sidecar-container.ts';
+import { uninstallHookOf } from './admission/uninstall-admission.ts';
 import type { ApiClient } from './api-client.ts';
 import type { OperatorSettings } from './operator-settings.ts';
 import { secretsOf } from './owner.ts';
@@ -59,6 +60,7 @@ export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Ri
         ...{ group: '', resources: ['secrets'], names: secretsOf({ ownEtcd }) },
         verbs: ['get', 'update', 'patch', 'delete'],
       },
+      { group: '', resources: ['configmaps'], names: [uninstallHookOf(service)], verbs: ['get'] },
     ],
   };
 }
@@ -70,7 +72,10 @@ export async function checkRights(client: Pick<ApiClient, 'send'>, installed: In
     ...cluster
       .filter((right) => right !== READ_NODES && right !== REVIEW_ACCESS)
       .flatMap((right) => toQuestions(right)),
-    ...own.flatMap((right) => toQuestions(right, installed.namespace)),
+    // Earlier charts have no uninstall hook.
+    ...own
+      .filter(({ names }) => !names?.includes(uninstallHookOf(installed.service)))
+      .flatMap((right) => toQuestions(right, installed.namespace)),
   ];
   const missing: string[] = [];
   for (const question of wanted) if (!(await isAllowed(client, question))) missing.push(describe(question));

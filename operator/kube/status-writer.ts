@@ -8,7 +8,9 @@ import type { Log } from '../../runtime/log.ts';
 import { toProblem } from '../../runtime/problem.ts';
 import type { ApiClient, Resource } from './api-client.ts';
 import type { Events } from './events.ts';
-import { POLICY_PLURALS, type PolicyResource } from './policy-resource.ts';
+import { applyStatus } from './policies/status-apply.ts';
+import { UNINSTALLED } from './policies/uninstalled-status.ts';
+import type { PolicyResource } from './policy-resource.ts';
 import { type ClusterView, conditionOf, type PolicyStatus, toPolicyStatus } from './policy-status.ts';
 
 export type StatusWriterOptions = {
@@ -35,6 +37,9 @@ const MAX_WRITES = 10;
  */
 const SURE_MS = 60_000;
 
+/** An operator that still runs so long after an uninstall began was not uninstalled after all. */
+const UNINSTALL_MS = 120_000;
+
 /** Looks until it is closed. */
 export class StatusWriter {
   readonly #options: StatusWriterOptions;
@@ -43,10 +48,12 @@ export class StatusWriter {
   readonly #written = new Map<string, Written>();
   /** Every policy said what it should when this was known. */
   #settled: ClusterView | undefined;
+  readonly #startedWallMs: number;
   readonly #ended: Promise<void>;
 
   constructor(options: StatusWriterOptions) {
     this.#options = options;
+    this.#startedWallMs = options.clock.wallMs();
     this.#ended = this.#run();
   }
 
@@ -80,10 +87,20 @@ export class StatusWriter {
     this.#forget(view);
     const wrong = view.policies.flatMap((policy) => this.#findWrong(policy, view));
     const surePastMs = this.#options.clock.nowMs() - SURE_MS;
-    const due = wrong.filter(({ text, last }) => last?.text !== text || last.atMs < surePastMs);
+    const due = wrong
+      .filter(({ policy }) => !this.#isUninstalling(policy))
+      .filter(({ text, last }) => last?.text !== text || last.atMs < surePastMs);
     for (let at = 0; at < due.length && !this.#stopped.signal.aborted; at += MAX_WRITES)
       await Promise.all(due.slice(at, at + MAX_WRITES).map((each) => this.#write(each)));
     if (wrong.length === 0) this.#settled = view;
+  }
+
+  /** Of this installation, and not of an earlier one. Times in a status are whole seconds. */
+  #isUninstalling({ status }: PolicyResource): boolean {
+    const { reason, lastTransitionTime } = conditionOf(status, 'Enforced');
+    const sinceMs = Date.parse(String(lastTransitionTime));
+    const isRecent = Math.abs(this.#options.clock.wallMs() - sinceMs) < UNINSTALL_MS;
+    return reason === UNINSTALLED && isRecent && sinceMs + 1_000 > this.#startedWallMs;
   }
 
   /** What was written for policies that are gone. */
@@ -95,20 +112,16 @@ export class StatusWriter {
   /** Nothing for a policy that says what it should. */
   #findWrong(policy: PolicyResource, view: ClusterView): readonly Wrong[] {
     const last = this.#written.get(policy.uid);
-    const before = last?.status ?? policy.status;
+    const isUninstalled = conditionOf(policy.status, 'Enforced').reason === UNINSTALLED;
+    const before = isUninstalled ? policy.status : (last?.status ?? policy.status);
     const status = toPolicyStatus({ ...policy, status: before }, view, this.#options.clock.wallMs());
     const text = meaningOf(status);
     return text === meaningOf(policy.status) ? [] : [{ policy, before, status, text, last }];
   }
 
   async #write({ policy, before, status, text }: Wrong): Promise<void> {
-    const { kind, namespace, name, uid } = policy;
-    const place = namespace === undefined ? '' : `namespaces/${namespace}/`;
-    const path = `/apis/${API_VERSION}/${place}${POLICY_PLURALS[kind]}/${name}/status`;
-    // One of the same name that was made meanwhile is another policy.
-    const metadata = { name, uid, ...(namespace !== undefined && { namespace }) };
     try {
-      await this.#options.client.apply(path, { apiVersion: API_VERSION, kind, metadata, status });
+      await applyStatus(this.#options.client, policy, status);
       this.#tell(policy, before, status);
     } catch (error) {
       const { code, meaning } = toProblem(error);
@@ -116,7 +129,7 @@ export class StatusWriter {
       if (meaning.retryable && !isGone) throw error;
       if (!isGone) this.#options.log.warn('the status of a policy was refused', { policy: policy.id, error });
     }
-    this.#written.set(uid, { status, text, atMs: this.#options.clock.nowMs() });
+    this.#written.set(policy.uid, { status, text, atMs: this.#options.clock.nowMs() });
   }
 
   /** Says whether it is enforced, and from when not. */

@@ -5,6 +5,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { InjectionSettings } from '../inject/injection-settings.ts';
+import { admitUninstall } from './admission/uninstall-admission.ts';
 import { AdmissionServer } from './admission-server.ts';
 import type { ApiClient } from './api-client.ts';
 import type { Certificates } from './certificates.ts';
@@ -59,7 +60,11 @@ export async function serveWebhooks(parts: WebhookParts): Promise<void> {
   const changes = new PolicyAdmission({ deletions, clock, log, exists, secrets: () => certificates.secrets });
   const server = new AdmissionServer({
     ...{ certificate: certificates.own, clock, log, metrics },
-    handlers: { '/pods': (request) => pods.admit(request), '/policies': (request) => changes.admit(request) },
+    handlers: {
+      '/pods': (request) => pods.admit(request),
+      '/policies': (request) => changes.admit(request),
+      '/uninstall': (request) => admitUninstall(request, parts),
+    },
   });
   await server.listen(settings.webhook);
   lifecycle.onStop('admission server', () => server.close(CLOSE_GRACE_MS), CLOSE_GRACE_MS);

@@ -49,7 +49,11 @@ export async function startWebhook(server: ApiServer): Promise<AdmissionServer> 
   const webhook = new AdmissionServer({
     certificate: await issue(authority, { names: ['127.0.0.1'], lastsMs: HOUR_MS }, clock.wallMs()),
     ...{ clock, log: SILENT, metrics: createInstruments(OPERATOR_METRICS, createTelemetry(clock)) },
-    handlers: { '/pods': async () => ({}), '/policies': (request) => policies.admit(request) },
+    handlers: {
+      '/pods': async () => ({}),
+      '/policies': (request) => policies.admit(request),
+      '/uninstall': async () => ({}),
+    },
   });
   const host = '127.0.0.1';
   const port = await webhook.listen({ host, port: 0 });

@@ -80,6 +80,11 @@ rules:
   resources: [secrets]
   resourceNames: [flyball-authority{{ if not .Values.etcd.endpoints }}, {{ .Release.Name }}-etcd{{ end }}]
   verbs: [get, update, patch, delete]
+# Proves that Helm uninstalls.
+- apiGroups: ['']
+  resources: [configmaps]
+  resourceNames: [{{ .Release.Name }}-uninstall]
+  verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

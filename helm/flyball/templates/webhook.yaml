@@ -47,3 +47,13 @@ webhooks:
     operations: [CREATE, UPDATE, DELETE]
     resources: [ratelimitpolicies, clusterratelimitpolicies]
   clientConfig: {service: {namespace: {{ .Release.Namespace }}, name: {{ .Release.Name }}, path: /policies}}
+# The hook of `helm uninstall`: policies must not go on saying that they are enforced.
+- name: uninstall.flyball.dev
+  admissionReviewVersions: [v1]
+  sideEffects: NoneOnDryRun
+  timeoutSeconds: 20
+  failurePolicy: Ignore
+  rules: [{apiGroups: [''], apiVersions: [v1], operations: [DELETE], resources: [configmaps]}]
+  clientConfig: {service: {namespace: {{ .Release.Namespace }}, name: {{ .Release.Name }}, path: /uninstall}}
+  namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ .Release.Namespace | quote }}}}
+  objectSelector: {matchLabels: {app.kubernetes.io/name: flyball, app.kubernetes.io/component: uninstall}}

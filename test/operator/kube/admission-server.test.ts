@@ -22,6 +22,7 @@ beforeEach(async () => {
     ...{ clock, log: SILENT, metrics: createInstruments(OPERATOR_METRICS, telemetry) },
     handlers: {
       '/pods': async ({ name }) => ({ warnings: [`it is called ${name}`] }),
+      '/uninstall': async () => ({}),
       '/policies': () => Promise.reject(new Error('a fault of ours')),
     },
   });

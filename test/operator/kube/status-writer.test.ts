@@ -5,6 +5,7 @@ import { ClusterPolicies } from '../../../operator/kube/cluster-policies.ts';
 import { ClusterViewer } from '../../../operator/kube/cluster-view.ts';
 import { ClusterWatch } from '../../../operator/kube/cluster-watch.ts';
 import type { EventText } from '../../../operator/kube/events.ts';
+import { toUninstalledStatus } from '../../../operator/kube/policies/uninstalled-status.ts';
 import { StatusWriter } from '../../../operator/kube/status-writer.ts';
 import type { RegistryState } from '../../../operator/registry/registry.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
@@ -86,7 +87,7 @@ describe('the status of policies', () => {
     startWriter();
     await untilWritten('a');
     expect(reasonOf('a')).toBe('NoPods');
-    api.put('/api/v1/namespaces/agents/pods/other', { status: { phase: 'Running' } });
+    api.put('/api/v1/namespaces/others/pods/other', { status: { phase: 'Running' } });
     await lookAgain('b');
     expect(written()).toEqual(['a', 'b']);
     api.put(policyAt('a'), { ...api.at(policyAt('a')), ...allow(2) });
@@ -121,6 +122,17 @@ describe('the status of policies', () => {
     await lookAgain('b');
     await until(() => reasonOf('b'), Boolean);
     expect(written().filter((name) => name === 'a')).toEqual(['a']);
+  });
+
+  it('stays Uninstalled for two minutes, unless that is of an earlier installation', async () => {
+    api.put(policyAt('earlier'), { ...allow(1), status: toUninstalledStatus(1, clock.wallMs() - 5_000) });
+    api.put(policyAt('a'), { ...allow(1), status: toUninstalledStatus(1, clock.wallMs()) });
+    startWriter();
+    await untilWritten('earlier');
+    await lookAgain('b');
+    expect(reasonOf('a')).toBe('Uninstalled');
+    clock.advance(121_000);
+    await untilWritten('a');
   });
 
   it('is not fought over with somebody else who writes it', async () => {
