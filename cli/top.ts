@@ -105,9 +105,8 @@ export function watchSidecar(base: URL, asJson: boolean): () => Promise<Seen> {
   const rates = new UseRates();
   const root = new URL('/', base);
   return async () => {
-    const asked = await ask(root, '/v1/top');
-    if (asked.kind !== 'answered' || !isTopView(asked.body)) return { kind: 'silent' };
-    const view = asked.body;
+    const view = await askSidecar(root);
+    if (view === undefined) return { kind: 'silent' };
     rates.add(view);
     const today = view.hasHistory ? await askSpentToday(sidecarHistory(root, TODAY_TIMEOUT_MS)) : undefined;
     if (!asJson)
@@ -121,6 +120,12 @@ export function watchSidecar(base: URL, asJson: boolean): () => Promise<Seen> {
     const agents = view.agents.map((agent) => ({ ...agent, ...rates.of(agent.agent) }));
     return { kind: 'seen', lines: [JSON.stringify({ ...view, agents, today })] };
   };
+}
+
+/** Undefined where no sidecar answers there. */
+export async function askSidecar(root: URL): Promise<TopView | undefined> {
+  const asked = await ask(root, '/v1/top');
+  return asked.kind === 'answered' && isTopView(asked.body) ? asked.body : undefined;
 }
 
 function watchCluster(addresses: readonly URL[], asJson: boolean): () => Promise<Seen> {

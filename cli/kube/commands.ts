@@ -10,6 +10,7 @@ import { clusterInject } from './inject.ts';
 import { clusterPage } from './page.ts';
 import { clusterResume, clusterStop, clusterStops } from './stop.ts';
 import { clusterTop } from './top.ts';
+import { clusterUninstall } from './uninstall.ts';
 import { clusterUpgrade } from './upgrade.ts';
 import { clusterUsage } from './usage.ts';
 
@@ -22,6 +23,6 @@ export const KUBECTL_FLYBALL: Program = {
     ...[clusterStop, clusterResume, clusterStops],
     ...[clusterApprovals, clusterApprove, clusterDeny],
     ...[clusterBudget, clusterUsage, clusterPage],
-    ...[clusterInject, clusterUpgrade, clusterAudit],
+    ...[clusterInject, clusterUpgrade, clusterUninstall, clusterAudit],
   ] as unknown as readonly Command[],
 };

@@ -66,6 +66,12 @@ export class Kubectl {
     return (JSON.parse(text) as { readonly items: readonly Item[] }).items; // The API server's form.
   }
 
+  /** Those of one type in one namespace: that needs rights there alone. */
+  async listIn<Item>(namespace: string, type: string): Promise<readonly Item[]> {
+    const text = await this.run('get', type, '--namespace', namespace, '-o', 'json');
+    return (JSON.parse(text) as { readonly items: readonly Item[] }).items; // The API server's form.
+  }
+
   /** The user as the cluster knows them, or else as this machine does. Never rejects. */
   currentUser(): Promise<string> {
     return this.run('auth', 'whoami', '-o', 'jsonpath={.status.userInfo.username}').catch(systemUser);

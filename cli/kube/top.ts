@@ -1,28 +1,42 @@
-// `kubectl flyball top`: how the limits stand that the pods of a cluster share.
+// `kubectl flyball top`: how the limits stand that the pods of a cluster share, or those of one namespace.
 
 import { Problem } from '../../runtime/problem.ts';
-import { EXIT } from '../command.ts';
+import { EXIT, type Invocation } from '../command.ts';
 import { OPERATOR_PORTS } from '../doctor/parts.ts';
-import { lookAtCluster, SHOWN_SETTINGS, showTop } from '../top.ts';
+import { lookAtCluster, type Seen, SHOWN_SETTINGS, showTop } from '../top.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { findInstallation } from './installation.ts';
-import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
+import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
+import { NamespaceSidecars } from './namespace-sidecars.ts';
+import { namespacePage } from './namespace-view.ts';
 import { PortForward } from './port-forward.ts';
+
+const TABLE = {
+  namespace: {
+    ...NAMESPACE_SETTING,
+    doc: 'Only this namespace, as its sidecars see it; by default the whole cluster.',
+  },
+  ...SHOWN_SETTINGS,
+  ...KUBECTL_SETTINGS,
+} as const;
 
 export const clusterTop = clusterCommand({
   name: 'top',
   summary: 'live use: shared limits, and which sidecar has what of them',
-  usage: ['top [--once] [--json]'],
+  usage: ['top [-n NAMESPACE] [--once] [--json]'],
   description:
     'Shows the limits that the pods of the cluster share, the most used first: how they stand, who has what of them, and who\n' +
-    'is missing; each second anew, until Ctrl-C. It asks every operator, by ports that kubectl forwards.',
+    'is missing; each second anew, until Ctrl-C. It asks every operator, by ports that kubectl forwards.\n' +
+    'With -n it shows the agents and limits of one namespace. It asks up to 20 sidecars there, and needs no right elsewhere.',
   examples: [
     ['kubectl flyball top', 'the current cluster'],
+    ['kubectl flyball top -n agents', 'with the role edit in that namespace'],
     ['kubectl flyball top --once --json | jq .limits', 'for a script'],
   ],
-  table: { ...SHOWN_SETTINGS, ...KUBECTL_SETTINGS },
+  table: TABLE,
   run: async ({ settings, words, terminal }) => {
     if (words.length > 0) throw new Problem('INVALID', `what is "${words[0]}"? For one pod: explain POD`);
+    if (settings.namespace !== undefined) return showNamespace(settings.namespace, { settings, terminal });
     const operators = new Operators(new Kubectl(settings));
     try {
       const look = async () => lookAtCluster(await operators.addresses(), settings.json);
@@ -33,6 +47,24 @@ export const clusterTop = clusterCommand({
     }
   },
 });
+
+async function showNamespace(
+  namespace: string,
+  { settings, terminal }: Pick<Invocation<typeof TABLE>, 'settings' | 'terminal'>,
+): Promise<number> {
+  const sidecars = new NamespaceSidecars(new Kubectl(settings), namespace);
+  const look = async (): Promise<Seen> => {
+    const view = await sidecars.look();
+    if (view === undefined) return { kind: 'silent' };
+    return { kind: 'seen', lines: settings.json ? [JSON.stringify(view)] : namespacePage(view) };
+  };
+  try {
+    if (await showTop(look, settings, terminal)) return EXIT.ok;
+    throw new Problem('UNAVAILABLE', `no sidecar in ${namespace} answers: kubectl get pods -n ${namespace}`);
+  } finally {
+    sidecars.close();
+  }
+}
 
 /** The health ports of all operators, on this machine. */
 class Operators {

@@ -1,0 +1,87 @@
+// The sidecars of one namespace, reached with rights in that namespace alone: to list its pods, and to forward their ports.
+
+import { Problem } from '../../runtime/problem.ts';
+import { CALL_PORT } from '../../wire/ports.ts';
+import { byWorkload, governedPods } from '../doctor/parts.ts';
+import type { PodResource } from '../doctor/resources.ts';
+import { askSidecar } from '../top.ts';
+import { UseRates } from '../use-rates.ts';
+import type { Kubectl } from './kubectl.ts';
+import { type NamespaceView, type SidecarView, toNamespaceView } from './namespace-view.ts';
+import { PortForward } from './port-forward.ts';
+
+/** Each takes a process of kubectl. */
+const MAX_SIDECARS = 20;
+
+/** Between two searches for new pods. */
+const SEARCH_MS = 10_000;
+
+type Reached = { readonly forward: PortForward; readonly rates: UseRates };
+
+export class NamespaceSidecars {
+  readonly #kubectl: Kubectl;
+  readonly #namespace: string;
+  /** By pod. */
+  readonly #reached = new Map<string, Reached>();
+  #running = 0;
+  #searchedMs: number | undefined;
+
+  constructor(kubectl: Kubectl, namespace: string) {
+    this.#kubectl = kubectl;
+    this.#namespace = namespace;
+  }
+
+  /** Undefined where none answers. The first call rejects with a Problem where there is none, or none can be reached. */
+  async look(): Promise<NamespaceView | undefined> {
+    if (this.#searchedMs === undefined) await this.#search();
+    // Whoever has seen the namespace waits until it is back.
+    else if (performance.now() - this.#searchedMs > SEARCH_MS) await this.#search().catch(() => undefined);
+    const views = (await Promise.all([...this.#reached.values()].map(read))).flatMap((view) => view ?? []);
+    return views.length === 0 ? undefined : toNamespaceView(this.#namespace, views, this.#running);
+  }
+
+  close(): void {
+    for (const { forward } of this.#reached.values()) forward.close();
+  }
+
+  async #search(): Promise<void> {
+    this.#searchedMs = performance.now();
+    const namespace = this.#namespace;
+    const names = toRunning(await this.#kubectl.listIn<PodResource>(namespace, 'pods'));
+    this.#running = names.length;
+    for (const [name, { forward }] of this.#reached) {
+      if (forward.isOpen && names.includes(name)) continue;
+      forward.close();
+      this.#reached.delete(name);
+    }
+    if (names.length === 0)
+      throw new Problem('NOT_FOUND', `no pod in the namespace "${namespace}" has a running sidecar`);
+    const others = names
+      .filter((name) => !this.#reached.has(name))
+      .slice(0, MAX_SIDECARS - this.#reached.size);
+    const opened = await Promise.allSettled(
+      others.map(async (name) => {
+        const forward = await PortForward.open(this.#kubectl, { namespace, name, ports: [CALL_PORT] });
+        this.#reached.set(name, { forward, rates: new UseRates() });
+      }),
+    );
+    const failed = opened.find((each) => each.status === 'rejected');
+    if (this.#reached.size === 0 && failed !== undefined) throw failed.reason;
+  }
+}
+
+/** Their names: first one of each workload, then the second of each. */
+function toRunning(pods: readonly PodResource[]): readonly string[] {
+  const running = governedPods({ pods }).filter(({ status }) => status?.state?.running !== undefined);
+  return byWorkload(running.map(({ pod }) => pod))
+    .flatMap((group) => group.pods.map(({ metadata: { name } }, at) => ({ name, at })))
+    .sort((a, b) => a.at - b.at)
+    .map(({ name }) => name);
+}
+
+async function read({ forward, rates }: Reached): Promise<SidecarView | undefined> {
+  const view = await askSidecar(forward.addressOf(CALL_PORT));
+  if (view === undefined) return undefined;
+  rates.add(view);
+  return { ...view, agents: view.agents.map((agent) => ({ ...agent, ...rates.of(agent.agent) })) };
+}

@@ -1,0 +1,79 @@
+// The sidecars of one namespace as one: what `kubectl flyball top -n` shows.
+
+import type { KeyView } from '../../core/limit-view.ts';
+import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
+import { topPage } from '../top-page.ts';
+import type { UseRate } from '../use-rates.ts';
+
+/** What one sidecar says, with the rates of its agents. */
+export type SidecarView = Pick<TopView, 'flyball' | 'revision' | 'limits' | 'omittedKeys'> & {
+  readonly agents: readonly (AgentView & UseRate)[];
+};
+
+export type NamespaceView = SidecarView & {
+  readonly namespace: string;
+  /** Sidecars that run there, and those of them whose figures these are. */
+  readonly sidecars: { readonly running: number; readonly read: number };
+};
+
+/** Agents of one name are added up. Of a key that several sidecars know the fullest counts; version and revision are the oldest. */
+export function toNamespaceView(
+  namespace: string,
+  views: readonly SidecarView[],
+  running: number,
+): NamespaceView {
+  const agents = Map.groupBy(
+    views.flatMap((view) => view.agents),
+    ({ agent }) => agent,
+  );
+  const fullestLast = views.flatMap(({ limits }) => limits).sort((a, b) => a.usedPercent - b.usedPercent);
+  const keys = [...new Map(fullestLast.map((limit) => [idOf(limit, limit.key), limit])).values()];
+  // A sidecar shows a limit without a key until it has met one.
+  const met = new Set(keys.filter(hasKey).map((limit) => idOf(limit, {})));
+  const [oldest] = views.toSorted((a, b) => a.revision - b.revision);
+  return {
+    ...{ namespace, flyball: oldest?.flyball ?? '', revision: oldest?.revision ?? 0 },
+    sidecars: { running, read: views.length },
+    agents: [...agents.keys()].sort().flatMap((name) => agents.get(name)?.reduce(add) ?? []),
+    limits: keys
+      .filter((limit) => hasKey(limit) || !met.has(idOf(limit, {})))
+      .sort((a, b) => b.usedPercent - a.usedPercent),
+    omittedKeys: Math.max(0, ...views.map(({ omittedKeys }) => omittedKeys)),
+  };
+}
+
+/** As that of one sidecar, with a line that says of how many it is. */
+export function namespacePage(view: NamespaceView): readonly string[] {
+  const { running, read } = view.sidecars;
+  const rates = new Map(view.agents.map((each) => [each.agent, each]));
+  const lines = topPage(
+    { ...view, atMs: 0 },
+    (agent) => rates.get(agent) ?? { callsPerSecond: 0, tokensPerMinute: 0 },
+  );
+  const rest =
+    read < running ? '; the others are not in these figures: kubectl flyball explain POD shows one' : '';
+  return lines.toSpliced(1, 0, `${read} of ${running} sidecars read${rest}`);
+}
+
+function add<Row extends object>(sum: Row, row: Row): Row {
+  const added = Object.entries(row).map(([name, value]) => {
+    const before: unknown = Reflect.get(sum, name);
+    return [name, typeof value === 'number' && typeof before === 'number' ? before + value : value];
+  });
+  return Object.fromEntries(added) as Row; // It has the fields of a row.
+}
+
+function hasKey({ key }: KeyView): boolean {
+  return Object.keys(key).length > 0;
+}
+
+function idOf({ policy, limit, windowSeconds, period, verifiedUser }: KeyView, key: KeyView['key']): string {
+  return JSON.stringify([
+    policy,
+    limit,
+    windowSeconds,
+    period,
+    key,
+    Object.keys(key).length > 0 && verifiedUser,
+  ]);
+}

@@ -1,0 +1,21 @@
+// The user's own helm, against the cluster that kubectl was told.
+
+import { execFile } from 'node:child_process';
+import { toPrintable } from '../../../runtime/printable.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import type { Kubectl } from '../kubectl.ts';
+
+const MAX_MESSAGE = 1_024;
+
+/** Rejects with a Problem (UNAVAILABLE) that says what it complains of. */
+export function runHelm({ select }: Kubectl, ...words: readonly string[]): Promise<void> {
+  const where = select.map((word, at) => (at % 2 === 0 && word === '--context' ? '--kube-context' : word));
+  return new Promise((resolve, reject) => {
+    execFile('helm', [...where, ...words], (error, _, complaint) => {
+      if (error === null) return resolve();
+      const said =
+        error.code === 'ENOENT' ? 'it is not there: install it, and put it on the PATH' : complaint.trim();
+      reject(new Problem('UNAVAILABLE', `helm: ${toPrintable(said, MAX_MESSAGE)}`, error));
+    });
+  });
+}

@@ -1,0 +1,113 @@
+// What has to be done to take Flyball out of a cluster, and what cannot be done for people.
+
+import type { Labels } from '../../../core/policy/selector.ts';
+import { POD_KEYS } from '../../../operator/inject/pod-keys.ts';
+import { SIDECAR } from '../../../operator/inject/sidecar-container.ts';
+import type { Resource } from '../../../operator/kube/api-client.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import { byWorkload, governedPods, isOurs, operatorsOf, type PodGroup } from '../../doctor/parts.ts';
+import type {
+  Labelled,
+  PodResource,
+  WebhookConfiguration,
+  WorkloadResource,
+} from '../../doctor/resources.ts';
+
+/** Something that makes pods from a template. */
+export type Controller = WorkloadResource & {
+  readonly metadata: { readonly annotations?: Labels };
+  readonly spec: {
+    readonly paused?: boolean;
+    readonly updateStrategy?: {
+      readonly type?: string;
+      readonly rollingUpdate?: { readonly partition?: number };
+    };
+  };
+};
+
+/** The cluster, as far as its removal goes. Each resource has its `kind`. */
+export type RemovalSurvey = {
+  readonly namespaces: readonly Labelled[];
+  readonly pods: readonly PodResource[];
+  readonly controllers: readonly Controller[];
+  readonly webhookConfigurations: readonly WebhookConfiguration[];
+  readonly policies: readonly Resource[];
+};
+
+/** `rollout`: its controller replaces the pods. `delete`: they are deleted one by one, and it makes others. */
+export type Restart = PodGroup & { readonly way: 'rollout' | 'delete' };
+
+export type RemovalPlan = {
+  /** With the keys of the labels that go. */
+  readonly namespaces: readonly { readonly name: string; readonly labels: readonly string[] }[];
+  /** Names. They go before the restarts, so that pods which ask for a sidecar themselves get none. */
+  readonly webhookConfigurations: readonly string[];
+  readonly restarts: readonly Restart[];
+  /** Pods that keep their sidecar. `why`: the cause, and the fix. */
+  readonly kept: readonly (PodGroup & { readonly why: string })[];
+  readonly policies: readonly Resource[];
+  /** Undefined where nothing is installed. `release`: undefined where Helm did not install it, or would be made to install it again. */
+  readonly installation: { readonly namespace: string; readonly release: string | undefined } | undefined;
+};
+
+/** The first would deny pods without a sidecar. Labels that opt out stay: they matter again after a new installation. */
+const LABELS: Labels = { 'flyball.dev/enforce': 'true', [POD_KEYS.injectLabel.key]: 'enabled' };
+
+/** Throws a Problem (CONFLICT) where there are several installations. */
+export function planRemoval(survey: RemovalSurvey): RemovalPlan {
+  const { namespaces, controllers, webhookConfigurations, policies } = survey;
+  const byName = new Map(
+    controllers.map((each) => [
+      `${each.metadata.namespace}/${each.kind?.toLowerCase()}/${each.metadata.name}`,
+      each,
+    ]),
+  );
+  const groups = byWorkload(governedPods(survey).map(({ pod }) => pod)).map((group) => ({
+    ...group,
+    ...judge(group, byName.get(`${group.namespace}/${group.workload}`)),
+  }));
+  return {
+    namespaces: namespaces
+      .map(({ metadata: { name, labels = {} } }) => ({
+        name,
+        labels: Object.keys(LABELS).filter((key) => labels[key] === LABELS[key]),
+      }))
+      .filter(({ labels }) => labels.length > 0),
+    webhookConfigurations: webhookConfigurations.filter(isOurs).map(({ metadata }) => metadata.name),
+    restarts: groups.filter((group) => 'way' in group),
+    kept: groups.filter((group) => 'why' in group),
+    policies,
+    installation: findRelease(survey),
+  };
+}
+
+function findRelease({ controllers, webhookConfigurations }: RemovalSurvey): RemovalPlan['installation'] {
+  const deployments = controllers.filter(({ kind }) => kind === 'Deployment');
+  const [operator, another]: readonly Controller[] = operatorsOf({ deployments, webhookConfigurations });
+  if (another !== undefined)
+    throw new Problem('CONFLICT', 'Flyball is installed there twice: kubectl flyball doctor says the fix');
+  if (operator === undefined) return undefined;
+  const { namespace = '', labels = {}, annotations = {} } = operator.metadata;
+  const isOfFlux = 'helm.toolkit.fluxcd.io/name' in labels;
+  return { namespace, release: isOfFlux ? undefined : annotations['meta.helm.sh/release-name'] };
+}
+
+function judge(
+  { workload, pods }: PodGroup,
+  controller: Controller | undefined,
+): Pick<Restart, 'way'> | { readonly why: string } {
+  const [kind] = workload.split('/');
+  if (kind === 'pod') return { why: 'nothing would create it again; delete and create it yourself' };
+  if (kind === 'job') return { why: 'a restart would lose its work; let it finish, or create it again' };
+  if (controller === undefined) return { why: 'its controller is not known here; restart it in its own way' };
+  const { template, paused, updateStrategy } = controller.spec;
+  if (template.spec.initContainers?.some(({ name }) => name === SIDECAR))
+    return { why: 'the sidecar is in its template; apply it again without kubectl flyball inject' };
+  if (kind === 'replicaset' || kind === 'replicationcontroller') return { way: 'delete' };
+  if (paused === true) return { why: 'its rollout is paused; resume it, and run this again' };
+  if (updateStrategy?.type === 'OnDelete' || (updateStrategy?.rollingUpdate?.partition ?? 0) > 0)
+    return {
+      why: `its updateStrategy leaves restarts to you; delete its pods, such as ${pods[0].metadata.name}`,
+    };
+  return { way: 'rollout' };
+}

@@ -1,0 +1,72 @@
+// A plan as steps: what is said of each, and how it is done. So a dry run shows exactly what a run does.
+
+import { mapOf } from '../../../core/policy/finding.ts';
+import type { Resource } from '../../../operator/kube/api-client.ts';
+import { toUninstalledStatus } from '../../../operator/kube/policies/uninstalled-status.ts';
+import { countPods } from '../../doctor/parts.ts';
+import { wordsOf } from '../../doctor/policy-words.ts';
+import type { Kubectl } from '../kubectl.ts';
+import { restartAgents } from './agent-restart.ts';
+import { runHelm } from './helm.ts';
+import type { RemovalPlan } from './removal-plan.ts';
+import { findStalePolicies, WEBHOOK_TYPE } from './removal-survey.ts';
+
+/** `run` rejects with a Problem. A step that was done is in no later plan. */
+export type RemovalStep = { readonly words: string; run(): Promise<unknown> };
+
+/** Processes of kubectl at a time. */
+const MAX_PATCHES = 8;
+
+/** In order. The control plane goes last: sidecars need it until their pods are replaced. */
+export function toSteps(plan: RemovalPlan, kubectl: Kubectl, timeoutMs: number): readonly RemovalStep[] {
+  const { namespaces, webhookConfigurations, restarts, policies } = plan;
+  const status = {
+    words: `set ENFORCED of ${policies.length === 1 ? '1 policy' : `${policies.length} policies`} to Unknown`,
+    run: () => markPolicies(kubectl),
+  };
+  return [
+    ...namespaces.map(({ name, labels }) => ({
+      words: `remove ${labels.join(' and ')} from the namespace ${name}`,
+      run: () => kubectl.run('label', 'namespace', name, ...labels.map((key) => `${key}-`)),
+    })),
+    ...webhookConfigurations.map((name) => ({
+      words: `delete the webhook configuration ${name}, so that no new pod gets a sidecar`,
+      run: () => kubectl.run('delete', WEBHOOK_TYPE, name, '--ignore-not-found'),
+    })),
+    ...restarts.map((restart) => ({
+      words: `restart ${restart.workload} in ${restart.namespace} (${countPods(restart.pods)})`,
+      run: () => restartAgents(kubectl, restart, timeoutMs),
+    })),
+    ...(policies.length === 0 ? [] : [status]),
+    ...toUninstall(plan, kubectl, timeoutMs),
+  ];
+}
+
+function toUninstall({ installation }: RemovalPlan, kubectl: Kubectl, timeoutMs: number): RemovalStep[] {
+  if (installation?.release === undefined) return [];
+  const words = ['uninstall', installation.release, '--namespace', installation.namespace];
+  const run = async (): Promise<void> => {
+    await runHelm(kubectl, ...words, '--wait', `--timeout=${timeoutMs}ms`);
+    // An operator may have written after us: one of an earlier version, or one whose clock is not ours.
+    await markPolicies(kubectl);
+  };
+  return [{ words: `helm ${words.join(' ')}`, run }];
+}
+
+async function markPolicies(kubectl: Kubectl): Promise<void> {
+  const mark = (policy: Resource): Promise<string> => {
+    const last = toUninstalledStatus(Number(mapOf(policy.metadata).generation), Date.now());
+    const patch = JSON.stringify({ status: { ...last, revision: null, targets: null } });
+    return kubectl.run(
+      'patch',
+      ...wordsOf(policy).split(' '),
+      '--subresource=status',
+      '--type=merge',
+      '-p',
+      patch,
+    );
+  };
+  const policies = await findStalePolicies(kubectl);
+  for (let at = 0; at < policies.length; at += MAX_PATCHES)
+    await Promise.all(policies.slice(at, at + MAX_PATCHES).map(mark));
+}

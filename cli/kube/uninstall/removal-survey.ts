@@ -1,0 +1,48 @@
+// Reads what a removal is planned from.
+
+import { mapOf } from '../../../core/policy/finding.ts';
+import type { Resource } from '../../../operator/kube/api-client.ts';
+import { UNINSTALLED } from '../../../operator/kube/policies/uninstalled-status.ts';
+import { POLICY_PLURALS } from '../../../operator/kube/policy-resource.ts';
+import { conditionOf } from '../../../operator/kube/policy-status.ts';
+import type { Labelled, PodResource, WebhookConfiguration } from '../../doctor/resources.ts';
+import type { Kubectl } from '../kubectl.ts';
+import type { Controller, RemovalSurvey } from './removal-plan.ts';
+
+export const WEBHOOK_TYPE = 'mutatingwebhookconfigurations.admissionregistration.k8s.io';
+
+const CONTROLLERS = [
+  'deployments.apps',
+  'statefulsets.apps',
+  'daemonsets.apps',
+  'replicasets.apps',
+  'replicationcontrollers',
+];
+
+/** Rejects with the Problems of kubectl. */
+export async function surveyCluster(kubectl: Kubectl): Promise<RemovalSurvey> {
+  const [namespaces, pods, controllers, webhookConfigurations, policies] = await Promise.all([
+    kubectl.list<Labelled>(['namespaces']),
+    kubectl.list<PodResource>(['pods']),
+    kubectl.list<Controller>(CONTROLLERS),
+    kubectl.list<WebhookConfiguration>([WEBHOOK_TYPE]),
+    findStalePolicies(kubectl),
+  ]);
+  return { namespaces, pods, controllers, webhookConfigurations, policies };
+}
+
+/** Those whose status does not say yet that Flyball is uninstalled. Their definitions may be gone. */
+export async function findStalePolicies(kubectl: Kubectl): Promise<readonly Resource[]> {
+  const types = Object.values(POLICY_PLURALS).map((plural) => `${plural}.flyball.dev`);
+  const defined = await kubectl.run(
+    'get',
+    'customresourcedefinitions',
+    ...types,
+    '--ignore-not-found',
+    '-o',
+    'name',
+  );
+  const known = types.filter((type) => defined.includes(`/${type}`));
+  const policies = known.length === 0 ? [] : await kubectl.list<Resource>(known);
+  return policies.filter(({ status }) => conditionOf(mapOf(status), 'Enforced').reason !== UNINSTALLED);
+}
