@@ -5,6 +5,7 @@ import type { NamespaceView } from '../cli/kube/namespace-view.ts';
 import { Installation } from './installation.ts';
 
 const EXAMPLE = new URL('../examples/policies/cluster.yaml', import.meta.url).pathname;
+const CHART = new URL('../helm/flyball', import.meta.url).pathname;
 const SOON = { timeout: 90_000, interval: 500 };
 
 /** Runs its arguments as the service account `dev` of the namespace agents. */
@@ -71,6 +72,18 @@ describe('a cluster with agents, a database and other services', () => {
     expect(await shell('kubectl flyball doctor || true')).not.toMatch(/pod\/(?:db|web)|restart/);
   }, 400_000);
 
+  it('has counted each new pod once, although the API server asks twice', async () => {
+    const scrape = `for pod in $(kubectl get pods -n flyball -l app.kubernetes.io/component=operator -o name); do
+      kubectl get --raw "/api/v1/namespaces/flyball/pods/\${pod#pod/}:15592/proxy/metrics"; done`;
+    const counted = [
+      ...(await shell(scrape)).matchAll(/^flyball_operator_injections_total\{outcome="(\w+)"} (\d+)$/gm),
+    ];
+    const outcomes = counted.flatMap(([, outcome, count]) =>
+      Array.from({ length: Number(count) }, () => outcome),
+    );
+    expect(new Set(outcomes)).toEqual(new Set(['injected']));
+  }, 90_000);
+
   it('shows a namespace to somebody with rights there alone, and no other', async () => {
     await flyball.kubectl('create', 'serviceaccount', 'dev', '-n', 'agents');
     await flyball.kubectl(
@@ -101,6 +114,15 @@ describe('a cluster with agents, a database and other services', () => {
     expect(await columns()).toBe('Unknown Uninstalled, Unknown Uninstalled');
     await flyball.kubectl('wait', 'pod', '--all', '-n', 'flyball', '--for=delete', '--timeout=2m');
     expect(await columns()).toBe('Unknown Uninstalled, Unknown Uninstalled');
+  }, 400_000);
+
+  it('is uninstalled although no operator can start, and the API server counts that for the alert', async () => {
+    const helm = (...words: readonly string[]) => flyball.cluster.run('helm', [...words, '-n', 'flyball']);
+    await helm('install', 'flyball', CHART, '--set', 'image.tag=missing,etcd.image.tag=missing');
+    await flyball.follow('docs/kubernetes.md#remove-only-the-control-plane');
+    const failures = 'apiserver_admission_webhook_fail_open_count{name="uninstall.flyball.dev"';
+    expect(await shell('kubectl get --raw /metrics | grep -F "$1"', failures)).toMatch(/} [1-9]/);
+    await flyball.kubectl('wait', 'pod', '--all', '-n', 'flyball', '--for=delete', '--timeout=2m');
   }, 400_000);
 
   it('has a status again after a new installation', async () => {
