@@ -26,9 +26,9 @@ afterAll(() => {
 
 const inAgents = (...args: readonly string[]): Promise<string> => flyball.kubectl(...args, '-n', 'agents');
 
-/** The pod of workloads.yaml that has no owner, as a file. */
+/** The pod of restarted.yaml that has no owner, as a file. */
 function writePod(): string {
-  const workloads = readFileSync(new URL('manifests/workloads.yaml', import.meta.url), 'utf8');
+  const workloads = readFileSync(new URL('manifests/restarted.yaml', import.meta.url), 'utf8');
   const file = join(folder, 'pod.yaml');
   writeFileSync(file, workloads.split('---\n').at(-1) ?? '');
   return file;
@@ -46,7 +46,7 @@ it('after the restarts of the manual, every kind of workload has a sidecar', {
   const apps = ['code-review', 'code-review', 'code-review', 'memory', 'nightly', 'node-watch', 'scratch'];
   await flyball.kubectl('create', 'namespace', 'agents');
   await flyball.apply('agents.yaml');
-  await flyball.apply('workloads.yaml');
+  await flyball.apply('restarted.yaml');
   await expect.poll(listPods, PATIENTLY).toEqual(apps.map((app) => `${app} 1/1`));
 
   await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');

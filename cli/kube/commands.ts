@@ -13,6 +13,7 @@ import { clusterPage } from './page.ts';
 import { clusterResume, clusterStop, clusterStops } from './stop.ts';
 import { clusterSuggest } from './suggest.ts';
 import { clusterTop } from './top.ts';
+import { clusterUninstall } from './uninstall.ts';
 import { clusterUpgrade } from './upgrade.ts';
 import { clusterUsage } from './usage.ts';
 
@@ -26,6 +27,6 @@ export const KUBECTL_FLYBALL: Program = {
     ...[clusterApprovals, clusterApprove, clusterDeny],
     ...[clusterBudget, clusterUsage, clusterSuggest, clusterPage],
     clusterBackup,
-    ...[clusterInject, clusterUpgrade, clusterAudit],
+    ...[clusterInject, clusterUpgrade, clusterUninstall, clusterAudit],
   ] as unknown as readonly Command[],
 };

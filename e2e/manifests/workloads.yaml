@@ -1,52 +1,51 @@
-# One workload of each kind beside the Deployment of agents.yaml. They make no call while a test lasts.
-apiVersion: apps/v1
-kind: StatefulSet
-metadata: {name: memory, namespace: agents}
-spec:
-  selector: {matchLabels: {app: memory}}
-  template:
-    metadata: {labels: {app: memory}}
-    spec:
-      terminationGracePeriodSeconds: 1
-      containers:
-      - name: agent
-        image: example.com/agent:1
-        env: [{name: OPENAI_API_KEY, value: key}, {name: AGENT_CALLS_PER_S, value: '0.001'}]
----
-apiVersion: apps/v1
-kind: DaemonSet
-metadata: {name: node-watch, namespace: agents}
-spec:
-  selector: {matchLabels: {app: node-watch}}
-  template:
-    metadata: {labels: {app: node-watch}}
-    spec:
-      terminationGracePeriodSeconds: 1
-      containers:
-      - name: agent
-        image: example.com/agent:1
-        env: [{name: OPENAI_API_KEY, value: key}, {name: AGENT_CALLS_PER_S, value: '0.001'}]
----
-apiVersion: batch/v1
-kind: Job
-metadata: {name: nightly, namespace: agents}
-spec:
-  template:
-    metadata: {labels: {app: nightly}}
-    spec:
-      restartPolicy: Never
-      terminationGracePeriodSeconds: 1
-      containers:
-      - name: agent
-        image: example.com/agent:1
-        env: [{name: OPENAI_API_KEY, value: key}, {name: AGENT_CALLS_PER_S, value: '0.001'}]
----
+# One of every kind of workload. `agents` asks for sidecars and enforces them; in `mixed` one pod asks for its own.
 apiVersion: v1
-kind: Pod
-metadata: {name: scratch, namespace: agents, labels: {app: scratch}}
-spec:
-  terminationGracePeriodSeconds: 1
-  containers:
-  - name: agent
-    image: example.com/agent:1
-    env: [{name: OPENAI_API_KEY, value: key}, {name: AGENT_CALLS_PER_S, value: '0.001'}]
+kind: List
+items:
+- apiVersion: apps/v1
+  kind: StatefulSet
+  metadata: {name: planner, namespace: agents}
+  spec:
+    selector: {matchLabels: {app: planner}}
+    template:
+      metadata: {labels: {app: planner}}
+      spec: &agent
+        terminationGracePeriodSeconds: 1
+        containers: &containers
+        - name: agent
+          image: example.com/agent:1
+          env:
+          - {name: OPENAI_BASE_URL, value: 'http://provider.models.svc/v1'}
+          - {name: OPENAI_API_KEY, value: key}
+          - {name: AGENT_CALLS_PER_S, value: '1'}
+- apiVersion: apps/v1
+  kind: DaemonSet
+  metadata: {name: watcher, namespace: agents}
+  spec:
+    selector: {matchLabels: {app: watcher}}
+    template:
+      metadata: {labels: {app: watcher}}
+      spec: *agent
+- apiVersion: apps/v1
+  kind: ReplicaSet
+  metadata: {name: crawler, namespace: agents}
+  spec:
+    selector: {matchLabels: {app: crawler}}
+    template:
+      metadata: {labels: {app: crawler}}
+      spec: *agent
+- apiVersion: batch/v1
+  kind: Job
+  metadata: {name: report, namespace: agents}
+  spec:
+    template:
+      metadata: {labels: {app: report}}
+      spec: {restartPolicy: Never, terminationGracePeriodSeconds: 1, containers: *containers}
+- apiVersion: apps/v1
+  kind: Deployment
+  metadata: {name: mailer, namespace: mixed}
+  spec:
+    selector: {matchLabels: {app: mailer}}
+    template:
+      metadata: {labels: {app: mailer, flyball.dev/inject: enabled}}
+      spec: *agent
