@@ -60,7 +60,9 @@ const cpuLimit: Check<Quotas> = {
   title: 'A ResourceQuota of the namespace demands `limits.cpu`, which operators and etcd do not have.',
   severity: 'mistake',
   find: ({ quotas, limitRanges }) => {
-    const hasDefault = limitRanges.some(({ spec }) => spec.limits.some((limit) => limit.default?.cpu));
+    const hasDefault = limitRanges.some(({ spec }) =>
+      (spec.limits ?? []).some((limit) => limit.default?.cpu),
+    );
     const quota = quotas.filter(countsOurPods).find(({ spec }) => spec.hard?.['limits.cpu'] !== undefined);
     if (hasDefault || quota === undefined) return [];
     const { name, namespace } = quota.metadata;
@@ -96,7 +98,7 @@ function isOurScope(scope: string): boolean {
 }
 
 /** In millicores, bytes or pieces, by the name that a quota has for it. */
-export function amountOf(key: string, text: string): number {
+export function amountOf(key: string, text: string | number): number {
   return readAmount(key.endsWith('cpu') ? 'cpu' : 'memory', text) ?? Number.NaN;
 }
 

@@ -58,7 +58,7 @@ export async function serveWebhooks(parts: WebhookParts): Promise<void> {
   const { certificates, access, watch, policies, deletions, events } = parts;
   const bundles = spreadTrust(parts);
   const labelsOf = (namespace: string): Promise<Labels> => watch.labelsOf(namespace);
-  const bounds = new BoundsWatch(client, log);
+  const bounds = new BoundsWatch(parts.client, log);
   lifecycle.onStop('bounds watch', () => bounds.close(), 0);
   const pods = new PodAdmission({
     ...{ settings: injection, bundles, events, clock, log, metrics, labelsOf },

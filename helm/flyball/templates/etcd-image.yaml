@@ -7,6 +7,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ .Release.Name | trunc 47 }}-pull-etcd-image
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "flyball.labels" . | nindent 4 }}
     app.kubernetes.io/component: etcd-image
   annotations: {helm.sh/hook: pre-upgrade, helm.sh/hook-delete-policy: 'before-hook-creation,hook-succeeded'}

@@ -4,6 +4,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ .Release.Name }}-uninstall
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "flyball.labels" . | nindent 4 }}
     app.kubernetes.io/component: uninstall
   annotations:

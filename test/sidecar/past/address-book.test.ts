@@ -32,7 +32,7 @@ const REVERSE: Readonly<Record<string, string>> = {
 
 function routesOf(configured: Readonly<Record<string, string>>, httpsProxy = '') {
   const urls = new Map(Object.entries(configured).map(([name, url]) => [name, new URL(url)]));
-  const { upstreams } = openUpstreams(defaultSettings(), PROVIDERS, urls);
+  const { upstreams } = openUpstreams(defaultSettings(), PROVIDERS, urls, console);
   return toPodRoutes([...upstreams.values()], PROVIDERS, { httpsProxy, httpProxy: '', noProxy: '' });
 }
 

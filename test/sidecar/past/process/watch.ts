@@ -19,7 +19,12 @@ export type Scan = () => Promise<readonly string[]>;
 /** `url`: the upstream for OpenAI. */
 export async function startWatch(url: string, folder: string, ownPort: number): Promise<Scan> {
   const clock = createClock();
-  const { upstreams } = openUpstreams(defaultSettings(), PROVIDERS, new Map([['openai', new URL(url)]]));
+  const { upstreams } = openUpstreams(
+    defaultSettings(),
+    PROVIDERS,
+    new Map([['openai', new URL(url)]]),
+    console,
+  );
   const record = await TrafficRecord.open(join(folder, String(process.pid)), clock, SILENT);
   const watch = new PastWatch({
     ...{ folder: '/proc/net', own: new OwnConnections(clock), ownPort, record, clock, log: SILENT },
