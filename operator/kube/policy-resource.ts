@@ -15,6 +15,7 @@ export type PolicyResource = {
   readonly name: string;
   readonly uid: string;
   readonly generation: number;
+  readonly resourceVersion: string;
   /** Who changed it last; undefined where nobody knows. */
   readonly changedBy: string | undefined;
   /** What is published: only what people wrote, so that a change of the status is none of the policy. */
@@ -38,7 +39,7 @@ export function readPolicyResource(
   { metadata, spec, status }: Resource,
   secrets: readonly string[] = [],
 ): PolicyResource {
-  const { name, namespace, uid, generation } = mapOf(metadata);
+  const { name, namespace, uid, generation, resourceVersion } = mapOf(metadata);
   const document = toDocument(kind, { metadata, spec });
   const id = idOf(kind, { namespace, name });
   return {
@@ -49,6 +50,7 @@ export function readPolicyResource(
     name: String(name),
     uid: String(uid),
     generation: Number(generation),
+    resourceVersion: String(resourceVersion),
     text: JSON.stringify(document),
     parsed: parsePolicy(document, 'stored'),
     status: mapOf(status),

@@ -121,11 +121,14 @@ export class StatusWriter {
 
   async #write({ policy, before, status, text }: Wrong): Promise<void> {
     try {
-      await applyStatus(this.#options.client, policy, status);
+      // Else it could overtake the last status, which another replica writes at an uninstall.
+      await applyStatus(this.#options.client, policy, status, policy.resourceVersion);
       this.#tell(policy, before, status);
     } catch (error) {
       const { code, meaning } = toProblem(error);
-      const isGone = code === 'NOT_FOUND' || code === 'CONFLICT';
+      // The watch brings what has changed.
+      if (code === 'CONFLICT') return;
+      const isGone = code === 'NOT_FOUND';
       if (meaning.retryable && !isGone) throw error;
       if (!isGone) this.#options.log.warn('the status of a policy was refused', { policy: policy.id, error });
     }

@@ -88,6 +88,12 @@ export class FakeApi {
     const at = path.replace(/\/status$/, '');
     const before = this.#resources.get(at);
     if (at !== path && before === undefined) throw new Problem('NOT_FOUND', `${at} not found`);
+    const { resourceVersion } = (body.metadata ?? {}) as Metadata;
+    if (
+      resourceVersion !== undefined &&
+      resourceVersion !== (before?.metadata as Metadata | undefined)?.resourceVersion
+    )
+      throw new Problem('CONFLICT', 'the object has been modified');
     return this.put(at, { ...before, ...body });
   }
 

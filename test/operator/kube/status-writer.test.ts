@@ -135,6 +135,27 @@ describe('the status of policies', () => {
     await untilWritten('a');
   });
 
+  it('stays Uninstalled when that is written while another status is on its way', async () => {
+    api.put(policyAt('a'), allow(1));
+    api.before = ({ method, path }) => {
+      if (method === 'PATCH' && path.includes('/a/'))
+        api.put(policyAt('a'), { ...allow(1), status: toUninstalledStatus(1, clock.wallMs()) });
+    };
+    startWriter();
+    await untilWritten('a');
+    await lookAgain('b');
+    expect(reasonOf('a')).toBe('Uninstalled');
+  });
+
+  it('is written again at once when the policy was changed meanwhile', async () => {
+    api.put(policyAt('a'), allow(1));
+    api.before = () => {
+      if (written().length === 1) api.put(policyAt('a'), allow(1));
+    };
+    startWriter();
+    expect(await until(() => reasonOf('a'), Boolean)).toBe('NoPods');
+  });
+
   it('is not fought over with somebody else who writes it', async () => {
     api.put(policyAt('a'), allow(1));
     const own = api;
