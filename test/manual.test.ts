@@ -1,0 +1,23 @@
+// Every command in the pages about clusters is run by a test, which names its section: see e2e/manual.ts.
+
+import { globSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { readCommands } from '../e2e/manual.ts';
+
+const ROOT = join(import.meta.dirname, '..');
+
+const PAGES = [
+  ...['kubernetes', 'operating', 'troubleshooting', 'backup', 'gitops'],
+  ...['resources', 'provider-keys', 'past-sidecar', 'outside-cluster'],
+].map((name) => `docs/${name}.md`);
+
+const TESTS = globSync('{e2e,test}/**/*.test.ts', { cwd: ROOT })
+  .map((file) => readFileSync(join(ROOT, file), 'utf8'))
+  .join();
+
+it.each(PAGES)('a test runs the commands of each section of %s', (page) => {
+  const sections = [...readCommands(page).keys()].map((anchor) => `${page}#${anchor}`);
+  expect(sections).not.toEqual([]);
+  expect(sections.filter((section) => !TESTS.includes(`'${section}'`))).toEqual([]);
+});
