@@ -10,6 +10,9 @@ export default defineConfig({
     // They take half an hour: `make e2e-faults`.
     exclude: process.env.FLYBALL_FAULTS === undefined ? ['faults/**'] : [],
     globalSetup: `${import.meta.dirname}/cluster/kubernetes-version.ts`,
+    // One run of kubectl takes seconds on a busy machine.
+    testTimeout: 180_000,
+    hookTimeout: 300_000,
     fileParallelism: false,
     sequence: { groupOrder: 1 },
     reporters: ['verbose', new CountReporter()],
