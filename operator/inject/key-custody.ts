@@ -32,7 +32,7 @@ type Key = {
   readonly provider: ProviderAddress;
   readonly secret: string;
   readonly entry: string;
-  /** Undefined where no container calls the provider through the sidecar. */
+  /** Undefined where no container calls the provider through the sidecar, or it is not clear whose key it is. */
   readonly route: Route | undefined;
 };
 
@@ -66,7 +66,10 @@ export function takeKeys({ entries, providers, containers, volumes }: KeyWish): 
     env: [{ name: 'FLYBALL_PROVIDER_KEYS', value: files.join(',') }],
     mounts: [{ name, mountPath: FOLDER, readOnly: true }],
     volumes: [{ name, projected: { sources } }],
-    warnings: containers.flatMap((routed) => keys.flatMap((key) => describeLeak(key, routed, volumes))),
+    warnings: [
+      ...containers.flatMap((routed) => keys.flatMap((key) => describeLeak(key, routed, volumes))),
+      ...keys.flatMap(describeUnused),
+    ],
     placeholdersOf: (routed) => keys.flatMap((key) => placeholdersOf(key, routed)),
   };
 }
@@ -76,16 +79,20 @@ function pathOf({ secret, entry }: Key): string {
   return `${secret}/${entry}`;
 }
 
-/** That of the container which the key is most likely meant for: the key of a gateway must not reach the provider, nor the reverse. */
+/** Nothing is guessed: the key of a gateway must not reach the provider, nor the reverse. */
 function routeOf(key: Omit<Key, 'route'>, containers: readonly RoutedContainer[]): Route | undefined {
-  const { name, keyVariable } = key.provider;
+  const { name } = key.provider;
   const routed = containers.filter(({ routes }) => routes[name] !== undefined);
-  const meant =
-    routed.find(({ container }) => variablesOf(key, container).length > 0) ??
-    routed.find(({ container }) => container.env?.some((variable) => variable.name === keyVariable)) ??
-    routed.find(({ routes }) => routes[name]?.baseUrl !== '') ??
-    routed[0];
-  return meant?.routes[name];
+  const referring = routed.find(({ container }) => variablesOf(key, container).length > 0);
+  const isClear = new Set(routed.map(({ routes }) => routes[name]?.baseUrl)).size === 1;
+  return (referring ?? (isClear ? routed[0] : undefined))?.routes[name];
+}
+
+function describeUnused({ provider: { name }, route }: Key): string[] {
+  if (route !== undefined) return [];
+  return [
+    `the key for ${name} is not used, because it is not clear where it belongs; name its base URL in flyball.dev/upstreams`,
+  ];
 }
 
 /** A container that calls another address has its own key for that. */

@@ -3,7 +3,7 @@
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import type { Labels } from '../../core/policy/selector.ts';
 import { name, upstreams } from '../../runtime/name-parsers.ts';
-import { boolean, oneOf, type SettingParser, urls } from '../../runtime/setting-parsers.ts';
+import { boolean, bytes, oneOf, type SettingParser, urls } from '../../runtime/setting-parsers.ts';
 import type { SettingRow, SettingsOf } from '../../runtime/settings.ts';
 import { CALL_SETTINGS, STANDARD_OUTPUT } from '../../wire/call-settings.ts';
 import { configMapEntry, secretEntries } from './entry-reference.ts';
@@ -79,7 +79,8 @@ export const POD_KEYS = {
     otherwise: 'false',
     doc: 'The sidecar prints [every decision](#the-decision-log) as a JSON line.',
   },
-  maxBody: toAnnotation(CALL_SETTINGS.maxBody),
+  // A body that is too large is not watched for runaways, so a pod may only raise it.
+  maxBody: toAnnotation({ ...CALL_SETTINGS.maxBody, parser: bytes(32 * 2 ** 20, 2 ** 30) }),
   strictCaps: toAnnotation(CALL_SETTINGS.strictCaps),
   upstreamTimeout: toAnnotation(CALL_SETTINGS.upstreamTimeout),
   streamTimeout: toAnnotation(CALL_SETTINGS.streamTimeout),

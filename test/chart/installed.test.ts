@@ -254,6 +254,8 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('a namespace that enforces', () 
     expect(await debug({ targetContainerName: 'flyball' })).toMatchObject({ status: 422 });
     const volumeMounts = [{ name: 'flyball-state', mountPath: '/state' }];
     expect((await debug({ volumeMounts })).body.message).toContain('nor look into it');
+    const identity = [{ name: 'flyball-identity', mountPath: '/token' }];
+    expect((await debug({ volumeMounts: identity })).body.message).toContain('nor look into it');
     expect(await debug(other)).toMatchObject({ status: 422 });
   });
 });

@@ -86,7 +86,7 @@ spec:
       request.subResource != 'ephemeralcontainers' || object.spec.?ephemeralContainers.orValue([]).all(c,
       c.?securityContext.?runAsUser.orValue(variables.uid) != {{ .Values.sidecar.uid | int }} &&
       c.?targetContainerName.orValue('') != 'flyball' &&
-      c.?volumeMounts.orValue([]).all(m, !variables.state.exists(v, v.name == m.name)))
+      c.?volumeMounts.orValue([]).all(m, !m.name.matches('^flyball-(keys|identity)') && !variables.state.exists(v, v.name == m.name)))
     message: a container for debugging may not run as the sidecar of Flyball, nor look into it
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -110,9 +110,20 @@ describe('a key of a provider', () => {
     ['http://gateway/v1', 'openai.1=/var/run/flyball-keys/llm/token'],
     ['http://$(HOST)/v1', ''],
   ])('of the gateway %s is not for the provider itself', (url, files) => {
-    const others = files === '' ? [] : [{}];
-    const { told } = inject(keys('openai=llm/token'), [...others, env({ OPENAI_BASE_URL: url })]);
+    const { told } = inject(keys('openai=llm/token'), [env({ OPENAI_BASE_URL: url })]);
     expect(told.FLYBALL_PROVIDER_KEYS).toBe(files);
+  });
+
+  it('goes nowhere where containers differ in their base URLs and none refers to it, until the pod names one', () => {
+    const containers = [{}, env({ OPENAI_BASE_URL: 'https://other.example/v1', OPENAI_API_KEY: 'own' })];
+    const { told, agents, warnings } = inject(keys('openai=llm/token'), containers);
+    expect([told.FLYBALL_PROVIDER_KEYS, agents[1]?.OPENAI_API_KEY]).toEqual(['', 'own']);
+    expect(warnings).toEqual([expect.stringContaining('name its base URL in flyball.dev/upstreams')]);
+    const named = { ...keys('openai=llm/token'), 'flyball.dev/upstreams': 'openai=http://gateway/v1' };
+    expect(inject(named, containers)).toMatchObject({
+      told: { FLYBALL_PROVIDER_KEYS: 'openai=/var/run/flyball-keys/llm/token' },
+      warnings: [],
+    });
   });
 
   it.each<[Fields, Volume, string]>([
@@ -208,4 +219,10 @@ describe('private CAs', () => {
     const configMap = { name: 'company', optional: true, items: [{ key: 'all.pem', path: 'ca.crt' }] };
     expect(spec.volumes).toContainEqual({ name: 'flyball-upstream-ca', configMap });
   });
+});
+
+it('a pod may not lower the largest body: what is not read is not watched for runaways', () => {
+  const kindWith = (size: string) => decide({ 'flyball.dev/max-body': size }, [{}]).injection.kind;
+  expect(kindWith('64MiB')).toBe('injected');
+  expect(kindWith('1KiB')).not.toBe('injected');
 });
