@@ -42,9 +42,8 @@ export const clusterUninstall = clusterCommand({
     const kubectl = new Kubectl(settings);
     const plan = planRemoval(await surveyCluster(kubectl));
     const { installation } = plan;
-    // Without helm, or without its record, it would fail only after every agent was restarted.
     if (installation?.release !== undefined)
-      await runHelm(kubectl, 'status', installation.release, '--namespace', installation.namespace);
+      await checkRelease(kubectl, installation.release, installation.namespace);
     const steps = toSteps(plan, kubectl, settings.timeout);
     terminal.out(describe(plan, steps));
     if (settings.dryRun) return EXIT.ok;
@@ -57,6 +56,17 @@ export const clusterUninstall = clusterCommand({
     return EXIT.ok;
   },
 });
+
+/** Without helm, or without its record, the uninstall would fail only after every agent was restarted. */
+async function checkRelease(kubectl: Kubectl, release: string, namespace: string): Promise<void> {
+  const printed = await runHelm(kubectl, 'get', 'metadata', release, '--namespace', namespace, '-o', 'json');
+  const { chart } = JSON.parse(printed) as { readonly chart: string };
+  if (chart !== 'flyball')
+    throw new Problem(
+      'CONFLICT',
+      `the release ${release} holds more than Flyball: take Flyball out of the chart ${chart}, and run this again`,
+    );
+}
 
 function describe({ kept }: RemovalPlan, steps: readonly RemovalStep[]): string {
   const lines = [

@@ -32,9 +32,11 @@ export async function upgradePod(
   lookMs = LOOK_MS,
 ): Promise<void> {
   const sidecar = new PodSidecar(kubectl, pod, lookMs);
-  const isUpgraded = (now: ContainerStatus): boolean =>
-    now.ready && now.restartCount > (status?.restartCount ?? 0);
   const reasonOf = (now: ContainerStatus | undefined): string => now?.state?.waiting?.reason ?? '';
+  // The first start of a container is no restart.
+  const isUpgraded = (now: ContainerStatus): boolean =>
+    now.ready &&
+    (status === undefined || UNPULLED.has(reasonOf(status)) || now.restartCount > status.restartCount);
   await sidecar.setImage(image);
   // One that could not pull its old image says so until kubelet has tried the new one.
   const isUnpulled = (now: ContainerStatus): boolean =>

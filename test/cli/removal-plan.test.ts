@@ -52,6 +52,22 @@ it.each<[string | undefined, Partial<Controller['spec']> | undefined, string]>([
   expect(fateOf(kind, spec)).toContain(fate);
 });
 
+it.each([
+  [{ annotations: { 'flyball.dev/provider-keys': 'openai=llm' } }, {}, 'flyball.dev/provider-keys'],
+  [{ annotations: { 'flyball.dev/upstreams': 'mail=http://mail' } }, {}, 'flyball.dev/upstreams'],
+  [{}, { ownerReferences: [{ kind: 'Rollout', name: 'review', controller: true }] }, 'in its own way'],
+])('a workload that a restart would break is only listed: %j %j', (ofPod, ofController, why) => {
+  const pod = agentPod();
+  const ownerReferences = [{ kind: 'ReplicaSet', name: 'review', controller: true }];
+  const metadata = { name: 'review', namespace: 'agents', ...ofController };
+  const plan = planRemoval({
+    ...EMPTY,
+    pods: [{ ...pod, metadata: { ...pod.metadata, labels: {}, ownerReferences, ...ofPod } }],
+    controllers: [{ kind: 'ReplicaSet', metadata, spec: { template: TEMPLATE } }],
+  });
+  expect(plan).toMatchObject({ restarts: [], kept: [{ why: expect.stringContaining(why) }] });
+});
+
 it('pods without a sidecar, labels that opt out and webhooks of others are left alone', () => {
   const labelled = (name: string, inject: string) => ({
     metadata: { name, labels: { 'flyball.dev/inject': inject } },

@@ -52,7 +52,7 @@ describe('the upgrade of one sidecar', () => {
 
   it('mends one that could not pull its old image', async () => {
     const stuck = { ...waiting('ImagePullBackOff'), image: 'old' };
-    const { images, ended } = upgrade({ new: [stuck, RESTARTED] }, stuck);
+    const { images, ended } = upgrade({ new: [stuck, RUNNING] }, stuck);
     await ended;
     expect(images).toEqual(['new']);
   });

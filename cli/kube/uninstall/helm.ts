@@ -8,11 +8,11 @@ import type { Kubectl } from '../kubectl.ts';
 const MAX_MESSAGE = 1_024;
 
 /** Rejects with a Problem (UNAVAILABLE) that says what it complains of. */
-export function runHelm({ select }: Kubectl, ...words: readonly string[]): Promise<void> {
+export function runHelm({ select }: Kubectl, ...words: readonly string[]): Promise<string> {
   const where = select.map((word, at) => (at % 2 === 0 && word === '--context' ? '--kube-context' : word));
   return new Promise((resolve, reject) => {
-    execFile('helm', [...where, ...words], (error, _, complaint) => {
-      if (error === null) return resolve();
+    execFile('helm', [...where, ...words], (error, printed, complaint) => {
+      if (error === null) return resolve(printed);
       const said =
         error.code === 'ENOENT' ? 'it is not there: install it, and put it on the PATH' : complaint.trim();
       reject(new Problem('UNAVAILABLE', `helm: ${toPrintable(said, MAX_MESSAGE)}`, error));

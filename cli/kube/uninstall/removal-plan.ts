@@ -15,7 +15,10 @@ import type {
 
 /** Something that makes pods from a template. */
 export type Controller = WorkloadResource & {
-  readonly metadata: { readonly annotations?: Labels };
+  readonly metadata: {
+    readonly annotations?: Labels;
+    readonly ownerReferences?: readonly { readonly controller?: boolean }[];
+  };
   readonly spec: {
     readonly paused?: boolean;
     readonly updateStrategy?: {
@@ -52,6 +55,11 @@ export type RemovalPlan = {
 
 /** The first would deny pods without a sidecar. Labels that opt out stay: they matter again after a new installation. */
 const LABELS: Labels = { 'flyball.dev/enforce': 'true', [POD_KEYS.injectLabel.key]: 'enabled' };
+
+/** Without a sidecar, the containers of a pod with one of these annotations lack a key or an address. */
+const NEEDS_SIDECAR = [POD_KEYS.providerKeys.key, POD_KEYS.upstreams.key];
+
+type Fate = Pick<Restart, 'way'> | { readonly why: string };
 
 /** Throws a Problem (CONFLICT) where there are several installations. */
 export function planRemoval(survey: RemovalSurvey): RemovalPlan {
@@ -92,14 +100,20 @@ function findRelease({ controllers, webhookConfigurations }: RemovalSurvey): Rem
   return { namespace, release: isOfFlux ? undefined : annotations['meta.helm.sh/release-name'] };
 }
 
-function judge(
-  { workload, pods }: PodGroup,
-  controller: Controller | undefined,
-): Pick<Restart, 'way'> | { readonly why: string } {
+function judge({ workload, pods }: PodGroup, controller: Controller | undefined): Fate {
   const [kind] = workload.split('/');
   if (kind === 'pod') return { why: 'nothing would create it again; delete and create it yourself' };
   if (kind === 'job') return { why: 'a restart would lose its work; let it finish, or create it again' };
-  if (controller === undefined) return { why: 'its controller is not known here; restart it in its own way' };
+  if (controller === undefined || controller.metadata.ownerReferences?.some((owner) => owner.controller))
+    return { why: 'its controller is not known here; restart it in its own way' };
+  const needed = NEEDS_SIDECAR.find((key) => pods[0].metadata.annotations?.[key] !== undefined);
+  if (needed !== undefined)
+    return { why: `it needs its sidecar for ${needed}; give its containers that, and remove the annotation` };
+  return judgeRestart(controller, pods[0].metadata.name);
+}
+
+function judgeRestart(controller: Controller, pod: string): Fate {
+  const kind = controller.kind?.toLowerCase();
   const { template, paused, updateStrategy } = controller.spec;
   if (template.spec.initContainers?.some(({ name }) => name === SIDECAR))
     return { why: 'the sidecar is in its template; apply it again without kubectl flyball inject' };
@@ -107,7 +121,7 @@ function judge(
   if (paused === true) return { why: 'its rollout is paused; resume it, and run this again' };
   if (updateStrategy?.type === 'OnDelete' || (updateStrategy?.rollingUpdate?.partition ?? 0) > 0)
     return {
-      why: `its updateStrategy leaves restarts to you; delete its pods, such as ${pods[0].metadata.name}`,
+      why: `its updateStrategy leaves restarts to you; delete its pods, such as ${pod}`,
     };
   return { way: 'rollout' };
 }
