@@ -99,8 +99,9 @@ export class AskedCall implements Grant {
     const lastMs = this.#sinceMs + Math.min(request.maxHoldMs, request.patienceMs ?? request.maxHoldMs);
     if (nowMs < Math.min(desk.heldUntilMs, lastMs)) return;
     const isLate = nowMs >= desk.patientUntilMs(this.#sinceMs, this.#holdMs);
-    if (isLate) desk.gaveUp();
-    else if (!desk.isLost(nowMs)) return;
+    if (!isLate && !desk.isLost(nowMs)) return;
+    // An owner that has announced a hold is not missing, though this call cannot wait for it.
+    if (isLate && nowMs >= desk.heldUntilMs) desk.gaveUp();
     const hereAtMs = Math.max(
       ...rules.map((rule) => (mayBeAlone(rule) ? nowMs : desk.hereAtMs(rule, request, nowMs))),
     );

@@ -333,7 +333,9 @@ export class ShareDesk {
   #isUnknown(book: ShareBook, sidecar: string, nowMs: number): boolean {
     const { of } = book;
     if (nowMs >= this.#takeover.startedAtMs + UNHEARD_MS || !of.isNewAmongOld(sidecar)) return false;
-    if (of.limit.isSlow || of.rule.shadow || !book.isLight(nowMs)) return false;
+    // Under `Open` a sidecar that gives up waiting allows the call alone.
+    if (of.limit.isSlow || of.rule.shadow || of.rule.failureMode === 'Open' || !book.isLight(nowMs))
+      return false;
     const knownMs = Math.max(this.#cameBackMs + SLOW_RECALL_MS, of.emptyAtMs + of.limit.fillMs);
     return of.unheardEqual > 0 || nowMs < knownMs;
   }

@@ -56,6 +56,11 @@ describe('a new sidecar at a new owner that has not heard the old ones', () => {
     expect(calls.filter(({ reason }) => reason !== '')).toEqual([]);
   });
 
+  it('is not held under failureMode Open, where a sidecar that gives up would allow the call alone', () => {
+    const calls = reinstall({ backMs: 5_000, rule: { ...RULE, failureMode: 'Open' } });
+    expect(Math.max(...waitsOf(calls))).toBeLessThan(2_000);
+  });
+
   it('gets no more than a full limit has, is denied for that limit, and waits 15 s at most', () => {
     const calls = reinstall({ backMs: 20_000, perS: 4 });
     expect(excessOf(RULE, calls)).toBe(0);
