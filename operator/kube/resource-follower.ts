@@ -4,6 +4,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { mapOf } from '../../core/policy/finding.ts';
 import type { Log } from '../../runtime/log.ts';
+import { Problem } from '../../runtime/problem.ts';
 import { onceATurn } from '../once-a-turn.ts';
 import type { ApiClient, Resource, WatchEvent } from './api-client.ts';
 
@@ -119,7 +120,9 @@ export class ResourceFollower<Item> {
     // One watch that breaks is nothing; what lasts must be seen.
     log[this.#doubts > 0 ? 'warn' : 'debug']('resources are listed anew', { name: path, error });
     // After an outage every replica is unready. They must be ready again before kubelet can report that, or new pods get no sidecar.
-    const isUrgent = nowMs + maxPauseMs - this.#receivedMs > staleMs;
+    // One that answers with errors may be overloaded, and is not hurried.
+    const isUnreached = error instanceof Problem && error.cause !== undefined;
+    const isUrgent = isUnreached && nowMs + maxPauseMs - this.#receivedMs > staleMs;
     const longestMs = Math.min(maxPauseMs, minPauseMs * 2 ** (isUrgent ? 1 : this.#doubts));
     await pause(Math.random() * longestMs, undefined, { signal: this.#stopped.signal }).catch(
       () => undefined,

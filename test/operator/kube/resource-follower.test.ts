@@ -150,7 +150,7 @@ describe('a replica', () => {
     api.watchEnds.push({ after: 0, how: 'breaks' });
     const follower = follow(api, { minPauseMs: 1, maxPauseMs: 3_600_000, calmMs: 3_600_000, staleMs: 200 });
     api.before = () => {
-      throw new Problem('UNAVAILABLE', 'the API server does not answer');
+      throw new Problem('UNAVAILABLE', 'the API server does not answer', new Error('ECONNREFUSED'));
     };
     const check = () => checkCluster([follower]);
     await until(check, ({ ok, detail }) => !ok && detail.includes('nothing for minutes'));
@@ -161,6 +161,23 @@ describe('a replica', () => {
     );
     api.before = () => undefined;
     await untilReady(api, follower);
+  });
+
+  it('does not hurry an API server that answers with errors, however long that lasts', async () => {
+    const [overloaded, gone] = [new FakeApi(), new FakeApi()];
+    overloaded.before = () => {
+      throw new Problem('UNAVAILABLE', 'the API server says: timeout');
+    };
+    gone.before = () => {
+      throw new Problem('UNAVAILABLE', 'the API server does not answer', new Error('ECONNREFUSED'));
+    };
+    for (const api of [overloaded, gone])
+      follow(api, { minPauseMs: 1, maxPauseMs: 3_600_000, calmMs: 3_600_000, staleMs: 200 });
+    await until(
+      () => listsOf(gone),
+      (lists) => lists > 100,
+    );
+    expect(listsOf(overloaded)).toBeLessThan(40);
   });
 
   it('is ready again with the next event of a watch', async () => {
