@@ -123,8 +123,15 @@ export async function runBackupTask(
 }
 
 async function save(store: Store, file: string): Promise<string> {
-  const { formatBackup, takeBackup } = await import('../operator/backup/backup.ts');
+  const { formatBackup, lineageOf, takeBackup } = await import('../operator/backup/backup.ts');
   const taken = await takeBackup(store, createClock().wallMs());
+  // A schedule goes on after etcd has lost its volume, and would replace the only good copy.
+  const before = await readBackup(file).catch(() => undefined);
+  if (before !== undefined && lineageOf(before) !== lineageOf(taken))
+    throw new Problem(
+      'CONFLICT',
+      `${file} is the backup of another etcd, or of this one before it was emptied: restore it, or give another file`,
+    );
   await replaceFile(file, formatBackup(taken)).catch((error: NodeJS.ErrnoException) => {
     throw new Problem(
       'INVALID',

@@ -3,7 +3,7 @@
 import { Problem } from '../../runtime/problem.ts';
 import { digestOf } from '../../wire/digest.ts';
 import { BOOKS } from '../approvals/stored-books.ts';
-import { HEAD_KEY } from '../registry/registry-layout.ts';
+import { HEAD_KEY, readHead } from '../registry/registry-layout.ts';
 import { CLUSTER_PREFIX } from '../shards/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { type Entry, KEY_PREFIX, type Store } from '../store/store.ts';
@@ -64,4 +64,9 @@ export function parseBackup(text: string, name: string): Backup {
   if (digest !== digestOf([taken, ...lines]) || entries.length < lines.length || Number.isNaN(takenMs))
     throw new Problem('INVALID', `${name} was cut off or changed: give another backup`);
   return { takenMs, entries };
+}
+
+/** Differs between registries, also between one and the next in an etcd that was emptied. */
+export function lineageOf({ entries }: Backup): string | undefined {
+  return readHead(entries.find(({ key }) => key === HEAD_KEY)?.value ?? '')?.lineage;
 }

@@ -1,8 +1,12 @@
-{{- /* An upgrade stops here, with nothing changed, where the image of etcd cannot be pulled: a member would end and not come back. */}}
+{{- /* An upgrade stops here, with nothing changed, where an image of a member cannot be pulled: a member would end and not come back. */}}
 {{- if not .Values.etcd.endpoints }}
 {{- $image := include "flyball.image" .Values.etcd }}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-etcd" .Release.Name) | default dict }}
-{{- if ne $image (dig "spec" "template" "spec" "containers" (list (dict "image" "")) $running | first).image }}
+{{- $own := include "flyball.ownImage" . }}
+{{- $pod := dig "spec" "template" "spec" (dict) $running }}
+{{- $none := list (dict "image" "") }}
+{{- $pullsOwn := and (gt (int .Values.etcd.replicas) 1) (ne $own (dig "initContainers" $none $pod | first).image) }}
+{{- if or $pullsOwn (ne $image (dig "containers" $none $pod | first).image) }}
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -23,6 +27,15 @@ spec:
       automountServiceAccountToken: false
       restartPolicy: Never
       securityContext: {runAsUser: 65532, runAsGroup: 65532}
+      {{- if $pullsOwn }}
+      initContainers:
+      - name: flyball
+        image: {{ $own }}
+        imagePullPolicy: {{ .Values.image.pullPolicy }}
+        args: [--version]
+        resources: {{- toYaml .Values.etcd.resources | nindent 10 }}
+        securityContext: {{- include "flyball.restricted" . | nindent 10 }}
+      {{- end }}
       containers:
       - name: etcd
         image: {{ $image }}

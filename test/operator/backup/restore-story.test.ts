@@ -168,3 +168,21 @@ it('goes on from a snapshot of etcd, within the budget', { timeout: 600_000 }, a
   });
   await expectToGoOn(world);
 });
+
+it('a backup is not overwritten by that of an etcd that was emptied since', async () => {
+  const folder = createFolder({ 'policy.yaml': policy(1_000) });
+  onTestFinished(() => folder.remove());
+  const saveNew = async (): Promise<readonly (number | null)[]> => {
+    const etcd = await startEtcd();
+    onTestFinished(() => etcd.stop());
+    const at = ['--etcd', etcd.url.origin];
+    const places = [...at, '--listen', '127.0.0.1:0', '--health', '127.0.0.1:0'];
+    const replica = startFlyball(['control', '--policies', folder.pathOf('policy.yaml'), ...places]);
+    onTestFinished(() => void replica.process.kill('SIGKILL'));
+    const saveTo = (file: string) => flyball(['backup', 'save', folder.pathOf(file), ...at]);
+    await expect.poll(async () => (await saveTo(`${etcd.url.port}`)).code, { timeout: 120_000 }).toBe(0);
+    return [(await saveTo('nightly')).code, (await saveTo('nightly')).code];
+  };
+  expect(await saveNew()).toEqual([0, 0]);
+  expect(await saveNew()).toEqual([1, 1]);
+});
