@@ -48,6 +48,7 @@ export type ContainerStatus = {
   readonly state?: {
     readonly waiting?: { readonly reason?: string; readonly message?: string };
     readonly running?: unknown;
+    readonly terminated?: unknown;
   };
   readonly lastState?: { readonly terminated?: { readonly reason?: string } };
 };

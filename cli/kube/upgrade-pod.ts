@@ -37,14 +37,20 @@ export async function upgradePod(
   const isUpgraded = (now: ContainerStatus): boolean =>
     now.ready &&
     (status === undefined || UNPULLED.has(reasonOf(status)) || now.restartCount > status.restartCount);
+  const warnedBefore = await sidecar.warningsAbout(image);
   await sidecar.setImage(image);
-  // One that could not pull its old image says so until kubelet has tried the new one.
-  const isUnpulled = (now: ContainerStatus): boolean =>
-    UNPULLED.has(reasonOf(now)) && (!UNPULLED.has(reasonOf(status)) || now.image === image);
+  const isUnpulled = async (now: ContainerStatus): Promise<boolean> => {
+    // Kubelet goes on showing an init container that has ended with 0 as completed, whatever keeps it from starting again.
+    if (now.state?.terminated !== undefined)
+      return (await sidecar.warningsAbout(image)).some((warning) => !warnedBefore.includes(warning));
+    // One that could not pull its old image says so until kubelet has tried the new one.
+    return UNPULLED.has(reasonOf(now)) && (!UNPULLED.has(reasonOf(status)) || now.image === image);
+  };
   const seen = await sidecar.until((now) => isUpgraded(now) || isUnpulled(now));
   if (seen !== undefined && isUpgraded(seen)) return;
   const { namespace = '', name } = pod.metadata;
-  const cause = seen === undefined ? 'does not become ready' : `cannot be pulled (${reasonOf(seen)})`;
+  const cause =
+    seen === undefined ? 'does not become ready' : `cannot be pulled (${reasonOf(seen) || 'see its events'})`;
   const outcome = await putBack(sidecar, old);
   throw new Problem(
     'UNAVAILABLE',
@@ -81,13 +87,26 @@ class PodSidecar {
     await this.#kubectl.run('patch', ...this.#pod, '--type=strategic', '-p', JSON.stringify(patch));
   }
 
+  /** The warning events of the pod that name this image, each by a text that changes when it is repeated. None without the right to list events. */
+  async warningsAbout(image: string): Promise<readonly string[]> {
+    const [, name, ...namespace] = this.#pod;
+    const fields = `--field-selector=involvedObject.name=${name},type=Warning`;
+    const form = 'jsonpath={range .items[*]}{.metadata.resourceVersion} {.message}{"\\n"}{end}';
+    const printed = await this.#kubectl
+      .run('get', 'events', ...namespace, fields, '-o', form)
+      .catch(() => '');
+    return printed.split('\n').filter((line) => line.includes(`"${image}"`));
+  }
+
   /** The first status that is wanted; undefined where none comes in time. */
-  async until(isWanted: (status: ContainerStatus) => boolean): Promise<ContainerStatus | undefined> {
+  async until(
+    isWanted: (status: ContainerStatus) => boolean | Promise<boolean>,
+  ): Promise<ContainerStatus | undefined> {
     for (let look = 0; look < MAX_LOOKS; look++) {
       await pause(this.#lookMs);
       const now = JSON.parse(await this.#kubectl.run('get', ...this.#pod, '-o', 'json')) as PodResource;
       const status = now.status?.initContainerStatuses?.find(({ name }) => name === SIDECAR);
-      if (status !== undefined && isWanted(status)) return status;
+      if (status !== undefined && (await isWanted(status))) return status;
     }
     return undefined;
   }

@@ -13,11 +13,16 @@ const waiting = (reason: string): Status => ({
   state: { waiting: { reason } },
 });
 
-/** One pod whose sidecar has the image `old`. `statuses`: what kubelet says after each image was set; the last one stays. */
-function upgrade(statuses: Readonly<Record<string, readonly Status[]>>, before = RUNNING) {
+/** One pod whose sidecar has the image `old`. `statuses`: what kubelet says after each image was set; the last one stays. `events`: before, and after. */
+function upgrade(
+  statuses: Readonly<Record<string, readonly Status[]>>,
+  before = RUNNING,
+  events: readonly string[] = [],
+) {
   const images: string[] = [];
   let next: Status[] = [];
   const run = async (verb: string, ...words: readonly string[]): Promise<string> => {
+    if (words[0] === 'events') return events[images.length] ?? '';
     if (verb === 'get') {
       const status = { name: 'flyball', ...(next.length > 1 ? next.shift() : next[0]) };
       return JSON.stringify({ status: { initContainerStatuses: [status] } });
@@ -48,6 +53,19 @@ describe('the upgrade of one sidecar', () => {
     const { images, ended } = upgrade({ new: [RUNNING, waiting(reason)], old: [waiting(reason), RESTARTED] });
     await expect(ended).rejects.toThrow(message);
     expect(images).toEqual(['new', 'old']);
+  });
+
+  it('learns from a new event that an image cannot be pulled, where kubelet shows the sidecar as completed', async () => {
+    const completed: Status = {
+      ready: false,
+      restartCount: 0,
+      state: { terminated: { reason: 'Completed' } },
+    };
+    const [earlier, again] = ['7 Failed to pull image "new"', '9 Failed to pull image "new"'];
+    await expect(
+      upgrade({ new: [completed], old: [RESTARTED] }, RUNNING, [earlier, again]).ended,
+    ).rejects.toThrow('new cannot be pulled');
+    await upgrade({ new: [completed, RESTARTED] }, RUNNING, [earlier, earlier]).ended;
   });
 
   it('mends one that could not pull its old image', async () => {
