@@ -173,7 +173,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
       doctor.fix('field-dropped', { placeholders: { FILE } }),
       doctor.fix('policy-not-accepted', { edit: 's|timeZone: Mars/Olympus|timeZone: UTC|' }),
       doctor.fix('policy-selects-nothing', { at: 'agents/letter' }),
-      doctor.fix('tools-not-covered', { edit: 's|^spec:$|&\\n  governAgentTools: All|' }),
+      doctor.fix('tools-not-covered', { at: 'agents/users', edit: 's|^spec:$|&\\n  governAgentTools: All|' }),
     ]);
     await flyball.kubectl('delete', 'crd', 'clusterratelimitpolicies.flyball.dev');
     await doctor.fix('crd-missing');

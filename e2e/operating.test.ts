@@ -64,7 +64,7 @@ describe(`while the control plane is gone for ${OUTAGE_S} s`, { timeout: (OUTAGE
   let injected: string;
   let versionBefore: string;
 
-  beforeAll(async () => {
+  it('agents behind a Service use their limit before', async () => {
     await inAgents('delete', 'statefulset,daemonset,job', '--all');
     await inAgents('delete', 'pod', 'scratch');
     await inAgents('expose', 'deployment/code-review', '--port=8080');
@@ -76,7 +76,7 @@ describe(`while the control plane is gone for ${OUTAGE_S} s`, { timeout: (OUTAGE
     await new AgentsUnderLimit(flyball).recover(60_000);
     injected = await flyball.kubectl('flyball', 'inject', '-f', writePod());
     versionBefore = await versionOfEndpoints();
-  }, 400_000);
+  });
 
   it('calls go on, within the limit, and a pod that never had policies is not ready', async () => {
     const agents = new AgentsUnderLimit(flyball);

@@ -11,10 +11,10 @@ export class CountReporter implements Reporter {
     unhandledErrors: readonly { readonly message: string }[],
   ): void {
     let passed = 0;
-    // A file that fails before its tests, and an error outside of any test, count as failures too.
+    // A file or suite that fails before its tests, and an error outside of any test, count as failures too.
     const failures = unhandledErrors.map(({ message }) => toLine('outside of any test', message));
     for (const module of modules) {
-      for (const { message } of module.errors()) failures.push(toLine(module.relativeModuleId, message));
+      failures.push(...errorsOutsideTests(module));
       for (const test of module.children.allTests()) {
         const { state, errors = [] } = test.result();
         if (state === 'passed') passed += 1;
@@ -26,6 +26,14 @@ export class CountReporter implements Reporter {
     // After the other reporters, whatever their order.
     process.once('exit', () => process.stdout.write(`${[...failures, count].join('\n')}\n`));
   }
+}
+
+function errorsOutsideTests(module: TestModule): readonly string[] {
+  const file = module.relativeModuleId;
+  const ofSuites = [...module.children.allSuites()].flatMap((suite) =>
+    suite.errors().map(({ message }) => toLine(`${file} > ${suite.fullName}`, message)),
+  );
+  return [...module.errors().map(({ message }) => toLine(file, message)), ...ofSuites];
 }
 
 function toLine(place: string, message: string): string {
