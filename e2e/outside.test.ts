@@ -49,7 +49,7 @@ it('an operator outside the cluster injects sidecars, and they enforce its polic
   }).trim();
   const urls = `--listen-client-urls ${ETCD_URL} --advertise-client-urls ${ETCD_URL} --listen-peer-urls http://127.0.0.1:15578`;
   await start('etcd.log', `${etcd} --data-dir ${join(folder, 'etcd')} --unsafe-no-fsync ${urls}`);
-  const image = { 'REGISTRY/flyball:dev': 'flyball.dev/flyball:0.1.0' };
+  const image = { 'REGISTRY/flyball:0.1.0': 'flyball.dev/flyball:0.1.0' };
   const placeholders = { ...image, FOLDER: folder, ETCD_URL, ADDRESS };
   await start('operator.log', scriptOf('docs/outside-cluster.md#run-it', placeholders));
   onTestFailed(() => void process.stderr.write(logOf('operator.log')));
