@@ -213,6 +213,14 @@ describe('the doctor', { timeout: 600_000 }, () => {
     await doctor.fix('webhook-missing');
   });
 
+  it('offers fixes that give etcd a volume, and the control plane a second replica', async () => {
+    await doctor.fix('etcd-forgets');
+    await flyball.kubectl('rollout', 'status', 'statefulset/flyball-etcd', '-n', 'flyball', '--timeout=5m');
+    await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=5m');
+    await doctor.fix('one-replica');
+    await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=5m');
+  });
+
   it('prints etcd alone as the cause when it stops, and its fix ends all that followed', async () => {
     await flyball.kubectl('scale', 'statefulset/flyball-etcd', '-n', 'flyball', '--replicas=0');
     const effects = ['operator-not-ready', 'webhook-unreachable'];
@@ -225,14 +233,6 @@ describe('the doctor', { timeout: 600_000 }, () => {
       reads: { cause: /etcd does not answer/, mend: () => doctor.fix('etcd-unwell') },
     });
     await doctor.gone('webhook-unreachable');
-  });
-
-  it('offers fixes that give etcd a volume, and the control plane a second replica', async () => {
-    await doctor.runFix('etcd-forgets');
-    await doctor.fix('one-replica');
-    await doctor.gone('etcd-forgets');
-    await flyball.kubectl('rollout', 'status', 'statefulset/flyball-etcd', '-n', 'flyball', '--timeout=5m');
-    await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=5m');
   });
 });
 

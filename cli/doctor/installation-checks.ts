@@ -152,9 +152,13 @@ const etcdForgets: Check = {
       .map((etcd) => ({
         where: `statefulset ${nameOf(etcd)}`,
         problem: 'its data lies in an emptyDir',
-        note: 'the fix begins with an empty etcd: the use of budgets and the record of changes are lost, and agents must start again',
-        // A StatefulSet cannot be given a volume later.
-        fix: `kubectl delete statefulset ${etcd.metadata.name} -n ${etcd.metadata.namespace} --cascade=foreground && ${helmUpgrade(etcd, 'etcd.persistence.enabled=true')}`,
+        note: 'the fix begins with an empty etcd: the use of budgets and the record of changes are lost, and agents must start again, unless you save before and restore after it (docs/backup.md)',
+        // A StatefulSet cannot be given a volume later, and operators that knew the old etcd do not follow an empty one.
+        fix: [
+          `kubectl delete statefulset ${etcd.metadata.name} -n ${etcd.metadata.namespace} --cascade=foreground`,
+          helmUpgrade(etcd, 'etcd.persistence.enabled=true'),
+          `kubectl rollout restart deployment ${etcd.metadata.name.replace(/-etcd$/, '')} -n ${etcd.metadata.namespace}`,
+        ].join(' && '),
       })),
 };
 
