@@ -113,7 +113,9 @@ describe('the chart', () => {
   }, 480_000);
 
   it('has three of each with values-ha.yaml, and goes on when an etcd is lost', async () => {
-    await expect(helm('safe', 'upgrade', 'safe', CHART)).rejects.toThrow(/etcd has 3 member/);
+    await expect(helm('safe', 'upgrade', 'safe', CHART, '--reset-values')).rejects.toThrow(
+      /etcd has 3 member/,
+    );
     await flyball.kubectl('delete', 'pod', 'safe-etcd-1', '-n', 'safe', '--wait=false');
     expect(await helm('safe', 'test', 'safe')).toContain('Phase:          Succeeded');
   }, 180_000);

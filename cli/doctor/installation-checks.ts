@@ -148,7 +148,9 @@ const etcdForgets: Check = {
   find: ({ statefulSets }) =>
     statefulSets
       .filter((each) => isPart(each, 'etcd'))
-      .filter(({ spec }) => spec.template.spec.volumes?.some(({ emptyDir }) => emptyDir !== undefined))
+      .filter(({ spec }) =>
+        spec.template.spec.volumes?.some(({ name, emptyDir }) => name === 'data' && emptyDir),
+      )
       .map((etcd) => ({
         where: `statefulset ${nameOf(etcd)}`,
         problem: 'its data lies in an emptyDir',
