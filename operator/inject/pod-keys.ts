@@ -80,7 +80,11 @@ export const POD_KEYS = {
     doc: 'The sidecar prints [every decision](#the-decision-log) as a JSON line.',
   },
   // A body that is too large is not watched for runaways, so a pod may only raise it.
-  maxBody: toAnnotation({ ...CALL_SETTINGS.maxBody, parser: bytes(32 * 2 ** 20, 2 ** 30) }),
+  maxBody: toAnnotation({
+    ...CALL_SETTINGS.maxBody,
+    parser: bytes(32 * 2 ** 20, 2 ** 30),
+    doc: `${CALL_SETTINGS.maxBody.doc} A pod may only raise it.`,
+  }),
   strictCaps: toAnnotation(CALL_SETTINGS.strictCaps),
   upstreamTimeout: toAnnotation(CALL_SETTINGS.upstreamTimeout),
   streamTimeout: toAnnotation(CALL_SETTINGS.streamTimeout),

@@ -115,7 +115,7 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('a namespace that enforces', () 
     agent: 'coder',
     upstreams: 'mail=http://mail.tools:9000',
     ...{ providerKeys: 'openai=llm,gemini=llm/google', upstreamCa: 'company', decisionLog: 'true' },
-    ...{ strictCaps: 'keep', maxBody: '1MiB', upstreamTimeout: '1m', streamTimeout: '1m' },
+    ...{ strictCaps: 'keep', maxBody: '64MiB', upstreamTimeout: '1m', streamTimeout: '1m' },
     ...{ connectTimeout: '1m', requestTimeout: '1m', headersTimeout: '1m', grace: '1m' },
     taskWebhooks: 'http://agent.agents:8080/hooks',
     cpuLimit: '1',

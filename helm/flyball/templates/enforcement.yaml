@@ -17,18 +17,18 @@ spec:
   variables:
   - name: inits
     expression: object.spec.?initContainers.orValue([])
-  # What operator/inject/ tells a sidecar.
+  # What operator/inject/ tells a sidecar, beside numbered variables.
   - name: names
     expression: >-
       '^FLYBALL_(CONTROL|CONTROL_CA|CONTROL_TOKEN|POD_STATE|POD|NAMESPACE|NAMESPACE_LABELS|HEALTH_HOST|PORT|GRPC_PORT|HEALTH_PORT|AGENT|AGENTS|' +
       'PROVIDER_KEYS|POD_CAS|DECISION_LOG|MAX_BODY|STRICT_CAPS|GRACE|(UPSTREAM|STREAM|CONNECT|REQUEST|HEADERS)_TIMEOUT|' +
-      'LABELS|UPSTREAMS|CONTAINERS|TASK_WEBHOOKS|TASK_WEBHOOK_KEYS|OTLP_ENDPOINT|OTLP_SIGNALS|TRACE_RATIO|[0-9]+_.*)$'
+      'LABELS|UPSTREAMS|CONTAINERS|TASK_WEBHOOKS|TASK_WEBHOOK_KEYS|OTLP_ENDPOINT|OTLP_SIGNALS|TRACE_RATIO)$'
   - name: labels
     expression: >-
       namespaceObject.metadata.labels.map(k, k != 'kubernetes.io/metadata.name', k + '=' + namespaceObject.metadata.labels[k])
   # Of any version, so that replicas of the old and of the new one can serve during an upgrade. Clouds put variables and tokens of
   # their own into every container; what would make the sidecar run other code is refused. Numbered variables, of which there
-  # may be thousands, are not compared with all others: that would spend the cost budget of the expression, and they may hold anything.
+  # may be thousands, are not looked at further: that would spend the cost budget of the expression, and they may hold anything.
   - name: isGoverned
     expression: >-
       variables.inits.exists(c, c.name == 'flyball' &&
@@ -36,8 +36,8 @@ spec:
       !has(c.command) && c.?args.orValue([]) == ['serve'] && c.?restartPolicy.orValue('') == 'Always' &&
       c.?env.orValue([]).exists(e, e.name == 'FLYBALL_CONTROL' && e.?value.orValue('') == '{{ include "flyball.control" . }}') &&
       !has(c.envFrom) && !has(c.lifecycle) && !c.?env.orValue([]).exists(e, e.name.matches('^(NODE|LD|OPENSSL)_')) &&
-      c.?env.orValue([]).filter(e, e.name.startsWith('FLYBALL_')).all(e, e.name.matches(variables.names) &&
-      (e.name.matches('^FLYBALL_[0-9]') || c.env.exists_one(other, other.name == e.name))) &&
+      c.?env.orValue([]).filter(e, e.name.startsWith('FLYBALL_') && !e.name.matches('^FLYBALL_[0-9]+_'))
+      .all(e, e.name.matches(variables.names) && c.env.exists_one(other, other.name == e.name)) &&
       c.?volumeMounts.orValue([]).all(m, m.mountPath.startsWith('/var/run/') && !m.mountPath.contains('..')))
   # Else a pod could choose which policies of the cluster hold for it, or whose.
   - name: isOfHere
