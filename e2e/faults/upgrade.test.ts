@@ -59,18 +59,7 @@ beforeAll(async () => {
 afterAll(() => flyball?.cluster.stop());
 
 const callAsAnn = (): Promise<string> =>
-  flyball.kubectl(
-    'exec',
-    'ann',
-    '-n',
-    'agents',
-    '-c',
-    'agent',
-    '--',
-    '/usr/local/bin/node',
-    '-e',
-    CALL_OF_ANN,
-  );
+  flyball.kubectl('exec', 'ann', '-n', 'agents', '-c', 'ann', '--', '/usr/local/bin/node', '-e', CALL_OF_ANN);
 
 const ofPods = (fields: string): Promise<string> =>
   flyball.kubectl('get', 'pods', '-n', 'agents', '-o', `jsonpath={range .items[*]}${fields}{"\\n"}{end}`);

@@ -15,7 +15,8 @@ import { find, hasHelm, render, template } from './chart.ts';
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
 describe.skipIf(!hasHelm())('what the doctor knows of the chart', () => {
-  const chart = () => render().filter(({ kind }) => kind !== 'Pod');
+  // No hook runs at an install.
+  const chart = () => render().filter(({ metadata }) => metadata.annotations?.['helm.sh/hook'] === undefined);
 
   it('is the oldest Kubernetes that it takes', () => {
     const checksOf = (version: string) =>

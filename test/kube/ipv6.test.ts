@@ -185,11 +185,8 @@ describe.skipIf(!hasKubernetes() || !HAS_IPV6)('on IPv6', { timeout: 480_000 }, 
   });
 
   it.skipIf(!hasHelm())('the Service of the chart has an address of each family', async () => {
-    const { spec } = await ask(
-      'POST',
-      '/api/v1/namespaces/flyball/services',
-      find(render(), 'Service', 'limits'),
-    );
+    const service = { ...find(render(), 'Service', 'limits'), metadata: { name: 'limits' } };
+    const { spec } = await ask('POST', '/api/v1/namespaces/flyball/services', service);
     expect(spec).toMatchObject({ ipFamilies: ['IPv4', 'IPv6'] });
   });
 
