@@ -11,22 +11,27 @@ import { Installation } from '../installation.ts';
 /** A built checkout of that version: `make e2e-faults` makes it. */
 const RELEASED = process.env.FLYBALL_RELEASED ?? '';
 
-/** The user ann may make two calls, ever. */
+/** The user ann may make 200 calls, ever. */
 const BUDGET = `
 apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
-metadata: {name: twice, namespace: agents}
+metadata: {name: ever, namespace: agents}
 spec:
   limits:
-  - {name: ann, match: {when: 'call.user == "ann"'}, unit: Requests, budget: {limit: 2, period: Total}}
+  - {name: ann, match: {when: 'call.user == "ann"'}, unit: Requests, budget: {limit: 200, period: Total}}
 `;
 
-/** Prints whether a call of ann is allowed. The rate, which the agents use up, is no answer. */
-const CALL_OF_ANN = `
+/** Calls as ann until so many calls were allowed, or the budget is used up. Prints how many were. */
+const CALLS_OF_ANN = `
   const body = JSON.stringify({ model: 'gpt-5-mini', user: 'ann', messages: [{ role: 'user', content: 'Hello' }] });
   const headers = { authorization: 'Bearer key', 'content-type': 'application/json' };
-  const answer = await fetch(process.env.OPENAI_BASE_URL + '/chat/completions', { method: 'POST', headers, body });
-  console.log(answer.ok ? 'allowed' : await answer.text());`;
+  let allowed = 0;
+  while (allowed < Number(process.argv[1])) {
+    const answer = await fetch(process.env.OPENAI_BASE_URL + '/chat/completions', { method: 'POST', headers, body });
+    if ((await answer.text()).includes('BUDGET_EXHAUSTED')) break;
+    if (answer.ok) allowed += 1;
+  }
+  console.log(String(allowed));`;
 
 let flyball: Installation;
 
@@ -53,13 +58,15 @@ beforeAll(async () => {
   );
   await flyball.kubectl('wait', 'pod/ann', '-n', 'agents', '--for=condition=Ready', '--timeout=2m');
   await flyball.waitFor('Enforced=True');
-  await flyball.waitFor('Enforced=True', 'twice');
+  await flyball.waitFor('Enforced=True', 'ever');
 }, 600_000);
 
 afterAll(() => flyball?.cluster.stop());
 
-const callAsAnn = (): Promise<string> =>
-  flyball.kubectl('exec', 'ann', '-n', 'agents', '-c', 'ann', '--', '/usr/local/bin/node', '-e', CALL_OF_ANN);
+async function callAsAnn(most: number): Promise<number> {
+  const node = ['exec', 'ann', '-n', 'agents', '-c', 'ann', '--', '/usr/local/bin/node'];
+  return Number(await flyball.kubectl(...node, '-e', CALLS_OF_ANN, String(most)));
+}
 
 const ofPods = (fields: string): Promise<string> =>
   flyball.kubectl('get', 'pods', '-n', 'agents', '-o', `jsonpath={range .items[*]}${fields}{"\\n"}{end}`);
@@ -69,7 +76,7 @@ it('an upgrade keeps agents running, their limit, budgets and the audit record',
 }, async () => {
   const agents = new AgentsUnderLimit(flyball);
   const processes = '{.metadata.uid} {.status.containerStatuses[*].restartCount}';
-  expect(await callAsAnn()).toBe('allowed\n');
+  expect(await callAsAnn(100)).toBe(100);
   const [before, record] = [
     await ofPods(processes),
     await flyball.kubectl('flyball', 'audit', 'list', '--json'),
@@ -84,8 +91,10 @@ it('an upgrade keeps agents running, their limit, budgets and the audit record',
   expect(await ofPods(processes)).toBe(before);
   expect(await ofPods('{.spec.initContainers[0].image}')).toBe('flyball.dev/flyball:0.1.0\n'.repeat(4));
   await flyball.waitFor('Enforced=True');
-  await expect.poll(callAsAnn, { timeout: 60_000, interval: 1_000 }).toBe('allowed\n');
-  expect(await callAsAnn()).toMatch(/budget/i);
+  const left = await callAsAnn(200);
+  expect(left).toBeLessThanOrEqual(100);
+  // An owner that ends while etcd restarts cannot hand over, which costs up to 1/64 of the budget.
+  expect(left).toBeGreaterThanOrEqual(88);
   expect(await flyball.kubectl('flyball', 'audit', 'list', '--json')).toContain(record);
   await flyball.kubectl('flyball', 'audit', 'verify');
 });

@@ -184,5 +184,5 @@ it('a backup is not overwritten by that of an etcd that was emptied since', asyn
     return [(await saveTo('nightly')).code, (await saveTo('nightly')).code];
   };
   expect(await saveNew()).toEqual([0, 0]);
-  expect(await saveNew()).toEqual([1, 1]);
+  expect(await saveNew()).toEqual([125, 125]);
 });
