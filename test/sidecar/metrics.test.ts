@@ -93,7 +93,7 @@ describe('the metrics of a process', () => {
     metrics.taskWrites.at({ write: 'end', outcome: 'written' }).add(1);
     metrics.notices.at({ receiver: 'slack', outcome: 'failed' }).add(1);
     metrics.budgetUse.observe((set) => set({ policy: 'agents/team', limit: 'day' }, 0.5));
-    metrics.limitUse.observe((set) => set({ policy: 'agents/team', limit: 'minute' }, 0.5));
+    metrics.limitUse.observe((set) => set({ policy: 'agents/team', limit: 'minute', mode: 'Enforce' }, 0.5));
     metrics.taskWebhooks.at({ outcome: 'delivered' }).add(1);
     metrics.budgetActs.at({ act: 'add' }).add(1);
 
