@@ -20,7 +20,7 @@ import { find, hasHelm, type Manifest, parse, template } from './chart.ts';
 const ANNOTATIONS: Partial<Record<keyof typeof POD_KEYS, string>> = {
   ...{ agent: 'coder', upstreams: 'mail=http://mail', taskWebhooks: 'http://agent/hooks' },
   ...{ providerKeys: 'openai=llm', upstreamCa: 'company', decisionLog: 'true' },
-  ...{ strictCaps: 'keep', maxBody: '1MiB', upstreamTimeout: '1s', streamTimeout: '2s' },
+  ...{ strictCaps: 'keep', maxBody: '64MiB', upstreamTimeout: '1s', streamTimeout: '2s' },
   ...{ connectTimeout: '3s', requestTimeout: '4s', headersTimeout: '6s', grace: '7s' },
 };
 
@@ -97,7 +97,7 @@ describe.skipIf(!hasHelm())('in a cluster', () => {
   it('sidecars read what annotations and values say', () => {
     const { sidecar, sent } = install(VALUES, ANNOTATIONS);
     expect(read(SIDECAR_SETTINGS, sidecar)).toMatchObject({
-      ...{ strictCaps: 'keep', maxBody: 2 ** 20, upstreamTimeout: 1_000, streamTimeout: 2_000 },
+      ...{ strictCaps: 'keep', maxBody: 2 ** 26, upstreamTimeout: 1_000, streamTimeout: 2_000 },
       ...{ connectTimeout: 3_000, requestTimeout: 4_000, headersTimeout: 6_000, grace: 7_000 },
     });
     expect(JSON.parse(sent)).toEqual(VALUES.sidecar);

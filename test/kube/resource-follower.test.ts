@@ -57,7 +57,9 @@ describe.skipIf(!hasKubernetes())('whoever follows the policies of a real API se
 
   /** Every policy with its version, by name. */
   async function truth(): Promise<string> {
-    const { body } = await server.call({ method: 'GET', path: POLICIES });
+    // After a start it answers 429 until its cache is filled.
+    const list = () => server.call({ method: 'GET', path: POLICIES });
+    const { body } = await until(list, ({ status }) => status !== 429);
     const items = body.items as readonly Resource[];
     return toText(items.map((item) => [`default/${mapOf(item.metadata).name}`, versionOf(item)]));
   }
