@@ -76,7 +76,7 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('the webhooks of the chart under
     await Promise.all([1, 2, 3].map(() => trustWebhooks(operator.client, 'limits', 'pem')));
     const written = await server.call({ method: 'GET', path: CONFIGURATION });
     expect(listOf(written.body.webhooks)).toMatchObject(
-      Array(3).fill({ clientConfig: { caBundle: CA_BUNDLE } }),
+      Array(today.webhooks.length).fill({ clientConfig: { caBundle: CA_BUNDLE } }),
     );
     await trustWebhooks(operator.client, 'limits', 'pem');
     expect(await server.call({ method: 'GET', path: CONFIGURATION })).toEqual(written);
