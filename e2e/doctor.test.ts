@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ControlPlaneView } from '../cli/control-plane-view.ts';
 import type { PodResource } from '../cli/doctor/resources.ts';
 import { createAuthority, issue } from '../operator/kube/certificate-authority.ts';
+import { writePlugin } from '../scripts/plugin/plugin-file.ts';
 import type { ProgramFailure } from './cluster/program.ts';
 import { Doctor } from './doctor.ts';
 import { Installation } from './installation.ts';
@@ -63,6 +64,13 @@ describe('kubectl flyball', { timeout: 600_000 }, () => {
   it('proves that the record of policies is whole', async () => {
     expect(await plugin('audit', 'verify')).toMatch(/^unbroken: \d+ entr/);
     expect(await plugin('audit', 'list')).toContain('RateLimitPolicy/agents/code-review');
+  });
+
+  it('saves a backup, also as one file', async () => {
+    const file = join(folder, 'kubectl-flyball');
+    await writePlugin(file);
+    const save = ['-c', '"$0" backup save "$1"', file, join(folder, 'flyball.backup')];
+    expect(await flyball.cluster.run('sh', save)).toMatch(/^saved \d+ keys/);
   });
 
   it('injects with the settings of the installation', async () => {

@@ -17,6 +17,7 @@ export type Manifest = {
     readonly name: string;
     readonly namespace?: string;
     readonly labels?: Readonly<Record<string, string>>;
+    readonly annotations?: Readonly<Record<string, string>>;
   };
   // Each kind has fields of its own; what is missing fails the test.
   // biome-ignore lint/suspicious/noExplicitAny: as above.

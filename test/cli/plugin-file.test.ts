@@ -16,12 +16,11 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const run = promisify(execFile);
 
 describe('the file of the plugin', { timeout: 600_000 }, () => {
-  it('contains neither the operator nor its clients', async () => {
+  it('contains neither the operator nor its client of Kubernetes', async () => {
     const { code, sources } = await bundlePlugin();
     expect(sources).toContain('cli/kube/doctor.ts');
     expect(code.includes(ROOT), 'it names the checkout').toBe(false);
-    const ofOperator =
-      /@kubernetes\/|etcd3\/|@grpc\/|^cli\/operator\.ts|start-operator|start-replica|api-client/;
+    const ofOperator = /@kubernetes\/|^cli\/operator\.ts|start-operator|start-replica|api-client/;
     expect(sources.filter((source) => ofOperator.test(source))).toEqual([]);
   });
 
