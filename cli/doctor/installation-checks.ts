@@ -156,10 +156,11 @@ const etcdForgets: Check = {
         problem: 'its data lies in an emptyDir',
         note: 'the fix begins with an empty etcd: the use of budgets and the record of changes are lost, and agents must start again, unless you save before and restore after it (docs/backup.md)',
         // A StatefulSet cannot be given a volume later, and operators that knew the old etcd do not follow an empty one.
+        // A rollout would wait for ever where an old one stays the publisher.
         fix: [
           `kubectl delete statefulset ${etcd.metadata.name} -n ${etcd.metadata.namespace} --cascade=foreground`,
           helmUpgrade(etcd, 'etcd.persistence.enabled=true'),
-          `kubectl rollout restart deployment ${etcd.metadata.name.replace(/-etcd$/, '')} -n ${etcd.metadata.namespace}`,
+          `kubectl delete pod -n ${etcd.metadata.namespace} -l ${INSTANCE_LABEL}=${releaseOf(etcd)},${COMPONENT_LABEL}=operator`,
         ].join(' && '),
       })),
 };
