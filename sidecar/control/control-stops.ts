@@ -1,38 +1,27 @@
 // The stops of a control plane at one sidecar: they only go forward, and persist across its restarts.
 
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { StopAct } from '../../core/stop/stop-act.ts';
 import { parseStopList } from '../../core/stop/stop-list.ts';
 import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { KeptFile } from './kept-file.ts';
-import { isMissing } from './replace-file.ts';
 
 export class ControlStops {
   readonly #changed: (stops: readonly StopAct[]) => void;
-  readonly #log: Log;
   /** Undefined where nothing persists. */
   readonly #file: KeptFile | undefined;
   #revision = -1;
 
   constructor(folder: string | undefined, log: Log, changed: (stops: readonly StopAct[]) => void) {
     this.#changed = changed;
-    this.#log = log;
     this.#file =
       folder === undefined ? undefined : new KeptFile(join(folder, 'control-stops.json'), 'stops', log);
   }
 
   /** Begins with what an earlier process had. A file that cannot be used is logged and ignored. Never rejects. */
   async resume(): Promise<void> {
-    if (this.#file === undefined) return;
-    const { path } = this.#file;
-    try {
-      this.#apply(await readFile(path, 'utf8'));
-    } catch (error) {
-      if (!isMissing(error))
-        this.#log.warn('kept stops cannot be used and are ignored', { file: path, error });
-    }
+    await this.#file?.resume((text) => this.#apply(text));
   }
 
   /** Takes what a replica has sent; every replica sends the same, some earlier than others. Throws a Problem (INVALID) for what is no list. */

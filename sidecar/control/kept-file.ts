@@ -1,7 +1,8 @@
 // A file of the state folder that always gets the newest of what it is given.
 
+import { readFile } from 'node:fs/promises';
 import type { Log } from '../../runtime/log.ts';
-import { replaceFile } from './replace-file.ts';
+import { isMissing, replaceFile } from './replace-file.ts';
 
 /** In a folder that one process has to itself. */
 export class KeptFile {
@@ -18,6 +19,16 @@ export class KeptFile {
     this.path = path;
     this.#what = what;
     this.#log = log;
+  }
+
+  /** Gives `use` what an earlier process kept. A file that cannot be read, or for which `use` throws, is logged and ignored. Never rejects. */
+  async resume(use: (text: string) => unknown): Promise<void> {
+    try {
+      use(await readFile(this.path, 'utf8'));
+    } catch (error) {
+      if (!isMissing(error))
+        this.#log.warn(`kept ${this.#what} cannot be used and are ignored`, { file: this.path, error });
+    }
   }
 
   /** Replaces its text, in a moment. Where that fails the log says it once, and what was kept before stays. */

@@ -1,10 +1,8 @@
 // The settings that a control plane sends to its sidecars, as text. They persist across restarts, as its policies do.
 
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Log } from '../../runtime/log.ts';
 import { KeptFile } from './kept-file.ts';
-import { isMissing } from './replace-file.ts';
 
 export class SentSettings {
   readonly #log: Log;
@@ -26,14 +24,7 @@ export class SentSettings {
 
   /** Begins with what an earlier process had. Never rejects. */
   async resume(): Promise<void> {
-    if (this.#file === undefined) return;
-    const { path } = this.#file;
-    try {
-      this.#apply(await readFile(path, 'utf8'));
-    } catch (error) {
-      if (!isMissing(error))
-        this.#log.warn('kept settings cannot be used and are ignored', { file: path, error });
-    }
+    await this.#file?.resume((text) => this.#apply(text));
   }
 
   /** Takes what the connected replicas say. They differ while they are replaced: the old holds as long as one of them says it. */
