@@ -49,7 +49,7 @@ export const BACKUP_HELP = {
     'the backup is not in it: say how much to count. The steps are in docs/backup.md.',
 } as const;
 
-/** What is to be done with etcd, by whom. Resolves to what to print. */
+/** What is to be done with etcd; `by` names the user. Resolves to what to print. */
 type Task = (store: Store, by: string) => Promise<string>;
 
 const TABLE = { ...BACKUP_SETTINGS, ...ETCD_SETTINGS } as const;

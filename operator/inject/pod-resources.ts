@@ -36,7 +36,7 @@ export function amountsOf(spec: PodSpec, resource: ComputeResource, bounds: Name
   return { containers, sum, podLevel, total };
 }
 
-/** The class by which Kubernetes chooses whom to evict. */
+/** The class by which Kubernetes chooses the pods to evict. */
 export function qosClassOf(
   spec: PodSpec,
   bounds: NamespaceBounds,

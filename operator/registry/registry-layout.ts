@@ -74,7 +74,7 @@ export function revisionAfter(entry: Pick<AuditEntry, 'revision' | 'gap'> | unde
   return entry?.gap?.nextRevision ?? (entry?.revision ?? 0) + 1;
 }
 
-/** What is in force. `gap` is that of the newest entry. */
+/** What is active. `gap` is that of the newest entry. */
 export type RegistryHead = Pick<AuditEntry, 'lineage' | 'revision' | 'gap'> & {
   /** Digest of the newest entry. */
   readonly entry: string;

@@ -1,4 +1,4 @@
-// Whom a real API server takes the operator for, by each kind of login.
+// As which user a real API server sees the operator, by each kind of login.
 
 import { chmodSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
