@@ -222,7 +222,9 @@ export class Exchange implements OpenCall {
   }
 
   #read(endpoint: Endpoint): void {
-    readParsedBody(this.#request.messages, endpoint, this.#context.maxBodyBytes, (parsed) => {
+    const { maxBodyBytes: maxBytes, runaways } = this.#context;
+    const reading = { endpoint, maxBytes, readsTurn: runaways?.plan !== undefined };
+    readParsedBody(this.#request.messages, reading, (parsed) => {
       if (this.#ended === undefined) return;
       if (parsed.kind === 'refused') this.#deny(parsed.refusal);
       else if (parsed.kind === 'parsed') this.#watch(parsed, endpoint);
@@ -252,7 +254,7 @@ export class Exchange implements OpenCall {
     this.#watched = watched;
     this.#response.onHead = (status, fields) =>
       this.refusal === undefined ? watched.answered(status, fields) : fields;
-    watched.start(parsed.decoded, endpoint.turns);
+    watched.start(parsed.decoded, parsed.turn);
     this.#countBody(call, parsed.facts.body);
   }
 

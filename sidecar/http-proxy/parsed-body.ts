@@ -1,11 +1,14 @@
 // The body of a model call: read whole, decoded for reading, parsed; forwarded as it came, unless it must ask for usage.
 
 import type { Refusal } from '../../core/refusal.ts';
+import { inSlices, type Steps } from '../../runtime/slices.ts';
 import { malformed } from '../call/refusals.ts';
 import { fieldValue } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { decodeRequestBody, toCoding } from '../protocol/content-encoding.ts';
+import { scanOf } from '../protocol/json-outline.ts';
 import type { Endpoint, RequestFacts } from '../protocol/protocol.ts';
+import { type ReadTurn, readTurnInSteps } from '../protocol/turns/turn-reader.ts';
 
 export type ParsedBody =
   /** `asking`: of a compressed request whose stream has no usage unless it is asked for, the same with the decoded body. */
@@ -13,63 +16,69 @@ export type ParsedBody =
       readonly kind: 'parsed';
       readonly facts: RequestFacts;
       readonly decoded: Buffer;
+      /** Undefined where it was not asked for, or there is no history. */
+      readonly turn: ReadTurn | undefined;
       readonly asking?: RequestFacts | undefined;
     }
   | { readonly kind: 'refused'; readonly refusal: Refusal }
   /** It is larger than is read. `body` is all of it where it came whole and is larger only when it is decoded; else it is still to be sent. */
   | { readonly kind: 'too-large'; readonly body: Buffer | undefined };
 
+/** How bodies are read. `maxBytes` bounds one as sent and as decoded. */
+export type BodyReading = {
+  readonly endpoint: Endpoint;
+  readonly maxBytes: number;
+  readonly readsTurn: boolean;
+};
+
 /**
- * Reads and parses; calls `done` once, unless the caller leaves first. `maxBytes` bounds the body as sent and as decoded. Of a
- * declared length above it nothing is asked for.
+ * Reads and parses, a large body in slices; calls `done` once, unless the caller leaves first. Of a declared length above the bound
+ * nothing is asked for.
  */
 export function readParsedBody(
-  { request, body }: Messages,
-  endpoint: Endpoint,
-  maxBytes: number,
+  messages: Messages,
+  reading: BodyReading,
   done: (parsed: ParsedBody) => void,
 ): void {
+  const { request, body, connection } = messages;
+  const { maxBytes } = reading;
   if (body.framing !== 'chunked' && body.framing > maxBytes) {
     done({ kind: 'too-large', body: undefined });
     return;
   }
   const encoding = fieldValue(request.fields, 'content-encoding') ?? '';
+  const decode = async (sent: Buffer): Promise<void> => {
+    const decoded = await decodeRequestBody(sent, encoding, maxBytes);
+    if (decoded.kind === 'decoded') inSlices(parse(decoded.body, sent, reading), connection, done);
+    else if (decoded.kind === 'too-large') done({ kind: 'too-large', body: sent });
+    else done(refused(malformed(decoded.problem)));
+  };
   body.watch(() => {
     const isTooLarge = body.waitingBytes > maxBytes;
     if (!isTooLarge && !body.isComplete) return;
     body.unwatch();
     if (isTooLarge) done({ kind: 'too-large', body: undefined });
-    else parseBody(body.take(), endpoint, { encoding, maxBytes }, done);
+    else
+      inSlices(body.takeInSteps(), connection, (sent) => {
+        if (toCoding(encoding) === 'identity') inSlices(parse(sent, sent, reading), connection, done);
+        else void decode(sent);
+      });
   }, maxBytes);
 }
 
-function parseBody(
-  body: Buffer,
-  endpoint: Endpoint,
-  { encoding, maxBytes }: { readonly encoding: string; readonly maxBytes: number },
-  done: (parsed: ParsedBody) => void,
-): void {
-  if (toCoding(encoding) === 'identity') {
-    done(toParsed(endpoint, body, body));
-    return;
-  }
-  void decodeRequestBody(body, encoding, maxBytes).then((decoded) => {
-    if (decoded.kind === 'decoded') done(toParsed(endpoint, decoded.body, body));
-    else if (decoded.kind === 'too-large') done({ kind: 'too-large', body });
-    else done(refused(malformed(decoded.problem)));
-  });
-}
-
 /** Parses what was decoded; what is sent is `sent`, unless it could be read as it came. */
-function toParsed(endpoint: Endpoint, decoded: Buffer, sent: Buffer): ParsedBody {
-  const parsed = endpoint.parseRequest(decoded);
+function* parse(decoded: Buffer, sent: Buffer, { endpoint, readsTurn }: BodyReading): Steps<ParsedBody> {
+  const scan = yield* scanOf(decoded);
+  const parsed = endpoint.parseInSteps ? yield* endpoint.parseInSteps(scan) : endpoint.parseRequest(decoded);
   if (parsed.kind === 'invalid') return refused(malformed(parsed.problem));
-  if (decoded === sent) return { kind: 'parsed', facts: parsed.facts, decoded };
+  const turn = readsTurn && endpoint.turns ? yield* readTurnInSteps(scan.again(), endpoint.turns) : undefined;
+  if (decoded === sent) return { kind: 'parsed', facts: parsed.facts, decoded, turn };
   const facts = { ...parsed.facts, output: undefined };
   return {
     kind: 'parsed',
     facts: { ...facts, body: sent, usageSplice: undefined },
     decoded,
+    turn,
     asking: facts.usageSplice && facts,
   };
 }

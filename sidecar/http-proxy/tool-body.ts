@@ -2,10 +2,12 @@
 
 import { type Call, UNREADABLE_ARGS } from '../../core/call.ts';
 import { isMap } from '../../core/policy/finding.ts';
+import { inSlices, type Steps } from '../../runtime/slices.ts';
 import { type Fields, fieldValue } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { decodeRequestBody, toCoding } from '../protocol/content-encoding.ts';
-import { type JsonBody, mayBeJson, readJson } from '../protocol/http/json-body.ts';
+import { type JsonBody, mayBeJson, readJsonInSteps } from '../protocol/http/json-body.ts';
+import { scanOf } from '../protocol/json-outline.ts';
 
 export type ToolBody = {
   /** The bytes to forward; undefined where they are still to be taken from the request. */
@@ -30,7 +32,7 @@ const DUPLEX_PAUSE_MS = 1_000;
  * that pauses flows on unread.
  */
 export function readToolBody(
-  { request, body }: Messages,
+  { request, body, connection }: Messages,
   { maxBytes, mayBeDuplex }: { readonly maxBytes: number; readonly mayBeDuplex: boolean },
   done: (body: ToolBody) => void,
 ): void {
@@ -39,7 +41,7 @@ export function readToolBody(
   const isPlain = toCoding(encoding) === 'identity';
   const isUnbounded = body.framing === 'chunked' ? RECORD_STREAM.test(type) : body.framing > maxBytes;
   const parse = (sent: Buffer, seen: Buffer | undefined): void =>
-    done({ sent, seen, json: seen === undefined || OTHER_CHARSET.test(type) ? undefined : readJson(seen) });
+    inSlices(toToolBody(sent, seen, type), connection, done);
   const parseWhole = (sent: Buffer): void => {
     if (isPlain) parse(sent, sent);
     else
@@ -62,9 +64,14 @@ export function readToolBody(
     if (flowsOn && body.waitingBytes > 0) flowOn();
     else if (body.isComplete) {
       body.unwatch();
-      parseWhole(body.take());
+      inSlices(body.takeInSteps(), connection, parseWhole);
     } else if (mayBeDuplex) pause = setTimeout(flowOn, DUPLEX_PAUSE_MS).unref();
   }, maxBytes);
+}
+
+function* toToolBody(sent: Buffer, seen: Buffer | undefined, type: string): Steps<ToolBody> {
+  const isReadable = seen !== undefined && !OTHER_CHARSET.test(type);
+  return { sent, seen, json: isReadable ? yield* readJsonInSteps(yield* scanOf(seen)) : undefined };
 }
 
 /** The arguments of a plain HTTP tool: a JSON object that every server reads alike. None for an empty body. */

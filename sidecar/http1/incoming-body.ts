@@ -1,5 +1,6 @@
 // The body of a request: what has come of it waits here until it is taken, and its caller is read only while there is room.
 
+import { atOnce, type Steps } from '../../runtime/slices.ts';
 import { NO_BYTES } from './body-piece.ts';
 import type { RequestHead } from './head.ts';
 
@@ -8,6 +9,8 @@ export const READ_AHEAD_BYTES = 64 * 1_024;
 
 /** Pieces that are joined at once: a body in pieces of one byte takes no more memory than its bytes. */
 const MAX_PIECES = 1_024;
+/** So many bytes in them need no joining, which would keep others waiting. */
+const MAX_JOINED_BYTES = 1_024 * 1_024;
 
 /** The connection of a body. */
 export interface BodySource {
@@ -80,12 +83,25 @@ export class IncomingBody {
 
   /** All that waits, as one piece; it may be empty. */
   take(): Buffer {
+    return atOnce(this.takeInSteps());
+  }
+
+  /** The same, taken with the first step and joined in the others. */
+  *takeInSteps(): Steps<Buffer> {
+    const length = this.#waitingBytes;
     const pieces = this.#pieces;
     this.#pieces = [];
     this.#joined = 0;
     this.#waitingBytes = 0;
     this.#source.adjustFlow();
-    return pieces.length > 1 ? Buffer.concat(pieces) : (pieces[0] ?? NO_BYTES);
+    if (pieces.length <= 1) return pieces[0] ?? NO_BYTES;
+    const whole = Buffer.allocUnsafe(length);
+    let at = 0;
+    for (const piece of pieces) {
+      at += piece.copy(whole, at);
+      yield;
+    }
+    return whole;
   }
 
   /** For its connection: these bytes have come. */
@@ -93,10 +109,15 @@ export class IncomingBody {
     // A few bytes between much framing would keep all that was read with them.
     const isSparse = !isLast && 2 * data.length < data.buffer.byteLength;
     if (data.length > 0) this.#pieces.push(isSparse ? Buffer.from(data) : data);
-    if (this.#pieces.length - this.#joined >= MAX_PIECES)
-      this.#joined = this.#pieces.push(Buffer.concat(this.#pieces.splice(this.#joined)));
+    if (this.#pieces.length - this.#joined >= MAX_PIECES) this.#joinSmallPieces();
     this.#waitingBytes += data.length;
     this.#isComplete = isLast;
     this.#watcher?.();
+  }
+
+  #joinSmallPieces(): void {
+    const latest = this.#pieces.splice(this.#joined);
+    const bytes = latest.reduce((sum, { length }) => sum + length, 0);
+    this.#joined = this.#pieces.push(...(bytes < MAX_JOINED_BYTES ? [Buffer.concat(latest)] : latest));
   }
 }

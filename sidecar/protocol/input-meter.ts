@@ -1,6 +1,7 @@
 // The features of one request that the estimator works on, gathered in the pass that steps over the messages.
 
 import type { InputFeatures } from '../../core/estimate/features.ts';
+import type { Steps } from '../../runtime/slices.ts';
 import { ContentVisitor } from './content-visitor.ts';
 import { takeType } from './json-fields.ts';
 import { type KeyTable, NO_KEY } from './json-keys.ts';
@@ -29,10 +30,10 @@ export class InputMeter {
   }
 
   /** Takes the value of `messages`, or of `input` of a response: items, or one text. */
-  readMessages(): void {
+  *readMessages(): Steps {
     const first = this.scan.peek();
     this.visitor.items = 0;
-    this.readText();
+    yield* this.readText();
     if (first === OPEN_ARRAY) this.messages += this.visitor.items;
     else if (first !== LOWER_N) this.messages += 1;
   }
@@ -41,19 +42,21 @@ export class InputMeter {
    * Takes texts to embed or to complete: one, or an array of them; each a string or an array of tokens. Each is a message;
    * returns how many.
    */
-  readTexts(): number {
+  *readTexts(): Steps<number> {
     const { scan } = this;
     if (scan.peek() !== OPEN_ARRAY) {
       this.messages += 1;
-      this.readText();
+      yield* this.readText();
       return 1;
     }
     scan.enterArray();
     let texts = 0;
     let isOneText = false;
     while (scan.nextItem()) {
-      texts += 1;
-      isOneText = this.readTokensOrText();
+      const isTokens: boolean = yield* this.readTokensOrText();
+      // A pause may part the tokens of one text.
+      if (!(isTokens && isOneText)) texts += 1;
+      isOneText = isTokens;
     }
     const messages = isOneText ? 1 : texts;
     this.messages += messages;
@@ -61,10 +64,10 @@ export class InputMeter {
   }
 
   /** Takes the reference to a prompt that is stored at the provider, and the values for its variables; false for null. */
-  readStoredPrompt(): boolean {
+  *readStoredPrompt(): Steps<boolean> {
     const isGiven = this.scan.peek() !== LOWER_N;
     if (isGiven) this.noteReference();
-    this.readText();
+    yield* this.readText();
     return isGiven;
   }
 
@@ -74,14 +77,14 @@ export class InputMeter {
   }
 
   /** Takes a value whose strings are prompt: a system prompt as a string or in parts. */
-  readText(): void {
-    this.scan.walk(this.visitor);
+  readText(): Steps {
+    return this.scan.walkInSteps(this.visitor);
   }
 
   /** Takes a system prompt, which each call of a conversation brings. */
-  readInstructions(): void {
+  *readInstructions(): Steps {
     const before = this.textBytes;
-    this.readText();
+    yield* this.readText();
     this.repeatedBytes += this.textBytes - before;
   }
 
@@ -96,18 +99,15 @@ export class InputMeter {
    * Takes the definitions of tools: code, and counted. Returns how many of them the provider runs: those with a type that
    * `isRunByCaller` does not know.
    */
-  readTools(isRunByCaller?: (type: string) => boolean): number {
-    return this.readToolList(() => {
-      this.tools += 1;
-      return this.takeTool(isRunByCaller) ? 0 : 1;
-    });
+  readTools(isRunByCaller?: (type: string) => boolean): Steps<number> {
+    return this.readToolList(() => this.takeTool(isRunByCaller));
   }
 
   /**
    * Takes tools that come in sets: under the keys of `functions` stand lists of those that the caller runs. Each other member is a tool
    * that the provider runs, and the model reads what it brings. Returns how many these are.
    */
-  readToolSets(functions: KeyTable): number {
+  readToolSets(functions: KeyTable): Steps<number> {
     return this.readToolList(() => this.takeToolSet(functions));
   }
 
@@ -134,7 +134,7 @@ export class InputMeter {
   }
 
   /** Takes a list as code. `takeItem` takes one item, and says how many tools in it the provider runs: the model reads what they bring. */
-  private readToolList(takeItem: () => number): number {
+  private *readToolList(takeItem: () => Steps<number>): Steps<number> {
     const { scan } = this;
     if (scan.peek() !== OPEN_ARRAY) {
       this.readCode();
@@ -143,7 +143,10 @@ export class InputMeter {
     const start = scan.pos;
     let runByProvider = 0;
     scan.enterArray();
-    while (scan.nextItem() && scan.problem === undefined) runByProvider += takeItem();
+    while (scan.nextItem() && scan.problem === undefined) {
+      runByProvider += yield* takeItem();
+      if (scan.isDue()) yield;
+    }
     const before = this.textBytes;
     this.visitor.tally.add(scan.bytes, start, scan.pos, true);
     this.repeatedBytes += this.textBytes - before;
@@ -151,7 +154,7 @@ export class InputMeter {
     return runByProvider;
   }
 
-  private takeToolSet(functions: KeyTable): number {
+  private *takeToolSet(functions: KeyTable): Steps<number> {
     const { scan } = this;
     if (scan.peek() !== OPEN_OBJECT) {
       scan.skip();
@@ -163,32 +166,42 @@ export class InputMeter {
       if (scan.keyIn(functions) === NO_KEY) {
         runByProvider += 1;
         scan.skip();
-      } else if (scan.peek() === OPEN_ARRAY) {
-        scan.enterArray();
-        while (scan.nextItem() && scan.skip()) this.tools += 1;
-      } else scan.skip();
+      } else if (scan.peek() === OPEN_ARRAY) yield* this.takeFunctions();
+      else scan.skip();
+      if (scan.isDue()) yield;
     }
     return runByProvider;
   }
 
-  /** Takes one tool; false where the provider runs it. */
-  private takeTool(isRunByCaller: ((type: string) => boolean) | undefined): boolean {
-    if (isRunByCaller === undefined) return this.scan.skip();
-    const type = takeType(this.scan);
-    return type === undefined || isRunByCaller(type);
+  private *takeFunctions(): Steps {
+    const { scan } = this;
+    scan.enterArray();
+    while (scan.nextItem() && scan.skip()) {
+      this.tools += 1;
+      if (scan.isDue()) yield;
+    }
   }
 
-  /** Takes one item of an array of texts, or all tokens up to the next one that is none; true for tokens. */
-  private readTokensOrText(): boolean {
+  /** Takes one tool; 1 where the provider runs it. */
+  private *takeTool(isRunByCaller: ((type: string) => boolean) | undefined): Steps<number> {
+    this.tools += 1;
+    if (isRunByCaller === undefined) return this.scan.skip() ? 0 : 1;
+    const type = yield* takeType(this.scan);
+    return type === undefined || isRunByCaller(type) ? 0 : 1;
+  }
+
+  /** Takes one item of an array of texts, or tokens up to a pause or the next item that is none; true for tokens. */
+  private *readTokensOrText(): Steps<boolean> {
     const { scan } = this;
+    if (scan.isDue()) yield;
     if (scan.peek() === OPEN_ARRAY) {
       scan.enterArray();
-      while (scan.nextItem()) this.readTokensOrText();
+      while (scan.nextItem()) yield* this.readTokensOrText();
       return false;
     }
     const tokens = scan.skipNumbers();
     this.tokens += tokens;
-    if (tokens === 0) this.readText();
+    if (tokens === 0) yield* this.readText();
     return tokens > 0;
   }
 }

@@ -1,5 +1,6 @@
 // An object of which a few members matter.
 
+import type { Steps } from '../../runtime/slices.ts';
 import { KeyTable } from './json-keys.ts';
 import type { JsonScan } from './json-scan.ts';
 
@@ -43,10 +44,48 @@ export function readFieldsIfObject<Name extends string>(
   else scan.skip();
 }
 
+/** Takes the value of a field: at once, or in the steps that it returns. */
+// biome-ignore lint/suspicious/noConfusingVoidType: most have nothing to return
+export type FieldReader<Name> = (name: Name) => Steps<unknown> | void;
+
+/** As `readFields`, in steps. */
+export function* readFieldsInSteps<Name extends string>(
+  scan: JsonScan,
+  keys: KeyTable<Name>,
+  read: FieldReader<Name>,
+): Steps {
+  let seen = 0;
+  scan.enterObject();
+  while (scan.nextKey()) {
+    const index = scan.keyIn(keys);
+    const name = index < 0 ? undefined : keys.names[index];
+    if (name === undefined) {
+      scan.skip();
+    } else if ((seen & (1 << index)) === 0) {
+      seen |= 1 << index;
+      const steps = read(name);
+      if (steps !== undefined) yield* steps;
+    } else {
+      scan.fail(`${name} is given twice`);
+    }
+    if (scan.isDue()) yield;
+  }
+}
+
+/** As `readFieldsIfObject`, in steps. */
+export function* readObjectInSteps<Name extends string>(
+  scan: JsonScan,
+  keys: KeyTable<Name>,
+  read: FieldReader<Name>,
+): Steps {
+  if (scan.peek() === OPEN_OBJECT) yield* readFieldsInSteps(scan, keys, read);
+  else scan.skip();
+}
+
 /** Takes any value: the `type` of an object that has one, '' where that is no short text. */
-export function takeType(scan: JsonScan): string | undefined {
+export function* takeType(scan: JsonScan): Steps<string | undefined> {
   let type: string | undefined;
-  readFieldsIfObject(scan, TYPE, () => {
+  yield* readObjectInSteps(scan, TYPE, () => {
     type = scan.readString(MAX_TYPE_BYTES) ?? '';
   });
   return type;

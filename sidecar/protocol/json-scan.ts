@@ -1,7 +1,9 @@
 // A cursor over one complete JSON document. The caller walks the objects it knows and reads the fields it wants; all
 // else is stepped over byte by byte, so that nothing is built and nothing is allocated in proportion to the document.
 
+import type { Steps } from '../../runtime/slices.ts';
 import { type KeyTable, LOOK_ALIKE } from './json-keys.ts';
+import type { JsonOutline, LongPart } from './json-outline.ts';
 import { decodeString, MALFORMED, numberIn, scalarEnd, spaceEnd, stringEnd } from './json-tokens.ts';
 
 /** Containers nested deeper than this are a problem. */
@@ -55,27 +57,40 @@ export interface JsonVisitor {
  * inside strings that are only stepped over: escapes, control characters and UTF-8 are checked in strings that are
  * read. After the first problem each method returns false, undefined or END, so that the caller may look at `problem`
  * once, when it is done. A document is well formed when `atEnd()` is true.
+ *
+ * With the outline of its bytes it gives the same results, and no method but `walk` takes longer than a step. Loops over elements then
+ * yield when `isDue()`.
  */
 export class JsonScan {
   readonly bytes: Buffer;
+  readonly outline: JsonOutline | undefined;
   /** Offset of the next byte to read. */
   pos: number;
   /** The first thing that was wrong: one sentence without any text of the document. */
   problem: string | undefined = undefined;
+  /** How many were stepped over or walked. */
+  values = 0;
   private readonly end: number;
   private depth = 0;
-  private values = 0;
   private numbers = 0;
   /** True between an opening bracket and the first element. */
   private fresh = false;
   private keyFrom = 0;
   private keyTo = 0;
   private visitor: JsonVisitor | undefined = undefined;
+  private pauseAt: number;
 
-  constructor(bytes: Buffer, start = 0, end: number = bytes.length) {
+  constructor(bytes: Buffer, start = 0, end: number = bytes.length, outline?: JsonOutline) {
     this.bytes = bytes;
     this.end = end;
+    this.outline = outline;
+    this.pauseAt = outline === undefined ? MALFORMED : start + outline.stepBytes;
     this.pos = hasByteOrderMark(bytes, start, end) ? start + 3 : start;
+  }
+
+  /** A new scan of the same bytes, or of one value in them. */
+  again(start = 0, end = this.end): JsonScan {
+    return new JsonScan(this.bytes, start, end, this.outline);
   }
 
   /** Records the first problem and ends the scan. Returns false. */
@@ -90,8 +105,28 @@ export class JsonScan {
     const { bytes, pos, end } = this;
     const byte = pos < end ? (bytes[pos] ?? END) : END;
     if (byte > SPACE) return byte;
-    this.pos = spaceEnd(bytes, pos, end);
+    this.pos = this.spaceEnd(pos);
     return this.pos < end ? (bytes[this.pos] ?? END) : END;
+  }
+
+  /** Whether the container that `peek` has shown has no elements. */
+  isEmpty(): boolean {
+    const byte = this.bytes[this.spaceEnd(this.pos + 1)];
+    return byte === (this.bytes[this.pos] === OPEN_ARRAY ? CLOSE_ARRAY : CLOSE_OBJECT);
+  }
+
+  /** True once for each step of bytes that was taken; never without an outline. */
+  isDue(): boolean {
+    if (this.pos < this.pauseAt || this.outline === undefined) return false;
+    this.pauseAt = this.pos + this.outline.stepBytes;
+    return true;
+  }
+
+  /** Whether the next value is a well-formed container that takes more than a step. */
+  isLongContainer(): boolean {
+    const first = this.peek();
+    const part = first === OPEN_ARRAY || first === OPEN_OBJECT ? this.partAt(this.pos) : undefined;
+    return part !== undefined && part.end !== MALFORMED && this.values + part.values <= MAX_VALUES;
   }
 
   /** Takes the `{` of an object; its members follow by `nextKey`. */
@@ -123,6 +158,11 @@ export class JsonScan {
     return index;
   }
 
+  /** The text of the key taken last; undefined where it is no valid string. */
+  keyText(): string | undefined {
+    return decodeString(this.bytes, this.keyFrom, this.keyTo);
+  }
+
   /** Takes one value: its text when it is a valid string of at most `maxBytes` bytes in the document. */
   readString(maxBytes: number): string | undefined {
     const isString = this.peek() === QUOTE;
@@ -152,7 +192,7 @@ export class JsonScan {
     return this.walk(undefined);
   }
 
-  /** Takes the numbers that come next in an array; returns how many. */
+  /** Takes the numbers that come next in an array, until a pause is due; returns how many. */
   skipNumbers(): number {
     const { bytes, end } = this;
     let count = 0;
@@ -160,8 +200,8 @@ export class JsonScan {
     let next = pos;
     while (isNumber(bytes[next])) {
       count += 1;
-      pos = this.spaceEnd(scalarEnd(bytes, next, end));
-      if (bytes[pos] !== COMMA || this.numbers + count > MAX_NUMBERS) break;
+      pos = this.spaceEnd(this.partAt(next)?.end ?? scalarEnd(bytes, next, end));
+      if (bytes[pos] !== COMMA || this.numbers + count > MAX_NUMBERS || pos >= this.pauseAt) break;
       next = this.spaceEnd(pos + 1);
     }
     this.pos = pos;
@@ -174,8 +214,30 @@ export class JsonScan {
   /** Takes one value of any kind and tells the visitor what is in it. */
   walk(visitor: JsonVisitor | undefined): boolean {
     this.visitor = visitor;
-    this.pos = this.valueEnd(this.spaceEnd(this.pos), this.depth);
+    const start = this.spaceEnd(this.pos);
+    const part = this.partAt(start);
+    this.pos = part === undefined ? this.valueEnd(start, this.depth) : this.longValueEnd(start, part);
     return this.pos <= this.end ? this.problem === undefined : this.fail(NOT_JSON);
+  }
+
+  /** The same in steps. */
+  *walkInSteps(visitor: JsonVisitor): Steps {
+    if (!this.isLongContainer()) {
+      this.walk(visitor);
+      return;
+    }
+    const isArray = this.bytes[this.pos] === OPEN_ARRAY;
+    this.values += 1;
+    visitor.open(this.pos);
+    if (isArray) this.enterArray();
+    else this.enterObject();
+    while (isArray ? this.nextItem() : this.nextKey()) {
+      if (!isArray) visitor.key(this.keyFrom, this.keyTo);
+      if (this.isLongContainer()) yield* this.walkInSteps(visitor);
+      else this.walk(visitor);
+      if (this.isDue()) yield;
+    }
+    visitor.close(this.pos);
   }
 
   /** True when only white space is left, and there was no problem; anything else is a problem. */
@@ -198,6 +260,22 @@ export class JsonScan {
     if (byte === OPEN_OBJECT) return this.objectEnd(pos, depth + 1);
     if (byte === OPEN_ARRAY) return this.arrayEnd(pos, depth + 1);
     return scalarEnd(this.bytes, pos, this.end);
+  }
+
+  private longValueEnd(start: number, { end, values, isTooDeep }: LongPart): number {
+    const isWhole = end !== MALFORMED && this.values + values <= MAX_VALUES;
+    const byte = this.bytes[start];
+    if (isWhole && this.visitor !== undefined && (byte === OPEN_ARRAY || byte === OPEN_OBJECT))
+      return this.valueEnd(start, this.depth);
+    this.values += values;
+    if (this.values > MAX_VALUES) this.fail(TOO_MANY);
+    if (isTooDeep) this.fail(TOO_DEEP);
+    if (isWhole && byte === QUOTE) this.visitor?.string(start + 1, end - 1);
+    return isWhole ? end : MALFORMED;
+  }
+
+  private partAt(start: number): LongPart | undefined {
+    return this.outline?.parts.get(start);
   }
 
   private stringEnd(pos: number): number {
@@ -250,7 +328,7 @@ export class JsonScan {
 
   private spaceEnd(start: number): number {
     const byte = this.bytes[start] ?? 0;
-    return byte > SPACE ? start : spaceEnd(this.bytes, start, this.end);
+    return byte > SPACE ? start : (this.partAt(start)?.end ?? spaceEnd(this.bytes, start, this.end));
   }
 
   private failDeep(): number {
@@ -288,7 +366,8 @@ export class JsonScan {
   private takeKey(): boolean {
     if (!this.take(QUOTE)) return false;
     this.keyFrom = this.pos;
-    this.keyTo = stringEnd(this.bytes, this.pos, this.end);
+    const part = this.partAt(this.pos - 1);
+    this.keyTo = part === undefined ? stringEnd(this.bytes, this.pos, this.end) : part.end - 1;
     this.pos = this.keyTo + 1;
     return this.take(COLON);
   }

@@ -116,7 +116,7 @@ function fractionEnd(bytes: Buffer, start: number, end: number): number {
 }
 
 /** Behind one or more digits; MALFORMED when there is none. */
-function digitsEnd(bytes: Buffer, start: number, end: number): number {
+export function digitsEnd(bytes: Buffer, start: number, end: number): number {
   let pos = start;
   while (pos < end) {
     const byte = bytes[pos] ?? 0;
@@ -197,4 +197,19 @@ function isPlain(bytes: Buffer, start: number, end: number): boolean {
     if (byte < SPACE || byte > TILDE || byte === BACKSLASH) return false;
   }
   return true;
+}
+
+const ESCAPE_BYTES = 6;
+
+/**
+ * Where a piece of a string that begins at `start` ends: after about `pieceBytes`, at `end` at the latest, and neither within an escape
+ * nor within a character.
+ */
+export function pieceEnd(bytes: Buffer, start: number, end: number, pieceBytes: number): number {
+  let cut = start + Math.max(pieceBytes, ESCAPE_BYTES);
+  if (cut >= end) return end;
+  for (let at = cut - 1; at > cut - ESCAPE_BYTES; at -= 1)
+    if (bytes[at] === BACKSLASH) return isEscaped(bytes, start, at) ? at + 1 : at;
+  for (let back = 0; back < 3 && ((bytes[cut] ?? 0) & 0xc0) === 0x80; back += 1) cut -= 1;
+  return cut;
 }

@@ -6,8 +6,10 @@ import type { Call, CallKind } from '../../core/call.ts';
 import type { InputFeatures } from '../../core/estimate/features.ts';
 import type { Refusal } from '../../core/refusal.ts';
 import type { Usage } from '../../core/usage.ts';
+import type { Steps } from '../../runtime/slices.ts';
 import type { DenialForm } from '../../wire/clients.ts';
 import type { Splice } from './body-splice.ts';
+import type { JsonScan } from './json-scan.ts';
 import type { OutputField } from './output-field.ts';
 import type { ToolDialect } from './tool-calls/tool-dialect.ts';
 import type { TurnDialect } from './turns/turn-dialect.ts';
@@ -157,6 +159,8 @@ export type AnswerContext = {
 export interface Endpoint {
   /** Never throws. */
   parseRequest(body: Buffer): ParsedRequest;
+  /** The same in steps, from a new scan of the body. Absent where bodies are not JSON. */
+  parseInSteps?(scan: JsonScan): Steps<ParsedRequest>;
   createUsageReader(asked: Asked, head: AnswerHead): UsageReader;
   /** Absent where its answers have no tool calls. */
   readonly tools?: ToolDialect;

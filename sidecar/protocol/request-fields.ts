@@ -3,7 +3,6 @@
 
 import { toPrintable } from '../../runtime/printable.ts';
 import type { JsonScan } from './json-scan.ts';
-import { spaceEnd } from './json-tokens.ts';
 
 /** Names and ids are at most this long after cleaning. */
 const MAX_NAME_LENGTH = 256;
@@ -12,7 +11,6 @@ const MAX_FIELD_BYTES = 1024;
 
 const QUOTE = 0x22;
 const OPEN_ARRAY = 0x5b;
-const CLOSE_ARRAY = 0x5d;
 const LOWER_N = 0x6e;
 const LOWER_T = 0x74;
 
@@ -67,9 +65,8 @@ export function readFlag(scan: JsonScan): boolean {
 /** Takes any value: false for null and for an empty list. */
 export function readIsGiven(scan: JsonScan): boolean {
   if (takeNull(scan)) return false;
-  if (scan.peek() !== OPEN_ARRAY) return scan.skip();
-  const first = spaceEnd(scan.bytes, scan.pos + 1, scan.bytes.length);
-  return scan.skip() && scan.bytes[first] !== CLOSE_ARRAY;
+  const isEmpty = scan.peek() === OPEN_ARRAY && scan.isEmpty();
+  return scan.skip() && !isEmpty;
 }
 
 /** Takes a null, if one is next. */

@@ -5,8 +5,7 @@ import type { Refusal } from '../../core/refusal.ts';
 import type { SeenCall } from '../../core/runaway/runaway-rules.ts';
 import type { SettledCall } from '../call/call-observer.ts';
 import type { Fields } from '../http1/fields.ts';
-import type { TurnDialect } from '../protocol/turns/turn-dialect.ts';
-import { readTurn } from '../protocol/turns/turn-reader.ts';
+import type { ReadTurn } from '../protocol/turns/turn-reader.ts';
 import { type ClientHold, HeldCall, type HoldHost, longestHoldMs } from './held-call.ts';
 import { toSeenCall } from './seen-call.ts';
 
@@ -22,10 +21,9 @@ export class JudgedCall extends HeldCall<JudgedHost> {
   #said: string | undefined;
 
   /** To be called once, with the decoded body. */
-  start(body: Buffer, dialect: TurnDialect | undefined): void {
+  start(body: Buffer, turn: ReadTurn | undefined): void {
     if (this.host === undefined) return;
     const { call, hold } = this.host;
-    const turn = dialect && readTurn(body, dialect);
     this.#seen = toSeenCall(call, turn);
     const treatment = this.watch.judge(call, this.#seen, turn?.tool);
     if (treatment?.kind === 'deny') {

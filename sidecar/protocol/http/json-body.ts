@@ -1,8 +1,10 @@
 // The JSON body of a tool call as plain data, with a note where its server could read other data from the same bytes.
 
 import { isUtf8 } from 'node:buffer';
+import { atOnce, type Steps } from '../../../runtime/slices.ts';
 import { JsonScan, type JsonVisitor } from '../json-scan.ts';
 import { decodeString } from '../json-tokens.ts';
+import { takeValue } from '../json-value.ts';
 
 export type JsonBody = {
   readonly value: unknown;
@@ -17,11 +19,21 @@ const DECODER = new TextDecoder();
 
 /** Undefined unless the bytes are one JSON document in UTF-8, within MAX_KEYS and the bounds of `JsonScan`. Never throws. */
 export function readJson(bytes: Buffer): JsonBody | undefined {
-  const scan = new JsonScan(bytes);
+  return atOnce(readJsonInSteps(new JsonScan(bytes)));
+}
+
+/** The same in steps, from a new scan of the bytes. */
+export function* readJsonInSteps(scan: JsonScan): Steps<JsonBody | undefined> {
+  const { bytes } = scan;
+  if (!isUtf8(bytes)) return undefined;
   const keys = new RepeatedKeys(bytes);
-  if (!isUtf8(bytes) || !scan.walk(keys) || !scan.atEnd() || keys.count > MAX_KEYS) return undefined;
-  const value = parseJson(bytes);
-  return value === undefined ? undefined : { value, repeatDepth: keys.depth };
+  yield* scan.walkInSteps(keys);
+  if (!scan.atEnd() || keys.count > MAX_KEYS) return undefined;
+  try {
+    return { value: yield* takeValue(scan.again()), repeatDepth: keys.depth };
+  } catch {
+    return undefined;
+  }
 }
 
 /** The same without checks and bounds, for what no decision depends on. */

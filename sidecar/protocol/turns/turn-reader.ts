@@ -1,20 +1,16 @@
 // What a model request adds to its conversation. Of the history only the first message and the last turn are parsed.
 
+import { crc32 } from 'node:zlib';
 import { saysItWaits } from '../../../core/approval/approval-words.ts';
-import { hashString, mix, SEED } from '../../../core/hash-string.ts';
+import { mix, SEED } from '../../../core/hash-string.ts';
 import type { News, Turn } from '../../../core/runaway/conversation.ts';
 import { fingerprintOf } from '../../../core/runaway/fingerprint.ts';
-import { applySplices, type Splice } from '../body-splice.ts';
-import { parseJson } from '../http/json-body.ts';
-import { readFields } from '../json-fields.ts';
+import { atOnce, type Steps } from '../../../runtime/slices.ts';
 import { JsonScan } from '../json-scan.ts';
-import { type Json, mapOf } from '../tool-calls/json.ts';
+import { History, MAX_FIRST_ITEMS } from './history.ts';
 import { type Piece, type TurnDialect, textsOf } from './turn-dialect.ts';
 
-const OPEN_ARRAY = 0x5b;
-
-/** Items that are looked at for the first message, and pieces for the last turn: no request keeps the process for long. */
-const MAX_FIRST_ITEMS = 8;
+/** Pieces that are looked at for the last turn. */
 const MAX_PIECES = 1_024;
 
 export type ReadTurn = Turn & {
@@ -30,89 +26,99 @@ type ToolCall = Extract<Piece, { kind: 'call' }>;
 
 /** Of a body that its endpoint has parsed. Undefined where it has no history. Never throws. */
 export function readTurn(body: Buffer, dialect: TurnDialect): ReadTurn | undefined {
-  const bounds = findItems(body, dialect);
-  const length = bounds.length / 2;
+  return atOnce(readTurnInSteps(new JsonScan(body), dialect));
+}
+
+/** The same in steps, from a new scan of the body. */
+export function* readTurnInSteps(scan: JsonScan, dialect: TurnDialect): Steps<ReadTurn | undefined> {
+  const history = new History(scan, dialect);
+  yield* history.find();
+  const { length } = history;
   if (length === 0) return undefined;
-  const itemAt = (at: number): Json => toItem(parseJson(body.subarray(bounds[2 * at], bounds[2 * at + 1])));
-  const piecesAt = (at: number): Piece[] => dialect.piecesOf(itemAt(at));
-  const { answer, added } = lastTurn(piecesAt, length);
+  const { answer, added } = yield* lastTurn(history);
   const calls = answer.filter((piece) => piece.kind === 'call');
-  const [first] = calls;
-  const withNote = (text: string): Buffer => {
-    const [start = 0, end = 0] = bounds.slice(-2);
-    const item = dialect.note.toItem(text, itemAt(length - 1));
-    if (item === undefined || dialect.barsNote?.(mapOf(parseJson(body)))) return body;
-    const splice: Splice =
-      dialect.note.kind === 'added'
-        ? { at: end, removedBytes: 0, inserted: `,${JSON.stringify(item)}` }
-        : { at: start, removedBytes: end - start, inserted: JSON.stringify(item) };
-    return applySplices(body, [splice]);
-  };
+  const first = calls[0];
   return {
     length,
-    news: answer.length === 0 ? [] : toNews(added, calls),
-    opening: openingOf(piecesAt, length),
+    news: answer.length === 0 ? [] : yield* toNews(added, calls, history),
+    opening: yield* openingOf(history),
     tool: calls.every(({ tool }) => tool === first?.tool) ? first?.tool : undefined,
-    withNote,
+    withNote: history.toNoting(),
   };
-}
-
-function toItem(value: unknown): Json {
-  return typeof value === 'string' ? { role: 'user', content: value } : mapOf(value);
-}
-
-/** Start and end of each item, or of the one text that stands for them. */
-function findItems(body: Buffer, { history }: TurnDialect): number[] {
-  const scan = new JsonScan(body);
-  const bounds: number[] = [];
-  const takeItem = (): void => {
-    const start = scan.pos;
-    if (scan.skip()) bounds.push(start, scan.pos);
-  };
-  readFields(scan, history, () => {
-    if (scan.peek() !== OPEN_ARRAY) takeItem();
-    else for (scan.enterArray(); scan.nextItem(); ) takeItem();
-  });
-  return bounds;
 }
 
 /** The last answer of the model, and what follows it. Neither where they are too long. */
-function lastTurn(piecesAt: (at: number) => Piece[], length: number): { answer: Piece[]; added: Piece[] } {
+function* lastTurn(history: History): Steps<{ answer: Piece[]; added: Piece[] }> {
+  const { length } = history;
   const answer: Piece[] = [];
   const added: Piece[] = [];
   for (let at = length - 1; at >= 0; at -= 1) {
-    const pieces = piecesAt(at);
-    const isAnswer = pieces.some(({ kind }) => kind === 'call' || kind === 'answer');
+    const pieces = yield* history.piecesAt(at);
+    const isAnswer = pieces?.some(({ kind }) => kind === 'call' || kind === 'answer');
     if (!isAnswer && answer.length > 0) break;
-    if (Math.max(length - at, answer.length + added.length + pieces.length) > MAX_PIECES)
+    if (
+      pieces === undefined ||
+      Math.max(length - at, answer.length + added.length + pieces.length) > MAX_PIECES
+    )
       return { answer: [], added: [] };
     (isAnswer ? answer : added).unshift(...pieces);
   }
   return { answer, added };
 }
 
-function toNews(added: readonly Piece[], calls: readonly ToolCall[]): News[] {
-  const hashes = calls.map(({ tool, args }) => hashString(`${tool}\n${JSON.stringify(args)}`) | 0);
+function* toNews(
+  added: readonly Piece[],
+  calls: readonly ToolCall[],
+  { needsPauses }: History,
+): Steps<News[]> {
+  const hashes: number[] = [];
+  for (const { tool, args } of calls) {
+    hashes.push(hashOf(`${tool}\n${JSON.stringify(args)}`));
+    if (needsPauses) yield;
+  }
   const byId = new Map(calls.map(({ id }, at) => [id, hashes[at]]));
   let results = 0;
-  return added.flatMap((piece) => {
-    if (piece.kind === 'message')
-      return { ...fingerprintOf(textsOf(piece.content), 'message'), call: 0, isFailure: false };
-    if (piece.kind !== 'result') return [];
-    // Without its call a result such as "ok" says nothing: its id makes it new.
-    const call = (piece.id === '' ? hashes[results] : byId.get(piece.id)) ?? hashString(piece.id) | 0;
+  const callOf = (id: string): number => {
     results += 1;
-    const texts = textsOf(piece.content);
-    return texts.some(saysItWaits) ? [] : { ...fingerprintOf(texts), call, isFailure: piece.isFailure };
-  });
+    // Without its call a result such as "ok" says nothing: its id makes it new.
+    return (id === '' ? hashes[results - 1] : byId.get(id)) ?? hashOf(id);
+  };
+  const news: News[] = [];
+  for (const piece of added) {
+    news.push(...newsOf(piece, callOf));
+    if (needsPauses) yield;
+  }
+  return news;
 }
 
-function openingOf(piecesAt: (at: number) => Piece[], length: number): number {
-  for (let at = 0; at < Math.min(length, MAX_FIRST_ITEMS); at += 1) {
-    const texts = piecesAt(at).flatMap((piece) =>
-      piece.kind === 'message' && piece.isOfUser ? textsOf(piece.content) : [],
-    );
-    if (texts.length > 0) return texts.reduce((hash, text) => mix(hash, hashString(text)), SEED);
+function newsOf(piece: Piece, callOf: (id: string) => number): News[] {
+  if (piece.kind === 'message')
+    return [{ ...fingerprintOf(textsOf(piece.content), 'message'), call: 0, isFailure: false }];
+  if (piece.kind !== 'result') return [];
+  const call = callOf(piece.id);
+  const texts = textsOf(piece.content);
+  return texts.some(saysItWaits) ? [] : [{ ...fingerprintOf(texts), call, isFailure: piece.isFailure }];
+}
+
+function* openingOf(history: History): Steps<number> {
+  for (let at = 0; at < Math.min(history.length, MAX_FIRST_ITEMS); at += 1) {
+    const pieces = yield* history.piecesAt(at);
+    if (pieces === undefined) return mix(SEED, history.bytesAt(at));
+    const opening = pieces.reduce(withTextsOfUser, undefined);
+    if (opening !== undefined) return opening;
   }
   return SEED;
+}
+
+/** Undefined until there is a text. */
+function withTextsOfUser(before: number | undefined, piece: Piece): number | undefined {
+  if (piece.kind !== 'message' || !piece.isOfUser) return before;
+  let hash = before;
+  for (const text of textsOf(piece.content)) hash = mix(hash ?? SEED, hashOf(text));
+  return hash;
+}
+
+/** CRC-32 is native, and many times as fast as a loop: every call of a conversation brings its first message again. */
+function hashOf(text: string): number {
+  return crc32(text) | 0;
 }

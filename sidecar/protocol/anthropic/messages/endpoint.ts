@@ -1,9 +1,9 @@
 // POST /v1/messages behind the port that all endpoints share.
 
 import type { Endpoint } from '../../protocol.ts';
-import { parseRequest } from './request.ts';
+import { parseInSteps, parseRequest } from './request.ts';
 import { tools } from './tools/dialect.ts';
 import { turns } from './turns.ts';
 import { createUsageReader } from './usage.ts';
 
-export const messages: Endpoint = { parseRequest, createUsageReader, tools, turns };
+export const messages: Endpoint = { parseRequest, parseInSteps, createUsageReader, tools, turns };

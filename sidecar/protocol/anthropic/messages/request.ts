@@ -1,9 +1,10 @@
 // The body of POST /v1/messages: what it says about its cost and its caller, in one pass and without a copy.
 
+import { atOnce, type Steps } from '../../../../runtime/slices.ts';
 import { InputMeter } from '../../input-meter.ts';
-import { readFieldsIfObject, takeType } from '../../json-fields.ts';
+import { readObjectInSteps, takeType } from '../../json-fields.ts';
 import { KeyTable } from '../../json-keys.ts';
-import type { JsonScan } from '../../json-scan.ts';
+import { JsonScan } from '../../json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import { OutputFields } from '../../output-field.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
@@ -43,8 +44,13 @@ export const RUN_BY_CALLER = /^(custom$|function$|bash_|text_editor_|computer_|m
  * Reads a messages request. The user and the session come from `metadata.user_id`. The body is returned as the very
  * buffer that came: this API reports usage unasked.
  */
+export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
+  return parseBody(scan, FIELDS, new MessagesRequest(scan));
+}
+
+/** The same at once. */
 export function parseRequest(body: Buffer): ParsedRequest {
-  return parseBody(body, FIELDS, (scan) => new MessagesRequest(scan));
+  return atOnce(parseInSteps(new JsonScan(body)));
 }
 
 /** The fields read so far. */
@@ -65,7 +71,7 @@ class MessagesRequest implements RequestReader<Field> {
     this.cap = new OutputFields(scan);
   }
 
-  read(field: Field): void {
+  read(field: Field): Steps<unknown> | undefined {
     const { scan, input } = this;
     switch (field) {
       case 'model':
@@ -81,27 +87,22 @@ class MessagesRequest implements RequestReader<Field> {
         this.speed = readText(scan);
         break;
       case 'metadata':
-        this.readMetadata();
-        break;
+        return this.readMetadata();
       case 'messages':
-        input.readMessages();
-        break;
+        return input.readMessages();
       case 'system':
-        input.readInstructions();
-        break;
+        return input.readInstructions();
       case 'tools':
-        if (input.readTools((type) => RUN_BY_CALLER.test(type)) > 0) this.isUnbounded = true;
-        break;
+        return this.readTools();
       case 'output_config':
       case 'output_format':
         input.readCode();
         break;
       case 'thinking':
-        readFieldsIfObject(scan, THINKING_FIELDS, () => {
+        return readObjectInSteps(scan, THINKING_FIELDS, () => {
           // The API wants a cap above what is for thinking.
           this.cap.least = 1 + (readCount(scan) ?? 0);
         });
-        break;
       case 'mcp_servers':
         if (readIsGiven(scan)) {
           this.isUnbounded = true;
@@ -109,14 +110,14 @@ class MessagesRequest implements RequestReader<Field> {
         }
         break;
       case 'thread':
-        readFieldsIfObject(scan, THREAD_FIELDS, () => {
+        return readObjectInSteps(scan, THREAD_FIELDS, () => {
           this.previousAnswer = readId(scan);
           if (this.previousAnswer !== undefined) input.noteReference();
         });
-        break;
       case 'context_management':
-        readFieldsIfObject(scan, CONTEXT_FIELDS, () => this.readEdits());
+        return readObjectInSteps(scan, CONTEXT_FIELDS, () => this.readEdits());
     }
+    return undefined;
   }
 
   facts(closingBrace: number): RequestFacts {
@@ -141,20 +142,26 @@ class MessagesRequest implements RequestReader<Field> {
   }
 
   /** To compact a conversation the model reads it once more, and writes a summary beside the answer. */
-  private readEdits(): void {
+  private *readEdits(): Steps {
     const { scan } = this;
     if (scan.peek() !== OPEN_ARRAY) {
       scan.skip();
       return;
     }
     scan.enterArray();
-    while (scan.nextItem() && scan.problem === undefined)
-      if (takeType(scan)?.startsWith('compact')) this.isUnbounded = true;
+    while (scan.nextItem() && scan.problem === undefined) {
+      if ((yield* takeType(scan))?.startsWith('compact')) this.isUnbounded = true;
+      if (scan.isDue()) yield;
+    }
   }
 
-  private readMetadata(): void {
+  private *readTools(): Steps {
+    if ((yield* this.input.readTools((type) => RUN_BY_CALLER.test(type))) > 0) this.isUnbounded = true;
+  }
+
+  private readMetadata(): Steps {
     const { scan } = this;
-    readFieldsIfObject(scan, METADATA_FIELDS, () => {
+    return readObjectInSteps(scan, METADATA_FIELDS, () => {
       const text = readText(scan);
       if (text !== undefined) this.userId = parseUserId(text);
     });

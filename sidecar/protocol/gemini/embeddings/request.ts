@@ -1,9 +1,10 @@
 // The bodies of embedContent and batchEmbedContents: what they say about their cost, in one pass and without a copy.
 
+import { atOnce, type Steps } from '../../../../runtime/slices.ts';
 import { InputMeter } from '../../input-meter.ts';
-import { readFieldsIfObject } from '../../json-fields.ts';
+import { readObjectInSteps } from '../../json-fields.ts';
 import { KeyTable } from '../../json-keys.ts';
-import type { JsonScan } from '../../json-scan.ts';
+import { JsonScan } from '../../json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
 import { parseBody, type RequestReader } from '../../request-reader.ts';
@@ -15,13 +16,23 @@ const CONTENT = new KeyTable(['content']);
 const REQUESTS = new KeyTable(['requests']);
 
 /** Reads one text to embed. There is no output, which is a cap of 0. */
+export function parseInSteps(scan: JsonScan, model: string): Steps<ParsedRequest> {
+  return parseBody(scan, CONTENT, new EmbeddingRequest(scan, model));
+}
+
+/** The same at once. */
 export function parseRequest(body: Buffer, model: string): ParsedRequest {
-  return parseBody(body, CONTENT, (scan) => new EmbeddingRequest(scan, model));
+  return atOnce(parseInSteps(new JsonScan(body), model));
 }
 
 /** Reads several of them. Each is a message to the estimate. */
+export function parseBatchInSteps(scan: JsonScan, model: string): Steps<ParsedRequest> {
+  return parseBody(scan, REQUESTS, new EmbeddingRequest(scan, model));
+}
+
+/** The same at once. */
 export function parseBatch(body: Buffer, model: string): ParsedRequest {
-  return parseBody(body, REQUESTS, (scan) => new EmbeddingRequest(scan, model));
+  return atOnce(parseBatchInSteps(new JsonScan(body), model));
 }
 
 class EmbeddingRequest implements RequestReader<'content' | 'requests'> {
@@ -35,14 +46,17 @@ class EmbeddingRequest implements RequestReader<'content' | 'requests'> {
     this.model = model;
   }
 
-  read(field: 'content' | 'requests'): void {
+  *read(field: 'content' | 'requests'): Steps {
     const { scan, input } = this;
     if (field === 'content' || scan.peek() !== OPEN_ARRAY) {
-      input.readMessages();
+      yield* input.readMessages();
       return;
     }
     scan.enterArray();
-    while (scan.nextItem()) readFieldsIfObject(scan, CONTENT, () => input.readMessages());
+    while (scan.nextItem()) {
+      yield* readObjectInSteps(scan, CONTENT, () => input.readMessages());
+      if (scan.isDue()) yield;
+    }
   }
 
   facts(): RequestFacts {

@@ -1,7 +1,7 @@
 // generateContent and streamGenerateContent behind the port that all endpoints share.
 
 import type { Endpoint } from '../../protocol.ts';
-import { parseRequest } from './request.ts';
+import { parseInSteps, parseRequest } from './request.ts';
 import { tools } from './tools/dialect.ts';
 import { turns } from './turns.ts';
 import { createUsageReader } from './usage.ts';
@@ -10,6 +10,7 @@ import { createUsageReader } from './usage.ts';
 export function generate(model: string, stream: boolean): Endpoint {
   return {
     parseRequest: (body) => parseRequest(body, model, stream),
+    parseInSteps: (scan) => parseInSteps(scan, model, stream),
     createUsageReader: (asked, head) => createUsageReader(model, asked, head),
     tools,
     turns,

@@ -1,11 +1,11 @@
 // The body of generateContent: what it says about its cost, in one pass and without a copy. The API takes each field under
 // two names, as JSON and as protocol buffers write it.
 
+import { atOnce, type Steps } from '../../../../runtime/slices.ts';
 import { InputMeter } from '../../input-meter.ts';
-import { readFieldsIfObject } from '../../json-fields.ts';
+import { readObjectInSteps } from '../../json-fields.ts';
 import { KeyTable } from '../../json-keys.ts';
-import type { JsonScan } from '../../json-scan.ts';
-import { spaceEnd } from '../../json-tokens.ts';
+import { JsonScan } from '../../json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import { OutputFields } from '../../output-field.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
@@ -43,13 +43,17 @@ const CONFIG_FIELDS = new KeyTable([
 const THINKING_FIELDS = new KeyTable(['thinkingBudget', 'thinking_budget']);
 
 const OPEN_OBJECT = 0x7b;
-const CLOSE_OBJECT = 0x7d;
 
 const FUNCTIONS = new KeyTable(['functionDeclarations', 'function_declarations']);
 
 /** Reads a request to this model. The body is returned as the very buffer that came: this API reports usage unasked. */
+export function parseInSteps(scan: JsonScan, model: string, stream: boolean): Steps<ParsedRequest> {
+  return parseBody(scan, FIELDS, new GenerateRequest(scan, model, stream));
+}
+
+/** The same at once. */
 export function parseRequest(body: Buffer, model: string, stream: boolean): ParsedRequest {
-  return parseBody(body, FIELDS, (scan) => new GenerateRequest(scan, model, stream));
+  return atOnce(parseInSteps(new JsonScan(body), model, stream));
 }
 
 /** The fields read so far. */
@@ -74,23 +78,19 @@ class GenerateRequest implements RequestReader<Field> {
     this.stream = stream;
   }
 
-  read(field: Field): void {
+  read(field: Field): Steps<unknown> | undefined {
     const { scan, input } = this;
     switch (field) {
       case 'contents':
-        input.readMessages();
-        break;
+        return input.readMessages();
       case 'systemInstruction':
       case 'system_instruction':
-        input.readText();
-        break;
+        return input.readText();
       case 'tools':
-        this.toolsRunByProvider = input.readToolSets(FUNCTIONS);
-        break;
+        return this.readTools();
       case 'generationConfig':
       case 'generation_config':
-        this.readConfig();
-        break;
+        return this.readConfig();
       case 'cachedContent':
       case 'cached_content':
         if (readId(scan) === undefined) break;
@@ -101,6 +101,7 @@ class GenerateRequest implements RequestReader<Field> {
       case 'service_tier':
         this.tier = toTier(readText(scan));
     }
+    return undefined;
   }
 
   facts(closingBrace: number): RequestFacts {
@@ -128,14 +129,15 @@ class GenerateRequest implements RequestReader<Field> {
     return this.hasCachedContent ? { ...facts, isTiedToModel: true } : facts;
   }
 
-  private readConfig(): void {
+  private *readTools(): Steps {
+    this.toolsRunByProvider = yield* this.input.readToolSets(FUNCTIONS);
+  }
+
+  private readConfig(): Steps {
     const { scan, input, cap } = this;
-    if (scan.peek() === OPEN_OBJECT) {
-      const at = scan.pos + 1;
-      const isEmpty = scan.bytes[spaceEnd(scan.bytes, at, scan.bytes.length)] === CLOSE_OBJECT;
-      cap.added = { at, before: '"maxOutputTokens":', after: isEmpty ? '' : ',' };
-    }
-    readFieldsIfObject(scan, CONFIG_FIELDS, (field) => {
+    if (scan.peek() === OPEN_OBJECT)
+      cap.added = { at: scan.pos + 1, before: '"maxOutputTokens":', after: scan.isEmpty() ? '' : ',' };
+    return readObjectInSteps(scan, CONFIG_FIELDS, (field) => {
       switch (field) {
         case 'maxOutputTokens':
         case 'max_output_tokens':
@@ -147,13 +149,13 @@ class GenerateRequest implements RequestReader<Field> {
           break;
         case 'thinkingConfig':
         case 'thinking_config':
-          readFieldsIfObject(scan, THINKING_FIELDS, () => {
+          return readObjectInSteps(scan, THINKING_FIELDS, () => {
             cap.least = (readCount(scan) ?? 0) + 1;
           });
-          break;
         default:
           input.readCode();
       }
+      return undefined;
     });
   }
 }

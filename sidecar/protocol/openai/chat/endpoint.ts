@@ -1,9 +1,9 @@
 // POST /chat/completions behind the port that all endpoints share.
 
 import type { Endpoint } from '../../protocol.ts';
-import { parseRequest } from './request.ts';
+import { parseInSteps, parseRequest } from './request.ts';
 import { tools } from './tools/dialect.ts';
 import { turns } from './turns.ts';
 import { createUsageReader } from './usage.ts';
 
-export const chat: Endpoint = { parseRequest, createUsageReader, tools, turns };
+export const chat: Endpoint = { parseRequest, parseInSteps, createUsageReader, tools, turns };

@@ -1,9 +1,10 @@
 // The body of POST /chat/completions, and of its older form POST /completions: what it says about its cost and its caller, in one pass and without a copy.
 
+import { atOnce, type Steps } from '../../../../runtime/slices.ts';
 import type { Splice } from '../../body-splice.ts';
 import { InputMeter } from '../../input-meter.ts';
 import { KeyTable } from '../../json-keys.ts';
-import type { JsonScan } from '../../json-scan.ts';
+import { JsonScan } from '../../json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import { OutputFields } from '../../output-field.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
@@ -44,8 +45,13 @@ type Field = (typeof FIELDS.names)[number];
  * with two names for one thing, the provider may obey either. The user is `safety_identifier`, else `user`; the session is
  * `prompt_cache_key`. Of a streamed request that does not ask for usage, `usageSplice` says how it would.
  */
+export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
+  return parseBody(scan, FIELDS, new ChatRequest(scan));
+}
+
+/** The same at once. */
 export function parseRequest(body: Buffer): ParsedRequest {
-  return parseBody(body, FIELDS, (scan) => new ChatRequest(scan));
+  return atOnce(parseInSteps(new JsonScan(body)));
 }
 
 /** The fields read so far. */
@@ -71,7 +77,7 @@ class ChatRequest implements RequestReader<Field> {
     this.cap = new OutputFields(scan);
   }
 
-  read(field: Field): void {
+  read(field: Field): Steps<unknown> | undefined {
     const { scan, input } = this;
     switch (field) {
       case 'model':
@@ -81,9 +87,7 @@ class ChatRequest implements RequestReader<Field> {
         this.stream = readFlag(scan);
         break;
       case 'stream_options':
-        this.hasOptions = true;
-        this.options = readStreamOptions(scan);
-        break;
+        return this.readOptions();
       case 'max_tokens':
       case 'max_completion_tokens':
         this.cap.read(field);
@@ -101,26 +105,22 @@ class ChatRequest implements RequestReader<Field> {
         this.caller.read(field);
         break;
       case 'messages':
-        input.readMessages();
-        break;
+        return input.readMessages();
       case 'prompt':
-        this.isCompletion = true;
-        this.prompts = Math.max(1, input.readTexts());
-        break;
+        return this.readPrompts();
       case 'suffix':
       case 'prediction':
-        input.readText();
-        break;
+        return input.readText();
       case 'tools':
       case 'functions':
-        input.readTools();
-        break;
+        return input.readTools();
       case 'response_format':
         input.readCode();
         break;
       case 'web_search_options':
         this.searches = !takeNull(scan) && scan.skip();
     }
+    return undefined;
   }
 
   facts(closingBrace: number): RequestFacts {
@@ -148,6 +148,16 @@ class ChatRequest implements RequestReader<Field> {
       usageSplice: this.stream ? this.usageSplice(closingBrace) : undefined,
       output: cap,
     };
+  }
+
+  private *readOptions(): Steps {
+    this.hasOptions = true;
+    this.options = yield* readStreamOptions(this.scan);
+  }
+
+  private *readPrompts(): Steps {
+    this.isCompletion = true;
+    this.prompts = Math.max(1, yield* this.input.readTexts());
   }
 
   private usageSplice(closingBrace: number): Splice | undefined {

@@ -1,15 +1,14 @@
 // How to ask the provider for usage in a stream whose caller did not, where there is exactly one way to read its body.
 
+import type { Steps } from '../../../../runtime/slices.ts';
 import type { Splice } from '../../body-splice.ts';
-import { readFields } from '../../json-fields.ts';
+import { readFieldsInSteps } from '../../json-fields.ts';
 import { KeyTable } from '../../json-keys.ts';
 import type { JsonScan } from '../../json-scan.ts';
-import { spaceEnd } from '../../json-tokens.ts';
 
 const LOWER_F = 0x66;
 const LOWER_N = 0x6e;
 const OPEN_OBJECT = 0x7b;
-const CLOSE_OBJECT = 0x7d;
 
 const OPTION_KEYS = new KeyTable(['include_usage']);
 
@@ -17,20 +16,19 @@ const OPTION_KEYS = new KeyTable(['include_usage']);
  * Takes the value of `stream_options`. Returns the splice that makes it ask for usage; undefined when it already does,
  * or when what it asks for is not clear (the provider will say so).
  */
-export function readStreamOptions(scan: JsonScan): Splice | undefined {
+export function* readStreamOptions(scan: JsonScan): Steps<Splice | undefined> {
   const first = scan.peek();
   const at = scan.pos;
   if (first !== OPEN_OBJECT) {
     scan.skip();
     return first === LOWER_N ? { at, removedBytes: 4, inserted: '{"include_usage":true}' } : undefined;
   }
-  const isEmpty = scan.bytes[spaceEnd(scan.bytes, at + 1, scan.bytes.length)] === CLOSE_OBJECT;
   let splice: Splice | undefined = {
     at: at + 1,
     removedBytes: 0,
-    inserted: isEmpty ? '"include_usage":true' : '"include_usage":true,',
+    inserted: scan.isEmpty() ? '"include_usage":true' : '"include_usage":true,',
   };
-  readFields(scan, OPTION_KEYS, () => {
+  yield* readFieldsInSteps(scan, OPTION_KEYS, () => {
     const isFalse = scan.peek() === LOWER_F;
     splice = isFalse ? { at: scan.pos, removedBytes: 5, inserted: 'true' } : undefined;
     scan.skip();

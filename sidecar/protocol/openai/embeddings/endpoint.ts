@@ -1,7 +1,7 @@
 // POST /embeddings behind the port that all endpoints share.
 
 import type { Endpoint } from '../../protocol.ts';
-import { parseRequest } from './request.ts';
+import { parseInSteps, parseRequest } from './request.ts';
 import { createUsageReader } from './usage.ts';
 
-export const embeddings: Endpoint = { parseRequest, createUsageReader };
+export const embeddings: Endpoint = { parseRequest, parseInSteps, createUsageReader };

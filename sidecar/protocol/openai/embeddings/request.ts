@@ -1,8 +1,9 @@
 // The body of POST /embeddings: what it says about its cost and its caller, in one pass and without a copy.
 
+import { atOnce, type Steps } from '../../../../runtime/slices.ts';
 import { InputMeter } from '../../input-meter.ts';
 import { KeyTable } from '../../json-keys.ts';
-import type { JsonScan } from '../../json-scan.ts';
+import { JsonScan } from '../../json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
 import { readId, readModel } from '../../request-fields.ts';
@@ -15,8 +16,13 @@ type Field = (typeof FIELDS.names)[number];
  * Reads an embeddings request. Each text is a message to the estimate, and each token number a token. There is no
  * output, which is a cap of 0. The body is returned as the very buffer that came: this API reports usage unasked.
  */
+export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
+  return parseBody(scan, FIELDS, new EmbeddingsRequest(scan));
+}
+
+/** The same at once. */
 export function parseRequest(body: Buffer): ParsedRequest {
-  return parseBody(body, FIELDS, (scan) => new EmbeddingsRequest(scan));
+  return atOnce(parseInSteps(new JsonScan(body)));
 }
 
 /** The fields read so far. */
@@ -31,10 +37,11 @@ class EmbeddingsRequest implements RequestReader<Field> {
     this.input = new InputMeter(scan);
   }
 
-  read(field: Field): void {
+  read(field: Field): Steps<unknown> | undefined {
+    if (field === 'input') return this.input.readTexts();
     if (field === 'model') this.model = readModel(this.scan);
-    else if (field === 'user') this.user = readId(this.scan);
-    else this.input.readTexts();
+    else this.user = readId(this.scan);
+    return undefined;
   }
 
   facts(): RequestFacts {

@@ -1,6 +1,7 @@
 // The conversation that a response continues: its id, or an object with it.
 
-import { readFields } from '../../json-fields.ts';
+import type { Steps } from '../../../../runtime/slices.ts';
+import { readFieldsInSteps } from '../../json-fields.ts';
 import { KeyTable } from '../../json-keys.ts';
 import type { JsonScan } from '../../json-scan.ts';
 import { readId } from '../../request-fields.ts';
@@ -9,10 +10,10 @@ const OPEN_OBJECT = 0x7b;
 const KEYS = new KeyTable(['id']);
 
 /** Takes the value of `conversation`: its id, or undefined for null and for one without id. */
-export function readConversation(scan: JsonScan): string | undefined {
+export function* readConversation(scan: JsonScan): Steps<string | undefined> {
   if (scan.peek() !== OPEN_OBJECT) return readId(scan);
   let id: string | undefined;
-  readFields(scan, KEYS, () => {
+  yield* readFieldsInSteps(scan, KEYS, () => {
     id = readId(scan);
   });
   return id;

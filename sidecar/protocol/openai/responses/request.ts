@@ -1,9 +1,10 @@
 // The body of POST /responses: what it says about its cost and its caller, in one pass and without a copy.
 
 import { UNREADABLE_MODEL } from '../../../../core/call.ts';
+import { atOnce, type Steps } from '../../../../runtime/slices.ts';
 import { InputMeter } from '../../input-meter.ts';
 import { KeyTable } from '../../json-keys.ts';
-import type { JsonScan } from '../../json-scan.ts';
+import { JsonScan } from '../../json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import { OutputFields } from '../../output-field.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
@@ -51,8 +52,13 @@ export const RUN_BY_CALLER: ReadonlySet<string> = new Set([
  * A conversation, an earlier response, a stored prompt, an item that is only pointed to and what the tools of the
  * provider find are input that the body does not show: `features.references` counts them.
  */
+export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
+  return parseBody(scan, FIELDS, new ResponsesRequest(scan));
+}
+
+/** The same at once. */
 export function parseRequest(body: Buffer): ParsedRequest {
-  return parseBody(body, FIELDS, (scan) => new ResponsesRequest(scan));
+  return atOnce(parseInSteps(new JsonScan(body)));
 }
 
 /** The fields read so far. */
@@ -79,7 +85,7 @@ class ResponsesRequest implements RequestReader<Field> {
     this.cap.least = LEAST_CAP;
   }
 
-  read(field: Field): void {
+  read(field: Field): Steps<unknown> | undefined {
     const { scan, input } = this;
     switch (field) {
       case 'model':
@@ -103,28 +109,23 @@ class ResponsesRequest implements RequestReader<Field> {
         this.caller.read(field);
         break;
       case 'conversation':
-        this.conversation = readConversation(scan);
-        if (this.conversation !== undefined) input.noteReference();
-        break;
+        return this.readConversation();
       case 'previous_response_id':
         this.previousAnswer = readId(scan);
         if (this.previousAnswer !== undefined) input.noteReference();
         break;
       case 'prompt':
-        this.hasStoredPrompt = input.readStoredPrompt();
-        break;
+        return this.readPrompt();
       case 'input':
-        input.readMessages();
-        break;
+        return input.readMessages();
       case 'instructions':
-        input.readInstructions();
-        break;
+        return input.readInstructions();
       case 'tools':
-        this.runsTools = input.readTools((type) => RUN_BY_CALLER.has(type)) > 0;
-        break;
+        return this.readTools();
       case 'text':
         input.readCode();
     }
+    return undefined;
   }
 
   facts(closingBrace: number): RequestFacts {
@@ -148,5 +149,18 @@ class ResponsesRequest implements RequestReader<Field> {
       body: this.scan.bytes,
       output: this.cap,
     };
+  }
+
+  private *readConversation(): Steps {
+    this.conversation = yield* readConversation(this.scan);
+    if (this.conversation !== undefined) this.input.noteReference();
+  }
+
+  private *readPrompt(): Steps {
+    this.hasStoredPrompt = yield* this.input.readStoredPrompt();
+  }
+
+  private *readTools(): Steps {
+    this.runsTools = (yield* this.input.readTools((type) => RUN_BY_CALLER.has(type))) > 0;
   }
 }

@@ -1,0 +1,129 @@
+// The items of the history in a request: found by their bounds, and parsed one by one where they are asked for.
+
+import type { Steps } from '../../../runtime/slices.ts';
+import { applySplices, type Splice } from '../body-splice.ts';
+import { parseJson } from '../http/json-body.ts';
+import { readFieldsInSteps } from '../json-fields.ts';
+import { STEP_BYTES } from '../json-outline.ts';
+import type { JsonScan } from '../json-scan.ts';
+import { type Json, mapOf } from '../tool-calls/json.ts';
+import { LONG_STRING_BYTES, takeAbridged } from './abridged-item.ts';
+import type { Piece, TurnDialect } from './turn-dialect.ts';
+
+const OPEN_ARRAY = 0x5b;
+
+/** Items that are looked at for the first message. They may belong to the last turn too, and are parsed once. */
+export const MAX_FIRST_ITEMS = 8;
+
+export class History {
+  /** Its body is too long for one step. */
+  readonly needsPauses: boolean;
+  readonly #scan: JsonScan;
+  readonly #dialect: TurnDialect;
+  /** Start and end of each item, or of the one text that stands for them. */
+  readonly #bounds: number[] = [];
+  readonly #firstPieces: Piece[][] = [];
+
+  /** `scan`: a new one, of a body that its endpoint has parsed. */
+  constructor(scan: JsonScan, dialect: TurnDialect) {
+    this.needsPauses = scan.bytes.length > STEP_BYTES;
+    this.#scan = scan;
+    this.#dialect = dialect;
+  }
+
+  /** Of items, once they are found. */
+  get length(): number {
+    return this.#bounds.length / 2;
+  }
+
+  /** To be done first. */
+  find(): Steps {
+    return readFieldsInSteps(this.#scan, this.#dialect.history, () => this.#takeItems());
+  }
+
+  bytesAt(at: number): number {
+    return this.#endAt(at) - this.#startAt(at);
+  }
+
+  /** With long texts abridged. Undefined where the item is too long even then. */
+  *piecesAt(at: number): Steps<Piece[] | undefined> {
+    const known = this.#firstPieces[at];
+    if (known !== undefined) return known;
+    const text =
+      this.bytesAt(at) < LONG_STRING_BYTES
+        ? this.#textAt(at)
+        : yield* takeAbridged(this.#scan.again(this.#startAt(at), this.#endAt(at)));
+    if (text === undefined) return undefined;
+    const pieces = this.#dialect.piecesOf(toItem(text));
+    if (at < MAX_FIRST_ITEMS) this.#firstPieces[at] = pieces;
+    if (this.needsPauses) yield;
+    return pieces;
+  }
+
+  /** `withNote` of `ReadTurn`. It keeps nothing of what was parsed. */
+  toNoting(): (text: string) => Buffer {
+    const last = this.length - 1;
+    return withNote.bind(undefined, this.#scan.bytes, this.#dialect, {
+      start: this.#startAt(last),
+      end: this.#endAt(last),
+    });
+  }
+
+  *#takeItems(): Steps {
+    const scan = this.#scan;
+    if (scan.peek() !== OPEN_ARRAY) {
+      this.#takeItem();
+      return;
+    }
+    for (scan.enterArray(); scan.nextItem(); ) {
+      this.#takeItem();
+      if (scan.isDue()) yield;
+    }
+  }
+
+  #takeItem(): void {
+    const scan = this.#scan;
+    scan.peek();
+    const start = scan.pos;
+    if (scan.skip()) this.#bounds.push(start, scan.pos);
+  }
+
+  #textAt(at: number): string {
+    return this.#scan.bytes.toString('utf8', this.#startAt(at), this.#endAt(at));
+  }
+
+  #startAt(at: number): number {
+    return this.#bounds[2 * at] ?? 0;
+  }
+
+  #endAt(at: number): number {
+    return this.#bounds[2 * at + 1] ?? 0;
+  }
+}
+
+function withNote(
+  body: Buffer,
+  dialect: TurnDialect,
+  { start, end }: { start: number; end: number },
+  text: string,
+): Buffer {
+  const { note } = dialect;
+  const item =
+    note.kind === 'added' ? note.toItem(text) : note.toItem(text, toItem(body.toString('utf8', start, end)));
+  if (item === undefined || dialect.barsNote?.(mapOf(parseJson(body)))) return body;
+  const splice: Splice =
+    note.kind === 'added'
+      ? { at: end, removedBytes: 0, inserted: `,${JSON.stringify(item)}` }
+      : { at: start, removedBytes: end - start, inserted: JSON.stringify(item) };
+  return applySplices(body, [splice]);
+}
+
+/** Empty where a string in it is not valid. */
+function toItem(text: string): Json {
+  try {
+    const value: unknown = JSON.parse(text);
+    return typeof value === 'string' ? { role: 'user', content: value } : mapOf(value);
+  } catch {
+    return {};
+  }
+}

@@ -1,0 +1,61 @@
+import { describe, expect, it } from 'vitest';
+import { turns as anthropic } from '../../../sidecar/protocol/anthropic/messages/turns.ts';
+import { turns as gemini } from '../../../sidecar/protocol/gemini/generate/turns.ts';
+import { STEP_BYTES } from '../../../sidecar/protocol/json-outline.ts';
+import { turns as chat } from '../../../sidecar/protocol/openai/chat/turns.ts';
+import { turns as responses } from '../../../sidecar/protocol/openai/responses/turns.ts';
+import { readTurn, readTurnInSteps } from '../../../sidecar/protocol/turns/turn-reader.ts';
+import { historyOf, POLL, type Step } from '../runaways/loops.ts';
+import { outlined } from './outlined.ts';
+
+const DIALECTS = { anthropic, chat, responses, gemini };
+const HALF = 'A "line" of 蒸\\\n'.repeat(20_000);
+const long = (middle: string, end = ''): string => HALF + middle + HALF + end;
+const toBody = (request: object): Buffer => Buffer.from(JSON.stringify(request));
+
+describe.each([
+  'anthropic',
+  'chat',
+  'responses',
+  'gemini',
+] as const)('with long texts in a history of %s', (api) => {
+  const read = (step: Partial<Step>, task?: string) =>
+    readTurn(toBody(historyOf(api, [{ ...POLL, ...step }], task)), DIALECTS[api]);
+
+  it('first messages and arguments differ by one letter in their middle', () => {
+    const [a, again, b] = ['a', 'a', 'b'].map((letter) =>
+      read({ args: { text: long(letter) } }, long(letter)),
+    );
+    expect([again?.opening, again?.news[0]?.call]).toEqual([a?.opening, a?.news[0]?.call]);
+    expect(b?.opening).not.toBe(a?.opening);
+    expect(b?.news[0]?.call).not.toBe(a?.news[0]?.call);
+  });
+
+  it('results differ by their ends and their length, as shorter ones do', () => {
+    const printOf = (result: string) => read({ result })?.news[0]?.result;
+    expect(printOf(long('a'))).toEqual(expect.any(Number));
+    expect(printOf(long('b'))).toBe(printOf(long('a')));
+    expect(printOf(long('a', 'x'))).not.toBe(printOf(long('a', 'y')));
+    expect(printOf(long('ab'))).not.toBe(printOf(long('a')));
+  });
+
+  it('a note leaves them whole', () => {
+    expect(String(read({ result: long('middle') })?.withNote('note'))).toContain(
+      JSON.stringify(long('middle')).slice(1, -1),
+    );
+  });
+
+  it('they are read with pauses', () => {
+    const body = toBody(historyOf(api, [{ ...POLL, result: long('') }]));
+    const pauses = Array.from(readTurnInSteps(outlined(body, STEP_BYTES), DIALECTS[api])).length;
+    expect(pauses).toBeGreaterThan(body.length / STEP_BYTES / 2);
+  });
+});
+
+it.each([
+  ['bytes', Array(20).fill({ type: 'text', text: 'x'.repeat(30_000) })],
+  ['values', Array(40_000).fill({})],
+])('a turn with too many %s in one item adds nothing', (_, content) => {
+  const messages = [{ role: 'assistant' }, { role: 'user', content: 'Again.' }, { role: 'user', content }];
+  expect(readTurn(toBody({ messages }), chat)).toMatchObject({ length: 3, news: [] });
+});
