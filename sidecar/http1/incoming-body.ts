@@ -1,6 +1,7 @@
 // The body of a request: what has come of it waits here until it is taken, and its caller is read only while there is room.
 
 import { atOnce, type Steps } from '../../runtime/slices.ts';
+import { countBuffer } from '../../runtime/spent-buffers.ts';
 import { NO_BYTES } from './body-piece.ts';
 import type { RequestHead } from './head.ts';
 
@@ -106,6 +107,7 @@ export class IncomingBody {
 
   /** For its connection: these bytes have come. */
   push(data: Buffer, isLast: boolean): void {
+    countBuffer(data);
     // A few bytes between much framing would keep all that was read with them.
     const isSparse = !isLast && 2 * data.length < data.buffer.byteLength;
     if (data.length > 0) this.#pieces.push(isSparse ? Buffer.from(data) : data);

@@ -1,0 +1,29 @@
+// Frees the buffers of large bodies while that is cheap.
+//
+// V8 collects the young generation when its objects fill it, and the bytes of a Buffer lie outside. Large bodies make few objects, so their
+// buffers pile up until 64 MiB of them start a full collection: 10 to 30 ms, where a young one takes a third of one.
+
+/** So much may pile up, beside copies of it. Less would promote bodies that are still on their way. */
+const MAX_UNCOLLECTED_BYTES = 4 * 2 ** 20;
+
+/** Smaller buffers come with enough objects. */
+const MIN_COUNTED_BYTES = 8 * 1_024;
+
+let uncollectedBytes = 0;
+let collect: NodeJS.GCFunction | undefined;
+
+/** Counts a buffer that was read from a socket and will soon be spent. Now and then it collects the young generation. */
+export function countBuffer({ length }: Buffer): void {
+  if (length < MIN_COUNTED_BYTES) return;
+  uncollectedBytes += length;
+  if (uncollectedBytes < MAX_UNCOLLECTED_BYTES) return;
+  uncollectedBytes = 0;
+  collect ??= exposeCollector();
+  collect({ type: 'minor' });
+}
+
+/** Node offers it only to contexts that are made under this flag. */
+function exposeCollector(): NodeJS.GCFunction {
+  process.getBuiltinModule('node:v8').setFlagsFromString('--expose-gc');
+  return process.getBuiltinModule('node:vm').runInNewContext('gc');
+}
