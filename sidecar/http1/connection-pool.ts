@@ -7,6 +7,7 @@ import { type Fields, fieldValue } from './fields.ts';
 import { PooledConnection } from './pooled-connection.ts';
 import { type ConnectionSource, PooledTransfer } from './pooled-transfer.ts';
 import { TransferError } from './transfer-error.ts';
+import { breakOff } from './write-batch.ts';
 
 /** Where a server does not say how long it keeps an idle connection. Many close after 5 s. */
 const IDLE_MS = 4_000;
@@ -84,7 +85,7 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
   }
 
   abort({ socket }: PooledConnection): void {
-    socket.destroy();
+    breakOff(socket);
     this.#closingUntilMs.push(uptimeMs() + CLOSING_MS);
   }
 

@@ -1,7 +1,8 @@
 // Opens sockets to one origin. Its name is resolved again for each of them.
 
-import { connect, isIP, type Socket } from 'node:net';
+import { connect, isIP, type OnReadOpts, type Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
+import { readsFor } from './socket-reads.ts';
 
 /** A model may think for minutes, and gateways on the way forget a connection without packets. */
 const PROBE_AFTER_MS = 60_000;
@@ -22,12 +23,13 @@ export class Connector {
   }
 
   /** Calls `ready` when the socket is connected, and with TLS verified. A failure is an `error` of the socket. */
-  open(ready: () => void): Socket {
-    const socket = this.#isTls ? this.#openTls(ready) : connect(this.#address, ready);
+  open(ready: () => void, onBytes: (bytes: Buffer) => void): Socket {
+    const onread = readsFor(onBytes);
+    const socket = this.#isTls ? this.#openTls(ready, onread) : connect({ ...this.#address, onread }, ready);
     return socket.setNoDelay(true).setKeepAlive(true, PROBE_AFTER_MS);
   }
 
-  #openTls(ready: () => void): Socket {
+  #openTls(ready: () => void, onread: OnReadOpts): Socket {
     // An `import` would read all root certificates into the heap.
     const tls = process.getBuiltinModule('node:tls');
     const { host, port } = this.#address;
@@ -35,6 +37,7 @@ export class Connector {
     const options = {
       host,
       port,
+      onread,
       secureContext: this.#context,
       session: this.#session,
       ALPNProtocols: ['http/1.1'],

@@ -5,6 +5,7 @@ import { listen } from '../../runtime/listen.ts';
 import { ConnectionSet } from './connection-set.ts';
 import type { RequestHandler, ServerBounds } from './request-handler.ts';
 import { ServerConnection } from './server-connection.ts';
+import { breakOff } from './write-batch.ts';
 
 export class HttpServer {
   readonly #server: Server;
@@ -12,7 +13,7 @@ export class HttpServer {
 
   constructor(handler: RequestHandler, bounds: ServerBounds) {
     let count = 0;
-    this.#server = createServer({ noDelay: true }, (socket) =>
+    this.#server = createServer({ noDelay: true, pauseOnConnect: true }, (socket) =>
       this.#connections.add(new ServerConnection(socket, ++count, handler, bounds)),
     );
   }
@@ -28,9 +29,13 @@ export class HttpServer {
   }
 
   /** Takes no new connections and closes the idle ones. Resolves when the others have ended too. */
-  close(): Promise<void> {
-    for (const { isIdle, socket } of this.#connections.all()) if (isIdle) socket.destroy();
-    return new Promise((resolve) => this.#server.close(() => resolve()));
+  async close(): Promise<void> {
+    const open = [...this.#connections.all()];
+    for (const { isIdle, socket } of open) if (isIdle) socket.destroy();
+    await Promise.all([
+      new Promise((resolve) => this.#server.close(resolve)),
+      ...open.map(({ socket }) => new Promise((resolve) => socket.once('close', resolve))),
+    ]);
   }
 
   /** Ends every connection behind its current response. */
@@ -40,6 +45,6 @@ export class HttpServer {
 
   /** Breaks every connection. */
   destroyConnections(): void {
-    for (const { socket } of this.#connections.all()) socket.destroy();
+    for (const { socket } of this.#connections.all()) breakOff(socket);
   }
 }

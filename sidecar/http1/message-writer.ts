@@ -2,6 +2,7 @@
 
 import type { Socket } from 'node:net';
 import { type Fields, toFieldLines } from './fields.ts';
+import { joinBatch } from './write-batch.ts';
 
 /** Up to here a copy into one string costs less than a write of several parts. */
 const MAX_COPIED_BYTES = 8 * 1_024;
@@ -35,6 +36,7 @@ export class MessageWriter {
     const after = isChunk ? `\r\n${ending}` : ending;
     this.#unsentHead = '';
     if (data.length <= MAX_COPIED_BYTES) {
+      joinBatch(socket);
       socket.write(before + data.toString('latin1') + after, 'latin1', written);
       return;
     }

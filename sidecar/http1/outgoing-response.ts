@@ -7,6 +7,7 @@ import { type Fields, fieldValue, NO_FIELDS, toFieldLines } from './fields.ts';
 import { hasResponseBody, type RequestHead } from './head.ts';
 import { type IncomingBody, READ_AHEAD_BYTES } from './incoming-body.ts';
 import { MessageWriter } from './message-writer.ts';
+import { breakOff } from './write-batch.ts';
 
 /** The connection of a response. */
 export interface ResponseSink {
@@ -111,7 +112,7 @@ export class OutgoingResponse {
 
   /** Breaks the transfer, and its connection. */
   destroy(): void {
-    this.#sink.socket.destroy();
+    breakOff(this.#sink.socket);
   }
 }
 

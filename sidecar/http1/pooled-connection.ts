@@ -31,10 +31,12 @@ export class PooledConnection implements TimedConnection {
 
   /** Begins to connect. */
   constructor(connector: Connector, connectMs: number) {
-    const socket = connector.open(() => this.user?.onReady());
-    socket.on('data', (bytes: Buffer) => this.#userOrClose()?.onBytes(bytes));
+    const socket = connector.open(
+      () => this.user?.onReady(),
+      (bytes) => this.#userOrClose()?.onBytes(bytes),
+    );
     socket.on('end', () => this.#onEnd());
-    socket.on('error', (error) => this.#onError(error));
+    socket.on('error', (error) => this.user?.onError(error));
     socket.on('drain', () => this.user?.onDrain());
     this.socket = socket;
     this.deadlineMs = this.openedMs + connectMs;
@@ -67,13 +69,6 @@ export class PooledConnection implements TimedConnection {
     const user = this.#userOrClose();
     if (this.#writeError === undefined) user?.onEnd();
     else user?.onError(this.#writeError);
-  }
-
-  /** A paused socket has read ahead, maybe to the end of the response, and emits none of it after an error. */
-  #onError(error: Error): void {
-    for (let bytes = this.socket.read(); bytes !== null; bytes = this.socket.read())
-      this.user?.onBytes(bytes);
-    this.user?.onError(error);
   }
 
   #userOrClose(): ConnectionUser | undefined {

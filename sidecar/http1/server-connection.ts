@@ -11,6 +11,7 @@ import { type BodySource, IncomingBody, READ_AHEAD_BYTES } from './incoming-body
 import { MessageWriter } from './message-writer.ts';
 import { OutgoingResponse, type ResponseSink, toHeadLines } from './outgoing-response.ts';
 import type { Messages, RequestFault, RequestHandler, ServerBounds } from './request-handler.ts';
+import { takeOver } from './socket-reads.ts';
 
 /** Behind an early response so much of the request is dropped: a close with unread bytes is a reset, which may cost the response. */
 const MAX_DROPPED_BYTES = 8 * 1_024 * 1_024;
@@ -36,7 +37,9 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
   #pipelined = NO_BYTES;
   #isPaused = false;
 
-  constructor(socket: Socket, id: number, handler: RequestHandler, bounds: ServerBounds) {
+  /** `accepted` has not been read. */
+  constructor(accepted: Socket, id: number, handler: RequestHandler, bounds: ServerBounds) {
+    const socket = takeOver(accepted, (bytes) => this.#read(bytes));
     this.socket = socket;
     this.idleMs = bounds.idleMs;
     this.deadlineMs = uptimeMs() + bounds.headMs;
@@ -47,7 +50,6 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     // A caller that only closes its side cannot be told from one that has left.
     const close = (): void => this.#close();
     socket.on('end', close).on('error', close).on('close', close);
-    socket.on('data', (bytes: Buffer) => this.#read(bytes));
     socket.on('drain', () => this.#current?.response.notify('drain'));
   }
 

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ConnectionPool } from '../../../sidecar/http1/connection-pool.ts';
 import { IncomingBody } from '../../../sidecar/http1/incoming-body.ts';
@@ -45,11 +46,10 @@ describe('a transfer', () => {
     await call.write(`HTTP/1.1 200 OK\r\ncontent-length: ${length}\r\n\r\na`);
     await until(() => events.includes('a'), Boolean);
     transfer.pause();
-    for (const [at, piece] of ['b', 'c'].entries()) {
-      await call.write(piece);
-      await until(() => pool.latest?.socket.readableLength === at + 1, Boolean);
-    }
-    call.socket.resetAndDestroy();
+    await call.write('b');
+    await call.write('c');
+    await once(call.socket.resetAndDestroy(), 'close');
+    transfer.resume();
     await ended;
     expect(events.join('')).toBe(`sent200abc${last}`);
   });
