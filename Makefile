@@ -20,9 +20,8 @@ node_modules/.installed: package.json package-lock.json .npmrc
 install: node_modules/.installed ## install what the project needs, into this folder only
 
 .PHONY: build
-build: node_modules/.installed ## compile; afterwards bin/flyball runs from anywhere
-	tsc -b cli
-	rolldown -c scripts/page-bundle.config.ts >/dev/null
+build: node_modules/.installed ## bundle; afterwards bin/flyball runs from anywhere
+	@$(NODE) scripts/build.ts
 
 .PHONY: demo
 demo: build ## three agents with and without limits, and who spent what

@@ -1,6 +1,9 @@
 // The `flyball` command, and `kubectl flyball` in a checkout.
 
 import { readFileSync } from 'node:fs';
+import { enableCompileCache } from 'node:module';
+import { join } from 'node:path';
+import { nameSourcesInStacks } from '../runtime/source-lines.ts';
 import type { Command, Program, Terminal } from './command.ts';
 import { createProcessTerminal } from './process-terminal.ts';
 import { runProgram } from './run-program.ts';
@@ -44,8 +47,6 @@ const FLYBALL: Omit<Program, 'commands'> = {
 /** The first word when we were started as kubectl-flyball. */
 const KUBE = 'kube';
 
-const terminal = await openTerminal(process.argv[2]);
-
 /** Injection sets the variable of a sidecar, Kubernetes that of an operator. */
 async function openTerminal(command: string | undefined): Promise<Terminal> {
   const { FLYBALL_POD_STATE, KUBERNETES_SERVICE_HOST } = process.env;
@@ -56,7 +57,7 @@ async function openTerminal(command: string | undefined): Promise<Terminal> {
 }
 
 async function main(args: readonly string[]): Promise<number> {
-  const host = { terminal, version: version() };
+  const host = { terminal: await openTerminal(args[0]), version: version() };
   if (args[0] !== KUBE) return runProgram({ ...FLYBALL, commands: await loadCommands(args[0]) }, args, host);
   // A sidecar needs none of this, and it takes memory.
   const { KUBECTL_FLYBALL } = await import('./kube/commands.ts');
@@ -71,7 +72,7 @@ async function loadCommands(word: string | undefined): Promise<readonly Command[
   return commands as unknown as readonly Command[]; // Each reads only the settings of its own table.
 }
 
-/** From the package's manifest, two folders above the compiled file. */
+/** From the package's manifest, two folders above the bundle. */
 function version(): string {
   const manifest: unknown = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
   return typeof manifest === 'object' && manifest !== null && 'version' in manifest
@@ -79,4 +80,11 @@ function version(): string {
     : 'unknown';
 }
 
-process.exitCode = await main(process.argv.slice(2));
+nameSourcesInStacks(import.meta.dirname);
+// Half of the time until a sidecar answers would be that of compiling it. The cache is found again when the folder is moved.
+enableCompileCache({ directory: join(import.meta.dirname, 'compiled'), portable: true });
+// The exit code of a command that neither ends nor has anything to wait for, as Node has it for a module.
+process.exitCode = 13;
+void main(process.argv.slice(2)).then((code) => {
+  process.exitCode = code;
+});

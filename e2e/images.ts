@@ -38,7 +38,7 @@ export async function buildImages(
   const build = async (
     name: string,
     layers: readonly string[],
-    start: Pick<Image, 'command' | 'env'>,
+    start: Pick<Image, 'command'>,
   ): Promise<void> => {
     await writeImage({ name, layers: layers.map(at), user: APP_START.user, ...start }, at('image.tar'));
     await use(at('image.tar'));

@@ -22,8 +22,8 @@ import { createPolicyDirectory } from '../policy-directory.ts';
 import { type EditedConfig, unwrapConfig, type Wrapper, wrapConfig } from './config-wrap.ts';
 import { type McpInvocation, OWN_STATE } from './settings.ts';
 
-/** By its whole path, as seen from the compiled file: clients with a window do not have the PATH of a shell. */
-const FLYBALL = fileURLToPath(new URL('../../../bin/flyball', import.meta.url));
+/** By its whole path, as seen from the bundle: clients with a window do not have the PATH of a shell. */
+const FLYBALL = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
 
 /** Edits each file whole or not at all, and says what became of each server. Returns the exit code. */
 export async function editConfigFiles({

@@ -12,7 +12,7 @@ const FILES: ReadonlyMap<string, readonly [name: string, type: string]> = new Ma
   ['/page.css', ['page.css', 'text/css']],
 ]);
 
-/** dist/dashboard as seen from dist/page/server, from the image's one file in dist/cli, and from the sources. */
+/** dist/dashboard as seen from dist/page/server, from dist/bundle, and from the sources. */
 const FOLDERS = ['../../dashboard/', '../dashboard/', '../../dist/dashboard/'];
 
 /** `moduleUrl`: of the code that runs. The result gives undefined for a path that is no file, and rejects where the page was not built. */

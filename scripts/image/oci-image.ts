@@ -23,7 +23,6 @@ export type Image = {
   readonly command: readonly string[];
   /** UID:GID. */
   readonly user: string;
-  readonly env?: readonly string[];
 };
 
 type Descriptor = { readonly mediaType: string; readonly digest: string; readonly size: number };
@@ -41,10 +40,7 @@ const REPRODUCIBLE = [
 ];
 
 /** Writes the image to a file. Throws when tar fails. */
-export async function writeImage(
-  { name, layers, command, user, env = [] }: Image,
-  file: string,
-): Promise<void> {
+export async function writeImage({ name, layers, command, user }: Image, file: string): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'flyball-image-'));
   try {
     const blobs = join(folder, 'blobs', 'sha256');
@@ -55,7 +51,7 @@ export async function writeImage(
     const config = addJson(blobs, `${OCI}.config.v1+json`, {
       ...{ created: '1970-01-01T00:00:00Z', ...platform },
       rootfs: { type: 'layers', diff_ids: descriptors.map(({ digest }) => digest) },
-      config: { Entrypoint: command, User: user, Env: ['PATH=/usr/local/bin:/usr/bin:/bin', ...env] },
+      config: { Entrypoint: command, User: user, Env: ['PATH=/usr/local/bin:/usr/bin:/bin'] },
     });
     const mediaType = `${OCI}.manifest.v1+json`;
     const manifest = addJson(blobs, mediaType, { schemaVersion: 2, mediaType, config, layers: descriptors });

@@ -2,31 +2,12 @@
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join, relative, resolve } from 'node:path';
-import { type Plugin, rolldown } from 'rolldown';
+import { rolldown } from 'rolldown';
+import { ETCD_CONTRACTS } from '../bundle/etcd-contracts.ts';
 
 const ROOT = new URL('../../', import.meta.url).pathname;
-
-/** What is used of protobufjs, which the client of etcd brings. */
-type Protobuf = { Root: new () => { loadSync(file: string, options: { keepCase: boolean }): object } };
-
-/** `backup` speaks to etcd, whose client reads its contracts from files beside it. One file has none, so they go into the code. */
-const ETCD_CONTRACTS: Plugin = {
-  name: 'etcd-contracts',
-  transform(code, file) {
-    if (!file.endsWith('etcd3/lib/connection-pool.js')) return null;
-    const { Root } = createRequire(file)('protobufjs') as Protobuf;
-    const contracts = new Root().loadSync(join(file, '../../proto/rpc.proto'), { keepCase: true });
-    const changed = code.replace(
-      /\bloadSync(\)?)\(`[^`]+`/,
-      (_, end) => `fromJSON${end}(${JSON.stringify(contracts)}`,
-    );
-    if (changed === code) throw new Error('etcd3 reads its contracts in another way: change ETCD_CONTRACTS');
-    return changed;
-  },
-};
 
 /** The code of the plugin as one module, and the source files that are in it, from the root of the checkout. */
 export async function bundlePlugin(): Promise<{

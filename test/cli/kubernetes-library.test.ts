@@ -33,7 +33,7 @@ describe('the client library of Kubernetes', () => {
     onTestFinished(() => folder.remove());
     await createAppLayer(folder.path);
     const [main = '', library = ''] = ['main.js', 'kubernetes-library.cjs'].map((file) =>
-      folder.pathOf(`app/dist/cli/${file}`),
+      folder.pathOf(`app/dist/bundle/${file}`),
     );
     const holdsModels = (file: string): boolean => readFileSync(file, 'utf8').includes('V1PodSpec');
     expect([holdsModels(main), holdsModels(library)]).toEqual([false, true]);

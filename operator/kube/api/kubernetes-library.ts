@@ -1,5 +1,5 @@
-// All that we run of @kubernetes/client-node. It is large, so only an operator loads it, and the image holds this file as a bundle of its
-// own (scripts/image/app-layer.ts). Its types may be imported from anywhere with `import type`.
+// All that we run of @kubernetes/client-node. It is large, so only an operator loads it, and the bundle holds it as a file of its
+// own. Its types may be imported from anywhere with `import type`.
 
 export {
   createConfiguration,

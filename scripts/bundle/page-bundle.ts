@@ -1,10 +1,10 @@
-// The page as a browser gets it: index.html, page.js and page.css. `rolldown -c` reads this file under any Node that runs rolldown.
+// The page as a browser gets it: index.html, page.js and page.css.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { BuildOptions, Plugin } from 'rolldown';
 
-const ROOT = join(import.meta.dirname, '..');
+const ROOT = join(import.meta.dirname, '../..');
 const SOURCE = join(ROOT, 'page/browser');
 /** In the order of the cascade. */
 const STYLES = ['base', 'header', 'overview', 'tables', 'dialogs'];
@@ -36,5 +36,3 @@ export function pageBundle(root: string): BuildOptions {
     },
   };
 }
-
-export default pageBundle(ROOT);
