@@ -1,7 +1,7 @@
 // A chunked body (RFC 9112, 7.1). The chunks of one read are moved together in place, so a thousand small ones are one piece and one write.
 
-import type { BodyDecoder, BodyPiece } from './body-piece.ts';
-import { parseFields } from './fields.ts';
+import { type BodyDecoder, type BodyPiece, NO_BYTES } from './body-piece.ts';
+import { NO_FIELDS, parseFields } from './fields.ts';
 import { declaredFraming } from './head.ts';
 import { HeadReader } from './head-reader.ts';
 
@@ -37,23 +37,30 @@ export class ChunkDecoder implements BodyDecoder {
 
   read(bytes: Buffer): BodyPiece {
     let at = 0;
-    let dataBytes = 0;
+    let start = 0;
+    let end = 0;
     while (at < bytes.length && this.#state !== 'trailers' && this.#state !== 'malformed') {
       if (this.#state === 'data') {
-        const moved = this.#moveData(bytes, at, dataBytes);
+        // The first chunk stays where it is: most reads of a stream have no other.
+        if (end === 0) start = end = at;
+        const moved = this.#moveData(bytes, at, end);
         at += moved;
-        dataBytes += moved;
+        end += moved;
       } else if (this.#state === 'extensions') at = this.#readExtensions(bytes, at);
       else this.#state = this.#after(bytes[at++] ?? 0);
     }
-    const data = bytes.subarray(0, dataBytes);
+    return this.#toPiece(bytes.subarray(start, end), bytes, at);
+  }
+
+  /** What is not read yet begins at `at`. */
+  #toPiece(data: Buffer, bytes: Buffer, at: number): BodyPiece {
     if (this.#state === 'trailers') return this.#readTrailers(data, bytes.subarray(at));
     return { kind: this.#state === 'malformed' ? 'malformed' : 'more', data };
   }
 
   #moveData(bytes: Buffer, from: number, to: number): number {
     const count = Math.min(this.#missingBytes, bytes.length - from);
-    bytes.copyWithin(to, from, from + count);
+    if (to !== from) bytes.copyWithin(to, from, from + count);
     this.#missingBytes -= count;
     if (this.#missingBytes === 0) this.#state = 'data-cr';
     return count;
@@ -92,6 +99,9 @@ export class ChunkDecoder implements BodyDecoder {
 
   #readTrailers(data: Buffer, bytes: Buffer): BodyPiece {
     if (this.#trailers === undefined) {
+      // Nearly every body ends so: no trailers, and nothing behind it.
+      if (bytes.length === 2 && bytes[0] === CR && bytes[1] === LF)
+        return { kind: 'last', data, trailers: NO_FIELDS, rest: NO_BYTES };
       this.#trailers = new HeadReader(MAX_TEXT_BYTES);
       this.#trailers.read(LAST_CHUNK);
     }

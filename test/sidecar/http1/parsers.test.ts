@@ -73,6 +73,12 @@ describe('a head', () => {
 });
 
 describe('chunks', () => {
+  it('are not moved where a read has only one', () => {
+    const bytes = Buffer.from('3\r\nabc\r\n');
+    expect(new ChunkDecoder().read(bytes).data.toString()).toBe('abc');
+    expect(bytes.toString()).toBe('3\r\nabc\r\n');
+  });
+
   it.each([
     ['no size', '\r\n'],
     ['zeros without end', '0'.repeat(20_000)],
