@@ -8,7 +8,13 @@ import { KeySearch } from './key-search.ts';
 const QUOTE = 0x22;
 const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
-const CONTENT_START = Buffer.from('{"content":"');
+/** How the deltas begin that have one string and nothing else: nearly all of a chat, and of Anthropic's messages. */
+const USUAL_STARTS = [
+  '{"content":"',
+  '{"type":"text_delta","text":"',
+  '{"type":"input_json_delta","partial_json":"',
+  '{"type":"thinking_delta","thinking":"',
+].map((text) => Buffer.from(text));
 const DELTA = new KeySearch('delta');
 const CHOICES = new KeySearch('choices');
 const TEXT = new KeySearch('text');
@@ -37,7 +43,7 @@ export class OutputMeter implements JsonVisitor {
     if (value < 0 || value >= end) return false;
     this.end = end;
     if (bytes[value] === QUOTE) this.add(value + 1, stringEnd(bytes, value + 1, end));
-    else if (bytes[value] === OPEN_OBJECT && !this.addContentAlone(bytes, value)) {
+    else if (bytes[value] === OPEN_OBJECT && !this.addUsual(bytes, value)) {
       this.bytes = bytes;
       new JsonScan(bytes, value, end).walk(this);
     }
@@ -60,10 +66,11 @@ export class OutputMeter implements JsonVisitor {
     this.isWritten = true;
   }
 
-  /** Nearly every delta of a chat is `{"content":"..."}`, which needs no scan. False for any other. */
-  private addContentAlone(bytes: Buffer, delta: number): boolean {
-    if (!startsWith(bytes, delta, CONTENT_START)) return false;
-    const start = delta + CONTENT_START.length;
+  /** A usual delta needs no scan. False for any other. */
+  private addUsual(bytes: Buffer, delta: number): boolean {
+    const usual = USUAL_STARTS.find((each) => startsWith(bytes, delta, each));
+    if (usual === undefined) return false;
+    const start = delta + usual.length;
     const quote = stringEnd(bytes, start, this.end);
     if (quote + 1 >= this.end || bytes[quote + 1] !== CLOSE_OBJECT) return false;
     this.add(start, quote);

@@ -15,6 +15,10 @@ describe('the output of a streamed answer', () => {
     ['the strings of a delta', '{"choices":[{"delta":{"role":"assistant","content":"four"}}]}', 4],
     ['a delta that is a string', '{"type":"response.output_text.delta","delta":"four","x":"more"}', 4],
     ['the text of a choice', '{"choices":[{"index":0,"text":"four","logprobs":null}]}', 4],
+    ['text, without its type', '{"delta":{"type":"text_delta","text":"a\\"}"}}', 4],
+    ['thinking', '{"delta":{"type":"thinking_delta","thinking":"four"}}', 4],
+    ['the arguments of a tool', '{"delta":{"type":"input_json_delta","partial_json":"{\\"a"}}', 4],
+    ['what follows the text in a delta', '{"delta":{"type":"text_delta","text":"four","more":"four"}}', 8],
     ['an empty delta', '{"delta":""}', 0],
     ['no other strings', '{"text":"four"}', 0],
   ])('counts %s', (_rule, event, bytes) => {
@@ -26,6 +30,7 @@ describe('the output of a streamed answer', () => {
   it.each([
     '{"choices":[{"index":0,"delta":{"content":"one two three"}}]}',
     '{"type":"response.output_text.delta","delta":"one two three"}',
+    '{"type":"content_block_delta","delta":{"type":"text_delta","text":"one two three"}}',
   ])('of an event that is cut off is at most what came of it: %s', (event) => {
     for (let end = 0; end <= event.length; end += 1) {
       expect(bytesIn(event.slice(0, end))).toBeLessThanOrEqual('one two three"}}]}'.length);
