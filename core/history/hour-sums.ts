@@ -3,7 +3,6 @@
 import {
   AMOUNTS,
   type Amounts,
-  DIMENSIONS,
   type Dimension,
   HOUR_MS,
   type HourSum,
@@ -83,7 +82,15 @@ export class HourSums {
 }
 
 function isSame(a: Names, b: Names): boolean {
-  return DIMENSIONS.every((name) => a[name] === b[name]);
+  return (
+    a.session === b.session &&
+    a.model === b.model &&
+    a.tool === b.tool &&
+    a.user === b.user &&
+    a.agent === b.agent &&
+    a.upstream === b.upstream &&
+    a.namespace === b.namespace
+  );
 }
 
 /** No name has a control character. */

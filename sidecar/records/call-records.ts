@@ -107,7 +107,7 @@ function openLedger({ decisionLog, metrics, lifecycle, closeGraceMs }: RecordsCo
           flushMs: LEDGER_FLUSH_MS,
         });
   const ledger = createLedger({
-    write: (lines) => writer === undefined || writer.write(lines),
+    write: writer && ((lines) => writer.write(lines)),
     capacity: REMEMBERED_DECISIONS,
     flushMs: LEDGER_FLUSH_MS,
     onDropped: (lines) => metrics.ledgerLinesDropped.at({}).add(lines),

@@ -1,6 +1,7 @@
 // How a ledger line is written: by hand, because it happens twice per call and JSON.stringify takes longer.
 
 import { policyLabel, type Violation } from '../../core/refusal.ts';
+import { rememberLast } from '../../core/remember-last.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { Decision, Settlement } from './ledger-line.ts';
 
@@ -51,6 +52,35 @@ export class LedgerFormat {
   readonly #detail = new TextField('detail', 2 * MAX_NAME);
   readonly #policy = new TextField('policy', MAX_NAME);
   readonly #limit = new TextField('limit', MAX_NAME);
+  // Each piece of a line costs its time, and these are mostly as in the line before.
+  readonly #callerPart = rememberLast((tenant: string, agent: string, user: string, isVerified: boolean) =>
+    [
+      this.#tenant.of(tenant),
+      this.#agent.of(agent),
+      this.#user.of(user),
+      ',"userVerified":',
+      isVerified,
+    ].join(''),
+  );
+  readonly #placePart = rememberLast((session: string, pod: string, kind: string, upstream: string) =>
+    [this.#session.of(session), this.#pod.of(pod), `,"kind":"${kind}"`, this.#upstream.of(upstream)].join(''),
+  );
+  readonly #namePart = rememberLast((revision: number, namespace: string, policy: string, limit: string) =>
+    [
+      '{"revision":',
+      number(revision),
+      this.#namespace.of(namespace),
+      this.#policy.of(policy),
+      this.#limit.of(limit),
+    ].join(''),
+  );
+  readonly #shapePart = rememberLast(
+    (unit: string, per: readonly string[], quota: number, windowSeconds: number) =>
+      [
+        `,"unit":"${unit}","per":"${per.join(',')}"`,
+        `,"quota":${number(quota)},"windowSeconds":${number(windowSeconds)}`,
+      ].join(''),
+  );
 
   /** The line of a decision, with its line break. At most 16 KiB. */
   decision(decision: Decision): string {
@@ -59,14 +89,8 @@ export class LedgerFormat {
       `{"event":"decision","id":"${decision.id}","ts":${number(decision.wallMs)}` +
       `,"revision":${number(decision.revision)},"outcome":"${decision.outcome}"` +
       this.#refusal(decision) +
-      this.#tenant.of(call.tenant) +
-      this.#agent.of(call.agent) +
-      this.#user.of(call.user) +
-      (call.userVerified ? ',"userVerified":true' : ',"userVerified":false') +
-      this.#session.of(call.session) +
-      this.#pod.of(call.pod) +
-      `,"kind":"${call.kind}"` +
-      this.#upstream.of(call.upstream) +
+      this.#callerPart(call.tenant, call.agent, call.user, call.userVerified) +
+      this.#placePart(call.session, call.pod, call.kind, call.upstream) +
       this.#model.of(call.model) +
       this.#tool.of(call.tool) +
       (call.isFromModel === true ? ',"fromModel":true' : '') +
@@ -102,12 +126,8 @@ export class LedgerFormat {
     // Two lines with what is left of a sum would tell an argument.
     const remaining = violation.unit === 'ArgumentSum' ? 0 : violation.remaining;
     return (
-      `{"revision":${number(policy.revision)}` +
-      this.#namespace.of(policy.namespace ?? '') +
-      this.#policy.of(policy.name) +
-      this.#limit.of(violation.limit) +
-      `,"unit":"${violation.unit}","per":"${joined(violation.per)}"` +
-      `,"quota":${number(violation.quota)},"windowSeconds":${number(violation.windowSeconds)}` +
+      this.#namePart(policy.revision, policy.namespace ?? '', policy.name, violation.limit) +
+      this.#shapePart(violation.unit, violation.per, violation.quota, violation.windowSeconds) +
       `,"period":"${violation.period ?? ''}","remaining":${number(remaining)},"requested":${number(violation.requested)}}`
     );
   }
@@ -140,10 +160,6 @@ function restraints({ refusal, waited: { heldMs, askedMs }, outputCap = 0 }: Dec
   if (waitMs === 0 && heldMs === 0 && askedMs === 0 && outputCap === 0)
     return ',"waitMs":0,"heldMs":0,"askedMs":0,"outputCap":0';
   return `,"waitMs":${number(waitMs)},"heldMs":${number(heldMs)},"askedMs":${number(askedMs)},"outputCap":${number(outputCap)}`;
-}
-
-function joined(per: readonly string[]): string {
-  return per.length === 1 ? (per[0] ?? '') : per.join(',');
 }
 
 /** A number that is none would make the line unreadable; it is written as -1, which no amount of ours can be. */

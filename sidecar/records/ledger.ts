@@ -11,11 +11,12 @@ import {
   type Settlement,
 } from './ledger-line.ts';
 import { LinePlaces, LineRing } from './line-ring.ts';
+import { SettlementTable } from './settlement-table.ts';
 
 export type LedgerOptions = {
-  /** Takes one or more whole lines. False = they were dropped. */
-  readonly write: (lines: string) => boolean;
-  /** How many decisions `find` can look back, at 1 KiB each; longer lines shorten it. */
+  /** Takes one or more whole lines. False = they were dropped. Undefined: they are only remembered. */
+  readonly write: ((lines: string) => boolean) | undefined;
+  /** How many decisions `find` can look back, at 768 bytes each; longer lines shorten it. */
   readonly capacity: number;
   /** Longest time in milliseconds before a line is handed to `write`. */
   readonly flushMs: number;
@@ -39,50 +40,53 @@ export interface Ledger {
   close(): void;
 }
 
-/** Bytes kept per decision, its settlement included. A decision with one limit and its settlement take about 800. */
-const BYTES_PER_DECISION = 1_024;
+/** Bytes kept per decision. One with one limit takes about 550. */
+const BYTES_PER_DECISION = 768;
 
 export function createLedger(options: LedgerOptions): Ledger {
   const ring = new LineRing(options.capacity * BYTES_PER_DECISION);
   const decisions = new LinePlaces(options.capacity);
-  const settlements = new LinePlaces(options.capacity);
+  const settlements = new SettlementTable(options.capacity);
   const format = new LedgerFormat();
-  const batch = new Batch(options);
+  const { write } = options;
+  const batch = write && new Batch({ ...options, write });
   return {
     decide(decision) {
       const line = format.decision(decision);
       ring.put(line, toSequence(decision.id), decisions);
-      batch.append(line);
+      batch?.append(line);
     },
     settle(settlement) {
-      const line = format.settlement(settlement);
-      ring.put(line, toSequence(settlement.id), settlements);
-      batch.append(line);
+      settlements.put(toSequence(settlement.id), settlement);
+      batch?.append(format.settlement(settlement));
     },
     find(id) {
       const sequence = toSequence(id);
       const decision = parseLedgerLine(ring.get(sequence, decisions));
       // The slot may belong to a decision of another process with the same count.
       if (decision?.event !== 'decision' || decision.id !== id) return undefined;
-      const settle = parseLedgerLine(ring.get(sequence, settlements));
-      return { decision, settle: settle?.event === 'settle' && settle.id === id ? settle : undefined };
+      const settlement = settlements.get(sequence);
+      const settle = settlement && parseLedgerLine(format.settlement({ ...settlement, id }));
+      return { decision, settle: settle?.event === 'settle' ? settle : undefined };
     },
-    flush: () => batch.flush(),
-    close: () => batch.close(),
+    flush: () => batch?.flush(),
+    close: () => batch?.close(),
   };
 }
 
 /** Handing on costs about 10 us whatever the size, so lines travel together. */
 const BATCH_LENGTH = 32 * 1_024;
 
+type BatchOptions = LedgerOptions & { readonly write: NonNullable<LedgerOptions['write']> };
+
 class Batch {
-  readonly #options: LedgerOptions;
+  readonly #options: BatchOptions;
   #text = '';
   #lines = 0;
   #timer: NodeJS.Timeout | undefined;
   #closed = false;
 
-  constructor(options: LedgerOptions) {
+  constructor(options: BatchOptions) {
     this.#options = options;
   }
 

@@ -2,6 +2,7 @@
 
 import type { Call } from '../../core/call.ts';
 import { modelName } from '../../core/estimate/model-family.ts';
+import { rememberLast } from '../../core/remember-last.ts';
 import type { Usage } from '../../core/usage.ts';
 import type { CounterSeries } from '../../runtime/telemetry.ts';
 import type { Metrics } from '../metrics.ts';
@@ -40,7 +41,7 @@ export class ModelCounters {
   }
 
   #seriesOf(call: Call): ModelSeries {
-    const key = `${call.agent}\n${call.upstream}\n${call.model}`;
+    const key = toKey(call.agent, call.upstream, call.model);
     const known = this.#known.get(key);
     if (known !== undefined) return known;
     if (this.#known.size >= MAX_REMEMBERED) this.#known.clear();
@@ -57,6 +58,10 @@ export class ModelCounters {
     return series;
   }
 }
+
+const toKey = rememberLast(
+  (agent: string, upstream: string, model: string) => `${agent}\n${upstream}\n${model}`,
+);
 
 function labelsOf(call: Call): { readonly agent: string; readonly upstream: string; readonly model: string } {
   return { agent: call.agent, upstream: call.upstream, model: modelName(call.model) };

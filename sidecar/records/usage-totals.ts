@@ -3,6 +3,7 @@
 import type { Call } from '../../core/call.ts';
 import { wholeInputTokens } from '../../core/estimate/counted-tokens.ts';
 import type { DenyClass, Reason } from '../../core/refusal.ts';
+import { rememberLast } from '../../core/remember-last.ts';
 import type { Usage } from '../../core/usage.ts';
 
 /** What one agent did with one model or upstream. */
@@ -115,9 +116,11 @@ export class UsageTotals {
 
   #rowOf(call: Call): Mutable {
     const subject = call.kind === 'LLM' ? call.model : call.tool;
+    const known = this.#rows.get(toKey(call.agent, call.upstream, subject, call.isFromModel));
+    if (known !== undefined) return known;
     const origin = call.isFromModel ? FROM_MODEL : undefined;
-    const own = { agent: call.agent, upstream: call.upstream, subject, ...origin };
-    if (this.#rows.size < MAX_ROWS || this.#rows.has(keyOf(own))) return this.#row(own);
+    if (this.#rows.size < MAX_ROWS)
+      return this.#row({ agent: call.agent, upstream: call.upstream, subject, ...origin });
     return this.#row({
       agent: call.agentListed ? call.agent : OTHER,
       upstream: OTHER,
@@ -127,7 +130,7 @@ export class UsageTotals {
   }
 
   #row(who: RowKey): Mutable {
-    const key = keyOf(who);
+    const key = toKey(who.agent, who.upstream, who.subject, who.fromModel);
     let row = this.#rows.get(key);
     if (row === undefined) {
       row = {
@@ -148,6 +151,7 @@ export class UsageTotals {
   }
 }
 
-function keyOf({ agent, upstream, subject, fromModel }: RowKey): string {
-  return `${agent}\n${upstream}\n${subject}${fromModel ? '\n' : ''}`;
-}
+const toKey = rememberLast(
+  (agent: string, upstream: string, subject: string, fromModel: boolean | undefined) =>
+    `${agent}\n${upstream}\n${subject}${fromModel ? '\n' : ''}`,
+);
