@@ -2,6 +2,7 @@
 // through the base URL variables of its provider, is held as its limits say, and is denied in the words of its provider.
 
 import type { DenyClass } from '../core/refusal.ts';
+import { rememberLast } from '../core/remember-last.ts';
 
 /** One program or SDK. */
 export type Client = {
@@ -151,6 +152,6 @@ export function leadOfCommand(words: readonly string[]): string | undefined {
 }
 
 /** Who makes a call, by its `User-Agent`; undefined where the table does not say. */
-export function clientOfCall(userAgent: string | undefined): Client | undefined {
-  return userAgent === undefined ? undefined : CLIENTS.find((client) => client.userAgent?.test(userAgent));
-}
+export const clientOfCall = rememberLast((userAgent: string | undefined): Client | undefined =>
+  userAgent === undefined ? undefined : CLIENTS.find((client) => client.userAgent?.test(userAgent)),
+);

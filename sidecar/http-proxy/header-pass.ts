@@ -1,6 +1,6 @@
 // One pass over the headers of a message: what is forwarded, and what we need to know.
 
-import { type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
+import { detached, type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
 import { SUBAGENT_HEADERS } from '../identity/families.ts';
 import { IN_BODY, type Service } from '../protocol/providers.ts';
 import { CLIENT_LIMITS } from './client-limits.ts';
@@ -116,10 +116,10 @@ class RequestPass implements RequestHeaders {
     const role = isToken ? 'identity' : this.#roles.get(lower);
     if (role === 'identity' || role === 'reading') {
       if (this.single.has(lower)) this.repeated ??= { name: lower, role };
-      this.single.set(lower, value);
+      this.single.set(lower, role === 'identity' ? detached(value) : value);
     }
-    if (role === 'client') this.single.set(lower, value);
-    if (!isToken && !staysHere(lower, this.#named)) this.#forward(name, value, role);
+    if (role === 'client') this.single.set(lower, detached(value));
+    if (!isToken && !staysHere(lower, role, this.#named)) this.#forward(name, value, role);
   }
 
   #forward(name: string, value: string, role: Role | undefined): void {
@@ -139,8 +139,8 @@ class RequestPass implements RequestHeaders {
 const OURS = /^flyball[-_]/;
 
 /** Headers of one connection, those that its Connection header names, and ours. */
-function staysHere(lower: string, named: ReadonlySet<string> | undefined): boolean {
-  return ROLES.get(lower) === 'hop' || OURS.test(lower) || named?.has(lower) === true;
+function staysHere(lower: string, role: Role | undefined, named: ReadonlySet<string> | undefined): boolean {
+  return role === 'hop' || (lower[0] === 'f' && OURS.test(lower)) || named?.has(lower) === true;
 }
 
 /** What one pass over an answer's headers yields. */
@@ -166,7 +166,7 @@ export function readAnswerHeaders(fields: Fields): AnswerHeaders {
     if (name === 'content-type') contentType ??= value;
     else if (name === 'content-encoding') contentEncoding ??= value;
     else if (name === 'content-length') contentLength ??= value;
-    if (!staysHere(name, named)) forwarded.push(name, value);
+    if (!staysHere(name, ROLES.get(name), named)) forwarded.push(name, value);
   }
   return { forwarded, contentType: contentType ?? '', contentEncoding: contentEncoding ?? '', contentLength };
 }

@@ -2,6 +2,7 @@
 
 import { UNKNOWN } from '../../core/call.ts';
 import type { Refusal } from '../../core/refusal.ts';
+import { rememberLast } from '../../core/remember-last.ts';
 import type { Log } from '../../runtime/log.ts';
 import { requestProblem } from '../../runtime/request-problem.ts';
 import type { CallContext } from '../call/call-context.ts';
@@ -111,6 +112,9 @@ export class HttpProxy {
   readonly #open = new OpenCalls<Exchange>();
   readonly #toppingUp: NodeJS.Timeout;
   readonly #unreadModels = new Set<Upstream>();
+  readonly #parseTarget = rememberLast((method: string, url: string) =>
+    parseTarget(this.#options.providers, method, url),
+  );
   #onIdle: (() => void) | undefined;
 
   constructor(options: HttpProxyOptions) {
@@ -225,7 +229,7 @@ export class HttpProxy {
 
   #route(messages: Messages): void {
     const { method, target: url } = messages.request;
-    const parsed = this.#context.redirects.find(url) ?? parseTarget(this.#options.providers, method, url);
+    const parsed = this.#context.redirects.find(url) ?? this.#parseTarget(method, url);
     const stdio = stdioRouteOf(method, parsed);
     const target = stdio?.target ?? parsed;
     if (target.kind === 'invalid') {

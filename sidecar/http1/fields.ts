@@ -10,7 +10,7 @@ const NOT_IN_VALUE = /[^\t\x20-\x7e\x80-\xff]/;
 
 /**
  * The fields behind the first line of `text`, which ends with an empty line. Undefined where a line is folded, has a space before
- * its colon, or holds a control character. No value keeps `text` in memory.
+ * its colon, or holds a control character. Each value keeps all of `text` in memory, unless it is `detached`.
  */
 export function parseFields(text: string): Fields | undefined {
   let at = text.indexOf('\n') + 1;
@@ -20,7 +20,7 @@ export function parseFields(text: string): Fields | undefined {
   while (at < text.length - 2) {
     const colon = text.indexOf(':', at);
     const end = text.indexOf('\r', colon);
-    fields.push(text.slice(at, colon), detached(withoutSpaces(text, colon + 1, end)));
+    fields.push(text.slice(at, colon), withoutSpaces(text, colon + 1, end));
     at = end + 2;
   }
   return fields;

@@ -34,6 +34,7 @@ export class HeadReader {
   read(bytes: Buffer): HeadResult {
     const from = this.hasBegun ? 0 : afterEmptyLines(bytes);
     const found = bytes.indexOf(END_BYTES, from);
+    if (found >= 0 && !this.hasBegun) return this.#whole(bytes, from, found + END.length);
     const piece = bytes.toString('latin1', from, found < 0 ? bytes.length : found + END.length);
     const recent = this.#tail + piece;
     const end = recent.indexOf(END);
@@ -44,6 +45,12 @@ export class HeadReader {
     this.#text = end < 0 ? text : '';
     this.#tail = end < 0 ? recent.slice(1 - END.length) : '';
     return end < 0 ? { kind: 'incomplete' } : { kind: 'complete', text, rest: bytes.subarray(from + taken) };
+  }
+
+  /** Nearly every head comes in one piece. */
+  #whole(bytes: Buffer, from: number, to: number): HeadResult {
+    if (to - from > this.#maxBytes) return { kind: 'too-large' };
+    return { kind: 'complete', text: bytes.toString('latin1', from, to), rest: bytes.subarray(to) };
   }
 
   #lacksPrefix(text: string): boolean {

@@ -1,5 +1,6 @@
 // What a request is: by its protocol, else by the row of its service.
 
+import { rememberLast } from '../../core/remember-last.ts';
 import type { Route } from './protocol.ts';
 import type { Service } from './providers.ts';
 
@@ -23,7 +24,7 @@ type Routes = Pick<Service, 'protocol' | 'version' | 'freePosts'>;
  * `path` is the path at the service, without query, with or without its version. One that is no model call as it stands, and could be
  * one to a lenient server, is invalid.
  */
-export function routeOf(service: Routes, method: string, path: string): Route {
+export const routeOf = rememberLast((service: Routes, method: string, path: string): Route => {
   const route = readRoute(service, method, path);
   // An id in the path may hold slashes, unless a server that decodes them would take it for something else.
   if (route.kind === 'free' && path.includes('%')) {
@@ -32,7 +33,7 @@ export function routeOf(service: Routes, method: string, path: string): Route {
   }
   if (route.kind !== 'unparsed' || !route.paid) return route;
   return readRoute(service, method, lenientPath(path)).kind === 'metered' ? DISGUISED : route;
-}
+});
 
 function readRoute({ protocol, version, freePosts }: Routes, method: string, path: string): Route {
   const below = path.startsWith(`${version}/`) ? path.slice(version.length) : path;
