@@ -12,9 +12,10 @@ const MIN_COUNTED_BYTES = 8 * 1_024;
 let uncollectedBytes = 0;
 let collect: NodeJS.GCFunction | undefined;
 
-/** Counts a buffer that was read from a socket and will soon be spent. Now and then it collects the young generation. */
-export function countBuffer({ length }: Buffer): void {
-  if (length < MIN_COUNTED_BYTES) return;
+/** Counts a buffer that was read from a socket, and is kept with so many bytes before it. Now and then it collects the young generation. */
+export function countBuffer({ length }: Buffer, keptBytes: number): void {
+  // A larger body outlives young collections, and one that meets a full collection under way ends that in a single pause.
+  if (length < MIN_COUNTED_BYTES || keptBytes > MAX_UNCOLLECTED_BYTES) return;
   uncollectedBytes += length;
   if (uncollectedBytes < MAX_UNCOLLECTED_BYTES) return;
   uncollectedBytes = 0;

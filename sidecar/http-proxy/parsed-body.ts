@@ -71,7 +71,10 @@ function* parse(decoded: Buffer, sent: Buffer, { endpoint, readsTurn }: BodyRead
   const scan = yield* scanOf(decoded);
   const parsed = endpoint.parseInSteps ? yield* endpoint.parseInSteps(scan) : endpoint.parseRequest(decoded);
   if (parsed.kind === 'invalid') return refused(malformed(parsed.problem));
-  const turn = readsTurn && endpoint.turns ? yield* readTurnInSteps(scan.again(), endpoint.turns) : undefined;
+  const turn =
+    readsTurn && endpoint.turns
+      ? yield* readTurnInSteps(scan, endpoint.turns, parsed.facts.itemBounds)
+      : undefined;
   if (decoded === sent) return { kind: 'parsed', facts: parsed.facts, decoded, turn };
   const facts = { ...parsed.facts, output: undefined };
   return {

@@ -9,6 +9,7 @@ import { NAME } from '../../runtime/name-parsers.ts';
 import { NO_BYTES } from '../http1/body-piece.ts';
 import type { Dispatcher, OutgoingRequest, ResponseHandler } from '../http1/dispatcher.ts';
 import { NO_FIELDS } from '../http1/fields.ts';
+import { IncomingBody } from '../http1/incoming-body.ts';
 import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
 import type { Upstream } from '../upstream/upstream.ts';
@@ -29,7 +30,7 @@ const STAND_IN: Omit<Upstream, 'name' | 'dispatcher'> = {
 
 const KEEP_OPEN = createDispatcher((body, handler) => {
   // A caller that is not read any more could leave unnoticed.
-  if (!Buffer.isBuffer(body)) body.watch(() => body.take());
+  if (body instanceof IncomingBody) body.watch(() => body.take());
   handler.onHead({ status: 202, reason: 'Accepted', fields: ['content-type', 'text/event-stream'] });
 });
 

@@ -3,10 +3,13 @@
 import { NO_BYTES } from '../http1/body-piece.ts';
 import type { OutgoingRequest } from '../http1/dispatcher.ts';
 import type { Messages } from '../http1/request-handler.ts';
-import { applySplices, type Splice } from '../protocol/body-splice.ts';
+import { applySplices, type Splice, splicedParts } from '../protocol/body-splice.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { RequestHeaders } from './header-pass.ts';
 import type { UpstreamTarget } from './target.ts';
+
+/** Up to here a changed body is copied, and leaves in one piece. */
+const MAX_COPIED_BYTES = 64 * 1_024;
 
 /** What is known of a request beside its line. `body` is undefined for one that was not read. */
 export type SentRequest = {
@@ -31,7 +34,7 @@ export function toUpstreamRequest(
     method: messages.request.method,
     target: path.startsWith('/') ? path : `/${path}`,
     fields: forwarded,
-    body: body === undefined ? unread : applySplices(body, splices),
+    body: body === undefined ? unread : toSent(body, splices),
     headMs: timeouts.headersMs ?? silenceMs,
     silenceMs: timeouts.bodyMs ?? silenceMs,
   };
@@ -65,6 +68,12 @@ export function askingForUsage(
   return {
     ...request,
     fields: headers,
-    body: body === undefined ? NO_BYTES : applySplices(body, [...splices, splice]),
+    body: body === undefined ? NO_BYTES : toSent(body, [...splices, splice]),
   };
+}
+
+function toSent(body: Buffer, splices: readonly Splice[]): OutgoingRequest['body'] {
+  return splices.length > 0 && body.length > MAX_COPIED_BYTES
+    ? splicedParts(body, splices)
+    : applySplices(body, splices);
 }

@@ -10,8 +10,8 @@ export type OutgoingRequest = {
   readonly target: string;
   /** Without those of host, connection and framing. */
   readonly fields: Fields;
-  /** At hand, and empty where there is none; or sent on while it comes. */
-  readonly body: Buffer | IncomingBody;
+  /** At hand, whole or in parts, and empty where there is none; or sent on while it comes. */
+  readonly body: Buffer | Buffer[] | IncomingBody;
   /** Longest wait for the head of the response, and between two pieces of its body. */
   readonly headMs: number;
   readonly silenceMs: number;

@@ -107,7 +107,7 @@ export class IncomingBody {
 
   /** For its connection: these bytes have come. */
   push(data: Buffer, isLast: boolean): void {
-    countBuffer(data);
+    countBuffer(data, this.#waitingBytes);
     // A few bytes between much framing would keep all that was read with them.
     const isSparse = !isLast && 2 * data.length < data.buffer.byteLength;
     if (data.length > 0) this.#pieces.push(isSparse ? Buffer.from(data) : data);

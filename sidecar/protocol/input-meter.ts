@@ -16,6 +16,8 @@ const LOWER_N = 0x6e;
  * files is never counted as text. A value that is null counts nothing.
  */
 export class InputMeter {
+  /** See `RequestFacts`. */
+  readonly itemBounds: number[] = [];
   private readonly scan: JsonScan;
   private readonly visitor: ContentVisitor;
   private messages = 0;
@@ -31,11 +33,18 @@ export class InputMeter {
 
   /** Takes the value of `messages`, or of `input` of a response: items, or one text. */
   *readMessages(): Steps {
-    const first = this.scan.peek();
-    this.visitor.items = 0;
-    yield* this.readText();
-    if (first === OPEN_ARRAY) this.messages += this.visitor.items;
-    else if (first !== LOWER_N) this.messages += 1;
+    const { scan, visitor } = this;
+    const first = scan.peek();
+    const start = scan.pos;
+    if (first === OPEN_ARRAY) {
+      visitor.items = 0;
+      yield* scan.walkElements(visitor, this.itemBounds);
+      this.messages += visitor.items;
+    } else {
+      yield* this.readText();
+      this.itemBounds.push(start, scan.pos);
+      if (first !== LOWER_N) this.messages += 1;
+    }
   }
 
   /**

@@ -131,14 +131,12 @@ export class JsonScan {
 
   /** Takes the `{` of an object; its members follow by `nextKey`. */
   enterObject(): boolean {
-    this.fresh = true;
-    return this.take(OPEN_OBJECT) && this.descend();
+    return this.enter(OPEN_OBJECT);
   }
 
   /** Takes the `[` of an array; its items follow by `nextItem`. */
   enterArray(): boolean {
-    this.fresh = true;
-    return this.take(OPEN_ARRAY) && this.descend();
+    return this.enter(OPEN_ARRAY);
   }
 
   /** Takes a key and its colon, so that the value is next; false after the last member, whose `}` is taken. */
@@ -222,19 +220,24 @@ export class JsonScan {
 
   /** The same in steps. */
   *walkInSteps(visitor: JsonVisitor): Steps {
-    if (!this.isLongContainer()) {
-      this.walk(visitor);
-      return;
-    }
+    if (this.isLongContainer()) yield* this.walkElements(visitor, undefined);
+    else this.walk(visitor);
+  }
+
+  /** The same for an array, or a long container, that `peek` has shown. Adds start and end of each element to `bounds`. */
+  *walkElements(visitor: JsonVisitor, bounds: number[] | undefined): Steps {
     const isArray = this.bytes[this.pos] === OPEN_ARRAY;
     this.values += 1;
+    if (this.values > MAX_VALUES) this.fail(TOO_MANY);
     visitor.open(this.pos);
-    if (isArray) this.enterArray();
-    else this.enterObject();
+    this.enter(isArray ? OPEN_ARRAY : OPEN_OBJECT);
     while (isArray ? this.nextItem() : this.nextKey()) {
       if (!isArray) visitor.key(this.keyFrom, this.keyTo);
-      if (this.isLongContainer()) yield* this.walkInSteps(visitor);
+      const isLong = this.isLongContainer();
+      const start = this.pos;
+      if (isLong) yield* this.walkElements(visitor, undefined);
       else this.walk(visitor);
+      bounds?.push(start, this.pos);
       if (this.isDue()) yield;
     }
     visitor.close(this.pos);
@@ -343,7 +346,9 @@ export class JsonScan {
     return true;
   }
 
-  private descend(): boolean {
+  private enter(bracket: number): boolean {
+    this.fresh = true;
+    if (!this.take(bracket)) return false;
     if (this.depth === MAX_DEPTH) return this.fail(TOO_DEEP);
     this.depth += 1;
     return true;

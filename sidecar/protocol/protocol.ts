@@ -69,6 +69,8 @@ export type RequestFacts = {
   readonly background: boolean;
   /** The very bytes received. */
   readonly body: Buffer;
+  /** Start and end of each item of its history in the decoded body, or of the one text that stands for them. Absent: not noted. */
+  readonly itemBounds?: readonly number[];
   /** What makes the body ask for usage in its stream; absent where the provider reports it anyway. */
   readonly usageSplice?: Splice | undefined;
   /** It names something at the provider that no other model can use. */

@@ -26,7 +26,7 @@ export class UndiciTransfer implements Transfer, Undici.DispatchHandler {
     const isStreamed = body instanceof IncomingBody;
     const headers = [...fields];
     if (isStreamed && body.framing !== 'chunked') headers.push('content-length', String(body.framing));
-    const sent = isStreamed ? this.#toStream(body) : body;
+    const sent = isStreamed ? this.#toStream(body) : Array.isArray(body) ? Buffer.concat(body) : body;
     agent.dispatch({ origin, method, path, headers, body: sent, headersTimeout, bodyTimeout }, this);
   }
 

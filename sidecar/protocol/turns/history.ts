@@ -1,9 +1,9 @@
-// The items of the history in a request: found by their bounds, and parsed one by one where they are asked for.
+// The items of the history in a request, parsed one by one where they are asked for.
 
 import type { Steps } from '../../../runtime/slices.ts';
 import { applySplices, type Splice } from '../body-splice.ts';
 import { parseJson } from '../http/json-body.ts';
-import { readFieldsInSteps } from '../json-fields.ts';
+import { readFields } from '../json-fields.ts';
 import { STEP_BYTES } from '../json-outline.ts';
 import type { JsonScan } from '../json-scan.ts';
 import { type Json, mapOf } from '../tool-calls/json.ts';
@@ -20,25 +20,20 @@ export class History {
   readonly needsPauses: boolean;
   readonly #scan: JsonScan;
   readonly #dialect: TurnDialect;
-  /** Start and end of each item, or of the one text that stands for them. */
-  readonly #bounds: number[] = [];
+  readonly #bounds: readonly number[];
   readonly #firstPieces: Piece[][] = [];
 
-  /** `scan`: a new one, of a body that its endpoint has parsed. */
-  constructor(scan: JsonScan, dialect: TurnDialect) {
+  /** `scan`: of a body that its endpoint has parsed. `bounds`: its `itemBounds`. */
+  constructor(scan: JsonScan, dialect: TurnDialect, bounds: readonly number[]) {
+    this.#bounds = bounds;
     this.needsPauses = scan.bytes.length > STEP_BYTES;
     this.#scan = scan;
     this.#dialect = dialect;
   }
 
-  /** Of items, once they are found. */
+  /** In items. */
   get length(): number {
     return this.#bounds.length / 2;
-  }
-
-  /** To be done first. */
-  find(): Steps {
-    return readFieldsInSteps(this.#scan, this.#dialect.history, () => this.#takeItems());
   }
 
   bytesAt(at: number): number {
@@ -69,25 +64,6 @@ export class History {
     });
   }
 
-  *#takeItems(): Steps {
-    const scan = this.#scan;
-    if (scan.peek() !== OPEN_ARRAY) {
-      this.#takeItem();
-      return;
-    }
-    for (scan.enterArray(); scan.nextItem(); ) {
-      this.#takeItem();
-      if (scan.isDue()) yield;
-    }
-  }
-
-  #takeItem(): void {
-    const scan = this.#scan;
-    scan.peek();
-    const start = scan.pos;
-    if (scan.skip()) this.#bounds.push(start, scan.pos);
-  }
-
   #textAt(at: number): string {
     return this.#scan.bytes.toString('utf8', this.#startAt(at), this.#endAt(at));
   }
@@ -99,6 +75,21 @@ export class History {
   #endAt(at: number): number {
     return this.#bounds[2 * at + 1] ?? 0;
   }
+}
+
+/** `itemBounds` of a request whose endpoint has not noted them. */
+export function findItems(scan: JsonScan, { history }: TurnDialect): number[] {
+  const bounds: number[] = [];
+  const takeItem = (): void => {
+    scan.peek();
+    const start = scan.pos;
+    if (scan.skip()) bounds.push(start, scan.pos);
+  };
+  readFields(scan, history, () => {
+    if (scan.peek() !== OPEN_ARRAY) takeItem();
+    else for (scan.enterArray(); scan.nextItem(); ) takeItem();
+  });
+  return bounds;
 }
 
 function withNote(

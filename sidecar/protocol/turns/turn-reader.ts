@@ -7,7 +7,7 @@ import type { News, Turn } from '../../../core/runaway/conversation.ts';
 import { fingerprintOf } from '../../../core/runaway/fingerprint.ts';
 import { atOnce, type Steps } from '../../../runtime/slices.ts';
 import { JsonScan } from '../json-scan.ts';
-import { History, MAX_FIRST_ITEMS } from './history.ts';
+import { findItems, History, MAX_FIRST_ITEMS } from './history.ts';
 import { type Piece, type TurnDialect, textsOf } from './turn-dialect.ts';
 
 /** Pieces that are looked at for the last turn. */
@@ -29,10 +29,13 @@ export function readTurn(body: Buffer, dialect: TurnDialect): ReadTurn | undefin
   return atOnce(readTurnInSteps(new JsonScan(body), dialect));
 }
 
-/** The same in steps, from a new scan of the body. */
-export function* readTurnInSteps(scan: JsonScan, dialect: TurnDialect): Steps<ReadTurn | undefined> {
-  const history = new History(scan, dialect);
-  yield* history.find();
+/** The same in steps, from a scan of the body and the `itemBounds` of its facts. */
+export function* readTurnInSteps(
+  scan: JsonScan,
+  dialect: TurnDialect,
+  bounds: readonly number[] = findItems(scan.again(), dialect),
+): Steps<ReadTurn | undefined> {
+  const history = new History(scan, dialect, bounds);
   const { length } = history;
   if (length === 0) return undefined;
   const { answer, added } = yield* lastTurn(history);

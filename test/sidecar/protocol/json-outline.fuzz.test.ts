@@ -66,7 +66,7 @@ describe('in steps of any size', () => {
           expect(plain(atOnce(parseOutlined(endpoint, body, bytes)))).toEqual(plain(whole));
           if (whole.kind === 'invalid' || endpoint.turns === undefined) continue;
           const turns = [
-            atOnce(readTurnInSteps(outlined(body, bytes), endpoint.turns)),
+            atOnce(readTurnInSteps(outlined(body, bytes), endpoint.turns, whole.facts.itemBounds)),
             readTurn(body, endpoint.turns),
           ];
           const [sliced, expected] = turns.map((turn) => ({

@@ -137,6 +137,7 @@ class MessagesRequest implements RequestReader<Field> {
       stream: this.stream,
       background: false,
       body: this.scan.bytes,
+      itemBounds: this.input.itemBounds,
       output: this.cap,
     };
   }

@@ -124,6 +124,7 @@ class GenerateRequest implements RequestReader<Field> {
       stream: this.stream,
       background: false,
       body: this.scan.bytes,
+      itemBounds: this.input.itemBounds,
       output: cap,
     };
     return this.hasCachedContent ? { ...facts, isTiedToModel: true } : facts;

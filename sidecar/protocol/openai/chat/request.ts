@@ -145,6 +145,7 @@ class ChatRequest implements RequestReader<Field> {
       stream: this.stream,
       background: false,
       body: this.scan.bytes,
+      itemBounds: this.input.itemBounds,
       usageSplice: this.stream ? this.usageSplice(closingBrace) : undefined,
       output: cap,
     };

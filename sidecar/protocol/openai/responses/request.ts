@@ -147,6 +147,7 @@ class ResponsesRequest implements RequestReader<Field> {
       stream: this.stream,
       background: this.background,
       body: this.scan.bytes,
+      itemBounds: this.input.itemBounds,
       output: this.cap,
     };
   }
