@@ -1,14 +1,18 @@
 // Sums per hour on their way from a sidecar to a replica: `UsageReport` of control_service.proto.
 
 import { MAX_ID_LENGTH, UNKNOWN } from '../core/call.ts';
-import { coarsen, DAY_MS } from '../core/history/coarse-sums.ts';
+import { coarsenInSteps, DAY_MS } from '../core/history/coarse-sums.ts';
 import { HOUR_MS, type HourSum, NO_AMOUNTS } from '../core/history/hour-sum.ts';
 import { toPrintable } from '../runtime/printable.ts';
 import { Problem } from '../runtime/problem.ts';
+import { atOnce, type Steps } from '../runtime/slices.ts';
 import { readJsonList, readWhole } from './field.ts';
 
 export const MAX_REPORT_ROWS = 1_000;
 const MAX_REPORT_BYTES = 2 ** 18;
+
+/** Rows between two pauses. */
+const STEP_ROWS = 500;
 
 /** So long may a sidecar be cut off, and its sums keep their hours. */
 export const MAX_AGE_MS = 7 * DAY_MS;
@@ -41,9 +45,24 @@ export function withinReach(sums: readonly HourSum[], wallMs: number): HourSum[]
 
 /** All of these amounts in one message, with as many names as it has room for. */
 export function toUsageMessage(seq: number, given: readonly HourSum[], wallMs: number): UsageMessage {
-  let sums = withinReach(given, wallMs).map((sum) => ({ ...sum, namespace: '' }));
+  return atOnce(toUsageMessageInSteps(seq, given, wallMs));
+}
+
+/** The same in steps. */
+export function* toUsageMessageInSteps(
+  seq: number,
+  given: readonly HourSum[],
+  wallMs: number,
+): Steps<UsageMessage> {
+  let sums: HourSum[] = [];
+  for (let at = 0; at < given.length; at += STEP_ROWS) {
+    for (const sum of withinReach(given.slice(at, at + STEP_ROWS), wallMs))
+      sums.push({ ...sum, namespace: '' });
+    yield;
+  }
   for (let rows = MAX_REPORT_ROWS; ; rows = Math.floor(rows / 2)) {
-    sums = coarsen(sums, { rows, joinsHours: false });
+    sums = yield* coarsenInSteps(sums, { rows, joinsHours: false });
+    yield;
     const text = JSON.stringify(sums.map(toRow));
     if (Buffer.byteLength(text) <= MAX_REPORT_BYTES) return { seq: BigInt(seq), sums: text };
   }

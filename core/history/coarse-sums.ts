@@ -17,7 +17,7 @@ const GIVEN_UP: readonly (readonly (Dimension | 'hourMs')[])[] = [
 const CHARACTERS_OF_ROW = 160;
 
 /** Rows between two pauses. */
-const STEP = 2_000;
+const STEP = 500;
 
 export type Room = {
   /** See `weightOf`. One row for each hour, or with `joinsHours` for each day, is kept in any case. */
@@ -57,7 +57,7 @@ export function coarsen(sums: readonly HourSum[], room: Room): HourSum[] {
   }
 }
 
-/** As `coarsen`. It yields after every few milliseconds of work. */
+/** As `coarsen`. It yields after about a millisecond of work. */
 export function* coarsenInSteps(sums: readonly HourSum[], room: Room): Generator<undefined, HourSum[]> {
   const distinct: HourSum[] = [];
   for (const group of yield* toGroups(sums, new Set())) {

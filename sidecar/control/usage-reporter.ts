@@ -4,6 +4,7 @@ import type { HourSum } from '../../core/history/hour-sum.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import type { UsageStored } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import { inSlices } from '../../runtime/slices.ts';
 import { MAX_DECISIONS, toActivityText } from '../../wire/activity-message.ts';
 import type { UsageMessage } from '../../wire/usage-message.ts';
 import type { ReplicaStream } from './replica-stream.ts';
@@ -35,6 +36,7 @@ export class UsageReporter {
   readonly #outbox = new UsageOutbox(() => this.#source?.sums.take() ?? []);
   /** The activity that each has. */
   readonly #told = new WeakMap<ReportStream, string>();
+  readonly #life = { isOpen: true };
   #source: Reported | undefined;
   #sent: { readonly message: UsageMessage; readonly by: ReportStream; readonly atMs: number } | undefined;
   #everyMs = SHORTEST_MS;
@@ -67,6 +69,7 @@ export class UsageReporter {
     this.#source?.activity();
     const last = this.#outbox.last(this.#clock.wallMs());
     this.#source = undefined;
+    this.#life.isOpen = false;
     // To all: one of them may be stopping too.
     for (const stream of this.#streams())
       for (const value of last) stream.send({ message: { case: 'usage', value } });
@@ -75,10 +78,12 @@ export class UsageReporter {
   #report(): void {
     const source = this.#source;
     if (source === undefined) return;
-    const streams = this.#streams().filter(({ isFull }) => !isFull);
+    const streams = this.#streamsWithRoom();
     if (streams.length > 0) {
       this.#tellActivity(source.activity(), streams);
-      this.#tellUsage(streams);
+      inSlices(this.#outbox.nextInSteps(this.#clock.wallMs()), this.#life, (message) =>
+        this.#tellUsage(message),
+      );
     }
     clearTimeout(this.#timer);
     // Sidecars that have connected together drift apart.
@@ -95,8 +100,12 @@ export class UsageReporter {
     }
   }
 
-  #tellUsage(streams: readonly ReportStream[]): void {
-    const [message, atMs] = [this.#outbox.next(this.#clock.wallMs()), this.#clock.nowMs()];
+  #streamsWithRoom(): readonly ReportStream[] {
+    return this.#streams().filter(({ isFull }) => !isFull);
+  }
+
+  #tellUsage(message: UsageMessage | undefined): void {
+    const [streams, atMs] = [this.#streamsWithRoom(), this.#clock.nowMs()];
     const sent = this.#sent;
     const by = streams[Math.floor(Math.random() * streams.length)];
     if (message === undefined || by === undefined) return;

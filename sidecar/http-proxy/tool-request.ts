@@ -5,6 +5,7 @@ import { NO_COST } from '../../core/cost.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Refusal } from '../../core/refusal.ts';
 import { namesOfTool } from '../../core/tool-name.ts';
+import { inSlices, type Steps } from '../../runtime/slices.ts';
 import { malformed } from '../call/refusals.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { MAX_KEYS, mayBeJson } from '../protocol/http/json-body.ts';
@@ -13,12 +14,12 @@ import { isUsualMcpPath } from '../protocol/mcp/endpoints.ts';
 import { acceptsEvents, contradictsBody, hasMcpHeader, resumesStream } from '../protocol/mcp/headers.ts';
 import { toLimitsAnswer } from '../protocol/mcp/limits-resource.ts';
 import {
+  findToolCall,
   isFree,
   isOnlyRpc,
   MAX_BATCH,
   type McpBody,
   type McpMessage,
-  mentionsToolCall,
   readMcp,
 } from '../protocol/mcp/message.ts';
 import type { MessageEdit } from '../protocol/mcp/message-stream.ts';
@@ -90,7 +91,7 @@ export class ToolRequestReader {
       done({ calls: [{ ...this.#pathFacts, args: UNREADABLE_ARGS }] });
     else if (governor.limitsTools || this.#expectsMcp() || acceptsEvents(fields))
       readToolBody(messages, { maxBytes, mayBeDuplex: framing === 'chunked' && !this.#mayBeMcp() }, (body) =>
-        done(this.#toRequest(body)),
+        inSlices(this.#toRequest(body), messages.connection, done),
       );
     else done({ calls: [this.#pathFacts] });
   }
@@ -121,12 +122,12 @@ export class ToolRequestReader {
     return this.#isPathRestricted();
   }
 
-  #toRequest(body: ToolBody): ToolRequest {
+  *#toRequest(body: ToolBody): Steps<ToolRequest> {
     const read = readMcp(body.json);
     if (read.kind === 'mcp' && (this.#expectsMcp() || this.#claimsMcp(read.body)))
       return this.#toMcpRequest(read.body, body);
     const { governor, maxBodyBytes } = this.#context;
-    if (read.kind === 'unreadable' && governor.enforcesTools && this.#mayHideCall(body))
+    if (read.kind === 'unreadable' && governor.enforcesTools && (yield* this.#mayHideCall(body)))
       return { calls: [], refusal: unreadableMessage(maxBodyBytes) };
     return { calls: [this.#toPlainFacts(body)], body: body.sent };
   }
@@ -145,10 +146,10 @@ export class ToolRequestReader {
   }
 
   /** Whether an MCP server might find the call of any tool in a body that we cannot read. */
-  #mayHideCall({ seen, json }: ToolBody): boolean {
+  *#mayHideCall({ seen, json }: ToolBody): Steps<boolean> {
     if (this.#expectsMcp()) return true;
     if (seen !== undefined && !mayBeJson(seen)) return false;
-    if (seen !== undefined && mentionsToolCall(seen)) return true;
+    if (seen !== undefined && (yield* findToolCall(seen))) return true;
     return json === undefined && this.#mayBeMcp();
   }
 

@@ -2,7 +2,9 @@
 
 import { UNREADABLE_ARGS } from '../../../core/call.ts';
 import { isMap } from '../../../core/policy/finding.ts';
+import { atOnce, type Steps } from '../../../runtime/slices.ts';
 import { foldKey, type JsonBody } from '../http/json-body.ts';
+import { STEP_BYTES } from '../json-outline.ts';
 
 type JsonMap = Readonly<Record<string, unknown>>;
 
@@ -50,6 +52,8 @@ const CALL_METHOD = new RegExp(
   }).join(''),
   'i',
 );
+/** With each of its characters as an escape. */
+const MAX_CALL_METHOD_LENGTH = 6 * '"tools/call"'.length;
 
 /** The messages in a body; `json` is undefined where it could not be parsed. Unknown methods and fields are no problem. */
 export function readMcp(json: JsonBody | undefined): ReadMcp {
@@ -86,8 +90,21 @@ export function isOnlyRpc(value: unknown): boolean {
 
 /** Whether bytes that cannot be read as messages name the method that calls a tool. */
 export function mentionsToolCall(bytes: Buffer): boolean {
-  // Without its zeros, ASCII is the same in every Unicode encoding.
-  return CALL_METHOD.test(withoutZeros(bytes).toString('latin1'));
+  return atOnce(findToolCall(bytes));
+}
+
+/** The same in steps. */
+export function* findToolCall(bytes: Buffer): Steps<boolean> {
+  let text = '';
+  for (let at = 0; at < bytes.length; at += STEP_BYTES) {
+    // Without its zeros, ASCII is the same in every Unicode encoding.
+    text =
+      text.slice(-MAX_CALL_METHOD_LENGTH) +
+      withoutZeros(bytes.subarray(at, at + STEP_BYTES)).toString('latin1');
+    if (CALL_METHOD.test(text)) return true;
+    yield;
+  }
+  return false;
 }
 
 /** The id of a request or response; undefined for anything else. */

@@ -1,8 +1,10 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { HourSum } from '../../../core/history/hour-sum.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { type ReportStream, UsageReporter } from '../../../sidecar/control/usage-reporter.ts';
 import { sumOf } from '../../operator/history/sample-sums.ts';
+import { until } from '../until.ts';
 
 type Stream = ReportStream & { readonly heard: string[] };
 
@@ -64,6 +66,33 @@ describe('a sidecar', () => {
     expect(stream.heard).not.toContain('usage 2');
     vi.advanceTimersByTime(20_000);
     expect(stream.heard).toContain('usage 2');
+  });
+
+  describe('with thousands of sessions', () => {
+    beforeEach(() => {
+      vi.useRealTimers();
+      sums = Array.from({ length: 8_000 }, (_, at) => sumOf({ session: `s${at}` }));
+    });
+
+    it('leaves turns to calls while it makes its report, and sends that once', async () => {
+      const stream = connect();
+      expect(stream.heard).toEqual(['activity']);
+      const second = connect();
+      await until(
+        () => second.heard,
+        (heard) => heard.length > 1,
+      );
+      expect([stream.heard, second.heard]).toEqual([['activity'], ['activity', 'usage 1']]);
+      reporter.close();
+    });
+
+    it('hands over the report that it is making as it stops', async () => {
+      const stream = connect();
+      sums.push(sumOf());
+      reporter.close();
+      await nextTurn();
+      expect(stream.heard).toEqual(['activity', 'usage 1', 'usage 2']);
+    });
   });
 
   it('hands over all that may not be stored as it stops, in order', () => {

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { atOnce, type Steps } from '../../../runtime/slices.ts';
 import { readJsonInSteps } from '../../../sidecar/protocol/http/json-body.ts';
 import { outlineOf, STEP_BYTES } from '../../../sidecar/protocol/json-outline.ts';
+import { findToolCall } from '../../../sidecar/protocol/mcp/message.ts';
 import { ENDPOINTS, outlined, parseOutlined } from './outlined.ts';
 
 const STEPS = 12;
@@ -46,6 +47,13 @@ describe('a large body is read with pauses', () => {
     const steps = readJsonInSteps(outlined(Buffer.from(document), STEP_BYTES));
     expect(pausesOf(steps)).toBeGreaterThanOrEqual(passes * (STEPS - 1));
   });
+});
+
+it('the search for a hidden tool call pauses, and finds one wherever a pause parts it', () => {
+  expect(pausesOf(findToolCall(Buffer.from(many('x'))))).toBe(STEPS);
+  const method = Array.from('"tools/call"', (letter) => `\\u00${letter.charCodeAt(0).toString(16)}`).join('');
+  for (let before = 1; before < method.length; before += 1)
+    expect(atOnce(findToolCall(Buffer.from('x'.repeat(STEP_BYTES - before) + method)))).toBe(true);
 });
 
 describe('with an outline the bounds of a scan are where they are without', () => {
