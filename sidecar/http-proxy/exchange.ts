@@ -28,7 +28,7 @@ import type { ProxyContext } from './http-proxy.ts';
 import { bodyTooLarge, tooMuchHeld } from './http-refusals.ts';
 import { InterruptibleResponse } from './interruptible-response.ts';
 import { cancelledBy, isListening, NO_EVENTS } from './mcp-ending.ts';
-import { type ParsedBody, readParsedBody } from './parsed-body.ts';
+import { type ParsedBody, parseChanged, readParsedBody } from './parsed-body.ts';
 import { type MeteredRequest, NOT_READ, ProxiedRequest, type ReadRequest } from './proxied-request.ts';
 import type { FollowedCall, RedirectTarget } from './redirects.ts';
 import type { UpstreamTarget } from './target.ts';
@@ -304,9 +304,11 @@ export class Exchange implements OpenCall {
     if (this.#ended === undefined) return;
     this.#request.restoreModel();
     this.#request.headers = forOtherBody(this.#request.headers);
-    const parsed = endpoint.parseRequest(body);
-    if (parsed.kind === 'parsed') this.#decide({ facts: parsed.facts, endpoint });
-    else this.#deny(malformed(parsed.problem));
+    parseChanged(this.#request.messages, body, endpoint, (parsed) => {
+      if (this.#ended === undefined) return;
+      if (parsed.kind === 'parsed') this.#decide({ facts: parsed.facts, endpoint });
+      else this.#deny(parsed.refusal);
+    });
   }
 
   /** A model call whose body is too large to be read. It passes where no limit needs to know what it costs. */

@@ -24,6 +24,8 @@ export type ParsedBody =
   /** It is larger than is read. `body` is all of it where it came whole and is larger only when it is decoded; else it is still to be sent. */
   | { readonly kind: 'too-large'; readonly body: Buffer | undefined };
 
+type ReadBody = Exclude<ParsedBody, { kind: 'too-large' }>;
+
 /** How bodies are read. `maxBytes` bounds one as sent and as decoded. */
 export type BodyReading = {
   readonly endpoint: Endpoint;
@@ -66,8 +68,22 @@ export function readParsedBody(
   }, maxBytes);
 }
 
+/** Parses a body of our own making, in the same way. */
+export function parseChanged(
+  { connection }: Messages,
+  body: Buffer,
+  endpoint: Endpoint,
+  done: (parsed: ReadBody) => void,
+): void {
+  inSlices(parse(body, body, { endpoint, readsTurn: false }), connection, done);
+}
+
 /** Parses what was decoded; what is sent is `sent`, unless it could be read as it came. */
-function* parse(decoded: Buffer, sent: Buffer, { endpoint, readsTurn }: BodyReading): Steps<ParsedBody> {
+function* parse(
+  decoded: Buffer,
+  sent: Buffer,
+  { endpoint, readsTurn }: Omit<BodyReading, 'maxBytes'>,
+): Steps<ReadBody> {
   const scan = yield* scanOf(decoded);
   const parsed = endpoint.parseInSteps ? yield* endpoint.parseInSteps(scan) : endpoint.parseRequest(decoded);
   if (parsed.kind === 'invalid') return refused(malformed(parsed.problem));
@@ -86,6 +102,6 @@ function* parse(decoded: Buffer, sent: Buffer, { endpoint, readsTurn }: BodyRead
   };
 }
 
-function refused(refusal: Refusal): ParsedBody {
+function refused(refusal: Refusal): ReadBody {
   return { kind: 'refused', refusal };
 }

@@ -43,14 +43,19 @@ const LOWER_E = 0x65;
 const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
 
-/** A scan of a whole document, with an outline where that is large. */
+/** For as long as their documents live. */
+const outlines = new WeakMap<Buffer, JsonOutline>();
+
+/** A scan of a whole document, with an outline where that is large. The bytes must not change afterwards. */
 export function* scanOf(bytes: Buffer): Steps<JsonScan> {
-  return new JsonScan(
-    bytes,
-    0,
-    bytes.length,
-    bytes.length < MIN_OUTLINED_BYTES ? undefined : yield* outlineOf(bytes),
-  );
+  if (bytes.length < MIN_OUTLINED_BYTES) return new JsonScan(bytes);
+  outlines.set(bytes, yield* outlineOf(bytes));
+  return scanAgain(bytes);
+}
+
+/** The same at once: with the outline that `scanOf` has made of this very buffer, or without one. */
+export function scanAgain(bytes: Buffer): JsonScan {
+  return new JsonScan(bytes, 0, bytes.length, outlines.get(bytes));
 }
 
 /** Of any bytes. It takes the grammar as `JsonScan` does. */

@@ -3,13 +3,13 @@
 import { applySplices, type Splice } from './body-splice.ts';
 import { readFields } from './json-fields.ts';
 import { KeyTable } from './json-keys.ts';
-import { JsonScan } from './json-scan.ts';
+import { scanAgain } from './json-outline.ts';
 
 const MODEL = new KeyTable(['model']);
 
 /** A body that was parsed, with this value in its own field `model`. All other bytes are the same. */
 export function bodyWithModel(body: Buffer, model: string): Buffer {
-  const scan = new JsonScan(body);
+  const scan = scanAgain(body);
   const splices: Splice[] = [];
   readFields(scan, MODEL, () => {
     scan.peek();

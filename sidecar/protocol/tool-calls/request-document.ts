@@ -1,5 +1,6 @@
 // The body of a request, to be changed field by field. Fields, and items of lists, that stay keep their bytes.
 
+import { scanAgain } from '../json-outline.ts';
 import { JsonScan } from '../json-scan.ts';
 import { isMap, parseExactly } from './json.ts';
 
@@ -15,7 +16,7 @@ export class RequestDocument {
   /** `body`: a JSON object that its endpoint has parsed. */
   constructor(body: Buffer) {
     this.#body = body;
-    const scan = new JsonScan(body);
+    const scan = scanAgain(body);
     scan.enterObject();
     for (let start = scan.pos; scan.nextKey(); start = scan.pos) {
       const name = parseExactly(body.toString('utf8', body.indexOf('"', start), scan.pos - 1));
