@@ -69,7 +69,7 @@ export class AnswerLengths {
       this.#reached[step] = reached + 1 - reached / MEMORY;
       this.#ended[step] = ended + (step === last && !isCut ? 1 : 0) - ended / MEMORY;
     }
-    this.#expect();
+    this.#expect(last);
   }
 
   /** The expected length in the end of an answer that has `seen` tokens by now; of a new one for 0. At least `seen`. */
@@ -87,10 +87,10 @@ export class AnswerLengths {
     return LONGEST_ANSWER_TOKENS;
   }
 
-  /** From the longest down: an answer ends at its step, or is as long as one that reaches the next. */
-  #expect(): void {
-    let final = lengthAt(STEPS);
-    for (let step = STEPS - 1; step >= 0; step--) {
+  /** From the longest step that has changed down: an answer ends at its step, or is as long as one that reaches the next. */
+  #expect(changed = STEPS - 1): void {
+    let final = changed === STEPS - 1 ? lengthAt(STEPS) : (this.#final[changed + 1] as number);
+    for (let step = changed; step >= 0; step--) {
       final += this.#endingShare(step) * (lengthAt(step) - final);
       this.#final[step] = final;
     }

@@ -23,6 +23,9 @@ const RESCALE_AT = 1e12;
 export class QuantileSketch {
   readonly #shape: SketchShape;
   readonly #weights: Float64Array;
+  readonly #edges: Float64Array;
+  /** No bucket below this one has any weight. */
+  #first: number;
   #total = 0;
   /** The weight of one observation made now. */
   #unit = 1;
@@ -30,6 +33,8 @@ export class QuantileSketch {
   constructor(shape: SketchShape) {
     this.#shape = shape;
     this.#weights = new Float64Array(shape.octaves * shape.bucketsPerOctave + 1);
+    this.#edges = edgesOf(shape);
+    this.#first = this.#weights.length - 1;
   }
 
   /** Adds an observation that counts as `weight` observations, a share of one included. Neither is NaN. */
@@ -37,6 +42,7 @@ export class QuantileSketch {
     const bucket = this.#bucketOf(value);
     const amount = weight * this.#unit;
     this.#weights[bucket] = (this.#weights[bucket] ?? 0) + amount;
+    if (bucket < this.#first) this.#first = bucket;
     this.#total += amount;
     this.#unit *= 1 + weight / this.#shape.memory;
     if (this.#unit > RESCALE_AT) this.#rescale();
@@ -46,12 +52,12 @@ export class QuantileSketch {
   quantile(share: number): number {
     const wanted = share * this.#total;
     let passed = 0;
-    let bucket = 0;
+    let bucket = wanted > 0 ? this.#first : 0;
     for (; bucket < this.#weights.length - 1; bucket++) {
       passed += this.#weights[bucket] ?? 0;
       if (passed >= wanted) break;
     }
-    return this.#shape.lowest * 2 ** (bucket / this.#shape.bucketsPerOctave);
+    return this.#edges[bucket] as number; // One for each bucket.
   }
 
   #bucketOf(value: number): number {
@@ -66,4 +72,19 @@ export class QuantileSketch {
     this.#total /= this.#unit;
     this.#unit = 1;
   }
+}
+
+const EDGES = new WeakMap<SketchShape, Float64Array>();
+
+/** The upper edge of each bucket. Each call asks for several, and a power takes as long as the search. */
+function edgesOf(shape: SketchShape): Float64Array {
+  const { lowest, octaves, bucketsPerOctave } = shape;
+  const edges =
+    EDGES.get(shape) ??
+    Float64Array.from(
+      { length: octaves * bucketsPerOctave + 1 },
+      (_, at) => lowest * 2 ** (at / bucketsPerOctave),
+    );
+  EDGES.set(shape, edges);
+  return edges;
 }
