@@ -62,12 +62,12 @@ export function useOf(ended: EndedCall): CallUse {
   const isCut = (usage?.outputTokens ?? 0) >= outputCap;
   if (usage !== undefined && isFinal(ended)) {
     const { use, error } = metered.reported(usage, isCut);
-    return { ending: { ...use, kind: 'used' }, metered: use, estimated: false, error, isCut };
+    return { ending: toEnding(use), metered: use, estimated: false, error, isCut };
   }
   if (usage === undefined && hasFailed(ended)) return exact({ kind: 'failed' });
   const use = metered.guessed(reader?.outputBytes ?? 0, usage);
   return {
-    ending: staysAsReserved(ended) ? undefined : { ...use, kind: 'used' },
+    ending: staysAsReserved(ended) ? undefined : toEnding(use),
     metered: use,
     estimated: true,
     error: undefined,
@@ -100,6 +100,10 @@ function isStillToMake({ wasSent, status, ranMs }: EndedCall): boolean {
 function staysAsReserved({ outcome, status, reader, isBackground }: EndedCall): boolean {
   if (isBackground && reader?.usage() === undefined) return true;
   return outcome === 'complete' && status < 400 && (reader?.outputBytes ?? 0) === 0;
+}
+
+function toEnding({ tokens, spendMicros }: MeteredUse): Ending {
+  return { kind: 'used', tokens, spendMicros };
 }
 
 function exact(ending: Ending): CallUse {

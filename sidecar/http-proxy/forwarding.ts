@@ -203,7 +203,9 @@ export class Forwarding implements ResponseHandler {
 
   onData(data: Buffer): void {
     const reader = this.#reader;
-    this.#response.write(reader?.push(data) ?? data);
+    // What the reader does not change, the caller need not wait for.
+    this.#response.write((this.#isAsking ? reader?.push(data) : undefined) ?? data);
+    if (!this.#isAsking) reader?.push(data);
     this.#watched?.data(reader);
     if (this.#response.isBehind) {
       this.#transfer?.pause();
@@ -221,13 +223,19 @@ export class Forwarding implements ResponseHandler {
   }
 
   onEnd(data: Buffer, trailers: Fields): void {
+    const forwarded = trailers.length === 0 ? trailers : readAnswerHeaders(trailers).forwarded;
+    this.#response.end(this.#isAsking ? this.#readLast(data) : data, forwarded);
+    // The caller waits for none of this.
+    if (!this.#isAsking) this.#readLast(data);
+    this.#settle('complete');
+  }
+
+  /** Returns the last bytes for the caller. */
+  #readLast(data: Buffer): Buffer {
     const reader = this.#reader;
     const out = reader === undefined || data.length === 0 ? data : reader.push(data);
     const held = reader?.end();
-    const last = held === undefined || held.length === 0 ? out : Buffer.concat([out, held]);
-    this.#response.end(last, readAnswerHeaders(trailers).forwarded);
-    // The caller waits for none of this.
-    this.#settle('complete');
+    return held === undefined || held.length === 0 ? out : Buffer.concat([out, held]);
   }
 
   onError(error: unknown): void {
