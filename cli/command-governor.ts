@@ -1,6 +1,7 @@
 // Who governs the command of `flyball run`: a sidecar of its own, or that of a `flyball serve`.
 
 import { randomBytes } from 'node:crypto';
+import type { Policy } from '../core/policy/policy.ts';
 import type { UsageRow } from '../sidecar/records/usage-totals.ts';
 import type { SidecarSettings } from '../sidecar/settings.ts';
 import type { Sidecar } from '../sidecar/sidecar.ts';
@@ -26,6 +27,8 @@ export type CommandGovernor =
       /** Where its gRPC API is; undefined where it serves none. */
       readonly grpcTarget: string | undefined;
       readonly heading: string;
+      /** What this process has read from policy files at its start. */
+      readonly policies: readonly Policy[];
       /** Where it is this process's own. */
       readonly sidecar?: Sidecar;
       /** After the command: lets go of it, and says who used what; undefined when that cannot be known. */
@@ -65,6 +68,7 @@ async function joinOrStart(
       url: agentUrl(settings.join.origin, agent, `run-${randomBytes(8).toString('hex')}`),
       grpcTarget: undefined,
       heading: `what ${agent} spent`,
+      policies: [],
       leave: usage,
     };
   }
@@ -102,7 +106,7 @@ async function joinOrStart(
     url: agentUrl(origin, agent, RUN_ID.test(pod) ? pod : undefined),
     grpcTarget: own.grpcTarget,
     heading: 'who spent what',
-    sidecar: own,
+    ...{ sidecar: own, policies: started.policies },
     leave: async () => {
       await own.close();
       kept.end();

@@ -9,14 +9,10 @@ import { agentLabels } from '../sidecar/identity/agent-labels.ts';
 import { PROVIDERS } from '../sidecar/protocol/providers.ts';
 import type { SidecarSettings } from '../sidecar/settings.ts';
 import { providerOf } from '../wire/base-urls.ts';
-import { readPolicyFiles } from './policy-directory.ts';
 
 /** A line for each such rule of the run's own policy files; '' without any. */
-export async function describeIdleToolRules(settings: SidecarSettings): Promise<string> {
-  if (settings.policies === undefined) return '';
-  const load = await readPolicyFiles(settings.policies);
-  if (load.kind === 'broken') return '';
-  const selected = load.policies.filter((policy) => selects(policy, agentLabels(settings), 'process'));
+export function describeIdleToolRules(policies: readonly Policy[], settings: SidecarSettings): string {
+  const selected = policies.filter((policy) => selects(policy, agentLabels(settings), 'process'));
   const lines = selected.flatMap((policy) =>
     warnAboutRun(policy, settings).map(
       (sentence) => `flyball: warning: ${policyLabel(policy)}: ${sentence}; see ${TOOLS_PAGE}\n`,

@@ -2,9 +2,9 @@
 
 import { readFileSync } from 'node:fs';
 import { enableCompileCache } from 'node:module';
-import { join } from 'node:path';
 import { nameSourcesInStacks } from '../runtime/source-lines.ts';
 import type { Command, Program, Terminal } from './command.ts';
+import { COMPILED_CODE } from './compiled-code.ts';
 import { createProcessTerminal } from './process-terminal.ts';
 import { runProgram } from './run-program.ts';
 
@@ -81,8 +81,7 @@ function version(): string {
 }
 
 nameSourcesInStacks(import.meta.dirname);
-// Half of the time until a sidecar answers would be that of compiling it. The cache is found again when the folder is moved.
-enableCompileCache({ directory: join(import.meta.dirname, 'compiled'), portable: true });
+enableCompileCache({ directory: COMPILED_CODE, portable: true });
 // The exit code of a command that neither ends nor has anything to wait for, as Node has it for a module.
 process.exitCode = 13;
 void main(process.argv.slice(2)).then((code) => {

@@ -109,7 +109,7 @@ export const run: Command<typeof TABLE> = {
       return EXIT.failed;
     }
     if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
-    terminal.err(await describeIdleToolRules(settings));
+    terminal.err(describeIdleToolRules(governor.policies, settings));
     const environment = geminiEnvironment(invocation.rest, terminal, {
       ...governedEnvironment(terminal.env, governor.url),
       ...grpcEnvironment(governor.grpcTarget),

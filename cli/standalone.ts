@@ -2,6 +2,7 @@
 
 import { hostname } from 'node:os';
 import { policyOf } from '../core/policy/plan.ts';
+import type { Policy } from '../core/policy/policy.ts';
 import { policyLabel } from '../core/refusal.ts';
 import { createLog } from '../runtime/log.ts';
 import { Problem } from '../runtime/problem.ts';
@@ -21,6 +22,7 @@ import { type ConfirmationSetting, chooseConfirmation, describeCode } from './co
 import { allUpstreams } from './environment.ts';
 import { createPolicyDirectory } from './policy-directory.ts';
 import { announcePolicies } from './policy-notes.ts';
+import { parseInOwnProcess } from './policy-process/own-process.ts';
 import { NO_STATE, userStateFolder } from './state-folder.ts';
 import { describeStop, describeTarget } from './stop/stop-words.ts';
 import { writerOf } from './terminal-writer.ts';
@@ -43,7 +45,8 @@ export type Standalone = {
 };
 
 export type Started =
-  | { readonly kind: 'started'; readonly sidecar: Sidecar }
+  /** `policies`: those of its files; none under a control plane. */
+  | { readonly kind: 'started'; readonly sidecar: Sidecar; readonly policies: readonly Policy[] }
   /** One sentence, or several lines, each a problem. */
   | { readonly kind: 'failed'; readonly problems: readonly string[] };
 
@@ -57,6 +60,11 @@ export async function startStandalone(standalone: Standalone): Promise<Started> 
   const upstreams = allUpstreams(standalone.terminal.env, standalone.settings.containers);
   if (upstreams.kind === 'invalid') return { kind: 'failed', problems: upstreams.problems };
   const announce = announcePolicies(standalone);
+  let policies: readonly Policy[] = [];
+  const policiesChanged: typeof announce = (load, revision) => {
+    if (load.kind === 'loaded' && standalone.settings.control === undefined) policies = load.policies;
+    announce(load, revision);
+  };
   const state = standalone.settings.state === NO_STATE ? undefined : standalone.settings.state;
   const confirmation = confirmationOf(standalone);
   const alert = standalone.terminal.alert ?? standalone.terminal.err;
@@ -64,14 +72,15 @@ export async function startStandalone(standalone: Standalone): Promise<Started> 
   for (const ports of standalone.ports) {
     try {
       const parts: SidecarParts = {
-        ...toParts(standalone, upstreams.urls, announce),
+        ...toParts(standalone, upstreams.urls, policiesChanged),
         budgets: standalone.budgets,
         confirmation,
         approvalAsked: (asked) =>
           alert(`flyball: ${describeWaiting(asked, standalone.settings, confirmation)}\n`, 'warn'),
       };
       const sidecar = await startSidecar({ ...standalone.settings, state, ...ports }, parts);
-      return { kind: 'started', sidecar: confirmation ? offer(sidecar, confirmation, standalone) : sidecar };
+      const offered = confirmation ? offer(sidecar, confirmation, standalone) : sidecar;
+      return { kind: 'started', sidecar: offered, policies };
     } catch (error) {
       failure = error;
       if (takenPortOf(error) === undefined) break;
@@ -105,7 +114,10 @@ function toParts(
 ): SidecarParts {
   return {
     version,
-    source: settings.control === undefined ? createPolicyDirectory(settings.policies ?? '') : undefined,
+    source:
+      settings.control === undefined
+        ? createPolicyDirectory(settings.policies ?? '', parseInOwnProcess)
+        : undefined,
     workload,
     log: createLog({
       process: 'sidecar',

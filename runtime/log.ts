@@ -1,7 +1,6 @@
 // The process log: one JSON object a line, for people who run Flyball. Redaction is by construction: a line holds a
 // fixed message and the fields listed here, and nothing else can get in, whatever a caller passes.
 
-import { pino } from 'pino';
 import type { LineWriter } from './line-writer.ts';
 import { toPrintable } from './printable.ts';
 import { Problem } from './problem.ts';
@@ -84,26 +83,20 @@ const FRAME = /^ {4}at .*:\d+:\d+\)?$/;
 
 /** A log that writes to `writer`. Whoever made the writer closes it. */
 export function createLog(options: LogOptions): Log {
-  const logger = pino(
-    {
-      level: options.level,
-      base: { process: options.process },
-      formatters: { level: (label) => ({ level: label }) },
-      serializers: {},
-      timestamp: writeTimes,
-    },
-    { write: (line: string) => options.writer.write(line) },
-  );
-  const at = (level: LogLevel) => (message: string, fields?: LogFields) => {
-    if (logger.isLevelEnabled(level)) logger[level](keepListed(fields ?? {}), message);
+  const at = (level: LogLevel): Log[LogLevel] => {
+    if (LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(options.level)) return () => undefined;
+    return (msg, fields = {}) => {
+      const line = { level, ...readTimes(), process: options.process, ...keepListed(fields), msg };
+      options.writer.write(`${JSON.stringify(line)}\n`);
+    };
   };
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') };
 }
 
 /** One moment twice: `time` in milliseconds since 1970, and `timestamp` by ISO 8601 in UTC. */
-function writeTimes(): string {
+function readTimes(): { readonly time: number; readonly timestamp: string } {
   const now = new Date();
-  return `,"time":${now.getTime()},"timestamp":"${now.toISOString()}"`;
+  return { time: now.getTime(), timestamp: now.toISOString() };
 }
 
 function keepListed(fields: LogFields): Record<string, unknown> {

@@ -9,8 +9,8 @@ import { readSettings, type SettingsOf } from '../runtime/settings.ts';
 import type { SentSettings } from './control/sent-settings.ts';
 import { parseUserKeys, type UserKeys } from './identity/user-keys.ts';
 import { createUserTokens, openUserTokens, type UserTokens } from './identity/user-tokens.ts';
-import { parsePrices, readPrices } from './meter/price-file.ts';
-import { createPriceLookup, type PriceLookup } from './meter/price-lookup.ts';
+import { builtInPrices, parsePrices, readPrices } from './meter/price-file.ts';
+import { createPriceLookup, type PriceLookup, type UnpricedModels } from './meter/price-lookup.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from './settings.ts';
 
 const { prices, unpricedModels, userKeys, userTokenHeader, userClaim, userIssuer, userAudience } =
@@ -83,14 +83,14 @@ export async function followClusterSettings(
   clock: Clock,
   log: Log,
 ): Promise<{ readonly priceOf: PriceLookup; readonly userTokens: UserTokens }> {
-  const ownPrices = await readPrices(own.prices);
+  const ownPrices = own.prices === undefined ? undefined : await readPrices(own.prices);
   const ownTokens = await openUserTokens(own, clock);
-  let priceOf = createPriceLookup(ownPrices, own.unpricedModels, log);
+  let priceOf = lookUpIn(ownPrices, own.unpricedModels, log);
   let tokens = ownTokens;
   sent?.follow((text) => {
     const cluster = parseClusterSettings(text);
-    const table = own.prices === undefined ? (cluster.prices ?? ownPrices) : ownPrices;
-    priceOf = createPriceLookup(table, own.unpricedModels === 'deny' ? 'deny' : cluster.unpricedModels, log);
+    const table = ownPrices ?? cluster.prices;
+    priceOf = lookUpIn(table, own.unpricedModels === 'deny' ? 'deny' : cluster.unpricedModels, log);
     const keys = own.userKeys === undefined ? cluster.userKeys : undefined;
     tokens = keys === undefined ? ownTokens : createUserTokens(cluster, keys, clock);
   });
@@ -102,5 +102,14 @@ export async function followClusterSettings(
       },
       check: (token) => tokens.check(token),
     },
+  };
+}
+
+/** Without a table in the built-in one, which is read for the first price: it takes a MiB. */
+function lookUpIn(table: PriceTable | undefined, unpriced: UnpricedModels, log: Log): PriceLookup {
+  let priceOf: PriceLookup | undefined;
+  return (model, served) => {
+    priceOf ??= createPriceLookup(table ?? builtInPrices(), unpriced, log);
+    return priceOf(model, served);
   };
 }

@@ -11,7 +11,7 @@ export type Calendar = { readonly period: PeriodName; readonly timeZone: string 
 /** Whether `periodAt` knows the zone. */
 export function isTimeZone(name: string): boolean {
   try {
-    return startOf(EPOCH_DAY, name) !== undefined;
+    return startOf(Temporal.PlainDate.from('1970-01-01'), name) !== undefined;
   } catch {
     return false;
   }
@@ -26,8 +26,6 @@ export function periodWords(period: PeriodName): string {
 export type Period = { readonly startMs: number; readonly endMs: number };
 
 const ALWAYS: Period = { startMs: Number.NEGATIVE_INFINITY, endMs: Number.POSITIVE_INFINITY };
-
-const EPOCH_DAY = Temporal.PlainDate.from('1970-01-01');
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;

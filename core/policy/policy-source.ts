@@ -8,6 +8,11 @@ export type SourceProblem = PolicyProblem & {
   readonly where: string;
 };
 
+/** A problem of a whole file. */
+export function fileProblem(path: string, message: string): SourceProblem {
+  return { where: path, path: '', value: '', message };
+}
+
 /** One reading of a source: all of its policies, or everything that is wrong with them. */
 export type PolicyLoad =
   | {

@@ -2,14 +2,20 @@
 // Why it has this form: docs/adr/0053-memory-and-start.md.
 
 import { join } from 'node:path';
-import type { BuildOptions, Plugin, PreRenderedChunk } from 'rolldown';
+import type { BuildOptions, ChunkingContext, CodeSplittingGroup, Plugin, PreRenderedChunk } from 'rolldown';
 import { ETCD_CONTRACTS } from './etcd-contracts.ts';
+import { LATE_PACKAGES, ON_FIRST_USE } from './on-first-use.ts';
 import { sourceLinesFiles } from './source-lines-files.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
 /** The file that starts every command, from the root of a checkout, a package or an image. */
 export const MAIN = 'dist/bundle/main.js';
+
+const ENTRIES = {
+  main: join(ROOT, 'cli/main.ts'),
+  'policy-process': join(ROOT, 'cli/policy-process/main.ts'),
+};
 
 /** An `import` of a module of Node reads all its exports, and so loads what they need. A `require` does not. */
 const COMMON_JS: Plugin = {
@@ -19,26 +25,66 @@ const COMMON_JS: Plugin = {
   },
 };
 
-/** docs/third-party-licenses.md says where the client of Kubernetes is. */
-function fileNameOf({ moduleIds }: PreRenderedChunk): string {
-  return moduleIds.some((id) => id.endsWith('/kubernetes-library.ts'))
-    ? 'kubernetes-library.cjs'
-    : '[name].cjs';
-}
-
 /** For rolldown's `build`: replaces `dist/bundle` under `root`. */
 export function programBundle(root: string): BuildOptions {
   return {
-    input: join(ROOT, 'cli/main.ts'),
+    ...{ cwd: ROOT, input: { ...ENTRIES, ...LATE_PACKAGES }, preserveEntrySignatures: 'allow-extension' },
     platform: 'node',
-    plugins: [ETCD_CONTRACTS, COMMON_JS, sourceLinesFiles(ROOT)],
+    plugins: [ETCD_CONTRACTS, ON_FIRST_USE, COMMON_JS, sourceLinesFiles(ROOT)],
     experimental: { attachDebugInfo: 'none' },
     output: {
-      ...{ dir: join(root, MAIN, '..'), cleanDir: true, chunkFileNames: fileNameOf },
-      ...{ format: 'cjs', strict: true, sourcemap: 'hidden', sourcemapExcludeSources: true },
+      ...{
+        dir: join(root, MAIN, '..'),
+        cleanDir: true,
+        entryFileNames: fileNameOf,
+        chunkFileNames: fileNameOf,
+      },
+      ...{
+        format: 'cjs',
+        strict: true,
+        exports: 'named',
+        sourcemap: 'hidden',
+        sourcemapExcludeSources: true,
+      },
+      codeSplitting: { groups: [sidecarFiles()] },
       // V8 keeps the text of a file, and with one character beyond Latin-1 in two bytes each. Names and lines stay, for stacks.
       comments: false,
       minify: { compress: false, mangle: false, codegen: { removeWhitespace: false, asciiOnly: true } },
     },
   };
+}
+
+/** Each file takes time to load. So what `run` and `serve` import is in two: what the parser of policies needs too, and the rest. */
+function sidecarFiles(): CodeSplittingGroup {
+  let names: ReadonlyMap<string, string> | undefined;
+  const nameAll = (context: ChunkingContext): ReadonlyMap<string, string> => {
+    const ofMain = loadedWith([ENTRIES.main], context);
+    const ofParser = loadedWith([ENTRIES['policy-process']], context);
+    const ofSidecar = loadedWith([join(ROOT, 'cli/run.ts'), join(ROOT, 'cli/serve.ts')], context);
+    const ids = [...ofSidecar].filter((id) => !ofMain.has(id));
+    return new Map(ids.map((id) => [id, ofParser.has(id) ? 'policy' : 'sidecar']));
+  };
+  return {
+    ...{ debugName: 'sidecar', includeDependenciesRecursively: false },
+    name: (id, context) => {
+      names ??= nameAll(context);
+      return names.get(id);
+    },
+  };
+}
+
+/** These modules, and all that they import before they run. */
+function loadedWith(first: readonly string[], context: ChunkingContext): ReadonlySet<string> {
+  const ids = new Set(first);
+  for (const id of ids)
+    for (const imported of context.getModuleInfo(id)?.importedIds ?? []) ids.add(imported);
+  return ids;
+}
+
+/** What Node is started with ends in `.js`, what is loaded in `.cjs`. */
+function fileNameOf({ name, isEntry, moduleIds }: PreRenderedChunk): string {
+  if (isEntry && name in ENTRIES) return '[name].js';
+  // docs/third-party-licenses.md says where it is.
+  const isLibrary = moduleIds.some((id) => id.endsWith('/kubernetes-library.ts'));
+  return isLibrary ? 'kubernetes-library.cjs' : '[name].cjs';
 }

@@ -34,7 +34,8 @@ export function parsePrices(text: string, name: string): PriceTable {
   return parse(raw, name, builtInPrices());
 }
 
-function builtInPrices(): PriceTable {
+/** The list prices of this version. */
+export function builtInPrices(): PriceTable {
   return parse(LIST_PRICES, '(built in)');
 }
 

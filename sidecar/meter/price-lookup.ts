@@ -33,12 +33,14 @@ export function createPriceLookup(prices: PriceTable, unpriced: UnpricedModels, 
     return price && { price, isOwn: false };
   });
 
-  const findSimilar = createSimilarPrices(prices);
+  let findSimilar: ReturnType<typeof createSimilarPrices> | undefined;
   const told = new Set<string>();
   const guess = remembered((model): Price | undefined => {
     // Only its answer will tell which it is.
     if (model === UNREADABLE_MODEL) return dearestOf(prices);
-    const similar = unpriced === 'family' ? findSimilar(model) : undefined;
+    if (unpriced === 'deny') return undefined;
+    findSimilar ??= createSimilarPrices(prices);
+    const similar = findSimilar(model);
     if (similar === undefined) return undefined;
     if (!told.has(model) && told.size < MAX_TOLD) {
       told.add(model);

@@ -9,8 +9,7 @@ import type { Upstream } from '../upstream/upstream.ts';
 import { findProxy } from '../upstream/upstream-table.ts';
 import { toPodRoutes } from './destinations.ts';
 import { OwnConnections } from './own-connections.ts';
-import { PastWatch, type PastWatchOptions } from './past-watch.ts';
-import { TrafficRecord } from './traffic-record.ts';
+import type { PastWatchOptions } from './past-watch.ts';
 
 /** What is known once the sidecar listens. */
 type Listening = Pick<PastWatchOptions, 'ownPort'> & {
@@ -46,6 +45,9 @@ export function openPastWatch(
       if (userAgent.test(said)) excused.add(alsoConnectsTo);
   };
   const start = async ({ upstreams, control, ownPort, hasCalled }: Listening): Promise<void> => {
+    // They take memory, and only a pod needs them.
+    const { PastWatch } = await import('./past-watch.ts');
+    const { TrafficRecord } = await import('./traffic-record.ts');
     const watch = new PastWatch({
       ...{ ownPort, folder: '/proc/net', own, clock, log, metrics },
       routes: toPodRoutes([...upstreams.values()], providers, findProxy(settings)),

@@ -85,10 +85,10 @@ export async function decodeRequestBody(
   }
 }
 
-/** Decodes as much as arrived, whether or not the rest ever comes. */
-const CUT: ZlibOptions = { finishFlush: constants.Z_SYNC_FLUSH };
-const CUT_BROTLI: BrotliOptions = { finishFlush: constants.BROTLI_OPERATION_FLUSH };
-const CUT_ZSTD: ZstdOptions = { finishFlush: constants.ZSTD_e_flush };
+/** Decodes as much as arrived, whether or not the rest ever comes. As constants they would load zlib in every process. */
+const cutZlib = (): ZlibOptions => ({ finishFlush: constants.Z_SYNC_FLUSH });
+const cutBrotli = (): BrotliOptions => ({ finishFlush: constants.BROTLI_OPERATION_FLUSH });
+const cutZstd = (): ZstdOptions => ({ finishFlush: constants.ZSTD_e_flush });
 
 /**
  * Decodes as much of an answer as arrived, at once: for small copies only. Undefined when it is not what its coding says,
@@ -99,13 +99,13 @@ export function decodeAnswer(coding: Coding, body: Buffer, maxBytes: number): Bu
   try {
     switch (coding) {
       case 'gzip':
-        return gunzipSync(body, { ...CUT, maxOutputLength });
+        return gunzipSync(body, { ...cutZlib(), maxOutputLength });
       case 'deflate':
-        return (isZlib(body) ? inflateSync : inflateRawSync)(body, { ...CUT, maxOutputLength });
+        return (isZlib(body) ? inflateSync : inflateRawSync)(body, { ...cutZlib(), maxOutputLength });
       case 'br':
-        return brotliDecompressSync(body, { ...CUT_BROTLI, maxOutputLength });
+        return brotliDecompressSync(body, { ...cutBrotli(), maxOutputLength });
       case 'zstd':
-        return zstdDecompressSync(body, { ...CUT_ZSTD, maxOutputLength });
+        return zstdDecompressSync(body, { ...cutZstd(), maxOutputLength });
       case 'identity':
         return body;
       case 'unknown':
@@ -120,13 +120,13 @@ export function decodeAnswer(coding: Coding, body: Buffer, maxBytes: number): Bu
 export function createAnswerDecoder(coding: Coding, first: Buffer): Transform | undefined {
   switch (coding) {
     case 'gzip':
-      return createGunzip(CUT);
+      return createGunzip(cutZlib());
     case 'deflate':
-      return (isZlib(first) ? createInflate : createInflateRaw)(CUT);
+      return (isZlib(first) ? createInflate : createInflateRaw)(cutZlib());
     case 'br':
-      return createBrotliDecompress(CUT_BROTLI);
+      return createBrotliDecompress(cutBrotli());
     case 'zstd':
-      return createZstdDecompress(CUT_ZSTD);
+      return createZstdDecompress(cutZstd());
     case 'identity':
     case 'unknown':
       return undefined;
@@ -135,17 +135,12 @@ export function createAnswerDecoder(coding: Coding, first: Buffer): Transform | 
 
 type ReadableCoding = Exclude<Coding, 'identity' | 'unknown'>;
 
-const DECODERS = {
-  gzip: promisify(gunzip),
-  zlib: promisify(inflate),
-  raw: promisify(inflateRaw),
-  br: promisify(brotliDecompress),
-  zstd: promisify(zstdDecompress),
-};
-
 function decode(coding: ReadableCoding, body: Buffer, maxOutputLength: number): Promise<Buffer> {
-  if (coding === 'deflate') return DECODERS[isZlib(body) ? 'zlib' : 'raw'](body, { maxOutputLength });
-  return DECODERS[coding](body, { maxOutputLength });
+  const options = { maxOutputLength };
+  if (coding === 'gzip') return promisify(gunzip)(body, options);
+  if (coding === 'br') return promisify(brotliDecompress)(body, options);
+  if (coding === 'zstd') return promisify(zstdDecompress)(body, options);
+  return promisify(isZlib(body) ? inflate : inflateRaw)(body, options);
 }
 
 /** How much `encodedBytes` of an answer may become. */

@@ -1,9 +1,11 @@
 // What `make build` makes of the sources, as bin/flyball runs it.
 
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { createFolder } from '../folder.ts';
-import { flyball } from './flyball.ts';
+import { SOURCE_LINES_ENDING, type SourceLines } from '../../runtime/source-lines.ts';
+import { createFolder, type Folder } from '../folder.ts';
+import { policyOf } from '../sidecar/governed.ts';
+import { flyball, type Running, runWords, startFlyball } from './flyball.ts';
 
 /** The environment in which Node runs `script` before the program. */
 function preloading(script: string): NodeJS.ProcessEnv {
@@ -19,5 +21,72 @@ describe('the bundle', () => {
     const [, line = ''] = /at runProgram \(cli\/run-program\.ts:(\d+):\d+\)/.exec(err) ?? [];
     const source = readFileSync(new URL('../../cli/run-program.ts', import.meta.url), 'utf8').split('\n');
     expect([code, source[Number(line) - 1]], err).toEqual([1, expect.stringContaining('terminal.out(')]);
+  });
+});
+
+/** Says on SIGUSR2 which files and modules of Node are loaded. */
+const LISTER = `process.on('SIGUSR2', () =>
+  process.stderr.write('loaded ' + JSON.stringify([...Object.keys(require.cache), ...process.moduleLoadList]) + ' listed'));`;
+
+/** `flyball run` of a command that waits, once that has started. */
+async function startRun(policies: Folder, before = ''): Promise<Running> {
+  const words = runWords(policies.path, [], ['sh', '-c', 'trap "" USR2; echo started; exec sleep 600']);
+  const running = startFlyball(words, { env: preloading(LISTER + before) });
+  onTestFinished(async () => {
+    running.process.kill();
+    await running.finished;
+    policies.remove();
+  });
+  await running.printed('started');
+  return running;
+}
+
+/** The packages and the modules of Node that it has loaded, and how much code of the bundle. */
+async function loadedBy(running: Running) {
+  running.process.kill('SIGUSR2');
+  const [, list = ''] = /loaded (.*) listed/.exec(await running.said(' listed')) ?? [];
+  const loaded = JSON.parse(list) as string[];
+  const files = loaded.filter((name) => name.includes('/dist/bundle/'));
+  const sources = files
+    .map((file) => file + SOURCE_LINES_ENDING)
+    .filter(existsSync)
+    .flatMap((file) => (JSON.parse(readFileSync(file, 'utf8')) as SourceLines).sources);
+  return {
+    packages: [
+      ...new Set(sources.flatMap((path) => /(?<=node_modules\/)(?:@[^/]+\/)?[^/]+/.exec(path) ?? [])),
+    ],
+    ofNode: loaded.flatMap((name) => /(?<=^NativeModule ).*/.exec(name) ?? []),
+    code: files.map((file) => readFileSync(file, 'utf8')).join(''),
+  };
+}
+
+const limitOf = (match: string): string =>
+  policyOf([`{name: calls, match: {${match}}, unit: Requests, rates: [{limit: 5, window: 1m}]}`]);
+
+describe('a sidecar at rest', () => {
+  it('has loaded no package and no large module of Node, also after its policies have changed', async () => {
+    const policies = createFolder({ 'policy.yaml': limitOf('models: [a]') });
+    const running = await startRun(policies);
+    policies.write('policy.yaml', limitOf('models: [b]'));
+    await running.said('revision 2 is in force');
+    const { packages, ofNode, code } = await loadedBy(running);
+    expect(packages).toEqual([]);
+    expect(ofNode).toContain('net');
+    expect(ofNode.filter((name) => /^(?:tls|https|http2|zlib|worker_threads)$|undici/.test(name))).toEqual(
+      [],
+    );
+    // One such character doubles what the text of its file takes.
+    expect(/.{0,40}[^\0-\xff]/.exec(code)?.[0]).toBeUndefined();
+  });
+
+  it('has the library of expressions where a policy has one, and no other', async () => {
+    const running = await startRun(createFolder({ 'policy.yaml': limitOf(`when: 'call.user == "a"'`) }));
+    expect((await loadedBy(running)).packages).toEqual(['@marcbachmann/cel-js']);
+  });
+
+  it('has parsed its policies itself where it cannot start Node again', async () => {
+    const policies = createFolder({ 'policy.yaml': limitOf('models: [a]') });
+    const running = await startRun(policies, `process.execPath = '${policies.pathOf('gone')}';`);
+    expect((await loadedBy(running)).packages).toContain('yaml');
   });
 });

@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { describeIdleToolRules } from '../../cli/idle-tool-rules.ts';
+import { readPolicyFiles } from '../../cli/policy-directory.ts';
 import { createFolder } from '../folder.ts';
 import { defaultSettings } from '../sidecar/defaults.ts';
 import { DEAD_UPSTREAM, policyOf } from '../sidecar/governed.ts';
@@ -8,10 +9,14 @@ function limitAt(upstreams: string): string {
   return `{name: a, match: {upstreams: [${upstreams}]}, unit: Requests, rates: [{limit: 1, window: 1h}]}`;
 }
 
-function warningsOf(policy: string, more: object = {}): Promise<string> {
+async function warningsOf(policy: string, more: object = {}): Promise<string> {
   const folder = createFolder({ 'policy.yaml': policy });
   onTestFinished(() => folder.remove());
-  return describeIdleToolRules({ ...defaultSettings(), policies: folder.pathOf('policy.yaml'), ...more });
+  const load = await readPolicyFiles(folder.path);
+  return describeIdleToolRules(load.kind === 'loaded' ? load.policies : [], {
+    ...defaultSettings(),
+    ...more,
+  });
 }
 
 it('warns of an upstream that a limit names and the run has not, and of no other', async () => {

@@ -11,43 +11,57 @@ const CALCULATIONS: Readonly<Record<string, (a: number, b: number) => number>> =
   '/': (a, b) => a / b,
 };
 
-/** `call` and its attributes are known in it. */
-export const ENVIRONMENT = new Environment({
-  homogeneousAggregateLiterals: false,
-  limits: { maxAstNodes: 512, maxDepth: 32, maxListElements: 256, maxMapEntries: 0, maxCallArguments: 4 },
-})
-  .registerType('Json', Json)
-  .registerFunction('size(Json): int', ({ length }: Json) => BigInt(length))
-  .registerFunction('Json.size(): int', ({ length }: Json) => BigInt(length))
-  .registerFunction('Json.startsWith(string): bool', ({ text }: Json, start: string) =>
-    text.startsWith(start),
-  )
-  .registerFunction('Json.endsWith(string): bool', ({ text }: Json, end: string) => text.endsWith(end))
-  .registerOperator('dyn in Json', (item: unknown, json: Json) => json.includes(item))
-  .registerOperator('Json == string', (json: Json, text: string) => json.equals(text))
-  .registerOperator('dyn<Json> in list<string>', (json: Json, texts: string[]) =>
-    texts.some((text) => json.equals(text)),
-  )
-  .registerOperator('Json == Json', compareJson)
-  .registerOperator('Json == list', compareJson)
-  // `dyn` also stands for numbers whose type is known. Without it, two operators fit an argument, which is an error.
-  .registerOperator('dyn<double> in list<int>', (a: number, list: bigint[]) =>
-    list.some((b) => Number(b) === a),
-  )
-  .registerOperator('dyn<int> in list<double>', (a: bigint, list: number[]) => list.includes(Number(a)))
-  .registerOperator('int == double', (a: bigint, b: number) => Number(a) === b)
-  .registerType('Call', {
-    ctor: CallAttributes,
-    fields: Object.fromEntries(Object.entries(ATTRIBUTES).map(([name, [type]]) => [name, type])),
-  })
-  .registerVariable('call', 'Call');
+let shared: Environment | undefined;
 
-// Numbers in JSON are decimals: without these, `call.args.n + 1` would be an error for every call.
-for (const [operator, calculate] of Object.entries(CALCULATIONS)) {
-  ENVIRONMENT.registerOperator(`int ${operator} double: double`, (a: bigint, b: number) =>
-    calculate(Number(a), b),
+/** `call` and its attributes are known in it. It is made for the first expression: most policies have none. */
+export function environment(): Environment {
+  shared ??= withCalculations(createEnvironment());
+  return shared;
+}
+
+function createEnvironment(): Environment {
+  return (
+    new Environment({
+      homogeneousAggregateLiterals: false,
+      limits: { maxAstNodes: 512, maxDepth: 32, maxListElements: 256, maxMapEntries: 0, maxCallArguments: 4 },
+    })
+      .registerType('Json', Json)
+      .registerFunction('size(Json): int', ({ length }: Json) => BigInt(length))
+      .registerFunction('Json.size(): int', ({ length }: Json) => BigInt(length))
+      .registerFunction('Json.startsWith(string): bool', ({ text }: Json, start: string) =>
+        text.startsWith(start),
+      )
+      .registerFunction('Json.endsWith(string): bool', ({ text }: Json, end: string) => text.endsWith(end))
+      .registerOperator('dyn in Json', (item: unknown, json: Json) => json.includes(item))
+      .registerOperator('Json == string', (json: Json, text: string) => json.equals(text))
+      .registerOperator('dyn<Json> in list<string>', (json: Json, texts: string[]) =>
+        texts.some((text) => json.equals(text)),
+      )
+      .registerOperator('Json == Json', compareJson)
+      .registerOperator('Json == list', compareJson)
+      // `dyn` also stands for numbers whose type is known. Without it, two operators fit an argument, which is an error.
+      .registerOperator('dyn<double> in list<int>', (a: number, list: bigint[]) =>
+        list.some((b) => Number(b) === a),
+      )
+      .registerOperator('dyn<int> in list<double>', (a: bigint, list: number[]) => list.includes(Number(a)))
+      .registerOperator('int == double', (a: bigint, b: number) => Number(a) === b)
+      .registerType('Call', {
+        ctor: CallAttributes,
+        fields: Object.fromEntries(Object.entries(ATTRIBUTES).map(([name, [type]]) => [name, type])),
+      })
+      .registerVariable('call', 'Call')
   );
-  ENVIRONMENT.registerOperator(`double ${operator} int: double`, (a: number, b: bigint) =>
-    calculate(a, Number(b)),
-  );
+}
+
+/** Numbers in JSON are decimals: without these, `call.args.n + 1` would be an error for every call. */
+function withCalculations(known: Environment): Environment {
+  for (const [operator, calculate] of Object.entries(CALCULATIONS)) {
+    known.registerOperator(`int ${operator} double: double`, (a: bigint, b: number) =>
+      calculate(Number(a), b),
+    );
+    known.registerOperator(`double ${operator} int: double`, (a: number, b: bigint) =>
+      calculate(a, Number(b)),
+    );
+  }
+  return known;
 }

@@ -3,7 +3,7 @@
 import { type ASTNode, TypeError as CelTypeError, ParseError, type ParseResult } from '@marcbachmann/cel-js';
 import type { Call } from '../../call.ts';
 import { ATTRIBUTES, CallAttributes } from './attributes.ts';
-import { ENVIRONMENT } from './environment.ts';
+import { environment } from './environment.ts';
 import { childrenOf, countParts, MACROS } from './parts.ts';
 
 /** Characters of an expression. */
@@ -143,7 +143,7 @@ function evaluate(expression: ParseResult, call: Call): unknown {
 function parse(source: string): ParseResult {
   if (source.length > MAX_SOURCE_LENGTH)
     throw new ParseError(`it has more than ${MAX_SOURCE_LENGTH} characters`);
-  const expression = ENVIRONMENT.parse(source);
+  const expression = environment().parse(source);
   const nodes = [expression.ast];
   for (const node of nodes) {
     nodes.push(...childrenOf(node));
