@@ -52,7 +52,7 @@ export type FromProcess =
 type ToProcess = { readonly kind: 'measure' };
 
 /** As bin/flyball starts Node, and with a hand on the collector. */
-const NODE_FLAGS = ['--max-semi-space-size=8', '--expose-gc'];
+const NODE_FLAGS = ['--max-semi-space-size=8', '--no-concurrent-recompilation', '--expose-gc'];
 
 /** What it is put through. */
 export type Trouble = {
