@@ -1,7 +1,11 @@
 // The benchmarks by name, in the order of docs/performance.md.
 
+/** What a call through the sidecar costs, beside other proxies. */
+const HTTP = ['proxy', 'tls', 'streams', 'large-prompts', 'start'];
+
 /** Those of `make bench`. */
 export const SIDECAR = [
+  ...HTTP,
   'decision',
   'holds',
   'when',
@@ -9,13 +13,10 @@ export const SIDECAR = [
   'estimate',
   'protocol',
   'recording',
-  'proxy',
   'mcp',
   'tracing',
   'grpc',
-  'streams',
   'model-tools',
-  'large-prompts',
   'page',
   'page-agents',
 ];
@@ -27,6 +28,7 @@ export const ALL = [...SIDECAR, ...CONTROL, ...CLUSTER, 'runaways'];
 /** By the word that asks for them; one alone by its name. */
 export const GROUPS: Readonly<Record<string, readonly string[]>> = {
   ...Object.fromEntries(ALL.map((name) => [name, [name]])),
+  http: HTTP,
   control: CONTROL,
   cluster: CLUSTER,
 };

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ALL, SIDECAR } from './benchmarks.ts';
+import { toRange } from './fresh-starts.ts';
 import { median } from './percentile.ts';
 import { printTable } from './report.ts';
 
@@ -55,10 +56,7 @@ function compare(baseFolder: string, name: string, runs: number): void {
 
 function toCells(values: readonly number[] | undefined): string[] {
   if (values === undefined) return ['-', '-'];
-  return [
-    median(values).toFixed(2),
-    `${Math.min(...values).toFixed(2)} to ${Math.max(...values).toFixed(2)}`,
-  ];
+  return [median(values).toFixed(2), toRange(values, 2)];
 }
 
 /** More is better of a rate; all other ratios are costs. */

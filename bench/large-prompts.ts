@@ -1,71 +1,98 @@
-// How long does a large prompt block the others?
+// What does a large prompt cost, and how long does it block the others?
 //
-// Prompts of 100 KB and 1 MB, one after another: the longest block of the event loop in each process, and the latency.
-// Run: npm run build, then npx --no-install node bench/large-prompts.ts
+// Prompts of 100 KB and 1 MB: one long text, and the turns of an agent with tool calls, escapes and text that is not ASCII.
+// The monitor of the event loop runs only in slices of its own, so it adds nothing to CPU and latency.
+// Run: make bench ONLY=large-prompts
 
-import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
-import { load } from './load.ts';
+import { setTimeout as pause } from 'node:timers/promises';
+import { FreshStarts } from './fresh-starts.ts';
+import { load, loadInTurn, warmUp } from './load.ts';
+import { longestBlock, monitorVariables } from './longest-block.ts';
 import { compiled, type Peer, withPeers } from './peers/peer.ts';
-import { chatRequest } from './prompt.ts';
-import { printRatio, printTable } from './report.ts';
+import { SUBJECT_CORE, startPinned } from './pinned-process.ts';
+import { chatRequest, turnsRequest } from './prompt.ts';
 import { alternate } from './slices.ts';
 
-const ROUNDS = 5;
-const SECONDS = 1;
-const SIZES = [
-  { name: '100kb', bytes: 100_000 },
-  { name: '1mb', bytes: 1_000_000 },
-] as const;
-
-/** Longest block in milliseconds since the previous reading. */
-async function readBlockMs(directory: string, { process }: Peer): Promise<number> {
-  const socket = connect(join(directory, String(process.pid)));
-  const [text] = await once(socket, 'data');
-  socket.destroy();
-  return Number(text);
-}
-
-async function measure(peers: readonly Peer[], directory: string): Promise<void> {
-  const nodes = peers.filter(({ name }) => name === 'undici' || name === 'flyball');
-  const rows: string[][] = [];
-  for (const { name: size, bytes } of SIZES) {
-    const body = chatRequest(bytes, false);
-    for (const { url } of nodes) await load({ url, body }, 1, SECONDS);
-    const slices = await alternate(nodes, ROUNDS, async (peer) => {
-      await readBlockMs(directory, peer);
-      const { p50Micros, p99Micros } = await load({ url: peer.url, body }, 1, SECONDS);
-      return { p50Micros, p99Micros, blockMs: await readBlockMs(directory, peer) };
-    });
-    for (const { name } of nodes) {
-      rows.push([
-        `${size} ${name}`,
-        slices.median(name, 'p50Micros').toFixed(0),
-        slices.median(name, 'p99Micros').toFixed(0),
-        slices.median(name, 'blockMs').toFixed(2),
-        slices.largest(name, 'blockMs').toFixed(2),
-      ]);
-    }
-    printRatio(`p50_${size}_vs_undici`, slices.ratio('flyball', 'undici', 'p50Micros'));
-    printRatio(`longest_block_${size}_vs_5_ms`, slices.largest('flyball', 'blockMs') / 5);
-  }
-  console.log(
-    `one prompt at a time; longest block of the event loop in each of ${ROUNDS} slices of ${SECONDS} s`,
-  );
-  printTable(['', 'p50 us', 'p99 us', 'block ms, median', 'block ms, largest'], rows);
-}
+const MANY = 32;
+const NAMES = ['undici', 'flyball'] as const;
+const WATCHED_SECONDS = 0.5;
 
 const directory = mkdtempSync(join(tmpdir(), 'flyball-bench-'));
-try {
-  const variables = {
-    NODE_OPTIONS: `--import=${pathToFileURL(compiled('loop-monitor.js')).href}`,
-    FLYBALL_BENCH_LOOP_DIRECTORY: directory,
+const variables = monitorVariables(directory);
+const idle = await startPinned(SUBJECT_CORE, [process.execPath, compiled('upstream.js')], {
+  ...process.env,
+  ...variables,
+});
+
+async function measureMany(peers: readonly Peer[], body: string, warmUpSeconds: number) {
+  await warmUp(peers, body, MANY, warmUpSeconds);
+  return loadInTurn(peers, body, MANY, 4);
+}
+
+/** One call at a time: a turn of the event loop then has the work of one prompt at most. */
+async function measureOne(peers: readonly Peer[], body: string) {
+  await warmUp(peers, body, 1, 0.2);
+  const times = await loadInTurn(peers, body, 1, 1);
+  const watched = [
+    { name: 'idle', pid: idle.pid, work: () => pause(WATCHED_SECONDS * 1_000) },
+    ...peers.map(({ name, url, process }) => ({
+      name,
+      pid: Number(process?.pid),
+      work: () => load({ url, body }, 1, WATCHED_SECONDS),
+    })),
+  ];
+  return {
+    times,
+    blocks: await alternate(watched, 1, ({ pid, work }) => longestBlock(directory, pid, work)),
   };
-  await withPeers(variables, (peers) => measure(peers, directory));
+}
+
+async function measure(peers: readonly Peer[]) {
+  const many = {
+    '100kb': await measureMany(peers, chatRequest(100_000, false), 2.5),
+    '100kb_turns': await measureMany(peers, turnsRequest(100_000), 1),
+  };
+  const one = {
+    '100kb': await measureOne(peers, chatRequest(100_000, false)),
+    '1mb': await measureOne(peers, chatRequest(1_000_000, false)),
+    '1mb_turns': await measureOne(peers, turnsRequest(1_000_000)),
+  };
+  return { many, one };
+}
+
+try {
+  const starts = await FreshStarts.measure(3, () => withPeers(NAMES, { variables }, measure));
+  starts.printTable(`CPU us/call, ${MANY} at once`, NAMES, {
+    '100kb': ({ many }, name) => many['100kb'].median(name, 'cpuMicros'),
+    '100kb_turns': ({ many }, name) => many['100kb_turns'].median(name, 'cpuMicros'),
+  });
+  const prompts = ['100kb', '1mb', '1mb_turns'] as const;
+  for (const prompt of prompts) {
+    starts.printTable(`${prompt}, one at a time`, ['idle', ...NAMES], {
+      'p50 us': ({ one }, name) =>
+        name === 'idle' ? Number.NaN : one[prompt].times.median(name, 'p50Micros'),
+      'longest block, CPU ms': ({ one }, name) => one[prompt].blocks.largest(name, 'cpuMs'),
+      'by the clock, ms': ({ one }, name) => one[prompt].blocks.largest(name, 'clockMs'),
+    });
+  }
+  for (const prompt of ['100kb', '100kb_turns'] as const) {
+    starts.printRatio(`cpu_${prompt}_vs_undici`, ({ many }) =>
+      many[prompt].ratio('flyball', 'undici', 'cpuMicros'),
+    );
+  }
+  for (const prompt of prompts) {
+    starts.printRatio(`p50_${prompt}_vs_undici`, ({ one }) =>
+      one[prompt].times.ratio('flyball', 'undici', 'p50Micros'),
+    );
+    starts.printRatio(
+      `longest_block_${prompt}_vs_5_ms`,
+      ({ one }) => one[prompt].blocks.largest('flyball', 'cpuMs') / 5,
+    );
+  }
 } finally {
+  await idle.stop();
   rmSync(directory, { recursive: true });
 }

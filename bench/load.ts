@@ -1,85 +1,76 @@
-// Load: connections that repeat one request for some seconds. With wrk where it is installed, else with clients of ours.
+// Load: connections that repeat one request for some time.
 
-import { execFile } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { promisify } from 'node:util';
+import type { Peer } from './peers/peer.ts';
 import { percentile } from './percentile.ts';
-import { LOAD_CORE } from './pinned-process.ts';
-import { RawClient, REQUEST_HEADERS, type Request } from './raw-client.ts';
+import { type PinnedProcess, pinLoad } from './pinned-process.ts';
+import { RawClient, type Request } from './raw-client.ts';
+import { alternate, type Slices } from './slices.ts';
 
-const WRK = '/usr/bin/wrk';
-
-/** Which client makes the load; figures of different clients cannot be compared. */
-export const LOAD_CLIENT = existsSync(WRK) ? 'wrk' : 'node:net';
+/** Short, so that what else the machine does falls on all peers of a round. */
+const SLICE_SECONDS = 0.2;
 
 /** What a slice of load saw. Every answer was a 200: anything else ends the benchmark. */
 export type LoadResult = {
-  readonly calls: number;
   readonly perSecond: number;
   readonly p50Micros: number;
   readonly p99Micros: number;
+  /** Of the subject, for one call; NaN without a subject. */
+  readonly cpuMicros: number;
 };
 
-/** Repeats a request on `connections` for `seconds`, a whole number. */
-export function load(request: Request, connections: number, seconds: number): Promise<LoadResult> {
-  return LOAD_CLIENT === 'wrk'
-    ? loadByWrk(request, connections, seconds)
-    : loadByClients(request, connections, seconds);
-}
-
-async function loadByWrk(request: Request, connections: number, seconds: number): Promise<LoadResult> {
-  const directory = mkdtempSync(join(tmpdir(), 'flyball-bench-'));
-  try {
-    const script = join(directory, 'post.lua');
-    writeFileSync(script, toLua(request.body));
-    const pinned = ['-c', String(LOAD_CORE), WRK, '-t1', `-c${connections}`, `-d${seconds}s`];
-    const { stdout } = await promisify(execFile)('taskset', [...pinned, '-s', script, request.url.href]);
-    const line = /^result (.*)$/m.exec(stdout)?.[1]?.split(' ').map(Number) ?? [];
-    const [calls = 0, micros = 1, p50Micros = 0, p99Micros = 0, errors = 1] = line;
-    if (errors > 0 || calls === 0) throw new Error(`load on ${request.url.href} failed:\n${stdout}`);
-    return { calls, perSecond: (calls * 1_000_000) / micros, p50Micros, p99Micros };
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
-}
-
-function toLua(body: string): string {
-  const headers = Object.entries(REQUEST_HEADERS).map(
-    ([name, value]) => `wrk.headers["${name}"] = "${value}"`,
-  );
-  return `wrk.method = "POST"
-${headers.join('\n')}
-wrk.body = [==[${body}]==]
-done = function(summary, latency)
-  local e = summary.errors
-  print(string.format("result %d %d %d %d %d", summary.requests, summary.duration,
-    latency:percentile(50), latency:percentile(99), e.connect + e.read + e.write + e.status + e.timeout))
-end
-`;
-}
-
-async function loadByClients(request: Request, connections: number, seconds: number): Promise<LoadResult> {
+/** Repeats a request on `connections` for `seconds`. The first call of each connection is not measured. */
+export async function load(
+  request: Request,
+  connections: number,
+  seconds: number,
+  subject?: PinnedProcess,
+): Promise<LoadResult> {
+  pinLoad();
+  const clients = Array.from({ length: connections }, () => new RawClient(request));
+  await Promise.all(clients.map((client) => client.call()));
+  const readCpuMicros = (): number => subject?.cpuMicros() ?? Number.NaN;
   const micros: number[] = [];
+  const beforeMicros = readCpuMicros();
   const startedMs = performance.now();
-  const endMs = startedMs + seconds * 1_000;
-  const repeat = async (): Promise<void> => {
-    const client = new RawClient(request);
-    for (let nowMs = performance.now(); nowMs < endMs; ) {
+  const repeat = async (client: RawClient): Promise<void> => {
+    for (let nowMs = performance.now(); nowMs < startedMs + seconds * 1_000; ) {
       await client.call();
       const thenMs = performance.now();
       micros.push((thenMs - nowMs) * 1_000);
       nowMs = thenMs;
     }
-    client.close();
   };
-  await Promise.all(Array.from({ length: connections }, repeat));
+  await Promise.all(clients.map(repeat));
   const perSecond = (micros.length * 1_000) / (performance.now() - startedMs);
-  return {
-    calls: micros.length,
-    perSecond,
-    p50Micros: percentile(micros, 50),
-    p99Micros: percentile(micros, 99),
-  };
+  const cpuMicros = (readCpuMicros() - beforeMicros) / micros.length;
+  for (const client of clients) client.close();
+  return { perSecond, cpuMicros, p50Micros: percentile(micros, 50), p99Micros: percentile(micros, 99) };
+}
+
+/** Loads each proxy on Node for `seconds`, so that its compiler has seen the calls. The others only open their connections. */
+export async function warmUp(
+  peers: readonly Peer[],
+  body: string,
+  connections: number,
+  seconds: number,
+): Promise<void> {
+  for (const { name, url } of peers) {
+    await load(
+      { url, body },
+      connections,
+      name === 'undici' || name.startsWith('flyball') ? seconds : SLICE_SECONDS,
+    );
+  }
+}
+
+/** One slice for each peer in each round. */
+export function loadInTurn(
+  peers: readonly Peer[],
+  body: string,
+  connections: number,
+  rounds: number,
+): Promise<Slices<keyof LoadResult>> {
+  return alternate(peers, rounds, ({ url, process }) =>
+    load({ url, body }, connections, SLICE_SECONDS, process),
+  );
 }

@@ -1,20 +1,44 @@
-// Loaded into a measured process by `node --import`: how long its event loop was blocked at the longest, told to whoever
-// connects to the socket <directory>/<pid>. The answer covers the time since the previous answer.
+// Loaded into a measured process by `node --import`. While somebody is connected to the socket <directory>/<pid>, it times each turn
+// of the event loop. It says "watching" when it begins, and answers any byte with the longest turn, as a `Block` in JSON.
 
-import { createServer } from 'node:net';
-import { monitorEventLoopDelay } from 'node:perf_hooks';
+import { rmSync } from 'node:fs';
+import { createServer, type Socket } from 'node:net';
 
-const RESOLUTION_MS = 1;
-const NANOS_PER_MS = 1_000_000;
+/** The longest turn of the event loop. */
+export type Block = {
+  /** CPU time of the main thread: no other process adds to it. */
+  readonly cpuMs: number;
+  /** All but the wait for events: also the time in which another thread or process had the core. */
+  readonly clockMs: number;
+};
+
+function readClocks(): Block {
+  // Linux updates the time of a thread only at its ticks, or when it is asked for that of the process.
+  process.cpuUsage();
+  const { user, system } = process.threadCpuUsage();
+  return { cpuMs: (user + system) / 1_000, clockMs: performance.now() - performance.nodeTiming.idleTime };
+}
+
+function watch(socket: Socket): void {
+  const longest = { cpuMs: 0, clockMs: 0 };
+  let before: Block | undefined;
+  const onTurn = (): void => {
+    const now = readClocks();
+    longest.cpuMs = Math.max(longest.cpuMs, now.cpuMs - (before ?? now).cpuMs);
+    longest.clockMs = Math.max(longest.clockMs, now.clockMs - (before ?? now).clockMs);
+    before = now;
+    // Without a reference it runs once in each turn, and causes no turn of its own.
+    if (socket.writable) setImmediate(onTurn).unref();
+  };
+  socket.on('error', () => socket.destroy());
+  socket.once('data', () => socket.end(JSON.stringify(longest)));
+  socket.write('watching');
+  setImmediate(onTurn);
+}
 
 const directory = process.env.FLYBALL_BENCH_LOOP_DIRECTORY;
 if (directory !== undefined) {
-  const delay = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
-  delay.enable();
-  const server = createServer((socket) => {
-    socket.on('error', () => socket.destroy());
-    socket.end(String(Math.max(0, delay.max / NANOS_PER_MS - RESOLUTION_MS)));
-    delay.reset();
-  });
-  server.listen(`${directory}/${process.pid}`).unref();
+  const path = `${directory}/${process.pid}`;
+  rmSync(path, { force: true });
+  createServer(watch).listen(path).unref();
 }

@@ -1,5 +1,4 @@
-// Runs the benchmarks of the sidecar, or with the word `control` those of the control plane, with `cluster` those on Kubernetes, or with the
-// name of one that alone, and says on which machine.
+// Runs the benchmarks of the sidecar, or those that are named, alone or by their group (benchmarks.ts), and says on which machine.
 //
 // With `--write` what they print replaces what docs/performance.md has of them.
 
@@ -42,13 +41,20 @@ function pathOf(name: string): string {
   return fileURLToPath(new URL(`./${name}.ts`, import.meta.url));
 }
 
+const words = process.argv.slice(2).filter((word) => word !== '--write');
+const unknown = words.find((word) => !Object.hasOwn(GROUPS, word));
+if (unknown !== undefined) {
+  console.error(`there is no benchmark "${unknown}"; choose among: ${Object.keys(GROUPS).join(' ')}`);
+  process.exit(2);
+}
 if (process.platform !== 'linux' || cpus().length < 2) {
   throw new Error('the benchmarks need Linux and two cores: one for the subject, one for the load');
 }
 const machine = machineLine();
 console.log(machine);
 const results: BenchmarkResult[] = [];
-for (const name of GROUPS[process.argv[2] ?? ''] ?? SIDECAR) results.push(await run(name, machine));
+const names = words.length === 0 ? SIDECAR : words.flatMap((word) => GROUPS[word] ?? []);
+for (const name of names) results.push(await run(name, machine));
 if (process.argv.includes('--write')) {
   const page = fileURLToPath(new URL('../docs/performance.md', import.meta.url));
   const before = readFileSync(page, 'utf8');

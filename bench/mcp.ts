@@ -4,7 +4,7 @@
 // same call through U (the barest proxy on undici). Neither reads the answer.
 // Run: npm run build, then npx --no-install node bench/mcp.ts
 
-import { LOAD_CLIENT, load } from './load.ts';
+import { load } from './load.ts';
 import { startToolFlyball } from './peers/flyball.ts';
 import { compiled, withoutProxies } from './peers/peer.ts';
 import { LOAD_CORE, SUBJECT_CORE, startPinned } from './pinned-process.ts';
@@ -71,11 +71,9 @@ try {
   const one = await alternate(peers, ROUNDS, ({ url }) => load({ url, body }, 1, 1));
   const many = await alternate(peers, ROUNDS, async ({ url, subject }) => {
     await assertAllowed(url);
-    const startMicros = subject.cpuMicros();
-    const slice = await load({ url, body }, MANY, 1);
-    return { ...slice, cpuMicros: (subject.cpuMicros() - startMicros) / slice.calls };
+    return load({ url, body }, MANY, 1, subject);
   });
-  console.log(`1 KB tools/call, load by ${LOAD_CLIENT}, medians of ${ROUNDS} slices of 1 s`);
+  console.log(`1 KB tools/call, medians of ${ROUNDS} slices of 1 s`);
   printTable(
     ['', 'c=1 p50 us', 'p99 us', `c=${MANY} calls/s`, 'p99 ms', 'CPU us/call'],
     peers.map(({ name }) => [...timeCells(name, one, many), many.median(name, 'cpuMicros').toFixed(1)]),

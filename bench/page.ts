@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { LOAD_CLIENT, load } from './load.ts';
+import { load } from './load.ts';
 import { FLYBALL, POLICIES } from './peers/flyball.ts';
 import { chatUrl, compiled, withoutProxies } from './peers/peer.ts';
 import { LOAD_CORE, SUBJECT_CORE, startPinned } from './pinned-process.ts';
@@ -81,11 +81,10 @@ try {
   const request = { url: chatUrl(`${callUrl}/openai/v1`), body: chatRequest(1_024, false) };
   await Promise.all([load(request, CONNECTIONS, WARM_UP_SECONDS), poll(pageUrl, 10)]);
   const slices = await alternate(PEERS, ROUNDS, async ({ pages }) => {
-    const beforeMicros = flyball.cpuMicros();
-    const [result] = await Promise.all([load(request, CONNECTIONS, SECONDS), poll(pageUrl, pages)]);
-    return { ...result, cpuMicros: (flyball.cpuMicros() - beforeMicros) / result.calls };
+    const [result] = await Promise.all([load(request, CONNECTIONS, SECONDS, flyball), poll(pageUrl, pages)]);
+    return result;
   });
-  console.log(`1 KB chat completion, load by ${LOAD_CLIENT}, medians of ${ROUNDS} slices of ${SECONDS} s`);
+  console.log(`1 KB chat completion, medians of ${ROUNDS} slices of ${SECONDS} s`);
   printTable(
     ['', `c=${CONNECTIONS} calls/s`, 'p99 ms', 'CPU us/call'],
     PEERS.map(({ name }) => [

@@ -1,8 +1,8 @@
 // A process on one core, with what the system knows about it: the CPU time and the memory of it and its children.
 
-import { type ChildProcessByStdio, spawn } from 'node:child_process';
+import { type ChildProcessByStdio, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 
@@ -13,9 +13,6 @@ export const LOAD_CORE = 1;
 /** How long a process may take to say where it listens, and to end. */
 const START_MS = 10_000;
 const STOP_MS = 5_000;
-
-/** The unit of CPU time in /proc on Linux: USER_HZ is 100 on every common platform. */
-const MICROS_PER_TICK = 10_000;
 
 /** A running process. */
 export type PinnedProcess = {
@@ -37,6 +34,15 @@ process.on('exit', () => {
   for (const child of running) child.kill('SIGKILL');
 });
 
+let isLoadPinned = false;
+
+/** Moves this process, which makes the load, off the core of the subject. */
+export function pinLoad(): void {
+  if (isLoadPinned) return;
+  execFileSync('taskset', ['--all-tasks', '--pid', '--cpu-list', String(LOAD_CORE), String(process.pid)]);
+  isLoadPinned = true;
+}
+
 /** Starts a command on a core and waits for its first line; rejects when it ends or stays silent instead. */
 export async function startPinned(
   core: number,
@@ -57,6 +63,17 @@ export async function startPinned(
     cpuMicros: () => cpuMicros(pid),
     residentBytes: () => residentBytes(pid),
     stop: () => stop(child),
+  };
+}
+
+/** The same process, whose folder is removed once it has stopped. */
+export function removingAtStop(folder: string, pinned: PinnedProcess): PinnedProcess {
+  return {
+    ...pinned,
+    stop: async () => {
+      await pinned.stop();
+      rmSync(folder, { recursive: true });
+    },
   };
 }
 
@@ -87,17 +104,27 @@ async function stop(child: Child): Promise<void> {
   clearTimeout(timer);
 }
 
-/** Microseconds of CPU that a process and its children have used. */
+/** Microseconds of CPU that the threads and children of a process have used, exact to the nanosecond. Those that have ended are missing. */
 export function cpuMicros(pid: number): number {
-  // The name in parentheses may hold spaces; behind it utime and stime are the 12th and 13th fields.
-  const fields = readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ')[1]?.split(' ') ?? [];
-  const own = (Number(fields[11]) + Number(fields[12])) * MICROS_PER_TICK;
-  return childrenOf(pid).reduce((sum, child) => sum + cpuMicros(child), own);
+  let micros = 0;
+  for (const thread of whileAlive(() => readdirSync(`/proc/${pid}/task`))) {
+    const numbersIn = (file: string): number[] =>
+      whileAlive(() => readFileSync(`/proc/${pid}/task/${thread}/${file}`, 'latin1').match(/\d+/g) ?? []).map(
+        Number,
+      );
+    micros += (numbersIn('schedstat')[0] ?? 0) / 1_000;
+    for (const child of numbersIn('children')) micros += cpuMicros(child);
+  }
+  return micros;
 }
 
-function childrenOf(pid: number): number[] {
-  const text = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').trim();
-  return text === '' ? [] : text.split(' ').map(Number);
+/** Empty for a thread or process that has just ended. */
+function whileAlive(read: () => string[]): string[] {
+  try {
+    return read();
+  } catch {
+    return [];
+  }
 }
 
 /** Resident bytes of a process. */

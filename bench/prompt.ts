@@ -19,3 +19,36 @@ export function chatRequest(bytes: number, stream: boolean): string {
   const [system, user] = base.messages;
   return JSON.stringify({ ...base, messages: [system, { ...user, content: text }] });
 }
+
+/** Code, as a tool returns it: full of escapes, and not all ASCII. */
+const FILE_TEXT =
+  'export function size(path: string) {\n\t// Größe in Bytes, 大小 — see "notes\\size.md"\n\treturn stat(path).size;\n}\n'.repeat(
+    12,
+  );
+
+const TOOLS = ['read_file', 'write_file', 'search'].map((name) => ({
+  type: 'function',
+  function: {
+    name,
+    description: SENTENCE,
+    parameters: { type: 'object', properties: { path: { type: 'string' } }, required: ['path'] },
+  },
+}));
+
+/** The request of an agent deep in its work, of about `bytes`: tools, and a turn with a tool call and its result for every 2 KB. */
+export function turnsRequest(bytes: number): string {
+  const turn = (number: number): object[] => {
+    const id = `call_${number}`;
+    const call = { name: 'read_file', arguments: JSON.stringify({ path: `src/part-${number}.ts` }) };
+    return [
+      { role: 'assistant', content: SENTENCE, tool_calls: [{ id, type: 'function', function: call }] },
+      { role: 'tool', tool_call_id: id, content: FILE_TEXT },
+    ];
+  };
+  const turns = Math.round(bytes / Buffer.byteLength(JSON.stringify(turn(0))));
+  const messages = [
+    { role: 'user', content: SENTENCE },
+    ...Array.from({ length: turns }, (_, at) => turn(at)).flat(),
+  ];
+  return JSON.stringify({ model: 'gpt-4o-mini', max_tokens: 200, tools: TOOLS, messages });
+}

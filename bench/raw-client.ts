@@ -13,7 +13,7 @@ const HEAD_END = '\r\n\r\n';
 const LAST_CHUNK = '0\r\n\r\n';
 
 /** Headers as an SDK sends them. */
-export const REQUEST_HEADERS: Readonly<Record<string, string>> = {
+const REQUEST_HEADERS: Readonly<Record<string, string>> = {
   accept: 'application/json',
   authorization: 'Bearer sk-bench',
   'content-type': 'application/json',
@@ -24,15 +24,16 @@ export const REQUEST_HEADERS: Readonly<Record<string, string>> = {
 /** One keep-alive connection. */
 export class RawClient {
   readonly #socket: Socket;
-  readonly #message: string;
+  readonly #message: Buffer;
   #onPiece: ((text: string) => void) | undefined;
   #onBroken: (() => void) | undefined;
 
   constructor({ url, body }: Request) {
     const headers = Object.entries(REQUEST_HEADERS).map(([name, value]) => `${name}: ${value}\r\n`);
-    this.#message =
+    this.#message = Buffer.from(
       `POST ${url.pathname}${url.search} HTTP/1.1\r\nhost: ${url.host}\r\n${headers.join('')}` +
-      `content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`;
+        `content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
+    );
     this.#socket = connect({ host: url.hostname, port: Number(url.port), noDelay: true });
     this.#socket.on('data', (piece: Buffer) => this.#onPiece?.(piece.toString('latin1')));
     this.#socket.on('error', () => this.#socket.destroy());

@@ -57,11 +57,9 @@ try {
   ].map((peer) => ({ ...peer, url: chatUrl(`${peer.process.firstLine}/openai/v1`) }));
   for (const { url } of peers) await load({ url, body: BODY }, MANY, WARM_UP_SECONDS);
   const one = await alternate(peers, ROUNDS, ({ url }) => load({ url, body: BODY }, 1, SECONDS));
-  const many = await alternate(peers, ROUNDS, async ({ url, process }) => {
-    const beforeMicros = process.cpuMicros();
-    const result = await load({ url, body: BODY }, MANY, SECONDS);
-    return { ...result, cpuMicros: (process.cpuMicros() - beforeMicros) / result.calls };
-  });
+  const many = await alternate(peers, ROUNDS, ({ url, process }) =>
+    load({ url, body: BODY }, MANY, SECONDS, process),
+  );
   printCalls(
     ['limit', 'c=1 p50 us', 'p99 us', `c=${MANY} calls/s`, 'p99 ms', 'CPU us/call'],
     peers,

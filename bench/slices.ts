@@ -14,10 +14,6 @@ export class Slices<Figure extends string> {
     this.#samples = samples;
   }
 
-  has(peer: string): boolean {
-    return this.#samples.has(peer);
-  }
-
   /** The median over the rounds. */
   median(peer: string, figure: Figure): number {
     return median(this.#of(peer).map((sample) => sample[figure]));

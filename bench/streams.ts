@@ -2,19 +2,18 @@
 //
 // Streams of 50 events and a usage event. Unpaced, 32 at a time: CPU per stream. Paced at 5 ms, 8 at a time: how long
 // each event travels from the upstream's write to the client, beyond the direct way.
-// Run: npm run build, then npx --no-install node bench/streams.ts
+// Run: make bench ONLY=streams
 
-import { load } from './load.ts';
-import { type Peer, withPeers } from './peers/peer.ts';
+import { FreshStarts } from './fresh-starts.ts';
+import { load, loadInTurn, warmUp } from './load.ts';
+import { installedPeers, isBase, type Peer, withPeers } from './peers/peer.ts';
 import { percentile } from './percentile.ts';
 import { chatRequest } from './prompt.ts';
 import { RawClient } from './raw-client.ts';
-import { printRatio, printTable } from './report.ts';
 import { alternate } from './slices.ts';
 
 const ROUNDS = 5;
-const SECONDS = 1;
-const WARM_UP_SECONDS = 3;
+const WARM_UP_SECONDS = 2.5;
 const UNPACED_STREAMS = 32;
 const PACED_STREAMS = 8;
 const PACED_REPEATS = 4;
@@ -63,41 +62,39 @@ async function watchPaced({ url }: Peer): Promise<Travel> {
   };
 }
 
-async function measure(peers: readonly Peer[]): Promise<void> {
-  const loadOf = ({ url }: Peer, seconds: number): ReturnType<typeof load> =>
-    load({ url: new URL('?pace=0', url), body: BODY }, UNPACED_STREAMS, seconds);
-  for (const peer of peers) await loadOf(peer, WARM_UP_SECONDS);
-  const unpaced = await alternate(peers, ROUNDS, async (peer) => {
-    const beforeMicros = peer.process.cpuMicros();
-    const result = await loadOf(peer, SECONDS);
-    return { ...result, cpuMicros: (peer.process.cpuMicros() - beforeMicros) / result.calls };
-  });
-  const paced = await alternate(peers, ROUNDS, watchPaced);
-  const added = (name: string, figure: keyof Travel): number =>
-    paced.median(name, figure) - paced.median('direct', figure);
-
-  console.log('streams of 50 events; the four columns on the right: paced, microseconds beyond direct');
-  printTable(
-    [
-      '',
-      `c=${UNPACED_STREAMS} streams/s`,
-      'CPU us/stream',
-      'event p50',
-      'event p99',
-      'first p99',
-      'last p99',
-    ],
-    peers.map(({ name }) => [
-      name,
-      unpaced.median(name, 'perSecond').toFixed(0),
-      name === 'direct' ? '-' : unpaced.median(name, 'cpuMicros').toFixed(0),
-      ...(['p50', 'p99', 'first', 'last'] as const).map((figure) => added(name, figure).toFixed(0)),
-    ]),
-  );
-  printRatio('cpu_per_stream_vs_undici', unpaced.ratio('flyball', 'undici', 'cpuMicros'));
-  printRatio('streams_per_second_c32_vs_undici', unpaced.ratio('flyball', 'undici', 'perSecond'));
-  printRatio('first_event_added_vs_1_ms', added('flyball', 'first') / 1_000);
-  printRatio('last_event_added_vs_1_ms', added('flyball', 'last') / 1_000);
+async function measure(peers: readonly Peer[]) {
+  const unpacedPeers = peers.map((peer) => ({ ...peer, url: new URL('?pace=0', peer.url) }));
+  await warmUp(unpacedPeers, BODY, UNPACED_STREAMS, WARM_UP_SECONDS);
+  const unpaced = await loadInTurn(unpacedPeers, BODY, UNPACED_STREAMS, ROUNDS);
+  // Events that come one by one take other ways through a proxy.
+  for (const { url } of peers) await load({ url: new URL('?pace=1', url), body: BODY }, UNPACED_STREAMS, 0.1);
+  return { unpaced, paced: await alternate(peers, 1, watchPaced) };
 }
 
-await withPeers({}, measure);
+const names = installedPeers(['direct', 'nginx', 'envoy', 'undici', 'flyball']);
+const starts = await FreshStarts.measure(3, () => withPeers(names, {}, measure));
+const added =
+  (figure: keyof Travel) =>
+  ({ paced }: Awaited<ReturnType<typeof measure>>, name: string): number =>
+    paced.median(name, figure) - paced.median('direct', figure);
+
+starts.printTable(`streams of 50 events, ${UNPACED_STREAMS} at once`, names, {
+  'streams/s': ({ unpaced }, name) => unpaced.median(name, 'perSecond'),
+  'CPU us/stream': ({ unpaced }, name) => unpaced.median(name, 'cpuMicros'),
+});
+starts.printTable('paced, microseconds beyond direct', names.slice(1), {
+  'event p50': added('p50'),
+  'event p99': added('p99'),
+  'first p99': added('first'),
+  'last p99': added('last'),
+});
+for (const base of names.filter(isBase)) {
+  starts.printRatio(`cpu_per_stream_vs_${base}`, ({ unpaced }) =>
+    unpaced.ratio('flyball', base, 'cpuMicros'),
+  );
+}
+starts.printRatio('streams_per_second_c32_vs_undici', ({ unpaced }) =>
+  unpaced.ratio('flyball', 'undici', 'perSecond'),
+);
+starts.printRatio('first_event_added_vs_1_ms', (start) => added('first')(start, 'flyball') / 1_000);
+starts.printRatio('last_event_added_vs_1_ms', (start) => added('last')(start, 'flyball') / 1_000);

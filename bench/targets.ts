@@ -1,20 +1,26 @@
 // What we set out to reach, by the name of the ratio. A ratio without a target is printed for orientation.
 
 /** A bound on a ratio. */
-export type Target =
-  | { readonly kind: 'at most'; readonly value: number }
-  | { readonly kind: 'at least'; readonly value: number };
+export type Target = { readonly kind: 'below' | 'at most' | 'at least'; readonly value: number };
 
 export const TARGETS: Readonly<Record<string, Target>> = {
+  cpu_per_call_vs_envoy: { kind: 'below', value: 1 },
+  runaways_cpu_per_call_vs_envoy: { kind: 'below', value: 1 },
+  cpu_per_call_vs_undici: { kind: 'at most', value: 0.75 },
+  tls_cpu_per_call_vs_undici: { kind: 'at most', value: 0.6 },
+  calls_per_second_c32_vs_undici: { kind: 'at least', value: 1.2 },
+  p50_c1_vs_undici: { kind: 'at most', value: 0.95 },
+  cpu_per_call_c1_vs_undici: { kind: 'at most', value: 0.95 },
+  cpu_per_stream_vs_undici: { kind: 'at most', value: 0.9 },
+  cpu_100kb_vs_undici: { kind: 'at most', value: 0.8 },
+  idle_memory_vs_64_mib: { kind: 'at most', value: 1 },
+  loaded_memory_vs_110_mib: { kind: 'at most', value: 1 },
+  start_vs_200_ms: { kind: 'at most', value: 1 },
   decision_vs_bare_loop: { kind: 'at most', value: 2 },
   decision_vs_rate_limiter_flexible: { kind: 'at most', value: 1 },
   bytes_surviving_a_decision: { kind: 'at most', value: 0.1 },
   ten_expressions_vs_decision: { kind: 'at most', value: 40 },
   dearest_expressions_vs_500_us: { kind: 'at most', value: 1 },
-  cpu_per_call_vs_undici: { kind: 'at most', value: 1.3 },
-  p50_c1_vs_undici: { kind: 'at most', value: 1.15 },
-  calls_per_second_c32_vs_undici: { kind: 'at least', value: 0.8 },
-  cpu_per_stream_vs_undici: { kind: 'at most', value: 1.3 },
   cpu_call_paced_vs_no_tool_rule: { kind: 'at most', value: 1.1 },
   cpu_call_unpaced_vs_no_tool_rule: { kind: 'at most', value: 1.1 },
   mcp_cpu_per_call_vs_undici: { kind: 'at most', value: 1.25 },
@@ -25,8 +31,7 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   last_event_added_vs_1_ms: { kind: 'at most', value: 1 },
   longest_block_100kb_vs_5_ms: { kind: 'at most', value: 1 },
   longest_block_1mb_vs_5_ms: { kind: 'at most', value: 1 },
-  idle_memory_vs_64_mib: { kind: 'at most', value: 1 },
-  loaded_memory_vs_96_mib: { kind: 'at most', value: 1 },
+  longest_block_1mb_turns_vs_5_ms: { kind: 'at most', value: 1 },
   shared_call_cpu_vs_own: { kind: 'at most', value: 1.1 },
   policy_change_p99_vs_2_s: { kind: 'at most', value: 1 },
   policy_change_p99_busy_vs_2_s: { kind: 'at most', value: 1 },
@@ -41,5 +46,6 @@ export const TARGETS: Readonly<Record<string, Target>> = {
 
 /** Does a value meet its target? */
 export function isMet(target: Target, value: number): boolean {
+  if (target.kind === 'below') return value < target.value;
   return target.kind === 'at most' ? value <= target.value : value >= target.value;
 }

@@ -4,7 +4,7 @@
 // reads each export and answers at once.
 // Run: make build-bench, then npx --no-install node bench/tracing.ts
 
-import { LOAD_CLIENT, load } from './load.ts';
+import { load } from './load.ts';
 import { startFlyball } from './peers/flyball.ts';
 import { compiled, withoutProxies } from './peers/peer.ts';
 import { LOAD_CORE, startPinned } from './pinned-process.ts';
@@ -42,12 +42,8 @@ const peers = [await startPeer('off'), await startPeer('1 %', 0.01), await start
 try {
   for (const { url } of peers) await load({ url, body }, MANY, WARM_UP_SECONDS);
   const one = await alternate(peers, ROUNDS, ({ url }) => load({ url, body }, 1, 1));
-  const many = await alternate(peers, ROUNDS, async ({ url, subject }) => {
-    const startMicros = subject.cpuMicros();
-    const slice = await load({ url, body }, MANY, 1);
-    return { ...slice, cpuMicros: (subject.cpuMicros() - startMicros) / slice.calls };
-  });
-  console.log(`1 KB chat completion, load by ${LOAD_CLIENT}, medians of ${ROUNDS} slices of 1 s`);
+  const many = await alternate(peers, ROUNDS, ({ url, subject }) => load({ url, body }, MANY, 1, subject));
+  console.log(`1 KB chat completion, medians of ${ROUNDS} slices of 1 s`);
   printTable(
     ['', 'c=1 p50 us', 'p99 us', `c=${MANY} calls/s`, 'p99 ms', 'CPU us/call', 'MiB'],
     peers.map(({ name, subject }) => [

@@ -3,9 +3,11 @@
 // A path with `?pace=N` is answered by 50 server-sent events and a usage event, N milliseconds apart; every other path by
 // a chat completion. Paced events say when they were sent, so that a client can tell how long they travelled.
 // With `&call` the last 10 events are a tool call.
-// Ends when its standard input ends. Run: node bench/upstream.ts
+// Ends when its standard input ends. Run: node bench/upstream.ts [CERTIFICATE_FILE KEY_FILE], with these on TLS
 
+import { readFileSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
+import { createServer as createTlsServer } from 'node:tls';
 import { serveUntilStdinEnds } from './pinned-main.ts';
 
 /** Events of one stream, the usage event not counted. */
@@ -115,4 +117,6 @@ function answer(socket: Socket, head: string): void {
   socket.once('close', stop);
 }
 
-serveUntilStdinEnds(createServer(serve));
+const [cert, key] = process.argv.slice(2).map((file) => readFileSync(file));
+if (cert === undefined) serveUntilStdinEnds(createServer(serve));
+else serveUntilStdinEnds(createTlsServer({ cert, key }, serve), 'https');

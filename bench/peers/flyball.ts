@@ -1,10 +1,10 @@
 // Flyball as a user runs it: `bin/flyball run` beside a command that only says which URL it was given.
 
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type PinnedProcess, SUBJECT_CORE, startPinned } from '../pinned-process.ts';
+import { type PinnedProcess, removingAtStop, SUBJECT_CORE, startPinned } from '../pinned-process.ts';
 
 /** Three limits that every call must pass and that no benchmark reaches. */
 export const POLICIES = `apiVersion: flyball.dev/v1alpha1
@@ -19,7 +19,7 @@ spec:
       rates:
         - { limit: 100M, window: 1m }
     - name: tokens
-      per: [user]
+      per: [agent, model]
       unit: TotalTokens
       rates:
         - { limit: 100G, window: 1m }
@@ -28,6 +28,9 @@ spec:
       unit: Concurrency
       max: 1000
 `;
+
+/** The same with the rules for runaways, which are off by default. */
+export const RUNAWAY_POLICIES = `${POLICIES}  anomaly: { action: Alert }\n`;
 
 export const FLYBALL = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
 
@@ -73,15 +76,15 @@ async function startWithPolicies(
   variable: string,
 ): Promise<PinnedProcess> {
   const directory = mkdtempSync(join(tmpdir(), 'flyball-bench-'));
-  writeFileSync(join(directory, 'bench.yaml'), policies);
-  const flyball = await start(env, ['--policies', directory, ...settings], variable);
-  return {
-    ...flyball,
-    stop: async () => {
-      await flyball.stop();
-      rmSync(directory, { recursive: true });
-    },
-  };
+  const folder = join(directory, 'policies');
+  mkdirSync(folder);
+  writeFileSync(join(folder, 'bench.yaml'), policies);
+  // What it keeps of its calls stays out of the history of whoever measures.
+  const state = { XDG_STATE_HOME: join(directory, 'state') };
+  return removingAtStop(
+    directory,
+    await start({ ...env, ...state }, ['--policies', folder, ...settings], variable),
+  );
 }
 
 function start(

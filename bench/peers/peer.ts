@@ -2,55 +2,98 @@
 
 import { fileURLToPath } from 'node:url';
 import { LOAD_CORE, type PinnedProcess, SUBJECT_CORE, startPinned } from '../pinned-process.ts';
-import { startFlyball } from './flyball.ts';
-import { startNginx } from './nginx.ts';
+import { findInstallation, startConfigured, type Upstream } from './configured-proxy.ts';
+import { ENVOY } from './envoy.ts';
+import { RUNAWAY_POLICIES, startFlyball } from './flyball.ts';
+import { NGINX } from './nginx.ts';
+
+export type PeerName = 'direct' | 'nginx' | 'envoy' | 'undici' | 'flyball' | 'flyball+runaways';
 
 /** One way to the upstream. */
 export type Peer = {
-  readonly name: 'direct' | 'nginx' | 'undici' | 'flyball';
+  readonly name: PeerName;
   /** Where a chat completion is asked for. */
   readonly url: URL;
-  /** What stands in the way; for `direct` the upstream itself. */
-  readonly process: PinnedProcess;
+  /** What stands in the way; nothing for `direct`. */
+  readonly process?: PinnedProcess;
 };
+
+/** What a benchmark may change. */
+export type Setting = {
+  /** Added to the environment of the peers that run on Node. */
+  readonly variables?: Readonly<Record<string, string>>;
+  /** Puts the upstream on TLS. */
+  readonly tls?: { readonly certificateFile: string; readonly keyFile: string };
+};
+
+const CONFIGURED = { nginx: NGINX, envoy: ENVOY };
 
 /** The compiled form of a program of ours: Node strips types at start, and that takes memory which no peer should pay. */
 export function compiled(path: string): string {
   return fileURLToPath(new URL(`../../dist/bench/${path}`, import.meta.url));
 }
 
-/**
- * Starts the upstream and everybody who can be started here, runs `work`, and ends them all. `variables` are added to the
- * environment of the peers that run on Node. U runs with the flags that Node has by itself, flyball with its own.
- */
-export async function withPeers(
-  variables: Readonly<Record<string, string>>,
-  work: (peers: readonly Peer[]) => Promise<void>,
-): Promise<void> {
-  const env = { ...withoutProxies(process.env), ...variables };
-  const processes: PinnedProcess[] = [];
-  const started = async (starting: Promise<PinnedProcess>): Promise<PinnedProcess> => {
-    const one = await starting;
-    processes.push(one);
-    return one;
-  };
+/** Those of these peers that can run here. Prints the version of Envoy and nginx, or that one is left out. */
+export function installedPeers(names: readonly PeerName[]): readonly PeerName[] {
+  return names.filter((name) => {
+    if (name !== 'nginx' && name !== 'envoy') return true;
+    const version = findInstallation(CONFIGURED[name])?.version;
+    console.log(
+      version === undefined ? `${name} is left out: ${CONFIGURED[name].fix}` : `${name} ${version}`,
+    );
+    return version !== undefined;
+  });
+}
+
+/** Is it a proxy that flyball is compared with? */
+export function isBase(name: PeerName): boolean {
+  return name === 'nginx' || name === 'envoy' || name === 'undici';
+}
+
+/** Starts the upstream and these peers, runs `work`, and ends them all. */
+export async function withPeers<Result>(
+  names: readonly PeerName[],
+  { variables, tls }: Setting,
+  work: (peers: readonly Peer[]) => Promise<Result>,
+): Promise<Result> {
+  const files = tls === undefined ? [] : [tls.certificateFile, tls.keyFile];
+  const server = await startPinned(LOAD_CORE, [process.execPath, compiled('upstream.js'), ...files]);
+  const upstream = { origin: server.firstLine, ...(tls && { certificateFile: tls.certificateFile }) };
+  const peers: Peer[] = [];
   try {
-    const upstream = await started(startPinned(LOAD_CORE, [process.execPath, compiled('upstream.js')]));
-    const origin = upstream.firstLine;
-    const peers: Peer[] = [{ name: 'direct', url: chatUrl(`${origin}/v1`), process: upstream }];
-    const nginx = await startNginx(origin);
-    if (nginx !== undefined) {
-      processes.push(nginx);
-      peers.push({ name: 'nginx', url: chatUrl(`${nginx.firstLine}/v1`), process: nginx });
-    }
-    const undiciProxy = [process.execPath, compiled('peers/undici-proxy.js'), origin];
-    const undici = await started(startPinned(SUBJECT_CORE, undiciProxy, env));
-    peers.push({ name: 'undici', url: chatUrl(`${undici.firstLine}/v1`), process: undici });
-    const flyball = await started(startFlyball(`${origin}/v1`, env));
-    peers.push({ name: 'flyball', url: chatUrl(`${flyball.firstLine}/openai/v1`), process: flyball });
-    await work(peers);
+    for (const name of names) peers.push(await startPeer(name, upstream, variables));
+    return await work(peers);
   } finally {
-    await Promise.all(processes.map((one) => one.stop()));
+    await Promise.all([server.stop(), ...peers.map((peer) => peer.process?.stop())]);
+  }
+}
+
+/** Resolves when it takes calls. U runs with the flags that Node has by itself, flyball with its own. */
+export async function startPeer(
+  name: PeerName,
+  upstream: Upstream,
+  variables: Setting['variables'] = {},
+): Promise<Peer> {
+  const { origin, certificateFile } = upstream;
+  const env = { ...withoutProxies(process.env), NODE_EXTRA_CA_CERTS: certificateFile, ...variables };
+  const toPeer = (started: PinnedProcess, path = '/v1'): Peer => ({
+    name,
+    url: chatUrl(started.firstLine + path),
+    process: started,
+  });
+  switch (name) {
+    case 'direct':
+      return { name, url: chatUrl(`${origin}/v1`) };
+    case 'undici':
+      return toPeer(
+        await startPinned(SUBJECT_CORE, [process.execPath, compiled('peers/undici-proxy.js'), origin], env),
+      );
+    case 'flyball':
+      return toPeer(await startFlyball(`${origin}/v1`, env), '/openai/v1');
+    case 'flyball+runaways':
+      return toPeer(await startFlyball(`${origin}/v1`, env, RUNAWAY_POLICIES), '/openai/v1');
+    default:
+      return toPeer(await startConfigured(CONFIGURED[name], upstream));
   }
 }
 

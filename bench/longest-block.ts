@@ -1,0 +1,31 @@
+// The longest turn of the event loop of another process, as loop-monitor.ts reports it.
+
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type { Block } from './loop-monitor.ts';
+import { compiled } from './peers/peer.ts';
+
+/** What a process needs in its environment to be watched. `directory` is for the sockets. */
+export function monitorVariables(directory: string): Readonly<Record<string, string>> {
+  return {
+    NODE_OPTIONS: `--import=${pathToFileURL(compiled('loop-monitor.js')).href}`,
+    FLYBALL_BENCH_LOOP_DIRECTORY: directory,
+  };
+}
+
+/** The longest block of such a process while `work` runs. */
+export async function longestBlock(
+  directory: string,
+  pid: number,
+  work: () => Promise<unknown>,
+): Promise<Block> {
+  const socket = connect(join(directory, String(pid)));
+  await once(socket, 'data');
+  await work();
+  socket.write('?');
+  const [text] = await once(socket, 'data');
+  socket.destroy();
+  return JSON.parse(String(text));
+}

@@ -1,0 +1,76 @@
+// A proxy that is not ours: a program with a configuration file, which may not be installed.
+
+import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { type PinnedProcess, removingAtStop, SUBJECT_CORE, startPinned } from '../pinned-process.ts';
+import { newPort } from '../proof/ports.ts';
+
+const START_MS = 10_000;
+/** Short, for it counts into the time of a start. */
+const POLL_MS = 2;
+
+/** Where calls go. On TLS it has a certificate for 127.0.0.1 and localhost that signs itself. */
+export type Upstream = { readonly origin: string; readonly certificateFile?: string };
+
+/** What a configuration is written for. */
+export type Site = { readonly directory: string; readonly port: number; readonly upstream: Upstream };
+
+export type ConfiguredProxy = {
+  /** Where the program may be; the first that runs is taken. */
+  readonly programs: readonly string[];
+  readonly versionFlag: string;
+  /** What to do where none runs. */
+  readonly fix: string;
+  readonly fileName: string;
+  words(file: string): readonly string[];
+  configuration(site: Site): string;
+};
+
+type Installation = { readonly program: string; readonly version: string };
+
+const installations = new Map<ConfiguredProxy, Installation>();
+
+/** Undefined where it is not installed. */
+export function findInstallation(proxy: ConfiguredProxy): Installation | undefined {
+  for (const program of proxy.programs) {
+    if (installations.has(proxy)) break;
+    const { status, stdout, stderr } = spawnSync(program, [proxy.versionFlag], { encoding: 'utf8' });
+    if (status === 0)
+      installations.set(proxy, { program, version: /\d+\.\d+\.\d+/.exec(stdout + stderr)?.[0] ?? '' });
+  }
+  return installations.get(proxy);
+}
+
+/** Resolves when it listens; `firstLine` is its URL. Rejects where it is not installed. */
+export async function startConfigured(proxy: ConfiguredProxy, upstream: Upstream): Promise<PinnedProcess> {
+  const program = findInstallation(proxy)?.program;
+  if (program === undefined) throw new Error(`${proxy.programs[0]} is not installed: ${proxy.fix}`);
+  const directory = mkdtempSync(join(tmpdir(), 'flyball-bench-'));
+  const port = await newPort();
+  const file = join(directory, proxy.fileName);
+  writeFileSync(file, proxy.configuration({ directory, port, upstream }));
+  // Neither says where it listens, nor when.
+  const announce = ['sh', '-c', 'echo "$0"; exec "$@"', `http://127.0.0.1:${port}`];
+  const started = await startPinned(SUBJECT_CORE, [...announce, program, ...proxy.words(file)]);
+  const deadlineMs = performance.now() + START_MS;
+  while (!(await isListening(port))) {
+    if (performance.now() > deadlineMs) throw new Error(`${program} does not listen`);
+    await pause(POLL_MS);
+  }
+  return removingAtStop(directory, started);
+}
+
+async function isListening(port: number): Promise<boolean> {
+  const socket = connect(port, '127.0.0.1');
+  const isOpen = await once(socket, 'connect').then(
+    () => true,
+    () => false,
+  );
+  socket.destroy();
+  return isOpen;
+}
