@@ -250,8 +250,10 @@ export class Exchange implements OpenCall {
       answer: (denial) => this.#answer(denial),
     });
     this.#watched = watched;
-    this.#response.onHead = (status, fields) =>
+    // V8 puts a function that is written straight into a property into the old generation, where it would keep the whole call.
+    const onHead: InterruptibleResponse['onHead'] = (status, fields) =>
       this.refusal === undefined ? watched.answered(status, fields) : fields;
+    this.#response.onHead = onHead;
     watched.start(parsed.decoded, endpoint.turns);
     this.#countBody(call, parsed.facts.body);
   }
