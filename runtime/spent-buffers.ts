@@ -23,8 +23,11 @@ export function countBuffer({ length }: Buffer, keptBytes: number): void {
   collect({ type: 'minor' });
 }
 
-/** Node offers it only to contexts that are made under this flag. */
+/** Node offers it only to contexts that are made under this flag. Cached code is valid only under the flags of before. */
 function exposeCollector(): NodeJS.GCFunction {
-  process.getBuiltinModule('node:v8').setFlagsFromString('--expose-gc');
-  return process.getBuiltinModule('node:vm').runInNewContext('gc');
+  const { setFlagsFromString } = process.getBuiltinModule('node:v8');
+  setFlagsFromString('--expose-gc');
+  const collector = process.getBuiltinModule('node:vm').runInNewContext('gc');
+  setFlagsFromString('--no-expose-gc');
+  return collector;
 }

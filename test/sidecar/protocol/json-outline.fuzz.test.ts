@@ -76,6 +76,7 @@ describe('in steps of any size', () => {
           expect(sliced).toEqual(expected);
         }
       }),
+      { examples: [['{"prompt":[1,22,333,4444,"a"],"max_tokens":5}', 3]] },
     );
   });
 
