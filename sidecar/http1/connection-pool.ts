@@ -97,7 +97,11 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
   }
 
   #offerReturned(): void {
-    for (const connection of this.#returned.splice(0))
-      if (connection.socket.writable) this.#idle.push(connection);
+    for (const connection of this.#returned.splice(0)) {
+      const { socket } = connection;
+      // Whether all of the request has left is known only now: TLS reports a write a turn late.
+      if (socket.writable && socket.writableLength === 0) this.#idle.push(connection);
+      else socket.destroy();
+    }
   }
 }

@@ -43,9 +43,9 @@ export class RequestSender {
     return this.#body instanceof IncomingBody && this.#mayWrite;
   }
 
-  /** All of it has left, and another request may follow it. */
+  /** All of it is written, and another request may follow it. */
   get allowsReuse(): boolean {
-    return this.#keepsAlive && this.#hasEnded && this.#socket.writableLength === 0;
+    return this.#keepsAlive && this.#hasEnded;
   }
 
   /** Writes what has come of the body, unless the upstream is behind. */

@@ -14,12 +14,11 @@ let slabUsedBytes = 0;
 export function readsFor(onBytes: (bytes: Buffer) => void): OnReadOpts {
   return {
     buffer: SHARED,
-    callback(this: Socket, length) {
+    callback: (length) => {
       const bytes = allocate(length);
       SHARED.copy(bytes, 0, 0, length);
       onBytes(bytes);
-      // Node forgets a pause that follows a resume within one tick.
-      return !this.isPaused();
+      return true;
     },
   };
 }

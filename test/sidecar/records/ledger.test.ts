@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createDecisionIds } from '../../../sidecar/call/decision-id.ts';
 import { createLedger, type LedgerOptions } from '../../../sidecar/records/ledger.ts';
+import type { Settlement } from '../../../sidecar/records/ledger-line.ts';
 import { CALL, decisionOf, REFUSAL, settlementOf, VIOLATION } from './ledger-samples.ts';
 
 beforeEach(() => {
@@ -50,6 +51,28 @@ describe('the ledger', () => {
       settle: { id: first, costMicros: 1_234 },
     });
     expect(ledger.find(second)).toMatchObject({ decision: { class: 'THROTTLED' }, settle: undefined });
+  });
+
+  it('finds the same lines with a log and without, and they are those of the log', () => {
+    const [logged, silent] = [createTestLedger(), createTestLedger({ write: undefined })];
+    const ids = createDecisionIds(0, 1);
+    const usage = { inputTokens: 1, cacheReadTokens: 2, cacheWriteTokens: 3, outputTokens: 2 ** 50 };
+    const endings: Partial<Settlement>[] = [
+      { usage, costMicros: 5, durationMs: 6.5 },
+      { outcome: 'failed', status: 502, reason: 'UPSTREAM_BROKEN', origin: 'flyball' },
+      { outcome: 'failed', status: 504, reason: 'UPSTREAM_TIMEOUT', origin: 'flyball' },
+      { estimated: true, costMicros: Number.NaN },
+      { cut: true },
+    ];
+    const made = endings.map((ending) => ({ ...settlementOf(ids.next()), ...ending }));
+    for (const { ledger } of [logged, silent]) {
+      for (const { id } of made) ledger.decide(decisionOf(id));
+      for (const settlement of made) ledger.settle(settlement);
+      ledger.flush();
+    }
+    const lines = logged.written.join('').trimEnd().split('\n').slice(made.length);
+    for (const { ledger } of [logged, silent])
+      expect(made.map(({ id }) => ledger.find(id)?.settle)).toEqual(lines.map((line) => JSON.parse(line)));
   });
 
   it('finds nothing under an id that it does not know', () => {
