@@ -1,10 +1,7 @@
 // The `flyball` command, and `kubectl flyball` in a checkout.
 
 import { readFileSync } from 'node:fs';
-import { enableCompileCache } from 'node:module';
-import { nameSourcesInStacks } from '../runtime/source-lines.ts';
 import type { Command, Program, Terminal } from './command.ts';
-import { COMPILED_CODE } from './compiled-code.ts';
 import { createProcessTerminal } from './process-terminal.ts';
 import { runProgram } from './run-program.ts';
 
@@ -80,8 +77,6 @@ function version(): string {
     : 'unknown';
 }
 
-nameSourcesInStacks(import.meta.dirname);
-enableCompileCache({ directory: COMPILED_CODE, portable: true });
 // The exit code of a command that neither ends nor has anything to wait for, as Node has it for a module.
 process.exitCode = 13;
 void main(process.argv.slice(2)).then((code) => {

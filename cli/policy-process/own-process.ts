@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { deserialize } from 'node:v8';
 import type { PolicyAge } from '../../core/policy/parse.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
-import { COMPILED_CODE } from '../compiled-code.ts';
 import { type PolicyParser, parseInThisProcess } from '../policy-directory.ts';
 import type { PolicyFile } from '../policy-yaml.ts';
 
@@ -20,10 +19,9 @@ export const parseInOwnProcess: PolicyParser = (files, age) =>
   ask({ files, age }).catch(() => parseInThisProcess(files, age));
 
 async function ask(wish: ParseWish): Promise<PolicyLoad> {
-  // It gets no key, and no NODE_OPTIONS of the user.
-  const env = { NODE_COMPILE_CACHE: COMPILED_CODE, NODE_COMPILE_CACHE_PORTABLE: '1' };
   const answer = await new Promise<Buffer>((resolve, reject) => {
-    const options = { env, encoding: 'buffer', maxBuffer: Number.POSITIVE_INFINITY } as const;
+    // It gets no key, and no NODE_OPTIONS of the user.
+    const options = { env: {}, encoding: 'buffer', maxBuffer: Number.POSITIVE_INFINITY } as const;
     const { stdin } = execFile(process.execPath, [PROGRAM], options, (error, output) =>
       error === null ? resolve(output) : reject(error),
     );

@@ -1,14 +1,15 @@
-// Fills Node's cache of compiled code, which the program may have no right to write where it runs. Of each file Node keeps what the first
-// process that loaded it had compiled by its end. So the first is a sidecar that governs a call.
+// Fills the bundle's folder of compiled code. Of each file it has what the first process that loaded it had compiled by its end. So the
+// first is a sidecar that governs a call.
 
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
+import { COMPILED_FOLDER } from '../../cli/launcher/bundle-loader.ts';
 
 const POLICY = `apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
@@ -34,15 +35,10 @@ const run = promisify(execFile);
 
 /** `main`: the file that starts every command. Uses ports of the loopback address for a moment. */
 export async function compileBundle(main: string): Promise<void> {
-  const [bundle, cache] = [join(main, '..'), join(main, '../compiled')];
+  const bundle = dirname(main);
+  mkdirSync(join(bundle, COMPILED_FOLDER));
   await governOneCall(main);
-  const files = readdirSync(bundle).filter((file) => file.endsWith('.cjs'));
-  const loadAll = files.flatMap((file) => ['--require', join(bundle, file)]);
-  const env = { NODE_COMPILE_CACHE: cache, NODE_COMPILE_CACHE_PORTABLE: '1' };
-  await run(process.execPath, [...loadAll, main, '--version'], { env });
-  // Node writes it for its own user alone.
-  for (const file of readdirSync(cache, { recursive: true, encoding: 'utf8' }))
-    chmodSync(join(cache, file), 0o755);
+  await run(process.execPath, [join(import.meta.dirname, 'load-all.ts'), bundle], { env: {} });
 }
 
 async function governOneCall(main: string): Promise<void> {

@@ -3,6 +3,7 @@
 
 import { join } from 'node:path';
 import type { BuildOptions, ChunkingContext, CodeSplittingGroup, Plugin, PreRenderedChunk } from 'rolldown';
+import { WRAPPER } from '../../cli/launcher/bundle-loader.ts';
 import { ETCD_CONTRACTS } from './etcd-contracts.ts';
 import { LATE_PACKAGES, ON_FIRST_USE } from './on-first-use.ts';
 import { sourceLinesFiles } from './source-lines-files.ts';
@@ -17,26 +18,18 @@ const ENTRIES = {
   'policy-process': join(ROOT, 'cli/policy-process/main.ts'),
 };
 
-/** An `import` of a module of Node reads all its exports, and so loads what they need. A `require` does not. */
-const COMMON_JS: Plugin = {
-  name: 'common-js',
-  generateBundle() {
-    this.emitFile({ type: 'asset', fileName: 'package.json', source: '{ "type": "commonjs" }\n' });
-  },
-};
-
 /** For rolldown's `build`: replaces `dist/bundle` under `root`. */
 export function programBundle(root: string): BuildOptions {
   return {
     ...{ cwd: ROOT, input: { ...ENTRIES, ...LATE_PACKAGES }, preserveEntrySignatures: 'allow-extension' },
     platform: 'node',
-    plugins: [ETCD_CONTRACTS, ON_FIRST_USE, COMMON_JS, sourceLinesFiles(ROOT)],
+    plugins: [ETCD_CONTRACTS, ON_FIRST_USE, sourceLinesFiles(ROOT)],
     experimental: { attachDebugInfo: 'none' },
     output: {
       ...{
         dir: join(root, MAIN, '..'),
         cleanDir: true,
-        entryFileNames: fileNameOf,
+        entryFileNames: '[name].cjs',
         chunkFileNames: fileNameOf,
       },
       ...{
@@ -46,6 +39,7 @@ export function programBundle(root: string): BuildOptions {
         sourcemap: 'hidden',
         sourcemapExcludeSources: true,
       },
+      ...{ postBanner: WRAPPER.start, postFooter: WRAPPER.end, dynamicImportInCjs: false },
       codeSplitting: { groups: [sidecarFiles()] },
       // V8 keeps the text of a file, and with one character beyond Latin-1 in two bytes each. Names and lines stay, for stacks.
       comments: false,
@@ -54,15 +48,40 @@ export function programBundle(root: string): BuildOptions {
   };
 }
 
-/** Each file takes time to load. So what `run` and `serve` import is in two: what the parser of policies needs too, and the rest. */
+/** Node's loader of ES modules takes time and memory. */
+const COMMON_JS: Plugin = {
+  name: 'common-js',
+  generateBundle() {
+    this.emitFile({ type: 'asset', fileName: 'package.json', source: '{ "type": "commonjs" }\n' });
+  },
+};
+
+/** For rolldown's `build`, after that: the files that Node is started with. */
+export function launcherBundles(root: string): BuildOptions[] {
+  return Object.keys(ENTRIES).map((name) => ({
+    ...{ input: { [name]: join(ROOT, 'cli/launcher/main.ts') }, platform: 'node', plugins: [COMMON_JS] },
+    output: { dir: join(root, MAIN, '..'), format: 'cjs', strict: true },
+  }));
+}
+
+/** Each file takes time to load. So a sidecar has three: what every command needs, what the parser of policies needs too, and the rest. */
 function sidecarFiles(): CodeSplittingGroup {
   let names: ReadonlyMap<string, string> | undefined;
   const nameAll = (context: ChunkingContext): ReadonlyMap<string, string> => {
     const ofMain = loadedWith([ENTRIES.main], context);
     const ofParser = loadedWith([ENTRIES['policy-process']], context);
     const ofSidecar = loadedWith([join(ROOT, 'cli/run.ts'), join(ROOT, 'cli/serve.ts')], context);
-    const ids = [...ofSidecar].filter((id) => !ofMain.has(id));
-    return new Map(ids.map((id) => [id, ofParser.has(id) ? 'policy' : 'sidecar']));
+    const named = (ids: Iterable<string>, name: string) => [...ids].map((id) => [id, name] as const);
+    const all = new Map([
+      ...named(ofSidecar, 'sidecar'),
+      ...named(
+        [...ofSidecar].filter((id) => ofParser.has(id)),
+        'policy',
+      ),
+      ...named(ofMain, 'command'),
+    ]);
+    all.delete(ENTRIES.main);
+    return all;
   };
   return {
     ...{ debugName: 'sidecar', includeDependenciesRecursively: false },
@@ -81,10 +100,8 @@ function loadedWith(first: readonly string[], context: ChunkingContext): Readonl
   return ids;
 }
 
-/** What Node is started with ends in `.js`, what is loaded in `.cjs`. */
-function fileNameOf({ name, isEntry, moduleIds }: PreRenderedChunk): string {
-  if (isEntry && name in ENTRIES) return '[name].js';
-  // docs/third-party-licenses.md says where it is.
+/** docs/third-party-licenses.md says where the client of Kubernetes is. */
+function fileNameOf({ moduleIds }: PreRenderedChunk): string {
   const isLibrary = moduleIds.some((id) => id.endsWith('/kubernetes-library.ts'));
   return isLibrary ? 'kubernetes-library.cjs' : '[name].cjs';
 }

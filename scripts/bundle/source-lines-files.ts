@@ -1,9 +1,9 @@
-// Turns the source maps of a bundle into the tables that runtime/source-lines.ts reads.
+// Turns the source maps of a bundle into the tables that cli/launcher/source-lines.ts reads.
 
 import { SourceMap, type SourceMapPayload } from 'node:module';
 import { relative, resolve } from 'node:path';
 import type { OutputChunk, Plugin } from 'rolldown';
-import { SOURCE_LINES_ENDING, type SourceLines } from '../../runtime/source-lines.ts';
+import { SOURCE_LINES_ENDING, type SourceLines } from '../../cli/launcher/source-lines.ts';
 
 /** Needs `sourcemap: 'hidden'`. Sources are named from `root`. */
 export function sourceLinesFiles(root: string): Plugin {

@@ -1,8 +1,9 @@
 // What `make build` makes of the sources, as bin/flyball runs it.
 
-import { existsSync, readFileSync } from 'node:fs';
+import { isAscii } from 'node:buffer';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { SOURCE_LINES_ENDING, type SourceLines } from '../../runtime/source-lines.ts';
+import { SOURCE_LINES_ENDING, type SourceLines } from '../../cli/launcher/source-lines.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { flyball, type Running, runWords, startFlyball } from './flyball.ts';
@@ -14,6 +15,18 @@ function preloading(script: string): NodeJS.ProcessEnv {
   return { NODE_OPTIONS: `--require ${folder.pathOf('before.cjs')}` };
 }
 
+/** Says which files have no compiled code that fits, and on SIGUSR2 which files and modules of Node are loaded. */
+const LISTER = `const vm = require('node:vm');
+const files = [];
+vm.Script = class extends vm.Script {
+  constructor(source, options) {
+    super(source, options);
+    files.push(options.filename);
+    if (this.cachedDataRejected !== false) process.stderr.write('compiled anew: ' + options.filename);
+  }
+};
+process.on('SIGUSR2', () => process.stderr.write('loaded ' + JSON.stringify([...files, ...process.moduleLoadList]) + ' listed'));`;
+
 describe('the bundle', () => {
   it('names source file and line in the stack of an error that nobody catches', async () => {
     const env = preloading(`process.stdout.write = () => { throw new Error('broken'); };`);
@@ -22,11 +35,19 @@ describe('the bundle', () => {
     const source = readFileSync(new URL('../../cli/run-program.ts', import.meta.url), 'utf8').split('\n');
     expect([code, source[Number(line) - 1]], err).toEqual([1, expect.stringContaining('terminal.out(')]);
   });
-});
 
-/** Says on SIGUSR2 which files and modules of Node are loaded. */
-const LISTER = `process.on('SIGUSR2', () =>
-  process.stderr.write('loaded ' + JSON.stringify([...Object.keys(require.cache), ...process.moduleLoadList]) + ' listed'));`;
+  it('has no character beyond ASCII, as its loader expects', () => {
+    const folder = new URL('../../dist/bundle/', import.meta.url);
+    const files = readdirSync(folder).filter((file) => file.endsWith('.cjs'));
+    expect(files).toContain('sidecar.cjs');
+    expect(files.filter((file) => !isAscii(readFileSync(new URL(file, folder))))).toEqual([]);
+  });
+
+  it('is started with flags under which V8 takes the code that the build has compiled', async () => {
+    // The help loads every command.
+    expect(await flyball(['--help'], { env: preloading(LISTER) })).toMatchObject({ code: 0, err: '' });
+  });
+});
 
 /** `flyball run` of a command that waits, once that has started. */
 async function startRun(policies: Folder, before = ''): Promise<Running> {
@@ -41,7 +62,7 @@ async function startRun(policies: Folder, before = ''): Promise<Running> {
   return running;
 }
 
-/** The packages and the modules of Node that it has loaded, and how much code of the bundle. */
+/** The packages and the modules of Node that it has loaded. */
 async function loadedBy(running: Running) {
   running.process.kill('SIGUSR2');
   const [, list = ''] = /loaded (.*) listed/.exec(await running.said(' listed')) ?? [];
@@ -56,7 +77,6 @@ async function loadedBy(running: Running) {
       ...new Set(sources.flatMap((path) => /(?<=node_modules\/)(?:@[^/]+\/)?[^/]+/.exec(path) ?? [])),
     ],
     ofNode: loaded.flatMap((name) => /(?<=^NativeModule ).*/.exec(name) ?? []),
-    code: files.map((file) => readFileSync(file, 'utf8')).join(''),
   };
 }
 
@@ -69,14 +89,12 @@ describe('a sidecar at rest', () => {
     const running = await startRun(policies);
     policies.write('policy.yaml', limitOf('models: [b]'));
     await running.said('revision 2 is in force');
-    const { packages, ofNode, code } = await loadedBy(running);
+    const { packages, ofNode } = await loadedBy(running);
     expect(packages).toEqual([]);
     expect(ofNode).toContain('net');
     expect(ofNode.filter((name) => /^(?:tls|https|http2|zlib|worker_threads)$|undici/.test(name))).toEqual(
       [],
     );
-    // One such character doubles what the text of its file takes.
-    expect(/.{0,40}[^\0-\xff]/.exec(code)?.[0]).toBeUndefined();
   });
 
   it('has the library of expressions where a policy has one, and no other', async () => {

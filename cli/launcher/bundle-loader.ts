@@ -1,0 +1,58 @@
+// Loads the files of the bundle with the code that V8 compiled for them in the build. Node's own cache has only what a file compiles
+// before it runs, and so none of its functions.
+
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { Script } from 'node:vm';
+
+/** Each file is a CommonJS module between these. */
+export const WRAPPER = { start: '(function (exports, require, module, __filename, __dirname) {', end: '})' };
+
+/** Below the bundle. Another Node or processor finds none, and compiles for itself. */
+export const COMPILED_FOLDER = `compiled-${process.version}-${process.platform}-${process.arch}`;
+
+type Module = { exports: unknown };
+
+/**
+ * A `require` for the bundle in `folder`: `./NAME` is a file of it, all else is left to Node. Where COMPILED_FOLDER is there and lacks
+ * the code of a file, this process saves it at its end.
+ */
+export function createBundleLoader(folder: string): (id: string) => unknown {
+  const ofNode = createRequire(`${folder}/`);
+  const modules = new Map<string, Module>();
+  const unsaved = new Map<string, Script>();
+  process.once('exit', () => save(unsaved));
+  const load = (id: string): unknown => {
+    if (!id.startsWith('./')) return ofNode(id);
+    const known = modules.get(id);
+    if (known !== undefined) return known.exports;
+    const module: Module = { exports: {} };
+    const name = id.slice('./'.length);
+    const run = compile(folder, name, unsaved).runInThisContext();
+    // Before it runs: files may require each other.
+    modules.set(id, module);
+    run(module.exports, load, module, `${folder}/${name}`, folder);
+    return module.exports;
+  };
+  return load;
+}
+
+function compile(folder: string, name: string, unsaved: Map<string, Script>): Script {
+  const [filename, codeFile] = [`${folder}/${name}`, `${folder}/${COMPILED_FOLDER}/${name}.code`];
+  const cachedData = existsSync(codeFile) ? readFileSync(codeFile) : undefined;
+  // The build leaves no character beyond ASCII.
+  const script = new Script(readFileSync(filename, 'latin1'), {
+    filename,
+    ...(cachedData && { cachedData }),
+  });
+  if (cachedData === undefined) unsaved.set(codeFile, script);
+  return script;
+}
+
+function save(unsaved: ReadonlyMap<string, Script>): void {
+  try {
+    for (const [file, script] of unsaved) writeFileSync(file, script.createCachedData());
+  } catch {
+    // Only the build makes the folder.
+  }
+}

@@ -1,0 +1,8 @@
+// What Node is started with. The bundle has this file as main.js and as policy-process.js: NAME.js runs NAME.cjs.
+
+import { basename } from 'node:path';
+import { createBundleLoader } from './bundle-loader.ts';
+import { nameSourcesInStacks } from './source-lines.ts';
+
+nameSourcesInStacks(import.meta.dirname);
+createBundleLoader(import.meta.dirname)(`./${basename(import.meta.filename, '.js')}.cjs`);
