@@ -31,7 +31,7 @@ describe('the bundle', () => {
   it('names source file and line in the stack of an error that nobody catches', async () => {
     const env = preloading(`process.stdout.write = () => { throw new Error('broken'); };`);
     const { code, err } = await flyball(['--version'], { env });
-    const [, line = ''] = /at runProgram \(cli\/run-program\.ts:(\d+):\d+\)/.exec(err) ?? [];
+    const [, line = ''] = /runProgram \(cli\/run-program\.ts:(\d+):\d+\)/.exec(err) ?? [];
     const source = readFileSync(new URL('../../cli/run-program.ts', import.meta.url), 'utf8').split('\n');
     expect([code, source[Number(line) - 1]], err).toEqual([1, expect.stringContaining('terminal.out(')]);
   });
