@@ -6,8 +6,10 @@ import type { Call, CallKind } from '../../core/call.ts';
 import type { InputFeatures } from '../../core/estimate/features.ts';
 import type { Refusal } from '../../core/refusal.ts';
 import type { Usage } from '../../core/usage.ts';
+import type { Steps } from '../../runtime/slices.ts';
 import type { DenialForm } from '../../wire/clients.ts';
 import type { Splice } from './body-splice.ts';
+import type { JsonScan } from './json-scan.ts';
 import type { OutputField } from './output-field.ts';
 import type { ToolDialect } from './tool-calls/tool-dialect.ts';
 import type { TurnDialect } from './turns/turn-dialect.ts';
@@ -67,6 +69,8 @@ export type RequestFacts = {
   readonly background: boolean;
   /** The very bytes received. */
   readonly body: Buffer;
+  /** Start and end of each item of its history in the decoded body, or of the one text that stands for them. Absent: not noted. */
+  readonly itemBounds?: readonly number[];
   /** What makes the body ask for usage in its stream; absent where the provider reports it anyway. */
   readonly usageSplice?: Splice | undefined;
   /** It names something at the provider that no other model can use. */
@@ -157,6 +161,8 @@ export type AnswerContext = {
 export interface Endpoint {
   /** Never throws. */
   parseRequest(body: Buffer): ParsedRequest;
+  /** The same in steps, from a new scan of the body. Absent where bodies are not JSON. */
+  parseInSteps?(scan: JsonScan): Steps<ParsedRequest>;
   createUsageReader(asked: Asked, head: AnswerHead): UsageReader;
   /** Absent where its answers have no tool calls. */
   readonly tools?: ToolDialect;
