@@ -1,7 +1,7 @@
 // Loads the files of the bundle with the code that V8 compiled for them in the build. Node's own cache has only what a file compiles
 // before it runs, and so none of its functions.
 
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { closeSync, existsSync, fstatSync, openSync, readSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { Script } from 'node:vm';
 
@@ -39,14 +39,28 @@ export function createBundleLoader(folder: string): (id: string) => unknown {
 
 function compile(folder: string, name: string, unsaved: Map<string, Script>): Script {
   const [filename, codeFile] = [`${folder}/${name}`, `${folder}/${COMPILED_FOLDER}/${name}.code`];
-  const cachedData = existsSync(codeFile) ? readFileSync(codeFile) : undefined;
   // The build leaves no character beyond ASCII.
-  const script = new Script(readFileSync(filename, 'latin1'), {
-    filename,
-    ...(cachedData && { cachedData }),
-  });
-  if (cachedData === undefined) unsaved.set(codeFile, script);
+  const source = withBytesOf(filename, (bytes) => bytes.toString('latin1'));
+  if (existsSync(codeFile))
+    return withBytesOf(codeFile, (cachedData) => new Script(source, { filename, cachedData }));
+  const script = new Script(source, { filename });
+  unsaved.set(codeFile, script);
   return script;
+}
+
+/** The bytes are gone when `use` returns. A resizable buffer gives its pages back to the system, where malloc would keep them. */
+function withBytesOf<T>(file: string, use: (bytes: Buffer) => T): T {
+  const descriptor = openSync(file, 'r');
+  const { size } = fstatSync(descriptor);
+  const memory = new ArrayBuffer(size, { maxByteLength: size });
+  try {
+    const bytes = Buffer.from(memory, 0, size);
+    if (readSync(descriptor, bytes) !== size) throw new Error(`${file} has changed while it was read`);
+    return use(bytes);
+  } finally {
+    closeSync(descriptor);
+    memory.resize(0);
+  }
 }
 
 function save(unsaved: ReadonlyMap<string, Script>): void {
