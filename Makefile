@@ -191,6 +191,10 @@ bench-runaways: build-bench ## kinds of runaways with the calls and dollars that
 bench-cluster: build-bench etcd ## what it costs on a Kubernetes cluster
 	$(NODE) bench/main.ts cluster
 
+.PHONY: soak
+soak: build ## a day of traffic, with aborts and errors: does a sidecar leak or miscount? CALLS=300000: fewer than 5 million; needs Linux
+	@$(NODE) bench/soak/main.ts
+
 # Each `.installed` lists the versions, for the table.
 .cache/proof/litellm/.installed: bench/proof/litellm/requirements.txt
 	python3 -m venv --clear $(@D)

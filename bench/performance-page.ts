@@ -70,6 +70,27 @@ in short slices that alternate. A ratio is Flyball's figure divided by the other
 - A control plane is one replica on core 0 with an etcd beside the load.
 - \`load\` is how busy the machine was: above 2, times and rates say little, and CPU more.
 
+## The long run
+
+\`make soak\` sends 5 million calls through one \`flyball run\`, 32 at once; \`CALLS=300000\` sends fewer. It needs Linux.
+One call in ten goes wrong on purpose. Users and sessions keep changing, and the rules for runaways are on.
+
+| calls | kinds |
+|---|---|
+| answered | plain, streamed, in chunks, prompts up to 1 MB, the last of a connection, after a hold |
+| denied | forbidden, after a hold; malformed heads, chunks and JSON, unknown routes |
+| left by the caller | in the head, in the body, at once, while held, before the answer, in the stream |
+| failed at the upstream | 429, 500, a reset, an answer that is not HTTP, a broken stream |
+
+It exits with 1, and names the cause, where:
+
+- a caller gets another answer than its kind should, or none for a minute;
+- the sidecar's calls, tokens or denials differ from those that the upstream and the callers have counted;
+- at the end a gauge of something open is not zero, or the upstream still has a call;
+- more sockets are open at the end than after the first fifth of the calls, or over 8 more files;
+- resident memory grows by over 16 MiB after the warm-up: the first fifth, and at least 200,000 calls. The medians of the first and the last
+  quarter of the rest are compared. Below 300,000 calls memory is not judged.
+
 ## Against the targets
 
 What a row that says no means, and why it stays: [ADR 22](adr/0022-an-http-path-of-our-own.md), for gRPC

@@ -64,7 +64,8 @@ export class RawClient {
   }
 }
 
-function isComplete(seen: string): boolean {
+/** Is this a whole answer, with a length or in chunks? */
+export function isComplete(seen: string): boolean {
   const headEnd = seen.indexOf(HEAD_END);
   if (headEnd < 0) return false;
   const length = /\r\ncontent-length: *(\d+)/i.exec(seen.slice(0, headEnd))?.[1];

@@ -92,8 +92,11 @@ function start(
   settings: readonly string[],
   variable: string,
 ): Promise<PinnedProcess> {
-  const usual = ['--port', '0', '--health-port', '0', '--summary', 'none'];
+  const usual = ['--port', '0', '--summary', 'none'];
   // `cat` lives until its standard input, which is ours, ends.
   const command = ['--', 'sh', '-c', `echo "$${variable}"; exec cat`];
-  return startPinned(SUBJECT_CORE, [FLYBALL, 'run', ...usual, ...settings, ...command], env);
+  return startPinned(SUBJECT_CORE, [FLYBALL, 'run', ...usual, ...settings, ...command], {
+    FLYBALL_HEALTH_PORT: '0',
+    ...env,
+  });
 }

@@ -1,0 +1,145 @@
+// The verdict on a long run: what the sidecar says of itself against the upstream's meter and the callers, and whether it has grown.
+
+import { median } from '../percentile.ts';
+import { CALL_KINDS, type KindName, METERED_MODELS, UNCERTAIN_UPSTREAM } from './call-kinds.ts';
+import type { Behaviour, Meter } from './metered-upstream.ts';
+
+const MIB = 1_024 * 1_024;
+
+/** The heap grows in steps of about this size, also where nothing leaks. */
+const MAX_GROWTH_BYTES = 16 * MIB;
+
+/** The files of the usage history are opened at its first write, which may come after the warm-up. */
+const LATE_FILES = 8;
+
+/** Gauges that say something else than what is open. Every other one must be zero, also one that is added later. */
+const STANDING_GAUGES =
+  /^flyball_(buckets|policy_revision|priority_weight|limit_used_ratio|process_resident_memory_bytes|event_loop_delay_seconds)$/;
+
+/** Open file descriptors. */
+export type Descriptors = { readonly sockets: number; readonly others: number };
+
+/** What is known when no call is open any more. */
+export type Books = {
+  /** The text of /metrics. */
+  readonly metrics: string;
+  readonly meter: Meter;
+  readonly played: Readonly<Partial<Record<KindName, number>>>;
+  /** Of the sidecar without connections: after the warm-up, and now. */
+  readonly warm: Descriptors;
+  readonly last: Descriptors;
+};
+
+/** One thing, as the sidecar has counted it and as somebody else has. */
+export type Count = { readonly what: string; readonly sidecar: number; readonly other: number };
+
+/** A sentence for each thing that is wrong. */
+export function judgeBooks(books: Books): readonly string[] {
+  const { metrics, meter, warm, last } = books;
+  const uncertain = sumOf(metrics, 'flyball_calls_total', { upstream: UNCERTAIN_UPSTREAM });
+  return [
+    ...openGauges(metrics).map((line) => `a gauge is not zero: ${line}`),
+    ...toCounts(books)
+      .filter(({ sidecar, other }) => sidecar !== other)
+      .map(({ what, sidecar, other }) => `${what}: the sidecar has counted ${sidecar} of ${other}`),
+    uncertain < meter.uncertainCalls &&
+      `${meter.uncertainCalls} calls that were left early reached the upstream, and the sidecar has counted ${uncertain}`,
+    meter.openCalls > 0 && `${meter.openCalls} calls are still open at the upstream`,
+    last.sockets > warm.sockets && `open sockets have grown from ${warm.sockets} to ${last.sockets}`,
+    last.others > warm.others + LATE_FILES && `open files have grown from ${warm.others} to ${last.others}`,
+  ].filter((finding) => finding !== false);
+}
+
+/** Resident MiB after the warm-up and at the end: the medians of the first and the last quarter of the samples since the warm-up. */
+export function toLevelsMib(residentBytes: readonly number[]): {
+  readonly warm: number;
+  readonly last: number;
+} {
+  const quarter = Math.ceil(residentBytes.length / 4);
+  return {
+    warm: median(residentBytes.slice(0, quarter)) / MIB,
+    last: median(residentBytes.slice(-quarter)) / MIB,
+  };
+}
+
+/** A sentence if memory has grown after the warm-up. */
+export function judgeMemory(residentBytes: readonly number[]): readonly string[] {
+  const { warm, last } = toLevelsMib(residentBytes);
+  if ((last - warm) * MIB <= MAX_GROWTH_BYTES) return [];
+  return [
+    `resident memory has grown from ${warm.toFixed(0)} MiB after the warm-up to ${last.toFixed(0)} MiB`,
+  ];
+}
+
+/** Everything that two sides have counted. */
+export function toCounts({ metrics, meter, played }: Books): readonly Count[] {
+  const count = (what: string, sidecar: number, other: number): Count => ({ what, sidecar, other });
+  const calls = (outcome: string, status: string): number =>
+    sumOf(metrics, 'flyball_calls_total', { upstream: 'openai', outcome, status });
+  const decisions = (labels: Labels): number => sumOf(metrics, 'flyball_decisions_total', labels);
+  const tokens = (direction: string): number =>
+    sum(METERED_MODELS.map((model) => sumOf(metrics, 'flyball_tokens_total', { model, direction })));
+  const metered = (...behaviours: Behaviour[]): number =>
+    sum(behaviours.map((each) => meter.calls[each] ?? 0));
+  const got = (status: string): number =>
+    // `entries` forgets the type of the keys.
+    sum(
+      Object.entries(played).map(([name, times]) =>
+        CALL_KINDS[name as KindName].expected === status ? times : 0,
+      ),
+    );
+  return [
+    count('complete answers of the upstream', calls('ok', '2xx'), metered('complete', 'late', 'stream')),
+    count('complete answers that callers got', calls('ok', '2xx'), got('200')),
+    count('input tokens', tokens('input'), meter.inputTokens),
+    count('output tokens', tokens('output'), meter.outputTokens),
+    count('429 of the upstream', calls('ok', '4xx'), metered('429')),
+    count('500 of the upstream', calls('ok', '5xx'), metered('500')),
+    count('failures before an answer', calls('failed', '5xx'), metered('reset', 'not-http')),
+    count('broken streams', calls('failed', '2xx'), metered('broken-stream')),
+    count('calls left before their answer', calls('aborted', 'none'), metered('silent')),
+    count('calls left in their stream', calls('aborted', '2xx'), metered('stalled-stream')),
+    count('forbidden calls', decisions({ class: 'FORBIDDEN' }), got('403')),
+    count(
+      'calls denied after a hold',
+      decisions({ limit: 'short-hold', outcome: 'deny' }),
+      played['held, then denied'] ?? 0,
+    ),
+    count('malformed requests', sumOf(metrics, 'flyball_bad_input_total', {}), got('400')),
+    count(
+      'ends of allowed calls',
+      sumOf(metrics, 'flyball_calls_total', {}),
+      decisions({ outcome: 'allow' }) + decisions({ outcome: 'hold' }),
+    ),
+  ];
+}
+
+type Labels = Readonly<Record<string, string>>;
+
+function openGauges(metrics: string): readonly string[] {
+  return [...metrics.matchAll(/^# TYPE (\S+) gauge$/gm)]
+    .flatMap(([, name = '']) => (STANDING_GAUGES.test(name) ? [] : linesOf(metrics, name)))
+    .filter((line) => valueIn(line) !== 0);
+}
+
+/** Of the samples of a metric that have these labels. */
+function sumOf(metrics: string, name: string, labels: Labels): number {
+  const pairs = Object.entries(labels).map(([label, value]) => `${label}="${value}"`);
+  return sum(
+    linesOf(metrics, name)
+      .filter((line) => pairs.every((pair) => line.includes(pair)))
+      .map(valueIn),
+  );
+}
+
+function linesOf(metrics: string, name: string): readonly string[] {
+  return metrics.match(new RegExp(`^${name}[{ ].*`, 'gm')) ?? [];
+}
+
+function valueIn(line: string): number {
+  return Number(line.slice(line.lastIndexOf(' ')));
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}

@@ -1,0 +1,114 @@
+// The upstream of the long run, and its meter: what arrived and how it was answered, counted without the sidecar.
+
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+
+/** What a request asks of the upstream, in its header `x-answer`. */
+export type Behaviour =
+  | 'complete'
+  | 'late'
+  | 'stream'
+  | '429'
+  | '500'
+  | 'reset'
+  | 'not-http'
+  | 'broken-stream'
+  | 'stalled-stream'
+  | 'silent';
+
+/** Calls that may be left before they arrive go below this path, and are counted apart. */
+export const UNCERTAIN_PATH = '/uncertain';
+
+const LATE_MS = 2;
+const WORDS = 'data: {"choices":[{"index":0,"delta":{"content":"Größe "}}]}\n\n'.repeat(4);
+const JSON_TYPE = { 'content-type': 'application/json' };
+const STREAM_TYPE = { 'content-type': 'text/event-stream' };
+
+export type Meter = {
+  /** Calls by what they asked for. */
+  readonly calls: Partial<Record<Behaviour, number>>;
+  uncertainCalls: number;
+  openCalls: number;
+  /** As reported in complete answers. */
+  inputTokens: number;
+  outputTokens: number;
+};
+
+export class MeteredUpstream {
+  readonly meter: Meter = { calls: {}, uncertainCalls: 0, openCalls: 0, inputTokens: 0, outputTokens: 0 };
+  readonly #server = createServer({ noDelay: true, keepAliveTimeout: 60_000 }, (request, response) =>
+    this.#serve(request, response),
+  );
+  readonly #awaited = new Map<string, () => void>();
+
+  /** Resolves with its origin. */
+  async listen(): Promise<string> {
+    await once(this.#server.listen(0, '127.0.0.1'), 'listening');
+    // A server on a port has an address with a port.
+    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+  }
+
+  /** Resolves when a silent call has arrived with this number in its header `x-call`. */
+  arrival(number: number): Promise<void> {
+    return new Promise((resolve) => this.#awaited.set(String(number), resolve));
+  }
+
+  closeIdleConnections(): void {
+    this.#server.closeIdleConnections();
+  }
+
+  close(): void {
+    this.#server.close().closeAllConnections();
+  }
+
+  #serve(request: IncomingMessage, response: ServerResponse): void {
+    const { meter } = this;
+    // Only the callers of the long run know the port.
+    const behaviour = request.headers['x-answer'] as Behaviour;
+    if (request.url?.startsWith(UNCERTAIN_PATH)) meter.uncertainCalls += 1;
+    else meter.calls[behaviour] = (meter.calls[behaviour] ?? 0) + 1;
+    meter.openCalls += 1;
+    response.on('close', () => {
+      meter.openCalls -= 1;
+    });
+    request.resume().on('end', () => this.#answer(behaviour, String(request.headers['x-call']), response));
+  }
+
+  #answer(behaviour: Behaviour, number: string, response: ServerResponse): unknown {
+    switch (behaviour) {
+      case 'complete':
+        return response.writeHead(200, JSON_TYPE).end(`{"choices":[],${this.#bill()}}`);
+      case 'late':
+        return setTimeout(() => this.#answer('complete', number, response), LATE_MS);
+      case 'stream':
+        response.writeHead(200, STREAM_TYPE).write(WORDS);
+        return setImmediate(() =>
+          response.end(`${WORDS}data: {"choices":[],${this.#bill()}}\n\ndata: [DONE]\n\n`),
+        );
+      case '429':
+      case '500':
+        return response.writeHead(Number(behaviour), JSON_TYPE).end('{"error":{"message":"not now"}}');
+      case 'reset':
+        return response.socket?.resetAndDestroy();
+      case 'not-http':
+        return response.socket?.end('SSH-2.0\r\n\r\n');
+      case 'broken-stream':
+        return response.writeHead(200, STREAM_TYPE).write(WORDS, () => response.destroy());
+      case 'stalled-stream':
+        return response.writeHead(200, STREAM_TYPE).write(WORDS);
+      case 'silent':
+        this.#awaited.get(number)?.();
+        return this.#awaited.delete(number);
+    }
+  }
+
+  /** The field `usage`, with amounts that no estimate meets. */
+  #bill(): string {
+    const { meter } = this;
+    const [input, output] = [100 + (meter.inputTokens % 397), 1 + (meter.outputTokens % 89)];
+    meter.inputTokens += input;
+    meter.outputTokens += output;
+    return `"usage":{"prompt_tokens":${input},"completion_tokens":${output},"total_tokens":${input + output}}`;
+  }
+}

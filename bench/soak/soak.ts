@@ -1,0 +1,111 @@
+// One long run: `flyball run` between the callers of traffic.ts and an upstream with a meter.
+
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { setTimeout as pause } from 'node:timers/promises';
+import { startFlyball } from '../peers/flyball.ts';
+import { withoutProxies } from '../peers/peer.ts';
+import type { PinnedProcess } from '../pinned-process.ts';
+import { newPort } from '../proof/ports.ts';
+import { type Books, type Descriptors, judgeBooks } from './judge.ts';
+import { MeteredUpstream, UNCERTAIN_PATH } from './metered-upstream.ts';
+import { Traffic } from './traffic.ts';
+
+/** Memory is read after each part of a run. */
+const PARTS = 50;
+const WARM_UP_PARTS = PARTS / 5;
+
+/** However short the run: the bounded tables are full, and the heap has found its size, after about 160,000 calls. */
+const MEMORY_WARM_UP_CALLS = 200_000;
+
+/** A shorter run has too little left after that. */
+export const MIN_CALLS_FOR_MEMORY = 300_000;
+
+/** How long the sidecar gets to notice that the last callers have left. */
+const SETTLE_MS = 10_000;
+const POLL_MS = 50;
+
+export type SoakResult = {
+  readonly books: Books;
+  /** After each part since the warm-up. */
+  readonly residentBytes: readonly number[];
+};
+
+/** Told after each part. */
+export type Progress = (calls: number, residentBytes: number) => void;
+
+/** Rejects where a call ends otherwise than its kind should. */
+export async function soak(calls: number, onProgress?: Progress): Promise<SoakResult> {
+  const upstream = new MeteredUpstream();
+  const origin = await upstream.listen();
+  const healthPort = await newPort();
+  const env = {
+    ...withoutProxies(process.env),
+    ANTHROPIC_BASE_URL: origin + UNCERTAIN_PATH,
+    FLYBALL_HEALTH_PORT: String(healthPort),
+  };
+  let flyball: PinnedProcess | undefined;
+  try {
+    flyball = await startFlyball(
+      `${origin}/v1`,
+      env,
+      readFileSync(new URL('policy.yaml', import.meta.url), 'utf8'),
+    );
+    return await play({ flyball, upstream, healthPort }, calls, onProgress);
+  } finally {
+    await flyball?.stop();
+    upstream.close();
+  }
+}
+
+type Stage = {
+  readonly flyball: PinnedProcess;
+  readonly upstream: MeteredUpstream;
+  readonly healthPort: number;
+};
+
+async function play(
+  { flyball, upstream, healthPort }: Stage,
+  calls: number,
+  onProgress?: Progress,
+): Promise<SoakResult> {
+  const traffic = new Traffic(new URL(flyball.firstLine), upstream);
+  const readBooks = async (warm: Descriptors | undefined): Promise<Books> => {
+    upstream.closeIdleConnections();
+    await pause(POLL_MS);
+    const last = countDescriptors(flyball.pid);
+    const metrics = await scrape(healthPort);
+    return { metrics, meter: upstream.meter, played: traffic.played, warm: warm ?? last, last };
+  };
+  const readSettled = async (warm: Descriptors | undefined): Promise<Books> => {
+    const deadlineMs = performance.now() + SETTLE_MS;
+    for (;;) {
+      const books = await readBooks(warm);
+      if (judgeBooks(books).length === 0 || performance.now() > deadlineMs) return books;
+    }
+  };
+  const residentBytes: number[] = [];
+  let warm: Descriptors | undefined;
+  for (let part = 1; part <= PARTS; part++) {
+    const made = Math.round((calls * part) / PARTS);
+    await traffic.playUntil(made);
+    // As Prometheus would.
+    await scrape(healthPort);
+    if (part > WARM_UP_PARTS && made > MEMORY_WARM_UP_CALLS) residentBytes.push(flyball.residentBytes());
+    onProgress?.(made, flyball.residentBytes());
+    if (part === WARM_UP_PARTS) warm = (await readSettled(warm)).last;
+  }
+  return { books: await readSettled(warm), residentBytes };
+}
+
+function countDescriptors(pid: number): Descriptors {
+  const all = readdirSync(`/proc/${pid}/fd`).map((fd) =>
+    statSync(`/proc/${pid}/fd/${fd}`, { throwIfNoEntry: false }),
+  );
+  const sockets = all.filter((file) => file?.isSocket()).length;
+  return { sockets, others: all.length - sockets };
+}
+
+async function scrape(healthPort: number): Promise<string> {
+  // A kept connection would count among the descriptors.
+  return (await fetch(`http://127.0.0.1:${healthPort}/metrics`, { headers: { connection: 'close' } })).text();
+}
