@@ -112,7 +112,11 @@ export function createTracing(isSampled: Sampler, clock: Clock): CallTracing {
   return {
     ofRequest: (fields, { origin, isStdio }, mcp) => {
       const upstream = { origin, isStdio };
-      const header = readCaller((name) => fieldValue(fields, name));
+      const header = readCaller((name) => {
+        const value = fieldValue(fields, name);
+        // A span may wait long for its collector.
+        return value && detached(value);
+      });
       const message = mcp?.messages.length === 1 ? mcp.messages[0] : undefined;
       if (message === undefined) return begin(header, { upstream, mcpMethod: undefined });
       const mcpMethod = MCP_METHOD.test(message.method) ? message.method : '_OTHER';
