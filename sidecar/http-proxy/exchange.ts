@@ -27,11 +27,14 @@ import { forOtherBody, type RequestHeaders } from './header-pass.ts';
 import type { ProxyContext } from './http-proxy.ts';
 import { bodyTooLarge, tooMuchHeld } from './http-refusals.ts';
 import { InterruptibleResponse } from './interruptible-response.ts';
-import { cancelledBy, isListening, NO_EVENTS } from './mcp-ending.ts';
+import { type Cancellation, cancelledBy, isListening, NO_EVENTS } from './mcp-ending.ts';
 import { type ParsedBody, parseChanged, readParsedBody } from './parsed-body.ts';
 import { type MeteredRequest, NOT_READ, ProxiedRequest, type ReadRequest } from './proxied-request.ts';
 import type { FollowedCall, RedirectTarget } from './redirects.ts';
 import type { UpstreamTarget } from './target.ts';
+
+/** So many are kept for a request that is being read: the latest. */
+const MAX_EARLY_CANCELLATIONS = 64;
 
 export class Exchange implements OpenCall {
   place = 0;
@@ -49,6 +52,8 @@ export class Exchange implements OpenCall {
   #watched: JudgedCall | undefined;
   /** Undefined unless a policy watches for runaways, and a repeat of it can be known. */
   #repeated: RepeatedCall | undefined;
+  /** Those that overtook it; undefined unless it is being read as a request to a tool server. */
+  #earlyCancellations: Cancellation[] | undefined;
   /** Of a compressed body: it is kept both ways. */
   #decodedBytes = 0;
   /** Undefined unless its body counts among the held ones. */
@@ -127,7 +132,9 @@ export class Exchange implements OpenCall {
   }
 
   /** Ends it as if its caller had left, where its request is one of these. */
-  cancelIf(isCancelled: (request: ProxiedRequest) => boolean): void {
+  cancelIf(isCancelled: Cancellation): void {
+    const early = this.#earlyCancellations;
+    if (early !== undefined && early.push(isCancelled) > MAX_EARLY_CANCELLATIONS) early.shift();
     if (isCancelled(this.#request)) this.#endEarly('client-abort');
   }
 
@@ -211,8 +218,15 @@ export class Exchange implements OpenCall {
   #readTool(pathNames: readonly string[], isUnreadable: boolean): void {
     if (isUnreadable && this.#context.governor.seesModelTools)
       this.#context.warnOfUnreadModel(this.#request.upstream);
+    const early: Cancellation[] = [];
+    this.#earlyCancellations = early;
     this.#request.readTool(pathNames, ({ calls, body, refusal, answer }) => {
+      this.#earlyCancellations = undefined;
       if (this.#ended === undefined) return;
+      if (early.some((isCancelled) => isCancelled(this.#request))) {
+        sendAnswer(this.#request.messages.response, NO_EVENTS);
+        return;
+      }
       const isCancelled = cancelledBy(this.#request);
       if (isCancelled !== undefined) this.#context.cancel(isCancelled);
       if (refusal !== undefined) this.#deny(refusal);

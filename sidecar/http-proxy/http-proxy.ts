@@ -35,9 +35,9 @@ import { Exchange } from './exchange.ts';
 import { createHeaderRoles, type HeaderRoles } from './header-pass.ts';
 import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
 import { unknownRoute, upgradeNotForwarded } from './http-refusals.ts';
+import type { Cancellation } from './mcp-ending.ts';
 import { answerOwn, type OwnRoutes } from './own-routes.ts';
 import { answerPerson, type PersonRoutes } from './person-routes.ts';
-import type { ProxiedRequest } from './proxied-request.ts';
 import { Redirects } from './redirects.ts';
 import { stdioRouteOf } from './stdio-route.ts';
 import { type OwnTarget, parseTarget, type UpstreamTarget } from './target.ts';
@@ -65,7 +65,7 @@ export type ProxyContext = CallContext & {
   /** A tool server gets what looks like a model call, while a rule needs the answers of models. */
   warnOfUnreadModel(upstream: Upstream): void;
   /** Ends these open requests as if their callers had left. */
-  cancel(isCancelled: (request: ProxiedRequest) => boolean): void;
+  cancel(isCancelled: Cancellation): void;
 };
 
 export type HttpProxyOptions = Omit<
@@ -276,7 +276,7 @@ export class HttpProxy {
     this.#options.log.warn(UNREAD_MODEL, { upstream: upstream.name });
   }
 
-  #cancel(isCancelled: (request: ProxiedRequest) => boolean): void {
+  #cancel(isCancelled: Cancellation): void {
     // Held calls first: the end of another would give them its slot.
     const open = this.#open.all();
     for (const exchange of [...open.filter(({ isHeld }) => isHeld), ...open]) exchange.cancelIf(isCancelled);

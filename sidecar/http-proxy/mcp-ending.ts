@@ -8,20 +8,26 @@ import type { ProxiedRequest } from './proxied-request.ts';
 /** For such a request. A broken connection would end the whole session of some clients. */
 export const NO_EVENTS: Answer = { status: 200, headers: [['content-type', 'text/event-stream']], body: '' };
 
+/** Whether a request is one of those that a notice names. */
+export type Cancellation = (request: ProxiedRequest) => boolean;
+
 /**
  * Which requests this one cancels; undefined where it names none. Outside a session every client counts from the same id, and a
  * request in a batch shares its response with others: neither is cancelled.
  */
-export function cancelledBy(notice: ProxiedRequest): ((request: ProxiedRequest) => boolean) | undefined {
+export function cancelledBy(notice: ProxiedRequest): Cancellation | undefined {
   const notices = notice.mcp?.messages.filter(({ method }) => method === 'notifications/cancelled');
-  if (!notices?.length || sessionOf(notice) === undefined) return undefined;
+  const session = notices?.length ? sessionOf(notice) : undefined;
+  if (notices === undefined || session === undefined) return undefined;
+  // The notice may be large, and its cancellation is kept for a while.
+  const { upstream, agent } = notice;
   const ids = notices.flatMap(({ params }) => idOf({ id: params.requestId }) ?? []);
   return (request) =>
     request.mcp?.isBatch === false &&
     ids.some((id) => id === request.mcp?.messages[0]?.id) &&
-    request.upstream === notice.upstream &&
-    request.agent === notice.agent &&
-    sessionOf(request) === sessionOf(notice);
+    request.upstream === upstream &&
+    request.agent === agent &&
+    sessionOf(request) === session;
 }
 
 /** Whether it only waits for what the server may have to say one day. A resumed stream may bring the result of a call. */

@@ -266,6 +266,20 @@ describe('an MCP request that its client cancels, and whose connection stays', (
     expect(received.map(({ body }) => String(body))).toEqual([toolCall('first'), both]);
   });
 
+  it('is never sent where it was still being read', async () => {
+    await start(ONE_SLOT);
+    await handshake();
+    const client = connect(governed.sidecar.port);
+    const request = requestOf('POST /upstream/office/mcp', toolCall('first'), SESSION);
+    await client.send(request.subarray(0, -1));
+    await untilOpen(governed, 1);
+    await send('/mcp', cancel(1), SESSION);
+    await client.send(request.subarray(-1));
+    expect(await client.answer()).toMatchObject(EMPTY);
+    await untilNothingOpen(governed);
+    expect(received.map(({ body }) => String(body))).toEqual([cancel(1)]);
+  });
+
   it('frees its slot, and its stream ends well', async () => {
     const { client, response } = await startCall();
     response.writeHead(200, EVENTS).write(': hi\n\n');
