@@ -6,7 +6,7 @@ import { RandomIdGenerator } from '@opentelemetry/sdk-trace';
 import { isMap } from '../../core/policy/finding.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { CallTrace, CallTracing } from '../call/call-tracing.ts';
-import { type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
+import { detached, type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
 import type { McpBody } from '../protocol/mcp/message.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { Sampler } from './sampler.ts';
