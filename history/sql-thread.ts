@@ -56,7 +56,7 @@ export class SqlThread {
 
   #start(): Worker {
     const { Worker } = process.getBuiltinModule('node:worker_threads');
-    // As text, since the image has all code in one file, which is the whole program.
+    // As text: a file of the bundle has far more than the thread needs.
     const code = `(${serve})(${open}, ${transact})`;
     const worker = new Worker(code, { eval: true, execArgv: [], env: {}, workerData: this.#file });
     let message = 'it is closed';
