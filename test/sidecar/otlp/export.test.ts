@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
+import { SOURCE_LINES_ENDING } from '../../../cli/launcher/source-lines.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { exportOwnMetrics } from '../../../operator/kube/own-metrics.ts';
 import { createClock } from '../../../runtime/clock.ts';
@@ -22,9 +23,16 @@ import { PATIENT, ROOMY, setVariables, startTraced } from './traced.ts';
 
 /** Says at the end of `flyball run` whether it has loaded a module of OpenTelemetry. */
 const WATCH_MODULES = `
-  import { registerHooks } from 'node:module';
+  import { existsSync, readFileSync } from 'node:fs';
+  import vm from 'node:vm';
   let isLoaded = false;
-  registerHooks({ load: (url, context, next) => { isLoaded ||= url.includes('/@opentelemetry/'); return next(url, context); } });
+  vm.Script = class extends vm.Script {
+    constructor(source, options) {
+      super(source, options);
+      const sources = options.filename + '${SOURCE_LINES_ENDING}';
+      isLoaded ||= existsSync(sources) && readFileSync(sources, 'utf8').includes('/@opentelemetry/');
+    }
+  };
   if (process.argv.includes('run')) process.on('exit', () => console.log('loaded:', isLoaded));`;
 
 const AGENT = `
