@@ -9,7 +9,12 @@ import type { Image } from './oci-image.ts';
 /** How an image with this layer, above that of Node, starts. */
 export const APP_START: Pick<Image, 'command' | 'user'> = {
   // The flags are those of bin/flyball: docs/adr/0053-memory-and-start.md.
-  command: ['/usr/local/bin/node', '--max-semi-space-size=8', '--no-concurrent-recompilation', `/app/${MAIN}`],
+  command: [
+    '/usr/local/bin/node',
+    '--max-semi-space-size=8',
+    '--no-concurrent-recompilation',
+    `/app/${MAIN}`,
+  ],
   user: '65532:65532',
 };
 
