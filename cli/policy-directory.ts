@@ -107,7 +107,12 @@ async function toLoad(
   age: PolicyAge,
   parse: PolicyParser,
 ): Promise<PolicyLoad> {
-  return 'problem' in read
-    ? { kind: 'broken', problems: [fileProblem(path, read.problem)] }
-    : parse(read.files, age);
+  const broken = (problem: string): PolicyLoad => ({
+    kind: 'broken',
+    problems: [fileProblem(path, problem)],
+  });
+  if ('problem' in read) return broken(read.problem);
+  return parse(read.files, age).catch((error: unknown) =>
+    broken(`cannot be parsed: ${error instanceof Error ? error.message : 'unknown error'}`),
+  );
 }

@@ -22,7 +22,7 @@ import { type ConfirmationSetting, chooseConfirmation, describeCode } from './co
 import { allUpstreams } from './environment.ts';
 import { createPolicyDirectory } from './policy-directory.ts';
 import { announcePolicies } from './policy-notes.ts';
-import { parseInOwnProcess } from './policy-process/own-process.ts';
+import { createProcessParser } from './policy-process/own-process.ts';
 import { NO_STATE, userStateFolder } from './state-folder.ts';
 import { describeStop, describeTarget } from './stop/stop-words.ts';
 import { writerOf } from './terminal-writer.ts';
@@ -116,7 +116,7 @@ function toParts(
     version,
     source:
       settings.control === undefined
-        ? createPolicyDirectory(settings.policies ?? '', parseInOwnProcess)
+        ? createPolicyDirectory(settings.policies ?? '', createProcessParser())
         : undefined,
     workload,
     log: createLog({

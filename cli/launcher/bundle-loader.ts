@@ -1,9 +1,10 @@
 // Loads the files of the bundle with the code that V8 compiled for them in the build. Node's own cache has only what a file compiles
 // before it runs, and so none of its functions.
 
-import { closeSync, existsSync, fstatSync, openSync, readSync, writeFileSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, readSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { Script } from 'node:vm';
+import { pinBuild } from './build-id.ts';
 
 /** Each file is a CommonJS module between these. */
 export const WRAPPER = { start: '(function (exports, require, module, __filename, __dirname) {', end: '})' };
@@ -15,10 +16,11 @@ type Module = { exports: unknown };
 
 /**
  * A `require` for the bundle in `folder`: `./NAME` is a file of it, all else is left to Node. Where COMPILED_FOLDER is there and lacks
- * the code of a file, this process saves it at its end.
+ * the code of a file, this process saves it at its end. It throws at a file of another build than the first.
  */
 export function createBundleLoader(folder: string): (id: string) => unknown {
   const ofNode = createRequire(`${folder}/`);
+  const checkBuild = pinBuild(folder);
   const modules = new Map<string, Module>();
   const unsaved = new Map<string, Script>();
   process.once('exit', () => save(unsaved));
@@ -26,6 +28,7 @@ export function createBundleLoader(folder: string): (id: string) => unknown {
     if (!id.startsWith('./')) return ofNode(id);
     const known = modules.get(id);
     if (known !== undefined) return known.exports;
+    checkBuild();
     const module: Module = { exports: {} };
     const name = id.slice('./'.length);
     const run = compile(folder, name, unsaved).runInThisContext();
@@ -41,11 +44,13 @@ function compile(folder: string, name: string, unsaved: Map<string, Script>): Sc
   const [filename, codeFile] = [`${folder}/${name}`, `${folder}/${COMPILED_FOLDER}/${name}.code`];
   // The build leaves no character beyond ASCII.
   const source = withBytesOf(filename, (bytes) => bytes.toString('latin1'));
-  if (existsSync(codeFile))
+  try {
     return withBytesOf(codeFile, (cachedData) => new Script(source, { filename, cachedData }));
-  const script = new Script(source, { filename });
-  unsaved.set(codeFile, script);
-  return script;
+  } catch {
+    const script = new Script(source, { filename });
+    unsaved.set(codeFile, script);
+    return script;
+  }
 }
 
 /** The bytes are gone when `use` returns. A resizable buffer gives its pages back to the system, where malloc would keep them. */

@@ -27,13 +27,15 @@ export function nameSourcesInStacks(folder: string): void {
     return source === undefined ? place : `${source}:${sourceLine}:${column}`;
   };
   const format = Error.prepareStackTrace;
-  Error.prepareStackTrace = (error, frames) => {
+  const prepare: typeof format = (error, frames) => {
     // A message may hold lines that look like frames: only files of real ones are read.
     const files = new Set(frames.map((frame) => frame.getFileName()));
     return String(format(error, frames)).replace(PLACE, (place, file: string, line: string) =>
       files.has(file) && file.startsWith(folder) ? toSource(place, file, line) : place,
     );
   };
+  // An assignment would throw under --frozen-intrinsics.
+  Reflect.set(Error, 'prepareStackTrace', prepare);
 }
 
 function readSourceLines(file: string): SourceLines | undefined {

@@ -11,7 +11,7 @@ import { SIDECAR_SETTINGS, type SidecarSettings } from '../../sidecar/settings.t
 import { askRaw } from '../ask.ts';
 import { type CommandGovernor, findGovernor } from '../command-governor.ts';
 import { createPolicyDirectory } from '../policy-directory.ts';
-import { parseInOwnProcess } from '../policy-process/own-process.ts';
+import { createProcessParser } from '../policy-process/own-process.ts';
 import { NO_STATE } from '../state-folder.ts';
 import type { McpInvocation } from './settings.ts';
 
@@ -53,7 +53,7 @@ export async function startOwnSidecar(
 
 /** None where the policies are not valid: the sidecar says why. */
 async function readRules(settings: SidecarSettings): Promise<PolicySet> {
-  const load = await createPolicyDirectory(settings.policies ?? '', parseInOwnProcess).load();
+  const load = await createPolicyDirectory(settings.policies ?? '', createProcessParser()).load();
   return planPolicySet(load.kind === 'loaded' ? load.policies : [], agentLabels(settings), 1);
 }
 

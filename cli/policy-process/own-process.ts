@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { deserialize } from 'node:v8';
 import type { PolicyAge } from '../../core/policy/parse.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
+import { pinBuild } from '../launcher/build-id.ts';
 import { type PolicyParser, parseInThisProcess } from '../policy-directory.ts';
 import type { PolicyFile } from '../policy-yaml.ts';
 
@@ -14,9 +15,23 @@ export type ParseWish = { readonly files: readonly PolicyFile[]; readonly age: P
 /** main.ts of this folder, as seen from the bundle. */
 const PROGRAM = join(import.meta.dirname, 'policy-process.js');
 
-/** Where no process can be started, or it is killed, this one does the work. */
-export const parseInOwnProcess: PolicyParser = (files, age) =>
-  ask({ files, age }).catch(() => parseInThisProcess(files, age));
+/** Where no process can be started, or it is killed, this one does the work from then on. */
+export function createProcessParser(): PolicyParser {
+  const checkBuild = pinBuild(import.meta.dirname);
+  let hasFailed = false;
+  return async (files, age) => {
+    if (hasFailed) return parseInThisProcess(files, age);
+    try {
+      const load = await ask({ files, age });
+      // Another version may make policies of another shape.
+      checkBuild();
+      return load;
+    } catch {
+      hasFailed = true;
+      return parseInThisProcess(files, age);
+    }
+  };
+}
 
 async function ask(wish: ParseWish): Promise<PolicyLoad> {
   const answer = await new Promise<Buffer>((resolve, reject) => {

@@ -18,8 +18,8 @@ const ENTRIES = {
   'policy-process': join(ROOT, 'cli/policy-process/main.ts'),
 };
 
-/** For rolldown's `build`: replaces `dist/bundle` under `root`. */
-export function programBundle(root: string): BuildOptions {
+/** For rolldown's `build`: replaces `folder`. */
+export function programBundle(folder: string): BuildOptions {
   return {
     ...{ cwd: ROOT, input: { ...ENTRIES, ...LATE_PACKAGES }, preserveEntrySignatures: 'allow-extension' },
     platform: 'node',
@@ -27,7 +27,7 @@ export function programBundle(root: string): BuildOptions {
     experimental: { attachDebugInfo: 'none' },
     output: {
       ...{
-        dir: join(root, MAIN, '..'),
+        dir: folder,
         cleanDir: true,
         entryFileNames: '[name].cjs',
         chunkFileNames: fileNameOf,
@@ -57,10 +57,10 @@ const COMMON_JS: Plugin = {
 };
 
 /** For rolldown's `build`, after that: the files that Node is started with. */
-export function launcherBundles(root: string): BuildOptions[] {
+export function launcherBundles(folder: string): BuildOptions[] {
   return Object.keys(ENTRIES).map((name) => ({
     ...{ input: { [name]: join(ROOT, 'cli/launcher/main.ts') }, platform: 'node', plugins: [COMMON_JS] },
-    output: { dir: join(root, MAIN, '..'), format: 'cjs', strict: true },
+    output: { dir: folder, format: 'cjs', strict: true },
   }));
 }
 

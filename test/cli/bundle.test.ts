@@ -1,12 +1,16 @@
 // What `make build` makes of the sources, as bin/flyball runs it.
 
 import { isAscii } from 'node:buffer';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { BUILD_ID_FILE } from '../../cli/launcher/build-id.ts';
 import { SOURCE_LINES_ENDING, type SourceLines } from '../../cli/launcher/source-lines.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { flyball, type Running, runWords, startFlyball } from './flyball.ts';
+
+const ROOT = join(import.meta.dirname, '../..');
 
 /** The environment in which Node runs `script` before the program. */
 function preloading(script: string): NodeJS.ProcessEnv {
@@ -106,5 +110,28 @@ describe('a sidecar at rest', () => {
     const policies = createFolder({ 'policy.yaml': limitOf('models: [a]') });
     const running = await startRun(policies, `process.execPath = '${policies.pathOf('gone')}';`);
     expect((await loadedBy(running)).packages).toContain('yaml');
+  });
+});
+
+describe('a sidecar whose installation is', () => {
+  it.each([
+    ['removed', (bundle: string) => rmSync(bundle, { recursive: true })],
+    ['replaced by another version', (bundle: string) => writeFileSync(join(bundle, BUILD_ID_FILE), 'other')],
+  ])('%s keeps its policies at an edit, and asks for a restart', async (_, change) => {
+    const copy = createFolder({ 'policy.yaml': limitOf('models: [a]') });
+    for (const name of ['bin/flyball', 'package.json', 'dist/bundle'])
+      cpSync(join(ROOT, name), copy.pathOf(name), { recursive: true });
+    symlinkSync(join(ROOT, 'node_modules'), copy.pathOf('node_modules'));
+    const words = runWords(copy.pathOf('policy.yaml'), [], ['sh', '-c', 'echo started; exec sleep 600']);
+    const running = startFlyball(words, { file: copy.pathOf('bin/flyball') });
+    onTestFinished(async () => {
+      running.process.kill();
+      await running.finished;
+      copy.remove();
+    });
+    await running.printed('started');
+    change(copy.pathOf('dist/bundle'));
+    copy.write('policy.yaml', limitOf('models: [b]'));
+    expect(await running.said('since this process started: restart it')).toContain('revision 1 stays');
   });
 });

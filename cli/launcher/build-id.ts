@@ -1,0 +1,24 @@
+// Which build a bundle is. Its files fit only each other, and an upgrade may replace them under a process that has not loaded all yet.
+
+import { readFileSync } from 'node:fs';
+
+/** In the folder of the bundle. */
+export const BUILD_ID_FILE = 'build-id';
+
+/** Returns a function that throws unless `folder` still holds the build that it holds now. */
+export function pinBuild(folder: string): () => void {
+  const pinned = readBuildId(folder);
+  return () => {
+    if (readBuildId(folder) !== pinned)
+      throw new Error("Flyball's own files have changed since this process started: restart it");
+  };
+}
+
+function readBuildId(folder: string): string | undefined {
+  try {
+    return readFileSync(`${folder}/${BUILD_ID_FILE}`, 'latin1');
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    throw error;
+  }
+}
