@@ -3,6 +3,7 @@
 
 import { rmSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
+import { isMainThread } from 'node:worker_threads';
 
 /** The longest turn of the event loop. */
 export type Block = {
@@ -37,7 +38,7 @@ function watch(socket: Socket): void {
 }
 
 const directory = process.env.FLYBALL_BENCH_LOOP_DIRECTORY;
-if (directory !== undefined) {
+if (directory !== undefined && isMainThread) {
   const path = `${directory}/${process.pid}`;
   rmSync(path, { force: true });
   createServer(watch).listen(path).unref();

@@ -88,8 +88,11 @@ It exits with 1, and names the cause, where:
 - the sidecar's calls, tokens or denials differ from those that the upstream and the callers have counted;
 - at the end a gauge of something open is not zero, or the upstream still has a call;
 - more sockets are open at the end than after the first fifth of the calls, or over 8 more files;
-- resident memory grows by over 16 MiB after the warm-up: the first fifth, and at least 200,000 calls. The medians of the first and the last
-  quarter of the rest are compared. Below 300,000 calls memory is not judged.
+- memory grows after the warm-up: live memory by over 8 MiB, or resident memory by over 64 MiB.
+
+Live memory is what remains of heap and buffers after a full collection, which the run forces 25 times. Resident memory swings by 50 MiB with the
+pace of the calls. The warm-up is the first fifth, and at least 60,000 calls; of the rest, the medians of the first and the last quarter are compared.
+Below 120,000 calls memory is not judged.
 
 ## Against the targets
 

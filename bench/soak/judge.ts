@@ -4,10 +4,8 @@ import { median } from '../percentile.ts';
 import { CALL_KINDS, type KindName, METERED_MODELS, UNCERTAIN_UPSTREAM } from './call-kinds.ts';
 import type { Behaviour, Meter } from './metered-upstream.ts';
 
-const MIB = 1_024 * 1_024;
-
-/** The heap grows in steps of about this size, also where nothing leaks. */
-const MAX_GROWTH_BYTES = 16 * MIB;
+/** Resident memory swings by 50 MiB where nothing leaks. It is judged for what is not in the heap. */
+const MAX_GROWTH_MIB = { live: 8, resident: 64 } as const;
 
 /** The files of the usage history are opened at its first write, which may come after the warm-up. */
 const LATE_FILES = 8;
@@ -50,25 +48,26 @@ export function judgeBooks(books: Books): readonly string[] {
   ].filter((finding) => finding !== false);
 }
 
-/** Resident MiB after the warm-up and at the end: the medians of the first and the last quarter of the samples since the warm-up. */
-export function toLevelsMib(residentBytes: readonly number[]): {
-  readonly warm: number;
-  readonly last: number;
-} {
-  const quarter = Math.ceil(residentBytes.length / 4);
-  return {
-    warm: median(residentBytes.slice(0, quarter)) / MIB,
-    last: median(residentBytes.slice(-quarter)) / MIB,
-  };
+/** MiB at one moment. `live` is what remains of heap and buffers after a full collection. */
+export type Memory = { readonly live: number; readonly resident: number };
+
+/** Of each kind of memory, the medians of the first and the last quarter of the samples since the warm-up. */
+export function toLevels(samples: readonly Memory[]) {
+  const quarter = Math.ceil(samples.length / 4);
+  return (['live', 'resident'] as const).map((kind) => {
+    const mib = samples.map((sample) => sample[kind]);
+    return { kind, warm: median(mib.slice(0, quarter)), last: median(mib.slice(-quarter)) };
+  });
 }
 
-/** A sentence if memory has grown after the warm-up. */
-export function judgeMemory(residentBytes: readonly number[]): readonly string[] {
-  const { warm, last } = toLevelsMib(residentBytes);
-  if ((last - warm) * MIB <= MAX_GROWTH_BYTES) return [];
-  return [
-    `resident memory has grown from ${warm.toFixed(0)} MiB after the warm-up to ${last.toFixed(0)} MiB`,
-  ];
+/** A sentence for each kind of memory that has grown after the warm-up. */
+export function judgeMemory(samples: readonly Memory[]): readonly string[] {
+  return toLevels(samples)
+    .filter(({ kind, warm, last }) => last - warm > MAX_GROWTH_MIB[kind])
+    .map(
+      ({ kind, warm, last }) =>
+        `${kind} memory has grown from ${warm.toFixed(0)} MiB after the warm-up to ${last.toFixed(0)} MiB`,
+    );
 }
 
 /** Everything that two sides have counted. */

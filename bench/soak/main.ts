@@ -2,7 +2,7 @@
 
 import { machineLine } from '../machine-line.ts';
 import { printTable } from '../report.ts';
-import { judgeBooks, judgeMemory, toCounts, toLevelsMib } from './judge.ts';
+import { judgeBooks, judgeMemory, type Memory, toCounts, toLevels } from './judge.ts';
 import { MIN_CALLS_FOR_MEMORY, type SoakResult, soak } from './soak.ts';
 import { DECK_CALLS } from './traffic.ts';
 
@@ -12,15 +12,15 @@ if (!Number.isSafeInteger(calls) || calls < DECK_CALLS) {
   process.exit(2);
 }
 
-function printProgress(made: number, residentBytes: number): void {
-  const seconds = (performance.now() / 1_000).toFixed(0);
+function printProgress(made: number, { live, resident }: Memory): void {
+  const cell = (value: number, width: number): string => value.toFixed(0).padStart(width);
   console.log(
-    `${String(made).padStart(9)} calls  ${seconds.padStart(5)} s  ${(residentBytes / 2 ** 20).toFixed(0).padStart(4)} MiB`,
+    `${cell(made, 9)} calls ${cell(performance.now() / 1_000, 5)} s ${cell(live, 5)} MiB live ${cell(resident, 5)} MiB resident`,
   );
 }
 
 /** Prints the figures, and returns what is wrong. */
-function report({ books, residentBytes }: SoakResult): readonly string[] {
+function report({ books, memory }: SoakResult): readonly string[] {
   printTable(
     ['', 'sidecar', 'meter or callers'],
     toCounts(books).map(({ what, sidecar, other }) => [what, String(sidecar), String(other)]),
@@ -31,9 +31,12 @@ function report({ books, residentBytes }: SoakResult): readonly string[] {
     console.log(`memory is not judged: that takes CALLS=${MIN_CALLS_FOR_MEMORY} or more`);
     return judgeBooks(books);
   }
-  const { warm, last } = toLevelsMib(residentBytes);
-  console.log(`resident memory: ${warm.toFixed(0)} MiB after the warm-up, ${last.toFixed(0)} MiB at the end`);
-  return [...judgeBooks(books), ...judgeMemory(residentBytes)];
+  for (const { kind, warm, last } of toLevels(memory)) {
+    console.log(
+      `${kind} memory: ${warm.toFixed(1)} MiB after the warm-up, ${last.toFixed(1)} MiB at the end`,
+    );
+  }
+  return [...judgeBooks(books), ...judgeMemory(memory)];
 }
 
 console.log(machineLine());

@@ -6,19 +6,22 @@ import { startFlyball } from '../peers/flyball.ts';
 import { withoutProxies } from '../peers/peer.ts';
 import type { PinnedProcess } from '../pinned-process.ts';
 import { newPort } from '../proof/ports.ts';
-import { type Books, type Descriptors, judgeBooks } from './judge.ts';
+import { type Books, type Descriptors, judgeBooks, type Memory } from './judge.ts';
+import { PROBE_VARIABLES, readLiveBytes } from './live-memory.ts';
 import { MeteredUpstream, UNCERTAIN_PATH } from './metered-upstream.ts';
 import { Traffic } from './traffic.ts';
 
 /** Memory is read after each part of a run. */
-const PARTS = 50;
+const PARTS = 25;
 const WARM_UP_PARTS = PARTS / 5;
 
-/** However short the run: the bounded tables are full, and the heap has found its size, after about 160,000 calls. */
-const MEMORY_WARM_UP_CALLS = 200_000;
+/** However short the run: by then the bounded tables are full. */
+const MEMORY_WARM_UP_CALLS = 60_000;
 
 /** A shorter run has too little left after that. */
-export const MIN_CALLS_FOR_MEMORY = 300_000;
+export const MIN_CALLS_FOR_MEMORY = 2 * MEMORY_WARM_UP_CALLS;
+
+const MIB = 1_024 * 1_024;
 
 /** How long the sidecar gets to notice that the last callers have left. */
 const SETTLE_MS = 10_000;
@@ -27,11 +30,11 @@ const POLL_MS = 50;
 export type SoakResult = {
   readonly books: Books;
   /** After each part since the warm-up. */
-  readonly residentBytes: readonly number[];
+  readonly memory: readonly Memory[];
 };
 
 /** Told after each part. */
-export type Progress = (calls: number, residentBytes: number) => void;
+export type Progress = (calls: number, memory: Memory) => void;
 
 /** Rejects where a call ends otherwise than its kind should. */
 export async function soak(calls: number, onProgress?: Progress): Promise<SoakResult> {
@@ -40,6 +43,7 @@ export async function soak(calls: number, onProgress?: Progress): Promise<SoakRe
   const healthPort = await newPort();
   const env = {
     ...withoutProxies(process.env),
+    ...PROBE_VARIABLES,
     ANTHROPIC_BASE_URL: origin + UNCERTAIN_PATH,
     FLYBALL_HEALTH_PORT: String(healthPort),
   };
@@ -83,18 +87,22 @@ async function play(
       if (judgeBooks(books).length === 0 || performance.now() > deadlineMs) return books;
     }
   };
-  const residentBytes: number[] = [];
+  const memory: Memory[] = [];
   let warm: Descriptors | undefined;
   for (let part = 1; part <= PARTS; part++) {
     const made = Math.round((calls * part) / PARTS);
     await traffic.playUntil(made);
     // As Prometheus would.
     await scrape(healthPort);
-    if (part > WARM_UP_PARTS && made > MEMORY_WARM_UP_CALLS) residentBytes.push(flyball.residentBytes());
-    onProgress?.(made, flyball.residentBytes());
+    const sample = {
+      resident: flyball.residentBytes() / MIB,
+      live: (await readLiveBytes(flyball.pid)) / MIB,
+    };
+    if (part > WARM_UP_PARTS && made > MEMORY_WARM_UP_CALLS) memory.push(sample);
+    onProgress?.(made, sample);
     if (part === WARM_UP_PARTS) warm = (await readSettled(warm)).last;
   }
-  return { books: await readSettled(warm), residentBytes };
+  return { books: await readSettled(warm), memory };
 }
 
 function countDescriptors(pid: number): Descriptors {

@@ -2,11 +2,9 @@
 
 import { beforeAll, describe, expect, it } from 'vitest';
 import { CALL_KINDS } from '../../bench/soak/call-kinds.ts';
-import { type Books, judgeBooks, judgeMemory, toCounts } from '../../bench/soak/judge.ts';
+import { type Books, judgeBooks, judgeMemory, type Memory, toCounts } from '../../bench/soak/judge.ts';
 import { soak } from '../../bench/soak/soak.ts';
 import { DECK_CALLS } from '../../bench/soak/traffic.ts';
-
-const MIB = 1_024 * 1_024;
 
 describe.runIf(process.platform === 'linux')('calls of every kind, with aborts and errors', () => {
   let books: Books;
@@ -35,17 +33,18 @@ describe.runIf(process.platform === 'linux')('calls of every kind, with aborts a
   });
 });
 
-describe('resident memory after the warm-up', () => {
-  const judge = (mibAt: (part: number) => number) =>
-    judgeMemory(Array.from({ length: 40 }, (_, part) => mibAt(part) * MIB));
+describe('memory after the warm-up', () => {
+  const judge = (at: (part: number) => Memory) =>
+    judgeMemory(Array.from({ length: 20 }, (_, part) => at(part)));
 
   it('may swing', () => {
-    expect(judge((part) => 100 + (part % 2) * 40)).toEqual([]);
+    expect(judge((part) => ({ live: part === 19 ? 60 : 30, resident: 150 + (part % 2) * 50 }))).toEqual([]);
   });
 
-  it('may not go on growing', () => {
-    expect(judge((part) => 100 + part)).toEqual([
-      'resident memory has grown from 104 MiB after the warm-up to 134 MiB',
+  it('may not go on growing, in the heap or outside it', () => {
+    expect(judge((part) => ({ live: 30 + part, resident: 150 + 5 * part }))).toEqual([
+      'live memory has grown from 32 MiB after the warm-up to 47 MiB',
+      'resident memory has grown from 160 MiB after the warm-up to 235 MiB',
     ]);
   });
 });
