@@ -6,7 +6,7 @@ import { RandomIdGenerator } from '@opentelemetry/sdk-trace';
 import { isMap } from '../../core/policy/finding.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { CallTrace, CallTracing } from '../call/call-tracing.ts';
-import { type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
+import { detached, type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
 import type { McpBody } from '../protocol/mcp/message.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { Sampler } from './sampler.ts';
@@ -112,7 +112,11 @@ export function createTracing(isSampled: Sampler, clock: Clock): CallTracing {
   return {
     ofRequest: (fields, { origin, isStdio }, mcp) => {
       const upstream = { origin, isStdio };
-      const header = readCaller((name) => fieldValue(fields, name));
+      const header = readCaller((name) => {
+        const value = fieldValue(fields, name);
+        // A span may wait long for its collector.
+        return value && detached(value);
+      });
       const message = mcp?.messages.length === 1 ? mcp.messages[0] : undefined;
       if (message === undefined) return begin(header, { upstream, mcpMethod: undefined });
       const mcpMethod = MCP_METHOD.test(message.method) ? message.method : '_OTHER';
