@@ -2,7 +2,7 @@
 
 import type { Socket } from 'node:net';
 import { type Fields, toFieldLines } from './fields.ts';
-import { joinBatch } from './write-batch.ts';
+import { flushBatch, writeInBatch } from './write-batch.ts';
 
 /** Up to here a copy into one string costs less than a write of several parts. */
 const MAX_COPIED_BYTES = 8 * 1_024;
@@ -36,10 +36,10 @@ export class MessageWriter {
     const after = isChunk ? `\r\n${ending}` : ending;
     this.#unsentHead = '';
     if (data.length <= MAX_COPIED_BYTES) {
-      joinBatch(socket);
-      socket.write(before + data.toString('latin1') + after, 'latin1', written);
+      writeInBatch(socket, before + data.toString('latin1') + after, written);
       return;
     }
+    flushBatch();
     socket.cork();
     if (before !== '') socket.write(before, 'latin1');
     socket.write(data, written);

@@ -7,7 +7,7 @@ import { type Fields, fieldValue, NO_FIELDS, toFieldLines } from './fields.ts';
 import { hasResponseBody, type RequestHead } from './head.ts';
 import { type IncomingBody, READ_AHEAD_BYTES } from './incoming-body.ts';
 import { MessageWriter } from './message-writer.ts';
-import { breakOff } from './write-batch.ts';
+import { breakOff, writeInBatch } from './write-batch.ts';
 
 /** The connection of a response. */
 export interface ResponseSink {
@@ -73,7 +73,7 @@ export class OutgoingResponse {
   inform(status: number, fields: Fields): void {
     const { socket } = this.#sink;
     if (socket.writable && !this.#hasBegun && !this.#request.isHttp10)
-      socket.write(`${toHeadLines(status, fields)}\r\n`, 'latin1');
+      writeInBatch(socket, `${toHeadLines(status, fields)}\r\n`);
   }
 
   /** To be called once; the head leaves with the first write. Of framing and connection, `fields` may say only a true content-length. */

@@ -12,6 +12,7 @@ import { MessageWriter } from './message-writer.ts';
 import { OutgoingResponse, type ResponseSink, toHeadLines } from './outgoing-response.ts';
 import type { Messages, RequestFault, RequestHandler, ServerBounds } from './request-handler.ts';
 import { takeOver } from './socket-reads.ts';
+import { flushBatch } from './write-batch.ts';
 
 /** Behind an early response so much of the request is dropped: a close with unread bytes is a reset, which may cost the response. */
 const MAX_DROPPED_BYTES = 8 * 1_024 * 1_024;
@@ -176,6 +177,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
   #close(): void {
     if (!this.#named.isOpen) return;
     this.#named.isOpen = false;
+    flushBatch();
     this.socket.destroySoon();
     this.#release();
   }

@@ -7,7 +7,7 @@ import { Worker } from 'node:worker_threads';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { listen } from '../../../runtime/listen.ts';
 import { ConnectionPool } from '../../../sidecar/http1/connection-pool.ts';
-import { breakOff, joinBatch } from '../../../sidecar/http1/write-batch.ts';
+import { breakOff, writeInBatch } from '../../../sidecar/http1/write-batch.ts';
 import { createAuthority } from '../../certificate.ts';
 import { POOL_OPTIONS, send } from './transfers.ts';
 
@@ -20,40 +20,57 @@ describe('of the writes of one turn', () => {
   });
   afterEach(() => void server.close());
 
-  /** Connections, each with all that its peer will receive. */
-  async function open(count: number): Promise<{ socket: Socket; received: Promise<string> }[]> {
+  async function open(count: number): Promise<{ socket: Socket; peer: Socket }[]> {
     const opened = [];
     while (opened.length < count) {
       const socket = connect(port, '127.0.0.1');
       onTestFinished(() => void socket.destroy());
       const [[peer]] = await Promise.all([once(server, 'connection'), once(socket, 'connect')]);
-      opened.push({ socket, received: text(peer) });
+      opened.push({ socket, peer });
     }
     return opened;
   }
 
-  function write(socket: Socket, piece: string): void {
-    joinBatch(socket);
-    socket.write(piece);
-  }
-
-  it('the first leaves at once, at most 16 wait, and none beyond the turn', async () => {
-    const sockets = (await open(20)).map(({ socket }) => socket);
-    const waiting = (): number => sockets.filter(({ writableLength }) => writableLength > 0).length;
-    const counts = sockets.map((socket) => {
-      write(socket, 'a');
-      return waiting();
-    });
-    expect([counts[0], Math.max(...counts)]).toEqual([0, 16]);
+  it('the first leaves at once, fewer than 16 wait, and none beyond the turn', async () => {
+    const opened = await open(20);
     await nextTurn();
-    expect(waiting()).toBe(0);
+    for (const { socket } of opened) writeInBatch(socket, 'a');
+    // What still waits is lost to a socket that is simply destroyed.
+    for (const at of [0, 16, 17]) opened[at]?.socket.destroy();
+    await nextTurn();
+    for (const { socket } of opened) socket.destroy();
+    const received = await Promise.all(opened.map(({ peer }) => text(peer)));
+    expect(received).toEqual(opened.map((_, at) => (at === 17 ? '' : 'a')));
   });
 
   it('none is lost or out of order when its connection is broken off', async () => {
     const opened = await open(2);
-    for (const piece of 'abc') for (const { socket } of opened) write(socket, piece);
+    for (const piece of 'abc') for (const { socket } of opened) writeInBatch(socket, piece);
     for (const { socket } of opened) breakOff(socket);
-    expect(await Promise.all(opened.map(({ received }) => received))).toEqual(['abc', 'abc']);
+    expect(await Promise.all(opened.map(({ peer }) => text(peer)))).toEqual(['abc', 'abc']);
+  });
+
+  it('those that the system does not take wait in their order, and are reported when they have left', async () => {
+    const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];
+    const pieces: string[] = [];
+    let reported = 0;
+    while (!socket.writableNeedDrain) {
+      pieces.push(`${pieces.length} `.repeat(1_000));
+      writeInBatch(socket, pieces.at(-1) ?? '', () => reported++);
+    }
+    await nextTurn();
+    expect(reported).toBeLessThan(pieces.length);
+    socket.end();
+    expect((await text(peer)) === pieces.join('')).toBe(true);
+    expect(reported).toBe(pieces.length);
+  });
+
+  it('one to a peer that has gone is an error of its socket', async () => {
+    const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];
+    peer.resetAndDestroy();
+    writeInBatch(socket, 'a');
+    const [error] = await once(socket, 'error');
+    expect(error.code).toMatch(/^(?:EPIPE|ECONNRESET)$/);
   });
 });
 
