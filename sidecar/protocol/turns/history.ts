@@ -6,8 +6,8 @@ import { parseJson } from '../http/json-body.ts';
 import { readFields } from '../json-fields.ts';
 import { STEP_BYTES } from '../json-outline.ts';
 import type { JsonScan } from '../json-scan.ts';
+import { takeValue } from '../json-value.ts';
 import { type Json, mapOf } from '../tool-calls/json.ts';
-import { LONG_STRING_BYTES, takeAbridged } from './abridged-item.ts';
 import type { Piece, TurnDialect } from './turn-dialect.ts';
 
 const OPEN_ARRAY = 0x5b;
@@ -36,20 +36,11 @@ export class History {
     return this.#bounds.length / 2;
   }
 
-  bytesAt(at: number): number {
-    return this.#endAt(at) - this.#startAt(at);
-  }
-
-  /** With long texts abridged. Undefined where the item is too long even then. */
-  *piecesAt(at: number): Steps<Piece[] | undefined> {
+  *piecesAt(at: number): Steps<Piece[]> {
     const known = this.#firstPieces[at];
     if (known !== undefined) return known;
-    const text =
-      this.bytesAt(at) < LONG_STRING_BYTES
-        ? this.#textAt(at)
-        : yield* takeAbridged(this.#scan.again(this.#startAt(at), this.#endAt(at)));
-    if (text === undefined) return undefined;
-    const pieces = this.#dialect.piecesOf(toItem(text));
+    const item = yield* takeItem(this.#scan.again(this.#startAt(at), this.#endAt(at)));
+    const pieces = this.#dialect.piecesOf(item);
     if (at < MAX_FIRST_ITEMS) this.#firstPieces[at] = pieces;
     if (this.needsPauses) yield;
     return pieces;
@@ -62,10 +53,6 @@ export class History {
       start: this.#startAt(last),
       end: this.#endAt(last),
     });
-  }
-
-  #textAt(at: number): string {
-    return this.#scan.bytes.toString('utf8', this.#startAt(at), this.#endAt(at));
   }
 
   #startAt(at: number): number {
@@ -100,7 +87,9 @@ function withNote(
 ): Buffer {
   const { note } = dialect;
   const item =
-    note.kind === 'added' ? note.toItem(text) : note.toItem(text, toItem(body.toString('utf8', start, end)));
+    note.kind === 'added'
+      ? note.toItem(text)
+      : note.toItem(text, toItem(parseJson(body.subarray(start, end))));
   if (item === undefined || dialect.barsNote?.(mapOf(parseJson(body)))) return body;
   const splice: Splice =
     note.kind === 'added'
@@ -110,11 +99,14 @@ function withNote(
 }
 
 /** Empty where a string in it is not valid. */
-function toItem(text: string): Json {
+function* takeItem(scan: JsonScan): Steps<Json> {
   try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === 'string' ? { role: 'user', content: value } : mapOf(value);
+    return toItem(yield* takeValue(scan));
   } catch {
     return {};
   }
+}
+
+function toItem(value: unknown): Json {
+  return typeof value === 'string' ? { role: 'user', content: value } : mapOf(value);
 }

@@ -57,12 +57,9 @@ function* lastTurn(history: History): Steps<{ answer: Piece[]; added: Piece[] }>
   const added: Piece[] = [];
   for (let at = length - 1; at >= 0; at -= 1) {
     const pieces = yield* history.piecesAt(at);
-    const isAnswer = pieces?.some(({ kind }) => kind === 'call' || kind === 'answer');
+    const isAnswer = pieces.some(({ kind }) => kind === 'call' || kind === 'answer');
     if (!isAnswer && answer.length > 0) break;
-    if (
-      pieces === undefined ||
-      Math.max(length - at, answer.length + added.length + pieces.length) > MAX_PIECES
-    )
+    if (Math.max(length - at, answer.length + added.length + pieces.length) > MAX_PIECES)
       return { answer: [], added: [] };
     (isAnswer ? answer : added).unshift(...pieces);
   }
@@ -106,7 +103,6 @@ function newsOf(piece: Piece, callOf: (id: string) => number): News[] {
 function* openingOf(history: History): Steps<number> {
   for (let at = 0; at < Math.min(history.length, MAX_FIRST_ITEMS); at += 1) {
     const pieces = yield* history.piecesAt(at);
-    if (pieces === undefined) return mix(SEED, history.bytesAt(at));
     const opening = pieces.reduce(withTextsOfUser, undefined);
     if (opening !== undefined) return opening;
   }

@@ -1,10 +1,12 @@
 import { describe, expect, it } from 'vitest';
+import { atOnce } from '../../../runtime/slices.ts';
 import { turns as anthropic } from '../../../sidecar/protocol/anthropic/messages/turns.ts';
 import { turns as gemini } from '../../../sidecar/protocol/gemini/generate/turns.ts';
 import { STEP_BYTES } from '../../../sidecar/protocol/json-outline.ts';
 import { turns as chat } from '../../../sidecar/protocol/openai/chat/turns.ts';
 import { turns as responses } from '../../../sidecar/protocol/openai/responses/turns.ts';
-import { readTurn, readTurnInSteps } from '../../../sidecar/protocol/turns/turn-reader.ts';
+import type { TurnDialect } from '../../../sidecar/protocol/turns/turn-dialect.ts';
+import { readTurnInSteps } from '../../../sidecar/protocol/turns/turn-reader.ts';
 import { historyOf, POLL, type Step } from '../runaways/loops.ts';
 import { outlined } from './outlined.ts';
 
@@ -12,6 +14,8 @@ const DIALECTS = { anthropic, chat, responses, gemini };
 const HALF = 'A "line" of 蒸\\\n'.repeat(20_000);
 const long = (middle: string, end = ''): string => HALF + middle + HALF + end;
 const toBody = (request: object): Buffer => Buffer.from(JSON.stringify(request));
+const stepsOf = (request: object, dialect: TurnDialect) =>
+  readTurnInSteps(outlined(toBody(request), STEP_BYTES), dialect);
 
 describe.each([
   'anthropic',
@@ -20,7 +24,7 @@ describe.each([
   'gemini',
 ] as const)('with long texts in a history of %s', (api) => {
   const read = (step: Partial<Step>, task?: string) =>
-    readTurn(toBody(historyOf(api, [{ ...POLL, ...step }], task)), DIALECTS[api]);
+    atOnce(stepsOf(historyOf(api, [{ ...POLL, ...step }], task), DIALECTS[api]));
 
   it('first messages and arguments differ by one letter in their middle', () => {
     const [a, again, b] = ['a', 'a', 'b'].map((letter) =>
@@ -39,6 +43,11 @@ describe.each([
     expect(printOf(long('ab'))).not.toBe(printOf(long('a')));
   });
 
+  it('results with equal ends differ by any difference in length', () => {
+    const printOf = (length: number) => read({ result: 'x'.repeat(length) })?.news[0]?.result;
+    expect(printOf(100_000 + STEP_BYTES)).not.toBe(printOf(100_000));
+  });
+
   it('a note leaves them whole', () => {
     expect(String(read({ result: long('middle') })?.withNote('note'))).toContain(
       JSON.stringify(long('middle')).slice(1, -1),
@@ -46,16 +55,23 @@ describe.each([
   });
 
   it('they are read with pauses', () => {
-    const body = toBody(historyOf(api, [{ ...POLL, result: long('') }]));
-    const pauses = Array.from(readTurnInSteps(outlined(body, STEP_BYTES), DIALECTS[api])).length;
-    expect(pauses).toBeGreaterThan(body.length / STEP_BYTES / 2);
+    const request = historyOf(api, [{ ...POLL, result: long('') }]);
+    const pauses = Array.from(stepsOf(request, DIALECTS[api])).length;
+    expect(pauses).toBeGreaterThan(toBody(request).length / STEP_BYTES / 2);
   });
 });
 
-it.each([
-  ['bytes', Array(20).fill({ type: 'text', text: 'x'.repeat(30_000) })],
-  ['values', Array(40_000).fill({})],
-])('a turn with too many %s in one item adds nothing', (_, content) => {
-  const messages = [{ role: 'assistant' }, { role: 'user', content: 'Again.' }, { role: 'user', content }];
-  expect(readTurn(toBody({ messages }), chat)).toMatchObject({ length: 3, news: [] });
+it('each of many large results in one message is news', () => {
+  const ids = Array.from({ length: 11 }, (_, at) => `call-${at}`);
+  const content = 'x'.repeat(50_000);
+  const messages = [
+    { role: 'assistant', content: ids.map((id) => ({ type: 'tool_use', id, name: 'read', input: { id } })) },
+    { role: 'user', content: ids.map((id) => ({ type: 'tool_result', tool_use_id: id, content })) },
+  ];
+  expect(atOnce(stepsOf({ messages }, anthropic))?.news).toHaveLength(11);
+});
+
+it('a message of very many values is news', () => {
+  const messages = [{ role: 'assistant' }, { role: 'user', content: Array(40_000).fill({}) }];
+  expect(atOnce(stepsOf({ messages }, chat))?.news).toHaveLength(1);
 });
