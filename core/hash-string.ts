@@ -13,10 +13,11 @@ export function mix(hash: number, value: number): number {
  * The 32-bit FNV-1a hash of a text, as a whole number in [0, 2^32).
  *
  * ASCII text hashes as in the published test vectors; a character above 255 contributes both bytes of its UTF-16 unit,
- * low byte first. For spreading and stable choices only: it resists no attacker.
+ * low byte first. For spreading and stable choices only: it resists no attacker. With the hash of a text as `before`,
+ * the result is that of both texts joined.
  */
-export function hashString(text: string): number {
-  let hash = SEED;
+export function hashString(text: string, before = SEED): number {
+  let hash = before | 0;
   for (let index = 0; index < text.length; index += 1) {
     const unit = text.charCodeAt(index);
     hash = mix(hash, unit & 0xff);

@@ -18,8 +18,8 @@ export const MAX_FIRST_ITEMS = 8;
 export class History {
   /** Its body is too long for one step. */
   readonly needsPauses: boolean;
+  readonly dialect: TurnDialect;
   readonly #scan: JsonScan;
-  readonly #dialect: TurnDialect;
   readonly #bounds: readonly number[];
   readonly #firstPieces: Piece[][] = [];
 
@@ -28,7 +28,7 @@ export class History {
     this.#bounds = bounds;
     this.needsPauses = scan.bytes.length > STEP_BYTES;
     this.#scan = scan;
-    this.#dialect = dialect;
+    this.dialect = dialect;
   }
 
   /** In items. */
@@ -36,11 +36,20 @@ export class History {
     return this.#bounds.length / 2;
   }
 
+  /** In bytes. */
+  sizeAt(at: number): number {
+    return this.#endAt(at) - this.#startAt(at);
+  }
+
+  bytesAt(at: number): Buffer {
+    return this.#scan.bytes.subarray(this.#startAt(at), this.#endAt(at));
+  }
+
   *piecesAt(at: number): Steps<Piece[]> {
     const known = this.#firstPieces[at];
     if (known !== undefined) return known;
-    const item = yield* takeItem(this.#scan.again(this.#startAt(at), this.#endAt(at)));
-    const pieces = this.#dialect.piecesOf(item);
+    const item = yield* takeItem(this.#scan, this.#startAt(at), this.#endAt(at));
+    const pieces = this.dialect.piecesOf(item);
     if (at < MAX_FIRST_ITEMS) this.#firstPieces[at] = pieces;
     if (this.needsPauses) yield;
     return pieces;
@@ -49,7 +58,7 @@ export class History {
   /** `withNote` of `ReadTurn`. It keeps nothing of what was parsed. */
   toNoting(): (text: string) => Buffer {
     const last = this.length - 1;
-    return withNote.bind(undefined, this.#scan.bytes, this.#dialect, {
+    return withNote.bind(undefined, this.#scan.bytes, this.dialect, {
       start: this.#startAt(last),
       end: this.#endAt(last),
     });
@@ -99,9 +108,12 @@ function withNote(
 }
 
 /** Empty where a string in it is not valid. */
-function* takeItem(scan: JsonScan): Steps<Json> {
+function* takeItem(scan: JsonScan, start: number, end: number): Steps<Json> {
   try {
-    return toItem(yield* takeValue(scan));
+    const isLong = scan.outline?.parts.has(start);
+    return toItem(
+      isLong ? yield* takeValue(scan.again(start, end)) : JSON.parse(scan.bytes.toString('utf8', start, end)),
+    );
   } catch {
     return {};
   }

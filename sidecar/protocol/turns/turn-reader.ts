@@ -2,12 +2,12 @@
 
 import { crc32 } from 'node:zlib';
 import { saysItWaits } from '../../../core/approval/approval-words.ts';
-import { mix, SEED } from '../../../core/hash-string.ts';
 import type { News, Turn } from '../../../core/runaway/conversation.ts';
 import { fingerprintOf } from '../../../core/runaway/fingerprint.ts';
 import { atOnce, type Steps } from '../../../runtime/slices.ts';
 import { JsonScan } from '../json-scan.ts';
-import { findItems, History, MAX_FIRST_ITEMS } from './history.ts';
+import { findItems, History } from './history.ts';
+import { openingOf } from './opening.ts';
 import { type Piece, type TurnDialect, textsOf } from './turn-dialect.ts';
 
 /** Pieces that are looked at for the last turn. */
@@ -100,24 +100,7 @@ function newsOf(piece: Piece, callOf: (id: string) => number): News[] {
   return texts.some(saysItWaits) ? [] : [{ ...fingerprintOf(texts), call, isFailure: piece.isFailure }];
 }
 
-function* openingOf(history: History): Steps<number> {
-  for (let at = 0; at < Math.min(history.length, MAX_FIRST_ITEMS); at += 1) {
-    const pieces = yield* history.piecesAt(at);
-    const opening = pieces.reduce(withTextsOfUser, undefined);
-    if (opening !== undefined) return opening;
-  }
-  return SEED;
-}
-
-/** Undefined until there is a text. */
-function withTextsOfUser(before: number | undefined, piece: Piece): number | undefined {
-  if (piece.kind !== 'message' || !piece.isOfUser) return before;
-  let hash = before;
-  for (const text of textsOf(piece.content)) hash = mix(hash ?? SEED, hashOf(text));
-  return hash;
-}
-
-/** CRC-32 is native, and many times as fast as a loop: every call of a conversation brings its first message again. */
+/** CRC-32 is native, and many times as fast as a loop. These hashes never leave the process. */
 function hashOf(text: string): number {
   return crc32(text) | 0;
 }

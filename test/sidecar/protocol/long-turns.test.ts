@@ -75,3 +75,33 @@ it('a message of very many values is news', () => {
   const messages = [{ role: 'assistant' }, { role: 'user', content: Array(40_000).fill({}) }];
   expect(atOnce(stepsOf({ messages }, chat))?.news).toHaveLength(1);
 });
+
+// Quarantines are stored under ids that are made from these numbers.
+it.each([
+  ['a short text', 'Go.', 837_889_966],
+  ['a long text', HALF + HALF, -1_934_357_376],
+  [
+    'an image',
+    [
+      { type: 'text', text: 'See.' },
+      { type: 'image_url', image_url: { url: 'QUJD'.repeat(30_000) } },
+    ],
+    71_799_033,
+  ],
+])('a first message with %s has the hash of earlier versions, each time', (_, content, hash) => {
+  const opening = () => atOnce(stepsOf({ messages: [{ role: 'user', content }] }, chat))?.opening;
+  expect([opening(), opening()]).toEqual([hash, hash]);
+});
+
+it('a long first message is parsed once for all calls of its conversation', () => {
+  let parsed = 0;
+  const counting: TurnDialect = {
+    ...chat,
+    piecesOf: (item) => {
+      if (item.role === 'user') parsed += 1;
+      return chat.piecesOf(item);
+    },
+  };
+  for (const polls of [2, 3, 4]) atOnce(stepsOf(historyOf('chat', Array(polls).fill(POLL), HALF), counting));
+  expect(parsed).toBe(1);
+});
