@@ -20,16 +20,24 @@ it('work without a pause ends within the call', () => {
   expect(results).toEqual(['a']);
 });
 
-it('long pieces of work take turns, and each ends', async () => {
+const run = (name: string, steps: number, log: string[]) =>
+  new Promise((done) => inSlices(slow(name, steps, log), OPEN, done));
+
+it('paused work gets one slice in a turn, and ends before the next goes on', async () => {
   const log: string[] = [];
-  const run = (name: string, steps: number) =>
-    new Promise((done) => inSlices(slow(name, steps, log), OPEN, done));
-  const results = Promise.all([run('a', 6), run('b', 2)]);
-  expect(log).toEqual(['a', 'b']);
+  const results = Promise.all([run('a', 3, log), run('b', 3, log), run('c', 3, log)]);
+  expect(log.join('')).toBe('abc');
   await nextTurn();
-  expect(log).toEqual(['a', 'b', 'a']);
-  expect(await results).toEqual(['a', 'b']);
-  expect(log.lastIndexOf('b')).toBeLessThan(log.lastIndexOf('a'));
+  expect(log.join('')).toBe('abca');
+  expect(await results).toEqual(['a', 'b', 'c']);
+  expect(log.join('')).toBe('abcaabbcc');
+});
+
+it('very long work lets shorter work pass, and takes turns with it', async () => {
+  const log: string[] = [];
+  await Promise.all([run('a', 50, log), run('b', 50, log), run('c', 4, log)]);
+  expect(log.lastIndexOf('c')).toBeLessThan(log.lastIndexOf('b'));
+  expect(log.join('')).toContain('baba');
 });
 
 it('work whose owner has closed is given up, and other work goes on', async () => {
