@@ -1,7 +1,8 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { atOnce, type Steps } from '../../../runtime/slices.ts';
 import { readJsonInSteps } from '../../../sidecar/protocol/http/json-body.ts';
 import { outlineOf, STEP_BYTES } from '../../../sidecar/protocol/json-outline.ts';
+import { takeValue } from '../../../sidecar/protocol/json-value.ts';
 import { findToolCall } from '../../../sidecar/protocol/mcp/message.ts';
 import { ENDPOINTS, outlined, parseOutlined } from './outlined.ts';
 
@@ -47,6 +48,16 @@ describe('a large body is read with pauses', () => {
     const steps = readJsonInSteps(outlined(Buffer.from(document), STEP_BYTES));
     expect(pausesOf(steps)).toBeGreaterThanOrEqual(passes * (STEPS - 1));
   });
+});
+
+it.each([
+  ['items', `[${many('{},')}1]`],
+  ['fields', `{${many('"a":1,')}"b":1}`],
+])('short %s of a long container are parsed together', (_, document) => {
+  const parse = vi.spyOn(JSON, 'parse');
+  onTestFinished(() => parse.mockRestore());
+  atOnce(takeValue(outlined(Buffer.from(document), STEP_BYTES)));
+  expect(parse.mock.calls.length).toBeLessThan(2 * STEPS);
 });
 
 it('the search for a hidden tool call pauses, and finds one wherever a pause parts it', () => {
