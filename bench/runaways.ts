@@ -9,8 +9,11 @@ import type { Call } from '../core/call.ts';
 import { CreepWatch, DAY_MS } from '../core/runaway/creep-watch.ts';
 import { fingerprintOf } from '../core/runaway/fingerprint.ts';
 import { RunawayRules, type SeenCall } from '../core/runaway/runaway-rules.ts';
+import { atOnce } from '../runtime/slices.ts';
+import { JsonScan } from '../sidecar/protocol/json-scan.ts';
+import { parseRequest } from '../sidecar/protocol/openai/chat/request.ts';
 import { turns } from '../sidecar/protocol/openai/chat/turns.ts';
-import { readTurn } from '../sidecar/protocol/turns/turn-reader.ts';
+import { readTurnInSteps } from '../sidecar/protocol/turns/turn-reader.ts';
 import { leastNanoseconds } from './least-nanoseconds.ts';
 import { median, percentile } from './percentile.ts';
 import { printRatio, printTable } from './report.ts';
@@ -95,9 +98,12 @@ function readingRow(turnCount: number): string[] {
     { role: 'tool', tool_call_id: `c${at}`, content },
   ]);
   const body = Buffer.from(JSON.stringify({ messages: [{ role: 'user', content }, ...history.flat()] }));
+  const parsed = parseRequest(body);
+  if (parsed.kind === 'invalid') throw new Error(parsed.problem);
+  const bounds = parsed.facts.itemBounds ?? [];
   const rounds = Array.from({ length: 30 }, () => {
     const startedMs = performance.now();
-    for (let at = 0; at < 200; at += 1) readTurn(body, turns);
+    for (let at = 0; at < 200; at += 1) atOnce(readTurnInSteps(new JsonScan(body), turns, bounds));
     return (performance.now() - startedMs) * 5;
   });
   return [

@@ -5,7 +5,7 @@ import { coarsenInSteps, DAY_MS } from '../core/history/coarse-sums.ts';
 import { HOUR_MS, type HourSum, NO_AMOUNTS } from '../core/history/hour-sum.ts';
 import { toPrintable } from '../runtime/printable.ts';
 import { Problem } from '../runtime/problem.ts';
-import { atOnce, type Steps } from '../runtime/slices.ts';
+import type { Steps } from '../runtime/slices.ts';
 import { readJsonList, readWhole } from './field.ts';
 
 export const MAX_REPORT_ROWS = 1_000;
@@ -44,11 +44,6 @@ export function withinReach(sums: readonly HourSum[], wallMs: number): HourSum[]
 }
 
 /** All of these amounts in one message, with as many names as it has room for. */
-export function toUsageMessage(seq: number, given: readonly HourSum[], wallMs: number): UsageMessage {
-  return atOnce(toUsageMessageInSteps(seq, given, wallMs));
-}
-
-/** The same in steps. */
 export function* toUsageMessageInSteps(
   seq: number,
   given: readonly HourSum[],

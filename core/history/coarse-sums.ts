@@ -48,16 +48,10 @@ export function equalShare(wants: readonly number[], room: number): number {
   return Number.POSITIVE_INFINITY;
 }
 
-/** The same amounts in rows that fit, the cheapest added together first. What such rows differed in is OTHERS. */
-export function coarsen(sums: readonly HourSum[], room: Room): HourSum[] {
-  const steps = coarsenInSteps(sums, room);
-  for (;;) {
-    const { done, value } = steps.next();
-    if (done) return value;
-  }
-}
-
-/** As `coarsen`. It yields after about a millisecond of work. */
+/**
+ * The same amounts in rows that fit, the cheapest added together first. What such rows differed in is OTHERS. It yields after about a
+ * millisecond of work.
+ */
 export function* coarsenInSteps(sums: readonly HourSum[], room: Room): Generator<undefined, HourSum[]> {
   const distinct: HourSum[] = [];
   for (const group of yield* toGroups(sums, new Set())) {

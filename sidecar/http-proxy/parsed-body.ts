@@ -89,7 +89,7 @@ function* parse(
   if (parsed.kind === 'invalid') return refused(malformed(parsed.problem));
   const turn =
     readsTurn && endpoint.turns
-      ? yield* readTurnInSteps(scan, endpoint.turns, parsed.facts.itemBounds)
+      ? yield* readTurnInSteps(scan, endpoint.turns, parsed.facts.itemBounds ?? [])
       : undefined;
   if (decoded === sent) return { kind: 'parsed', facts: parsed.facts, decoded, turn };
   const facts = { ...parsed.facts, output: undefined };

@@ -69,7 +69,7 @@ export type RequestFacts = {
   readonly background: boolean;
   /** The very bytes received. */
   readonly body: Buffer;
-  /** Start and end of each item of its history in the decoded body, or of the one text that stands for them. Absent: not noted. */
+  /** Start and end of each item of its history in the decoded body, or of the one text that stands for them. An endpoint with `turns` notes them. */
   readonly itemBounds?: readonly number[];
   /** What makes the body ask for usage in its stream; absent where the provider reports it anyway. */
   readonly usageSplice?: Splice | undefined;

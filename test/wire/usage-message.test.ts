@@ -1,9 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { HOUR_MS, sumAmounts } from '../../core/history/hour-sum.ts';
-import { readUsage, toUsageMessage } from '../../wire/usage-message.ts';
+import { atOnce } from '../../runtime/slices.ts';
+import { readUsage, toUsageMessageInSteps } from '../../wire/usage-message.ts';
 import { START_MS, sumOf } from '../operator/history/sample-sums.ts';
 
 const ROW = [5, 'agent', 'user', 'session', 'tool', 'model', 'upstream', 1, 2, 3, 4, 5, 6, 7];
+const toUsageMessage = (...given: Parameters<typeof toUsageMessageInSteps>) =>
+  atOnce(toUsageMessageInSteps(...given));
 const read = (rows: unknown) => readUsage({ seq: 1n, sums: JSON.stringify(rows) }).sums;
 
 describe('a report of usage', () => {

@@ -2,7 +2,7 @@
 
 import { UNREADABLE_ARGS } from '../../../core/call.ts';
 import { isMap } from '../../../core/policy/finding.ts';
-import { atOnce, type Steps } from '../../../runtime/slices.ts';
+import type { Steps } from '../../../runtime/slices.ts';
 import { foldKey, type JsonBody } from '../http/json-body.ts';
 import { STEP_BYTES } from '../json-outline.ts';
 
@@ -89,11 +89,6 @@ export function isOnlyRpc(value: unknown): boolean {
 }
 
 /** Whether bytes that cannot be read as messages name the method that calls a tool. */
-export function mentionsToolCall(bytes: Buffer): boolean {
-  return atOnce(findToolCall(bytes));
-}
-
-/** The same in steps. */
 export function* findToolCall(bytes: Buffer): Steps<boolean> {
   let text = '';
   for (let at = 0; at < bytes.length; at += STEP_BYTES) {

@@ -3,14 +3,11 @@
 import type { Steps } from '../../../runtime/slices.ts';
 import { applySplices, type Splice } from '../body-splice.ts';
 import { parseJson } from '../http/json-body.ts';
-import { readFields } from '../json-fields.ts';
 import { STEP_BYTES } from '../json-outline.ts';
 import type { JsonScan } from '../json-scan.ts';
 import { takeValue } from '../json-value.ts';
 import { type Json, mapOf } from '../tool-calls/json.ts';
 import type { Piece, TurnDialect } from './turn-dialect.ts';
-
-const OPEN_ARRAY = 0x5b;
 
 /** Items that are looked at for the first message. They may belong to the last turn too, and are parsed once. */
 export const MAX_FIRST_ITEMS = 8;
@@ -71,21 +68,6 @@ export class History {
   #endAt(at: number): number {
     return this.#bounds[2 * at + 1] ?? 0;
   }
-}
-
-/** `itemBounds` of a request whose endpoint has not noted them. */
-export function findItems(scan: JsonScan, { history }: TurnDialect): number[] {
-  const bounds: number[] = [];
-  const takeItem = (): void => {
-    scan.peek();
-    const start = scan.pos;
-    if (scan.skip()) bounds.push(start, scan.pos);
-  };
-  readFields(scan, history, () => {
-    if (scan.peek() !== OPEN_ARRAY) takeItem();
-    else for (scan.enterArray(); scan.nextItem(); ) takeItem();
-  });
-  return bounds;
 }
 
 function withNote(

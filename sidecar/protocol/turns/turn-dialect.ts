@@ -1,6 +1,5 @@
 // How one model API writes the history of a conversation. Each has a file `turns.ts`.
 
-import type { KeyTable } from '../json-keys.ts';
 import { isMap, type Json, textOf } from '../tool-calls/json.ts';
 
 /** A part of an item of the history. `id` is '' where calls and results are paired by their order. */
@@ -12,8 +11,6 @@ export type Piece =
   | { readonly kind: 'message'; readonly content: unknown; readonly isOfUser: boolean };
 
 export interface TurnDialect {
-  /** The one field that holds the history. */
-  readonly history: KeyTable;
   piecesOf(item: Json): Piece[];
   /** How a text of ours gets behind the last item: in a new one, or in that item, unless that has no place for it. */
   readonly note:

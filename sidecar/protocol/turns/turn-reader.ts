@@ -4,9 +4,9 @@ import { crc32 } from 'node:zlib';
 import { saysItWaits } from '../../../core/approval/approval-words.ts';
 import type { News, Turn } from '../../../core/runaway/conversation.ts';
 import { fingerprintOf } from '../../../core/runaway/fingerprint.ts';
-import { atOnce, type Steps } from '../../../runtime/slices.ts';
-import { JsonScan } from '../json-scan.ts';
-import { findItems, History } from './history.ts';
+import type { Steps } from '../../../runtime/slices.ts';
+import type { JsonScan } from '../json-scan.ts';
+import { History } from './history.ts';
 import { openingOf } from './opening.ts';
 import { type Piece, type TurnDialect, textsOf } from './turn-dialect.ts';
 
@@ -24,16 +24,11 @@ export type ReadTurn = Turn & {
 
 type ToolCall = Extract<Piece, { kind: 'call' }>;
 
-/** Of a body that its endpoint has parsed. Undefined where it has no history. Never throws. */
-export function readTurn(body: Buffer, dialect: TurnDialect): ReadTurn | undefined {
-  return atOnce(readTurnInSteps(new JsonScan(body), dialect));
-}
-
-/** The same in steps, from a scan of the body and the `itemBounds` of its facts. */
+/** From a scan of a body that its endpoint has parsed, and the `itemBounds` of its facts. Undefined where it has no history. Never throws. */
 export function* readTurnInSteps(
   scan: JsonScan,
   dialect: TurnDialect,
-  bounds: readonly number[] = findItems(scan.again(), dialect),
+  bounds: readonly number[],
 ): Steps<ReadTurn | undefined> {
   const history = new History(scan, dialect, bounds);
   const { length } = history;

@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { preferredOwner, shardOf } from '../../../core/quota/shard.ts';
-import { toUsageMessage } from '../../../wire/usage-message.ts';
+import { atOnce } from '../../../runtime/slices.ts';
+import { toUsageMessageInSteps } from '../../../wire/usage-message.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
@@ -98,7 +99,7 @@ describe('the history of the page', () => {
     const replicas = [await world.start(named('test')), await world.start(named('test'))];
     for (const { address } of replicas) {
       const client = greet(address);
-      client.say({ case: 'usage', value: toUsageMessage(1, [sumOf()], START_MS) });
+      client.say({ case: 'usage', value: atOnce(toUsageMessageInSteps(1, [sumOf()], START_MS)) });
       await client.hear('usageStored');
       client.say({ case: 'usage', value: { seq: 2n, sums: '[[1]]' } });
       expect((await client.ended).details).toBe('usage.sums: agent is no text');

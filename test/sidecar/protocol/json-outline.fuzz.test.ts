@@ -5,11 +5,12 @@ import { describe, expect, it } from 'vitest';
 import { atOnce } from '../../../runtime/slices.ts';
 import { parseJson, readJson, readJsonInSteps } from '../../../sidecar/protocol/http/json-body.ts';
 import type { ParsedRequest } from '../../../sidecar/protocol/protocol.ts';
-import { readTurn, readTurnInSteps } from '../../../sidecar/protocol/turns/turn-reader.ts';
+import { readTurnInSteps } from '../../../sidecar/protocol/turns/turn-reader.ts';
 import { damaged } from '../../damaged-text.ts';
 import { item, message, text, tool } from './chat-content.ts';
 import { jsonText } from './json-text.ts';
 import { ENDPOINTS, outlined, parseOutlined } from './outlined.ts';
+import { readTurn } from './turn-of.ts';
 
 const stepBytes = fc.integer({ min: 1, max: 60 });
 
@@ -66,7 +67,7 @@ describe('in steps of any size', () => {
           expect(plain(atOnce(parseOutlined(endpoint, body, bytes)))).toEqual(plain(whole));
           if (whole.kind === 'invalid' || endpoint.turns === undefined) continue;
           const turns = [
-            atOnce(readTurnInSteps(outlined(body, bytes), endpoint.turns, whole.facts.itemBounds)),
+            atOnce(readTurnInSteps(outlined(body, bytes), endpoint.turns, whole.facts.itemBounds ?? [])),
             readTurn(body, endpoint.turns),
           ];
           const [sliced, expected] = turns.map((turn) => ({

@@ -6,16 +6,14 @@ import { STEP_BYTES } from '../../../sidecar/protocol/json-outline.ts';
 import { turns as chat } from '../../../sidecar/protocol/openai/chat/turns.ts';
 import { turns as responses } from '../../../sidecar/protocol/openai/responses/turns.ts';
 import type { TurnDialect } from '../../../sidecar/protocol/turns/turn-dialect.ts';
-import { readTurnInSteps } from '../../../sidecar/protocol/turns/turn-reader.ts';
 import { historyOf, POLL, type Step } from '../runaways/loops.ts';
-import { outlined } from './outlined.ts';
+import { turnSteps } from './turn-of.ts';
 
 const DIALECTS = { anthropic, chat, responses, gemini };
 const HALF = 'A "line" of 蒸\\\n'.repeat(20_000);
 const long = (middle: string, end = ''): string => HALF + middle + HALF + end;
 const toBody = (request: object): Buffer => Buffer.from(JSON.stringify(request));
-const stepsOf = (request: object, dialect: TurnDialect) =>
-  readTurnInSteps(outlined(toBody(request), STEP_BYTES), dialect);
+const stepsOf = (request: object, dialect: TurnDialect) => turnSteps(toBody(request), dialect, STEP_BYTES);
 
 describe.each([
   'anthropic',

@@ -4,8 +4,8 @@ import { turns as anthropic } from '../../../sidecar/protocol/anthropic/messages
 import { turns as gemini } from '../../../sidecar/protocol/gemini/generate/turns.ts';
 import { turns as chat } from '../../../sidecar/protocol/openai/chat/turns.ts';
 import { turns as responses } from '../../../sidecar/protocol/openai/responses/turns.ts';
-import { readTurn } from '../../../sidecar/protocol/turns/turn-reader.ts';
 import { historyOf, POLL, type Step } from '../runaways/loops.ts';
+import { readTurn } from './turn-of.ts';
 
 const DIALECTS = { anthropic, chat, responses, gemini };
 const toBody = (request: object): Buffer => Buffer.from(JSON.stringify(request, null, 1));

@@ -1,11 +1,9 @@
 // The history of a messages request.
 
-import { KeyTable } from '../../json-keys.ts';
 import { type Json, mapOf, mapsOf, textOf } from '../../tool-calls/json.ts';
 import type { Piece, TurnDialect } from '../../turns/turn-dialect.ts';
 
 export const turns: TurnDialect = {
-  history: new KeyTable(['messages']),
   piecesOf: ({ role, content }) => {
     const blocks = typeof content === 'string' ? [{ type: 'text', text: content }] : mapsOf(content);
     return role === 'assistant'

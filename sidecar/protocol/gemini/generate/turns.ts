@@ -1,12 +1,10 @@
 // The history of a request to generate content.
 
-import { KeyTable } from '../../json-keys.ts';
 import { isMap, type Json, mapOf, mapsOf, textOf } from '../../tool-calls/json.ts';
 import type { Piece, TurnDialect } from '../../turns/turn-dialect.ts';
 import { fieldOf } from './tools/spelling.ts';
 
 export const turns: TurnDialect = {
-  history: new KeyTable(['contents']),
   piecesOf: ({ role, parts }) =>
     role === 'model' ? [{ kind: 'answer' }, ...mapsOf(parts).flatMap(toCalls)] : mapsOf(parts).map(ofCaller),
   note: { kind: 'added', toItem: (text) => ({ role: 'user', parts: [{ text }] }) },

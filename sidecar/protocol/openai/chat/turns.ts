@@ -1,11 +1,9 @@
 // The history of a chat completion request.
 
-import { KeyTable } from '../../json-keys.ts';
 import { type Json, mapOf, mapsOf, textOf } from '../../tool-calls/json.ts';
 import { type Piece, readsAsFailure, type TurnDialect } from '../../turns/turn-dialect.ts';
 
 export const turns: TurnDialect = {
-  history: new KeyTable(['messages']),
   piecesOf: ({ role, content, tool_calls: calls, function_call: oldCall, tool_call_id: id }) => {
     if (role === undefined) return [];
     if (role === 'assistant')

@@ -1,11 +1,9 @@
 // The history of a request for a response.
 
-import { KeyTable } from '../../json-keys.ts';
 import { type Json, textOf } from '../../tool-calls/json.ts';
 import { type Piece, readsAsFailure, type TurnDialect } from '../../turns/turn-dialect.ts';
 
 export const turns: TurnDialect = {
-  history: new KeyTable(['input']),
   piecesOf: (item) => ((item.type ?? item.role) === undefined ? [] : [toPiece(item)]),
   note: { kind: 'added', toItem: (content) => ({ role: 'user', content }) },
 };

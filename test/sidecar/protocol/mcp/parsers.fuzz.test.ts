@@ -2,9 +2,10 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { atOnce } from '../../../../runtime/slices.ts';
 import { MAX_KEYS, parseJson, readJson } from '../../../../sidecar/protocol/http/json-body.ts';
 import { contradictsBody } from '../../../../sidecar/protocol/mcp/headers.ts';
-import { mentionsToolCall, readMcp } from '../../../../sidecar/protocol/mcp/message.ts';
+import { findToolCall, readMcp } from '../../../../sidecar/protocol/mcp/message.ts';
 import { MessageStream } from '../../../../sidecar/protocol/mcp/message-stream.ts';
 import { editLists } from '../../../../sidecar/protocol/mcp/results.ts';
 import { damaged } from '../../../damaged-text.ts';
@@ -66,7 +67,7 @@ describe('readMcp', () => {
   });
 });
 
-describe('mentionsToolCall', () => {
+describe('findToolCall', () => {
   it('finds the method in any letter case, escape and encoding', () => {
     const spellingsOf = (letter: string) =>
       fc.constantFrom(
@@ -78,7 +79,7 @@ describe('mentionsToolCall', () => {
     const methods = fc.tuple(...[...'tools/call'].map(spellingsOf)).map((letters) => letters.join(''));
     fc.assert(
       fc.property(methods, fc.constantFrom('utf8', 'utf16le'), fc.string(), (method, encoding, before) => {
-        expect(mentionsToolCall(Buffer.from(`${before}"${method}"`, encoding))).toBe(true);
+        expect(atOnce(findToolCall(Buffer.from(`${before}"${method}"`, encoding)))).toBe(true);
       }),
     );
   });

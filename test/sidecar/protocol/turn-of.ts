@@ -1,0 +1,22 @@
+// The turn of a request, read as a sidecar does: from the bounds that its endpoint has noted.
+
+import { atOnce, type Steps } from '../../../runtime/slices.ts';
+import type { TurnDialect } from '../../../sidecar/protocol/turns/turn-dialect.ts';
+import { type ReadTurn, readTurnInSteps } from '../../../sidecar/protocol/turns/turn-reader.ts';
+import { ENDPOINTS, outlined } from './outlined.ts';
+
+/** Without `stepBytes` the body has no outline. Throws where the endpoint refuses it. */
+export function turnSteps(
+  body: Buffer,
+  dialect: TurnDialect,
+  stepBytes?: number,
+): Steps<ReadTurn | undefined> {
+  const endpoint = Object.values(ENDPOINTS).find(({ turns }) => turns?.note === dialect.note);
+  const parsed = endpoint?.parseRequest(body);
+  if (parsed?.kind !== 'parsed') throw new Error(parsed?.problem ?? 'no endpoint has this dialect');
+  return readTurnInSteps(outlined(body, stepBytes), dialect, parsed.facts.itemBounds ?? []);
+}
+
+export function readTurn(body: Buffer, dialect: TurnDialect): ReadTurn | undefined {
+  return atOnce(turnSteps(body, dialect));
+}
