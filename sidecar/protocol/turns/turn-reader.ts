@@ -2,12 +2,12 @@
 
 import { crc32 } from 'node:zlib';
 import { saysItWaits } from '../../../core/approval/approval-words.ts';
-import { mix, SEED } from '../../../core/hash-string.ts';
 import type { News, Turn } from '../../../core/runaway/conversation.ts';
 import { fingerprintOf } from '../../../core/runaway/fingerprint.ts';
-import { atOnce, type Steps } from '../../../runtime/slices.ts';
-import { JsonScan } from '../json-scan.ts';
-import { findItems, History, MAX_FIRST_ITEMS } from './history.ts';
+import type { Steps } from '../../../runtime/slices.ts';
+import type { JsonScan } from '../json-scan.ts';
+import { History } from './history.ts';
+import { openingOf } from './opening.ts';
 import { type Piece, type TurnDialect, textsOf } from './turn-dialect.ts';
 
 /** Pieces that are looked at for the last turn. */
@@ -24,16 +24,11 @@ export type ReadTurn = Turn & {
 
 type ToolCall = Extract<Piece, { kind: 'call' }>;
 
-/** Of a body that its endpoint has parsed. Undefined where it has no history. Never throws. */
-export function readTurn(body: Buffer, dialect: TurnDialect): ReadTurn | undefined {
-  return atOnce(readTurnInSteps(new JsonScan(body), dialect));
-}
-
-/** The same in steps, from a scan of the body and the `itemBounds` of its facts. */
+/** From a scan of a body that its endpoint has parsed, and the `itemBounds` of its facts. Undefined where it has no history. Never throws. */
 export function* readTurnInSteps(
   scan: JsonScan,
   dialect: TurnDialect,
-  bounds: readonly number[] = findItems(scan.again(), dialect),
+  bounds: readonly number[],
 ): Steps<ReadTurn | undefined> {
   const history = new History(scan, dialect, bounds);
   const { length } = history;
@@ -57,12 +52,9 @@ function* lastTurn(history: History): Steps<{ answer: Piece[]; added: Piece[] }>
   const added: Piece[] = [];
   for (let at = length - 1; at >= 0; at -= 1) {
     const pieces = yield* history.piecesAt(at);
-    const isAnswer = pieces?.some(({ kind }) => kind === 'call' || kind === 'answer');
+    const isAnswer = pieces.some(({ kind }) => kind === 'call' || kind === 'answer');
     if (!isAnswer && answer.length > 0) break;
-    if (
-      pieces === undefined ||
-      Math.max(length - at, answer.length + added.length + pieces.length) > MAX_PIECES
-    )
+    if (Math.max(length - at, answer.length + added.length + pieces.length) > MAX_PIECES)
       return { answer: [], added: [] };
     (isAnswer ? answer : added).unshift(...pieces);
   }
@@ -103,25 +95,7 @@ function newsOf(piece: Piece, callOf: (id: string) => number): News[] {
   return texts.some(saysItWaits) ? [] : [{ ...fingerprintOf(texts), call, isFailure: piece.isFailure }];
 }
 
-function* openingOf(history: History): Steps<number> {
-  for (let at = 0; at < Math.min(history.length, MAX_FIRST_ITEMS); at += 1) {
-    const pieces = yield* history.piecesAt(at);
-    if (pieces === undefined) return mix(SEED, history.bytesAt(at));
-    const opening = pieces.reduce(withTextsOfUser, undefined);
-    if (opening !== undefined) return opening;
-  }
-  return SEED;
-}
-
-/** Undefined until there is a text. */
-function withTextsOfUser(before: number | undefined, piece: Piece): number | undefined {
-  if (piece.kind !== 'message' || !piece.isOfUser) return before;
-  let hash = before;
-  for (const text of textsOf(piece.content)) hash = mix(hash ?? SEED, hashOf(text));
-  return hash;
-}
-
-/** CRC-32 is native, and many times as fast as a loop: every call of a conversation brings its first message again. */
+/** CRC-32 is native, and many times as fast as a loop. These hashes never leave the process. */
 function hashOf(text: string): number {
   return crc32(text) | 0;
 }

@@ -1,0 +1,105 @@
+import { describe, expect, it } from 'vitest';
+import { atOnce } from '../../../runtime/slices.ts';
+import { turns as anthropic } from '../../../sidecar/protocol/anthropic/messages/turns.ts';
+import { turns as gemini } from '../../../sidecar/protocol/gemini/generate/turns.ts';
+import { STEP_BYTES } from '../../../sidecar/protocol/json-outline.ts';
+import { turns as chat } from '../../../sidecar/protocol/openai/chat/turns.ts';
+import { turns as responses } from '../../../sidecar/protocol/openai/responses/turns.ts';
+import type { TurnDialect } from '../../../sidecar/protocol/turns/turn-dialect.ts';
+import { historyOf, POLL, type Step } from '../runaways/loops.ts';
+import { turnSteps } from './turn-of.ts';
+
+const DIALECTS = { anthropic, chat, responses, gemini };
+const HALF = 'A "line" of 蒸\\\n'.repeat(20_000);
+const long = (middle: string, end = ''): string => HALF + middle + HALF + end;
+const toBody = (request: object): Buffer => Buffer.from(JSON.stringify(request));
+const stepsOf = (request: object, dialect: TurnDialect) => turnSteps(toBody(request), dialect, STEP_BYTES);
+
+describe.each([
+  'anthropic',
+  'chat',
+  'responses',
+  'gemini',
+] as const)('with long texts in a history of %s', (api) => {
+  const read = (step: Partial<Step>, task?: string) =>
+    atOnce(stepsOf(historyOf(api, [{ ...POLL, ...step }], task), DIALECTS[api]));
+
+  it('first messages and arguments differ by one letter in their middle', () => {
+    const [a, again, b] = ['a', 'a', 'b'].map((letter) =>
+      read({ args: { text: long(letter) } }, long(letter)),
+    );
+    expect([again?.opening, again?.news[0]?.call]).toEqual([a?.opening, a?.news[0]?.call]);
+    expect(b?.opening).not.toBe(a?.opening);
+    expect(b?.news[0]?.call).not.toBe(a?.news[0]?.call);
+  });
+
+  it('results differ by their ends and their length, as shorter ones do', () => {
+    const printOf = (result: string) => read({ result })?.news[0]?.result;
+    expect(printOf(long('a'))).toEqual(expect.any(Number));
+    expect(printOf(long('b'))).toBe(printOf(long('a')));
+    expect(printOf(long('a', 'x'))).not.toBe(printOf(long('a', 'y')));
+    expect(printOf(long('ab'))).not.toBe(printOf(long('a')));
+  });
+
+  it('results with equal ends differ by any difference in length', () => {
+    const printOf = (length: number) => read({ result: 'x'.repeat(length) })?.news[0]?.result;
+    expect(printOf(100_000 + STEP_BYTES)).not.toBe(printOf(100_000));
+  });
+
+  it('a note leaves them whole', () => {
+    expect(String(read({ result: long('middle') })?.withNote('note'))).toContain(
+      JSON.stringify(long('middle')).slice(1, -1),
+    );
+  });
+
+  it('they are read with pauses', () => {
+    const request = historyOf(api, [{ ...POLL, result: long('') }]);
+    const pauses = Array.from(stepsOf(request, DIALECTS[api])).length;
+    expect(pauses).toBeGreaterThan(toBody(request).length / STEP_BYTES / 2);
+  });
+});
+
+it('each of many large results in one message is news', () => {
+  const ids = Array.from({ length: 11 }, (_, at) => `call-${at}`);
+  const content = 'x'.repeat(50_000);
+  const messages = [
+    { role: 'assistant', content: ids.map((id) => ({ type: 'tool_use', id, name: 'read', input: { id } })) },
+    { role: 'user', content: ids.map((id) => ({ type: 'tool_result', tool_use_id: id, content })) },
+  ];
+  expect(atOnce(stepsOf({ messages }, anthropic))?.news).toHaveLength(11);
+});
+
+it('a message of very many values is news', () => {
+  const messages = [{ role: 'assistant' }, { role: 'user', content: Array(40_000).fill({}) }];
+  expect(atOnce(stepsOf({ messages }, chat))?.news).toHaveLength(1);
+});
+
+// Quarantines are stored under ids that are made from these numbers.
+it.each([
+  ['a short text', 'Go.', 837_889_966],
+  ['a long text', HALF + HALF, -1_934_357_376],
+  [
+    'an image',
+    [
+      { type: 'text', text: 'See.' },
+      { type: 'image_url', image_url: { url: 'QUJD'.repeat(30_000) } },
+    ],
+    71_799_033,
+  ],
+])('a first message with %s has the hash of earlier versions, each time', (_, content, hash) => {
+  const opening = () => atOnce(stepsOf({ messages: [{ role: 'user', content }] }, chat))?.opening;
+  expect([opening(), opening()]).toEqual([hash, hash]);
+});
+
+it('a long first message is parsed once for all calls of its conversation', () => {
+  let parsed = 0;
+  const counting: TurnDialect = {
+    ...chat,
+    piecesOf: (item) => {
+      if (item.role === 'user') parsed += 1;
+      return chat.piecesOf(item);
+    },
+  };
+  for (const polls of [2, 3, 4]) atOnce(stepsOf(historyOf('chat', Array(polls).fill(POLL), HALF), counting));
+  expect(parsed).toBe(1);
+});
