@@ -34,7 +34,7 @@ async function measureMany(peers: readonly Peer[], body: string, warmUpSeconds: 
 
 /** One call at a time: a turn of the event loop then has the work of one prompt at most. */
 async function measureOne(peers: readonly Peer[], body: string) {
-  await warmUp(peers, body, 1, 0.2);
+  await warmUp(peers, body, 1, 1);
   const times = await loadInTurn(peers, body, 1, 1);
   const watched = [
     { name: 'idle', pid: idle.pid, work: () => pause(WATCHED_SECONDS * 1_000) },
@@ -52,8 +52,8 @@ async function measureOne(peers: readonly Peer[], body: string) {
 
 async function measure(peers: readonly Peer[]) {
   const many = {
-    '100kb': await measureMany(peers, chatRequest(100_000, false), 2.5),
-    '100kb_turns': await measureMany(peers, turnsRequest(100_000), 1),
+    '100kb': await measureMany(peers, chatRequest(100_000, false), 5),
+    '100kb_turns': await measureMany(peers, turnsRequest(100_000), 3),
   };
   const one = {
     '100kb': await measureOne(peers, chatRequest(100_000, false)),

@@ -55,11 +55,10 @@ export async function warmUp(
   seconds: number,
 ): Promise<void> {
   for (const { name, url } of peers) {
-    await load(
-      { url, body },
-      connections,
-      name === 'undici' || name.startsWith('flyball') ? seconds : SLICE_SECONDS,
-    );
+    const isNode = name === 'undici' || name.startsWith('flyball');
+    // In slices, as it is measured: the first connections that end make V8 compile much of a call again.
+    for (let left = isNode ? seconds : SLICE_SECONDS; left > 0; left -= SLICE_SECONDS)
+      await load({ url, body }, connections, SLICE_SECONDS);
   }
 }
 

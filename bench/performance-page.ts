@@ -36,8 +36,8 @@ export function renderPerformancePage(results: readonly BenchmarkResult[]): stri
 \`make bench\` measures the sidecar and writes its figures into this page. It needs Linux and two cores.
 
 \`\`\`sh
-make bench ONLY=proxy   # a call through Flyball, Envoy, nginx and a bare Node proxy: 3 minutes
-make bench ONLY=http    # also TLS, streams, large prompts and the start: 7 minutes
+make bench ONLY=proxy   # a call through Flyball, Envoy, nginx and a bare Node proxy: 4 minutes
+make bench ONLY=http    # also TLS, streams, large prompts and the start: 11 minutes
 make bench WRITE=0      # every benchmark of the sidecar, only printed
 npx --no-install node bench/main.ts control --write   # the control plane; \`make bench-control\` only prints
 \`\`\`

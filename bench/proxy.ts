@@ -10,9 +10,9 @@ import { loadInTurn, warmUp } from './load.ts';
 import { installedPeers, isBase, type Peer, withPeers } from './peers/peer.ts';
 import { chatRequest } from './prompt.ts';
 
-const ROUNDS = 6;
+const ROUNDS = 8;
 /** A sidecar runs for days: until then the compiler has not seen all of it. */
-const WARM_UP_SECONDS = 4;
+const WARM_UP_SECONDS = 7;
 const REST_MS = 1_000;
 const MANY = 32;
 const BODY = chatRequest(1_024, false);
@@ -23,8 +23,8 @@ async function measure(peers: readonly Peer[]) {
   await pause(REST_MS);
   const idleMib = weigh(peers);
   await warmUp(peers, BODY, MANY, WARM_UP_SECONDS);
-  const one = await loadInTurn(peers, BODY, 1, ROUNDS);
   const many = await loadInTurn(peers, BODY, MANY, ROUNDS);
+  const one = await loadInTurn(peers, BODY, 1, ROUNDS);
   return { idleMib, one, many, loadedMib: weigh(peers) };
 }
 

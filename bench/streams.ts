@@ -13,7 +13,7 @@ import { RawClient } from './raw-client.ts';
 import { alternate } from './slices.ts';
 
 const ROUNDS = 5;
-const WARM_UP_SECONDS = 2.5;
+const WARM_UP_SECONDS = 7;
 const UNPACED_STREAMS = 32;
 const PACED_STREAMS = 8;
 const PACED_REPEATS = 4;

@@ -13,7 +13,7 @@ import { installedPeers, isBase, type Peer, withPeers } from './peers/peer.ts';
 import { chatRequest } from './prompt.ts';
 
 const ROUNDS = 5;
-const WARM_UP_SECONDS = 3;
+const WARM_UP_SECONDS = 7;
 const MANY = 32;
 const BODY = chatRequest(1_024, false);
 
