@@ -52,7 +52,8 @@ function endTurn(): void {
 
 function write(socket: Socket, text: string, written: Written): void {
   const taken = writeNow(socket, text);
-  if (taken < text.length) socket.write(text.slice(taken), 'latin1', written);
+  // An empty write too is reported behind those before it.
+  if (taken < text.length || socket.writableLength > 0) socket.write(text.slice(taken), 'latin1', written);
   else if (written !== undefined) finished.push(written);
 }
 
