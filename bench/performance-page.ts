@@ -96,8 +96,8 @@ Below 120,000 calls memory is not judged.
 
 ## Against the targets
 
-What a row that says no means, and why it stays: [ADR 22](adr/0022-an-http-path-of-our-own.md), for gRPC
-[ADR 11](adr/0011-grpc-server.md).
+Why a row says no: [ADR 22](adr/0022-an-http-path-of-our-own.md) for the HTTP path, [ADR 24](adr/0024-withheld-tool-calls.md) for tool rules,
+[ADR 11](adr/0011-grpc-server.md) for gRPC.
 
 ${renderTargets(results)}
 ${results.map(renderResult).join('\n')}`;
