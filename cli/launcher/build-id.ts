@@ -5,13 +5,10 @@ import { readFileSync } from 'node:fs';
 /** In the folder of the bundle. */
 export const BUILD_ID_FILE = 'build-id';
 
-/** Returns a function that throws unless `folder` still holds the build that it holds now. */
-export function pinBuild(folder: string): () => void {
+/** Returns a function that says whether `folder` still holds the build that it holds now. */
+export function pinBuild(folder: string): () => boolean {
   const pinned = readBuildId(folder);
-  return () => {
-    if (readBuildId(folder) !== pinned)
-      throw new Error("Flyball's own files have changed since this process started: restart it");
-  };
+  return () => readBuildId(folder) === pinned;
 }
 
 function readBuildId(folder: string): string | undefined {

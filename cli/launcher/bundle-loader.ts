@@ -12,6 +12,8 @@ export const WRAPPER = { start: '(function (exports, require, module, __filename
 /** Below the bundle. Another Node or processor finds none, and compiles for itself. */
 export const COMPILED_FOLDER = `compiled-${process.version}-${process.platform}-${process.arch}`;
 
+const OTHER_BUILD = "Flyball's own files have changed since this process started: restart it";
+
 type Module = { exports: unknown };
 
 /**
@@ -20,7 +22,7 @@ type Module = { exports: unknown };
  */
 export function createBundleLoader(folder: string): (id: string) => unknown {
   const ofNode = createRequire(`${folder}/`);
-  const checkBuild = pinBuild(folder);
+  const checkBuild = createBuildCheck(folder);
   const modules = new Map<string, Module>();
   const unsaved = new Map<string, Script>();
   process.once('exit', () => save(unsaved));
@@ -38,6 +40,18 @@ export function createBundleLoader(folder: string): (id: string) => unknown {
     return module.exports;
   };
   return load;
+}
+
+function createBuildCheck(folder: string): () => void {
+  const isSameBuild = pinBuild(folder);
+  let isTold = false;
+  return () => {
+    if (isSameBuild()) return;
+    // Logs leave out the messages of errors.
+    if (!isTold) process.stderr.write(`flyball: ${OTHER_BUILD}\n`);
+    isTold = true;
+    throw new Error(OTHER_BUILD);
+  };
 }
 
 function compile(folder: string, name: string, unsaved: Map<string, Script>): Script {

@@ -15,28 +15,33 @@ export type ParseWish = { readonly files: readonly PolicyFile[]; readonly age: P
 /** main.ts of this folder, as seen from the bundle. */
 const PROGRAM = join(import.meta.dirname, 'policy-process.js');
 
-/** Where no process can be started, or it is killed, this one does the work from then on. */
+/** A process that takes longer has stalled. */
+const MAX_PARSING_MS = 60_000;
+
+/** Where no process can be started, or it is killed or stalls, this one does the work from then on. */
 export function createProcessParser(): PolicyParser {
-  const checkBuild = pinBuild(import.meta.dirname);
+  const isSameBuild = pinBuild(import.meta.dirname);
   let hasFailed = false;
   return async (files, age) => {
     if (hasFailed) return parseInThisProcess(files, age);
     try {
       const load = await ask({ files, age });
       // Another version may make policies of another shape.
-      checkBuild();
-      return load;
+      if (isSameBuild()) return load;
     } catch {
       hasFailed = true;
-      return parseInThisProcess(files, age);
     }
+    return parseInThisProcess(files, age);
   };
 }
 
 async function ask(wish: ParseWish): Promise<PolicyLoad> {
   const answer = await new Promise<Buffer>((resolve, reject) => {
-    // It gets no key, and no NODE_OPTIONS of the user.
-    const options = { env: {}, encoding: 'buffer', maxBuffer: Number.POSITIVE_INFINITY } as const;
+    const options = {
+      // It gets no key, and no NODE_OPTIONS of the user.
+      ...({ env: {}, encoding: 'buffer', maxBuffer: Number.POSITIVE_INFINITY } as const),
+      ...({ timeout: MAX_PARSING_MS, killSignal: 'SIGKILL' } as const),
+    };
     const { stdin } = execFile(process.execPath, [PROGRAM], options, (error, output) =>
       error === null ? resolve(output) : reject(error),
     );

@@ -41,10 +41,12 @@ export function parseUserKeys(text: string, file: string): UserKeys {
     ? { set: toKeySet(text, file), algorithms: ALL_ALGORITHMS }
     : toPublicKey(text, file);
   let keys: JWTVerifyGetKey | undefined;
+  // Only who has keys needs it in memory. It is loaded now, since an upgrade may replace its file; `verify` reports a failure.
+  const loading = import('jose');
+  loading.catch(() => undefined);
   return {
     verify: async (token, options) => {
-      // Only who verifies tokens needs it in memory.
-      const { createLocalJWKSet, jwtVerify } = await import('jose');
+      const { createLocalJWKSet, jwtVerify } = await loading;
       keys ??= 'set' in read ? createLocalJWKSet(read.set) : () => read.key;
       return jwtVerify(token, keys, { ...options, algorithms: [...read.algorithms] });
     },

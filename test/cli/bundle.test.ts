@@ -132,6 +132,6 @@ describe('a sidecar whose installation is', () => {
     await running.printed('started');
     change(copy.pathOf('dist/bundle'));
     copy.write('policy.yaml', limitOf('models: [b]'));
-    expect(await running.said('since this process started: restart it')).toContain('revision 1 stays');
+    expect(await running.said('revision 1 stays')).toMatch(/^flyball: .* process started: restart it$/m);
   });
 });
