@@ -68,7 +68,9 @@ describe('of the writes of one turn', () => {
   it('an empty one is reported only when those before it have left', async () => {
     const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];
     socket.write(Buffer.alloc(32 * 2 ** 20));
-    const leftBytes = new Promise((resolve) => writeInBatch(socket, '', () => resolve(socket.writableLength)));
+    const leftBytes = new Promise((resolve) =>
+      writeInBatch(socket, '', () => resolve(socket.writableLength)),
+    );
     await nextTurn();
     peer.resume();
     expect(await leftBytes).toBe(0);
