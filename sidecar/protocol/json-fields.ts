@@ -1,7 +1,7 @@
 // An object of which a few members matter.
 
 import type { Steps } from '../../runtime/slices.ts';
-import { KeyTable } from './json-keys.ts';
+import { KeyTable, NO_KEY } from './json-keys.ts';
 import type { JsonScan } from './json-scan.ts';
 
 const OPEN_OBJECT = 0x7b;
@@ -21,20 +21,28 @@ export function readFields<Name extends string>(
   let seen = 0;
   scan.enterObject();
   while (scan.nextKey()) {
-    const index = scan.keyIn(keys);
-    const name = index < 0 ? undefined : keys.names[index];
-    if (name === undefined) {
-      scan.skip();
-    } else if ((seen & (1 << index)) === 0) {
+    const index = fieldToRead(scan, keys, seen);
+    if (index !== NO_KEY) {
       seen |= 1 << index;
-      read(name);
-    } else {
-      scan.fail(`${name} is given twice`);
+      read(keys.names[index] as Name); // An index of that table.
     }
   }
 }
 
-/** The same where an object comes next; any other value is stepped over. */
+/**
+ * The index of the member whose key was just taken. NO_KEY where its value is not to be read: it is stepped over, or is a problem.
+ * `seen` has a bit for each index that was read before.
+ */
+function fieldToRead(scan: JsonScan, keys: KeyTable, seen: number): number {
+  const index = scan.keyIn(keys);
+  const name = index < 0 ? undefined : keys.names[index];
+  if (name === undefined) scan.skip();
+  else if ((seen & (1 << index)) === 0) return index;
+  else scan.fail(`${name} is given twice`);
+  return NO_KEY;
+}
+
+/** As `readFields` where an object comes next; any other value is stepped over. */
 export function readFieldsIfObject<Name extends string>(
   scan: JsonScan,
   keys: KeyTable<Name>,
@@ -57,16 +65,11 @@ export function* readFieldsInSteps<Name extends string>(
   let seen = 0;
   scan.enterObject();
   while (scan.nextKey()) {
-    const index = scan.keyIn(keys);
-    const name = index < 0 ? undefined : keys.names[index];
-    if (name === undefined) {
-      scan.skip();
-    } else if ((seen & (1 << index)) === 0) {
+    const index = fieldToRead(scan, keys, seen);
+    if (index !== NO_KEY) {
       seen |= 1 << index;
-      const steps = read(name);
+      const steps = read(keys.names[index] as Name); // An index of that table.
       if (steps !== undefined) yield* steps;
-    } else {
-      scan.fail(`${name} is given twice`);
     }
     if (scan.isDue()) yield;
   }
