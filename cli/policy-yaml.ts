@@ -20,7 +20,7 @@ type ReadDocument = {
   readonly lines: LineCounter;
 };
 
-/** All policies of files that are in force together; broken where any has a problem. */
+/** All policies of files that are active together; broken where any has a problem. */
 export function parsePolicyFiles(files: readonly PolicyFile[], age: PolicyAge): PolicyLoad {
   const read = files.flatMap(documentsOf);
   const written = read.filter(({ document }) => document.errors.length > 0 || document.contents !== null);

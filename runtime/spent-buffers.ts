@@ -14,7 +14,7 @@ let collect: NodeJS.GCFunction | undefined;
 
 /** Counts a buffer that was read from a socket, and is kept with so many bytes before it. Now and then it collects the young generation. */
 export function countBuffer({ length }: Buffer, keptBytes: number): void {
-  // A larger body outlives young collections, and one that meets a full collection under way ends that in a single pause.
+  // A larger body survives young collections, and one that meets a full collection under way ends that in a single pause.
   if (length < MIN_COUNTED_BYTES || keptBytes > MAX_UNCOLLECTED_BYTES) return;
   uncollectedBytes += length;
   if (uncollectedBytes < MAX_UNCOLLECTED_BYTES) return;

@@ -26,7 +26,7 @@ vm.Script = class extends vm.Script {
   constructor(source, options) {
     super(source, options);
     files.push(options.filename);
-    if (this.cachedDataRejected !== false) process.stderr.write('compiled anew: ' + options.filename);
+    if (this.cachedDataRejected !== false) process.stderr.write('compiled again: ' + options.filename);
   }
 };
 process.on('SIGUSR2', () => process.stderr.write('loaded ' + JSON.stringify([...files, ...process.moduleLoadList]) + ' listed'));`;
