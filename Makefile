@@ -142,7 +142,7 @@ mutate: build ## mutation tests of what differs from main in core/: which change
 
 .PHONY: sim
 sim: build ## simulate how sidecars share limits, and print how well; some minutes, SEEDS=3: more of each
-	@$(NODE) test/core/share/main.ts
+	@$(NODE) test/core/lease/main.ts
 
 .PHONY: sim-budgets
 sim-budgets: build ## simulate where budgets end that many streams share; SEEDS=200: more of each

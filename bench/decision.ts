@@ -9,17 +9,17 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { RateLimiterMemory } from 'rate-limiter-flexible';
-import type { Call } from '../core/call.ts';
-import { type CallCost, createModelCost } from '../core/cost.ts';
-import { Decider } from '../core/decide.ts';
-import type { DecideRequest } from '../core/decide-request.ts';
-import { BucketTable } from '../core/engine/bucket-table.ts';
-import { type Chain, createChain } from '../core/engine/chain.ts';
-import { Engine, NOT_RESERVED, type ReservationId } from '../core/engine/engine.ts';
+import { BucketTable } from '../core/bucket/bucket-table.ts';
+import type { Call } from '../core/call/call.ts';
+import { type CallCost, createModelCost } from '../core/call/cost.ts';
+import { createCostVector, UNIT_INDEX, type Unit } from '../core/call/unit.ts';
+import { type Chain, createChain } from '../core/chain/chain.ts';
+import type { DecideRequest } from '../core/chain/decide-request.ts';
+import { Engine, NOT_RESERVED, type ReservationId } from '../core/chain/engine.ts';
+import { Decider } from '../core/decide/decider.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
 import { planPolicySet } from '../core/policy/plan.ts';
 import type { Limit } from '../core/policy/policy.ts';
-import { createCostVector, UNIT_INDEX, type Unit } from '../core/unit.ts';
 import { printRatio, printTable } from './report.ts';
 import { alternate } from './slices.ts';
 

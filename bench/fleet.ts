@@ -1,12 +1,12 @@
 // Many sidecars in this process: of each all that decides and all that speaks with the control plane, and no proxy before it.
 
 import { execFileSync } from 'node:child_process';
-import type { Call } from '../core/call.ts';
-import { createRequestCost } from '../core/cost.ts';
-import type { FinalDecision } from '../core/decision.ts';
+import type { Call } from '../core/call/call.ts';
+import { createRequestCost } from '../core/call/cost.ts';
+import type { FinalDecision } from '../core/decide/decision.ts';
 import { type PolicySet, planPolicySet } from '../core/policy/plan.ts';
 import type { PolicyLoad } from '../core/policy/policy-source.ts';
-import { NAMESPACE_NAME_LABEL } from '../core/policy/selector.ts';
+import { NAMESPACE_NAME_LABEL } from '../core/policy/value/selector.ts';
 import { createClock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';
 import { readSettings } from '../runtime/settings.ts';

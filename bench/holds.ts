@@ -3,10 +3,10 @@
 // A waiting call is decided and held, and later woken, allowed and settled. Each is of another agent than the one before, with one of five
 // weights; in a line, or each for a bucket of its own.
 
-import { type Call, UNKNOWN } from '../core/call.ts';
-import { createModelCost } from '../core/cost.ts';
-import { Decider } from '../core/decide.ts';
-import type { DecideRequest } from '../core/decide-request.ts';
+import { type Call, UNKNOWN } from '../core/call/call.ts';
+import { createModelCost } from '../core/call/cost.ts';
+import type { DecideRequest } from '../core/chain/decide-request.ts';
+import { Decider } from '../core/decide/decider.ts';
 import { parsePolicy } from '../core/policy/parse.ts';
 import { planPolicySet } from '../core/policy/plan.ts';
 import { printRatio, printTable } from './report.ts';

@@ -3,8 +3,8 @@
 // The peer is JSON.stringify of the same two records, which is the least a ledger of objects would cost. The lines also
 // go into the ring that `explain` reads. Run: npx --no-install node bench/recording.ts
 
-import type { Call } from '../core/call.ts';
-import type { Violation } from '../core/refusal.ts';
+import type { Call } from '../core/call/call.ts';
+import type { Violation } from '../core/denial/denial.ts';
 import { createClock } from '../runtime/clock.ts';
 import { createTelemetry } from '../runtime/telemetry.ts';
 import { createDecisionIds } from '../sidecar/call/decision-id.ts';

@@ -1,6 +1,6 @@
 // Kinds of runaways, each after public reports, and healthy work that looks like one, after recorded runs. All are made up.
 
-import { toToolResultText } from '../core/signal/tool-result.ts';
+import { toToolResultText } from '../core/denial/tool-result.ts';
 import { type AgentPlan, type Dice, PlayedAgent, type Step } from './runaway-agent.ts';
 
 /** The agents of one session. */

@@ -1,6 +1,6 @@
 // Plays a kind of agent against the real rules, in virtual time.
 
-import { hashString } from '../core/hash-string.ts';
+import { hashString } from '../core/common/hash-string.ts';
 import { fingerprintOf } from '../core/runaway/fingerprint.ts';
 import { RunawayRules, type SeenCall, type Verdict } from '../core/runaway/runaway-rules.ts';
 import { Dice, type PlayedCall } from './runaway-agent.ts';

@@ -5,7 +5,7 @@
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import type { Call } from '../core/call.ts';
+import type { Call } from '../core/call/call.ts';
 import { CreepWatch, DAY_MS } from '../core/runaway/creep-watch.ts';
 import { fingerprintOf } from '../core/runaway/fingerprint.ts';
 import { RunawayRules, type SeenCall } from '../core/runaway/runaway-rules.ts';

@@ -1,12 +1,12 @@
 // What does it cost a decision that its limit is shared? A limit of which this process has a share beside one of the process's own, both never
 // full, in short slices that take turns.
 
-import { createRequestCost } from '../core/cost.ts';
-import { Decider } from '../core/decide.ts';
-import type { DecideRequest } from '../core/decide-request.ts';
+import { createRequestCost } from '../core/call/cost.ts';
+import type { DecideRequest } from '../core/chain/decide-request.ts';
+import { Decider } from '../core/decide/decider.ts';
+import { shardOf } from '../core/lease/protocol/shard.ts';
 import { planPolicySet, type Reach } from '../core/policy/plan.ts';
 import type { Policy } from '../core/policy/policy.ts';
-import { shardOf } from '../core/quota/shard.ts';
 import { median } from './percentile.ts';
 import { printRatio, printTable } from './report.ts';
 

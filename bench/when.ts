@@ -5,14 +5,14 @@
 // each, for a caller who makes that work as long as it can be. Loading is the check of a policy's expressions, without
 // the rest of it.
 
-import type { Call } from '../core/call.ts';
-import { createRequestCost } from '../core/cost.ts';
-import { Decider } from '../core/decide.ts';
-import type { DecideRequest } from '../core/decide-request.ts';
+import type { Call } from '../core/call/call.ts';
+import { createRequestCost } from '../core/call/cost.ts';
+import type { DecideRequest } from '../core/chain/decide-request.ts';
+import { Decider } from '../core/decide/decider.ts';
 import { parsePolicy } from '../core/policy/parse.ts';
 import { planPolicySet } from '../core/policy/plan.ts';
+import { checkWhens, MAX_POLICY_PARTS } from '../core/policy/rules/when-rules.ts';
 import { readWhen } from '../core/policy/when/when.ts';
-import { checkWhens, MAX_POLICY_PARTS } from '../core/policy/when-rules.ts';
 import { median } from './percentile.ts';
 import { printRatio, printTable } from './report.ts';
 

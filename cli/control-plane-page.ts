@@ -1,7 +1,7 @@
 // The control plane as lines of text: what is missing, how the shared limits stand, and who has what of them.
 
-import type { KeyView } from '../core/limit-view.ts';
-import { SHARDS } from '../core/quota/shard.ts';
+import { SHARDS } from '../core/lease/protocol/shard.ts';
+import type { KeyView } from '../core/view/limit-view.ts';
 import type { ControlPlaneView, ReplicaRow } from './control-plane-view.ts';
 import { forgetCommand } from './missing-sidecars.ts';
 import { type TableShape, tableLines } from './table.ts';

@@ -1,14 +1,14 @@
 // `flyball explain ID`: why was this call decided as it was?
 
 import { isAdded } from '../core/adaptive/added-rules.ts';
-import { UNKNOWN } from '../core/call.ts';
-import { wholeInputTokens } from '../core/estimate/counted-tokens.ts';
-import { toAmountOf } from '../core/policy/amount.ts';
-import { PERIODS, periodWords } from '../core/policy/calendar.ts';
+import { UNKNOWN } from '../core/call/call.ts';
+import { wholeInputTokens } from '../core/call/counted-tokens.ts';
+import { UNITS } from '../core/call/unit.ts';
+import { PERIODS, periodWords } from '../core/common/calendar.ts';
+import { policyLabel } from '../core/denial/denial.ts';
 import { WEIGHTS } from '../core/policy/priority.ts';
-import { toUsd } from '../core/policy/usd.ts';
-import { policyLabel } from '../core/refusal.ts';
-import { UNITS } from '../core/unit.ts';
+import { toAmountOf } from '../core/policy/value/amount.ts';
+import { toUsd } from '../core/policy/value/usd.ts';
 import { Problem, toProblem } from '../runtime/problem.ts';
 import { string, url } from '../runtime/setting-parsers.ts';
 import type { LedgerEntry } from '../sidecar/records/ledger.ts';

@@ -1,10 +1,10 @@
 // Rules that apply to nothing with the upstreams of a run.
 
-import { warnAboutUpstreams } from '../core/policy/glob-warnings.ts';
+import { policyLabel } from '../core/denial/denial.ts';
 import { selects } from '../core/policy/plan.ts';
 import type { Policy } from '../core/policy/policy.ts';
-import { fieldsForToolServers, TOOLS_PAGE } from '../core/policy/tool-warnings.ts';
-import { policyLabel } from '../core/refusal.ts';
+import { warnAboutUpstreams } from '../core/policy/warnings/glob-warnings.ts';
+import { fieldsForToolServers, TOOLS_PAGE } from '../core/policy/warnings/tool-warnings.ts';
 import { agentLabels } from '../sidecar/identity/agent-labels.ts';
 import { PROVIDERS } from '../sidecar/protocol/providers.ts';
 import type { SidecarSettings } from '../sidecar/settings.ts';

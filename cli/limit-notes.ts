@@ -1,6 +1,6 @@
 // What is said on the terminal when a limit holds or denies a call: one line a minute for each limit and restricted tool.
 
-import { limitName } from '../core/signal/violation.ts';
+import { limitName } from '../core/denial/violation.ts';
 import { toPlainName } from '../sidecar/protocol/tool-calls/notice.ts';
 import type { LimitedCall } from '../sidecar/records/call-recorder.ts';
 import { toDuration } from './duration.ts';

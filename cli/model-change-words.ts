@@ -1,6 +1,6 @@
 // What people are told of a call that got a cheaper model.
 
-import type { ModelChange } from '../core/cheaper-models.ts';
+import type { ModelChange } from '../core/decide/cheaper-models.ts';
 
 /** A part of a sentence about the caller: `gets B in place of A: why`. */
 export function describeModelChange(change: ModelChange): string {

@@ -1,6 +1,6 @@
 // What a decision log tells of calls: from its lines to one profile of use for each tenant.
 
-import { countedTokens } from '../core/estimate/counted-tokens.ts';
+import { countedTokens } from '../core/call/counted-tokens.ts';
 import { CallJoin } from '../core/suggest/call-join.ts';
 import type { ObservedCall, ObservedUse } from '../core/suggest/observed-call.ts';
 import { UseProfile } from '../core/suggest/use-profile.ts';

@@ -1,10 +1,10 @@
 // What is said of policies on the terminal, at the start and when they change.
 
+import { policyLabel } from '../core/denial/denial.ts';
 import { type Selectable, selects } from '../core/policy/plan.ts';
 import type { Policy } from '../core/policy/policy.ts';
 import type { PolicyLoad } from '../core/policy/policy-source.ts';
-import { holdsFor, type Labels, type Selector, toSelectorText } from '../core/policy/selector.ts';
-import { policyLabel } from '../core/refusal.ts';
+import { holdsFor, type Labels, type Selector, toSelectorText } from '../core/policy/value/selector.ts';
 import { agentLabels } from '../sidecar/identity/agent-labels.ts';
 import type { SidecarSettings } from '../sidecar/settings.ts';
 import type { SidecarParts } from '../sidecar/sidecar-parts.ts';

@@ -1,6 +1,6 @@
 // `flyball serve --policies PATH`: a sidecar alone, for as many agents as come.
 
-import { UNKNOWN } from '../core/call.ts';
+import { UNKNOWN } from '../core/call/call.ts';
 import { Problem } from '../runtime/problem.ts';
 import type { SettingsOf } from '../runtime/settings.ts';
 import { PROVIDERS } from '../sidecar/protocol/providers.ts';

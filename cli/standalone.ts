@@ -1,9 +1,9 @@
 // A sidecar of our own, beside one command or alone: started from settings, its policies announced to a person.
 
 import { hostname } from 'node:os';
+import { policyLabel } from '../core/denial/denial.ts';
 import { policyOf } from '../core/policy/plan.ts';
 import type { Policy } from '../core/policy/policy.ts';
-import { policyLabel } from '../core/refusal.ts';
 import { createLog } from '../runtime/log.ts';
 import { Problem } from '../runtime/problem.ts';
 import type { Confirmation } from '../sidecar/identity/confirmation.ts';

@@ -1,8 +1,8 @@
 // `flyball suggest FILE...`: limits to start with, from the decision log of a run.
 
+import type { Unit } from '../core/call/unit.ts';
 import { type SuggestedLimit, suggestLimits, unitsLeftOut } from '../core/suggest/suggestion.ts';
 import type { ProfileCounts, UseProfile, UseSeen } from '../core/suggest/use-profile.ts';
-import type { Unit } from '../core/unit.ts';
 import { Problem } from '../runtime/problem.ts';
 import { boolean, type SettingParser } from '../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../runtime/settings.ts';

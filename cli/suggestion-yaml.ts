@@ -1,10 +1,10 @@
 // A suggestion as a policy to keep in a file: YAML, with what each number comes from beside it.
 
+import type { Unit } from '../core/call/unit.ts';
 import type { KeyKind } from '../core/suggest/observed-call.ts';
 import { roundUp, writeAmount } from '../core/suggest/readable-amount.ts';
 import type { SuggestedLimit, SuggestedRate } from '../core/suggest/suggestion.ts';
 import type { UseSeen } from '../core/suggest/use-profile.ts';
-import type { Unit } from '../core/unit.ts';
 
 /** Of fewer windows than this the 99th percentile is simply the largest. */
 const THIN_WINDOWS = 100;

@@ -1,7 +1,7 @@
 // A view of a running sidecar as lines of text.
 
-import type { KeyView, LimitView } from '../core/limit-view.ts';
-import { toUsd } from '../core/policy/usd.ts';
+import { toUsd } from '../core/policy/value/usd.ts';
+import type { KeyView, LimitView } from '../core/view/limit-view.ts';
 import type { Bound } from '../operator/shares-view.ts';
 import { toPrintable } from '../runtime/printable.ts';
 import type { AgentView, TopView } from '../sidecar/views/top-view.ts';

@@ -1,11 +1,11 @@
 // `flyball usage`: who spent what, and what is used of budgets. Both persist across restarts.
 
 import { existsSync } from 'node:fs';
-import type { UseRecord } from '../core/engine/durable-use.ts';
 import { isDone } from '../core/extra/budget-act.ts';
 import { partsOfRule } from '../core/extra/budget-name.ts';
 import { isNamed } from '../core/extra/budget-search.ts';
-import { toAmountOf } from '../core/policy/amount.ts';
+import type { UseRecord } from '../core/key/durable-use.ts';
+import { toAmountOf } from '../core/policy/value/amount.ts';
 import { Problem, toProblem } from '../runtime/problem.ts';
 import { string, url } from '../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../runtime/settings.ts';

@@ -1,6 +1,6 @@
 // How a replica stands, for probes and metrics; for people control-view.ts and shares-view.ts.
 
-import { SHARDS } from '../core/quota/shard.ts';
+import { SHARDS } from '../core/lease/protocol/shard.ts';
 import type { ReadinessCheck } from '../runtime/health-server.ts';
 import type { ControlMetrics } from './metrics.ts';
 import type { DirectoryState } from './registry/publisher.ts';

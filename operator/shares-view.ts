@@ -1,10 +1,16 @@
 // The answer to `GET /v1/shares`: how the limits stand that this replica owns, and who holds what of them.
 
-import { type LimitsSource, type LimitView, type MostUsed, toAllLimits, toView } from '../core/limit-view.ts';
+import type { Holder } from '../core/lease/owner/shard-owner.ts';
+import type { LentPart } from '../core/lease/owner/shard-shares.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
-import type { Holder } from '../core/quota/shard-owner.ts';
-import type { LentPart } from '../core/share/owner/share-desk.ts';
-import { toKeyByPart } from '../core/standing.ts';
+import {
+  type LimitsSource,
+  type LimitView,
+  type MostUsed,
+  toAllLimits,
+  toView,
+} from '../core/view/limit-view.ts';
+import { toKeyByPart } from '../core/view/standing.ts';
 
 /** What is counted, and in which time: the rates of one limit differ in that. */
 export type Bound = Pick<LimitView, 'unit' | 'windowSeconds' | 'period'>;

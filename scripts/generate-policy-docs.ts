@@ -2,7 +2,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { renderJsonSchema } from '../core/policy/json-schema.ts';
-import { renderReference } from '../core/policy/reference.ts';
+import { renderReference } from '../core/policy/reference/reference.ts';
 
 const docs = new URL('../docs/', import.meta.url);
 writeFileSync(new URL('policy-reference.md', docs), renderReference());

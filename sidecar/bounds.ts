@@ -1,6 +1,6 @@
 // How much one sidecar keeps of what callers can make many of.
 
-import type { DeciderBounds } from '../core/decide.ts';
+import type { DeciderBounds } from '../core/decide/decider.ts';
 
 /** docs/threat-model.md says what these come to in memory. */
 export const DECIDER_BOUNDS: DeciderBounds = {

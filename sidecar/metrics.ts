@@ -2,9 +2,9 @@
 // A policy is written `namespace/name`, one for the cluster `/name`; a model is named without platform, owner and date.
 
 import { TROUBLES } from '../core/adaptive/pace.ts';
-import { CALL_KINDS } from '../core/call.ts';
-import { TRUSTS } from '../core/engine/key.ts';
-import { DENY_CLASSES, type Reason } from '../core/refusal.ts';
+import { CALL_KINDS } from '../core/call/call.ts';
+import { DENY_CLASSES, type Reason } from '../core/denial/denial.ts';
+import { TRUSTS } from '../core/key/key.ts';
 import { RUNAWAY_ACTS, RUNAWAY_RULES } from '../core/runaway/runaway-rules.ts';
 import { FINAL_STATES, TASK_WRITES } from '../core/task/task.ts';
 import {

@@ -1,6 +1,6 @@
 // The settings of a sidecar: one table from which the reader, `--help` and docs/settings.md come.
 
-import { NAMESPACE_NAME_LABEL } from '../core/policy/selector.ts';
+import { NAMESPACE_NAME_LABEL } from '../core/policy/value/selector.ts';
 import { name, names, pairs, upstreams } from '../runtime/name-parsers.ts';
 import { OTLP_SETTINGS } from '../runtime/otlp/otlp-settings.ts';
 import {

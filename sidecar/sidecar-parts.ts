@@ -3,8 +3,8 @@
 import type { Approval, Question } from '../core/approval/approval.ts';
 import type { BudgetAct, BudgetDone } from '../core/extra/budget-act.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
-import type { Warning } from '../core/standing.ts';
 import type { StopAct } from '../core/stop/stop-act.ts';
+import type { Warning } from '../core/view/standing.ts';
 import type { Clock } from '../runtime/clock.ts';
 import type { Lifecycle } from '../runtime/lifecycle.ts';
 import type { Log } from '../runtime/log.ts';

@@ -62,7 +62,7 @@ describe('the compiler refuses', () => {
     ['core', 'a timer', 'export const timer = setTimeout(() => undefined, 1);\n', /TS2304|TS2552/],
     ['core', 'the process', 'export const id = process.pid;\n', /TS2304|TS2580|TS2591/],
     ['core', 'node:fs', "export { readFileSync } from 'node:fs';\n", /TS2307|TS2591/],
-    ['runtime', 'core', "export { hashString } from '../core/hash-string.ts';\n", /TS6059|TS6307/],
+    ['runtime', 'core', "export { hashString } from '../core/common/hash-string.ts';\n", /TS6059|TS6307/],
     ['wire', 'the sidecar', "export type { Sidecar } from '../sidecar/sidecar.ts';\n", /TS6059|TS6307/],
     ['sidecar', 'cli', "export { check } from '../cli/check.ts';\n", /TS6059|TS6307/],
     [

@@ -1,5 +1,5 @@
 /*
- * What an owner sets aside for a silent sidecar, also of a key that neither has seen: core/share/owner/free-units.ts, limit-book.ts,
+ * What an owner sets aside for a silent sidecar, also of a key that neither has seen: core/lease/owner/free-units.ts, limit-shares.ts,
  * docs/adr/0021-local-shares.md.
  *
  * Checked for every order of events: `meter` is the limit itself, a bucket that sees every unit when it is used. It is never overdrawn.

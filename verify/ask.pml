@@ -1,5 +1,5 @@
 /*
- * Sidecars ask the owner of a shard for a shared limit: core/quota/shard-owner.ts, borrower.ts, docs/adr/0014-shared-limits.md.
+ * Sidecars ask the owner of a shard for a shared limit: core/lease/owner/shard-owner.ts, borrower.ts, docs/adr/0014-shared-limits.md.
  *
  * Checked for every order of events:
  * - `meter` is the limit itself: a bucket that sees each call at the moment at which its sidecar lets it go. It is never

@@ -1,11 +1,11 @@
 // What agents do at the moment, on its way from a sidecar to the replicas: `Activity` of control_service.proto.
 
 import * as z from 'zod/mini';
-import { KEY_PARTS, MAX_ID_LENGTH } from '../core/call.ts';
+import { KEY_PARTS, MAX_ID_LENGTH } from '../core/call/call.ts';
+import { UNITS } from '../core/call/unit.ts';
+import { PERIODS } from '../core/common/calendar.ts';
+import { REASONS } from '../core/denial/denial.ts';
 import type { AgentActivity, LimitedDecision } from '../core/page/agent-activity.ts';
-import { PERIODS } from '../core/policy/calendar.ts';
-import { REASONS } from '../core/refusal.ts';
-import { UNITS } from '../core/unit.ts';
 import { toPrintable } from '../runtime/printable.ts';
 import { Problem } from '../runtime/problem.ts';
 import { readJsonList } from './field.ts';

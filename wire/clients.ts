@@ -1,8 +1,8 @@
 // The table of clients: programs and SDKs that people run agents with, where they differ from the default. Any other finds its sidecar
 // through the base URL variables of its provider, is held as its limits say, and is denied in the words of its provider.
 
-import type { DenyClass } from '../core/refusal.ts';
-import { rememberLast } from '../core/remember-last.ts';
+import { rememberLast } from '../core/common/remember-last.ts';
+import type { DenyClass } from '../core/denial/denial.ts';
 
 /** One program or SDK. */
 export type Client = {

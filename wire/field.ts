@@ -1,7 +1,7 @@
 // Fields of messages as the core takes them. Whoever sends something else hears which field it was.
 
-import { CLEAN_ID } from '../core/call.ts';
-import { toAmount } from '../core/cost.ts';
+import { CLEAN_ID } from '../core/call/call.ts';
+import { toAmount } from '../core/call/cost.ts';
 import { Problem } from '../runtime/problem.ts';
 
 /** A whole number from `least` to 2^53 - 1. Throws a Problem (INVALID). */

@@ -1,8 +1,8 @@
 // Replies of owners on the wire.
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
-import type { Answer, Reply } from '../core/quota/messages.ts';
-import { DENY_CLASSES, type DenyClass, REASONS, type Reason } from '../core/refusal.ts';
+import { DENY_CLASSES, type DenyClass, REASONS, type Reason } from '../core/denial/denial.ts';
+import type { Answer, Reply } from '../core/lease/protocol/reserve-messages.ts';
 import {
   type AskAnswer,
   type AskAnswerSchema,

@@ -3,11 +3,16 @@
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
-import type { Sums } from '../core/argument-sum.ts';
-import { type CallCost, LEARNED, type Metering, NOTHING, STRENGTHS, TYPICAL } from '../core/cost.ts';
-import type { OutputCap } from '../core/output-cap.ts';
-import type { Priority } from '../core/policy/policy.ts';
-import { isPriority } from '../core/policy/priority.ts';
+import { type CallCost, LEARNED, type Metering, NOTHING, STRENGTHS, TYPICAL } from '../core/call/cost.ts';
+import {
+  type CostVector,
+  createCostVector,
+  UNIT_INDEX,
+  VECTOR_LENGTH,
+  WITH_CACHE_READS,
+} from '../core/call/unit.ts';
+import type { Sums } from '../core/decide/argument-sum.ts';
+import type { OutputCap } from '../core/decide/output-cap.ts';
 import {
   type Ask,
   type End,
@@ -16,15 +21,10 @@ import {
   REPORT_BOUNDS,
   type Report,
   type TopUp,
-} from '../core/quota/messages.ts';
-import { SHARDS } from '../core/quota/shard.ts';
-import {
-  type CostVector,
-  createCostVector,
-  UNIT_INDEX,
-  VECTOR_LENGTH,
-  WITH_CACHE_READS,
-} from '../core/unit.ts';
+} from '../core/lease/protocol/reserve-messages.ts';
+import { SHARDS } from '../core/lease/protocol/shard.ts';
+import type { Priority } from '../core/policy/policy.ts';
+import { isPriority } from '../core/policy/priority.ts';
 import {
   type AskEnd,
   type Ask as AskMessage,

@@ -1,7 +1,12 @@
 // Shares of limits on the wire.
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
-import type { EqualPartAnswer, EqualPartReport, ShareAnswer, ShareReport } from '../core/share/messages.ts';
+import type {
+  EqualPartAnswer,
+  EqualPartReport,
+  ShareAnswer,
+  ShareReport,
+} from '../core/lease/protocol/share-messages.ts';
 import type {
   EqualPart,
   EqualPartReport as EqualPartReportMessage,

@@ -1,6 +1,6 @@
 // Sums per hour on their way from a sidecar to a replica: `UsageReport` of control_service.proto.
 
-import { MAX_ID_LENGTH, UNKNOWN } from '../core/call.ts';
+import { MAX_ID_LENGTH, UNKNOWN } from '../core/call/call.ts';
 import { coarsenInSteps, DAY_MS } from '../core/history/coarse-sums.ts';
 import { HOUR_MS, type HourSum, NO_AMOUNTS } from '../core/history/hour-sum.ts';
 import { toPrintable } from '../runtime/printable.ts';

@@ -1,7 +1,7 @@
 // Requests for approval in words, for the terminal of a sidecar and for the commands.
 
 import type { Approval, Question } from '../../core/approval/approval.ts';
-import { toAmountOf } from '../../core/policy/amount.ts';
+import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { toTimestamp } from '../../core/stop/stop.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { Confirmation } from '../../sidecar/identity/confirmation.ts';

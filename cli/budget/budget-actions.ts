@@ -1,12 +1,12 @@
 // What `budget add`, `reset`, `undo` and `history` read, do and print, for a machine, a control plane and a cluster alike.
 
 import { randomBytes } from 'node:crypto';
-import { KEY_PARTS } from '../../core/call.ts';
-import type { BucketName } from '../../core/engine/durable-use.ts';
+import { KEY_PARTS } from '../../core/call/call.ts';
 import { ACT_ID, type BudgetChange, isDone } from '../../core/extra/budget-act.ts';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
 import { type BudgetSearch, isNamed } from '../../core/extra/budget-search.ts';
-import { parseAmount } from '../../core/policy/amount.ts';
+import type { BucketName } from '../../core/key/durable-use.ts';
+import { parseAmount } from '../../core/policy/value/amount.ts';
 import { MAX_REASON_LENGTH } from '../../core/stop/stop.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';

@@ -1,6 +1,5 @@
 // Extra amounts and resets in words for people.
 
-import type { BucketName } from '../../core/engine/durable-use.ts';
 import {
   type BudgetAct,
   type BudgetDone,
@@ -10,7 +9,8 @@ import {
 } from '../../core/extra/budget-act.ts';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
 import { valuesOf } from '../../core/extra/budget-search.ts';
-import { toAmountOf } from '../../core/policy/amount.ts';
+import type { BucketName } from '../../core/key/durable-use.ts';
+import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { toTimestamp } from '../../core/stop/stop.ts';
 import { quoted } from '../../core/stop/target-words.ts';
 import { toPrintable } from '../../runtime/printable.ts';

@@ -1,6 +1,6 @@
 // What would make `helm install` with the default values fail, or wait for ever.
 
-import type { Labels } from '../../core/policy/selector.ts';
+import type { Labels } from '../../core/policy/value/selector.ts';
 import { quoted } from '../../core/stop/target-words.ts';
 import type { Check, Finding } from './check.ts';
 import { type CountedQuota, INSTALL_QUOTA_CHECKS } from './install-quota-checks.ts';

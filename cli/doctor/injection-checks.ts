@@ -1,7 +1,7 @@
 // Do the pods that should have a sidecar have one?
 
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
-import type { Labels } from '../../core/policy/selector.ts';
+import type { Labels } from '../../core/policy/value/selector.ts';
 import { type Injection, injectSidecar, UNGOVERNED } from '../../operator/inject/injection.ts';
 import type { InjectionSettings } from '../../operator/inject/injection-settings.ts';
 import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';

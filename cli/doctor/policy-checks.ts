@@ -2,9 +2,9 @@
 
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import { listOf, mapOf } from '../../core/policy/finding.ts';
-import { warnAboutPartitions } from '../../core/policy/partition-warnings.ts';
-import { type Labels, type Selector, toSelectorText } from '../../core/policy/selector.ts';
-import { TOOLS_PAGE, warnAboutTools } from '../../core/policy/tool-warnings.ts';
+import { type Labels, type Selector, toSelectorText } from '../../core/policy/value/selector.ts';
+import { warnAboutPartitions } from '../../core/policy/warnings/partition-warnings.ts';
+import { TOOLS_PAGE, warnAboutTools } from '../../core/policy/warnings/tool-warnings.ts';
 import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';
 import type { Resource } from '../../operator/kube/api-client.ts';
 import { findIdleFields, findUnknownUpstreams } from '../idle-tool-rules.ts';

@@ -1,6 +1,6 @@
 // Resources of a cluster as the checks read them: raw JSON of the API server, of which only these fields are looked at.
 
-import type { Labels } from '../../core/policy/selector.ts';
+import type { Labels } from '../../core/policy/value/selector.ts';
 import type { Container, Pod, PodSpec } from '../../operator/inject/pod.ts';
 
 export type Named = {

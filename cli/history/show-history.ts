@@ -1,11 +1,11 @@
 // Prints who spent what: as a table, JSON or CSV.
 
+import { isTimeZone } from '../../core/common/calendar.ts';
 import { type Amounts, sumAmounts } from '../../core/history/hour-sum.ts';
 import { type Now, spanAt } from '../../core/history/time-span.ts';
 import type { HistoryQuery } from '../../core/history/usage-history.ts';
 import { type ReportRow, toHistoryGroups, toReport } from '../../core/history/usage-report.ts';
-import { isTimeZone } from '../../core/policy/calendar.ts';
-import { toUsd } from '../../core/policy/usd.ts';
+import { toUsd } from '../../core/policy/value/usd.ts';
 import { toTimestamp } from '../../core/stop/stop.ts';
 import { EXIT, type Terminal } from '../command.ts';
 import { tableLines } from '../table.ts';

@@ -1,6 +1,6 @@
 // `kubectl flyball inject -f FILE`: the sidecar put into workloads, as the cluster's own installation would do it.
 
-import type { Labels } from '../../core/policy/selector.ts';
+import type { Labels } from '../../core/policy/value/selector.ts';
 import { boundsIn } from '../../operator/inject/namespace-bounds.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { Labelled } from '../doctor/resources.ts';

@@ -1,6 +1,6 @@
 // The sidecars of one namespace as one: what `kubectl flyball top -n` shows.
 
-import type { KeyView } from '../../core/limit-view.ts';
+import type { KeyView } from '../../core/view/limit-view.ts';
 import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
 import { topPage } from '../top-page.ts';
 import type { UseRate } from '../use-rates.ts';

@@ -1,10 +1,10 @@
 // The sidecar that `flyball mcp --policies` starts for one server.
 
 import { isDeepStrictEqual } from 'node:util';
-import { type LimitView, toView } from '../../core/limit-view.ts';
+import { policyLabel } from '../../core/denial/denial.ts';
 import { isMap } from '../../core/policy/finding.ts';
 import { type LimitRule, type PolicySet, planPolicySet, policyOf } from '../../core/policy/plan.ts';
-import { policyLabel } from '../../core/refusal.ts';
+import { type LimitView, toView } from '../../core/view/limit-view.ts';
 import { readSettings } from '../../runtime/settings.ts';
 import { agentLabels } from '../../sidecar/identity/agent-labels.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from '../../sidecar/settings.ts';

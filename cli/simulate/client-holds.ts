@@ -1,6 +1,6 @@
 // How long the calls of a simulation may be held. No log says which client made a call, or how long it would wait.
 
-import type { Call } from '../../core/call.ts';
+import type { Call } from '../../core/call/call.ts';
 import { holdOf, MCP_HOLD } from '../../sidecar/http-proxy/caller.ts';
 import type { Caller } from './simulated-sidecar.ts';
 

@@ -1,15 +1,15 @@
 // The calls of decision logs, decided again under other policies. Memory is bounded whatever the size of the logs.
 
-import { CALL_KINDS, type Call, UNKNOWN } from '../../core/call.ts';
-import { toAmount } from '../../core/cost.ts';
-import { hashString } from '../../core/hash-string.ts';
+import { CALL_KINDS, type Call, UNKNOWN } from '../../core/call/call.ts';
+import { toAmount } from '../../core/call/cost.ts';
+import { namesOfTool } from '../../core/call/tool-name.ts';
+import { hashString } from '../../core/common/hash-string.ts';
 import type { Reach } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { type Arrival, ArrivalOrder } from '../../core/simulate/arrival-order.ts';
 import { OutcomeSums } from '../../core/simulate/outcome-sums.ts';
 import type { CallUse } from '../../core/simulate/simulated-call.ts';
 import { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
-import { namesOfTool } from '../../core/tool-name.ts';
 import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
 import type { DecisionLine, SettleLine } from '../../sidecar/records/ledger-line.ts';
 import { mergeLedgerFiles } from '../../sidecar/records/ledger-merge.ts';

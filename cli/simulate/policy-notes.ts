@@ -1,7 +1,7 @@
 // What every simulation says of its policies.
 
+import { policyLabel } from '../../core/denial/denial.ts';
 import type { Policy } from '../../core/policy/policy.ts';
-import { policyLabel } from '../../core/refusal.ts';
 import type { Cause } from '../../core/simulate/simulated-call.ts';
 import type { UnjudgedRule } from '../../core/simulate/unjudged-rules.ts';
 import { type Block, quoted } from './report.ts';

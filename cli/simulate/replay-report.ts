@@ -1,13 +1,13 @@
 // What a replay has found, for people and for programs.
 
+import { METERED_UNITS } from '../../core/call/unit.ts';
+import { ToolPolicies } from '../../core/decide/tool-policies.ts';
+import { policyLabel } from '../../core/denial/denial.ts';
 import { planPolicySet } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
-import { policyLabel } from '../../core/refusal.ts';
 import { type AgentName, byHarm, type Figures } from '../../core/simulate/outcome-sums.ts';
 import { holdsIn, NO_LABELS, toJudged } from '../../core/simulate/simulation-plan.ts';
 import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
-import { ToolPolicies } from '../../core/tools/tool-policies.ts';
-import { METERED_UNITS } from '../../core/unit.ts';
 import { toDuration } from '../duration.ts';
 import type { Replay, ReplayOptions } from './log-replay.ts';
 import { shadowNotes, unjudgedBlocks, unusedLimits } from './policy-notes.ts';

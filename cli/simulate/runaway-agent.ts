@@ -1,17 +1,17 @@
 // An invented agent that never ends: it calls a model again as soon as it has an answer, and retries whenever it is denied.
 
-import { type Call, UNKNOWN } from '../../core/call.ts';
-import { hashString } from '../../core/hash-string.ts';
-import { type PeriodName, periodAt } from '../../core/policy/calendar.ts';
+import { type Call, UNKNOWN } from '../../core/call/call.ts';
+import { type PeriodName, periodAt } from '../../core/common/calendar.ts';
+import { hashString } from '../../core/common/hash-string.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
+import { announcedWait } from '../../core/denial/retry-after.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { costMicros } from '../../core/price/bill.ts';
-import type { Refusal } from '../../core/refusal.ts';
 import { type AnomalyPlan, planAnomaly } from '../../core/runaway/anomaly-plan.ts';
 import { fingerprintOf } from '../../core/runaway/fingerprint.ts';
 import { QUARANTINE_MS } from '../../core/runaway/quarantine.ts';
 import { RunawayRules, type SeenCall } from '../../core/runaway/runaway-rules.ts';
-import { announcedWait } from '../../core/signal/retry-after.ts';
 import {
   type Cause,
   causeOfField,

@@ -1,9 +1,9 @@
 // What became of an invented agent, for people and for programs.
 
+import { METERED_UNITS } from '../../core/call/unit.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { toJudged } from '../../core/simulate/simulation-plan.ts';
 import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
-import { METERED_UNITS } from '../../core/unit.ts';
 import { toDuration } from '../duration.ts';
 import { shadowNotes, toName, unjudgedBlocks, unusedLimits } from './policy-notes.ts';
 import { type Block, counted, quoted, type Report, toCount, toDollars } from './report.ts';

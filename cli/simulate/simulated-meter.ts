@@ -1,16 +1,16 @@
 // What calls set aside and are charged in a simulation: the meters of a sidecar, which are told of bodies that they never see.
 
-import { type Call, UNREADABLE_MODEL } from '../../core/call.ts';
-import { createRequestCost, LEARNED, toAmount } from '../../core/cost.ts';
-import type { DecideRequest } from '../../core/decide-request.ts';
-import { countedTokens, wholeInputTokens } from '../../core/estimate/counted-tokens.ts';
+import { type Call, UNREADABLE_MODEL } from '../../core/call/call.ts';
+import { createRequestCost, LEARNED, toAmount } from '../../core/call/cost.ts';
+import { countedTokens, wholeInputTokens } from '../../core/call/counted-tokens.ts';
+import { type CostVector, UNIT_INDEX } from '../../core/call/unit.ts';
+import type { Usage } from '../../core/call/usage.ts';
+import type { DecideRequest } from '../../core/chain/decide-request.ts';
+import { actualOf, UNSENT } from '../../core/decide/settlement.ts';
 import { Estimator } from '../../core/estimate/estimator.ts';
 import { costMicros as priced } from '../../core/price/bill.ts';
 import type { Price } from '../../core/price/price-table.ts';
-import { actualOf, UNSENT } from '../../core/settlement.ts';
 import type { CallUse, SimulatedCall } from '../../core/simulate/simulated-call.ts';
-import { type CostVector, UNIT_INDEX } from '../../core/unit.ts';
-import type { Usage } from '../../core/usage.ts';
 import { NOTHING_SAID } from '../../sidecar/http-proxy/caller.ts';
 import type { MeteredProgress, MeteredRequest } from '../../sidecar/meter/meter.ts';
 import { createModelMeter } from '../../sidecar/meter/model-meter.ts';

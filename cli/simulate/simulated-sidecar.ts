@@ -1,5 +1,8 @@
 // The decider of a sidecar in virtual time: it does what sidecar/call/governor.ts does with timers.
 
+import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
+import type { DecideRequest } from '../../core/chain/decide-request.ts';
+import type { ReservationId } from '../../core/chain/engine.ts';
 import {
   canTake,
   isCheaper,
@@ -7,15 +10,12 @@ import {
   type ModelOffer,
   offersFor,
   offersInsteadOf,
-} from '../../core/cheaper-models.ts';
-import { Decider } from '../../core/decide.ts';
-import type { DecideRequest } from '../../core/decide-request.ts';
-import type { Decision, FinalDecision } from '../../core/decision.ts';
-import type { ReservationId } from '../../core/engine/engine.ts';
-import type { HeldCall } from '../../core/engine/hold-queue.ts';
-import { wholeInputTokens } from '../../core/estimate/counted-tokens.ts';
+} from '../../core/decide/cheaper-models.ts';
+import { Decider } from '../../core/decide/decider.ts';
+import type { Decision, FinalDecision } from '../../core/decide/decision.ts';
+import { actualOf } from '../../core/decide/settlement.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import { actualOf } from '../../core/settlement.ts';
+import type { HeldCall } from '../../core/queue/hold-queue.ts';
 import { Agenda } from '../../core/simulate/agenda.ts';
 import {
   type Cause,

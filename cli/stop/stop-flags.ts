@@ -1,6 +1,6 @@
 // What is typed to name a stop.
 
-import { MAX_ID_LENGTH } from '../../core/call.ts';
+import { MAX_ID_LENGTH } from '../../core/call/call.ts';
 import { RUNAWAY_ID } from '../../core/runaway/quarantine.ts';
 import {
   MAX_REASON_LENGTH,

@@ -1,14 +1,14 @@
 // The adaptive limits of one process: it watches targets, and gives the decider the written rules with those that trouble adds.
 
-import type { Call } from '../call.ts';
-import { type CallCost, NO_COST, TYPICAL } from '../cost.ts';
-import type { Decider } from '../decide.ts';
-import type { Chain } from '../engine/chain.ts';
-import { hasWildcard, matchesGlob } from '../policy/glob.ts';
+import type { Call } from '../call/call.ts';
+import { type CallCost, NO_COST, TYPICAL } from '../call/cost.ts';
+import { createCostVector, UNIT_INDEX } from '../call/unit.ts';
+import type { Chain } from '../chain/chain.ts';
+import type { Decider } from '../decide/decider.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import type { AdaptiveTarget } from '../policy/policy.ts';
 import { NORMAL } from '../policy/priority.ts';
-import { createCostVector, UNIT_INDEX } from '../unit.ts';
+import { hasWildcard, matchesGlob } from '../policy/value/glob.ts';
 import { type Adaptation, TargetWatch } from './target-watch.ts';
 import { WatchedCall } from './watched-call.ts';
 

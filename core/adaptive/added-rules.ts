@@ -1,8 +1,8 @@
 // The rules that stand beside a written limit while its target is in trouble. The written one is never changed, so it holds as
 // it always does, also where sidecars share it.
 
+import { UNIT_INDEX } from '../call/unit.ts';
 import type { LimitRule } from '../policy/plan.ts';
-import { UNIT_INDEX } from '../unit.ts';
 
 /** What the name of an added limit ends in. No written name has a colon. */
 const SHRUNK = ':shrunk';

@@ -1,7 +1,7 @@
 // An allowed call to a target that is watched: its front end tells what the target does with it.
 
-import type { Call } from '../call.ts';
-import type { CostVector } from '../unit.ts';
+import type { Call } from '../call/call.ts';
+import type { CostVector } from '../call/unit.ts';
 import { isLow, type ProviderLimit } from './provider-room.ts';
 import type { SentCall } from './target-health.ts';
 import type { TargetWatch } from './target-watch.ts';

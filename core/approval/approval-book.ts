@@ -1,7 +1,7 @@
 // The laws of requests for approval. A book is the requests of one namespace, the oldest first. Whoever keeps it does one step at a
 // time, and stores the book before anybody learns the result.
 
-import { parseAmount } from '../policy/amount.ts';
+import { parseAmount } from '../policy/value/amount.ts';
 import { type Approval, type PersonAnswer, type Question, REQUEST_MS, type Verdict } from './approval.ts';
 
 export type Book = readonly Approval[];

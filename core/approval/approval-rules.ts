@@ -1,10 +1,10 @@
 // Which tool calls need a person's approval.
 
-import type { Call } from '../call.ts';
+import type { Call } from '../call/call.ts';
+import type { PolicyName } from '../denial/denial.ts';
+import { coversTool } from '../policy/agent-tools.ts';
 import { policyOf, type ToolRule } from '../policy/plan.ts';
-import type { PolicyName } from '../refusal.ts';
-import { coversTool } from '../tools/agent-tools.ts';
-import { toCondition } from '../tools/restriction.ts';
+import { toCondition } from '../policy/restriction.ts';
 
 /** One entry of `requireApproval`. */
 export type ApprovalRule = {

@@ -1,6 +1,6 @@
 // What agents are told of a request for approval. No text of theirs is in it.
 
-import type { PolicyName, Refusal } from '../refusal.ts';
+import type { PolicyName, Refusal } from '../denial/denial.ts';
 import type { Verdict } from './approval.ts';
 
 /** Short: the repeat is held again, and so goes on as soon as there is an answer. */

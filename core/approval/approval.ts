@@ -1,6 +1,6 @@
 // A request for a person's approval, as it is asked, stored and listed.
 
-import type { Unit } from '../unit.ts';
+import type { Unit } from '../call/unit.ts';
 
 /** How long a request stays open, and how long the answer about a tool call holds, from when it was asked. */
 export const REQUEST_MS = 24 * 3_600_000;

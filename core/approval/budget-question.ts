@@ -1,14 +1,14 @@
 // What a person is asked when a budget with `onLimit: {action: Ask}` is used up.
 
-import { sumsOf } from '../argument-sum.ts';
-import type { Call } from '../call.ts';
+import type { Call } from '../call/call.ts';
+import { periodAt } from '../common/calendar.ts';
+import { sumsOf } from '../decide/argument-sum.ts';
+import { OVERFLOW_DETAIL } from '../decide/deny.ts';
+import { policyLabel, type Refusal, type Violation } from '../denial/denial.ts';
 import type { BudgetAct } from '../extra/budget-act.ts';
 import { bucketOfCall, partsOfRule } from '../extra/budget-name.ts';
-import { MAX_STEPS } from '../policy/amount.ts';
-import { periodAt } from '../policy/calendar.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
-import { policyLabel, type Refusal, type Violation } from '../refusal.ts';
-import { OVERFLOW_DETAIL } from '../refuse.ts';
+import { MAX_STEPS } from '../policy/value/amount.ts';
 import type { Approval, AskedBudget, Question } from './approval.ts';
 import { MAX_WHAT } from './parse-approval.ts';
 

@@ -1,8 +1,8 @@
 // Questions and requests from JSON that others wrote. Fields that are not known here are dropped.
 
-import { MAX_STEPS } from '../policy/amount.ts';
+import { UNITS } from '../call/unit.ts';
 import { listOf, mapOf } from '../policy/finding.ts';
-import { UNITS } from '../unit.ts';
+import { MAX_STEPS } from '../policy/value/amount.ts';
 import { APPROVAL_STATES, type Approval, type AskedBudget, MAX_SHOWN, type Question } from './approval.ts';
 
 type Checks<Of> = Readonly<Record<keyof Of, (value: unknown) => boolean>>;

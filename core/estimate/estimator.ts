@@ -5,10 +5,10 @@
 // and model (pair-history.ts).
 // Only `learn` remembers anything, so names that callers invent cost no memory until an upstream has served them.
 
-import type { Usage } from '../usage.ts';
+import { type CountedTokens, wholeInputTokens } from '../call/counted-tokens.ts';
+import type { TokenEstimate } from '../call/token-estimate.ts';
+import type { Usage } from '../call/usage.ts';
 import { AnswerLengths, type LearnedLengths } from './answer-lengths.ts';
-import { type CountedTokens, wholeInputTokens } from './counted-tokens.ts';
-import type { TokenEstimate } from './estimate.ts';
 import type { InputFeatures } from './features.ts';
 import { InputModel } from './input-model.ts';
 import { KeptConversations } from './kept-conversations.ts';

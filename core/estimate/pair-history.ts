@@ -1,8 +1,8 @@
 // What the calls of one agent to one model have cost: their output, and how much of their input was not cached.
 
-import type { Usage } from '../usage.ts';
+import { countedTokens, wholeInputTokens } from '../call/counted-tokens.ts';
+import type { Usage } from '../call/usage.ts';
 import { AnswerLengths } from './answer-lengths.ts';
-import { countedTokens, wholeInputTokens } from './counted-tokens.ts';
 import { QuantileSketch } from './quantile-sketch.ts';
 
 /** Output tokens + 1, from 1 to 2^20, in steps of 19 %: 650 bytes a pair. */

@@ -1,6 +1,6 @@
 // What a person does to one key of a budget, and what comes of it, as both are stored and sent.
 
-import type { BucketName } from '../engine/durable-use.ts';
+import type { BucketName } from '../key/durable-use.ts';
 import { isMap } from '../policy/finding.ts';
 import { parseBucketName } from './budget-name.ts';
 

@@ -1,13 +1,13 @@
 // Which key of which budget is meant: by a call, and in the words of people.
 
-import type { Call } from '../call.ts';
-import type { BucketName } from '../engine/durable-use.ts';
-import { keyOf } from '../engine/key.ts';
-import { toBucketName } from '../engine/key-name.ts';
+import type { Call } from '../call/call.ts';
+import { UNITS, type Unit } from '../call/unit.ts';
+import { policyLabel } from '../denial/denial.ts';
+import type { BucketName } from '../key/durable-use.ts';
+import { keyOf } from '../key/key.ts';
+import { toBucketName } from '../key/key-name.ts';
 import { isMap } from '../policy/finding.ts';
 import type { LimitRule } from '../policy/plan.ts';
-import { policyLabel } from '../refusal.ts';
-import { UNITS, type Unit } from '../unit.ts';
 
 /** What the id of a rule says. */
 export type RuleParts = Pick<LimitRule, 'namespace' | 'policy' | 'limit'> & {

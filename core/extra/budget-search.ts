@@ -1,7 +1,7 @@
 // Finds the key of a budget that a person names.
 
-import { KEY_PARTS } from '../call.ts';
-import type { BucketName } from '../engine/durable-use.ts';
+import { KEY_PARTS } from '../call/call.ts';
+import type { BucketName } from '../key/durable-use.ts';
 import { partsOfRule } from './budget-name.ts';
 
 /** Enough to choose from. */

@@ -1,8 +1,8 @@
 // The walk over the keys of all budgets that deny calls. There may be hundreds of thousands, so it goes in steps.
 
-import type { LimitsSource } from '../limit-view.ts';
 import type { LimitRule } from '../policy/plan.ts';
-import type { KeyStanding } from '../standing.ts';
+import type { LimitsSource } from '../view/limit-view.ts';
+import type { KeyStanding } from '../view/standing.ts';
 
 /** Calls wait for a step: about 1 ms per 1,000 keys. */
 export const KEYS_OF_STEP = 2_000;

@@ -1,8 +1,8 @@
 // How full limits and budgets are, for metrics: one figure for each, whatever the number of its keys.
 
-import type { LimitsSource } from '../limit-view.ts';
+import { policyLabel } from '../denial/denial.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
-import { policyLabel } from '../refusal.ts';
+import type { LimitsSource } from '../view/limit-view.ts';
 import { walkBudgets } from './budget-keys.ts';
 
 /** `share`: what is used of its fullest key; 1 where one is used up. */

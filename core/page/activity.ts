@@ -4,7 +4,7 @@ import type { Approval } from '../approval/approval.ts';
 import { type BudgetRecord, isDone } from '../extra/budget-act.ts';
 import { partsOfRule } from '../extra/budget-name.ts';
 import { valuesOf } from '../extra/budget-search.ts';
-import { matchesGlob } from '../policy/glob.ts';
+import { matchesGlob } from '../policy/value/glob.ts';
 import type { StopAct } from '../stop/stop-act.ts';
 import { type Named, namespaceOfStop } from './causes.ts';
 import type { ActRow } from './page-api.ts';

@@ -1,6 +1,6 @@
 // What one agent does at the moment, as one sidecar sees it. Plain data: sidecars report it to the control plane.
 
-import type { Reason, Violation } from '../refusal.ts';
+import type { Reason, Violation } from '../denial/denial.ts';
 
 /** A call that was denied or held. It has no prompt, argument or path. Times are by the wall clock. */
 export type LimitedDecision = {

@@ -1,8 +1,8 @@
 // One agent: how it stands, what it used today, and what was done to it.
 
-import { UNKNOWN } from '../call.ts';
+import { UNKNOWN } from '../call/call.ts';
 import type { HistoryRow } from '../history/usage-history.ts';
-import { hasWildcard } from '../policy/glob.ts';
+import { hasWildcard } from '../policy/value/glob.ts';
 import { toActRows } from './activity.ts';
 import { toBlocked } from './blocked.ts';
 import { type Cause, findCauses, type Named } from './causes.ts';

@@ -1,10 +1,10 @@
 // What blocks which agents now: stops, open requests, and denials that have not ended.
 
 import type { Approval } from '../approval/approval.ts';
+import type { Reason } from '../denial/denial.ts';
 import { partsOfRule } from '../extra/budget-name.ts';
 import { valuesOf } from '../extra/budget-search.ts';
-import { hasWildcard, matchesGlob } from '../policy/glob.ts';
-import type { Reason } from '../refusal.ts';
+import { hasWildcard, matchesGlob } from '../policy/value/glob.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../stop/stop.ts';
 import { activeAt, type StopAct } from '../stop/stop-act.ts';
 import type { AgentActivity, LimitedDecision } from './agent-activity.ts';

@@ -1,8 +1,8 @@
 // What the page and its server send each other under /v1/page/. Amounts are in the smallest step of their unit (dollars: millionths),
 // times in ISO 8601. Every GET takes `namespace` and `timeZone` (IANA: where days begin, and the clock of sentences), and answers with an ETag.
 
-import type { PeriodName } from '../policy/calendar.ts';
-import type { Unit } from '../unit.ts';
+import type { Unit } from '../call/unit.ts';
+import type { PeriodName } from '../common/calendar.ts';
 
 /** `GET session`. It is answered without a sign-in too. Who is known and may read nothing gets 403, and is signed out. */
 export type SessionReply = {

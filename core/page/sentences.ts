@@ -1,12 +1,12 @@
 // Why an agent cannot go on, in words for people: what happened, then the way out. Only budgets can be given more.
 
 import type { Approval } from '../approval/approval.ts';
-import type { PeriodName } from '../policy/calendar.ts';
-import type { Reason, Violation } from '../refusal.ts';
-import { toWords } from '../signal/amount.ts';
-import { UNIT_LABELS } from '../signal/unit-label.ts';
+import type { Unit } from '../call/unit.ts';
+import type { PeriodName } from '../common/calendar.ts';
+import { toWords } from '../denial/amount.ts';
+import type { Reason, Violation } from '../denial/denial.ts';
+import { UNIT_LABELS } from '../denial/unit-label.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../stop/stop.ts';
-import type { Unit } from '../unit.ts';
 import type { LimitedDecision } from './agent-activity.ts';
 import type { Moment } from './sight.ts';
 

@@ -1,9 +1,9 @@
 // The limits that a viewer sees, and which of them belong to a row or to a call.
 
-import type { KeyView } from '../limit-view.ts';
-import { toAmountOf } from '../policy/amount.ts';
-import { PERIODS, type Period, periodAt } from '../policy/calendar.ts';
-import { UNITS, type Unit } from '../unit.ts';
+import { UNITS, type Unit } from '../call/unit.ts';
+import { PERIODS, type Period, periodAt } from '../common/calendar.ts';
+import { toAmountOf } from '../policy/value/amount.ts';
+import type { KeyView } from '../view/limit-view.ts';
 import type { AgentActivity } from './agent-activity.ts';
 import type { LimitRow } from './page-api.ts';
 import type { PageState } from './page-source.ts';

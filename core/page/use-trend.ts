@@ -1,6 +1,6 @@
 // When a budget will be used up, if it goes on as of late.
 
-import type { Period } from '../policy/calendar.ts';
+import type { Period } from '../common/calendar.ts';
 
 /** Use of a shorter time says too little. */
 export const TREND_MS = 15 * 60_000;

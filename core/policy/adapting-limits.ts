@@ -1,7 +1,7 @@
 // Which limits `adaptive` shrinks.
 
-import { hasWildcard, matchesGlob } from './glob.ts';
 import type { Limit, Policy } from './policy.ts';
+import { hasWildcard, matchesGlob } from './value/glob.ts';
 
 /** The position of the rate of a limit that adapts: its fastest; 0 for a `max`. Undefined where it never shrinks. */
 export function adaptingAt({ match, unit, bound }: Limit): number | undefined {

@@ -1,16 +1,16 @@
 // From a checked policy as written to the form that the rest of the core uses. Nothing here can fail on a policy
 // that passed the checks; if it does, a check is missing, and that is thrown.
 
-import { KEY_PARTS } from '../call.ts';
+import { KEY_PARTS } from '../call/call.ts';
+import type { Unit } from '../call/unit.ts';
+import { isTimeZone } from '../common/calendar.ts';
 import { parseTimestamp } from '../stop/stop.ts';
-import type { Unit } from '../unit.ts';
-import { parseAmount } from './amount.ts';
-import { isTimeZone } from './calendar.ts';
 import type { FilledLimit, FilledPolicy, FilledSelector } from './description.ts';
-import { parseDuration } from './duration.ts';
 import type { Adaptive, Bound, Limit, Match, Mode, OnLimit, Policy, Rate, Sessions } from './policy.ts';
-import { EVERYTHING, type Requirement, type Selector } from './selector.ts';
 import { isLogged, leastStrictBucket } from './strict.ts';
+import { parseAmount } from './value/amount.ts';
+import { parseDuration } from './value/duration.ts';
+import { EVERYTHING, type Requirement, type Selector } from './value/selector.ts';
 
 type FilledRate = NonNullable<FilledLimit['rates']>[number];
 

@@ -3,7 +3,7 @@
 // The functional variant of the schema library costs half the memory of the one with methods (docs/adr/0002).
 
 import * as z from 'zod/mini';
-import { DURATION_PATTERN } from './duration.ts';
+import { DURATION_PATTERN } from './value/duration.ts';
 
 /** No list of a policy is longer, so that checks of the whole stay cheap. */
 const MAX_ITEMS = 32;

@@ -3,11 +3,11 @@
 // Each field carries a sentence for the reference.
 
 import * as z from 'zod/mini';
-import { CALL_KINDS, KEY_PARTS } from '../call.ts';
+import { ACTIONS } from '../action/actions.ts';
+import { CALL_KINDS, KEY_PARTS } from '../call/call.ts';
+import { UNITS } from '../call/unit.ts';
+import { PERIODS } from '../common/calendar.ts';
 import { MAX_REASON_LENGTH } from '../stop/stop.ts';
-import { ACTIONS } from '../tools/actions.ts';
-import { UNITS } from '../unit.ts';
-import { PERIODS } from './calendar.ts';
 import {
   amount,
   annotations,

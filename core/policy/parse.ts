@@ -6,9 +6,9 @@ import { type Finding, invalid, isMap, mapOf } from './finding.ts';
 import { copyPlainData } from './plain-data.ts';
 import type { ParsedPolicy } from './policy.ts';
 import { describeProblem, toProblem, toProblems } from './problem.ts';
-import { checkRules, kindOf } from './rules.ts';
+import { checkRules, kindOf } from './rules/rules.ts';
 import { checkShape } from './shape.ts';
-import { findWarnings } from './warnings.ts';
+import { findWarnings } from './warnings/warnings.ts';
 
 /**
  * Whether a policy is being written, or is in use already. What an earlier version accepted and this one does not is a problem

@@ -1,11 +1,11 @@
 // From valid policies to the flat rules that the engine enforces.
 
-import type { KeyPart } from '../call.ts';
-import { BUDGET_WINDOW_MS, type BucketShape } from '../engine/bucket-shape.ts';
-import type { PolicyName } from '../refusal.ts';
-import type { SessionRule } from '../session/session-bounds.ts';
+import { BUDGET_WINDOW_MS, type BucketShape } from '../bucket/bucket-shape.ts';
+import type { KeyPart } from '../call/call.ts';
+import { UNIT_INDEX, type Unit, WITH_CACHE_READS } from '../call/unit.ts';
+import type { SessionRule } from '../decide/session-bounds.ts';
+import type { PolicyName } from '../denial/denial.ts';
 import type { Stop } from '../stop/stop.ts';
-import { UNIT_INDEX, type Unit, WITH_CACHE_READS } from '../unit.ts';
 import { adaptingAt } from './adapting-limits.ts';
 import type {
   Adaptive,
@@ -20,8 +20,8 @@ import type {
   Rate,
 } from './policy.ts';
 import { type Priorities, type PriorityRule, prioritiesOf, priorityRulesOf } from './priority.ts';
-import { holdsFor, type Labels, NAMESPACE_NAME_LABEL } from './selector.ts';
 import { isLogged } from './strict.ts';
+import { holdsFor, type Labels, NAMESPACE_NAME_LABEL } from './value/selector.ts';
 
 /** One bucket shape per key: a limit with two rates makes two rules. */
 export type LimitRule = {

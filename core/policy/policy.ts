@@ -1,12 +1,12 @@
 // The valid form of a RateLimitPolicy or a ClusterRateLimitPolicy: what `parsePolicy` returns and everything behind it consumes.
 // After parsing no code meets the raw form.
 
-import type { CallKind, KeyPart } from '../call.ts';
+import type { Action } from '../action/actions.ts';
+import type { CallKind, KeyPart } from '../call/call.ts';
+import type { Unit } from '../call/unit.ts';
+import type { Calendar } from '../common/calendar.ts';
 import type { Stop } from '../stop/stop.ts';
-import type { Action } from '../tools/actions.ts';
-import type { Unit } from '../unit.ts';
-import type { Calendar } from './calendar.ts';
-import type { Selector } from './selector.ts';
+import type { Selector } from './value/selector.ts';
 
 /** Enforce refuses; Shadow decides and records, and never refuses. */
 export type Mode = 'Enforce' | 'Shadow';

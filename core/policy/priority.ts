@@ -1,7 +1,7 @@
 // Which priority an agent has, as its sidecar finds it and as far as an owner believes it.
 
 import type { Policy, Priority } from './policy.ts';
-import { holdsFor, NAMESPACE_NAME_LABEL } from './selector.ts';
+import { holdsFor, NAMESPACE_NAME_LABEL } from './value/selector.ts';
 
 /** Parties that want more of a shared limit than there is get it in this ratio. */
 export const WEIGHTS: Readonly<Record<Priority, number>> = {

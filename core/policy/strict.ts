@@ -2,7 +2,7 @@
 // call. For anything larger a bucket does it that holds a part c of the limit and earns the rest in one window: in no
 // window is more admitted than c + (limit - c).
 
-import type { Unit } from '../unit.ts';
+import type { Unit } from '../call/unit.ts';
 
 /** Units of which every call costs one. */
 const COUNTED: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls']);

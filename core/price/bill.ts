@@ -1,7 +1,7 @@
 // What a call costs: the tokens and searches that the provider reports, at the price of how they were served.
 
-import { wholeInputTokens } from '../estimate/counted-tokens.ts';
-import type { Usage } from '../usage.ts';
+import { wholeInputTokens } from '../call/counted-tokens.ts';
+import type { Usage } from '../call/usage.ts';
 import type { Price } from './price-table.ts';
 
 const TOKENS_PER_MTOK = 1_000_000;

@@ -1,8 +1,8 @@
 // Which action holds for an agent.
 
+import type { PolicyName } from '../denial/denial.ts';
 import { type Reach, type Selectable, selects } from '../policy/plan.ts';
 import type { AnomalyAction, Policy } from '../policy/policy.ts';
-import type { PolicyName } from '../refusal.ts';
 
 export type AnomalyPlan = { readonly action: Exclude<AnomalyAction, 'None'>; readonly policy: PolicyName };
 

@@ -1,6 +1,6 @@
 // The rule "nothing new". Good agents repeat calls too; what gives a loop away is that only known results come back.
 
-import { mix } from '../hash-string.ts';
+import { mix } from '../common/hash-string.ts';
 import type { Fingerprint } from './fingerprint.ts';
 
 /** A tool result or a message that a model call adds to its conversation. */

@@ -1,8 +1,8 @@
 // Low and slow use: many subjects together call one tool or model far more in a day than is usual, and no single one explains it.
 // Whole days are compared, so a daily rhythm cancels out.
 
-import { type Call, UNKNOWN } from '../call.ts';
-import { hashString, mix } from '../hash-string.ts';
+import { type Call, UNKNOWN } from '../call/call.ts';
+import { hashString, mix } from '../common/hash-string.ts';
 import { RecentTable } from './recent-table.ts';
 
 export const DAY_MS = 86_400_000;

@@ -1,6 +1,6 @@
 // What is kept of a result or a message: two numbers, in which what changes by itself does not count.
 
-import { mix, SEED } from '../hash-string.ts';
+import { mix, SEED } from '../common/hash-string.ts';
 
 /** Numbers of 32 bits. In `result` clocks, durations and long numbers may change, in `shape` all numbers. */
 export type Fingerprint = { readonly result: number; readonly shape: number };

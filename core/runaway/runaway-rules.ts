@@ -1,10 +1,10 @@
 // The three rules that tell a runaway from a busy agent, over all model calls of a process. They see and keep numbers only.
 
-import { mix } from '../hash-string.ts';
+import { mix } from '../common/hash-string.ts';
 import { Conversation, type Turn } from './conversation.ts';
+import { RefusalRun } from './denial-run.ts';
 import { EXPLOSION_WINDOW_MS, type Explosion, Family } from './family.ts';
 import { RecentTable } from './recent-table.ts';
-import { RefusalRun } from './refusal-run.ts';
 
 export const RUNAWAY_RULES = ['nothing_new', 'hammering', 'explosion', 'ignored_wait'] as const;
 

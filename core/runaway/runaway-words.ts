@@ -2,8 +2,8 @@
 
 import { toTimestamp } from '../stop/stop.ts';
 import { type Creep, HEAVY_TODAY } from './creep-watch.ts';
+import { HAMMERING_CALLS, HAMMERING_WINDOW_MS } from './denial-run.ts';
 import { EXPLOSION_WINDOW_MS } from './family.ts';
-import { HAMMERING_CALLS, HAMMERING_WINDOW_MS } from './refusal-run.ts';
 import type { Verdict } from './runaway-rules.ts';
 
 /** For the model. `tool`: the one whose results came back; undefined for several, and for messages. */

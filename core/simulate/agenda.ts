@@ -1,6 +1,6 @@
 // What is to happen in virtual time.
 
-import { TagTree } from '../engine/tag-tree.ts';
+import { TagTree } from '../queue/tag-tree.ts';
 
 /** Things by their times. Those of one time keep the order in which they were added. */
 export class Agenda<Item> {

@@ -1,6 +1,6 @@
 // A log has a call when it was decided, and its use when it ended. A simulation needs both when the call arrived.
 
-import type { Call } from '../call.ts';
+import type { Call } from '../call/call.ts';
 import { Agenda } from './agenda.ts';
 import type { CallUse } from './simulated-call.ts';
 

@@ -1,9 +1,9 @@
 // A call of a simulation, and what becomes of it.
 
-import type { Call } from '../call.ts';
+import type { Call } from '../call/call.ts';
+import type { Usage } from '../call/usage.ts';
+import { type PolicyName, policyLabel, type Refusal } from '../denial/denial.ts';
 import type { LimitRule } from '../policy/plan.ts';
-import { type PolicyName, policyLabel, type Refusal } from '../refusal.ts';
-import type { Usage } from '../usage.ts';
 
 /** What a call uses if it is allowed as it is. */
 export type CallUse = {

@@ -1,15 +1,15 @@
 // Policies as a simulation enforces them: without Shadow, and without the rules that need more than a log tells.
 
-import type { Call } from '../call.ts';
+import type { Call } from '../call/call.ts';
+import { refuseRestricted } from '../decide/deny.ts';
+import { SessionBounds } from '../decide/session-bounds.ts';
+import type { Refusal } from '../denial/denial.ts';
 import { type PolicySet, planPolicySet, planStops, type Reach, selects } from '../policy/plan.ts';
 import type { Limit, Policy } from '../policy/policy.ts';
-import { EVERYTHING, NAMESPACE_NAME_LABEL } from '../policy/selector.ts';
+import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
+import { EVERYTHING, NAMESPACE_NAME_LABEL } from '../policy/value/selector.ts';
 import { readsAttribute } from '../policy/when/when.ts';
-import type { Refusal } from '../refusal.ts';
-import { refuseRestricted } from '../refuse.ts';
-import { SessionBounds } from '../session/session-bounds.ts';
 import { findStop, refuseStopped, type Stop } from '../stop/stop.ts';
-import { type Restriction, restrictionsOf } from '../tools/restriction.ts';
 
 /** The labels that a simulation knows of an agent. */
 export const NO_LABELS = { labels: {}, namespaceLabels: {} };

@@ -1,8 +1,8 @@
 // The parts of policies that a simulation leaves out, so that no figure of 0 is taken for their effect.
 
+import { policyLabel } from '../denial/denial.ts';
 import type { Policy } from '../policy/policy.ts';
-import { NAMESPACE_NAME_LABEL } from '../policy/selector.ts';
-import { policyLabel } from '../refusal.ts';
+import { NAMESPACE_NAME_LABEL } from '../policy/value/selector.ts';
 import { lackOf, unloggedIn } from './simulation-plan.ts';
 
 export type UnjudgedRule = {

@@ -1,9 +1,9 @@
 // A stop: no call of its target passes, whatever limits say, until it ends or is lifted.
 
-import type { Call } from '../call.ts';
-import { matchesGlob } from '../policy/glob.ts';
-import type { PolicyName, Refusal } from '../refusal.ts';
-import { matchesTool } from '../tools/agent-tools.ts';
+import type { Call } from '../call/call.ts';
+import type { PolicyName, Refusal } from '../denial/denial.ts';
+import { matchesTool } from '../policy/agent-tools.ts';
+import { matchesGlob } from '../policy/value/glob.ts';
 
 /** What a target may name. `runaway`: the id of what a rule for runaways has met, which is no glob. */
 export const TARGET_PARTS = ['namespace', 'agent', 'user', 'session', 'tool', 'runaway'] as const;

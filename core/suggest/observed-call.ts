@@ -1,6 +1,6 @@
 // An admitted call as a log tells it, and the keys that limits could count it under.
 
-import type { CallKind, KeyPart } from '../call.ts';
+import type { CallKind, KeyPart } from '../call/call.ts';
 
 /** What is known when the call was admitted. */
 export type ObservedCall = {

@@ -1,8 +1,8 @@
 // Limits to start with, from what was used: for each kind of key and unit the 99th percentile of the windows in which a
 // key was active, with headroom. What is refused at these numbers is about one window in a hundred of the busiest agent.
 
-import type { CallKind } from '../call.ts';
-import { METERED_UNITS, UNITS, type Unit } from '../unit.ts';
+import type { CallKind } from '../call/call.ts';
+import { METERED_UNITS, UNITS, type Unit } from '../call/unit.ts';
 import { KEY_KINDS, type KeyKind } from './observed-call.ts';
 import { roundUp } from './readable-amount.ts';
 import type { UseProfile, UseSeen, WindowMs } from './use-profile.ts';

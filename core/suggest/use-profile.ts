@@ -2,9 +2,9 @@
 // active, in fixed memory whatever the number of calls. Agents are kept apart: the numbers must suit the one that uses
 // most, and pooled with many small ones its use would vanish behind the percentile.
 
-import { CALL_KINDS, type CallKind, UNREADABLE_MODEL } from '../call.ts';
+import { CALL_KINDS, type CallKind, UNREADABLE_MODEL } from '../call/call.ts';
+import { type CostVector, createCostVector, UNIT_INDEX, type Unit, VECTOR_UNITS } from '../call/unit.ts';
 import { QuantileSketch, type SketchShape } from '../estimate/quantile-sketch.ts';
-import { type CostVector, createCostVector, UNIT_INDEX, type Unit, VECTOR_UNITS } from '../unit.ts';
 import type { JoinedCall } from './call-join.ts';
 import {
   agentKeyOf,

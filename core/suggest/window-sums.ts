@@ -1,6 +1,6 @@
 // What each key used in each window of time. Only the window that is going on is kept: one that is over is handed on.
 
-import { type CostVector, createCostVector, UNIT_INDEX } from '../unit.ts';
+import { type CostVector, createCostVector, UNIT_INDEX } from '../call/unit.ts';
 
 /** What one key used in one window: sums by unit, of Concurrency the most at once. */
 export type WindowUse = { readonly group: string; readonly key: string; readonly used: CostVector };

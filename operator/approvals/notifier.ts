@@ -1,7 +1,7 @@
 // Sends each open request for approval to a URL, at least once: CloudEvents 1.0 in JSON.
 
 import type { Approval } from '../../core/approval/approval.ts';
-import { toAmountOf } from '../../core/policy/amount.ts';
+import { toAmountOf } from '../../core/policy/value/amount.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { postWebhook, type WebhookResult } from '../../runtime/webhook.ts';

@@ -1,14 +1,14 @@
 // What budgets count as used after a restore: what the backup knows, a stated share for the time since, and what
 // sidecars may hold.
 
-import { BudgetPeriods } from '../../core/engine/budget-periods.ts';
-import type { UseRecord } from '../../core/engine/durable-use.ts';
-import { toBucketName } from '../../core/engine/key-name.ts';
-import { periodAt } from '../../core/policy/calendar.ts';
+import { BudgetPeriods } from '../../core/bucket/budget-periods.ts';
+import { periodAt } from '../../core/common/calendar.ts';
+import type { UseRecord } from '../../core/key/durable-use.ts';
+import { toBucketName } from '../../core/key/key-name.ts';
+import { leasable } from '../../core/lease/owner/share-size.ts';
+import { SLACK } from '../../core/lease/protocol/share-messages.ts';
+import { isSpreadable, toSharedLimit } from '../../core/lease/protocol/shared-limit.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import { SLACK } from '../../core/share/messages.ts';
-import { leasable } from '../../core/share/owner/share-size.ts';
-import { isSpreadable, toSharedLimit } from '../../core/share/shared-limit.ts';
 
 const ONLY_KEY = { values: [], verifiedUser: undefined, payer: undefined };
 

@@ -4,10 +4,10 @@
 
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
+import { planShard } from '../../core/lease/owner/shard-rules.ts';
+import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import { parsePolicies } from '../../core/policy/parse.ts';
 import type { Policy } from '../../core/policy/policy.ts';
-import { SHARDS } from '../../core/quota/shard.ts';
-import { planShard } from '../../core/quota/shard-rules.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { SALT_KEY } from '../page/passes.ts';

@@ -2,7 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
-import { shardOf } from '../../core/quota/shard.ts';
+import { shardOf } from '../../core/lease/protocol/shard.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import { claimKey } from '../shards/cluster-layout.ts';

@@ -8,8 +8,8 @@ import {
   isNamed,
   toSearch,
 } from '../../core/extra/budget-search.ts';
+import { shardOf } from '../../core/lease/protocol/shard.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import { shardOf } from '../../core/quota/shard.ts';
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import type { ControlReplica } from '../control-replica.ts';
 import { readSavedUse } from '../shards/use-table.ts';

@@ -1,7 +1,7 @@
 // What an agent is called that does not say it: as its workload, so that all its pods are one agent.
 
-import { UNKNOWN } from '../../core/call.ts';
-import type { Labels } from '../../core/policy/selector.ts';
+import { UNKNOWN } from '../../core/call/call.ts';
+import type { Labels } from '../../core/policy/value/selector.ts';
 import type { Owner, Pod } from './pod.ts';
 
 /** Names of Kubernetes may be longer than those of agents. */

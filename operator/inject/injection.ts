@@ -1,6 +1,6 @@
 // The sidecar put into a pod: a pod in, a patch out.
 
-import { type Labels, NAMESPACE_NAME_LABEL } from '../../core/policy/selector.ts';
+import { type Labels, NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import { addressOf, disguiseProblem, type ProviderAddress } from '../../wire/base-urls.ts';
 import { KEY_PLACEHOLDER } from '../../wire/key-placeholder.ts';
 import { agentNameOf } from './agent-name.ts';

@@ -1,7 +1,7 @@
 // What a pod says about its sidecar, in labels and annotations: each is declared here and nowhere else.
 
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
-import type { Labels } from '../../core/policy/selector.ts';
+import type { Labels } from '../../core/policy/value/selector.ts';
 import { name, upstreams } from '../../runtime/name-parsers.ts';
 import { boolean, bytes, oneOf, type SettingParser, urls } from '../../runtime/setting-parsers.ts';
 import type { SettingRow, SettingsOf } from '../../runtime/settings.ts';

@@ -1,6 +1,6 @@
 // A pod as injection reads it: raw JSON, of which only these fields are looked at.
 
-import type { Labels } from '../../core/policy/selector.ts';
+import type { Labels } from '../../core/policy/value/selector.ts';
 import type { Quantities } from './quantity.ts';
 
 /** A pod, or the template of pods. It may hold any other field, and none of them is changed. */

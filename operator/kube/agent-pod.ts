@@ -1,7 +1,7 @@
 // A pod as far as it matters whether policies are enforced in it.
 
 import { listOf, mapOf } from '../../core/policy/finding.ts';
-import type { Labels } from '../../core/policy/selector.ts';
+import type { Labels } from '../../core/policy/value/selector.ts';
 import { UNGOVERNED } from '../inject/injection.ts';
 import { SIDECAR } from '../inject/sidecar-container.ts';
 import type { Resource } from './api-client.ts';

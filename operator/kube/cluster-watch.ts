@@ -1,7 +1,7 @@
 // Pods and namespaces as they are now.
 
 import { mapOf } from '../../core/policy/finding.ts';
-import type { Labels } from '../../core/policy/selector.ts';
+import type { Labels } from '../../core/policy/value/selector.ts';
 import type { Log } from '../../runtime/log.ts';
 import { POD_KEYS } from '../inject/pod-keys.ts';
 import { ADMISSION_WAIT_MS } from './admission-server.ts';

@@ -1,6 +1,6 @@
 // Shards that have been without an owner for longer than a change of owners takes.
 
-import { SHARDS } from '../../core/quota/shard.ts';
+import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import type { ReplicaState } from '../replica-state.ts';
 
 /** What is read of a replica. */

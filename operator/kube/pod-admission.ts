@@ -1,7 +1,7 @@
 // Puts sidecars into new pods when the API server asks.
 
 import { listOf, mapOf } from '../../core/policy/finding.ts';
-import type { Labels } from '../../core/policy/selector.ts';
+import type { Labels } from '../../core/policy/value/selector.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { type Injection, injectSidecar } from '../inject/injection.ts';

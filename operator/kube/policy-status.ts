@@ -1,10 +1,10 @@
 // What `kubectl get` and `describe` say of a policy: is it valid, published, and enforced in every pod that it is for?
 
+import { shardOf } from '../../core/lease/protocol/shard.ts';
 import { listOf, mapOf } from '../../core/policy/finding.ts';
 import { isShareable } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { describeProblem } from '../../core/policy/problem.ts';
-import { shardOf } from '../../core/quota/shard.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { Sighting } from '../../wire/pod-traffic.ts';
 import type { AgentPod } from './agent-pod.ts';

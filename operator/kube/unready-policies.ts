@@ -1,6 +1,6 @@
 // The metric behind the alert for policies that are not enforced.
 
-import { policyLabel } from '../../core/refusal.ts';
+import { policyLabel } from '../../core/denial/denial.ts';
 import type { OperatorMetrics } from './metrics.ts';
 import type { PolicyResource } from './policy-resource.ts';
 import { conditionOf } from './policy-status.ts';

@@ -4,7 +4,7 @@
 //   limits/NAME    the answer of a replica. Deleted by whoever asks once that is no member any more.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import type { KeyView, MostUsed } from '../../core/limit-view.ts';
+import type { KeyView, MostUsed } from '../../core/view/limit-view.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { pack, unpack } from '../history/packed.ts';

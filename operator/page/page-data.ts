@@ -1,7 +1,7 @@
 // All that a replica keeps for the page, put together: it takes what sidecars report, and answers the other replicas.
 
-import { toAllLimits } from '../../core/limit-view.ts';
 import type { PageSource } from '../../core/page/page-source.ts';
+import { toAllLimits } from '../../core/view/limit-view.ts';
 import { readUsage } from '../../wire/usage-message.ts';
 import type { ControlReplica, ControlReplicaOptions } from '../control-replica.ts';
 import { ReplicaHistory } from '../history/replica-history.ts';

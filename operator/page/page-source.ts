@@ -1,10 +1,10 @@
 // What the page reads and does at a replica.
 
 import type { HistoryReader } from '../../core/history/usage-history.ts';
-import type { MostUsed } from '../../core/limit-view.ts';
 import type { PageSource, PageState } from '../../core/page/page-source.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { activeAt } from '../../core/stop/stop-act.ts';
+import type { MostUsed } from '../../core/view/limit-view.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { findSavedBudgets } from '../budgets/budget-routes.ts';

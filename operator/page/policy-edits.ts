@@ -1,7 +1,7 @@
 // Who changed which policy, from the audit record.
 
+import { policyLabel } from '../../core/denial/denial.ts';
 import type { PolicyEdit } from '../../core/page/page-source.ts';
-import { policyLabel } from '../../core/refusal.ts';
 import { entriesOf } from '../registry/audit-log.ts';
 import { AUDIT_PREFIX, type PolicyChange } from '../registry/registry-layout.ts';
 import type { Store } from '../store/store.ts';

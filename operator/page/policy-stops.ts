@@ -1,9 +1,9 @@
 // The stops of policies, as they hold on a control plane.
 
+import { policyLabel } from '../../core/denial/denial.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
-import { matchesGlob } from '../../core/policy/glob.ts';
 import type { Policy } from '../../core/policy/policy.ts';
-import { policyLabel } from '../../core/refusal.ts';
+import { matchesGlob } from '../../core/policy/value/glob.ts';
 import type { Stop } from '../../core/stop/stop.ts';
 
 /**

@@ -1,7 +1,7 @@
 // Which claims a replica takes and gives up. The store lets nobody have what somebody has, whatever is planned here: a list of
 // members that is wrong or incomplete makes shards move for nothing, and never gives one two owners.
 
-import { preferredOwner } from '../../core/quota/shard.ts';
+import { preferredOwner } from '../../core/lease/protocol/shard.ts';
 import { CLAIMS, type Claim } from './cluster-layout.ts';
 
 /** A shard moves to a replica that has been there for so long: one that keeps crashing would take its shards down with it. */

@@ -5,7 +5,7 @@
 //   publisher      who publishes policies, in the same way.
 //   offset         added to every revision and epoch that sidecars get. Written by a restore, after which etcd counts from lower down.
 
-import { SHARDS } from '../../core/quota/shard.ts';
+import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { type Entry, KEY_PREFIX, type Reading } from '../store/store.ts';
 
@@ -32,7 +32,7 @@ export type Member = {
   readonly policies: string;
   /** The lease of this run of it. */
   readonly lease: string;
-  /** It knows shares: see core/share. */
+  /** It knows shares: see core/lease. */
   readonly spreads: boolean;
   /** Of the entry. */
   readonly revision: number;

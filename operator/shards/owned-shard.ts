@@ -1,17 +1,17 @@
-// One shard at its owner: the pure owner of core/quota with a clock, a store for what must outlive it, and a way to sidecars.
+// One shard at its owner: the pure owner of core/lease with a clock, a store for what must outlive it, and a way to sidecars.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import type { DueUse } from '../../core/engine/durable-use.ts';
-import type { Trust } from '../../core/engine/key.ts';
 import { type BudgetAct, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
+import type { DueUse } from '../../core/key/durable-use.ts';
+import type { Trust } from '../../core/key/key.ts';
+import type { Death } from '../../core/lease/owner/bucket-shares.ts';
+import { SLOW_RECALL_MS } from '../../core/lease/owner/recall.ts';
+import { type Holder, ShardOwner } from '../../core/lease/owner/shard-owner.ts';
+import type { LentPart } from '../../core/lease/owner/shard-shares.ts';
+import { GRANT_MEMORY_MS } from '../../core/lease/protocol/clocks.ts';
+import type { Reply, Report } from '../../core/lease/protocol/reserve-messages.ts';
 import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
-import { GRANT_MEMORY_MS } from '../../core/quota/clocks.ts';
-import type { Reply, Report } from '../../core/quota/messages.ts';
-import { type Holder, ShardOwner } from '../../core/quota/shard-owner.ts';
-import { SLOW_RECALL_MS } from '../../core/share/owner/recall.ts';
-import type { Death } from '../../core/share/owner/share-book.ts';
-import type { LentPart } from '../../core/share/owner/share-desk.ts';
-import type { KeyStanding } from '../../core/standing.ts';
+import type { KeyStanding } from '../../core/view/standing.ts';
 import { type Clock, readClock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { toProblem } from '../../runtime/problem.ts';

@@ -1,17 +1,17 @@
 // The shards that this replica owns.
 
-import type { Trust } from '../../core/engine/key.ts';
-import type { LimitsSource } from '../../core/limit-view.ts';
+import type { Trust } from '../../core/key/key.ts';
+import type { Death } from '../../core/lease/owner/bucket-shares.ts';
+import type { Holder } from '../../core/lease/owner/shard-owner.ts';
+import { planShard } from '../../core/lease/owner/shard-rules.ts';
+import type { LentPart } from '../../core/lease/owner/shard-shares.ts';
+import type { Report } from '../../core/lease/protocol/reserve-messages.ts';
+import { shardOf } from '../../core/lease/protocol/shard.ts';
 import { parsePolicies } from '../../core/policy/parse.ts';
 import { type LimitRule, toRules } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
-import type { Report } from '../../core/quota/messages.ts';
-import { shardOf } from '../../core/quota/shard.ts';
-import type { Holder } from '../../core/quota/shard-owner.ts';
-import { planShard } from '../../core/quota/shard-rules.ts';
-import type { Death } from '../../core/share/owner/share-book.ts';
-import type { LentPart } from '../../core/share/owner/share-desk.ts';
-import type { KeyStanding } from '../../core/standing.ts';
+import type { LimitsSource } from '../../core/view/limit-view.ts';
+import type { KeyStanding } from '../../core/view/standing.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { PolicySet } from '../registry/registry-reader.ts';
 import { OwnedShard, type OwnedShardOptions } from './owned-shard.ts';

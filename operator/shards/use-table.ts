@@ -2,10 +2,10 @@
 // is fenced by the claim.
 
 import { createHash } from 'node:crypto';
-import type { BucketName, DueUse, UseRecord } from '../../core/engine/durable-use.ts';
-import { isIdleEnd } from '../../core/engine/idle-budgets.ts';
-import { isExtras } from '../../core/extra/extras.ts';
-import type { OwnerStart } from '../../core/quota/takeover.ts';
+import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
+import { isExtras } from '../../core/extra/change-extras.ts';
+import type { BucketName, DueUse, UseRecord } from '../../core/key/durable-use.ts';
+import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { OrderedWriter } from '../store/ordered-writer.ts';

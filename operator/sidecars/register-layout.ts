@@ -5,7 +5,7 @@
 //
 // The second kind looks like the entry of a replica that is gone, and so it is deleted like one.
 
-import { LENT_MEMORY_MS } from '../../core/quota/clocks.ts';
+import { LENT_MEMORY_MS } from '../../core/lease/protocol/clocks.ts';
 import type { PodTraffic } from '../../wire/pod-traffic.ts';
 import { type Change, type Entry, KEY_PREFIX, type Reading, type Store } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';

@@ -1,8 +1,8 @@
 // Who a sidecar says it is.
 
-import { CLEAN_ID } from '../../core/call.ts';
+import { CLEAN_ID } from '../../core/call/call.ts';
+import type { Report } from '../../core/lease/protocol/reserve-messages.ts';
 import { namespaceOfRule } from '../../core/policy/plan.ts';
-import type { Report } from '../../core/quota/messages.ts';
 import type { Hello } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { readId, readWhole } from '../../wire/field.ts';

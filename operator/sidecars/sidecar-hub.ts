@@ -1,9 +1,9 @@
 // All sidecars that are connected to this replica: who they are, what they are told, and to which shard their reports go.
 
+import type { Death } from '../../core/lease/owner/bucket-shares.ts';
+import type { Reply, Report } from '../../core/lease/protocol/reserve-messages.ts';
 import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
-import type { Reply, Report } from '../../core/quota/messages.ts';
 import type { Quarantine } from '../../core/runaway/quarantine.ts';
-import type { Death } from '../../core/share/owner/share-book.ts';
 import { formatStopList, type StopList } from '../../core/stop/stop-list.ts';
 import type { ApprovalReply, ApprovalRequest } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';

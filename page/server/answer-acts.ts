@@ -8,7 +8,7 @@ import { namespaceOfRequest } from '../../core/page/causes.ts';
 import type { ActReply, AnswerRequest } from '../../core/page/page-api.ts';
 import { describeAmount } from '../../core/page/sentences.ts';
 import { reaches } from '../../core/page/sight.ts';
-import { toAmountOf } from '../../core/policy/amount.ts';
+import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { type Acting, checkRight, toLate } from './acting.ts';
 import { takeBack } from './budget-acts.ts';

@@ -1,9 +1,9 @@
 // Allow more on the page, and taking it back. Each rejects with a Problem.
 
 import { randomBytes } from 'node:crypto';
-import type { BucketName } from '../../core/engine/durable-use.ts';
 import { type BudgetChange, type BudgetFailure, isDone } from '../../core/extra/budget-act.ts';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
+import type { BucketName } from '../../core/key/durable-use.ts';
 import { describeKey } from '../../core/page/activity.ts';
 import type { ActReply } from '../../core/page/page-api.ts';
 import { describeAmount } from '../../core/page/sentences.ts';

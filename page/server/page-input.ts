@@ -1,14 +1,14 @@
 // What requests to the page say, checked. Each function throws a Problem (INVALID) that names the field and what it must be.
 
 import { createHash } from 'node:crypto';
-import { MAX_ID_LENGTH } from '../../core/call.ts';
+import { MAX_ID_LENGTH } from '../../core/call/call.ts';
+import { isTimeZone } from '../../core/common/calendar.ts';
 import { type AnswerRequest, GROUPINGS, ORDERS } from '../../core/page/page-api.ts';
 import { reaches, type Sight } from '../../core/page/sight.ts';
 import type { RowsQuery } from '../../core/page/spend-table.ts';
-import { MAX_STEPS } from '../../core/policy/amount.ts';
-import { isTimeZone } from '../../core/policy/calendar.ts';
 import { isMap } from '../../core/policy/finding.ts';
-import { hasWildcard } from '../../core/policy/glob.ts';
+import { MAX_STEPS } from '../../core/policy/value/amount.ts';
+import { hasWildcard } from '../../core/policy/value/glob.ts';
 import { MAX_REASON_LENGTH, parseTimestamp, type Stop } from '../../core/stop/stop.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';

@@ -1,8 +1,8 @@
 // What adaptive limits do, for people: a metric, and a line in the log when a limit shrinks and when it is whole again.
 
 import type { Adaptation } from '../../core/adaptive/target-watch.ts';
+import { policyLabel } from '../../core/denial/denial.ts';
 import { policyOf } from '../../core/policy/plan.ts';
-import { policyLabel } from '../../core/refusal.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { Governor } from '../call/governor.ts';
 import type { Metrics } from '../metrics.ts';

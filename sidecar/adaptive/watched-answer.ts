@@ -1,7 +1,7 @@
 // Tells the calls of one forwarded request, whose target is watched, what becomes of its answer.
 
 import type { WatchedCall } from '../../core/adaptive/watched-call.ts';
-import { hashString } from '../../core/hash-string.ts';
+import { hashString } from '../../core/common/hash-string.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
 import type { OutgoingRequest } from '../http1/dispatcher.ts';

@@ -3,9 +3,9 @@
 import type { Question } from '../../core/approval/approval.ts';
 import { type ApprovalRule, approvalRulesOf } from '../../core/approval/approval-rules.ts';
 import { refuseUnseen } from '../../core/approval/approval-words.ts';
-import type { Call } from '../../core/call.ts';
-import type { DecideRequest } from '../../core/decide-request.ts';
-import type { Preview } from '../../core/decision.ts';
+import type { Call } from '../../core/call/call.ts';
+import type { DecideRequest } from '../../core/chain/decide-request.ts';
+import type { Preview } from '../../core/decide/decision.ts';
 import type { PolicySet } from '../../core/policy/plan.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ApprovalDesk } from '../../wire/approvals/approval-keeper.ts';

@@ -3,8 +3,8 @@
 import type { Question } from '../../core/approval/approval.ts';
 import type { ApprovalRule } from '../../core/approval/approval-rules.ts';
 import { showCall } from '../../core/approval/shown-call.ts';
-import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../core/call.ts';
-import { policyLabel } from '../../core/refusal.ts';
+import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../core/call/call.ts';
+import { policyLabel } from '../../core/denial/denial.ts';
 import { digestArguments } from '../call/argument-digest.ts';
 import { toPlainName } from '../protocol/tool-calls/notice.ts';
 

@@ -10,10 +10,10 @@ import {
   refuseWaiting,
 } from '../../core/approval/approval-words.ts';
 import { toBudgetQuestion } from '../../core/approval/budget-question.ts';
-import type { Call } from '../../core/call.ts';
-import type { DecideRequest } from '../../core/decide-request.ts';
-import type { FinalDecision } from '../../core/decision.ts';
-import type { Refusal } from '../../core/refusal.ts';
+import type { Call } from '../../core/call/call.ts';
+import type { DecideRequest } from '../../core/chain/decide-request.ts';
+import type { FinalDecision } from '../../core/decide/decision.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { CountedCalls } from '../call/counted-calls.ts';
 import type { Governor, Hold } from '../call/governor.ts';

@@ -1,7 +1,7 @@
 // The stops that hold for the calls of this process.
 
-import type { Call } from '../../core/call.ts';
-import type { Refusal } from '../../core/refusal.ts';
+import type { Call } from '../../core/call/call.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import { findStop, refuseStopped, type Stop } from '../../core/stop/stop.ts';
 import { activeAt } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';

@@ -1,9 +1,9 @@
 // An allowed call until it is settled: recorded once, topped up while it runs, settled once.
 
 import type { TargetEnding, WatchedCall } from '../../core/adaptive/watched-call.ts';
-import type { Chain } from '../../core/engine/chain.ts';
-import { actualOf, UNSENT } from '../../core/settlement.ts';
-import { type CostVector, UNIT_INDEX } from '../../core/unit.ts';
+import { type CostVector, UNIT_INDEX } from '../../core/call/unit.ts';
+import type { Chain } from '../../core/chain/chain.ts';
+import { actualOf, UNSENT } from '../../core/decide/settlement.ts';
 import type { GatedDecision } from '../approvals/gated-call.ts';
 import type { CallContext } from './call-context.ts';
 import type { CallOutcome, DecidedCall, SettledCall } from './call-observer.ts';

@@ -1,11 +1,11 @@
 // What happens to a call, told to whoever records it: the ledger, the metrics and the usage totals.
 
-import type { Call } from '../../core/call.ts';
-import type { ModelChange } from '../../core/cheaper-models.ts';
-import type { CallCost } from '../../core/cost.ts';
-import type { Chain } from '../../core/engine/chain.ts';
-import type { Reason, Refusal } from '../../core/refusal.ts';
-import type { Usage } from '../../core/usage.ts';
+import type { Call } from '../../core/call/call.ts';
+import type { CallCost } from '../../core/call/cost.ts';
+import type { Usage } from '../../core/call/usage.ts';
+import type { Chain } from '../../core/chain/chain.ts';
+import type { ModelChange } from '../../core/decide/cheaper-models.ts';
+import type { Reason, Refusal } from '../../core/denial/denial.ts';
 import type { EstimateError } from '../meter/meter.ts';
 import type { Waited } from './waited.ts';
 

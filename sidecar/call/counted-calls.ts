@@ -1,6 +1,6 @@
 // Tool calls that were counted in the answer of a model. When one arrives over MCP, HTTP or gRPC, it is not counted again.
 
-import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../core/call.ts';
+import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../core/call/call.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { digestArguments } from './argument-digest.ts';

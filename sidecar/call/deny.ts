@@ -1,8 +1,8 @@
 // The one place where a call is denied. Front ends put what comes out of it into the words of their protocol.
 
-import type { Call } from '../../core/call.ts';
-import type { ModelChange } from '../../core/cheaper-models.ts';
-import type { Refusal } from '../../core/refusal.ts';
+import type { Call } from '../../core/call/call.ts';
+import type { ModelChange } from '../../core/decide/cheaper-models.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import type { CallContext } from './call-context.ts';
 import { AT_ONCE, type Waited } from './waited.ts';
 

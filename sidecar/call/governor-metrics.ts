@@ -1,9 +1,9 @@
 // The metrics that are read off the governor when somebody scrapes.
 
-import { TRUSTS } from '../../core/engine/key.ts';
+import { policyLabel } from '../../core/denial/denial.ts';
+import { TRUSTS } from '../../core/key/key.ts';
 import { policyOf } from '../../core/policy/plan.ts';
 import { WEIGHTS } from '../../core/policy/priority.ts';
-import { policyLabel } from '../../core/refusal.ts';
 import type { Metrics } from '../metrics.ts';
 import type { Governor } from './governor.ts';
 

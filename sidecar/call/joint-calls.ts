@@ -2,14 +2,14 @@
 // could wait for each other for ever.
 
 import { isAdded } from '../../core/adaptive/added-rules.ts';
-import type { Call } from '../../core/call.ts';
-import { STRENGTHS } from '../../core/cost.ts';
-import { chargeAtOf } from '../../core/engine/chain.ts';
-import { keyOf, keyText } from '../../core/engine/key.ts';
+import type { Call } from '../../core/call/call.ts';
+import { STRENGTHS } from '../../core/call/cost.ts';
+import type { Unit } from '../../core/call/unit.ts';
+import { chargeAtOf } from '../../core/chain/chain.ts';
+import { toViolation } from '../../core/decide/deny.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
+import { keyOf, keyText } from '../../core/key/key.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import type { Refusal } from '../../core/refusal.ts';
-import { toViolation } from '../../core/refuse.ts';
-import type { Unit } from '../../core/unit.ts';
 import type { Governor } from './governor.ts';
 import type { CallRequest } from './pending-call.ts';
 import { refusal } from './refusals.ts';

@@ -1,10 +1,10 @@
 // One call until it is allowed or denied: decided at once, or held and decided later, or given up.
 
-import type { Call } from '../../core/call.ts';
-import type { ModelChange } from '../../core/cheaper-models.ts';
-import type { DecideRequest } from '../../core/decide-request.ts';
-import type { FinalDecision } from '../../core/decision.ts';
-import type { Refusal } from '../../core/refusal.ts';
+import type { Call } from '../../core/call/call.ts';
+import type { DecideRequest } from '../../core/chain/decide-request.ts';
+import type { ModelChange } from '../../core/decide/cheaper-models.ts';
+import type { FinalDecision } from '../../core/decide/decision.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import { AllowedCall } from './allowed-call.ts';
 import type { CallContext } from './call-context.ts';
 import type { Undo } from './counted-calls.ts';

@@ -1,6 +1,6 @@
 // The calls of one request: all of them are allowed, or none.
 
-import type { Refusal } from '../../core/refusal.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import type { AllowedCall } from './allowed-call.ts';
 import type { CallContext } from './call-context.ts';
 import { type Denial, deny } from './deny.ts';

@@ -1,8 +1,8 @@
 // Denials that no policy causes and every front end knows.
 
-import { hashString } from '../../core/hash-string.ts';
-import type { Reason, Refusal } from '../../core/refusal.ts';
-import { unavailable } from '../../core/refuse.ts';
+import { hashString } from '../../core/common/hash-string.ts';
+import { unavailable } from '../../core/decide/deny.ts';
+import type { Reason, Refusal } from '../../core/denial/denial.ts';
 
 /** Input that cannot be read or governed. */
 export function malformed(detail: string): Refusal {

@@ -1,7 +1,7 @@
 // Who comes back. A refused caller has a place in the line of its limits, and must be known again when it repeats its call. Few clients
 // count their repeats, and many repeat on a new connection: the same call of the same agent, after a refusal, is its repeat.
 
-import { hashString } from '../../core/hash-string.ts';
+import { hashString } from '../../core/common/hash-string.ts';
 
 /** Calls remembered. Beyond it all are forgotten, and who comes back is a newcomer. */
 const MAX_REMEMBERED = 4_096;

@@ -1,9 +1,9 @@
 // Limits whose buckets are with the control plane: the port through which the governor asks for them.
 
-import type { DecideRequest } from '../../core/decide-request.ts';
+import type { CostVector } from '../../core/call/unit.ts';
+import type { DecideRequest } from '../../core/chain/decide-request.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import type { Refusal } from '../../core/refusal.ts';
-import type { CostVector } from '../../core/unit.ts';
 
 /** What owners have set aside for one call. */
 export interface Grant {

@@ -1,7 +1,7 @@
 // How long a call waited for its decision, and for what.
 
+import type { PolicyName } from '../../core/denial/denial.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import type { PolicyName } from '../../core/refusal.ts';
 
 /** A policy that has acted without a limit, and why. */
 export type Cause = { readonly policy: PolicyName; readonly detail: string };

@@ -1,10 +1,10 @@
 // A call that is not decided yet: what it waits for, for how long it has, and what owners of shared limits have granted it.
 
-import type { DecideRequest, SharedTerms } from '../../core/decide-request.ts';
-import type { FinalDecision } from '../../core/decision.ts';
-import { lowerOutput } from '../../core/output-cap.ts';
+import type { DecideRequest, SharedTerms } from '../../core/chain/decide-request.ts';
+import type { FinalDecision } from '../../core/decide/decision.ts';
+import { lowerOutput } from '../../core/decide/output-cap.ts';
+import { UNSENT } from '../../core/decide/settlement.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import { UNSENT } from '../../core/settlement.ts';
 import type { OpenCall } from './open-calls.ts';
 import type { Grant, SharedAnswer } from './shared-limits.ts';
 import type { Waited } from './waited.ts';

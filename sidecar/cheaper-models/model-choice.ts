@@ -1,5 +1,7 @@
-// One model call under budgets with `cheaperModels`: which model it is decided as. The laws are in core/cheaper-models.ts.
+// One model call under budgets with `cheaperModels`: which model it is decided as. The laws are in core/decide/cheaper-models.ts.
 
+import { STRICT } from '../../core/call/cost.ts';
+import { WITH_CACHE_READS } from '../../core/call/unit.ts';
 import {
   canTake,
   isCheaper,
@@ -8,13 +10,11 @@ import {
   type ModelOffer,
   offersFor,
   offersInsteadOf,
-} from '../../core/cheaper-models.ts';
-import { STRICT } from '../../core/cost.ts';
-import type { FinalDecision, Preview } from '../../core/decision.ts';
+} from '../../core/decide/cheaper-models.ts';
+import type { FinalDecision, Preview } from '../../core/decide/decision.ts';
+import { UNSENT } from '../../core/decide/settlement.ts';
+import { policyLabel, type Refusal } from '../../core/denial/denial.ts';
 import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
-import { policyLabel, type Refusal } from '../../core/refusal.ts';
-import { UNSENT } from '../../core/settlement.ts';
-import { WITH_CACHE_READS } from '../../core/unit.ts';
 import type { CallRequest, ModelReview } from '../call/pending-call.ts';
 import type { Waited } from '../call/waited.ts';
 import { forOtherBody } from '../http-proxy/header-pass.ts';

@@ -1,17 +1,17 @@
 // One call that asks for shared limits: its parts go to several owners at once, and all of them grant it or none does.
 
-import { sumsOf } from '../../core/argument-sum.ts';
-import { type DecideRequest, patientWaitMs } from '../../core/decide-request.ts';
+import type { CostVector } from '../../core/call/unit.ts';
+import { type DecideRequest, patientWaitMs } from '../../core/chain/decide-request.ts';
+import { sumsOf } from '../../core/decide/argument-sum.ts';
+import { refuseOwnerless } from '../../core/decide/deny.ts';
+import { UNSENT } from '../../core/decide/settlement.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
+import { GRANT_MS } from '../../core/lease/protocol/clocks.ts';
+import type { Answer } from '../../core/lease/protocol/reserve-messages.ts';
+import { toSharedCall } from '../../core/lease/protocol/shared-call.ts';
+import { toWholeRefusal } from '../../core/lease/protocol/shared-denial.ts';
+import { isSpreadable } from '../../core/lease/protocol/shared-limit.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import { GRANT_MS } from '../../core/quota/clocks.ts';
-import type { Answer } from '../../core/quota/messages.ts';
-import { toSharedCall } from '../../core/quota/shared-call.ts';
-import { toWholeRefusal } from '../../core/quota/shared-refusal.ts';
-import type { Refusal } from '../../core/refusal.ts';
-import { refuseOwnerless } from '../../core/refuse.ts';
-import { UNSENT } from '../../core/settlement.ts';
-import { isSpreadable } from '../../core/share/shared-limit.ts';
-import type { CostVector } from '../../core/unit.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Grant, SharedAnswer } from '../call/shared-limits.ts';
 import type { AskOutcome } from './ask-outcome.ts';

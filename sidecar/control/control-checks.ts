@@ -1,7 +1,7 @@
 // What `/readyz` says of the control plane, for the person who reads it.
 
+import { policyLabel } from '../../core/denial/denial.ts';
 import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
-import { policyLabel } from '../../core/refusal.ts';
 import type { ReadinessCheck } from '../../runtime/health-server.ts';
 import type { withoutOwner } from './asked-call.ts';
 import type { ReplicaCounts } from './control-link.ts';

@@ -1,7 +1,7 @@
 // The streams of one sidecar to all control replicas: first to the addresses that it was given, then to those that the replicas
 // know of each other.
 
-import type { Reply } from '../../core/quota/messages.ts';
+import type { Reply } from '../../core/lease/protocol/reserve-messages.ts';
 import type { ApprovalReply } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import type { Owners, UsageStored, Welcome } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { TaskStoreReply } from '../../proto/gen/flyball/v1/task_store_pb.ts';

@@ -1,13 +1,13 @@
 // The control plane as a sidecar sees it: its policies come from there, and the limits that it shares are kept there.
 
 import { randomUUID } from 'node:crypto';
+import { policyLabel } from '../../core/denial/denial.ts';
+import { shardOf } from '../../core/lease/protocol/shard.ts';
+import type { ShareHolder } from '../../core/lease/sidecar/share-holder.ts';
 import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
 import { policyOf } from '../../core/policy/plan.ts';
 import { NORMAL } from '../../core/policy/priority.ts';
-import { shardOf } from '../../core/quota/shard.ts';
-import { policyLabel } from '../../core/refusal.ts';
 import type { Quarantine } from '../../core/runaway/quarantine.ts';
-import type { ShareHolder } from '../../core/share/sidecar/share-holder.ts';
 import type { StopAct } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ReadinessCheck } from '../../runtime/health-server.ts';

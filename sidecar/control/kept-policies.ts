@@ -2,7 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { CLEAN_ID } from '../../core/call.ts';
+import { CLEAN_ID } from '../../core/call/call.ts';
 import { isMap } from '../../core/policy/finding.ts';
 import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';

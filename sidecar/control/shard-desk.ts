@@ -1,12 +1,12 @@
 // What this sidecar asks of one shard, whoever owns it: the borrower, a stream to the owner, and who waits for which answer.
 
-import type { DecideRequest } from '../../core/decide-request.ts';
+import type { CostVector } from '../../core/call/unit.ts';
+import type { DecideRequest } from '../../core/chain/decide-request.ts';
+import type { Answer, Reply } from '../../core/lease/protocol/reserve-messages.ts';
+import { Borrower, type Wanted } from '../../core/lease/sidecar/reserve-client.ts';
+import type { ShareHolder } from '../../core/lease/sidecar/share-holder.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import { NORMAL } from '../../core/policy/priority.ts';
-import { Borrower, type Wanted } from '../../core/quota/borrower.ts';
-import type { Answer, Reply } from '../../core/quota/messages.ts';
-import type { ShareHolder } from '../../core/share/sidecar/share-holder.ts';
-import type { CostVector } from '../../core/unit.ts';
 import { toReportMessage } from '../../wire/report-message.ts';
 import type { ReplicaStream } from './replica-stream.ts';
 

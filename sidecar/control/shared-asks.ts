@@ -1,11 +1,11 @@
 // Asks the owners of shared limits for all calls of this process. What is said in one turn of the event loop travels together.
 
-import type { DecideRequest } from '../../core/decide-request.ts';
+import type { DecideRequest } from '../../core/chain/decide-request.ts';
+import type { Reply } from '../../core/lease/protocol/reserve-messages.ts';
+import { SHARDS, shardOf } from '../../core/lease/protocol/shard.ts';
+import { type ShareHolder, TICK_MS } from '../../core/lease/sidecar/share-holder.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Priorities } from '../../core/policy/priority.ts';
-import type { Reply } from '../../core/quota/messages.ts';
-import { SHARDS, shardOf } from '../../core/quota/shard.ts';
-import { type ShareHolder, TICK_MS } from '../../core/share/sidecar/share-holder.ts';
 import { type Clock, type ClockReading, readClock, wasSuspended } from '../../runtime/clock.ts';
 import type { SharedAnswer, SharedLimits } from '../call/shared-limits.ts';
 import type { AskOutcome } from './ask-outcome.ts';

@@ -4,15 +4,15 @@
 import { create, toBinary } from '@bufbuild/protobuf';
 import { type Any, anyPack } from '@bufbuild/protobuf/wkt';
 import { Metadata, type ServerErrorResponse, status } from '@grpc/grpc-js';
-import type { Refusal, Violation } from '../../core/refusal.ts';
-import { toWhole } from '../../core/signal/amount.ts';
-import { type BackpressureContext, toBackpressure } from '../../core/signal/backpressure.ts';
-import { DENY_CLASS_RULES } from '../../core/signal/deny-class.ts';
-import { fitRefusal } from '../../core/signal/fit-refusal.ts';
-import { toMessage } from '../../core/signal/message.ts';
-import { announcedWait } from '../../core/signal/retry-after.ts';
-import { UNIT_LABELS } from '../../core/signal/unit-label.ts';
-import { countedViolations, limitName, toReadingWords } from '../../core/signal/violation.ts';
+import { toWhole } from '../../core/denial/amount.ts';
+import { type BackpressureContext, toBackpressure } from '../../core/denial/backpressure.ts';
+import type { Refusal, Violation } from '../../core/denial/denial.ts';
+import { DENY_CLASS_RULES } from '../../core/denial/deny-class.ts';
+import { fitRefusal } from '../../core/denial/fit-denial.ts';
+import { toMessage } from '../../core/denial/message.ts';
+import { announcedWait } from '../../core/denial/retry-after.ts';
+import { UNIT_LABELS } from '../../core/denial/unit-label.ts';
+import { countedViolations, limitName, toReadingWords } from '../../core/denial/violation.ts';
 import { BackpressureSchema } from '../../proto/gen/flyball/v1/backpressure_pb.ts';
 import {
   BadRequestSchema,

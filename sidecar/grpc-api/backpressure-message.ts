@@ -1,7 +1,7 @@
-// The Backpressure object as a message: what `core/signal/backpressure.ts` says, field by field.
+// The Backpressure object as a message: what `core/denial/backpressure.ts` says, field by field.
 
 import { create } from '@bufbuild/protobuf';
-import type { Backpressure } from '../../core/signal/backpressure.ts';
+import type { Backpressure } from '../../core/denial/backpressure.ts';
 import {
   BackpressureSchema,
   type Backpressure as Message,

@@ -1,6 +1,6 @@
 // What a call costs by what its caller says.
 
-import type { Call } from '../../core/call.ts';
+import type { Call } from '../../core/call/call.ts';
 import {
   type CallCost,
   createModelCost,
@@ -10,11 +10,11 @@ import {
   STRENGTHS,
   STRICT,
   TYPICAL,
-} from '../../core/cost.ts';
-import type { TokenEstimate } from '../../core/estimate/estimate.ts';
+} from '../../core/call/cost.ts';
+import type { TokenEstimate } from '../../core/call/token-estimate.ts';
+import { UNIT_INDEX } from '../../core/call/unit.ts';
 import type { Price } from '../../core/price/price-table.ts';
 import { spendOf } from '../../core/price/spend.ts';
-import { UNIT_INDEX } from '../../core/unit.ts';
 
 /** What a caller says about the cost of a call; undefined where it does not say. */
 export type SaidAmounts = {

@@ -1,7 +1,7 @@
 // The call that a request describes: who, what, at what cost; or everything that is wrong with it.
 
-import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../core/call.ts';
-import { namesOfTool } from '../../core/tool-name.ts';
+import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../core/call/call.ts';
+import { namesOfTool } from '../../core/call/tool-name.ts';
 import { CallKind, type Call as CallMessage } from '../../proto/gen/flyball/v1/call_pb.ts';
 import type { WatchRequest } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { NAME } from '../../runtime/name-parsers.ts';

@@ -3,9 +3,9 @@
 
 import { create } from '@bufbuild/protobuf';
 import type { Metadata, ServerUnaryCall, ServerWritableStream, sendUnaryData } from '@grpc/grpc-js';
-import type { Preview } from '../../core/decision.ts';
-import type { Refusal } from '../../core/refusal.ts';
-import { toBackpressure } from '../../core/signal/backpressure.ts';
+import type { Preview } from '../../core/decide/decision.ts';
+import { toBackpressure } from '../../core/denial/backpressure.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import {
   type CheckRequestSchema,
   type CheckResponse,

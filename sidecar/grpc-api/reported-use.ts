@@ -1,12 +1,12 @@
 // What a call is charged when its reservation ends: quota.md section 1, "settle", as far as a client's report tells.
 
-import { writeInput, writeTotals } from '../../core/cost.ts';
-import { countedTokens } from '../../core/estimate/counted-tokens.ts';
+import { writeInput, writeTotals } from '../../core/call/cost.ts';
+import { countedTokens } from '../../core/call/counted-tokens.ts';
+import { type CostVector, createCostVector, UNIT_INDEX } from '../../core/call/unit.ts';
+import type { Usage } from '../../core/call/usage.ts';
+import { actualOf } from '../../core/decide/settlement.ts';
 import { costMicros } from '../../core/price/bill.ts';
 import type { Price } from '../../core/price/price-table.ts';
-import { actualOf } from '../../core/settlement.ts';
-import { type CostVector, createCostVector, UNIT_INDEX } from '../../core/unit.ts';
-import type { Usage } from '../../core/usage.ts';
 import type { Usage as UsageMessage } from '../../proto/gen/flyball/v1/call_pb.ts';
 import type { CallOutcome } from '../call/call-observer.ts';
 import type { PriceLookup } from '../meter/price-lookup.ts';

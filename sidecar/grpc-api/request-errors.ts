@@ -1,7 +1,7 @@
 // Answers to requests that cannot be read, or that ask for what cannot be done. None of them is a decision.
 
 import { status } from '@grpc/grpc-js';
-import type { Refusal } from '../../core/refusal.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import { identityInvalid, malformed } from '../call/refusals.ts';
 import { type GrpcRefusal, toGrpcError, toGrpcRefusal } from './answer.ts';
 import type { ReadCall } from './call-request.ts';

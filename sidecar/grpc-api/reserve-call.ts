@@ -1,8 +1,8 @@
 // One Reserve, from its request to its answer.
 
 import type { sendUnaryData } from '@grpc/grpc-js';
-import type { Call } from '../../core/call.ts';
-import { hashString } from '../../core/hash-string.ts';
+import type { Call } from '../../core/call/call.ts';
+import { hashString } from '../../core/common/hash-string.ts';
 import type { ReserveRequest, ReserveResponse } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
 import type { CallContext } from '../call/call-context.ts';

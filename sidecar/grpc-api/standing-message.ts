@@ -1,10 +1,10 @@
 // How a limit stands, as a message.
 
-import { windowSecondsOf } from '../../core/engine/bucket-shape.ts';
+import { windowSecondsOf } from '../../core/bucket/bucket-shape.ts';
+import { policyLabel } from '../../core/denial/denial.ts';
+import { UNIT_LABELS } from '../../core/denial/unit-label.ts';
 import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
-import { policyLabel } from '../../core/refusal.ts';
-import { UNIT_LABELS } from '../../core/signal/unit-label.ts';
-import { type Standing, toKeyByPart } from '../../core/standing.ts';
+import { type Standing, toKeyByPart } from '../../core/view/standing.ts';
 import type { LimitStanding } from '../../proto/gen/flyball/v1/limit_standing_pb.ts';
 
 /** What is said of a rule in every message. */

@@ -1,6 +1,6 @@
 // What an allowed request is forwarded with: its output cap, the question for usage, and the reader of its answer.
 
-import { METERED_UNITS } from '../../core/unit.ts';
+import { METERED_UNITS } from '../../core/call/unit.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
 import type { Denial } from '../call/deny.ts';
 import type { CallsResult } from '../call/pending-calls.ts';

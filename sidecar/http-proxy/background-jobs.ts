@@ -1,7 +1,7 @@
 // Calls that go on at the provider after their answer. What such a call used is learned when somebody asks the provider
 // for it, through this sidecar; until then it is charged as reserved (docs/adr/0013-responses-whose-cost-shows-later.md).
 
-import { RESERVATION_DEADLINE_MS } from '../../core/engine/engine.ts';
+import { RESERVATION_DEADLINE_MS } from '../../core/chain/engine.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { AnswerEnd, JobState, UsageReader } from '../protocol/protocol.ts';
 import { whenRead } from '../protocol/when-read.ts';

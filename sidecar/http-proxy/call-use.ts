@@ -1,7 +1,7 @@
 // What a call is charged when it ends: quota.md section 1, "settle", as far as an HTTP exchange can tell.
 
-import type { Reason } from '../../core/refusal.ts';
-import type { Ending } from '../../core/settlement.ts';
+import type { Ending } from '../../core/decide/settlement.ts';
+import type { Reason } from '../../core/denial/denial.ts';
 import type { CallOutcome } from '../call/call-observer.ts';
 import type { EstimateError, MeteredCall, MeteredUse } from '../meter/meter.ts';
 import type { UsageReader } from '../protocol/protocol.ts';

@@ -1,6 +1,6 @@
 // The call that a request makes: who, what, how long its caller will wait, and how often it has asked before.
 
-import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../core/call.ts';
+import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { clientOfCall } from '../../wire/clients.ts';
 import { holdBoundMs, MAX_HOLD_MS, personWaitBoundMs } from '../call/hold-bound.ts';
 import type { CallRequest } from '../call/pending-call.ts';

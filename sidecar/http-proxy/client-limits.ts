@@ -2,7 +2,7 @@
 // limit stands from headers that the provider has for subscriptions. `flyball run --client-limits` switches it on.
 
 import { isAdded } from '../../core/adaptive/added-rules.ts';
-import type { Standing } from '../../core/standing.ts';
+import type { Standing } from '../../core/view/standing.ts';
 
 /** Marks the calls of a client in this mode; the value is where the upstream wants the key: `x-api-key` or `authorization`. */
 export const CLIENT_LIMITS = 'flyball-client-limits';

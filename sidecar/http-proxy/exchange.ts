@@ -1,9 +1,9 @@
 // One request through the sidecar: read, decided, and then forwarded or answered by us.
 
-import type { Call } from '../../core/call.ts';
-import type { Refusal } from '../../core/refusal.ts';
+import type { Call } from '../../core/call/call.ts';
+import { subjectOf } from '../../core/call/subject.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import { refuseStopped, type Stop } from '../../core/stop/stop.ts';
-import { subjectOf } from '../../core/subject.ts';
 import type { CallContext } from '../call/call-context.ts';
 import { type Denial, deny } from '../call/deny.ts';
 import type { OpenCall } from '../call/open-calls.ts';

@@ -1,7 +1,7 @@
 // An allowed call whose answer tells what it uses. It holds no bytes of the request or of the answer, so that it may live longer
 // than the exchange that made it.
 
-import { actualOf } from '../../core/settlement.ts';
+import { actualOf } from '../../core/decide/settlement.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
 import type { MeteredCall } from '../meter/meter.ts';
 import type { MeteredTool } from '../meter/tool-meter.ts';

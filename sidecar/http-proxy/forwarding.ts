@@ -1,7 +1,7 @@
 // An allowed request on its way to its upstream, and the answer on its way back. Whatever happens, it ends once, and its calls are
 // settled then.
 
-import type { Refusal } from '../../core/refusal.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import { WatchedAnswer } from '../adaptive/watched-answer.ts';
 import type { CallOutcome } from '../call/call-observer.ts';
 import type { Denial } from '../call/deny.ts';

@@ -1,6 +1,6 @@
 // The bodies of held requests, bounded in bytes. All calls of a sidecar have one priority, so whoever keeps the most gives way.
 
-import type { Subject } from '../../core/subject.ts';
+import type { Subject } from '../../core/call/subject.ts';
 
 /** Held requests keep at most so many bodies of the largest size that is read, and never less room than this. */
 const LARGEST_BODIES = 4;

@@ -1,8 +1,8 @@
 // The HTTP port of the sidecar: base URLs for the providers, upstreams by name, and the agent's own view.
 
-import { UNKNOWN } from '../../core/call.ts';
-import type { Refusal } from '../../core/refusal.ts';
-import { rememberLast } from '../../core/remember-last.ts';
+import { UNKNOWN } from '../../core/call/call.ts';
+import { rememberLast } from '../../core/common/remember-last.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import type { Log } from '../../runtime/log.ts';
 import { requestProblem } from '../../runtime/request-problem.ts';
 import type { CallContext } from '../call/call-context.ts';

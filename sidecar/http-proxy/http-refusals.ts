@@ -1,8 +1,8 @@
 // Denials of what only HTTP knows: upgrades, paths and bodies.
 
-import { hashString } from '../../core/hash-string.ts';
-import type { Refusal } from '../../core/refusal.ts';
-import { unavailable } from '../../core/refuse.ts';
+import { hashString } from '../../core/common/hash-string.ts';
+import { unavailable } from '../../core/decide/deny.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import { refusal } from '../call/refusals.ts';
 
 /** The connection was to be used for something that cannot be metered. `protocol` is what was asked for. */

@@ -1,15 +1,15 @@
 // The limits of a call as response headers: RateLimit-Policy, RateLimit, flyball-warning.
 
-import { windowSecondsOf } from '../../core/engine/bucket-shape.ts';
-import type { LimitRule } from '../../core/policy/plan.ts';
+import { windowSecondsOf } from '../../core/bucket/bucket-shape.ts';
 import {
   type LimitText,
   type RateLimitState,
   toLimitText,
   toRateLimitFields,
-} from '../../core/signal/rate-limit-fields.ts';
-import { limitName } from '../../core/signal/violation.ts';
-import type { Standing } from '../../core/standing.ts';
+} from '../../core/denial/rate-limit-fields.ts';
+import { limitName } from '../../core/denial/violation.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
+import type { Standing } from '../../core/view/standing.ts';
 
 /** Limits named in one answer; the tightest come first. */
 const MAX_LIMITS = 4;

@@ -1,6 +1,6 @@
 // The sidecar's own endpoints: what an agent may ask about itself, and an operator about all.
 
-import type { Refusal } from '../../core/refusal.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import type { ProviderAddress } from '../../wire/base-urls.ts';
 import { identityInvalid } from '../call/refusals.ts';
 import { fieldValue } from '../http1/fields.ts';

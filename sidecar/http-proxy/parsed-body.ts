@@ -1,6 +1,6 @@
 // The body of a model call: read whole, decoded for reading, parsed; forwarded as it came, unless it must ask for usage.
 
-import type { Refusal } from '../../core/refusal.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import { inSlices, type Steps } from '../../runtime/slices.ts';
 import { malformed } from '../call/refusals.ts';
 import { fieldValue } from '../http1/fields.ts';

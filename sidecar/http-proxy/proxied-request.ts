@@ -1,9 +1,9 @@
 // A request to an upstream as far as it is known: who calls, what its calls cost, and in which protocol it is denied.
 
-import type { Call } from '../../core/call.ts';
-import { createReportCost, createRequestCost, LEARNED } from '../../core/cost.ts';
-import { hashString } from '../../core/hash-string.ts';
-import { UNIT_INDEX } from '../../core/unit.ts';
+import type { Call } from '../../core/call/call.ts';
+import { createReportCost, createRequestCost, LEARNED } from '../../core/call/cost.ts';
+import { UNIT_INDEX } from '../../core/call/unit.ts';
+import { hashString } from '../../core/common/hash-string.ts';
 import { clientOfCall } from '../../wire/clients.ts';
 import type { CallTrace } from '../call/call-tracing.ts';
 import type { Denial } from '../call/deny.ts';

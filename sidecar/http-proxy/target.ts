@@ -1,7 +1,7 @@
 // Which upstream a request path names. The path is read strictly: whatever two parties could read in two ways is
 // refused, because a limit or a restriction that is matched on one reading would be passed by the other.
 
-import { MAX_PATH_LENGTH } from '../../core/call.ts';
+import { MAX_PATH_LENGTH } from '../../core/call/call.ts';
 import { NAME } from '../../runtime/name-parsers.ts';
 import { type ProviderAddress, providerOf, RUN_ID, RUN_PREFIX } from '../../wire/base-urls.ts';
 import { FREE_METHODS } from '../protocol/route.ts';

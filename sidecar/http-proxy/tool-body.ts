@@ -1,6 +1,6 @@
 // The body of a request to a tool server. What may be JSON is read whole, whatever its content type; uploads and streams flow on.
 
-import { type Call, UNREADABLE_ARGS } from '../../core/call.ts';
+import { type Call, UNREADABLE_ARGS } from '../../core/call/call.ts';
 import { isMap } from '../../core/policy/finding.ts';
 import { inSlices, type Steps } from '../../runtime/slices.ts';
 import { type Fields, fieldValue } from '../http1/fields.ts';

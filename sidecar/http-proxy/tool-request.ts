@@ -1,10 +1,10 @@
 // Which calls a request to a tool server makes: one of the tool that its path names, or those in its MCP messages (ADR 25).
 
-import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../core/call.ts';
-import { NO_COST } from '../../core/cost.ts';
+import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../core/call/call.ts';
+import { NO_COST } from '../../core/call/cost.ts';
+import { namesOfTool } from '../../core/call/tool-name.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import type { Refusal } from '../../core/refusal.ts';
-import { namesOfTool } from '../../core/tool-name.ts';
 import { inSlices, type Steps } from '../../runtime/slices.ts';
 import { malformed } from '../call/refusals.ts';
 import type { Messages } from '../http1/request-handler.ts';

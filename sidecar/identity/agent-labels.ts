@@ -1,7 +1,7 @@
 // The labels that selectors of policies look at.
 
 import type { Selectable } from '../../core/policy/plan.ts';
-import { NAMESPACE_NAME_LABEL } from '../../core/policy/selector.ts';
+import { NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import type { SidecarSettings } from '../settings.ts';
 
 /** The labels of the agents of this process, and those of their namespace. */

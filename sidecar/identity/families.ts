@@ -1,6 +1,6 @@
 // Which agent of a session makes a call, from the headers by which clients name their subagents.
 
-import type { Subagent } from '../../core/call.ts';
+import type { Subagent } from '../../core/call/call.ts';
 import { RecentTable } from '../../core/runaway/recent-table.ts';
 import { cleanId } from './identity.ts';
 

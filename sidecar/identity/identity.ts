@@ -1,6 +1,6 @@
 // Who is calling, from what the process was started with and what the request says.
 
-import { type Call, MAX_ID_LENGTH, UNKNOWN } from '../../core/call.ts';
+import { type Call, MAX_ID_LENGTH, UNKNOWN } from '../../core/call/call.ts';
 
 /** What the process itself knows: from its flags, or from injection. */
 export type Workload = {

@@ -3,7 +3,7 @@
 
 import { hash } from 'node:crypto';
 import type { JWTPayload, JWTVerifyOptions, JWTVerifyResult } from 'jose';
-import { CLEAN_ID } from '../../core/call.ts';
+import { CLEAN_ID } from '../../core/call/call.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { SidecarSettings } from '../settings.ts';

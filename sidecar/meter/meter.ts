@@ -1,9 +1,9 @@
 // From what a request says to what it costs: estimates before, usage after.
 
-import type { CallCost, Metering } from '../../core/cost.ts';
-import type { CountedTokens } from '../../core/estimate/counted-tokens.ts';
-import type { OutputCap } from '../../core/output-cap.ts';
-import type { Usage } from '../../core/usage.ts';
+import type { CallCost, Metering } from '../../core/call/cost.ts';
+import type { CountedTokens } from '../../core/call/counted-tokens.ts';
+import type { Usage } from '../../core/call/usage.ts';
+import type { OutputCap } from '../../core/decide/output-cap.ts';
 import type { CallFacts, RequestFacts } from '../protocol/protocol.ts';
 
 /** What a model call used in the end. */

@@ -1,6 +1,6 @@
 // Prices by the names that callers and providers give a model, remembered.
 
-import { UNREADABLE_MODEL } from '../../core/call.ts';
+import { UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { type Price, type PriceTable, priceOf } from '../../core/price/price-table.ts';
 import { createSimilarPrices } from '../../core/price/similar-price.ts';
 import type { Log } from '../../runtime/log.ts';

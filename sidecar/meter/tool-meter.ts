@@ -1,6 +1,6 @@
 // What calls of tools cost: one tool call, and the time that the tool is expected to run.
 
-import { type CallCost, createToolCost } from '../../core/cost.ts';
+import { type CallCost, createToolCost } from '../../core/call/cost.ts';
 import { type ToolTime, ToolTimes } from '../../core/estimate/tool-times.ts';
 
 /** The cost of one call of a tool. */

@@ -1,7 +1,7 @@
 // One request of an agent to a model under rules on tools: its history restored, its tool calls decided, and the provider asked again
 // where none of them is left.
 
-import type { Refusal } from '../../core/refusal.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { Denial } from '../call/deny.ts';
 import { malformed, refusal } from '../call/refusals.ts';

@@ -1,11 +1,11 @@
 // The decisions about the tools of one model call: those that it offers, those that its answer asks for, those that the provider ran.
 
-import { type Call, UNKNOWN } from '../../core/call.ts';
-import { createToolCost } from '../../core/cost.ts';
-import type { DecideRequest } from '../../core/decide-request.ts';
-import { hashString } from '../../core/hash-string.ts';
-import type { Refusal } from '../../core/refusal.ts';
-import { actualOf } from '../../core/settlement.ts';
+import { type Call, UNKNOWN } from '../../core/call/call.ts';
+import { createToolCost } from '../../core/call/cost.ts';
+import type { DecideRequest } from '../../core/chain/decide-request.ts';
+import { hashString } from '../../core/common/hash-string.ts';
+import { actualOf } from '../../core/decide/settlement.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import type { CallUse } from '../call/allowed-call.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { Denial } from '../call/deny.ts';

@@ -1,7 +1,7 @@
 // A model call in the words of the semantic conventions for generative AI, which its span and its metrics share.
 
-import { type Call, UNKNOWN } from '../../core/call.ts';
-import type { Usage } from '../../core/usage.ts';
+import { type Call, UNKNOWN } from '../../core/call/call.ts';
+import type { Usage } from '../../core/call/usage.ts';
 import type { SettledCall } from '../call/call-observer.ts';
 import type { Provider } from '../protocol/providers.ts';
 

@@ -1,11 +1,11 @@
 // What a span says of its call. Only names and numbers: no text of a request or of an answer, no path, no user and no session.
 
 import type { Attributes } from '@opentelemetry/api';
-import type { Call } from '../../core/call.ts';
-import { toAmountOf } from '../../core/policy/amount.ts';
-import { policyLabel, type Violation } from '../../core/refusal.ts';
-import { announcedWait } from '../../core/signal/retry-after.ts';
-import { MICROS_PER_USD } from '../../core/unit.ts';
+import type { Call } from '../../core/call/call.ts';
+import { MICROS_PER_USD } from '../../core/call/unit.ts';
+import { policyLabel, type Violation } from '../../core/denial/denial.ts';
+import { announcedWait } from '../../core/denial/retry-after.ts';
+import { toAmountOf } from '../../core/policy/value/amount.ts';
 import type { AbandonedCall, DecidedCall, SettledCall } from '../call/call-observer.ts';
 import { cleanId } from '../identity/identity.ts';
 import type { Provider } from '../protocol/providers.ts';

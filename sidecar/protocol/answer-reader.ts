@@ -1,6 +1,6 @@
 // Reads a JSON answer while it passes: its usage, how much text it brings, and how it ended.
 
-import type { Usage } from '../../core/usage.ts';
+import type { Usage } from '../../core/call/usage.ts';
 import {
   type AnswerShape,
   createWords,

@@ -1,8 +1,8 @@
 // A denial for a client that loses the text of the usual one.
 
-import type { Refusal } from '../../core/refusal.ts';
-import { toCause } from '../../core/signal/message.ts';
-import { announcedWait } from '../../core/signal/retry-after.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
+import { toCause } from '../../core/denial/message.ts';
+import { announcedWait } from '../../core/denial/retry-after.ts';
 import type { DenialForm } from '../../wire/clients.ts';
 import type { Dialect } from './refusal-headers.ts';
 

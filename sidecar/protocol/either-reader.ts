@@ -1,6 +1,6 @@
 // Whether an answer is plain or an event stream. SDKs go by what they asked for, so a wrong content type goes unnoticed by them.
 
-import type { Usage } from '../../core/usage.ts';
+import type { Usage } from '../../core/call/usage.ts';
 import { readerFor } from './encoded-reader.ts';
 import type { AnswerEnd, AnswerHead, Asked, JobState, UsageReader } from './protocol.ts';
 

@@ -1,6 +1,6 @@
 // Reads an encoded answer beside its way; the caller gets the very bytes that came.
 
-import type { Usage } from '../../core/usage.ts';
+import type { Usage } from '../../core/call/usage.ts';
 import { AnswerDecoder } from './answer-decoder.ts';
 import { ChunkSpan } from './chunk-span.ts';
 import { type Coding, createAnswerDecoder, decodeAnswer, toCoding } from './content-encoding.ts';

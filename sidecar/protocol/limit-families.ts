@@ -1,11 +1,11 @@
 // Providers sort their rate headers by families (requests, tokens, ...). This finds the violated limit of each family;
 // a dialect only writes it down in its own header names.
 
-import type { Refusal, Violation } from '../../core/refusal.ts';
-import { toWhole } from '../../core/signal/amount.ts';
-import { announcedWait } from '../../core/signal/retry-after.ts';
-import { countedViolations } from '../../core/signal/violation.ts';
-import type { Unit } from '../../core/unit.ts';
+import type { Unit } from '../../core/call/unit.ts';
+import { toWhole } from '../../core/denial/amount.ts';
+import type { Refusal, Violation } from '../../core/denial/denial.ts';
+import { announcedWait } from '../../core/denial/retry-after.ts';
+import { countedViolations } from '../../core/denial/violation.ts';
 
 /** A family and the units that it counts. Units in no family have no header in that dialect. */
 export type LimitFamily = { readonly name: string; readonly units: readonly Unit[] };

@@ -2,10 +2,10 @@
 // what), answer.ts (denial -> native answer), and a folder for each endpoint that is metered, again with the same names:
 // endpoint.ts, request.ts (body -> facts), usage.ts (answer -> usage). What else a provider is known by is a row of providers.ts.
 
-import type { Call, CallKind } from '../../core/call.ts';
+import type { Call, CallKind } from '../../core/call/call.ts';
+import type { Usage } from '../../core/call/usage.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import type { InputFeatures } from '../../core/estimate/features.ts';
-import type { Refusal } from '../../core/refusal.ts';
-import type { Usage } from '../../core/usage.ts';
 import type { Steps } from '../../runtime/slices.ts';
 import type { DenialForm } from '../../wire/clients.ts';
 import type { Splice } from './body-splice.ts';

@@ -1,13 +1,13 @@
 // What every dialect has in common: the headers that a refusal carries whatever its body looks like, and the rule that
 // a body stays within its size.
 
-import type { Refusal } from '../../core/refusal.ts';
-import { MAX_SIGNAL_BYTES } from '../../core/signal/backpressure.ts';
-import { DENY_CLASS_RULES } from '../../core/signal/deny-class.ts';
-import { fitRefusal, MAX_VIOLATIONS } from '../../core/signal/fit-refusal.ts';
-import { type RateLimitState, toLimitText, toRateLimitFields } from '../../core/signal/rate-limit-fields.ts';
-import { announcedWait } from '../../core/signal/retry-after.ts';
-import { countedViolations, limitName } from '../../core/signal/violation.ts';
+import { MAX_SIGNAL_BYTES } from '../../core/denial/backpressure.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
+import { DENY_CLASS_RULES } from '../../core/denial/deny-class.ts';
+import { fitRefusal, MAX_VIOLATIONS } from '../../core/denial/fit-denial.ts';
+import { type RateLimitState, toLimitText, toRateLimitFields } from '../../core/denial/rate-limit-fields.ts';
+import { announcedWait } from '../../core/denial/retry-after.ts';
+import { countedViolations, limitName } from '../../core/denial/violation.ts';
 import { inForm } from './denial-form.ts';
 import type { Answer, AnswerContext } from './protocol.ts';
 

@@ -1,6 +1,6 @@
 // What a request is: by its protocol, else by the row of its service.
 
-import { rememberLast } from '../../core/remember-last.ts';
+import { rememberLast } from '../../core/common/remember-last.ts';
 import type { Route } from './protocol.ts';
 import type { Service } from './providers.ts';
 

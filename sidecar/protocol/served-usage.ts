@@ -1,6 +1,6 @@
 // What an answer says beside its usage, and what decides the price of it.
 
-import type { Usage } from '../../core/usage.ts';
+import type { Usage } from '../../core/call/usage.ts';
 
 /** Who served a call and how, the id of the answer and the searches that it shows; undefined where the answer does not say it. */
 export type Served = Pick<Usage, 'id' | 'model' | 'tier' | 'webSearches' | 'fileSearches'>;

@@ -8,9 +8,9 @@ import {
   type Reason,
   type Refusal,
   type Violation,
-} from '../../core/refusal.ts';
-import { DENY_CLASS_RULES, executedOf, mayCarry, REASON_RULES } from '../../core/signal/deny-class.ts';
-import { toMessage } from '../../core/signal/message.ts';
+} from '../../core/denial/denial.ts';
+import { DENY_CLASS_RULES, executedOf, mayCarry, REASON_RULES } from '../../core/denial/deny-class.ts';
+import { toMessage } from '../../core/denial/message.ts';
 import * as anthropic from './anthropic/answer.ts';
 import * as gemini from './gemini/answer.ts';
 import * as http from './http/answer.ts';

@@ -1,6 +1,6 @@
 // Reads an event stream while it passes: usage, how much text it brings, and how it ends.
 
-import type { Usage } from '../../core/usage.ts';
+import type { Usage } from '../../core/call/usage.ts';
 import { AnswerReader, toJobState } from './answer-reader.ts';
 import { type AnswerShape, type Found, hasFailed, readAnswer, type Searches } from './answer-shape.ts';
 import { JsonScan } from './json-scan.ts';

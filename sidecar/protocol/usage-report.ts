@@ -1,7 +1,7 @@
 // What a provider reports of the use of one call, gathered while its answer passes.
 
-import { wholeInputTokens } from '../../core/estimate/counted-tokens.ts';
-import type { Usage } from '../../core/usage.ts';
+import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
+import type { Usage } from '../../core/call/usage.ts';
 import type { JsonScan } from './json-scan.ts';
 
 /** The usage itself, or what the tools of the provider used where that stands beside it. */

@@ -1,10 +1,10 @@
 // What the usage history and the page learn of each call: its amounts in the sums of its hour, and the last denials and holds of its agent.
 
-import type { Call } from '../../core/call.ts';
-import { wholeInputTokens } from '../../core/estimate/counted-tokens.ts';
+import type { Call } from '../../core/call/call.ts';
+import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
+import { type PolicyName, policyLabel } from '../../core/denial/denial.ts';
 import { HourSums } from '../../core/history/hour-sums.ts';
 import type { AgentActivity, LimitedDecision } from '../../core/page/agent-activity.ts';
-import { type PolicyName, policyLabel } from '../../core/refusal.ts';
 import type { DecidedCall, SettledCall } from '../call/call-observer.ts';
 import type { OpenCount } from '../views/top-view.ts';
 

@@ -1,14 +1,14 @@
 // Writes down what happens to calls: a line in the ledger, the metrics, and the totals of the usage table. No call waits
 // for it: what happened in one turn of the event loop is written at the end of the turn.
 
-import type { Call } from '../../core/call.ts';
-import type { ModelChange } from '../../core/cheaper-models.ts';
-import type { Chain } from '../../core/engine/chain.ts';
+import type { Call } from '../../core/call/call.ts';
+import type { Chain } from '../../core/chain/chain.ts';
+import type { ModelChange } from '../../core/decide/cheaper-models.ts';
+import { toViolation } from '../../core/decide/deny.ts';
+import { policyLabel, type Reason, type Refusal, type Violation } from '../../core/denial/denial.ts';
 import { policyOf } from '../../core/policy/plan.ts';
 import type { Priorities } from '../../core/policy/priority.ts';
-import { policyLabel, type Reason, type Refusal, type Violation } from '../../core/refusal.ts';
-import { toViolation } from '../../core/refuse.ts';
-import type { Standing, Warning } from '../../core/standing.ts';
+import type { Standing, Warning } from '../../core/view/standing.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type {
   AbandonedCall,

@@ -3,7 +3,7 @@
 import type { HourSums } from '../../core/history/hour-sums.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
-import type { Warning } from '../../core/standing.ts';
+import type { Warning } from '../../core/view/standing.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { createLineWriter } from '../../runtime/line-writer.ts';

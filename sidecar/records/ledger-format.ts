@@ -1,7 +1,7 @@
 // How a ledger line is written: by hand, because it happens twice per call and JSON.stringify takes longer.
 
-import { policyLabel, type Violation } from '../../core/refusal.ts';
-import { rememberLast } from '../../core/remember-last.ts';
+import { rememberLast } from '../../core/common/remember-last.ts';
+import { policyLabel, type Violation } from '../../core/denial/denial.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { Decision, Settlement } from './ledger-line.ts';
 

@@ -1,13 +1,13 @@
 // One line of the ledger: what goes in, what it holds, and how it is read back. What a line may hold is listed here:
 // never a prompt, a tool argument, a key or a path. `ledger-format.ts` writes it.
 
-import type { Call, CallKind } from '../../core/call.ts';
-import type { ModelChange } from '../../core/cheaper-models.ts';
-import type { PeriodName } from '../../core/policy/calendar.ts';
+import type { Call, CallKind } from '../../core/call/call.ts';
+import type { Usage } from '../../core/call/usage.ts';
+import type { PeriodName } from '../../core/common/calendar.ts';
+import type { ModelChange } from '../../core/decide/cheaper-models.ts';
+import type { DenyClass, Reason, Refusal, Violation } from '../../core/denial/denial.ts';
 import { isMap } from '../../core/policy/finding.ts';
 import { isPriority, type Priorities } from '../../core/policy/priority.ts';
-import type { DenyClass, Reason, Refusal, Violation } from '../../core/refusal.ts';
-import type { Usage } from '../../core/usage.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { isDecisionId } from '../call/decision-id.ts';
 import type { Waited } from '../call/waited.ts';

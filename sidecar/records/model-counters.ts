@@ -1,9 +1,9 @@
 // The counters of one agent, upstream and model: found once per call, not once per number.
 
-import type { Call } from '../../core/call.ts';
+import type { Call } from '../../core/call/call.ts';
+import type { Usage } from '../../core/call/usage.ts';
+import { rememberLast } from '../../core/common/remember-last.ts';
 import { modelName } from '../../core/estimate/model-family.ts';
-import { rememberLast } from '../../core/remember-last.ts';
-import type { Usage } from '../../core/usage.ts';
 import type { CounterSeries } from '../../runtime/telemetry.ts';
 import type { Metrics } from '../metrics.ts';
 

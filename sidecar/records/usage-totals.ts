@@ -1,10 +1,10 @@
 // Who spent what: the totals behind the table at the end of `flyball run`.
 
-import type { Call } from '../../core/call.ts';
-import { wholeInputTokens } from '../../core/estimate/counted-tokens.ts';
-import type { DenyClass, Reason } from '../../core/refusal.ts';
-import { rememberLast } from '../../core/remember-last.ts';
-import type { Usage } from '../../core/usage.ts';
+import type { Call } from '../../core/call/call.ts';
+import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
+import type { Usage } from '../../core/call/usage.ts';
+import { rememberLast } from '../../core/common/remember-last.ts';
+import type { DenyClass, Reason } from '../../core/denial/denial.ts';
 
 /** What one agent did with one model or upstream. */
 export type UsageRow = {

@@ -1,7 +1,7 @@
 // A call that a rule for runaways may hold or deny before any limit sees it.
 
-import type { Call } from '../../core/call.ts';
-import type { Refusal } from '../../core/refusal.ts';
+import type { Call } from '../../core/call/call.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { AbandonedCall, CallObserver, DecidedCall, SettledCall } from '../call/call-observer.ts';
 import { type Denial, deny } from '../call/deny.ts';

@@ -1,7 +1,7 @@
 // One model call under the rules for runaways: judged before any limit sees it, maybe held, and followed to its end.
 
-import type { Call } from '../../core/call.ts';
-import type { Refusal } from '../../core/refusal.ts';
+import type { Call } from '../../core/call/call.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import type { SeenCall } from '../../core/runaway/runaway-rules.ts';
 import type { SettledCall } from '../call/call-observer.ts';
 import type { Fields } from '../http1/fields.ts';

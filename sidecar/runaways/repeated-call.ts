@@ -1,7 +1,7 @@
 // One call on the ladder for ignored waits: held or denied where it repeats a denied one too early.
 
 import { crc32 } from 'node:zlib';
-import type { Call } from '../../core/call.ts';
+import type { Call } from '../../core/call/call.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { DecidedCall } from '../call/call-observer.ts';
 import { type ClientHold, HeldCall, type HoldHost, longestHoldMs } from './held-call.ts';

@@ -1,15 +1,15 @@
 // Watches the calls of a sidecar for runaways, and does what the action of its policies says.
 
-import type { Call } from '../../core/call.ts';
+import type { Call } from '../../core/call/call.ts';
+import { policyLabel, type Refusal } from '../../core/denial/denial.ts';
+import { classOfWait } from '../../core/denial/retry-after.ts';
 import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
-import { policyLabel, type Refusal } from '../../core/refusal.ts';
 import type { AnomalyPlan } from '../../core/runaway/anomaly-plan.ts';
 import { CreepWatch, targetOf } from '../../core/runaway/creep-watch.ts';
 import { Ladder } from '../../core/runaway/ladder.ts';
 import { toRunawayId } from '../../core/runaway/quarantine.ts';
 import { RunawayRules, type SeenCall, type Verdict } from '../../core/runaway/runaway-rules.ts';
 import { toCreepSentences, toFinding, toNote, toSentences } from '../../core/runaway/runaway-words.ts';
-import { classOfWait } from '../../core/signal/retry-after.ts';
 import { refuseStopped } from '../../core/stop/stop.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { retryAfterMs } from '../adaptive/target-answer.ts';

@@ -1,7 +1,7 @@
 // A model call as the rules for runaways see it: hashes of who calls, and of what its client says of subagents.
 
-import type { Call } from '../../core/call.ts';
-import { hashString, mix } from '../../core/hash-string.ts';
+import type { Call } from '../../core/call/call.ts';
+import { hashString, mix } from '../../core/common/hash-string.ts';
 import type { Lineage, SeenCall } from '../../core/runaway/runaway-rules.ts';
 import type { ReadTurn } from '../protocol/turns/turn-reader.ts';
 

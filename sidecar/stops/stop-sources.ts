@@ -1,7 +1,7 @@
 // Brings the stops of policies, of this machine and of the control plane to the calls of a sidecar.
 
 import { isDeepStrictEqual } from 'node:util';
-import { matchesGlob } from '../../core/policy/glob.ts';
+import { matchesGlob } from '../../core/policy/value/glob.ts';
 import { type Quarantine, toQuarantineAct } from '../../core/runaway/quarantine.ts';
 import { GuardedStops } from '../../core/stop/guarded-stops.ts';
 import type { Stop } from '../../core/stop/stop.ts';

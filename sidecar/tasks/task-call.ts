@@ -1,7 +1,7 @@
 // The call of a task: an ordinary one that is answered to memory. While its limits announce a wait, it is made again after that wait.
 
-import type { Refusal } from '../../core/refusal.ts';
-import { executedOf } from '../../core/signal/deny-class.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
+import { executedOf } from '../../core/denial/deny-class.ts';
 import type { OpenState } from '../../core/task/task.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { IncomingBody } from '../http1/incoming-body.ts';

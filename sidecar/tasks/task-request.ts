@@ -1,6 +1,6 @@
 // A call whose caller understands tasks, whichever protocol it speaks.
 
-import type { Refusal } from '../../core/refusal.ts';
+import type { Refusal } from '../../core/denial/denial.ts';
 import type { Stop } from '../../core/stop/stop.ts';
 import type { Ending, Task, TaskPlan } from '../../core/task/task.ts';
 import type { RequestHead } from '../http1/head.ts';

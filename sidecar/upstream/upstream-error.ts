@@ -1,6 +1,6 @@
 // Why an upstream gave no answer, from the errors of sockets, of TLS, of our pool and of undici, and what helps.
 
-import type { Reason, Refusal } from '../../core/refusal.ts';
+import type { Reason, Refusal } from '../../core/denial/denial.ts';
 
 type Cause = { readonly reason: Reason; readonly detail: string };
 

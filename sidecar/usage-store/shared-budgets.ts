@@ -1,6 +1,6 @@
 // The budgets that all runs of one user spend together. The folder is touched only once there are budgets.
 
-import type { DueUse, FindUse, UseRecord } from '../../core/engine/durable-use.ts';
+import type { DueUse, FindUse, UseRecord } from '../../core/key/durable-use.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { SharedSpending } from '../call/governor.ts';
 import { SharedUseStore } from './shared-use-store.ts';

@@ -6,8 +6,8 @@
 
 import { randomUUID } from 'node:crypto';
 import type { DatabaseSync } from 'node:sqlite';
-import type { BucketName, DueUse, SharedUse, UseRecord } from '../../core/engine/durable-use.ts';
-import { MOST_IDLE_MS } from '../../core/policy/idle-rules.ts';
+import type { BucketName, DueUse, SharedUse, UseRecord } from '../../core/key/durable-use.ts';
+import { MOST_IDLE_MS } from '../../core/policy/rules/idle-rules.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import {
   DELETE,

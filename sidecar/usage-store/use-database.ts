@@ -4,10 +4,10 @@
 import { chmodSync, mkdirSync, type Stats, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
-import type { BucketName, UseRecord } from '../../core/engine/durable-use.ts';
-import { isIdleEnd } from '../../core/engine/idle-budgets.ts';
-import type { IdleEnd } from '../../core/engine/saved-use.ts';
-import { type Extras, isExtras } from '../../core/extra/extras.ts';
+import type { IdleEnd } from '../../core/bucket/saved-use.ts';
+import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
+import { type Extras, isExtras } from '../../core/extra/change-extras.ts';
+import type { BucketName, UseRecord } from '../../core/key/durable-use.ts';
 import { mapOf } from '../../core/policy/finding.ts';
 import { Problem } from '../../runtime/problem.ts';
 

@@ -2,9 +2,9 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { UseRecord } from '../../core/engine/durable-use.ts';
 import type { BudgetAct, BudgetRecord, BudgetResult } from '../../core/extra/budget-act.ts';
-import { changeExtras } from '../../core/extra/extras.ts';
+import { changeExtras } from '../../core/extra/change-extras.ts';
+import type { UseRecord } from '../../core/key/durable-use.ts';
 import { GONE_MS } from './shared-use-store.ts';
 import {
   OF_BUCKET,

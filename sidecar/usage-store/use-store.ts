@@ -1,6 +1,6 @@
 // Where use that must outlive the process is kept: the port.
 
-import type { DueUse, UseRecord } from '../../core/engine/durable-use.ts';
+import type { DueUse, UseRecord } from '../../core/key/durable-use.ts';
 
 /** A store that one process has to itself. */
 export interface UseStore {

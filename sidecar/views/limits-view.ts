@@ -1,11 +1,11 @@
 // What an agent may see of its own limits: `GET /v1/limits`.
 
-import { type Call, type KeyPart, UNKNOWN } from '../../core/call.ts';
-import { type Key, keyOf } from '../../core/engine/key.ts';
-import { OVERFLOW } from '../../core/engine/key-room.ts';
-import { type LimitsSource, type LimitView, toView } from '../../core/limit-view.ts';
+import { type Call, type KeyPart, UNKNOWN } from '../../core/call/call.ts';
+import { type Key, keyOf } from '../../core/key/key.ts';
+import { OVERFLOW } from '../../core/key/key-pool.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import type { KeyStanding, Standing } from '../../core/standing.ts';
+import { type LimitsSource, type LimitView, toView } from '../../core/view/limit-view.ts';
+import type { KeyStanding, Standing } from '../../core/view/standing.ts';
 import { agentOf, cleanId, userOf, type Workload } from '../identity/identity.ts';
 
 export type LimitsView = {

@@ -1,10 +1,10 @@
 // The page of a sidecar without a control plane. Only a process that serves it loads this.
 
 import type { HistoryReader } from '../../core/history/usage-history.ts';
-import { toAllLimits } from '../../core/limit-view.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import type { PageSource } from '../../core/page/page-source.ts';
 import { isSameTarget } from '../../core/stop/stop-act.ts';
+import { toAllLimits } from '../../core/view/limit-view.ts';
 import { createPageServer, type PageServer } from '../../page/server/page-server.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';

@@ -1,7 +1,7 @@
 // What the sidecar tells of itself: to an agent its own limits, use and decisions, to the operator everything.
 
-import { UNKNOWN, UNREADABLE_MODEL } from '../../core/call.ts';
-import { toAllLimits } from '../../core/limit-view.ts';
+import { UNKNOWN, UNREADABLE_MODEL } from '../../core/call/call.ts';
+import { toAllLimits } from '../../core/view/limit-view.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Governor } from '../call/governor.ts';
 import type { OwnRoutes } from '../http-proxy/own-routes.ts';

@@ -1,8 +1,8 @@
 // Which policies have changed since this process began. Files do not say who edited them.
 
+import { policyLabel } from '../../core/denial/denial.ts';
 import type { PolicyEdit } from '../../core/page/page-source.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
-import { policyLabel } from '../../core/refusal.ts';
 import type { Clock } from '../../runtime/clock.ts';
 
 const MAX_EDITS = 200;

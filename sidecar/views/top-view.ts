@@ -1,7 +1,7 @@
 // What an operator sees of a sidecar as it runs: `GET /v1/top`. Every key of every limit and every agent, so it stands
 // in no agent's path; the most used keys first, because only some of very many fit on a screen.
 
-import type { MostUsed } from '../../core/limit-view.ts';
+import type { MostUsed } from '../../core/view/limit-view.ts';
 import { sumUsage, type UsageRow, type UsageSum } from '../records/usage-totals.ts';
 
 /** Calls of one agent that are in progress. */

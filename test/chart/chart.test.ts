@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { SHARDS } from '../../core/quota/shard.ts';
+import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import { INJECTION_SETTINGS, toInjectionSettings } from '../../operator/inject/injection-settings.ts';
 import { sidecarContainer, sidecarVolumes } from '../../operator/inject/sidecar-container.ts';
 import { OPERATOR_SETTINGS } from '../../operator/kube/operator-settings.ts';

@@ -1,7 +1,7 @@
 // The chart on a real API server without any node: what its rules refuse, and what the control plane may do.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Labels } from '../../core/policy/selector.ts';
+import type { Labels } from '../../core/policy/value/selector.ts';
 import { injectSidecar } from '../../operator/inject/injection.ts';
 import type { Pod } from '../../operator/inject/pod.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { controlPlanePage } from '../../cli/control-plane-page.ts';
 import { toControlPlaneView } from '../../cli/control-plane-view.ts';
-import type { KeyView } from '../../core/limit-view.ts';
+import type { KeyView } from '../../core/view/limit-view.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 import type { SharesView } from '../../operator/shares-view.ts';
 

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { get } from 'node:http';
 import { type AddressInfo, createServer } from 'node:net';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { shardOf } from '../../core/quota/shard.ts';
+import { shardOf } from '../../core/lease/protocol/shard.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { AskingSidecar } from '../operator/sidecars/asking-sidecar.ts';

@@ -1,7 +1,7 @@
 // `flyball serve` and `flyball run` that follow a control plane, as processes.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { SHARDS } from '../../core/quota/shard.ts';
+import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import { createProvider, type Provider } from '../../examples/provider/provider.ts';
 import { ControlWorld, type WorldReplica } from '../operator/control-world.ts';
 import { policyOf } from '../sidecar/governed.ts';

@@ -7,7 +7,7 @@ import { parsePolicies } from '../../core/policy/parse.ts';
 import { planPolicySet } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { createProvider } from '../../examples/provider/provider.ts';
-import { createDecider } from '../core/obedient-callers.ts';
+import { createDecider } from '../core/decide/obedient-callers.ts';
 import { amounts, costOf } from '../core/sample-rules.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { policyOf } from '../sidecar/governed.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { topPage } from '../../cli/top-page.ts';
-import type { KeyView } from '../../core/limit-view.ts';
+import type { KeyView } from '../../core/view/limit-view.ts';
 import type { TopView } from '../../sidecar/views/top-view.ts';
 
 const LIMIT: KeyView = {

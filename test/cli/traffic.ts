@@ -1,6 +1,6 @@
 // Seeded traffic of a few agents over hours, as the decision log that it would have left, and as calls to play again.
 
-import { type Call, UNKNOWN } from '../../core/call.ts';
+import { type Call, UNKNOWN } from '../../core/call/call.ts';
 import { createChoices } from '../../scripts/corpus/random.ts';
 import { createDecisionIds } from '../../sidecar/call/decision-id.ts';
 import { LedgerFormat } from '../../sidecar/records/ledger-format.ts';

@@ -1,6 +1,6 @@
 // Rules, calls and costs with defaults, so that a test names only what it is about.
 
-import { type Call, UNKNOWN } from '../../core/call.ts';
+import { type Call, UNKNOWN } from '../../core/call/call.ts';
 import {
   type CallCost,
   KNOWN_LEARNED,
@@ -9,9 +9,15 @@ import {
   NOTHING,
   STRICT,
   TYPICAL,
-} from '../../core/cost.ts';
+} from '../../core/call/cost.ts';
+import {
+  type CostVector,
+  createCostVector,
+  UNIT_INDEX,
+  type Unit,
+  VECTOR_UNITS,
+} from '../../core/call/unit.ts';
 import type { LimitRule, ToolRule } from '../../core/policy/plan.ts';
-import { type CostVector, createCostVector, UNIT_INDEX, type Unit, VECTOR_UNITS } from '../../core/unit.ts';
 
 /** An enforced rule that denies at once. Its id follows its names, unit, `per` and window, as in a plan. */
 export function createRule(given: Partial<LimitRule> & Pick<LimitRule, 'shape'>): LimitRule {

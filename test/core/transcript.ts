@@ -15,15 +15,15 @@
 //   advance MS         time passes; whoever is held is decided in time
 //   sweep, show        forget what may be forgotten; how every bucket stands
 
-import type { Call } from '../../core/call.ts';
-import { type CallCost, STRICT } from '../../core/cost.ts';
-import { Decider } from '../../core/decide.ts';
-import type { Decision } from '../../core/decision.ts';
-import type { HeldCall } from '../../core/engine/hold-queue.ts';
+import type { Call } from '../../core/call/call.ts';
+import { type CallCost, STRICT } from '../../core/call/cost.ts';
+import { type CostVector, UNIT_INDEX, type Unit } from '../../core/call/unit.ts';
+import { Decider } from '../../core/decide/decider.ts';
+import type { Decision } from '../../core/decide/decision.ts';
+import { actualOf } from '../../core/decide/settlement.ts';
 import { COLD_TOOL_TIME } from '../../core/estimate/tool-times.ts';
 import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
-import { actualOf } from '../../core/settlement.ts';
-import { type CostVector, UNIT_INDEX, type Unit } from '../../core/unit.ts';
+import type { HeldCall } from '../../core/queue/hold-queue.ts';
 import { ruleOf } from './policy/planned-rules.ts';
 import { amounts, costOf, createCall, createRule, createToolRule } from './sample-rules.ts';
 

@@ -2,7 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { shardOf } from '../../core/quota/shard.ts';
+import { shardOf } from '../../core/lease/protocol/shard.ts';
 import { type Arrived, excessOf } from '../../examples/provider/excess.ts';
 import { until } from '../sidecar/until.ts';
 import { Cluster, kill, monotonicMs, restart, type Sidecar } from './cluster.ts';

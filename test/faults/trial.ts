@@ -1,7 +1,7 @@
 // One fault, struck while agents want five times what a limit allows, and what the provider's books say of it afterwards.
 
 import { expect, onTestFinished } from 'vitest';
-import { preferredOwner, shardOf } from '../../core/quota/shard.ts';
+import { preferredOwner, shardOf } from '../../core/lease/protocol/shard.ts';
 import { type Allowed, excessOf } from '../../examples/provider/excess.ts';
 import { until } from '../sidecar/until.ts';
 import type { Answer } from './caller.ts';

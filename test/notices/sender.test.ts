@@ -3,7 +3,7 @@
 import { createHmac } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { Decider } from '../../core/decide.ts';
+import { Decider } from '../../core/decide/decider.ts';
 import { KEYS_OF_STEP } from '../../core/notice/budget-keys.ts';
 import { RUNAWAY_NOTICE_MS } from '../../core/notice/runaway-notices.ts';
 import { planPolicySet } from '../../core/policy/plan.ts';
@@ -23,7 +23,7 @@ import { CLOSE_MS, NoticeSender, type SenderParts } from '../../wire/notices/not
 import type { NoticeSettings } from '../../wire/notices/notice-settings.ts';
 import { CLAIM_MS, SentInMemory } from '../../wire/notices/sent-notices.ts';
 import { MAX_WAITING } from '../../wire/notices/slack-channel.ts';
-import { tokenRequest } from '../core/obedient-callers.ts';
+import { tokenRequest } from '../core/decide/obedient-callers.ts';
 import { createCall } from '../core/sample-rules.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { createState, startRecorder } from '../sidecar/tasks/world.ts';

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { shardOf } from '../../core/quota/shard.ts';
-import type { LentPart } from '../../core/share/owner/share-desk.ts';
+import type { LentPart } from '../../core/lease/owner/shard-shares.ts';
+import { shardOf } from '../../core/lease/protocol/shard.ts';
 import { toSharesView } from '../../operator/shares-view.ts';
 import { amounts } from '../core/sample-rules.ts';
 import { policyOf } from '../sidecar/governed.ts';

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { DENY_CLASSES } from '../../core/refusal.ts';
+import { DENY_CLASSES } from '../../core/denial/denial.ts';
 import { renderSdkSection, type SdkResults } from '../../scripts/sdk-matrix.ts';
 
 const page = readFileSync(new URL('../../docs/signals.md', import.meta.url), 'utf8');

@@ -1,7 +1,7 @@
 // Every situation in which an SDK is refused, each from its real cause: real policies, the real sidecar, and a provider
 // that keeps its own books.
 
-import type { DenyClass } from '../../core/refusal.ts';
+import type { DenyClass } from '../../core/denial/denial.ts';
 import { DEAD_UPSTREAM, policyOf, startGoverned } from '../sidecar/governed.ts';
 import { untilArrived, untilHeld } from '../sidecar/http-proxy/books.ts';
 import type { SdkCall } from './drivers/contract.ts';

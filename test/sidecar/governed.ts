@@ -1,7 +1,7 @@
 // A real sidecar in front of a mock provider, both in this process and on free ports.
 
 import type { PolicySource } from '../../core/policy/policy-source.ts';
-import type { Warning } from '../../core/standing.ts';
+import type { Warning } from '../../core/view/standing.ts';
 import { createProvider, type Provider, type ProviderOptions } from '../../examples/provider/provider.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { Workload } from '../../sidecar/identity/identity.ts';

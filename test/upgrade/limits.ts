@@ -1,6 +1,6 @@
 // The limits that hold during an upgrade, each for a tool of its name, and what the provider's meter says of them.
 
-import { shardOf } from '../../core/quota/shard.ts';
+import { shardOf } from '../../core/lease/protocol/shard.ts';
 import { type Allowed, excessOf } from '../../examples/provider/excess.ts';
 import type { Arrival, Meter } from '../../examples/provider/meter.ts';
 

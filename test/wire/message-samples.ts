@@ -1,10 +1,10 @@
 // Random messages of the core, as sidecars and owners make them.
 
 import fc from 'fast-check';
-import { createModelCost, createRequestCost } from '../../core/cost.ts';
-import type { Answer, Ask, Reply, Report } from '../../core/quota/messages.ts';
-import { DENY_CLASSES, REASONS } from '../../core/refusal.ts';
-import { VECTOR_LENGTH } from '../../core/unit.ts';
+import { createModelCost, createRequestCost } from '../../core/call/cost.ts';
+import { VECTOR_LENGTH } from '../../core/call/unit.ts';
+import { DENY_CLASSES, REASONS } from '../../core/denial/denial.ts';
+import type { Answer, Ask, Reply, Report } from '../../core/lease/protocol/reserve-messages.ts';
 
 const whole = fc.maxSafeNat();
 const from1 = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });

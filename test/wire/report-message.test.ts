@@ -1,8 +1,13 @@
 import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { createRequestCost } from '../../core/cost.ts';
-import { REPORT_BOUNDS, type Report, SENT_TOP_UPS, textLengthOf } from '../../core/quota/messages.ts';
+import { createRequestCost } from '../../core/call/cost.ts';
+import {
+  REPORT_BOUNDS,
+  type Report,
+  SENT_TOP_UPS,
+  textLengthOf,
+} from '../../core/lease/protocol/reserve-messages.ts';
 import { ConnectRequestSchema, ShardReportSchema } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { checkFields, MAX_REQUEST_BYTES, readReport, toReportMessage } from '../../wire/report-message.ts';
 import { reports } from './message-samples.ts';

@@ -1,9 +1,9 @@
 // The metrics of notices, and of how full limits are: rows of the tables of sidecars and of replicas.
 
-import type { LimitsSource } from '../../core/limit-view.ts';
 import { isEnforcedBudget } from '../../core/notice/budget-keys.ts';
 import { type RuleUse, readUse } from '../../core/notice/budget-use.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
+import type { LimitsSource } from '../../core/view/limit-view.ts';
 import { inSteps } from '../../runtime/in-steps.ts';
 import type { Instruments, MetricsTable } from '../../runtime/instruments.ts';
 

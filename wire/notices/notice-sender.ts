@@ -1,13 +1,13 @@
 // Reads the notices of a process again and again, and takes what has changed to every receiver. No call waits for it.
 
 import { once } from 'node:events';
-import type { LimitsSource } from '../../core/limit-view.ts';
 import { type BudgetContext, toBudgetNotices } from '../../core/notice/budget-notices.ts';
 import type { Notice } from '../../core/notice/notice.ts';
 import { NoticeBoard } from '../../core/notice/notice-board.ts';
 import { RunawayNotices, type RunawayReport } from '../../core/notice/runaway-notices.ts';
 import { toStopNotices } from '../../core/notice/stop-notices.ts';
 import type { StopAct } from '../../core/stop/stop-act.ts';
+import type { LimitsSource } from '../../core/view/limit-view.ts';
 import { inSteps } from '../../runtime/in-steps.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { AlertmanagerChannel, toAlertsUrl } from './alertmanager-channel.ts';

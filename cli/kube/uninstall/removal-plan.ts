@@ -1,6 +1,6 @@
 // What has to be done to take Flyball out of a cluster, and what cannot be done for people.
 
-import type { Labels } from '../../../core/policy/selector.ts';
+import type { Labels } from '../../../core/policy/value/selector.ts';
 import { POD_KEYS } from '../../../operator/inject/pod-keys.ts';
 import { SIDECAR } from '../../../operator/inject/sidecar-container.ts';
 import type { Resource } from '../../../operator/kube/api-client.ts';

@@ -1,6 +1,6 @@
 // What an expression can see of a call.
 
-import { type Call, UNKNOWN, UNREADABLE_ARGS, UNREADABLE_MODEL } from '../../call.ts';
+import { type Call, UNKNOWN, UNREADABLE_ARGS, UNREADABLE_MODEL } from '../../call/call.ts';
 import { Json, toCel, UnreadableJson } from './json.ts';
 
 /** By their names: types as the library calls them, and a sentence for the reference, in its order. */

@@ -1,7 +1,7 @@
 // `match.when`: an expression in CEL over the attributes of a call, for what globs cannot say (docs/adr/0010).
 
 import { type ASTNode, TypeError as CelTypeError, ParseError, type ParseResult } from '@marcbachmann/cel-js';
-import type { Call } from '../../call.ts';
+import type { Call } from '../../call/call.ts';
 import { ATTRIBUTES, CallAttributes } from './attributes.ts';
 import { environment } from './environment.ts';
 import { childrenOf, countParts, MACROS } from './parts.ts';

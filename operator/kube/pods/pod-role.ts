@@ -1,7 +1,7 @@
 // What a pod says, or shows, about whether it needs a sidecar.
 
 import { listOf, mapOf } from '../../../core/policy/finding.ts';
-import type { Labels } from '../../../core/policy/selector.ts';
+import type { Labels } from '../../../core/policy/value/selector.ts';
 import { POD_KEYS, readPodKey } from '../../inject/pod-keys.ts';
 import type { Resource } from '../api-client.ts';
 

@@ -1,7 +1,7 @@
 // Which pods a policy must be enforced in. A selector may match much that is no agent: that is no error, and nobody should restart it.
 
 import type { Policy } from '../../../core/policy/policy.ts';
-import { holdsFor, type Labels, type Selector } from '../../../core/policy/selector.ts';
+import { holdsFor, type Labels, type Selector } from '../../../core/policy/value/selector.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
 import type { AgentPod } from '../agent-pod.ts';
 

@@ -1,7 +1,7 @@
 // The table of who spends what. `mid` columns are left out on a phone, `wide` ones on anything but a wide screen.
 
 import type { ComponentChildren } from 'preact';
-import { UNKNOWN } from '../../../core/call.ts';
+import { UNKNOWN } from '../../../core/call/call.ts';
 import {
   GROUPINGS,
   type Grouping,

@@ -1,6 +1,6 @@
 // Amounts as people read and write them. All come in the smallest step of their unit.
 
-import { MICROS_PER_USD, type Unit } from '../../../core/unit.ts';
+import { MICROS_PER_USD, type Unit } from '../../../core/call/unit.ts';
 
 const CENT = 10_000;
 

@@ -1,9 +1,9 @@
 // A refusal in the words of the Anthropic API: its error envelope, with the Backpressure object beside it.
 
-import type { DenyClass, Refusal } from '../../../core/refusal.ts';
-import { toBackpressure } from '../../../core/signal/backpressure.ts';
-import { httpStatusOf } from '../../../core/signal/deny-class.ts';
-import { toMessage } from '../../../core/signal/message.ts';
+import { toBackpressure } from '../../../core/denial/backpressure.ts';
+import type { DenyClass, Refusal } from '../../../core/denial/denial.ts';
+import { httpStatusOf } from '../../../core/denial/deny-class.ts';
+import { toMessage } from '../../../core/denial/message.ts';
 import { type FamilyReading, type LimitFamily, readFamilies } from '../limit-families.ts';
 import type { Answer, AnswerContext } from '../protocol.ts';
 import { type Dialect, type Header, toDialectAnswer } from '../refusal-headers.ts';

@@ -1,12 +1,12 @@
 // A refusal in the words of Google's APIs: `google.rpc.Status` as JSON, with the details that its clients look for and the
 // Backpressure object beside them.
 
-import type { Refusal } from '../../../core/refusal.ts';
-import { toBackpressure } from '../../../core/signal/backpressure.ts';
-import { DENY_CLASS_RULES, httpStatusOf } from '../../../core/signal/deny-class.ts';
-import { toMessage } from '../../../core/signal/message.ts';
-import { announcedWait } from '../../../core/signal/retry-after.ts';
-import { countedViolations, limitName, toReadingWords } from '../../../core/signal/violation.ts';
+import { toBackpressure } from '../../../core/denial/backpressure.ts';
+import type { Refusal } from '../../../core/denial/denial.ts';
+import { DENY_CLASS_RULES, httpStatusOf } from '../../../core/denial/deny-class.ts';
+import { toMessage } from '../../../core/denial/message.ts';
+import { announcedWait } from '../../../core/denial/retry-after.ts';
+import { countedViolations, limitName, toReadingWords } from '../../../core/denial/violation.ts';
 import type { Answer, AnswerContext } from '../protocol.ts';
 import { toDialectAnswer } from '../refusal-headers.ts';
 

@@ -1,6 +1,6 @@
 // Usage as this API reports it, with every answer and every chunk of a stream.
 
-import type { Usage } from '../../../core/usage.ts';
+import type { Usage } from '../../../core/call/usage.ts';
 import { MAX_WORD_BYTES } from '../answer-shape.ts';
 import { readFieldsIfObject } from '../json-fields.ts';
 import { KeyTable } from '../json-keys.ts';

@@ -1,10 +1,10 @@
 // A refusal for any other HTTP client: problem details (RFC 9457) with the problem types of the RateLimit draft.
 
-import type { DenyClass, Refusal } from '../../../core/refusal.ts';
-import { toBackpressure } from '../../../core/signal/backpressure.ts';
-import { httpStatusOf } from '../../../core/signal/deny-class.ts';
-import { toMessage } from '../../../core/signal/message.ts';
-import { countedViolations, limitName } from '../../../core/signal/violation.ts';
+import { toBackpressure } from '../../../core/denial/backpressure.ts';
+import type { DenyClass, Refusal } from '../../../core/denial/denial.ts';
+import { httpStatusOf } from '../../../core/denial/deny-class.ts';
+import { toMessage } from '../../../core/denial/message.ts';
+import { countedViolations, limitName } from '../../../core/denial/violation.ts';
 import type { Answer, AnswerContext } from '../protocol.ts';
 import { toDialectAnswer } from '../refusal-headers.ts';
 

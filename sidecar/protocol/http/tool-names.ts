@@ -1,6 +1,6 @@
 // The names of tools that are called over HTTP.
 
-import { UNKNOWN } from '../../../core/call.ts';
+import { UNKNOWN } from '../../../core/call/call.ts';
 
 /** Longest name kept, in characters; a longer segment is cut, and so limited under the cut name. */
 const MAX_LENGTH = 128;

@@ -1,6 +1,6 @@
 // The JSON-RPC messages that an MCP client sends, in any revision and over any transport.
 
-import { UNREADABLE_ARGS } from '../../../core/call.ts';
+import { UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { isMap } from '../../../core/policy/finding.ts';
 import type { Steps } from '../../../runtime/slices.ts';
 import { foldKey, type JsonBody } from '../http/json-body.ts';

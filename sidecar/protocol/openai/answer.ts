@@ -1,11 +1,11 @@
 // A refusal in the words of the OpenAI API: the error envelope that its SDKs and the frameworks on them know, with the
 // Backpressure object inside it.
 
-import type { DenyClass, Refusal } from '../../../core/refusal.ts';
-import { toTenths } from '../../../core/signal/amount.ts';
-import { toBackpressure } from '../../../core/signal/backpressure.ts';
-import { httpStatusOf } from '../../../core/signal/deny-class.ts';
-import { toMessage } from '../../../core/signal/message.ts';
+import { toTenths } from '../../../core/denial/amount.ts';
+import { toBackpressure } from '../../../core/denial/backpressure.ts';
+import type { DenyClass, Refusal } from '../../../core/denial/denial.ts';
+import { httpStatusOf } from '../../../core/denial/deny-class.ts';
+import { toMessage } from '../../../core/denial/message.ts';
 import { type FamilyReading, type LimitFamily, readFamilies } from '../limit-families.ts';
 import type { Answer, AnswerContext } from '../protocol.ts';
 import { type Header, toDialectAnswer } from '../refusal-headers.ts';

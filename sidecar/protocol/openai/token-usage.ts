@@ -1,6 +1,6 @@
 // Usage as this API reports it. Chats and responses mean the same by it under names of their own, which gateways mix.
 
-import type { Usage } from '../../../core/usage.ts';
+import type { Usage } from '../../../core/call/usage.ts';
 import { readFieldsIfObject } from '../json-fields.ts';
 import { KeyTable } from '../json-keys.ts';
 import type { JsonScan } from '../json-scan.ts';

@@ -1,9 +1,9 @@
 // The text that an agent gets in place of a tool call, and how it is found again in later requests.
 
 import { randomBytes } from 'node:crypto';
-import type { Refusal } from '../../../core/refusal.ts';
-import { toCause } from '../../../core/signal/message.ts';
-import { toToolResultText } from '../../../core/signal/tool-result.ts';
+import type { Refusal } from '../../../core/denial/denial.ts';
+import { toCause } from '../../../core/denial/message.ts';
+import { toToolResultText } from '../../../core/denial/tool-result.ts';
 
 /** `id` is random: who knows it can have the call put into a request. */
 export type Notice = { readonly id: string; readonly text: string };

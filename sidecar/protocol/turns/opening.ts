@@ -1,7 +1,7 @@
 // The hash of the first message of a user. It names the conversation in stored quarantines, so its value must never change.
 
 import { crc32 } from 'node:zlib';
-import { hashString, mix, SEED } from '../../../core/hash-string.ts';
+import { hashString, mix, SEED } from '../../../core/common/hash-string.ts';
 import { RecentTable } from '../../../core/runaway/recent-table.ts';
 import type { Steps } from '../../../runtime/slices.ts';
 import { type History, MAX_FIRST_ITEMS } from './history.ts';

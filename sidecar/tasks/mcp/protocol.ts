@@ -1,7 +1,7 @@
 // The MCP requests that concern tasks: calls of long tools, methods on tasks of ours, and discovery.
 
+import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { TASK_ID } from '../../../core/task/task.ts';
-import { namesOfTool } from '../../../core/tool-name.ts';
 import type { Problem } from '../../../runtime/problem.ts';
 import { toJsonAnswer } from '../../http-proxy/answer-sender.ts';
 import { fieldValue } from '../../http1/fields.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Call } from '../../../core/call.ts';
+import type { Call } from '../../../core/call/call.ts';
 import { AdaptiveProcess, type Outcome, planOf } from './adaptive-process.ts';
 import {
   createWorld,

@@ -3,14 +3,14 @@
 import { parse } from 'yaml';
 import { AdaptiveLimits, STEP_MS } from '../../../core/adaptive/adaptive-limits.ts';
 import type { Adaptation } from '../../../core/adaptive/target-watch.ts';
-import type { Call } from '../../../core/call.ts';
-import type { Decision } from '../../../core/decision.ts';
-import type { HeldCall } from '../../../core/engine/hold-queue.ts';
-import { hashString } from '../../../core/hash-string.ts';
+import type { Call } from '../../../core/call/call.ts';
+import { hashString } from '../../../core/common/hash-string.ts';
+import type { Decision } from '../../../core/decide/decision.ts';
+import type { Refusal } from '../../../core/denial/denial.ts';
 import { parsePolicy } from '../../../core/policy/parse.ts';
 import { type PolicySet, planPolicySet, type Reach } from '../../../core/policy/plan.ts';
-import type { Refusal } from '../../../core/refusal.ts';
-import { createDecider } from '../obedient-callers.ts';
+import type { HeldCall } from '../../../core/queue/hold-queue.ts';
+import { createDecider } from '../decide/obedient-callers.ts';
 import { amounts, costOf, createCall } from '../sample-rules.ts';
 import type { Surroundings, Target } from './targets.ts';
 

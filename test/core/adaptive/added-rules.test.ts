@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { isAdded, isOnlyReported, toPausedRule, toShrunkRule } from '../../../core/adaptive/added-rules.ts';
-import { UNIT_INDEX } from '../../../core/unit.ts';
+import { UNIT_INDEX } from '../../../core/call/unit.ts';
 import { createRule } from '../sample-rules.ts';
 
 const RATE = createRule({

@@ -1,8 +1,8 @@
 // What adaptive limits must withstand, and the figures that targets and agents take of it by themselves.
 
-import type { Call } from '../../../core/call.ts';
+import type { Call } from '../../../core/call/call.ts';
 import { createChoices } from '../../../scripts/corpus/random.ts';
-import { Agenda } from '../share/agenda.ts';
+import { Agenda } from '../lease/agenda.ts';
 import { AdaptiveProcess, planOf } from './adaptive-process.ts';
 import {
   createProvider,

@@ -2,7 +2,7 @@
 
 import type { TargetAnswer } from '../../../core/adaptive/watched-call.ts';
 import type { Choices } from '../../../scripts/corpus/random.ts';
-import type { Agenda } from '../share/agenda.ts';
+import type { Agenda } from '../lease/agenda.ts';
 
 /** Where a target lives. */
 export type Surroundings = { readonly agenda: Agenda; readonly choices: Choices };

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { TargetWatch } from '../../../core/adaptive/target-watch.ts';
 import { type TargetAnswer, WatchedCall } from '../../../core/adaptive/watched-call.ts';
-import type { Call } from '../../../core/call.ts';
+import type { Call } from '../../../core/call/call.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { NORMAL } from '../../../core/policy/priority.ts';
 import { amounts, createCall, createRule } from '../sample-rules.ts';

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { AdaptiveLimits } from '../../../core/adaptive/adaptive-limits.ts';
 import type { WatchedCall } from '../../../core/adaptive/watched-call.ts';
-import type { Call } from '../../../core/call.ts';
-import type { Decision } from '../../../core/decision.ts';
+import type { Call } from '../../../core/call/call.ts';
+import type { Decision } from '../../../core/decide/decision.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { AdaptiveTarget } from '../../../core/policy/policy.ts';
-import { createDecider } from '../obedient-callers.ts';
+import { createDecider } from '../decide/obedient-callers.ts';
 import { costOf, createCall, createRule } from '../sample-rules.ts';
 
 const COST = costOf({ Requests: 1, TotalTokens: 20 });

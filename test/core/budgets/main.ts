@@ -1,7 +1,7 @@
 // `make sim-budgets`: where budgets end that streams share, in mean calls, beside what was asked of them (docs/budgets.md) and beside
 // other ways to charge a call before it ends. SEEDS=200 for more of each.
 
-import { type BudgetEnd, type Law, runBudget } from '../budget-run.ts';
+import { type BudgetEnd, type Law, runBudget } from '../decide/budget-run.ts';
 import { WORKLOADS, type Workload } from '../workloads.ts';
 
 const SEEDS = Number(process.env.SEEDS ?? 8);

@@ -1,7 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import type { TokenEstimate } from '../../../core/call/token-estimate.ts';
+import type { Usage } from '../../../core/call/usage.ts';
 import { LONGEST_ANSWER_TOKENS } from '../../../core/estimate/answer-lengths.ts';
-import type { TokenEstimate } from '../../../core/estimate/estimate.ts';
 import {
   type EstimateInput,
   Estimator,
@@ -13,7 +14,6 @@ import type { InputFeatures } from '../../../core/estimate/features.ts';
 import { MOST_RATIO } from '../../../core/estimate/input-model.ts';
 import { COLD_UNSEEN_TOKENS } from '../../../core/estimate/pair-history.ts';
 import { WEIGHT_RULES } from '../../../core/estimate/token-weights.ts';
-import type { Usage } from '../../../core/usage.ts';
 import { toCall, toUsage } from './recorded-corpus.ts';
 
 const PROSE: InputFeatures = {

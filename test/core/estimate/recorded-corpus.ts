@@ -1,9 +1,9 @@
 // The recorded corpus, as the tests read it: what real tokenizers count for requests of our own.
 
 import { readFileSync } from 'node:fs';
+import type { Usage } from '../../../core/call/usage.ts';
 import type { EstimateInput } from '../../../core/estimate/estimator.ts';
 import type { InputFeatures } from '../../../core/estimate/features.ts';
-import type { Usage } from '../../../core/usage.ts';
 
 export const CLASSES = ['prose', 'json', 'cjk'] as const;
 export type CorpusClass = (typeof CLASSES)[number];

@@ -1,7 +1,7 @@
 // Acts on budgets for tests.
 
-import type { BucketName } from '../../../core/engine/durable-use.ts';
 import type { BudgetAct, BudgetChange } from '../../../core/extra/budget-act.ts';
+import type { BucketName } from '../../../core/key/durable-use.ts';
 
 let acts = 0;
 

@@ -1,12 +1,12 @@
 // What a page is made from, at 14:30 UTC on Monday, 14 December 2026.
 
 import type { Approval } from '../../../core/approval/approval.ts';
-import type { KeyView } from '../../../core/limit-view.ts';
+import type { Violation } from '../../../core/denial/denial.ts';
 import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
 import type { PageState } from '../../../core/page/page-source.ts';
-import type { Violation } from '../../../core/refusal.ts';
 import type { StopTarget } from '../../../core/stop/stop.ts';
 import type { StopAct } from '../../../core/stop/stop-act.ts';
+import type { KeyView } from '../../../core/view/limit-view.ts';
 
 export const NOW = Date.UTC(2026, 11, 14, 14, 30);
 export const MINUTE = 60_000;

@@ -1,7 +1,6 @@
 // Who is blocked, why and until when, and how limits stand.
 
 import { describe, expect, it } from 'vitest';
-import type { KeyView } from '../../../core/limit-view.ts';
 import type { LimitedDecision } from '../../../core/page/agent-activity.ts';
 import { daysAt } from '../../../core/page/days.ts';
 import { toOverview } from '../../../core/page/overview.ts';
@@ -10,6 +9,7 @@ import { Scene } from '../../../core/page/scene.ts';
 import { describeAmount, describeTime } from '../../../core/page/sentences.ts';
 import type { Sight } from '../../../core/page/sight.ts';
 import { UseTrend } from '../../../core/page/use-trend.ts';
+import type { KeyView } from '../../../core/view/limit-view.ts';
 import {
   agentOf,
   budgetOf,

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { UNITS } from '../../../core/call/unit.ts';
 import { didYouMean, editDistance } from '../../../core/policy/did-you-mean.ts';
-import { UNITS } from '../../../core/unit.ts';
 
 /** The recurrence of the restricted Damerau-Levenshtein distance, word for word. */
 function dumbDistance(a: string, b: string): number {

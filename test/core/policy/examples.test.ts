@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { renderJsonSchema } from '../../../core/policy/json-schema.ts';
 import { parsePolicies, parsePolicy } from '../../../core/policy/parse.ts';
-import { TOOLS_PAGE } from '../../../core/policy/tool-warnings.ts';
+import { TOOLS_PAGE } from '../../../core/policy/warnings/tool-warnings.ts';
 import { fitsSchema } from './schema-check.ts';
 
 const folder = new URL('../../../examples/policies/', import.meta.url);

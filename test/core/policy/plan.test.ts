@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { planPolicySet, type Reach, type Selectable, selects } from '../../../core/policy/plan.ts';
 import type { Limit, Policy } from '../../../core/policy/policy.ts';
-import { NAMESPACE_NAME_LABEL } from '../../../core/policy/selector.ts';
+import { NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
 
 const LIMIT: Limit = {
   name: 'tokens',

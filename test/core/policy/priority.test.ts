@@ -3,7 +3,7 @@ import { parsePolicy } from '../../../core/policy/parse.ts';
 import { planPolicySet } from '../../../core/policy/plan.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
 import { highestIn, priorityRulesOf } from '../../../core/policy/priority.ts';
-import { NAMESPACE_NAME_LABEL } from '../../../core/policy/selector.ts';
+import { NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
 
 const FRAUD = { selector: { matchLabels: { app: 'fraud' } } };
 

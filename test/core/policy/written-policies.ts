@@ -1,10 +1,10 @@
 // Random valid policies as people may write them, each with the policy that it means, computed on the way.
 
 import fc from 'fast-check';
-import { KEY_PARTS } from '../../../core/call.ts';
+import { KEY_PARTS } from '../../../core/call/call.ts';
+import type { Unit } from '../../../core/call/unit.ts';
 import type { Bound, FailureMode, Limit, Mode, Policy, Rate } from '../../../core/policy/policy.ts';
-import type { Requirement, Selector } from '../../../core/policy/selector.ts';
-import type { Unit } from '../../../core/unit.ts';
+import type { Requirement, Selector } from '../../../core/policy/value/selector.ts';
 
 /** What is written, and what it means. */
 type Written<T> = { readonly raw: unknown; readonly meant: T };

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import type { Usage } from '../../../core/call/usage.ts';
 import { billMicros, costMicros } from '../../../core/price/bill.ts';
 import type { Price } from '../../../core/price/price-table.ts';
-import type { Usage } from '../../../core/usage.ts';
 import { PLAIN_PRICE } from './plain-price.ts';
 
 const NONE = { inputTokens: 0, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 0 };

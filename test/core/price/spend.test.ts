@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { TokenEstimate } from '../../../core/estimate/estimate.ts';
+import type { TokenEstimate } from '../../../core/call/token-estimate.ts';
 import { spendOf } from '../../../core/price/spend.ts';
 import { PLAIN_PRICE } from './plain-price.ts';
 

@@ -1,7 +1,7 @@
 // Weeks of calls of one tool in virtual time, each kind with several seeds.
 
 import { describe, expect, it } from 'vitest';
-import type { Call } from '../../../core/call.ts';
+import type { Call } from '../../../core/call/call.ts';
 import { CreepWatch, DAY_MS, MAX_TARGETS } from '../../../core/runaway/creep-watch.ts';
 import { createCall } from '../sample-rules.ts';
 

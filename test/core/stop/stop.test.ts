@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { toMessage } from '../../../core/denial/message.ts';
 import { parsePolicy } from '../../../core/policy/parse.ts';
-import { toMessage } from '../../../core/signal/message.ts';
 import { findStop, refuseStopped, type StopTarget } from '../../../core/stop/stop.ts';
 import {
   activeAt,
@@ -12,9 +12,9 @@ import {
   type StopAct,
   toActData,
 } from '../../../core/stop/stop-act.ts';
+import { arriving, policyWith } from '../action/tool-calls.ts';
 import { problemsOf, withSpec } from '../policy/policies.ts';
 import { createCall } from '../sample-rules.ts';
-import { arriving, policyWith } from '../tools/tool-calls.ts';
 import { actOf } from './acts.ts';
 
 const CALL = createCall({ tenant: 'team-a', agent: 'coder', user: 'ann', session: 's1' });

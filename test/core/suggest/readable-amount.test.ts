@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { parseAmount } from '../../../core/policy/amount.ts';
+import { VECTOR_UNITS } from '../../../core/call/unit.ts';
+import { parseAmount } from '../../../core/policy/value/amount.ts';
 import { roundUp, writeAmount } from '../../../core/suggest/readable-amount.ts';
-import { VECTOR_UNITS } from '../../../core/unit.ts';
 
 describe('a readable amount', () => {
   it.each([

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { UseRecord } from '../../../core/engine/durable-use.ts';
 import { HOUR_MS } from '../../../core/history/hour-sum.ts';
-import { shardOf } from '../../../core/quota/shard.ts';
+import type { UseRecord } from '../../../core/key/durable-use.ts';
+import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import { type Backup, formatBackup, parseBackup, takeBackup } from '../../../operator/backup/backup.ts';
 import { type RestoreOptions, restore } from '../../../operator/backup/restore.ts';
 import { foldJournal } from '../../../operator/history/journal-fold.ts';

@@ -1,13 +1,13 @@
 // Extra amounts and resets at a control plane, and at the sidecars that follow it.
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import type { BucketName } from '../../../core/engine/durable-use.ts';
 import {
   type BudgetAct,
   type BudgetRecord,
   type BudgetResult,
   isDone,
 } from '../../../core/extra/budget-act.ts';
+import type { BucketName } from '../../../core/key/durable-use.ts';
 import { budgetAct } from '../../core/extra/acts.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';

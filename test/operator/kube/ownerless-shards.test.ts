@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { SHARDS } from '../../../core/quota/shard.ts';
+import { SHARDS } from '../../../core/lease/protocol/shard.ts';
 import {
   OWNERLESS_AFTER_MS,
   OwnerlessShards,

@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { parse } from 'yaml';
-import type { Labels } from '../../../core/policy/selector.ts';
+import type { Labels } from '../../../core/policy/value/selector.ts';
 import { byNamespace, readAgentPod } from '../../../operator/kube/agent-pod.ts';
 import type { Resource } from '../../../operator/kube/api-client.ts';
 import { type PolicyResource, readPolicyResource } from '../../../operator/kube/policy-resource.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { shardOf } from '../../../core/quota/shard.ts';
+import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import type { Resource } from '../../../operator/kube/api-client.ts';
 import { readPolicyResource } from '../../../operator/kube/policy-resource.ts';
 import {

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { preferredOwner, shardOf } from '../../../core/quota/shard.ts';
+import { preferredOwner, shardOf } from '../../../core/lease/protocol/shard.ts';
 import { atOnce } from '../../../runtime/slices.ts';
 import { toUsageMessageInSteps } from '../../../wire/usage-message.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { preferredOwner, SHARDS } from '../../../core/quota/shard.ts';
+import { preferredOwner, SHARDS } from '../../../core/lease/protocol/shard.ts';
 import { type ClaimView, planClaims, SETTLED_MS } from '../../../operator/shards/claim-plan.ts';
 import { CLAIMS, type Claim } from '../../../operator/shards/cluster-layout.ts';
 

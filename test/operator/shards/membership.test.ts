@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { preferredOwner, SHARDS } from '../../../core/quota/shard.ts';
+import { preferredOwner, SHARDS } from '../../../core/lease/protocol/shard.ts';
 import {
   CLAIMS,
   type Claim,

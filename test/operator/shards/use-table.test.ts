@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { UseRecord } from '../../../core/engine/durable-use.ts';
+import type { UseRecord } from '../../../core/key/durable-use.ts';
 import { claimKey } from '../../../operator/shards/cluster-layout.ts';
 import { UseTable } from '../../../operator/shards/use-table.ts';
 import { MemoryKeys } from '../../../operator/store/memory-keys.ts';

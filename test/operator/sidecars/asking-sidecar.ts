@@ -1,9 +1,9 @@
-// A sidecar that asks owners of one shard: the real borrower of core/quota on streams to all replicas.
+// A sidecar that asks owners of one shard: the real borrower of core/lease on streams to all replicas.
 
-import { createRequestCost } from '../../../core/cost.ts';
-import { Borrower } from '../../../core/quota/borrower.ts';
-import type { Answer } from '../../../core/quota/messages.ts';
-import { type CostVector, createCostVector } from '../../../core/unit.ts';
+import { createRequestCost } from '../../../core/call/cost.ts';
+import { type CostVector, createCostVector } from '../../../core/call/unit.ts';
+import type { Answer } from '../../../core/lease/protocol/reserve-messages.ts';
+import { Borrower } from '../../../core/lease/sidecar/reserve-client.ts';
 import type { Owners } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { readReply } from '../../../wire/reply-message.ts';
 import { toReportMessage } from '../../../wire/report-message.ts';

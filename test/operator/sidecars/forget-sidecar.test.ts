@@ -1,7 +1,7 @@
 // A sidecar whose machine is gone for good, at two replicas of which any may be told.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { shardOf } from '../../../core/quota/shard.ts';
+import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import type { ForgetReply } from '../../../operator/sidecars/forget-sidecar.ts';
 import { FORGOTTEN_PREFIX } from '../../../operator/sidecars/register-layout.ts';
 import { policyOf } from '../../sidecar/governed.ts';

@@ -1,10 +1,10 @@
 import { create } from '@bufbuild/protobuf';
 import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createRequestCost } from '../../../core/cost.ts';
-import type { Report } from '../../../core/quota/messages.ts';
-import { shardOf } from '../../../core/quota/shard.ts';
-import { toSharedCall } from '../../../core/quota/shared-call.ts';
+import { createRequestCost } from '../../../core/call/cost.ts';
+import type { Report } from '../../../core/lease/protocol/reserve-messages.ts';
+import { shardOf } from '../../../core/lease/protocol/shard.ts';
+import { toSharedCall } from '../../../core/lease/protocol/shared-call.ts';
 import { AskEndSchema, ShardReportSchema } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { readReply } from '../../../wire/reply-message.ts';
 import { toReportMessage } from '../../../wire/report-message.ts';

@@ -1,7 +1,7 @@
 // Two sidecars with one name: a mistake, or a sidecar that was started again.
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { shardOf } from '../../../core/quota/shard.ts';
+import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import { registerPrefix } from '../../../operator/sidecars/register-layout.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';

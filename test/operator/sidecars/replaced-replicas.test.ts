@@ -1,7 +1,7 @@
 // A sidecar is cut off, and every replica that has seen it is replaced by one of another name.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { shardOf } from '../../../core/quota/shard.ts';
+import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { hashString } from '../../../core/hash-string.ts';
-import { LENT_MEMORY_MS } from '../../../core/quota/clocks.ts';
+import { hashString } from '../../../core/common/hash-string.ts';
+import { LENT_MEMORY_MS } from '../../../core/lease/protocol/clocks.ts';
 import {
   forgottenKey,
   MISSED_MS,

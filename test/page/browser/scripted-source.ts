@@ -3,14 +3,14 @@
 import type { Approval, PersonAnswer } from '../../../core/approval/approval.ts';
 import { type AnswerOutcome, answer } from '../../../core/approval/approval-book.ts';
 import { toExtraAmount } from '../../../core/approval/budget-question.ts';
-import type { BucketName } from '../../../core/engine/durable-use.ts';
 import type { BudgetAct, BudgetRecord, BudgetResult } from '../../../core/extra/budget-act.ts';
 import { type BudgetSearch, type FoundBudgets, findBudgets } from '../../../core/extra/budget-search.ts';
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
-import type { KeyView } from '../../../core/limit-view.ts';
+import type { BucketName } from '../../../core/key/durable-use.ts';
 import type { PageSource, PageState, PastActs } from '../../../core/page/page-source.ts';
-import { toAmountOf } from '../../../core/policy/amount.ts';
+import { toAmountOf } from '../../../core/policy/value/amount.ts';
 import { activeAt, applyAct, hasEffect, type StopAct } from '../../../core/stop/stop-act.ts';
+import type { KeyView } from '../../../core/view/limit-view.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { bucketOf, type Scene, type SceneLimit } from './scenes.ts';
 

@@ -1,14 +1,14 @@
 // How long calls wait for a person, and what they ask meanwhile. In virtual time.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
-import type { Call } from '../../../core/call.ts';
+import type { Call } from '../../../core/call/call.ts';
 import { ApprovalGate } from '../../../sidecar/approvals/approval-gate.ts';
 import { LocalBooks } from '../../../sidecar/approvals/local-books.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { holdOf, MCP_HOLD } from '../../../sidecar/http-proxy/caller.ts';
 import { OTHER_SERVICE } from '../../../sidecar/protocol/providers.ts';
 import { ApprovalKeeper } from '../../../wire/approvals/approval-keeper.ts';
-import { arriving, BOUNDS, planOf, requestOf } from '../../core/tools/tool-calls.ts';
+import { arriving, BOUNDS, planOf, requestOf } from '../../core/action/tool-calls.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call.ts';
-import { UNSENT } from '../../../core/settlement.ts';
+import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
+import { UNSENT } from '../../../core/decide/settlement.ts';
 import type { AllowedCall } from '../../../sidecar/call/allowed-call.ts';
 import { digestArguments } from '../../../sidecar/call/argument-digest.ts';
 import { MATCH_MS, MAX_COUNTED_CALLS } from '../../../sidecar/call/counted-calls.ts';
@@ -8,7 +8,7 @@ import { Governor } from '../../../sidecar/call/governor.ts';
 import { PendingCall } from '../../../sidecar/call/pending-call.ts';
 import { RefusedCallers } from '../../../sidecar/call/refused-callers.ts';
 import { ToolMeter } from '../../../sidecar/meter/tool-meter.ts';
-import { arriving, BOUNDS, fromModel, planOf, requestOf } from '../../core/tools/tool-calls.ts';
+import { arriving, BOUNDS, fromModel, planOf, requestOf } from '../../core/action/tool-calls.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { WORKLOAD } from '../defaults.ts';
 

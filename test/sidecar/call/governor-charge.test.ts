@@ -1,7 +1,7 @@
 // Tool calls that have happened are charged whatever is left, here and at a real owner.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { FinalDecision } from '../../../core/decision.ts';
+import type { FinalDecision } from '../../../core/decide/decision.ts';
 import { planPolicySet } from '../../../core/policy/plan.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { createTelemetry } from '../../../runtime/telemetry.ts';
@@ -9,7 +9,7 @@ import { Governor } from '../../../sidecar/call/governor.ts';
 import { ControlPlane } from '../../../sidecar/control/control-plane.ts';
 import { agentLabels } from '../../../sidecar/identity/agent-labels.ts';
 import { createMetrics } from '../../../sidecar/metrics.ts';
-import { BOUNDS, fromModel, planOf, requestOf } from '../../core/tools/tool-calls.ts';
+import { BOUNDS, fromModel, planOf, requestOf } from '../../core/action/tool-calls.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';

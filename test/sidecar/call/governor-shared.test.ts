@@ -1,9 +1,9 @@
 // What the governor does with answers about shared limits.
 
 import { afterEach, describe, expect, it } from 'vitest';
-import type { FinalDecision } from '../../../core/decision.ts';
+import type { FinalDecision } from '../../../core/decide/decision.ts';
+import { UNSENT } from '../../../core/decide/settlement.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import { UNSENT } from '../../../core/settlement.ts';
 import { Governor, type Hold } from '../../../sidecar/call/governor.ts';
 import type { SharedAnswer } from '../../../sidecar/call/shared-limits.ts';
 import type { Waited } from '../../../sidecar/call/waited.ts';

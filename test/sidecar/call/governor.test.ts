@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { BUDGET_WINDOW_MS } from '../../../core/engine/bucket-shape.ts';
+import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { costOf, createCall, createRule } from '../../core/sample-rules.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';

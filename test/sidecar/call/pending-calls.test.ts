@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { toShrunkRule } from '../../../core/adaptive/added-rules.ts';
-import type { Call } from '../../../core/call.ts';
-import { createToolCost } from '../../../core/cost.ts';
-import { actualOf } from '../../../core/settlement.ts';
+import type { Call } from '../../../core/call/call.ts';
+import { createToolCost } from '../../../core/call/cost.ts';
+import { actualOf } from '../../../core/decide/settlement.ts';
 import type { AllowedCall, CallUse } from '../../../sidecar/call/allowed-call.ts';
 import type { CallContext } from '../../../sidecar/call/call-context.ts';
 import type { CallObserver } from '../../../sidecar/call/call-observer.ts';

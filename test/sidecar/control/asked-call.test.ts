@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { Answer } from '../../../core/quota/messages.ts';
-import { UNSENT } from '../../../core/settlement.ts';
+import { UNSENT } from '../../../core/decide/settlement.ts';
+import type { Answer } from '../../../core/lease/protocol/reserve-messages.ts';
 import { AskedCall } from '../../../sidecar/control/asked-call.ts';
 import type { ShardDesk } from '../../../sidecar/control/shard-desk.ts';
 import { costOf, createCall, createRule } from '../../core/sample-rules.ts';

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import type { KeptShares } from '../../../core/share/sidecar/share-holder.ts';
+import type { KeptShares } from '../../../core/lease/sidecar/share-holder.ts';
 import { KeptParts } from '../../../sidecar/control/kept-parts.ts';
-import { createRate, MINUTE_MS } from '../../core/share/figures.ts';
-import { allowedOf } from '../../core/share/meter.ts';
-import { SharedWorld } from '../../core/share/shared-world.ts';
+import { createRate, MINUTE_MS } from '../../core/lease/figures.ts';
+import { allowedOf } from '../../core/lease/meter.ts';
+import { SharedWorld } from '../../core/lease/shared-world.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 
 const PART = { part: 0.25, goodMs: 10_000, isCalm: true };

@@ -3,11 +3,11 @@
 import { createServer, type Server as NetServer, type Socket } from 'node:net';
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { Server, ServerCredentials, type ServerDuplexStream } from '@grpc/grpc-js';
+import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
+import { planShard } from '../../../core/lease/owner/shard-rules.ts';
+import type { Report } from '../../../core/lease/protocol/reserve-messages.ts';
+import { SHARDS } from '../../../core/lease/protocol/shard.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
-import type { Report } from '../../../core/quota/messages.ts';
-import { SHARDS } from '../../../core/quota/shard.ts';
-import { ShardOwner } from '../../../core/quota/shard-owner.ts';
-import { planShard } from '../../../core/quota/shard-rules.ts';
 import {
   type ConnectRequestSchema,
   type ConnectResponse,

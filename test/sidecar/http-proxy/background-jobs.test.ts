@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
-import { RESERVATION_DEADLINE_MS } from '../../../core/engine/engine.ts';
-import type { Usage } from '../../../core/usage.ts';
+import type { Usage } from '../../../core/call/usage.ts';
+import { RESERVATION_DEADLINE_MS } from '../../../core/chain/engine.ts';
 import {
   BackgroundJobs,
   type JobKey,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Usage } from '../../../core/usage.ts';
+import type { Usage } from '../../../core/call/usage.ts';
 import { type EndedCall, useOf } from '../../../sidecar/http-proxy/call-use.ts';
 import type { MeteredCall, MeteredUse } from '../../../sidecar/meter/meter.ts';
 import type { UsageReader } from '../../../sidecar/protocol/protocol.ts';

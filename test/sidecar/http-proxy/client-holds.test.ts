@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { patientWaitMs } from '../../../core/decide-request.ts';
+import { patientWaitMs } from '../../../core/chain/decide-request.ts';
 import { holdOf } from '../../../sidecar/http-proxy/caller.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { untilHeld } from './books.ts';

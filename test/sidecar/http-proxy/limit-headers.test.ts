@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Standing } from '../../../core/standing.ts';
+import type { Standing } from '../../../core/view/standing.ts';
 import { appendLimitHeaders } from '../../../sidecar/http-proxy/limit-headers.ts';
 import { createRule } from '../../core/sample-rules.ts';
 

@@ -1,9 +1,9 @@
 // What the providers bill for an answer, by their published prices.
 
 import { describe, expect, test } from 'vitest';
-import { LEARNED } from '../../../core/cost.ts';
+import { LEARNED } from '../../../core/call/cost.ts';
+import { UNIT_INDEX } from '../../../core/call/unit.ts';
 import { Estimator } from '../../../core/estimate/estimator.ts';
-import { UNIT_INDEX } from '../../../core/unit.ts';
 import { createModelMeter } from '../../../sidecar/meter/model-meter.ts';
 import { readPrices } from '../../../sidecar/meter/price-file.ts';
 import { createPriceLookup } from '../../../sidecar/meter/price-lookup.ts';

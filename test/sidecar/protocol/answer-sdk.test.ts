@@ -6,11 +6,11 @@ import type { AddressInfo } from 'node:net';
 import Anthropic from '@anthropic-ai/sdk';
 import OpenAI from 'openai';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { DenyClass, Reason } from '../../../core/refusal.ts';
+import type { DenyClass, Reason } from '../../../core/denial/denial.ts';
 import * as anthropic from '../../../sidecar/protocol/anthropic/answer.ts';
 import * as openai from '../../../sidecar/protocol/openai/answer.ts';
 import type { Answer } from '../../../sidecar/protocol/protocol.ts';
-import { refusalOf } from '../../core/signal/refusals.ts';
+import { refusalOf } from '../../core/denial/denials.ts';
 
 /** A server that refuses the first `refusals` calls and serves the rest. */
 type Refuser = { readonly url: string; readonly arrivalsMs: number[]; close(): Promise<void> };

@@ -2,20 +2,14 @@ import { validateHeaderName, validateHeaderValue } from 'node:http';
 import fc from 'fast-check';
 import { parseList } from 'structured-headers';
 import { describe, expect, it } from 'vitest';
-import { DENY_CLASSES, type DenyClass, type Reason, type Refusal } from '../../../core/refusal.ts';
-import { DENY_CLASS_RULES } from '../../../core/signal/deny-class.ts';
+import { DENY_CLASSES, type DenyClass, type Reason, type Refusal } from '../../../core/denial/denial.ts';
+import { DENY_CLASS_RULES } from '../../../core/denial/deny-class.ts';
 import * as anthropic from '../../../sidecar/protocol/anthropic/answer.ts';
 import * as gemini from '../../../sidecar/protocol/gemini/answer.ts';
 import * as http from '../../../sidecar/protocol/http/answer.ts';
 import * as openai from '../../../sidecar/protocol/openai/answer.ts';
 import type { Answer, AnswerContext } from '../../../sidecar/protocol/protocol.ts';
-import {
-  anyRefusal,
-  CARRIED,
-  refusalOf,
-  sampleRefusal,
-  sampleViolation,
-} from '../../core/signal/refusals.ts';
+import { anyRefusal, CARRIED, refusalOf, sampleRefusal, sampleViolation } from '../../core/denial/denials.ts';
 import { expectGolden } from '../../golden-file.ts';
 
 const DIALECTS = { openai, anthropic, http, gemini };

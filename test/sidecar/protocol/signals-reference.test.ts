@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { DENY_CLASSES, REASONS } from '../../../core/refusal.ts';
+import { DENY_CLASSES, REASONS } from '../../../core/denial/denial.ts';
 import { renderSignalsPage } from '../../../sidecar/protocol/signals-reference.ts';
 
 const page = readFileSync(new URL('../../../docs/signals.md', import.meta.url), 'utf8');

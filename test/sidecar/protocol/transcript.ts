@@ -1,8 +1,8 @@
 // Answers as providers send them, and what a reader makes of their chunks.
 
 import { readFileSync } from 'node:fs';
+import type { Usage } from '../../../core/call/usage.ts';
 import type { InputFeatures } from '../../../core/estimate/features.ts';
-import type { Usage } from '../../../core/usage.ts';
 import type {
   AnswerHead,
   Asked,

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { createChain } from '../../../core/engine/chain.ts';
+import { createChain } from '../../../core/chain/chain.ts';
 import { NORMAL } from '../../../core/policy/priority.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { createTelemetry } from '../../../runtime/telemetry.ts';

@@ -6,7 +6,7 @@ import { renderUsageTable } from '../../../cli/usage-table.ts';
 import { LedgerFormat } from '../../../sidecar/records/ledger-format.ts';
 import { type DecisionLine, parseLedgerLine } from '../../../sidecar/records/ledger-line.ts';
 import { UsageTotals } from '../../../sidecar/records/usage-totals.ts';
-import { fromModel } from '../../core/tools/tool-calls.ts';
+import { fromModel } from '../../core/action/tool-calls.ts';
 import { CALL, decisionOf } from './ledger-samples.ts';
 
 const call = fromModel('Bash', { command: 'secret' });

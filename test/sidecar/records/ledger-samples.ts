@@ -1,7 +1,7 @@
 // Decisions and settlements for the tests of the ledger.
 
-import type { Call } from '../../../core/call.ts';
-import type { Refusal, Violation } from '../../../core/refusal.ts';
+import type { Call } from '../../../core/call/call.ts';
+import type { Refusal, Violation } from '../../../core/denial/denial.ts';
 import { AT_ONCE } from '../../../sidecar/call/waited.ts';
 import type { Decision, Settlement } from '../../../sidecar/records/ledger-line.ts';
 

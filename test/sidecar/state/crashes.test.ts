@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { chunkOf } from '../../../core/engine/durable-use.ts';
+import { chunkOf } from '../../../core/key/durable-use.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { type SidecarProcess, startSidecarProcess } from '../sidecar-process.ts';
 import { CALL_POINTS, type Crash, WRITE_POINTS } from './crash-points.ts';

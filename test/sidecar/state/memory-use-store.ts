@@ -1,6 +1,6 @@
 // A use store that forgets everything with the process: what the contract is compared with.
 
-import type { BucketName, UseRecord } from '../../../core/engine/durable-use.ts';
+import type { BucketName, UseRecord } from '../../../core/key/durable-use.ts';
 import type { UseStore } from '../../../sidecar/usage-store/use-store.ts';
 
 function nameOf({ ruleId, kind, key }: BucketName): string {

@@ -1,7 +1,7 @@
 import { closeSync, mkdirSync, openSync, readdirSync, renameSync, statSync, writeSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { UseRecord } from '../../../core/engine/durable-use.ts';
+import type { UseRecord } from '../../../core/key/durable-use.ts';
 import { openSqliteUseStore } from '../../../sidecar/usage-store/sqlite-use-store.ts';
 import type { UseStore } from '../../../sidecar/usage-store/use-store.ts';
 import { createFolder, type Folder } from '../../folder.ts';

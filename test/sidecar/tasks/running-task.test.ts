@@ -1,7 +1,7 @@
 // Moments that a whole sidecar cannot be brought to: the test plays the exchange, and moves the time.
 
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { Refusal } from '../../../core/refusal.ts';
+import type { Refusal } from '../../../core/denial/denial.ts';
 import { LEASE_MS } from '../../../core/task/task.ts';
 import { createTelemetry } from '../../../runtime/telemetry.ts';
 import { stopping } from '../../../sidecar/call/refusals.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { toAllLimits } from '../../../core/limit-view.ts';
-import type { KeyStanding } from '../../../core/standing.ts';
+import { toAllLimits } from '../../../core/view/limit-view.ts';
+import type { KeyStanding } from '../../../core/view/standing.ts';
 import { toAgentViews } from '../../../sidecar/views/top-view.ts';
 import { createRule } from '../../core/sample-rules.ts';
 

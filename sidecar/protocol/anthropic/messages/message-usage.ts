@@ -1,6 +1,6 @@
 // Usage as the messages API reports it: in a plain answer, and in two kinds of event of a stream.
 
-import type { Usage } from '../../../../core/usage.ts';
+import type { Usage } from '../../../../core/call/usage.ts';
 import { MAX_WORD_BYTES } from '../../answer-shape.ts';
 import { readFieldsIfObject } from '../../json-fields.ts';
 import { KeyTable } from '../../json-keys.ts';

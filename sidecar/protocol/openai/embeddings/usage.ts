@@ -1,6 +1,6 @@
 // The answers of POST /embeddings: where their usage is.
 
-import type { Usage } from '../../../../core/usage.ts';
+import type { Usage } from '../../../../core/call/usage.ts';
 import { AnswerReader } from '../../answer-reader.ts';
 import { shapeOf } from '../../answer-shape.ts';
 import { readerFor } from '../../encoded-reader.ts';

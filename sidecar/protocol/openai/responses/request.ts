@@ -1,6 +1,6 @@
 // The body of POST /responses: what it says about its cost and its caller, in one pass and without a copy.
 
-import { UNREADABLE_MODEL } from '../../../../core/call.ts';
+import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
 import { InputMeter } from '../../input-meter.ts';
 import { KeyTable } from '../../json-keys.ts';

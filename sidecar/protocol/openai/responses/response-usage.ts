@@ -1,6 +1,6 @@
 // Usage as responses report it: in a plain answer, and in the events of a stream that bring the whole response.
 
-import type { Usage } from '../../../../core/usage.ts';
+import type { Usage } from '../../../../core/call/usage.ts';
 import { type SearchCount, shapeOf } from '../../answer-shape.ts';
 import { readFieldsIfObject } from '../../json-fields.ts';
 import { KeyTable } from '../../json-keys.ts';

@@ -1,7 +1,7 @@
 // Random expressions that pass the check, as people could write them, and calls for which they come out either way.
 
 import fc from 'fast-check';
-import { CALL_KINDS, type Call, UNKNOWN, UNREADABLE_MODEL } from '../../../../core/call.ts';
+import { CALL_KINDS, type Call, UNKNOWN, UNREADABLE_MODEL } from '../../../../core/call/call.ts';
 import { createCall } from '../../sample-rules.ts';
 
 type Gen = fc.GeneratorValue;

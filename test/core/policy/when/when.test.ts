@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../../../core/call.ts';
+import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../../../core/call/call.ts';
 import { MAX_ELEMENTS } from '../../../../core/policy/when/json.ts';
 import { compileWhen, readWhen } from '../../../../core/policy/when/when.ts';
 import { createCall } from '../../sample-rules.ts';

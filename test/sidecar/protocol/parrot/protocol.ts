@@ -1,8 +1,8 @@
 // An invented API, to see that a provider needs a folder and a row. It does what the hard ones do: the model stands in the path,
 // answers are binary frames, and one request may call several tools.
 
-import type { Refusal } from '../../../../core/refusal.ts';
-import type { Usage } from '../../../../core/usage.ts';
+import type { Usage } from '../../../../core/call/usage.ts';
+import type { Refusal } from '../../../../core/denial/denial.ts';
 import { toModelCall } from '../../../../sidecar/protocol/model-call.ts';
 import type {
   Answer,

@@ -1,6 +1,6 @@
 // The tool calls of a message: blocks of type tool_use, whole at their content_block_stop.
 
-import { namesOfTool } from '../../../../../core/tool-name.ts';
+import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import {
   type Json,
   mapOf,

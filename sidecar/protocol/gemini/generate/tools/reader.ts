@@ -1,6 +1,6 @@
 // The tool calls of a Gemini answer: parts with a functionCall, each whole in its event.
 
-import { namesOfTool } from '../../../../../core/tool-name.ts';
+import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import {
   isMap,
   type Json,

@@ -1,6 +1,6 @@
 // The tools that a chat request offers.
 
-import { namesOfTool } from '../../../../../core/tool-name.ts';
+import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { isMap, type Json, mapOf, textOf } from '../../../tool-calls/json.ts';
 import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';

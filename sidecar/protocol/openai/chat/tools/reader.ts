@@ -1,6 +1,6 @@
 // The tool calls of a chat completion. Their deltas may alternate, so all of a choice are whole at its finish_reason.
 
-import { namesOfTool } from '../../../../../core/tool-name.ts';
+import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import {
   isMap,
   type Json,

@@ -1,6 +1,6 @@
 // The tools that a request for a response offers.
 
-import { namesOfTool } from '../../../../../core/tool-name.ts';
+import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { isMap, type Json, mapOf, textOf } from '../../../tool-calls/json.ts';
 import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Usage } from '../../../../../core/usage.ts';
+import type { Usage } from '../../../../../core/call/usage.ts';
 import { chat } from '../../../../../sidecar/protocol/openai/chat/endpoint.ts';
 import type { UsageReader } from '../../../../../sidecar/protocol/protocol.ts';
 import { bytewise, coarseAndFine, cutsOf, everyCut, inPieces } from '../../cuts.ts';

@@ -1,0 +1,83 @@
+// Tools of which only the arguments tell what they do: shells, patches and pushes.
+
+import type { Call } from '../call/call.ts';
+import { ACTIONS, type Action } from './actions.ts';
+import { actionsOfCommand, actionsOfLine, actionsOfPatch } from './shell-actions.ts';
+
+type Arguments = NonNullable<Call['args']>;
+
+/** Reads the arguments of some tools. */
+type ArgumentReader = {
+  /** Globs. */
+  readonly tools: readonly string[];
+  /** What such tools can do. */
+  readonly actions: readonly Action[];
+  actionsOf(args: Arguments): readonly Action[];
+};
+
+/** Characters of the commands of one call that are read. */
+export const MAX_SHELL_LENGTH = 131_072;
+
+/** Tools that run commands. */
+export const SHELL_TOOLS = [
+  ...[
+    'bash',
+    'powershell',
+    'monitor',
+    'shell',
+    'local_shell',
+    'shell_command',
+    'exec_command',
+    'write_stdin',
+  ],
+  ...['run_shell_command', 'run_shell', 'run_command', 'run_terminal_cmd', 'run_in_terminal', 'terminal'],
+  ...['execute_command', 'execute_bash', 'start_process', 'run_terminal_command', 'developer__shell'],
+];
+
+export const ARGUMENT_READERS: readonly ArgumentReader[] = [
+  { tools: SHELL_TOOLS, actions: ACTIONS, actionsOf: once(actionsOfShell) },
+  {
+    tools: ['apply_patch'],
+    actions: ['DeleteFiles'],
+    actionsOf: ({ type, input, patch, patchText }) =>
+      type === 'delete_file' ? ['DeleteFiles'] : textsOf([input, patch, patchText]).flatMap(actionsOfPatch),
+  },
+  {
+    tools: ['git_push', '*_git_push'],
+    actions: ['ForcePush'],
+    actionsOf: (args) => (args.force || args.forceWithLease || args.force_with_lease ? ['ForcePush'] : []),
+  },
+];
+
+/** A list under `command`, `cmd` or `args` has the words of one command; one under `commands` has lines. */
+function actionsOfShell({
+  command,
+  cmd,
+  args,
+  commands,
+  script,
+  input,
+  chars,
+}: Arguments): readonly Action[] {
+  const lines = textsOf([command, cmd, script, input, chars].concat(commands));
+  const words = textsOf(
+    [command, cmd].find(Array.isArray) ?? (Array.isArray(args) ? [command, ...args] : []),
+  );
+  const length = [...lines, ...words].reduce((sum, text) => sum + text.length + 1, 0);
+  if (length > MAX_SHELL_LENGTH) return ACTIONS;
+  return [...lines.flatMap((line) => actionsOfLine(line)), ...actionsOfCommand({ words, inputs: [] })];
+}
+
+function textsOf(values: readonly unknown[]): string[] {
+  return values.filter((value) => typeof value === 'string');
+}
+
+/** Each action of each policy asks about the same arguments. */
+function once(actionsOf: ArgumentReader['actionsOf']): ArgumentReader['actionsOf'] {
+  const known = new WeakMap<Arguments, readonly Action[]>();
+  return (args) => {
+    const actions = known.get(args) ?? actionsOf(args);
+    known.set(args, actions);
+    return actions;
+  };
+}

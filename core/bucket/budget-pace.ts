@@ -1,0 +1,68 @@
+// The pace of a budget: at any time of a period a part of it is not due yet. Calls are decided as if the bucket had so much less. Nothing
+// is kept for that, so what is saved, shown and warned of is the whole budget, and a restart or another owner finds the same pace.
+
+import { type Calendar, periodAt } from '../common/calendar.ts';
+import type { LimitRule } from '../policy/plan.ts';
+import type { BucketTable, Slot } from './bucket-table.ts';
+
+/** One period of a paced budget. */
+type PacedPeriod = { readonly limit: bigint; readonly headStartPercent: bigint; readonly lengthMs: bigint };
+
+/** Reads buckets and changes nothing. Time is whole monotonic milliseconds. */
+export class BudgetPace {
+  readonly #buckets: BucketTable;
+
+  constructor(buckets: BucketTable) {
+    this.#buckets = buckets;
+  }
+
+  /** Units of the running period that may not be spent yet; 0 without a pace. */
+  notDue(rule: LimitRule, slot: Slot, nowMs: number): number {
+    if (rule.headStartPercent === undefined || !this.#buckets.isBudget(slot)) return 0;
+    const { limit, headStartPercent, lengthMs } = periodOf(rule, this.#buckets.periodEndMs(slot) - 1);
+    // A clock that was set back, or a change of the time zone, leaves more than a period.
+    const leftMs = BigInt(Math.min(Number(lengthMs), this.#buckets.periodLeftMs(slot, nowMs)));
+    const whole = 100n * lengthMs;
+    return Math.max(0, Number((limit * (100n * leftMs - headStartPercent * lengthMs) + whole - 1n) / whole));
+  }
+
+  /**
+   * Least milliseconds after which so many units of a paced budget are left and due, if nothing is used; Infinity for never. Where they
+   * are only left once open calls have given back `returnable` units, they are taken to do so.
+   */
+  waitMs(rule: LimitRule, slot: Slot, wanted: { amount: number; returnable: number }, nowMs: number): number {
+    const buckets = this.#buckets;
+    const { amount, returnable } = wanted;
+    const notDue = this.notDue(rule, slot, nowMs);
+    const level = buckets.levelOf(slot);
+    if (level - notDue >= amount) return 0;
+    const spare = level - amount + (level < amount ? returnable : 0);
+    if (spare >= 0 && spare < notDue) {
+      const period = periodOf(rule, buckets.periodEndMs(slot) - 1);
+      return buckets.periodLeftMs(slot, nowMs) - leftMsAt(period, spare);
+    }
+    const turnMs = buckets.waitMs(slot, amount, nowMs);
+    if (turnMs === Number.POSITIVE_INFINITY) return turnMs;
+    const { used, mostAllowed, extras, wallMs } = buckets.useOf(slot, nowMs);
+    const { capacity } = rule.shape;
+    // A debt that leaves too little of one period is paid by it.
+    const afterDebt = capacity - (Math.max(0, used - mostAllowed - (extras?.units ?? 0)) % capacity);
+    const period = periodOf(rule, wallMs + turnMs);
+    const spareThen = Math.max(0, (afterDebt < amount ? capacity : afterDebt) - amount);
+    return turnMs + Math.max(0, Number(period.lengthMs) - leftMsAt(period, spareThen));
+  }
+}
+
+function periodOf({ shape, headStartPercent = 100 }: LimitRule, wallMs: number): PacedPeriod {
+  const { startMs, endMs } = periodAt(shape.calendar as Calendar, wallMs); // Only budgets have a pace.
+  return {
+    limit: BigInt(shape.capacity),
+    headStartPercent: BigInt(headStartPercent),
+    lengthMs: BigInt(endMs - startMs),
+  };
+}
+
+/** How much of the period is left, at most, when no more than `spare` units are not due. */
+function leftMsAt({ limit, headStartPercent, lengthMs }: PacedPeriod, spare: number): number {
+  return Number((lengthMs * (100n * BigInt(spare) + headStartPercent * limit)) / (100n * limit));
+}

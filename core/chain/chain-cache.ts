@@ -1,0 +1,167 @@
+// Chains, found once per kind of call and then remembered.
+
+import { type Call, type CallKind, UNREADABLE_MODEL } from '../call/call.ts';
+import type { KeyTable } from '../key/key-table.ts';
+import { countsAgentTools, coversTool } from '../policy/agent-tools.ts';
+import type { LimitRule, PolicySet } from '../policy/plan.ts';
+import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
+import { matchesGlob } from '../policy/value/glob.ts';
+import { type Condition, compileWhen } from '../policy/when/when.ts';
+import { type Chain, createChain } from './chain.ts';
+import {
+  type ChainPart,
+  ChainTree,
+  isTool,
+  NO_QUESTIONS,
+  type Questions,
+  toQuestions,
+} from './chain-tree.ts';
+
+/**
+ * Chains by the attributes of a call, bounded. What was not asked for since the newer half of the bound was filled is
+ * forgotten: a chain is only a cache of slots.
+ */
+export class ChainCache {
+  readonly #keys: KeyTable;
+  readonly #maxChains: number;
+  #newer = new ChainTree<Chain>();
+  #older = new ChainTree<Chain>();
+  #policySet: PolicySet = { revision: 0, rules: [], tools: [] };
+  #parts: readonly ChainPart[] = [];
+  /** By the expression that they were compiled from: limits with the same one share its answer. */
+  #conditions: ReadonlyMap<string, Condition> = new Map();
+  #restrictions: readonly Restriction[] = [];
+  #generation = -1;
+
+  constructor(keys: KeyTable, maxChains: number) {
+    this.#keys = keys;
+    this.#maxChains = maxChains;
+  }
+
+  /** Chains remembered now. */
+  get size(): number {
+    return this.#newer.size + this.#older.size;
+  }
+
+  /** The rules that chains are made from. Drops every chain. */
+  apply(policySet: PolicySet): void {
+    this.#policySet = policySet;
+    this.#parts = partsOf(policySet);
+    this.#conditions = conditionsOf(policySet);
+    this.#restrictions = policySet.tools.flatMap(restrictionsOf);
+    this.#clear();
+  }
+
+  /** The chain of this call. Slots in it are valid until the key table's generation changes. */
+  chainOf(call: Call, nowMs: number): Chain {
+    if (this.#generation !== this.#keys.generation) this.#clear();
+    return this.#newer.find(this.#parts, call) ?? this.#remember(call, nowMs);
+  }
+
+  /** The chain of exactly these rules, whatever they match: what an owner is asked. Unknown ones are left out. */
+  chainOfRules(ids: readonly string[], call: Call, nowMs: number): Chain {
+    const rules = this.#policySet.rules.filter(({ id }) => ids.includes(id));
+    return this.#toChain(rules, call, nowMs);
+  }
+
+  #remember(call: Call, nowMs: number): Chain {
+    const chain = this.#older.find(this.#parts, call) ?? this.#build(call, nowMs);
+    // Building may have swept the key table; what was cached before then may name slots that are gone.
+    if (this.#generation !== this.#keys.generation) return this.chainOf(call, nowMs);
+    if (this.#newer.size >= this.#maxChains / 2) {
+      this.#older = this.#newer;
+      this.#newer = new ChainTree<Chain>();
+    }
+    this.#newer.add(this.#parts, call, chain, this.#questionsFor(call));
+    return chain;
+  }
+
+  /** What this call is asked beside its attributes. Calls that agree in their attributes are asked the same. */
+  #questionsFor(call: Call): Questions {
+    const restrictions = this.#restrictions.filter(({ condition, covers }) => condition && covers(call));
+    if (this.#conditions.size === 0 && restrictions.length === 0) return NO_QUESTIONS;
+    const rules = this.#policySet.rules.filter((rule) => matches(rule, call));
+    const conditions = new Set(rules.map((rule) => this.#conditionOf(rule)));
+    for (const { condition } of restrictions) conditions.add(condition);
+    return toQuestions([...conditions].filter((condition) => condition !== undefined));
+  }
+
+  #conditionOf({ match }: LimitRule): Condition | undefined {
+    return match.when === undefined ? undefined : this.#conditions.get(match.when);
+  }
+
+  #clear(): void {
+    this.#newer = new ChainTree<Chain>();
+    this.#older = new ChainTree<Chain>();
+    this.#generation = this.#keys.generation;
+  }
+
+  #build(call: Call, nowMs: number): Chain {
+    const rules = this.#policySet.rules.filter(
+      (rule) => matches(rule, call) && this.#conditionOf(rule)?.(call) !== false,
+    );
+    return this.#toChain(rules, call, nowMs);
+  }
+
+  #toChain(rules: readonly LimitRule[], call: Call, nowMs: number): Chain {
+    const forbidding = this.#restrictions.filter(
+      ({ covers, condition }) => covers(call) && condition?.(call) !== false,
+    );
+    return {
+      ...createChain(
+        rules,
+        rules.map((rule) => this.#keys.slotOf(rule, call, nowMs)),
+      ),
+      forbiddenBy: forbidding.find(({ rule }) => !rule.shadow),
+      shadowForbiddenBy: forbidding.find(({ rule }) => rule.shadow),
+    };
+  }
+}
+
+/**
+ * The attributes that some rule looks at, `toolNames` last: calls that agree in them have the same chain. An attribute
+ * that no rule looks at, such as a session of its own for each call, fills no cache. Only `toolNames` has any length,
+ * and so must be last: a name could not be told from the part behind it.
+ */
+function partsOf({ rules, tools }: PolicySet): readonly ChainPart[] {
+  const parts = new Set<ChainPart>(rules.flatMap(({ per }) => per));
+  // The key of a verified user is another one than that of who only claims to be it.
+  if (parts.has('user') || parts.has('session')) parts.add('verifiedUser');
+  if (rules.some(({ match }) => match.kinds !== undefined)) parts.add('kind');
+  if (rules.some(({ match }) => match.kinds?.includes('Tool'))) parts.add('isTool');
+  // Whether a call can be read stands in its model.
+  if (rules.some(({ match }) => match.models !== undefined || match.kinds !== undefined)) parts.add('model');
+  if (rules.some(({ match }) => match.upstreams !== undefined)) parts.add('upstream');
+  if (rules.some(({ countsTenant }) => countsTenant !== undefined)) parts.add('tenant');
+  if (tools.some(({ allowed }) => allowed !== undefined)) parts.add('kind').add('tool').add('pathTool');
+  if (tools.length > 0 || rules.some(({ match }) => match.tools !== undefined)) parts.add('toolNames');
+  return [...parts];
+}
+
+function conditionsOf({ rules }: PolicySet): ReadonlyMap<string, Condition> {
+  const sources = new Set(rules.flatMap(({ match }) => (match.when === undefined ? [] : [match.when])));
+  return new Map([...sources].map((source) => [source, compileWhen(source)]));
+}
+
+function matches(rule: LimitRule, call: Call): boolean {
+  if (call.isFromModel === true && !countsAgentTools(rule, rule.agentTools)) return false;
+  if (rule.countsTenant?.(call.tenant) === false) return false;
+  const { kinds, tools, models, upstreams } = rule.match;
+  // What is unknown makes a limit apply: else a route that cannot be read would be the way around it.
+  const isUnreadable = call.model === UNREADABLE_MODEL;
+  return (
+    (kinds === undefined || isOfKind(kinds, call) || (isUnreadable && kinds.includes('LLM'))) &&
+    (tools === undefined || coversTool(tools, rule.agentTools, call)) &&
+    (models === undefined || isUnreadable || matchesAny(models, call.model)) &&
+    (upstreams === undefined || matchesAny(upstreams, call.upstream))
+  );
+}
+
+/** The call of a tool over HTTP is of both kinds. */
+function isOfKind(kinds: readonly CallKind[], call: Call): boolean {
+  return kinds.includes(call.kind) || (kinds.includes('Tool') && isTool(call));
+}
+
+function matchesAny(globs: readonly string[], text: string): boolean {
+  return globs.some((glob) => matchesGlob(glob, text));
+}

@@ -1,0 +1,515 @@
+// Admission and settlement over a chain of buckets: every bucket is checked before any is charged, in one synchronous
+// step, and every reservation ends exactly once.
+
+import type { BucketTable, Slot } from '../bucket/bucket-table.ts';
+import { BudgetPace } from '../bucket/budget-pace.ts';
+import { type CallCost, FIRST_SUM, KNOWN_LEARNED, TYPICAL, toAmount } from '../call/cost.ts';
+import type { CostVector } from '../call/unit.ts';
+import type { LimitRule } from '../policy/plan.ts';
+import type { Chain } from './chain.ts';
+import {
+  NO_PLACE,
+  type Place,
+  RESERVATION_DEADLINE_MS,
+  type ReservationId,
+  ReservationTable,
+} from './reservation-table.ts';
+
+export { RESERVATION_DEADLINE_MS, type ReservationId } from './reservation-table.ts';
+
+/**
+ * What a call asks of one bucket. Of the buckets that it does not fit (`missing > 0`) it says enough to ask an owner
+ * for just the missing credit and then reserve again.
+ */
+export type Demand = {
+  /** Position in the chain. */
+  readonly at: number;
+  readonly slot: Slot;
+  /** Units the call would have charged. */
+  readonly amount: number;
+  /** Units that are missing now; 0 or less when the call fits. */
+  readonly missing: number;
+  /**
+   * Units that may come back when open calls end. Infinity where it is only for them that the call must wait: of a concurrency
+   * limit, and of a budget that may have enough left for it then (a learned one: for a typical call like it).
+   */
+  readonly returnable: number;
+  /** Least wait in milliseconds after which this bucket holds the amount if nobody takes from it; Infinity for never. */
+  readonly waitMs: number;
+  /** Of a budget: enough is left, and only its pace makes the call wait. */
+  readonly isPaced?: boolean;
+};
+
+/** All that a call asks of its buckets. */
+export type Demands =
+  | { readonly kind: 'short'; readonly shortages: readonly Demand[] }
+  | { readonly kind: 'too-large'; readonly shortages: readonly Demand[] };
+
+/**
+ * - admitted: all enforced buckets were charged; `shadowed` holds the positions of Shadow rules that would have refused
+ *   (they were not charged).
+ * - short: nothing was charged anywhere.
+ * - too-large: the known cost of the call exceeds a bucket's size, so no wait helps.
+ */
+export type ReserveResult =
+  | { readonly kind: 'admitted'; readonly reservation: ReservationId; readonly shadowed: readonly number[] }
+  | Demands;
+
+/** When a bucket has room: as it stands, or once open calls have given back all that they may. */
+export type Room = 'now' | 'later';
+
+/** The answer of `tryReserve` where nothing was reserved. */
+export const NOT_RESERVED: ReservationId = -1;
+
+/** The amount recorded for a Shadow rule that was not charged. The reservation still keeps its bucket alive. */
+const NOT_CHARGED = -1;
+
+/** A used amount that nobody reported. */
+const UNKNOWN = -1;
+
+/** Reserves and settles. Holds no policy: the chain says which buckets and in which strength. */
+export class Engine {
+  readonly #buckets: BucketTable;
+  readonly #pace: BudgetPace;
+  readonly #reservations = new ReservationTable();
+  /** What open calls may give back, by bucket, as of the change `summedAt` of the reservations. */
+  readonly #returnables = new Map<Slot, number>();
+  #summedAt = 0;
+  /** Reservations that are charged for the time that they run. */
+  readonly #running = new Set<ReservationId>();
+
+  constructor(buckets: BucketTable) {
+    this.#buckets = buckets;
+    this.#pace = new BudgetPace(buckets);
+  }
+
+  /** Reservations that are not settled yet. */
+  get openReservations(): number {
+    return this.#reservations.size;
+  }
+
+  /**
+   * Charges every bucket of the chain when each holds all that the call asks; otherwise charges none and returns
+   * NOT_RESERVED, and `reserve` says more. Most calls end here, without an object made. The cost is remembered, not
+   * copied: it must not change while the reservation is open.
+   */
+  tryReserve(chain: Chain, cost: CallCost, nowMs: number): ReservationId {
+    const short = this.#firstShort(chain, cost, nowMs, 0);
+    return short === chain.slots.length ? this.#admit(chain, cost, nowMs) : NOT_RESERVED;
+  }
+
+  /**
+   * Charges every bucket of the chain or none. A guess is clamped to the bucket's size, so only a known cost can be
+   * too large. Costs of 0 pass whatever the level.
+   */
+  reserve(chain: Chain, cost: CallCost, nowMs: number): ReserveResult {
+    const shadowed: number[] = [];
+    const count = chain.slots.length;
+    let i = this.#firstShort(chain, cost, nowMs, 0);
+    // What holds less than it is asked may still fit clamped to the bucket, or be a Shadow rule's.
+    for (; i < count; i = this.#firstShort(chain, cost, nowMs, i + 1)) {
+      if (this.#missing(chain, cost, i, nowMs) <= 0 && !this.#isTooLarge(chain, cost, i)) continue;
+      if (!chain.rules[i]?.shadow) return this.#refuse(chain, cost, nowMs);
+      shadowed.push(i);
+    }
+    return { kind: 'admitted', reservation: this.#admitClamped(chain, cost, nowMs, shadowed), shadowed };
+  }
+
+  /** Charges every bucket of the chain, into debt if need be: the call runs already. */
+  resume(chain: Chain, cost: CallCost, nowMs: number): ReservationId {
+    return this.#admitClamped(chain, cost, nowMs, []);
+  }
+
+  /**
+   * Ends a reservation with what the call really used, by unit; undefined = as reserved. Exactly once: a second settle
+   * of the same reservation returns false and does nothing. Less than reserved is given back as far as the bucket
+   * would still hold it, what was topped up as of its first top-up; more is charged into debt. A used amount that is
+   * below 0 or not a number counts as reserved. Concurrency is always released.
+   */
+  settle(reservation: ReservationId, actual: CostVector | undefined, nowMs: number): boolean {
+    const reservations = this.#reservations;
+    const place = reservations.find(reservation);
+    if (place === NO_PLACE) return false;
+    const buckets = this.#buckets;
+    const { slots, unitAt, chargeAt } = reservations.chainOf(place);
+    const cost = reservations.costOf(place);
+    const adjusted = reservations.adjustedOf(place);
+    const isToppedUp = reservations.toppedUpOf(place) !== undefined;
+    for (let i = 0; i < slots.length; i++) {
+      const slot = slots[i] as number;
+      const amount = (adjusted === undefined ? cost[chargeAt[i] as number] : adjusted[i]) as number;
+      const reserved = amount === NOT_CHARGED ? 0 : amount;
+      const reported = reportedOf(actual, unitAt[i] as number, chargeAt[i] as number);
+      buckets.refill(slot, nowMs);
+      const left = isToppedUp ? this.#closeToppedUp(place, i, reserved, reported) : reported;
+      const isAsReserved = amount === NOT_CHARGED || left === UNKNOWN;
+      buckets.close(slot, this.#markAt(place, slot), reserved, isAsReserved ? reserved : left);
+    }
+    reservations.close(place);
+    if (this.#running.size > 0) this.#running.delete(reservation);
+    return true;
+  }
+
+  /**
+   * The call is heard of: the deadline moves, and where it has used more than it reserved the difference is charged now.
+   * Learned limits are charged all that it is to hold from now on, where that is more. Both amounts are cumulative by unit. False
+   * if the reservation had ended.
+   */
+  topUp(reservation: ReservationId, usedSoFar: CostVector, nowMs: number, held = usedSoFar): boolean {
+    const reservations = this.#reservations;
+    const place = reservations.find(reservation);
+    if (place === NO_PLACE) return false;
+    reservations.renew(place, RESERVATION_DEADLINE_MS, nowMs);
+    const { unitAt, slots, rules } = reservations.chainOf(place);
+    for (let i = 0; i < unitAt.length; i++) {
+      if (rules[i]?.unit === 'ArgumentSum') continue;
+      const unit = unitAt[i] as number;
+      const usedHere = toAmount(usedSoFar[unit] as number, UNKNOWN);
+      const mostHeld = rules[i]?.reserve === 'Learned' ? this.#buckets.capacityOf(slots[i] as number) : 0;
+      const heldHere = Math.min(mostHeld, toAmount(held[unit] as number, UNKNOWN));
+      this.#topUpAt(place, i, Math.max(usedHere, heldHere), nowMs);
+    }
+    reservations.use(place, usedSoFar);
+    return true;
+  }
+
+  /** Nothing is charged: the deadline is so long after now. False if the reservation had ended. */
+  renew(reservation: ReservationId, ttlMs: number, nowMs: number): boolean {
+    const place = this.#reservations.find(reservation);
+    if (place === NO_PLACE) return false;
+    this.#reservations.renew(place, ttlMs, nowMs);
+    return true;
+  }
+
+  /**
+   * Somebody else may use what was reserved here later than now: until `release`, token buckets that were charged fill by so much
+   * less. Once for each reservation, before anything else is done with it.
+   */
+  withhold(reservation: ReservationId, nowMs: number): void {
+    this.#withhold(reservation, 1, nowMs);
+  }
+
+  /**
+   * It was used, or never will be. Once after `withhold`. Nobody else could have had meanwhile what its token buckets withheld: of
+   * what it does not use they take back as much as if it had been reserved only now.
+   */
+  release(reservation: ReservationId, nowMs: number): void {
+    this.#withhold(reservation, -1, nowMs);
+    const place = this.#reservations.find(reservation);
+    const { slots } = this.#reservations.chainOf(place);
+    const even = slots.filter((slot) => this.#buckets.isEven(slot));
+    for (const slot of even) {
+      this.#buckets.refill(slot, nowMs);
+      this.#buckets.close(slot, this.#reservations.markOf(place), 0, 0);
+    }
+    this.#reservations.release(place, this.#buckets.nextMark());
+    for (const slot of even) this.#buckets.charge(slot, 0);
+  }
+
+  /**
+   * Charges every open call whose cost counts the time that it runs for the time since its admission, as far as that was
+   * not charged yet. It moves no deadline: that a call runs is no news of it. Whose chains were charged.
+   */
+  chargeRunning(nowMs: number): Chain[] {
+    return Array.from(this.#running, (reservation) => {
+      const place = this.#reservations.find(reservation);
+      const chain = this.#reservations.chainOf(place);
+      const ranMs = nowMs - this.#reservations.startedAtMs(place);
+      for (const at of chain.timed) this.#topUpAt(place, at, ranMs, nowMs);
+      return chain;
+    });
+  }
+
+  /**
+   * What the call asks of each enforced bucket that it costs anything, charging nothing; too-large when its known cost
+   * exceeds the size of one of them. Of such a bucket it asks the known cost, otherwise what it would be charged.
+   */
+  demands(chain: Chain, cost: CallCost, nowMs: number): Demands {
+    const enforced: number[] = [];
+    for (let i = 0; i < chain.slots.length; i++) if (!chain.rules[i]?.shadow) enforced.push(i);
+    return this.demandsAt(chain, cost, enforced, nowMs);
+  }
+
+  /** The same for these positions of the chain, such as those `shadowed` by an admission just made. */
+  demandsAt(chain: Chain, cost: CallCost, positions: readonly number[], nowMs: number): Demands {
+    const shortages: Demand[] = [];
+    let kind: Demands['kind'] = 'short';
+    for (const at of positions) {
+      const slot = chain.slots[at] as number;
+      this.#buckets.refill(slot, nowMs);
+      const isTooLarge = this.#isTooLarge(chain, cost, at);
+      if (isTooLarge) kind = 'too-large';
+      const amount = isTooLarge
+        ? (cost[chain.knownAt[at] as number] as number)
+        : this.#amount(chain, cost, at);
+      if (amount === 0) continue;
+      const missing = isTooLarge
+        ? amount - this.#buckets.levelOf(slot)
+        : this.#missing(chain, cost, at, nowMs);
+      const returnable = this.#returnable(chain, cost, at, nowMs);
+      const awaited = this.#awaited(chain, cost, { at, amount }, nowMs);
+      const waitMs = this.#buckets.waitMs(slot, awaited, nowMs);
+      const demand = { at, slot, amount, missing, returnable, waitMs };
+      const isPaced = chain.paced.includes(at) && !isTooLarge && this.#buckets.isBudget(slot);
+      shortages.push(isPaced ? this.#paced(chain, cost, demand, nowMs) : demand);
+    }
+    return { kind, shortages };
+  }
+
+  /** Has every strict limit on output room for all that the call may cost? Charges nothing. */
+  hasRoom(chain: Chain, cost: CallCost, room: Room, nowMs: number): boolean {
+    return chain.capped.every((at) => {
+      const slot = chain.slots[at] as number;
+      const amount = cost[chain.chargeAt[at] as number] as number;
+      this.#buckets.refill(slot, nowMs);
+      // What is not due yet comes later too.
+      const missing = amount - (room === 'now' ? this.#due(chain, at, nowMs) : this.#buckets.levelOf(slot));
+      return missing <= 0 || (room === 'later' && missing <= this.returnableOf(slot));
+    });
+  }
+
+  /** The buckets a reservation holds, for whoever must be told that they changed; undefined if it has ended. */
+  chainOf(reservation: ReservationId): Chain | undefined {
+    const place = this.#reservations.find(reservation);
+    return place === NO_PLACE ? undefined : this.#reservations.chainOf(place);
+  }
+
+  /** Units that open calls may give back to a budget in its running period; undefined where none is open. */
+  heldOf(slot: Slot): number | undefined {
+    return this.#buckets.isSpendingHere(slot) ? this.#returnableHere(slot) : undefined;
+  }
+
+  /** Units that open calls may give back to a bucket, in other processes too. */
+  returnableOf(slot: Slot): number {
+    return this.#returnableHere(slot) + this.#buckets.heldElsewhere(slot);
+  }
+
+  /** When the reservation was made; undefined if it has ended. */
+  startedAtMs(reservation: ReservationId): number | undefined {
+    const place = this.#reservations.find(reservation);
+    return place === NO_PLACE ? undefined : this.#reservations.startedAtMs(place);
+  }
+
+  /** Reservations whose deadline has passed; the caller settles them as reserved. */
+  overdue(nowMs: number): ReservationId[] {
+    return this.#reservations.overdue(nowMs);
+  }
+
+  #withhold(reservation: ReservationId, sign: 1 | -1, nowMs: number): void {
+    const place = this.#reservations.find(reservation);
+    if (place === NO_PLACE) throw new Error('a reservation that has ended can withhold nothing');
+    const { slots } = this.#reservations.chainOf(place);
+    for (let i = 0; i < slots.length; i++) {
+      const amount = this.#chargedAt(place, i);
+      if (amount !== NOT_CHARGED) this.#buckets.withhold(slots[i] as number, sign * amount, nowMs);
+    }
+  }
+
+  /** The mark under which a bucket has what a reservation was charged. */
+  #markAt(place: Place, slot: Slot): number {
+    const releasedMark = this.#reservations.releasedMarkOf(place);
+    return releasedMark !== undefined && this.#buckets.isEven(slot)
+      ? releasedMark
+      : this.#reservations.markOf(place);
+  }
+
+  /** What a reservation was charged at this position when it was made; NOT_CHARGED where it was not. */
+  #chargedAt(place: Place, at: number): number {
+    const { chargeAt } = this.#reservations.chainOf(place);
+    const cost = this.#reservations.costOf(place);
+    return (this.#reservations.adjustedOf(place)?.[at] ?? cost[chargeAt[at] as number]) as number;
+  }
+
+  /** Charges one bucket of a reservation what was used beyond all that it was charged so far. */
+  #topUpAt(place: Place, at: number, used: number, nowMs: number): void {
+    const reservations = this.#reservations;
+    const slot = reservations.chainOf(place).slots[at] as number;
+    const amount = this.#chargedAt(place, at);
+    if (amount === NOT_CHARGED || this.#buckets.isGauge(slot)) return;
+    const added = reservations.toppedUpOf(place)?.amounts[at] ?? 0;
+    const more = used - amount - added;
+    if (more <= 0) return;
+    if (this.#buckets.isBudget(slot)) {
+      this.#buckets.chargeBudgetMore(slot, reservations.markOf(place), more);
+      reservations.raise(place, at, more);
+      return;
+    }
+    const { amounts, marks } = reservations.topUp(place);
+    this.#buckets.refill(slot, nowMs);
+    if (added > 0) this.#buckets.chargeMore(slot, more);
+    else {
+      this.#buckets.charge(slot, more);
+      marks[at] = this.#buckets.nextMark();
+    }
+    amounts[at] = added + more;
+  }
+
+  /**
+   * Ends what a bucket was charged after the reservation, which is given back first. How much of the reported use is
+   * left for the reservation itself; what is unknown stays so.
+   */
+  #closeToppedUp(place: Place, at: number, reserved: number, reported: number): number {
+    const toppedUp = this.#reservations.toppedUpOf(place);
+    const added = toppedUp?.amounts[at] ?? 0;
+    if (added === 0) return reported;
+    const slot = this.#reservations.chainOf(place).slots[at] as number;
+    const beyond = reported === UNKNOWN ? added : Math.max(0, reported - reserved);
+    this.#buckets.close(slot, toppedUp?.marks[at] as number, added, beyond);
+    return reported === UNKNOWN ? UNKNOWN : Math.min(reported, reserved);
+  }
+
+  /**
+   * The most that open calls may give back to a bucket: all that they hold and have not certainly used. Asked only where a call does
+   * not fit, so admissions keep no sum; a flood that is denied asks for the same one again.
+   */
+  #returnableHere(slot: Slot): number {
+    const reservations = this.#reservations;
+    if (this.#summedAt !== reservations.changes) this.#returnables.clear();
+    this.#summedAt = reservations.changes;
+    const known = this.#returnables.get(slot);
+    if (known !== undefined) return known;
+    let sum = 0;
+    reservations.forEachAt(slot, (place, at) => {
+      const charged = this.#chargedAt(place, at);
+      if (charged === NOT_CHARGED || !this.#buckets.isOfPeriod(slot, reservations.markOf(place))) return;
+      if (reservations.chainOf(place).sums.includes(at)) return;
+      const unit = reservations.chainOf(place).unitAt[at] as number;
+      const held = charged + (reservations.toppedUpOf(place)?.amounts[at] ?? 0);
+      const used =
+        reservations.usedSoFarOf(place)?.[unit] ?? reservations.costOf(place)[KNOWN_LEARNED + unit];
+      sum += Math.max(0, held - toAmount(used as number, 0));
+    });
+    this.#returnables.set(slot, sum);
+    return sum;
+  }
+
+  /** Units that are missing. None are where a learned limit has enough for a typical call, and no other one is open. */
+  #missing(chain: Chain, cost: CallCost, at: number, nowMs: number): number {
+    const slot = chain.slots[at] as number;
+    const missing = this.#amount(chain, cost, at) - this.#due(chain, at, nowMs);
+    const isAlone = missing > 0 && chain.rules[at]?.reserve === 'Learned' && this.#isUnshared(slot);
+    return isAlone && this.#hasTypical(chain, cost, at, nowMs) ? 0 : missing;
+  }
+
+  /** The level of a bucket, less what its pace keeps for later. */
+  #due({ rules, slots }: Chain, at: number, nowMs: number): number {
+    const slot = slots[at] as number;
+    return this.#buckets.levelOf(slot) - this.#pace.notDue(rules[at] as LimitRule, slot, nowMs);
+  }
+
+  /** As `BucketTable.firstShort`, by what is due. */
+  #firstShort(chain: Chain, cost: CallCost, nowMs: number, from: number): number {
+    const short = this.#buckets.firstShort(chain, cost, nowMs, from);
+    return chain.paced.length === 0 ? short : Math.min(short, this.#firstAhead(chain, cost, nowMs, from));
+  }
+
+  #firstAhead(chain: Chain, cost: CallCost, nowMs: number, from: number): number {
+    const isAhead = (at: number): boolean =>
+      (cost[chain.chargeAt[at] as number] as number) > Math.max(0, this.#due(chain, at, nowMs));
+    return chain.paced.find((at) => at >= from && isAhead(at)) ?? chain.slots.length;
+  }
+
+  /** The demand on a budget with a pace: its wait is by that. */
+  #paced(chain: Chain, cost: CallCost, demand: Demand, nowMs: number): Demand {
+    const { at, slot } = demand;
+    const rule = chain.rules[at] as LimitRule;
+    const amount = this.#awaited(chain, cost, demand, nowMs);
+    const returnable = this.returnableOf(slot);
+    const isLeft = amount <= this.#buckets.levelOf(slot) + returnable;
+    return {
+      ...demand,
+      waitMs: this.#pace.waitMs(rule, slot, { amount, returnable }, nowMs),
+      isPaced: isLeft && this.#pace.notDue(rule, slot, nowMs) > 0,
+    };
+  }
+
+  /** No open call has a part of this budget or token bucket. */
+  #isUnshared(slot: Slot): boolean {
+    const buckets = this.#buckets;
+    return buckets.isBudget(slot) ? !buckets.isSpending(slot) : buckets.isEven(slot) && !buckets.isOpen(slot);
+  }
+
+  #returnable(chain: Chain, cost: CallCost, at: number, nowMs: number): number {
+    const slot = chain.slots[at] as number;
+    if (this.#buckets.isGauge(slot)) return Number.POSITIVE_INFINITY;
+    if (isLearnedBudget(chain, at))
+      return this.#hasTypical(chain, cost, at, nowMs) ? Number.POSITIVE_INFINITY : 0;
+    // A call that was made stays counted, and an owner may have thousands to add up.
+    const { unit } = chain.rules[at] as LimitRule;
+    if ((unit === 'Requests' || unit === 'ToolCalls') && !this.#buckets.isBudget(slot)) return 0;
+    const returnable = this.returnableOf(slot);
+    const mayFit = this.#buckets.isBudget(slot) && this.#missing(chain, cost, at, nowMs) <= returnable;
+    return mayFit ? Number.POSITIVE_INFINITY : returnable;
+  }
+
+  /** Is enough left for a typical call beside all that was certainly used? */
+  #hasTypical(chain: Chain, cost: CallCost, at: number, nowMs: number): boolean {
+    const slot = chain.slots[at] as number;
+    const left = this.#due(chain, at, nowMs) + this.returnableOf(slot);
+    return (cost[TYPICAL + (chain.unitAt[at] as number)] as number) <= left;
+  }
+
+  /** What must be there for the call to pass alone: of a learned budget that lacks even this, a typical amount. */
+  #awaited(
+    chain: Chain,
+    cost: CallCost,
+    { at, amount }: Pick<Demand, 'at' | 'amount'>,
+    nowMs: number,
+  ): number {
+    const typical = cost[TYPICAL + (chain.unitAt[at] as number)] as number;
+    const isAwaited = isLearnedBudget(chain, at) && typical > this.#due(chain, at, nowMs);
+    return isAwaited ? Math.min(typical, amount) : amount;
+  }
+
+  #amount(chain: Chain, cost: CallCost, at: number): number {
+    const slot = chain.slots[at] as number;
+    return Math.min(cost[chain.chargeAt[at] as number] as number, this.#buckets.capacityOf(slot));
+  }
+
+  #isTooLarge(chain: Chain, cost: CallCost, at: number): boolean {
+    const slot = chain.slots[at] as number;
+    return (cost[chain.knownAt[at] as number] as number) > this.#buckets.capacityOf(slot);
+  }
+
+  /** Every bucket holds all that it is asked. */
+  #admit(chain: Chain, cost: CallCost, nowMs: number): ReservationId {
+    const place = this.#reservations.open(chain, cost, this.#buckets.nextMark(), nowMs);
+    this.#buckets.chargeAll(chain, cost);
+    return this.#opened(place, chain, cost);
+  }
+
+  #admitClamped(chain: Chain, cost: CallCost, nowMs: number, shadowed: readonly number[]): ReservationId {
+    const place = this.#reservations.open(chain, cost, this.#buckets.nextMark(), nowMs);
+    const amounts = this.#reservations.adjust(place);
+    for (let i = 0; i < chain.slots.length; i++) {
+      const isCharged = !shadowed.includes(i);
+      const amount = isCharged ? this.#amount(chain, cost, i) : 0;
+      amounts[i] = isCharged ? amount : NOT_CHARGED;
+      this.#buckets.charge(chain.slots[i] as number, amount);
+    }
+    return this.#opened(place, chain, cost);
+  }
+
+  #opened(place: Place, { timed, chargeAt }: Chain, cost: CallCost): ReservationId {
+    const reservation = this.#reservations.idOf(place);
+    const [at] = timed;
+    // Only tools cost time.
+    if (at !== undefined && (cost[chargeAt[at] as number] as number) > 0) this.#running.add(reservation);
+    return reservation;
+  }
+
+  #refuse(chain: Chain, cost: CallCost, nowMs: number): ReserveResult {
+    const { kind, shortages } = this.demands(chain, cost, nowMs);
+    return { kind, shortages: shortages.filter(({ missing }) => missing > 0) };
+  }
+}
+
+/** A reported amount as a whole number; UNKNOWN where there is none. Of a sum it is only reported whether the call was made. */
+function reportedOf(actual: CostVector | undefined, unit: number, chargeAt: number): number {
+  const reported = actual === undefined ? UNKNOWN : toAmount(actual[unit] as number, UNKNOWN);
+  return chargeAt >= FIRST_SUM && reported > 0 ? UNKNOWN : reported;
+}
+
+function isLearnedBudget({ rules }: Chain, at: number): boolean {
+  return rules[at]?.reserve === 'Learned' && rules[at]?.shape.calendar !== undefined;
+}

@@ -1,0 +1,102 @@
+// How long the answer to one call may get under strict limits: near the end of one, its cap is lowered to what is free.
+
+import { type CallCost, KNOWN_LEARNED, KNOWN_STRICT, STRICT } from '../call/cost.ts';
+import { UNIT_INDEX, WITH_CACHE_READS } from '../call/unit.ts';
+import type { Chain } from '../chain/chain.ts';
+import type { Engine, Room } from '../chain/engine.ts';
+
+/** The cap of a call, which may be lowered. Lengths are whole output tokens, over all of its answers. */
+export type OutputCap = {
+  /** What the call may write. Its cost says the same. */
+  readonly tokens: number;
+  /** The least cap that helps such a call; at most `tokens`. */
+  readonly least: number;
+  /** The least one while open calls may still give more back, so that few answers are cut; from `least` to `tokens`. */
+  readonly leastBeside: number;
+  /** The call keeps to it as it came: its caller wrote it, or its model writes no more. */
+  readonly isKept: boolean;
+  readonly price: OutputPrice;
+};
+
+/** Micro-dollars that the input of a call may cost at most, and a million tokens of its output; 0 where its model has no price. */
+export type OutputPrice = { readonly inputMicros: number; readonly outputMicrosPerMTok: number };
+
+/** What a call costs, and its cap where that may be lowered. */
+export type CappedCall = { readonly cost: CallCost; readonly output?: OutputCap | undefined };
+
+/** A call that must be sent with this cap, or it may cost more. */
+export type SentCap = { readonly tokens: number; readonly cost: CallCost };
+
+/** The cap that must be sent with the call under these limits; undefined where it may go out as it came. */
+export function sentCapOf({ cost, output }: CappedCall, { whole, capped }: Chain): SentCap | undefined {
+  if (output === undefined || output.isKept || (whole?.capped ?? capped).length === 0) return undefined;
+  return { tokens: output.tokens, cost };
+}
+
+/**
+ * The call with the largest cap for which its strict limits have room now. Where they have none it has the least cap that helps, and
+ * does not fit.
+ */
+export function fitOutput<T extends CappedCall>(call: T, engine: Engine, chain: Chain, nowMs: number): T {
+  const { cost } = call;
+  if (call.output === undefined || engine.hasRoom(chain, cost, 'now', nowMs)) return call;
+  // What is only found out when it is asked for is asked once.
+  const { tokens: most, leastBeside, price } = call.output;
+  const fits = (tokens: number, room: Room = 'now'): boolean =>
+    engine.hasRoom(chain, costWith(cost, price, tokens), room, nowMs);
+  const least = fits(leastBeside, 'later') ? leastBeside : call.output.least;
+  return lowerOutput(call, fits(least) ? largest(least, most, fits) : least);
+}
+
+/** The call with a cap of at most so many tokens. */
+export function lowerOutput<T extends CappedCall>(call: T, tokens: number): T {
+  const { cost, output } = call;
+  if (output === undefined || tokens >= output.tokens) return call;
+  const { least, leastBeside, price } = output;
+  return {
+    ...call,
+    cost: costWith(cost, price, tokens),
+    output: {
+      tokens,
+      least: Math.min(least, tokens),
+      leastBeside: Math.min(leastBeside, tokens),
+      isKept: false,
+      price,
+    },
+  };
+}
+
+/** The call costs no less than this with the cap, and what is certain no more. */
+function costWith(
+  cost: CallCost,
+  { inputMicros, outputMicrosPerMTok }: OutputPrice,
+  tokens: number,
+): CallCost {
+  const capped = Array.from(cost);
+  const at = (unit: keyof typeof UNIT_INDEX, block: number): number => cost[block + UNIT_INDEX[unit]] ?? 0;
+  const outputMicros = (tokens * outputMicrosPerMTok) / 1e6;
+  const micros = Math.ceil(inputMicros + outputMicros);
+  capped[STRICT + UNIT_INDEX.OutputTokens] = tokens;
+  capped[STRICT + UNIT_INDEX.USD] = micros;
+  capped[KNOWN_STRICT + UNIT_INDEX.OutputTokens] = tokens;
+  for (const { InputTokens, TotalTokens } of [UNIT_INDEX, WITH_CACHE_READS]) {
+    capped[STRICT + TotalTokens] = (cost[STRICT + InputTokens] ?? 0) + tokens;
+    capped[KNOWN_STRICT + TotalTokens] = (cost[KNOWN_LEARNED + TotalTokens] ?? 0) + tokens;
+  }
+  capped[KNOWN_STRICT + UNIT_INDEX.USD] = Math.min(
+    micros,
+    at('USD', KNOWN_LEARNED) + Math.floor(outputMicros),
+  );
+  return capped;
+}
+
+/** The largest whole number from `fitting` on that fits; `tooLarge` does not. */
+function largest(fitting: number, tooLarge: number, fits: (tokens: number) => boolean): number {
+  let [low, high] = [fitting, tooLarge];
+  while (high - low > 1) {
+    const middle = Math.floor((low + high) / 2);
+    if (fits(middle)) low = middle;
+    else high = middle;
+  }
+  return low;
+}

@@ -1,0 +1,118 @@
+// What the active policies say about tools, for front ends that must know it before there is a call to decide.
+
+import type { Call } from '../call/call.ts';
+import type { Refusal } from '../denial/denial.ts';
+import { countsAgentTools, matchesTool, namesTool, speaksOfTools } from '../policy/agent-tools.ts';
+import type { LimitRule, PolicySet, ToolRule } from '../policy/plan.ts';
+import type { LongRunning } from '../policy/policy.ts';
+import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
+import { readsAttribute, toolsNamedBy } from '../policy/when/when.ts';
+import { refuseRestricted } from './deny.ts';
+
+/** A tool that is denied whatever its arguments are. `hides`: a policy that denies it keeps it out of model requests. */
+export type RestrictedTool = { readonly refusal: Refusal; readonly hides: boolean };
+
+/** When a call becomes a task, and how long its result is kept. */
+export type TaskTimes = Omit<LongRunning, 'tools'>;
+
+/** Globs of enforced rules: those that deny every call, those of other limits, and each list of allowed tools. */
+type Named = {
+  readonly denied: readonly string[];
+  readonly limited: readonly string[];
+  readonly allowed: readonly (readonly string[])[];
+};
+
+/** Of one policy set. Immutable. */
+export class ToolPolicies {
+  /** Some rule, in Shadow too, can apply to a tool call in the answer of a model. */
+  readonly seesModelTools: boolean;
+  /** Some rule, in Shadow too, tells tools from each other or from other calls. */
+  readonly limitsTools: boolean;
+  /** The same without Shadow. */
+  readonly enforcesTools: boolean;
+  /** Some enforced policy takes what it denies out of model requests. */
+  readonly hidesTools: boolean;
+  /** Some enforced policy makes tasks of long calls. */
+  readonly hasLongRunning: boolean;
+  readonly #named: Named;
+  readonly #unconditional: readonly Restriction[];
+  readonly #longRunning: readonly LongRunning[];
+
+  constructor({ rules, tools }: Pick<PolicySet, 'rules' | 'tools'>) {
+    this.seesModelTools =
+      tools.some(restrictsAgentTools) || rules.some((rule) => countsAgentTools(rule, rule.agentTools));
+    const enforced = tools.filter(({ shadow }) => !shadow);
+    this.#unconditional = enforced.flatMap(restrictionsOf).filter(({ condition }) => condition === undefined);
+    this.#longRunning = enforced.flatMap(({ longRunning }) => longRunning);
+    this.hasLongRunning = this.#longRunning.length > 0;
+    this.hidesTools = enforced.some(({ hides }) => hides);
+    this.limitsTools = tools.length > 0 || rules.some(isAboutTools);
+    this.enforcesTools = enforced.length > 0 || rules.some((rule) => !rule.shadow && isAboutTools(rule));
+    this.#named = namedBy(
+      rules.filter(({ shadow }) => !shadow),
+      enforced,
+    );
+  }
+
+  /**
+   * Does an enforced `match.tools`, `match.when` or `restrictedTools` name this tool, other than by a glob for all tools? A limit does
+   * not where `allowedTools` leaves the name out: what it was to count would be denied.
+   */
+  namesTool(name: string): boolean {
+    const { denied, limited, allowed } = this.#named;
+    const has = (globs: readonly string[]): boolean => matchesTool(globs, [name]);
+    return has(denied) || (has(limited) && allowed.every(has));
+  }
+
+  /** Undefined unless an enforced policy denies every call of this tool. */
+  restrictionOf(call: Call): RestrictedTool | undefined {
+    const all = this.#unconditional.filter(({ covers }) => covers(call));
+    const [first] = all;
+    return first && { refusal: refuseRestricted(first, call), hides: all.some(({ rule }) => rule.hides) };
+  }
+
+  /** Of all enforced rules for this tool the shortest wait and the longest keeping; undefined without one. */
+  longRunningOf(toolNames: readonly string[]): TaskTimes | undefined {
+    const all = this.#longRunning.filter(({ tools }) => matchesTool(tools, toolNames));
+    if (all.length === 0) return undefined;
+    return {
+      afterMs: Math.min(...all.map(({ afterMs }) => afterMs)),
+      resultTtlMs: Math.max(...all.map(({ resultTtlMs }) => resultTtlMs)),
+    };
+  }
+}
+
+function namedBy(rules: readonly LimitRule[], tools: readonly ToolRule[]): Named {
+  const zeros = rules.filter(({ quota, match }) => quota === 0 && match.when === undefined);
+  return {
+    denied: [
+      ...tools.flatMap(({ restricted }) => restricted),
+      ...zeros.flatMap(({ match }) => match.tools ?? []),
+    ].filter(namesTool),
+    limited: rules
+      .flatMap(({ match: { tools = [], when } }) => [
+        ...tools,
+        ...(when === undefined ? [] : toolsNamedBy(when)),
+      ])
+      .concat(tools.flatMap(({ requireApproval = [] }) => requireApproval.flatMap((rule) => rule.tools)))
+      .filter(namesTool),
+    allowed: tools.flatMap(({ allowed }) => (allowed === undefined ? [] : [allowed])),
+  };
+}
+
+function restrictsAgentTools(rule: ToolRule): boolean {
+  const globs = [
+    ...rule.restricted,
+    ...[...rule.restrictedCalls, ...(rule.requireApproval ?? [])].flatMap(({ tools }) => tools),
+  ];
+  if (rule.restrictedActions.length > 0 || globs.some(namesTool)) return true;
+  return rule.agentTools === 'All' && (globs.length > 0 || rule.allowed !== undefined);
+}
+
+function isAboutTools(rule: LimitRule): boolean {
+  const { when } = rule.match;
+  return (
+    speaksOfTools(rule) ||
+    (when !== undefined && (readsAttribute(when, 'tool') || readsAttribute(when, 'args')))
+  );
+}

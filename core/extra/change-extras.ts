@@ -1,0 +1,109 @@
+// What people have given to one key of a budget in its running period, beyond its limit. What was spent stays as it is.
+
+import { isMap } from '../policy/finding.ts';
+import { MAX_STEPS } from '../policy/value/amount.ts';
+import { type BudgetAct, type BudgetFigures, type BudgetResult, isWhole } from './budget-act.ts';
+
+/** Acts that are remembered of one key. An older one can neither be repeated nor taken back. */
+export const MAX_ENTRIES = 32;
+
+/** `units`: what it gave or took back. `kept`: what of its gift was not taken back. */
+type Entry = {
+  readonly id: string;
+  readonly isReset: boolean;
+  readonly atMs: number;
+  readonly units: number;
+  readonly kept: number;
+};
+
+/** Immutable: the same object means the same extras. */
+export type Extras = {
+  /** All units beyond the limit, and those of them that resets gave. */
+  readonly units: number;
+  readonly resetUnits: number;
+  /** Acts from before this time may have happened without being among the entries. */
+  readonly fromMs: number;
+  /** The oldest first. */
+  readonly entries: readonly Entry[];
+};
+
+const NO_EXTRAS: Extras = { units: 0, resetUnits: 0, fromMs: 0, entries: [] };
+
+/** One key of a budget, as an act finds it. */
+export type BudgetState = Omit<BudgetFigures, 'extra' | 'left'> & {
+  readonly extras: Extras | undefined;
+  /** Units that are not spent yet: those that open calls hold, and those that were leased to sidecars. */
+  readonly held: number;
+  readonly leased: number;
+  /** When its period began, by the wall clock. */
+  readonly startMs: number;
+};
+
+/** `extras`: those from now on; absent where nothing changes. */
+export type Changed = { readonly result: BudgetResult; readonly extras?: Extras };
+
+/** What an act does. Nothing is taken back that is spent, held or leased, and later gifts are spent last. */
+export function changeExtras(state: BudgetState, act: BudgetAct): Changed {
+  const { extras: before = NO_EXTRAS, limit, spent } = state;
+  const known = before.entries.find(({ id }) => id === act.id);
+  if (known !== undefined)
+    return { result: { outcome: 'repeated', units: known.units, ...figuresOf(state, before) } };
+  if (act.atMs < Math.max(state.startMs, before.fromMs)) return { result: { outcome: 'expired' } };
+  if (act.kind === 'undo') return undo(state, before, act);
+  if (limit === 0) return { result: { outcome: 'forbidden' } };
+  const units = act.kind === 'add' ? act.units : Math.max(0, spent - before.units);
+  if (before.units + units > MAX_STEPS) return { result: { outcome: 'too-large' } };
+  const entry = { id: act.id, isReset: act.kind === 'reset', atMs: act.atMs, units, kept: units };
+  return done(state, raise(before, entry, units), entry);
+}
+
+/** Would an undo take back more once sidecars have returned what was leased to them? */
+export function wantsLeased(state: BudgetState, act: BudgetAct): boolean {
+  const takenOf = ({ result }: Changed): number => (result.outcome === 'done' ? result.units : 0);
+  return takenOf(changeExtras({ ...state, leased: 0 }, act)) > takenOf(changeExtras(state, act));
+}
+
+function undo(state: BudgetState, before: Extras, { id, atMs, of }: BudgetAct & { kind: 'undo' }): Changed {
+  const at = before.entries.findIndex((entry) => entry.id === of);
+  const given = before.entries[at];
+  if (given === undefined) return { result: { outcome: 'no-such-act' } };
+  const later = before.entries.slice(at + 1).reduce((sum, { kept }) => sum + kept, 0);
+  const units = Math.min(given.kept, figuresOf(state, before).left - state.leased - later);
+  if (units <= 0) return { result: { outcome: 'spent' } };
+  const entries = before.entries.with(at, { ...given, kept: given.kept - units });
+  return done(
+    state,
+    { ...raise(before, given, -units), entries },
+    { id, isReset: false, atMs, units, kept: 0 },
+  );
+}
+
+function raise(extras: Extras, { isReset }: Entry, units: number): Extras {
+  return { ...extras, units: extras.units + units, resetUnits: extras.resetUnits + (isReset ? units : 0) };
+}
+
+function done(state: BudgetState, changed: Extras, entry: Entry): Changed {
+  const entries = [...changed.entries, entry];
+  const dropped = entries.length > MAX_ENTRIES ? entries.shift() : undefined;
+  const extras = { ...changed, entries, fromMs: Math.max(changed.fromMs, (dropped?.atMs ?? -1) + 1) };
+  return { extras, result: { outcome: 'done', units: entry.units, ...figuresOf(state, extras) } };
+}
+
+function figuresOf({ limit, spent, held }: BudgetState, { units }: Extras): BudgetFigures {
+  return { limit, extra: units, spent, left: Math.max(0, limit + units - spent - held) };
+}
+
+/** Is this JSON data what `changeExtras` made? */
+export function isExtras(data: unknown): data is Extras {
+  const isEntry = (entry: unknown): boolean =>
+    isMap(entry) &&
+    typeof entry.id === 'string' &&
+    typeof entry.isReset === 'boolean' &&
+    [entry.atMs, entry.units, entry.kept].every(isWhole);
+  return (
+    isMap(data) &&
+    [data.units, data.resetUnits, data.fromMs].every(isWhole) &&
+    Array.isArray(data.entries) &&
+    data.entries.every(isEntry)
+  );
+}

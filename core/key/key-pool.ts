@@ -1,0 +1,138 @@
+// The buckets of the keys of one rule that have the same trust: their own, and the overflow buckets that they share.
+
+import type { Slot } from '../bucket/bucket-table.ts';
+import type { KeyPart } from '../call/call.ts';
+import { keyText, type OwnKey, type Sharer, sharerText, type Trust } from './key.ts';
+
+/** A bucket and the key that it is for. */
+export type KeyEntry = {
+  /** The values of `per`. An overflow bucket has those that all who share it have in common, and else OVERFLOW. */
+  readonly key: readonly string[];
+  readonly slot: Slot;
+  readonly trust: Trust;
+  /** The verified user whose bucket it is alone; undefined where it is not one's. */
+  readonly verifiedUser: string | undefined;
+  readonly isOverflow: boolean;
+};
+
+/** Stands for the values of all keys that share an overflow bucket. */
+export const OVERFLOW = '(overflow)';
+
+type Shared = { readonly sharer: Sharer; readonly slot: Slot };
+
+/** Says of a bucket whether it was given back. */
+type Forget = (slot: Slot) => boolean;
+
+/** A table that decides nothing: key-table.ts says who comes in. */
+export class KeyRoom {
+  readonly #trust: Trust;
+  readonly #own = new Map<string, { readonly key: OwnKey; readonly slot: Slot }>();
+  readonly #keysOf = new Map<string, number>();
+  readonly #overflow = new Map<string, Shared>();
+  /** Where the last sweep ended. */
+  #swept = this.#own.values();
+  /** For the keys of sharers without room for an overflow bucket. */
+  lastResort: Slot | undefined;
+
+  constructor(trust: Trust) {
+    this.#trust = trust;
+  }
+
+  /** Keys with a bucket of their own. */
+  get size(): number {
+    return this.#own.size;
+  }
+
+  /** Overflow buckets, that of the last resort not counted. */
+  get sharers(): number {
+    return this.#overflow.size;
+  }
+
+  /** Nothing is left. */
+  get isEmpty(): boolean {
+    return this.#own.size === 0 && this.#overflow.size === 0 && this.lastResort === undefined;
+  }
+
+  /** The key's own bucket. */
+  own(key: OwnKey): Slot | undefined {
+    return this.#own.get(keyText(key))?.slot;
+  }
+
+  /** The keys with a bucket of their own. */
+  *keys(): Iterable<OwnKey> {
+    for (const { key } of this.#own.values()) yield key;
+  }
+
+  /** The overflow bucket of these sharers. */
+  overflow(sharer: Sharer): Slot | undefined {
+    return this.#overflow.get(sharerText(sharer))?.slot;
+  }
+
+  /** Keys on this account that have a bucket of their own. */
+  keysOf(payer: string): number {
+    return this.#keysOf.get(payer) ?? 0;
+  }
+
+  /** Gives the key a bucket of its own. */
+  add(key: OwnKey, slot: Slot): void {
+    this.#own.set(keyText(key), { key, slot });
+    if (key.payer !== undefined) this.#keysOf.set(key.payer, this.keysOf(key.payer) + 1);
+  }
+
+  /** Gives the sharers an overflow bucket. */
+  share(sharer: Sharer, slot: Slot): void {
+    this.#overflow.set(sharerText(sharer), { sharer, slot });
+  }
+
+  /**
+   * Drops the buckets that `forget` gives back: of those that are a key's own it looks at the next `most`, in turn. Returns how many
+   * of these were dropped.
+   */
+  sweep(forget: Forget, most: number): number {
+    const before = this.#own.size;
+    for (let left = Math.min(most, before); left > 0; left--) {
+      const { key, slot } = this.#nextSwept();
+      if (forget(slot)) this.#remove(key);
+    }
+    for (const [text, { slot }] of this.#overflow) if (forget(slot)) this.#overflow.delete(text);
+    if (this.lastResort !== undefined && forget(this.lastResort)) this.lastResort = undefined;
+    return before - this.#own.size;
+  }
+
+  /** Every bucket; `per` is that of the rule. With `only`, of the keys' own buckets that of this one. */
+  *entries(per: readonly KeyPart[], only?: OwnKey): Iterable<KeyEntry> {
+    const trust = this.#trust;
+    const one = only && this.#own.get(keyText(only));
+    const own = only === undefined ? this.#own.values() : one === undefined ? [] : [one];
+    for (const { key, slot } of own)
+      yield { key: key.values, slot, trust, verifiedUser: key.verifiedUser, isOverflow: false };
+    for (const { sharer, slot } of this.#overflow.values())
+      yield { key: valuesOf(per, sharer), slot, trust, verifiedUser: sharer.verifiedUser, isOverflow: true };
+    if (this.lastResort === undefined) return;
+    const everybody = { agent: undefined, verifiedUser: undefined };
+    const key = valuesOf(per, everybody);
+    yield { key, slot: this.lastResort, trust, verifiedUser: undefined, isOverflow: true };
+  }
+
+  /** There must be one. */
+  #nextSwept(): { readonly key: OwnKey; readonly slot: Slot } {
+    const next = this.#swept.next();
+    if (next.done !== true) return next.value;
+    this.#swept = this.#own.values();
+    return this.#swept.next().value as { readonly key: OwnKey; readonly slot: Slot };
+  }
+
+  #remove(key: OwnKey): void {
+    this.#own.delete(keyText(key));
+    if (key.payer === undefined) return;
+    const left = this.keysOf(key.payer) - 1;
+    if (left === 0) this.#keysOf.delete(key.payer);
+    else this.#keysOf.set(key.payer, left);
+  }
+}
+
+function valuesOf(per: readonly KeyPart[], { agent, verifiedUser }: Sharer): readonly string[] {
+  return per.map(
+    (part) => (part === 'agent' ? agent : part === 'user' ? verifiedUser : undefined) ?? OVERFLOW,
+  );
+}

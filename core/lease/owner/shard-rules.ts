@@ -1,0 +1,20 @@
+// What the owner of a shard enforces: every limit in it that sidecars share, whomever it selects. Which limits apply to a call
+// the sidecar has found out.
+
+import { isShareable, type PolicySet, toRules } from '../../policy/plan.ts';
+import type { Policy } from '../../policy/policy.ts';
+import { priorityRulesOf } from '../../policy/priority.ts';
+import { shardOf } from '../protocol/shard.ts';
+
+/** The rules of one shard, with the ids that sidecars know them by. */
+export function planShard(policies: readonly Policy[], shard: number, revision: number): PolicySet {
+  const own = policies.filter(({ namespace, name }) => shardOf({ namespace, policy: name }) === shard);
+  return {
+    revision,
+    rules: own.flatMap((policy) =>
+      policy.limits.filter(isShareable).flatMap((limit) => toRules(policy, limit, revision, false)),
+    ),
+    tools: [],
+    priorityRules: priorityRulesOf(policies),
+  };
+}

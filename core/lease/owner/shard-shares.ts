@@ -1,0 +1,428 @@
+// All shares that the owner of a shard gives out: a book for each limit and each bucket, and what each sidecar is yet to hear of them.
+
+import type { Slot } from '../../bucket/bucket-table.ts';
+import type { Call } from '../../call/call.ts';
+import { chargeAtOf } from '../../chain/chain.ts';
+import type { LimitRule } from '../../policy/plan.ts';
+import type { Ask, LeaseReport } from '../protocol/reserve-messages.ts';
+import type {
+  EqualPartAnswer,
+  EqualPartReport,
+  ShareAnswer,
+  ShareAnswers,
+  ShareReport,
+  ShareReports,
+} from '../protocol/share-messages.ts';
+import { toWholeCall } from '../protocol/shared-call.ts';
+import { IDLE_GOOD_MS, isSpreadable } from '../protocol/shared-limit.ts';
+import { type Death, type Holding, ShareBook } from './bucket-shares.ts';
+import { FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
+import { LimitBook } from './limit-shares.ts';
+import type { OwnerBuckets } from './owner-buckets.ts';
+import { HALF } from './rate-parts.ts';
+import { SLOW_RECALL_MS } from './recall.ts';
+import type { Takeover } from './takeover.ts';
+
+/** `sweep` should be called this often. */
+const SWEEP_MS = 150;
+/** Books that nobody needs are looked for so often. */
+const CLOSE_MS = 2_000;
+/** A book takes more memory than its bucket: beyond so many, none is opened only to be charged. */
+const MANY_BOOKS = 4_096;
+/** A sidecar that a new owner has not heard after this time is not waited for. Kubelet may need 90 s to bring it a new CA. */
+const UNHEARD_MS = 120_000;
+
+/** What one sidecar has of one bucket. */
+export type LentPart = Holding & {
+  readonly sidecar: string;
+  readonly rule: LimitRule;
+  /** The values of `rule.per`. */
+  readonly key: readonly string[];
+  readonly silentMs: number;
+};
+
+/** A call that asks for limits. */
+export type AskingCall = Pick<Ask, 'rules' | 'cost'> & { readonly sidecar: string; readonly call: Call };
+
+/** What an ask finds in the buckets that are shared out. */
+export type AskedShares = {
+  /** By slot: units that it must leave to others. */
+  readonly kept: ReadonlyMap<Slot, number>;
+  /** Until then others may give back what it lacks. */
+  readonly comesByMs: number;
+  /**
+   * It is of a new sidecar, and lacks units of a lightly used rate of which a new owner does not know yet what is left. Older sidecars
+   * have their parts meanwhile; to deny this one would be for use that may never have been.
+   */
+  readonly isUnknown: boolean;
+};
+
+/** The sidecars as their owner knows them. */
+export type Sidecars = {
+  /** This one is to hear of its shares. */
+  tell(sidecar: string): void;
+  /** Of its priority under this limit. */
+  weightOf(sidecar: string, namespace: string, rule: LimitRule): number;
+};
+
+/** What one sidecar has, and is yet to hear of. */
+type Account = {
+  /** By its number for the share. */
+  readonly books: Map<number, ShareBook>;
+  readonly oldLeases: Set<ShareBook>;
+  readonly dueBooks: Set<ShareBook>;
+  readonly dueLimits: Set<LimitBook>;
+  /** Of its last report: shares that are over, and parts of limits that there are not. */
+  closed: readonly number[];
+  unknown: readonly EqualPartReport[];
+  /** Answers for keys that have no bucket of their own here. */
+  overflowed: ShareAnswer[];
+};
+
+/** Times are whole monotonic milliseconds. */
+export class ShareDesk {
+  readonly #buckets: OwnerBuckets;
+  readonly #takeover: Takeover;
+  readonly #sidecars: Sidecars;
+  /** By rule; undefined before the first policies. */
+  #limits: ReadonlyMap<string, LimitBook> | undefined;
+  /** Those of rules that are gone, for as long as a sidecar has something of them: a rule may come back. */
+  readonly #retired = new Map<string, LimitBook>();
+  readonly #books = new Map<Slot, ShareBook>();
+  /** The one bucket of each limit that has no keys. */
+  readonly #onlyBooks = new WeakMap<LimitBook, ShareBook>();
+  /** When a share of an overflow bucket was reported last. */
+  readonly #overflowedMs = new WeakMap<ShareBook, number>();
+  readonly #accounts = new Map<string, Account>();
+  #sweptMs: number;
+  #closedMs: number;
+  /** A sidecar came back then. What is set aside for it is free a moment later. */
+  #cameBackMs = Number.NEGATIVE_INFINITY;
+
+  constructor(buckets: OwnerBuckets, takeover: Takeover, sidecars: Sidecars, nowMs: number) {
+    this.#buckets = buckets;
+    this.#takeover = takeover;
+    this.#sidecars = sidecars;
+    this.#sweptMs = nowMs;
+    this.#closedMs = nowMs;
+  }
+
+  /** What each sidecar holds. `silentMs`: since its last report. */
+  holdings(silentMs: (sidecar: string) => number, nowMs: number): LentPart[] {
+    const rules = new Set(Array.from(this.#books.values(), ({ of }) => of.rule));
+    const keys = new Map([...rules].flatMap((rule) => [...this.#buckets.keysOf(rule)]));
+    return [...this.#accounts].flatMap(([sidecar, { books }]) =>
+      [...new Set(books.values())].flatMap((book) => {
+        const holding = book.holdingOf(sidecar, nowMs);
+        const key = keys.get(book.free.slot) ?? [];
+        return holding === undefined
+          ? []
+          : { ...holding, sidecar, rule: book.of.rule, key, silentMs: silentMs(sidecar) };
+      }),
+    );
+  }
+
+  /** When `sweep` has something to do. */
+  get nextSweepMs(): number {
+    return this.#sweptMs + (this.#books.size === 0 ? CLOSE_MS : SWEEP_MS);
+  }
+
+  /** The rules have changed. Sidecars hear at once what they are to hold of those with other numbers: of one that is gone, nothing. */
+  apply(rules: readonly LimitRule[], nowMs: number): void {
+    const before = new Map(Array.from(this.#limits?.values() ?? [], (of) => [of, of.limit]));
+    this.#replaceLimits(rules);
+    const isChanged = ({ of }: ShareBook): boolean =>
+      before.get(of)?.burst !== of.limit.burst || before.get(of)?.perMs !== of.limit.perMs;
+    for (const book of this.#books.values()) if (isChanged(book)) book.reshape(nowMs);
+    for (const [sidecar, { books }] of this.#accounts)
+      for (const book of books.values()) if (isChanged(book)) this.#notify(sidecar).dueBooks.add(book);
+  }
+
+  /** A call is about to be decided. Sidecars that hold what it lacks are told to give it back. */
+  asked(asking: AskingCall, nowMs: number): AskedShares {
+    const kept = new Map<Slot, number>();
+    let comesByMs = nowMs;
+    let isUnknown = false;
+    for (const { book, units } of this.#booksOf(asking, nowMs)) {
+      book.note(asking.sidecar, asking.call, true);
+      const asked = book.asked(asking.sidecar, units, nowMs);
+      if (asked.kept > 0) kept.set(book.free.slot, asked.kept);
+      comesByMs = Math.max(comesByMs, asked.comesByMs, this.#releasedByMs(book, units + asked.kept, nowMs));
+      isUnknown ||= book.free.level < units + asked.kept && this.#isUnknown(book, asking.sidecar, nowMs);
+      for (const other of asked.recalled) this.#notify(other).dueBooks.add(book);
+    }
+    return { kept, comesByMs, isUnknown };
+  }
+
+  /** See `ShareBook.recallAll`. */
+  recallAll(slot: Slot, nowMs: number): boolean {
+    const isRecalled = this.#books.get(slot)?.recallAll(nowMs) === true;
+    if (isRecalled) this.tellHolders(slot);
+    return isRecalled;
+  }
+
+  /** Every sidecar with a share of this bucket hears how it stands. */
+  tellHolders(slot: Slot): void {
+    const book = this.#books.get(slot);
+    if (book !== undefined) for (const sidecar of book.holders) this.#notify(sidecar).dueBooks.add(book);
+  }
+
+  /** It was granted what it asked for. */
+  granted(asking: AskingCall, nowMs: number): void {
+    for (const { book, units } of this.#booksOf(asking, nowMs)) book.granted(asking.sidecar, units, nowMs);
+  }
+
+  /** It does not fit, and is denied. */
+  denied(asking: AskingCall, nowMs: number): void {
+    for (const { book, units } of this.#booksOf(asking, nowMs)) {
+      book.denied(asking.sidecar, units, nowMs);
+      this.#notify(asking.sidecar).dueBooks.add(book);
+    }
+  }
+
+  /** A sidecar says what it holds. */
+  report(sidecar: string, { equalParts, shares }: ShareReports, nowMs: number): void {
+    if (equalParts.length + shares.length === 0) return;
+    const account = this.#notify(sidecar);
+    account.unknown = equalParts.filter(({ rule }) => this.#limits?.has(rule) !== true);
+    account.closed = shares.filter(({ isOver }) => isOver).map(({ bucket }) => bucket);
+    account.overflowed = [];
+    for (const report of equalParts) {
+      const of = this.#limits?.get(report.rule);
+      if (of === undefined) continue;
+      if (report.acked === 0 && report.part > 0) this.#cameBackMs = nowMs;
+      this.#chargeAll(of, of.report(sidecar, report, nowMs), nowMs);
+      account.dueLimits.add(of);
+      this.#notifyChanged(of);
+    }
+    for (const report of shares) this.#reportShare(sidecar, account, report, nowMs);
+  }
+
+  /** Leases to this sidecar what it should hold. After it was decided about the calls in its report. */
+  lease(sidecar: string, nowMs: number): void {
+    for (const book of this.#accounts.get(sidecar)?.dueBooks ?? []) book.lease(sidecar, nowMs);
+  }
+
+  /** A sidecar of an earlier version goes on with what an earlier owner leased to it, until that is over. */
+  keep(sidecar: string, leases: readonly LeaseReport[], nowMs: number): void {
+    for (const { before } of leases) {
+      const book = before && this.#find(before.rule, toWholeCall(before.call), nowMs);
+      if (before === undefined || book === undefined) continue;
+      book.keep(sidecar, before.part, nowMs);
+      this.#accountOf(sidecar).oldLeases.add(book);
+    }
+  }
+
+  /** What this sidecar is yet to hear, once; undefined while some of it is to be saved. */
+  takeAnswers(sidecar: string, nowMs: number): ShareAnswers | undefined {
+    const account = this.#accountOf(sidecar);
+    const { dueBooks, dueLimits, closed, unknown } = account;
+    const books = [...dueBooks];
+    if (books.some(({ free }) => free.isUnsaved)) return undefined;
+    const equalParts = [...dueLimits].flatMap(
+      (of) => of.answer(sidecar, this.#onlyBooks.get(of)?.isCalm(nowMs) ?? true, nowMs) ?? [],
+    );
+    const shares = books.flatMap((book) => book.answer(sidecar, nowMs) ?? []);
+    shares.push(...account.overflowed.splice(0));
+    dueBooks.clear();
+    dueLimits.clear();
+    account.closed = [];
+    account.unknown = [];
+    return { equalParts: [...equalParts, ...unknown.map(toNoPart)], shares, closed };
+  }
+
+  /** Every sidecar to which an earlier owner may have given a part was heard, or is dead. */
+  allHeard(nowMs: number): void {
+    for (const of of this.#limits?.values() ?? []) this.#chargeAll(of, of.allHeard(nowMs), nowMs);
+    this.#sweptMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** The sidecar is dead, or holds nothing any more. */
+  gone(sidecar: string, death: Death, nowMs: number): void {
+    const account = this.#accounts.get(sidecar);
+    if (account === undefined) return;
+    this.#accounts.delete(sidecar);
+    for (const book of account.books.values()) book.gone(sidecar, death, nowMs);
+    for (const book of account.oldLeases)
+      if (this.#books.get(book.free.slot) === book) book.keep(sidecar, NOTHING_ELSEWHERE.leases, nowMs);
+    for (const of of [...(this.#limits?.values() ?? []), ...this.#retired.values()]) {
+      this.#chargeAll(of, of.gone(sidecar, nowMs), nowMs);
+      this.#notifyChanged(of);
+    }
+  }
+
+  /** Finds out who is silent, and forgets what nobody holds. `heard`: sidecars that have reported. */
+  sweep(heard: number, nowMs: number): void {
+    this.#sweptMs = nowMs;
+    for (const of of this.#limits?.values() ?? []) {
+      of.parts.sweep(nowMs);
+      if (this.#takeover.hasStrangers) of.assume(this.#takeover.strangePart(of.rule, heard, nowMs));
+      this.#notifyChanged(of);
+    }
+    for (const book of this.#books.values()) book.sweep(nowMs);
+    if (nowMs >= this.#closedMs + CLOSE_MS) this.#close(nowMs);
+  }
+
+  #replaceLimits(rules: readonly LimitRule[]): void {
+    // Nobody has a part of a rule that came after the first ones.
+    const hasUnheard = this.#limits === undefined && this.#takeover.hasStrangers;
+    for (const [id, of] of this.#limits ?? []) this.#retired.set(id, of);
+    const limits = new Map<string, LimitBook>();
+    for (const rule of rules.filter(isSpreadable)) {
+      const of = this.#retired.get(rule.id) ?? new LimitBook(rule, this.#takeover, hasUnheard);
+      this.#retired.delete(rule.id);
+      of.reshape(rule);
+      limits.set(rule.id, of);
+    }
+    this.#limits = limits;
+    for (const of of this.#retired.values()) of.reshape(rules.find(({ id }) => id === of.rule.id));
+  }
+
+  #close(nowMs: number): void {
+    this.#closedMs = nowMs;
+    for (const [slot, book] of this.#books) {
+      if (this.#isOverflowing(book) || !book.close(nowMs)) continue;
+      this.#books.delete(slot);
+      this.#onlyBooks.delete(book.of);
+      this.#buckets.unpin(slot);
+    }
+    if (this.#retired.size === 0) return;
+    const used = new Set(Array.from(this.#books.values(), ({ of }) => of));
+    for (const [id, of] of this.#retired) if (!used.has(of)) this.#retired.delete(id);
+  }
+
+  /** Do sidecars report shares of an overflow bucket? Its book knows none of them. */
+  #isOverflowing(book: ShareBook): boolean {
+    return this.#sweptMs < (this.#overflowedMs.get(book) ?? Number.NEGATIVE_INFINITY) + IDLE_GOOD_MS;
+  }
+
+  #reportShare(
+    sidecar: string,
+    { books, dueBooks, overflowed }: Account,
+    report: ShareReport,
+    nowMs: number,
+  ): void {
+    const { of, bucket: number } = report;
+    const known = books.get(number);
+    const isOpen = known !== undefined && this.#books.get(known.free.slot) === known;
+    const book = isOpen ? known : of && this.#find(of.rule, toWholeCall(of.call), nowMs);
+    if (book === undefined) return;
+    if (report.isOver) books.delete(number);
+    else books.set(number, book);
+    // Many shares of one sidecar may meet in it.
+    if (this.#buckets.tables.keys.isOverflow(book.free.slot)) {
+      book.charge(report.refilled - report.refilledKnown + Math.max(0, -report.level), nowMs);
+      this.#overflowedMs.set(book, nowMs);
+      overflowed.push(toNoShare(report, book.free));
+      return;
+    }
+    this.#buckets.countUse(book.free.slot, book.report(sidecar, report, nowMs), nowMs);
+    if (of !== undefined) book.note(sidecar, toWholeCall(of.call), false);
+    dueBooks.add(book);
+  }
+
+  /** Until when a call that would be denied for long waits for units that are set aside for sidecars that are about to be heard. */
+  #releasedByMs({ of, free }: ShareBook, units: number, nowMs: number): number {
+    if (!of.limit.isSlow || free.level >= units || free.level + free.aside < units)
+      return Number.NEGATIVE_INFINITY;
+    // While all of the limit is set aside, no wait that could be announced is true.
+    if (of.unheardEqual === HALF) return nowMs + SWEEP_MS;
+    return Math.max(this.#cameBackMs + SLOW_RECALL_MS, this.#takeover.heardByMs);
+  }
+
+  #isUnknown(book: ShareBook, sidecar: string, nowMs: number): boolean {
+    const { of } = book;
+    if (nowMs >= this.#takeover.startedAtMs + UNHEARD_MS || !of.isNewAmongOld(sidecar)) return false;
+    // Under `Open` a sidecar that gives up waiting allows the call alone.
+    if (of.limit.isSlow || of.rule.shadow || of.rule.failureMode === 'Open' || !book.isLight(nowMs))
+      return false;
+    const knownMs = Math.max(this.#cameBackMs + SLOW_RECALL_MS, of.emptyAtMs + of.limit.fillMs);
+    return of.unheardEqual > 0 || nowMs < knownMs;
+  }
+
+  /** So many units may have been spent of any bucket of the limit, and nobody will say of which. */
+  #chargeAll(of: LimitBook, spent: number, nowMs: number): void {
+    const units = Math.floor(spent);
+    if (units === 0) return;
+    for (const slot of this.#buckets.keysOf(of.rule).keys()) {
+      if (this.#books.size < MANY_BOOKS || this.#books.has(slot) || of.rule.per.length === 0) {
+        this.#bookAt(of, slot, nowMs).charge(units, nowMs);
+        continue;
+      }
+      // Saved with the key's next call: to write all of them now would hold up every grant of the shard.
+      this.#buckets.tables.buckets.refill(slot, nowMs);
+      this.#buckets.tables.buckets.chargeMore(slot, units);
+    }
+    of.lose(units, nowMs);
+  }
+
+  #accountOf(sidecar: string): Account {
+    const account: Account = this.#accounts.get(sidecar) ?? {
+      books: new Map(),
+      oldLeases: new Set(),
+      dueBooks: new Set(),
+      dueLimits: new Set(),
+      closed: [],
+      unknown: [],
+      overflowed: [],
+    };
+    this.#accounts.set(sidecar, account);
+    return account;
+  }
+
+  #notify(sidecar: string): Account {
+    this.#sidecars.tell(sidecar);
+    return this.#accountOf(sidecar);
+  }
+
+  #notifyChanged(of: LimitBook): void {
+    for (const sidecar of of.takeChanged()) this.#notify(sidecar).dueLimits.add(of);
+  }
+
+  /** Those that are shared out, with the units that the call costs there. */
+  #booksOf(
+    { rules, call, cost }: AskingCall,
+    nowMs: number,
+  ): { readonly book: ShareBook; readonly units: number }[] {
+    return rules.flatMap((ruleId) => {
+      const book = this.#find(ruleId, call, nowMs);
+      return book === undefined
+        ? []
+        : { book, units: Math.min(cost[chargeAtOf(book.of.rule)] ?? 0, book.of.limit.burst) };
+    });
+  }
+
+  #find(ruleId: string, call: Call, nowMs: number): ShareBook | undefined {
+    const of = this.#limits?.get(ruleId);
+    return of && this.#bookAt(of, this.#buckets.tables.keys.slotOf(of.rule, call, nowMs), nowMs);
+  }
+
+  #bookAt(of: LimitBook, slot: Slot, nowMs: number): ShareBook {
+    const known = this.#books.get(slot);
+    if (known !== undefined) return known;
+    const weightOf = (id: string, namespace: string): number =>
+      this.#sidecars.weightOf(id, namespace, of.rule);
+    const book = new ShareBook(of, new FreeUnits(this.#buckets.tables, slot, of), weightOf, nowMs);
+    this.#buckets.pin(slot);
+    this.#books.set(slot, book);
+    if (of.rule.per.length === 0) this.#onlyBooks.set(of, book);
+    return book;
+  }
+}
+
+/** Each call asks. What the sidecar owed is paid. */
+function toNoShare(
+  { bucket, session, acked, seq, leasedTotal, level }: ShareReport,
+  free: FreeUnits,
+): ShareAnswer {
+  return {
+    ...{ bucket, session, number: acked + 1, asOf: seq, leasedTotal: leasedTotal + Math.max(0, -level) },
+    ...{ part: 0, share: 0, goodMs: IDLE_GOOD_MS, isCalm: false, deniedUnits: 0, denyMs: 0, turnMs: 0 },
+    ...{ periodEndMs: free.periodEndMs, elsewhere: Math.max(0, free.level) },
+  };
+}
+
+/** A sidecar that does not follow the policies must not live on a limit that is gone. */
+function toNoPart({ rule, session, acked }: EqualPartReport): EqualPartAnswer {
+  return { rule, session, number: acked + 1, part: 0, goodMs: IDLE_GOOD_MS, isCalm: false, silentMs: 0 };
+}

@@ -1,0 +1,46 @@
+// What an owner may know of a call.
+
+import type { Call } from '../../call/call.ts';
+import type { SharedCall } from './reserve-messages.ts';
+
+/** Keys are made of it. Arguments and paths stay with the sidecar. */
+export function toSharedCall({
+  kind,
+  toolNames,
+  pathTool,
+  isFromModel,
+  method,
+  path,
+  inputTokens,
+  maxOutputTokens,
+  args,
+  run,
+  subagent,
+  ...rest
+}: Call): SharedCall {
+  return rest;
+}
+
+/** What an owner was told of a call, as a call. Field by field: it is made several times for each ask, and spreading is slow. */
+export function toWholeCall(call: SharedCall): Call {
+  const { tenant, agent, agentListed, user, userVerified, session, tool, model, upstream, pod } = call;
+  return {
+    kind: 'HTTP',
+    tenant,
+    agent,
+    agentListed,
+    user,
+    userVerified,
+    session,
+    tool,
+    toolNames: [],
+    model,
+    upstream,
+    pod,
+    method: '',
+    path: '',
+    inputTokens: 0,
+    maxOutputTokens: 0,
+    args: undefined,
+  };
+}

@@ -1,0 +1,365 @@
+// The shares of one sidecar from the owner of one shard: which there are, what the owner must hear of them, and what persists across
+// restarts.
+
+import type { Slot } from '../../bucket/bucket-table.ts';
+import type { Call } from '../../call/call.ts';
+import type { CostVector } from '../../call/unit.ts';
+import { chargeAtOf, knownAtOf } from '../../chain/chain.ts';
+import type { DecideRequest } from '../../chain/decide-request.ts';
+import type { KeyTable } from '../../key/key-table.ts';
+import type { LimitRule } from '../../policy/plan.ts';
+import { type Ask, REPORT_BOUNDS, textLengthOf } from '../protocol/reserve-messages.ts';
+import type { BucketOfCall, ShareAnswers, ShareReport, ShareReports } from '../protocol/share-messages.ts';
+import { toSharedCall } from '../protocol/shared-call.ts';
+import { EqualPart, type KeptEqualPart } from './equal-part.ts';
+import { callFor, type KeptShare, type Self } from './kept-share.ts';
+import { Share, type ShareContext } from './share.ts';
+
+/** `tick` should be called this often. */
+export const TICK_MS = 50;
+
+/** A share that no call has used for so long is given up; much earlier where half of all places are taken. */
+const FORGET_MS = 86_400_000;
+const CROWDED_FORGET_MS = 120_000;
+/** The end of a share is said again after this time. */
+const REPEAT_MS = 1_000;
+const SWEEP_MS = 10_000;
+/** What a restart could do without is written so often at most. */
+const KEEP_MS = 500;
+
+/** What persists across restarts. */
+export type KeptShares = {
+  readonly equalParts: readonly KeptEqualPart[];
+  readonly shares: readonly KeptShare[];
+};
+
+/** What the holders of all shards have in common. */
+export type HolderTables = Pick<ShareContext, 'buckets' | 'standings'> & {
+  readonly keys: Pick<KeyTable, 'slotOf'>;
+  /** By slot. */
+  readonly shares: (Share | undefined)[];
+};
+
+/** A call, and its bucket under a rule. */
+type CallBucket = { readonly rule: LimitRule; readonly slot: Slot; readonly call: Call };
+
+/** Time is an argument: whole monotonic milliseconds. */
+export class ShareHolder {
+  readonly #tables: HolderTables;
+  readonly #context: ShareContext;
+  /** By rule. */
+  #limits = new Map<string, EqualPart>();
+  /** Those that are reported. */
+  #equalParts: readonly EqualPart[] = [];
+  /** By number. All of them fit one report. */
+  readonly #shares = new Map<number, Share>();
+  /** Those beyond, for keys that came while no owner answered. They are reported once, when they end. */
+  readonly #extra = new Set<Share>();
+  /** The last reports of shares, until the owner has them. */
+  readonly #closing = new Map<number, { readonly report: ShareReport; sentMs: number }>();
+  #lastNumber = 0;
+  #lastSession = 0;
+  #sweptMs = 0;
+  /** Of all that tells which buckets `#shares` are of. */
+  #textLength = 0;
+  #isReportDue = false;
+  #isOn = false;
+  /** The owner may be another one, which would not believe what is said of the last session. */
+  #isInDoubt = false;
+  #keep: ((kept: KeptShares) => void) | undefined;
+  #keptMs = Number.NEGATIVE_INFINITY;
+  /** What is kept has something that this sidecar has given up. */
+  #isStale = false;
+
+  constructor(tables: HolderTables) {
+    this.#tables = tables;
+    this.#context = {
+      buckets: tables.buckets,
+      standings: tables.standings,
+      nextSession: () => ++this.#lastSession,
+      persists: () => this.#keep !== undefined,
+      hurry: () => {
+        this.#isReportDue = true;
+      },
+      keepNow: (nowMs) => this.#write(nowMs),
+    };
+  }
+
+  /** Must a report be sent now? */
+  get isReportDue(): boolean {
+    return this.#isReportDue;
+  }
+
+  /** Does the owner know shares? Not before it was heard. */
+  get isOn(): boolean {
+    return this.#isOn;
+  }
+
+  /** These rates and budgets of the shard are active. */
+  apply(rules: readonly LimitRule[], nowMs: number): void {
+    const before = new Map(Array.from(this.#limits.values(), (equal) => [equal, equal.limit]));
+    for (const rule of rules) this.#limits.get(rule.id)?.reshape(rule);
+    this.#setLimits(
+      rules.map((rule) => this.#limits.get(rule.id) ?? new EqualPart(rule, this.#context.nextSession, nowMs)),
+    );
+    for (const share of this.#all) {
+      const { rule, limit } = share.equal;
+      const { burst, perMs } = before.get(share.equal) ?? limit;
+      if (!this.#limits.has(rule.id)) this.#close(share, nowMs);
+      else if (burst !== limit.burst || perMs !== limit.perMs) share.reshape(nowMs);
+    }
+  }
+
+  /** A new share of the bucket of this call; undefined where there can be none. `isAlone`: no owner answers. */
+  open({ rule, slot, call }: CallBucket, isAlone: boolean, nowMs: number): Share | undefined {
+    const equal = this.#limits.get(rule.id);
+    if (!this.#isOn || equal === undefined) return undefined;
+    const of = { rule: rule.id, call: toSharedCall(call) };
+    const hasRoom =
+      this.#shares.size < REPORT_BOUNDS.shares && this.#textLength + lengthOf(of) <= REPORT_BOUNDS.shareText;
+    const livesOnPart = equal.held.part > 0 && (isAlone || nowMs >= equal.held.goodUntilMs);
+    if (!hasRoom && !livesOnPart) {
+      equal.called(nowMs);
+      return undefined;
+    }
+    this.#lastNumber += 1;
+    const name = { number: this.#lastNumber, slot, of, isExtra: !hasRoom };
+    const share = new Share(this.#context, equal, name, nowMs);
+    this.#tables.shares[name.slot] = share;
+    if (hasRoom) {
+      this.#shares.set(name.number, share);
+      this.#textLength += lengthOf(of);
+    } else this.#extra.add(share);
+    return share;
+  }
+
+  /** No owner answers this call under this rule: from when on it is decided here; Infinity where it should not wait for that. */
+  hereAtMs(rule: LimitRule, { call, cost }: Pick<DecideRequest, 'call' | 'cost'>, nowMs: number): number {
+    if (!this.#limits.has(rule.id)) return Number.POSITIVE_INFINITY;
+    const slot = this.#tables.keys.slotOf(rule, call, nowMs);
+    const known = this.#tables.shares[slot];
+    const share = known ?? this.open({ rule, slot, call }, true, nowMs);
+    const units = unitsOf(rule, cost);
+    if (known === undefined) share?.count(units, nowMs);
+    return share?.hereAtMs(units, nowMs) ?? Number.POSITIVE_INFINITY;
+  }
+
+  /**
+   * Can news of a call that its owner granted wait for the next report? So it is where it took little of rates alone, and used what it
+   * had reserved; undefined = it did.
+   */
+  canWait({ rules, cost }: Pick<Ask, 'rules' | 'cost'>, used: CostVector | undefined): boolean {
+    return rules.every((id) => {
+      const equal = this.#limits.get(id);
+      if (equal === undefined || equal.limit.isBudget || equal.rule.unit === 'ComputeSeconds') return false;
+      const units = cost[chargeAtOf(equal.rule)] as number;
+      const isLittle = 10 * units <= equal.limit.burst && equal.limit.fillMs >= REPEAT_MS;
+      return isLittle && (used === undefined || used[equal.rule.unitIndex] === units);
+    });
+  }
+
+  /** To be called every TICK_MS. */
+  tick(nowMs: number): void {
+    if (!this.#isOn) return;
+    this.#lookForNews(nowMs);
+    if (nowMs >= this.#sweptMs + SWEEP_MS) this.#sweep(nowMs);
+    if (this.#keep === undefined || nowMs < this.#keptMs + KEEP_MS) return;
+    this.#keptMs = nowMs;
+    const mayKeep =
+      this.#equalParts.some((equal) => equal.mayKeep) ||
+      [...this.#shares.values()].some((share) => share.mayKeep(nowMs));
+    if (mayKeep || this.#mustKeep(nowMs)) this.#write(nowMs);
+  }
+
+  /** What the next report says. It must be sent now. */
+  takeReports(nowMs: number): ShareReports {
+    const shares: ShareReport[] = [];
+    for (const share of this.#shares.values())
+      if (share.isDue(true, nowMs)) shares.push(share.report(!this.#isInDoubt, nowMs));
+    const due = this.#isOn ? this.#equalParts.filter(({ held }) => held.isDue(true, nowMs)) : [];
+    const reports = {
+      equalParts: due.map((equal) => equal.report(nowMs)),
+      shares: [...this.#takeClosing(shares, nowMs), ...shares],
+    };
+    this.#isReportDue = false;
+    // An owner that hears of less gives the rest to others.
+    if (this.#keep !== undefined && this.#mustKeep(nowMs)) this.#write(nowMs);
+    return reports;
+  }
+
+  take({ equalParts, shares, closed }: ShareAnswers, nowMs: number): void {
+    for (const number of closed) this.#closing.delete(number);
+    for (const answer of shares) this.#shares.get(answer.bucket)?.take(answer, nowMs);
+    for (const answer of equalParts) {
+      const equal = this.#limits.get(answer.rule);
+      if (equal?.take(answer, nowMs)) this.#reconnect(equal, nowMs);
+    }
+    for (const { bucket } of shares) this.#forget(this.#shares.get(bucket), nowMs);
+    for (const equal of this.#equalParts) if (equal.isSettling && this.#isSettled(equal)) equal.settled();
+    this.#lookForNews(nowMs);
+  }
+
+  /** The way to the owner is new. Nothing is given back until it was heard: another owner would not know of it. */
+  doubt(): void {
+    this.#isInDoubt = true;
+  }
+
+  /** Another owner, or another session: it knows nothing of the shares here. */
+  adopt(): void {
+    for (const { held } of this.#equalParts) held.beginSession();
+    for (const share of this.#shares.values()) share.adopt();
+  }
+
+  /** An owner was heard. One that does not know shares gives all of the limit to those who ask, so nothing of it may be spent here. */
+  follow(spreads: boolean, nowMs: number): void {
+    this.#isInDoubt = false;
+    if (this.#isOn && !spreads) {
+      this.leave(nowMs);
+      this.#closing.clear();
+    }
+    this.#isOn = spreads;
+  }
+
+  /** Gives everything up: all that it holds goes back with the next report. */
+  leave(nowMs: number): void {
+    for (const share of this.#all) this.#close(share, nowMs);
+    this.#setLimits(
+      Array.from(this.#limits.values(), ({ rule }) => new EqualPart(rule, this.#context.nextSession, nowMs)),
+    );
+    this.#isOn = false;
+    this.#write(nowMs);
+  }
+
+  /** From now on `keep` is given all that the next start is to begin with. It must have written that when it returns. */
+  keepWith(keep: (kept: KeptShares) => void): void {
+    this.#keep = keep;
+  }
+
+  /** Takes over what an earlier process has kept. After `apply`, and before any call. */
+  resume({ equalParts, shares }: KeptShares, self: Self, nowMs: number): void {
+    this.#isOn ||= equalParts.length + shares.length > 0;
+    for (const kept of equalParts) this.#limits.get(kept.rule)?.resume(kept, nowMs);
+    for (const kept of shares) {
+      const rule = this.#limits.get(kept.bucket[0] ?? '')?.rule;
+      const call = rule && callFor(kept.bucket, rule, self);
+      if (rule === undefined || call === undefined) continue;
+      const slot = this.#tables.keys.slotOf(rule, call, nowMs);
+      if (this.#tables.shares[slot] === undefined)
+        this.open({ rule, slot, call }, false, nowMs)?.resume(kept, nowMs);
+    }
+  }
+
+  get #all(): readonly Share[] {
+    return [...this.#shares.values(), ...this.#extra];
+  }
+
+  #setLimits(limits: readonly EqualPart[]): void {
+    this.#isStale ||= this.#equalParts.some((equal) => !limits.includes(equal));
+    this.#limits = new Map(limits.map((equal) => [equal.rule.id, equal]));
+    this.#equalParts = limits.filter(({ limit }) => !limit.isBudget).slice(0, REPORT_BOUNDS.equalParts);
+  }
+
+  #lookForNews(nowMs: number): void {
+    if (!this.#isOn) return;
+    for (const { held } of this.#equalParts) {
+      held.expire(nowMs);
+      if (held.isDue(false, nowMs)) this.#isReportDue = true;
+    }
+    for (const share of this.#shares.values()) if (share.isDue(false, nowMs)) this.#isReportDue = true;
+    const [first] = this.#closing.values();
+    if (first !== undefined && nowMs >= first.sentMs + REPEAT_MS) this.#isReportDue = true;
+  }
+
+  /** Those that fit into a report beside these, once the owner has answered the last ones. */
+  #takeClosing(others: readonly ShareReport[], nowMs: number): readonly ShareReport[] {
+    const reports: ShareReport[] = [];
+    if (this.#closing.size === 0) return reports;
+    let length = others.reduce((sum, { of }) => sum + lengthOf(of), 0);
+    for (const closing of this.#closing.values()) {
+      length += lengthOf(closing.report.of);
+      const isFull =
+        others.length + reports.length >= REPORT_BOUNDS.shares || length > REPORT_BOUNDS.shareText;
+      if (isFull || (this.#isOn && nowMs < closing.sentMs + REPEAT_MS)) break;
+      closing.sentMs = nowMs;
+      reports.push(closing.report);
+    }
+    return reports;
+  }
+
+  #reconnect(equal: EqualPart, nowMs: number): void {
+    for (const share of this.#all) {
+      if (share.equal !== equal) continue;
+      share.reconnect(nowMs);
+      if (!share.name.isExtra) continue;
+      if (this.#isOpen(share.name.slot)) share.drain(nowMs);
+      else this.#close(share, nowMs);
+    }
+  }
+
+  /** In a long outage ever more keys come. */
+  #sweep(nowMs: number): void {
+    this.#sweptMs = nowMs;
+    for (const share of this.#extra) {
+      if (this.#isOpen(share.name.slot) || !share.isAsNew(nowMs)) continue;
+      this.#close(share, nowMs);
+      this.#closing.delete(share.name.number);
+    }
+  }
+
+  #isSettled(equal: EqualPart): boolean {
+    if (equal.held.acked === 0 || this.#closing.size > 0) return false;
+    return !this.#all.some((share) => share.equal === equal && share.isUnsettled);
+  }
+
+  /** Only right after an answer: without an owner nobody would take it back. */
+  #forget(share: Share | undefined, nowMs: number): void {
+    if (share === undefined) return;
+    const isCrowded =
+      2 * this.#shares.size > REPORT_BOUNDS.shares || 2 * this.#textLength > REPORT_BOUNDS.shareText;
+    // Its owner forgets no key of which a sidecar has a share.
+    const isBrief = isCrowded || share.equal.rule.idleMs !== undefined;
+    const isOld = nowMs - share.calledAtMs >= (isBrief ? CROWDED_FORGET_MS : FORGET_MS);
+    if (isOld && !this.#isOpen(share.name.slot)) this.#close(share, nowMs);
+  }
+
+  /** A call that is open may yet cost more. */
+  #isOpen(slot: Slot): boolean {
+    return this.#tables.buckets.isOpen(slot);
+  }
+
+  #close(share: Share, nowMs: number): void {
+    const { number, slot, of } = share.name;
+    this.#closing.set(number, { report: share.close(nowMs), sentMs: Number.NEGATIVE_INFINITY });
+    this.#tables.shares[slot] = undefined;
+    if (this.#extra.delete(share)) return;
+    this.#shares.delete(number);
+    this.#textLength -= lengthOf(of);
+    this.#isStale = true;
+  }
+
+  #mustKeep(nowMs: number): boolean {
+    if (this.#isStale || this.#equalParts.some((equal) => equal.mustKeep)) return true;
+    return [...this.#shares.values()].some((share) => share.mustKeep(nowMs));
+  }
+
+  #write(nowMs: number): void {
+    this.#isStale = false;
+    this.#keep?.({
+      equalParts: this.#equalParts.flatMap((equal) => equal.keep() ?? []),
+      shares: [...this.#shares.values()].flatMap((share) => share.keep(nowMs) ?? []),
+    });
+  }
+}
+
+/** What a call needs of a share. */
+export function unitsOf(rule: LimitRule, cost: DecideRequest['cost']): number {
+  const charged = cost[chargeAtOf(rule)] as number;
+  // The engine charges no more than the whole bucket, unless the call is too large for good.
+  return charged <= rule.shape.capacity
+    ? charged
+    : Math.max(rule.shape.capacity, cost[knownAtOf(rule)] as number);
+}
+
+function lengthOf(of: BucketOfCall | undefined): number {
+  return of === undefined ? 0 : textLengthOf({ rules: [of.rule], call: of.call });
+}

@@ -1,0 +1,82 @@
+// The shares that this sidecar has of limits: whether a call may be decided here, or must be asked for.
+
+import type { Slot } from '../../bucket/bucket-table.ts';
+import type { DecideRequest } from '../../chain/decide-request.ts';
+import type { LimitRule } from '../../policy/plan.ts';
+import { shardOf } from '../protocol/shard.ts';
+import { isSpreadable } from '../protocol/shared-limit.ts';
+import type { Share } from './share.ts';
+import { type HolderTables, ShareHolder } from './share-holder.ts';
+
+/** Of all shards. Time is whole monotonic milliseconds. */
+export class SidecarShares {
+  readonly #tables: HolderTables;
+  readonly #holders = new Map<number, ShareHolder>();
+  /** By active rule that spreads out. */
+  readonly #byRule = new Map<LimitRule, ShareHolder>();
+  /** Of the buckets of a call that ends. */
+  readonly #levels: number[] = [];
+
+  constructor(tables: Omit<HolderTables, 'shares'>) {
+    this.#tables = { ...tables, shares: [] };
+  }
+
+  /** What the owner of this shard leases. */
+  of(shard: number): ShareHolder {
+    const holder = this.#holders.get(shard) ?? new ShareHolder(this.#tables);
+    this.#holders.set(shard, holder);
+    return holder;
+  }
+
+  /** Other rules are active. */
+  apply(rules: readonly LimitRule[], nowMs: number): void {
+    const spread = rules.filter((rule) => rule.shared && isSpreadable(rule));
+    this.#byRule.clear();
+    for (const rule of spread) this.#byRule.set(rule, this.of(shardOf(rule)));
+    for (const holder of this.#holders.values())
+      holder.apply(
+        spread.filter((rule) => this.#byRule.get(rule) === holder),
+        nowMs,
+      );
+  }
+
+  /** The share of the bucket that a call has under a rule, begun if need be; undefined where there can be none. */
+  find(rule: LimitRule, slot: Slot, call: DecideRequest['call'], nowMs: number): Share | undefined {
+    return this.#tables.shares[slot] ?? this.#byRule.get(rule)?.open({ rule, slot, call }, false, nowMs);
+  }
+
+  /** See `Share.takeOver`. */
+  takeOver(slot: Slot, nowMs: number): void {
+    this.#tables.shares[slot]?.takeOver(nowMs);
+  }
+
+  /** A call with these buckets is about to be settled. */
+  beforeSettling(slots: Int32Array, nowMs: number): void {
+    for (let at = 0; at < slots.length; at++)
+      this.#levels[at] = this.#tables.shares[slots[at] as Slot]?.levelAt(nowMs) ?? 0;
+  }
+
+  /** It is settled, and was allowed at `sinceMs`: what it gave back to its shares goes on to their owners. */
+  afterSettling(slots: Int32Array, sinceMs: number, nowMs: number): void {
+    for (let at = 0; at < slots.length; at++) {
+      const share = this.#tables.shares[slots[at] as Slot];
+      const unused = (share?.levelAt(nowMs) ?? 0) - (this.#levels[at] as number);
+      if (unused > 0) share?.refund(unused, sinceMs);
+    }
+  }
+
+  /** Looks at these buckets as if this process had all that is left of them. */
+  lookAtAll<T>(slots: Iterable<Slot>, look: () => T): T {
+    const { buckets, standings } = this.#tables;
+    const shares = [...slots].filter((slot) => buckets.isBorrowed(slot));
+    for (const slot of shares) buckets.chargeMore(slot, -standings.elsewhereOf(slot));
+    const seen = look();
+    for (const slot of shares) buckets.chargeMore(slot, standings.elsewhereOf(slot));
+    return seen;
+  }
+
+  /** Does this process have a share of the bucket, or want one? */
+  isWatched(slot: Slot): boolean {
+    return this.#tables.shares[slot] !== undefined;
+  }
+}

@@ -1,0 +1,87 @@
+// The four fields by which a policy forbids tools, in one form.
+
+import { ACTION_SETS, type Action, isNameOf } from '../action/actions.ts';
+import { ARGUMENT_READERS } from '../action/argument-actions.ts';
+import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
+import { coversTool, matchesTool } from './agent-tools.ts';
+import type { ToolRule } from './plan.ts';
+import type { RestrictedCall } from './policy.ts';
+import { type Condition, compileWhen, readsAttribute, readWhen } from './when/when.ts';
+
+/** Forbids the calls that it covers and for which its condition holds. */
+export type Restriction = {
+  readonly rule: ToolRule;
+  /** Completes "does not allow". */
+  readonly what: string;
+  /** Looks at `kind`, `tool`, `pathTool`, `toolNames` and `isFromModel` alone. */
+  covers(call: Call): boolean;
+  /** Left out: all that it covers. */
+  readonly condition?: Condition;
+  /** Its condition looks at the arguments. */
+  readonly readsArgs?: boolean;
+  /** Which of several rules it is, and what that says of a call which it forbids. Never a text of the call. */
+  readonly toCause?: (call: Call) => string;
+};
+
+/** All that one policy forbids. */
+export function restrictionsOf(rule: ToolRule): Restriction[] {
+  const covers = (call: Call): boolean =>
+    coversTool(rule.restricted, rule.agentTools, call) || isUnlisted(rule, call);
+  return [
+    { rule, what: 'this tool', covers },
+    ...rule.restrictedActions.flatMap((action) => restrictAction(rule, action)),
+    ...rule.restrictedCalls.map((restricted, at) => restrictCall(rule, restricted, at)),
+  ];
+}
+
+function isUnlisted({ allowed, agentTools }: ToolRule, call: Call): boolean {
+  if (allowed === undefined || call.toolNames.length === 0) return false;
+  if (call.isFromModel === true && agentTools === 'Named') return false;
+  return !matchesTool(allowed, ownNamesOf(call));
+}
+
+/** Without the later segments of a path, which must not allow the tool before them. */
+function ownNamesOf({ kind, tool, toolNames, pathTool }: Call): readonly string[] {
+  if (pathTool !== undefined) return [...toolNames.slice(0, 2), pathTool];
+  return kind === 'Tool' ? toolNames : [tool];
+}
+
+function restrictAction(rule: ToolRule, action: Action): Restriction[] {
+  const { what } = ACTION_SETS[action];
+  const byArguments = ARGUMENT_READERS.filter(({ actions }) => actions.includes(action)).map(
+    (reader): Restriction => ({
+      rule,
+      what,
+      readsArgs: true,
+      covers: ({ toolNames }) => matchesTool(reader.tools, toolNames),
+      condition: ({ args = UNREADABLE_ARGS }) =>
+        args === UNREADABLE_ARGS || reader.actionsOf(args).includes(action),
+    }),
+  );
+  const covers = ({ toolNames }: Call): boolean => toolNames.some((name) => isNameOf(action, name));
+  return [{ rule, what, covers }, ...byArguments];
+}
+
+function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall, at: number): Restriction {
+  const readsArgs = readsAttribute(when, 'args');
+  const name = `restrictedCalls[${at}]`;
+  // What cannot be evaluated holds, and so does its opposite. That may be too long or too deep to be valid.
+  const opposite = `!(${when}\n)`;
+  const isInDoubt = readWhen(opposite).kind === 'valid' ? toCondition(opposite) : undefined;
+  return {
+    rule,
+    readsArgs,
+    what: readsArgs ? 'this tool with these arguments' : 'this call of the tool',
+    covers: (call) => coversTool(tools, rule.agentTools, call),
+    condition: toCondition(when),
+    toCause: (call) =>
+      isInDoubt === undefined ? name : `${name} ${isInDoubt(call) ? 'cannot be evaluated' : 'is true'}`,
+  };
+}
+
+/** Holds also where a call has no arguments to look at. */
+export function toCondition(when: string): Condition {
+  const holds = compileWhen(when);
+  // Else has() would allow whatever is sent where it is not read, as in a query.
+  return (call) => holds(call.args === undefined ? { ...call, args: UNREADABLE_ARGS } : call);
+}

@@ -1,0 +1,34 @@
+// What `budget.resetAfterIdle` must not say, and where it is missing.
+
+import { type Finding, invalid, type Path } from '../finding.ts';
+import type { Policy } from '../policy.ts';
+import { parseDuration } from '../value/duration.ts';
+
+const LEAST_IDLE_MS = 60_000;
+export const MOST_IDLE_MS = 744 * 3_600_000;
+
+/** The findings of this field in a budget as written; `path` is where the budget stands. */
+export function checkIdle(
+  { resetAfterIdle, period }: Readonly<Record<string, unknown>>,
+  path: Path,
+): Finding[] {
+  if (resetAfterIdle === undefined) return [];
+  const at = [...path, 'resetAfterIdle'];
+  if (typeof period === 'string' && period !== 'Total')
+    return [invalid(at, 'goes only with period Total, for other periods end by themselves: remove it')];
+  const idleMs = typeof resetAfterIdle === 'string' ? parseDuration(resetAfterIdle) : undefined;
+  const isWithin = idleMs === undefined || (idleMs >= LEAST_IDLE_MS && idleMs <= MOST_IDLE_MS);
+  return isWithin ? [] : [invalid(at, 'must be from 1m to 744h: to never forget a key remove it')];
+}
+
+/** One sentence for each budget that would keep every session for good. */
+export function warnAboutSessionBudgets({ limits }: Policy): string[] {
+  return limits.flatMap(({ per, bound }, position) => {
+    const isForGood =
+      bound.kind === 'budget' && bound.calendar.period === 'Total' && bound.idleMs === undefined;
+    const cause = 'never forgets a session, so new ones end up sharing one bucket';
+    return isForGood && per.includes('session')
+      ? [`spec.limits[${position}].budget ${cause}: add resetAfterIdle, such as 24h`]
+      : [];
+  });
+}

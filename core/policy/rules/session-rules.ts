@@ -1,0 +1,63 @@
+// Rules of a limit on sessions: it counts who is active, not what they do, so little goes with it. And those of `spec.sessions`.
+
+import { type Finding, invalid, isMap, listOf, mapOf, type Path } from '../finding.ts';
+import { parseAmount } from '../value/amount.ts';
+import { parseDuration } from '../value/duration.ts';
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** The most sessions that one limit counts: it remembers each of them. */
+const MOST_SESSIONS = 10_000;
+
+/** Findings of a limit with unit Sessions as written. */
+export function checkSessions(limit: Fields, path: Path): Finding[] {
+  return [
+    ...checkBound(limit, path),
+    ...listOf(limit.rates).flatMap((rate, at) => checkRate(mapOf(rate), [...path, 'rates', at])),
+    ...listOf(limit.per).flatMap((part, at) =>
+      part === 'session'
+        ? [
+            invalid(
+              [...path, 'per', at],
+              'must not be session with unit Sessions, or each bucket has one: remove it',
+            ),
+          ]
+        : [],
+    ),
+    ...(limit.reserve === undefined
+      ? []
+      : [invalid([...path, 'reserve'], 'has no effect with unit Sessions: remove it')]),
+  ];
+}
+
+function checkBound(limit: Fields, path: Path): Finding[] {
+  if (limit.budget !== undefined) {
+    const message =
+      'does not go with unit Sessions, which are not spent: give rates, such as {limit: 20, window: 10m}';
+    return [invalid([...path, 'budget'], message)];
+  }
+  if (listOf(limit.rates).length < 2) return [];
+  return [invalid([...path, 'rates', 1], 'is one too many for unit Sessions: write a limit for each window')];
+}
+
+function checkRate(rate: Fields, path: Path): Finding[] {
+  const findings = (['burst', 'strict'] as const)
+    .filter((field) => rate[field] !== undefined && rate[field] !== false)
+    .map((field) => invalid([...path, field], 'has no effect with unit Sessions, which is exact: remove it'));
+  const limit = parseAmount('Sessions', rate.limit);
+  if (limit.kind === 'amount' && limit.steps > MOST_SESSIONS) {
+    findings.push(invalid([...path, 'limit'], `must be at most ${MOST_SESSIONS} with unit Sessions`));
+  }
+  return findings;
+}
+
+/** Findings of `spec.sessions` as written. */
+export function checkSessionBounds(sessions: unknown): Finding[] {
+  if (!isMap(sessions)) return [];
+  const path = ['spec', 'sessions'];
+  if (Object.keys(sessions).length === 0)
+    return [invalid(path, 'bounds nothing: give maxSubagentDepth or maxAge')];
+  const ageMs = typeof sessions.maxAge === 'string' ? parseDuration(sessions.maxAge) : undefined;
+  const isInRange = ageMs === undefined || (ageMs >= 1_000 && ageMs <= 744 * 3_600_000);
+  return isInRange ? [] : [invalid([...path, 'maxAge'], 'must be from 1s to 744h')];
+}

@@ -1,0 +1,41 @@
+// Rules on the expressions of a policy: each is one, and together they cost little.
+
+import { type Finding, invalid, listOf, type Path, valueAt } from '../finding.ts';
+import { readWhen } from '../when/when.ts';
+
+/** Parts that all expressions of a policy may have together (bench/when.ts measures the dearest that are accepted). */
+export const MAX_POLICY_PARTS = 360;
+
+/** Findings for all expressions of a `spec` as written. */
+export function checkWhens(spec: Readonly<Record<string, unknown>>): Finding[] {
+  const findings: Finding[] = [];
+  let total = 0;
+  let largest: { parts: number; path: Path } = { parts: 0, path: [] };
+  for (const path of pathsOf(spec)) {
+    const source = valueAt({ spec }, path);
+    if (typeof source !== 'string') continue;
+    const read = readWhen(source);
+    if (read.kind === 'invalid') {
+      const finding = invalid(path, read.message);
+      findings.push(
+        read.wasValid ? { ...finding, meanwhile: 'until then it holds for every call' } : finding,
+      );
+      continue;
+    }
+    total += read.parts;
+    if (read.parts > largest.parts) largest = { parts: read.parts, path };
+  }
+  if (total <= MAX_POLICY_PARTS) return findings;
+  const message =
+    `is too long: the expressions of a policy may have ${MAX_POLICY_PARTS} parts together, where a macro counts once for ` +
+    `each element, and these have ${total}, this one ${largest.parts}: write fewer or simpler macros`;
+  return [...findings, invalid(largest.path, message)];
+}
+
+function pathsOf({ limits, restrictedCalls, requireApproval }: Readonly<Record<string, unknown>>): Path[] {
+  return [
+    ...listOf(limits).map((_, at) => ['spec', 'limits', at, 'match', 'when']),
+    ...listOf(restrictedCalls).map((_, at) => ['spec', 'restrictedCalls', at, 'when']),
+    ...listOf(requireApproval).map((_, at) => ['spec', 'requireApproval', at, 'when']),
+  ];
+}

@@ -1,0 +1,83 @@
+// Users and sessions are named by the caller. A limit that counts each of them apart bounds one of them, and the agent
+// only where another limit bounds the same calls of all of them together.
+
+import { CALL_KINDS, type CallKind } from '../../call/call.ts';
+import { METERED_UNITS, type Unit } from '../../call/unit.ts';
+import type { Limit, Policy } from '../policy.ts';
+import { matchesGlob } from '../value/glob.ts';
+
+/** One sentence for each limit that an agent can have N times over by naming N users or sessions. */
+export function warnAboutPartitions({ limits }: Policy): string[] {
+  return limits.flatMap((limit, position) => {
+    const part = limit.per.find(isCallers);
+    if (part === undefined || allowsNothing(limit)) return [];
+    const isBounded = kindsOf(limit).every((kind) => limits.some((other) => bounds(other, limit, kind)));
+    if (isBounded) return [];
+    return [
+      `spec.limits[${position}].per counts each ${part} apart, and no limit here bounds the same ${limit.unit} of all ` +
+        `of them together: an agent that names N of them can spend N times this limit; add a limit with the same ` +
+        `unit and match whose per has neither user nor session`,
+    ];
+  });
+}
+
+function isCallers(part: Limit['per'][number]): part is 'user' | 'session' {
+  return part === 'user' || part === 'session';
+}
+
+/** Does `limit` hold for all calls of this kind that `other` counts, whoever makes them? */
+function bounds(limit: Limit, other: Limit, kind: CallKind): boolean {
+  return (
+    !limit.per.some(isCallers) &&
+    (limit.mode === 'Enforce' || other.mode === 'Shadow') &&
+    boundsUnit(limit.unit, other.unit) &&
+    limit.argument === other.argument &&
+    kindsOf(limit).includes(kind) &&
+    (limit.match.when === undefined || limit.match.when === other.match.when) &&
+    coversAll(limit.match.tools?.map(lower), other.match.tools?.map(lower)) &&
+    coversAll(limit.match.models, other.match.models) &&
+    coversAll(limit.match.upstreams, other.match.upstreams)
+  );
+}
+
+/** Whoever bounds all tokens or all dollars bounds each sort of token; a bound on requests bounds the tool calls in them. */
+function boundsUnit(unit: Unit, other: Unit): boolean {
+  if (unit === other) return true;
+  if (unit === 'TotalTokens') return other === 'InputTokens' || other === 'OutputTokens';
+  if (unit === 'USD') return METERED_UNITS.has(other);
+  return unit === 'Requests' && other === 'ToolCalls';
+}
+
+/** The kinds of call that a limit counts anything of: only model calls have models and tokens, and they name no tool. */
+function kindsOf({ match, unit }: Limit): readonly CallKind[] {
+  return (match.kinds ?? CALL_KINDS).filter((kind) =>
+    kind === 'LLM' ? match.tools === undefined : !METERED_UNITS.has(unit) && match.models === undefined,
+  );
+}
+
+/** Does every name that matches one of `others` match one of `globs`? Undefined matches all. May say no where it does. */
+function coversAll(globs: readonly string[] | undefined, others: readonly string[] | undefined): boolean {
+  if (globs === undefined) return true;
+  return others?.every((other) => globs.some((glob) => covers(glob, other))) ?? false;
+}
+
+/** What a `*` of `other` stands for must be taken by a `*` of `glob`, for which a `?` would be too little. */
+function covers(glob: string, other: string): boolean {
+  return glob === other || (!glob.includes('?') && matchesGlob(glob, other));
+}
+
+function lower(text: string): string {
+  return text.toLowerCase();
+}
+
+/** N times nothing is nothing. */
+function allowsNothing({ bound }: Limit): boolean {
+  switch (bound.kind) {
+    case 'max':
+      return bound.max === 0;
+    case 'budget':
+      return bound.limit === 0;
+    case 'rates':
+      return bound.rates.some(({ limit }) => limit === 0);
+  }
+}

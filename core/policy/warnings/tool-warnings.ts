@@ -1,0 +1,116 @@
+// Rules on tools that hold for less than they seem to.
+
+import { countsAgentTools, matchesAgentTools, namesTool, speaksOfTools } from '../agent-tools.ts';
+import type { Limit, Policy } from '../policy.ts';
+import { readsAttribute } from '../when/when.ts';
+import { warnAboutToolGlobs } from './glob-warnings.ts';
+
+/** Says what to do about tools that are not covered. */
+export const TOOLS_PAGE = 'docs/tools.md#which-tools-are-covered';
+
+/** One sentence for each rule that leaves out tools inside the agent, or does nothing. */
+export function warnAboutTools(policy: Policy): string[] {
+  return [
+    ...warnAboutToolGlobs(policy),
+    ...(policy.agentTools === undefined ? warnAboutAllTools(policy) : []),
+    ...policy.limits.flatMap((limit, at) => {
+      const cause = whyBlind(limit, policy);
+      return cause === undefined
+        ? []
+        : [`spec.limits[${at}] does not hold for tools inside the agent: ${cause}`];
+    }),
+    ...(policy.agentTools === 'Named' ? [] : warnAboutUpstreamLimits(policy)),
+    ...warnAboutIdleFields(policy),
+  ];
+}
+
+/** The restrictions and limits that apply to nothing where all tools are inside the agent. */
+export function fieldsForToolServers(policy: Policy): string[] {
+  const { restrictedTools, restrictedCalls, allowedTools, limits, agentTools = 'Named' } = policy;
+  const namesNone = (globs: readonly string[]): boolean =>
+    agentTools === 'Named' && globs.length > 0 && !globs.some(namesTool);
+  return [
+    ...(namesNone(restrictedTools) ? ['spec.restrictedTools'] : []),
+    ...restrictedCalls.flatMap(({ tools }, at) => (namesNone(tools) ? [`spec.restrictedCalls[${at}]`] : [])),
+    ...(policy.requireApproval ?? []).flatMap(({ tools }, at) =>
+      namesNone(tools) ? [`spec.requireApproval[${at}]`] : [],
+    ),
+    ...(agentTools === 'Named' && allowedTools !== undefined ? ['spec.allowedTools'] : []),
+    ...limits.flatMap((limit, at) =>
+      isForToolsAlone(limit) && !countsAgentTools(limit, agentTools) ? [`spec.limits[${at}]`] : [],
+    ),
+  ];
+}
+
+/** One with `per: [tool]`, or with kinds beside Tool, counts other calls too. */
+function isForToolsAlone({ unit, match: { kinds, ...match } }: Limit): boolean {
+  return kinds?.every((kind) => kind === 'Tool') === true || speaksOfTools({ unit, per: [], match });
+}
+
+/** What `governAgentTools: All` would change. */
+function warnAboutAllTools(policy: Policy): string[] {
+  const { restrictedTools, restrictedCalls, requireApproval = [], allowedTools, limits } = policy;
+  const leavesOut = (field: string, change: string): string[] => [
+    `spec.${field} leaves out tools inside the agent, such as Bash and Read: with governAgentTools: All it would ${change} ` +
+      '(governAgentTools: Named keeps it as it is)',
+  ];
+  const allowsAll = allowedTools === undefined || allowedTools.includes('*');
+  return [
+    ...(restrictedTools.every(namesTool) ? [] : leavesOut('restrictedTools', 'deny them')),
+    ...restrictedCalls.flatMap(({ tools }, at) =>
+      tools.every(namesTool) ? [] : leavesOut(`restrictedCalls[${at}]`, 'deny their calls too'),
+    ),
+    ...requireApproval.flatMap(({ tools }, at) =>
+      tools.every(namesTool) ? [] : leavesOut(`requireApproval[${at}]`, 'ask about their calls too'),
+    ),
+    ...(allowsAll ? [] : leavesOut('allowedTools', 'deny those that it does not list')),
+    ...limits.flatMap((limit, at) =>
+      countsAgentTools(limit, 'All') && !limit.match.tools?.every(namesTool) && !limit.match.upstreams
+        ? leavesOut(`limits[${at}]`, 'count them')
+        : [],
+    ),
+  ];
+}
+
+/** Undefined unless it seems to hold for tools inside the agent, and does not. */
+function whyBlind(limit: Limit, { agentTools }: Policy): string | undefined {
+  const { unit, match } = limit;
+  if (match.upstreams !== undefined) return undefined;
+  if (['ComputeSeconds', 'Concurrency', 'Sessions'].includes(unit))
+    return matchesAgentTools(limit, agentTools ?? 'Named')
+      ? `${unit} cannot see them (where tool servers are meant, name them in match.upstreams)`
+      : undefined;
+  const { when, kinds } = match;
+  if (unit !== 'Requests' || when === undefined || kinds !== undefined || agentTools === 'Named')
+    return undefined;
+  return !speaksOfTools(limit) && (readsAttribute(when, 'tool') || readsAttribute(when, 'args'))
+    ? 'name them in match.tools, beside match.when (governAgentTools: Named keeps it as it is)'
+    : undefined;
+}
+
+/** The upstream of a call inside the agent is that of its model. Which upstreams serve models is not known here. */
+function warnAboutUpstreamLimits({ limits }: Policy): string[] {
+  return limits.flatMap((limit, at) =>
+    countsAgentTools(limit, 'Named') && limit.match.upstreams?.includes('*') === false
+      ? [
+          `spec.limits[${at}] counts tools inside the agent only where match.upstreams names the upstream of their model: ` +
+            'leave it out to count them everywhere (governAgentTools: Named keeps it as it is)',
+        ]
+      : [],
+  );
+}
+
+function warnAboutIdleFields(policy: Policy): string[] {
+  const { restrictedTools, restrictedActions, allowedTools, agentTools } = policy;
+  const deniesTools =
+    restrictedTools.length + restrictedActions.length > 0 ||
+    (allowedTools !== undefined && agentTools === 'All');
+  return [
+    ...(policy.hideRestrictedTools && !deniesTools
+      ? ['spec.hideRestrictedTools applies to nothing: this policy denies no tool of a model by its name']
+      : []),
+    ...(policy.mode === 'Shadow' && policy.longRunning.length > 0
+      ? ['spec.longRunning applies to nothing in mode Shadow']
+      : []),
+  ];
+}

@@ -1,0 +1,37 @@
+// What is valid but probably not what the author meant.
+
+import { warnAboutTargets } from '../adapting-limits.ts';
+import type { Policy, Rate } from '../policy.ts';
+import { warnAboutSessionBudgets } from '../rules/idle-rules.ts';
+import { warnAboutPartitions } from './partition-warnings.ts';
+import { TOOLS_PAGE, warnAboutTools } from './tool-warnings.ts';
+
+/** One sentence for each doubt about a valid policy. */
+export function findWarnings(policy: Policy): string[] {
+  const aboutTools = warnAboutTools(policy).map((sentence) => `${sentence}; see ${TOOLS_PAGE}`);
+  return [
+    ...warnAboutBursts(policy),
+    ...warnAboutPartitions(policy),
+    ...warnAboutTargets(policy),
+    ...warnAboutSessionBudgets(policy),
+    ...aboutTools,
+  ];
+}
+
+function warnAboutBursts({ limits }: Policy): string[] {
+  return limits.flatMap(({ bound }, position) => {
+    if (bound.kind !== 'rates') return [];
+    return bound.rates.flatMap((rate, rateAt) => {
+      if (!isShort(rate)) return [];
+      const path = `spec.limits[${position}].rates[${rateAt}].burst`;
+      return [
+        `${path} is less than half a second of the rate: the limit will be served by borrowing; raise burst`,
+      ];
+    });
+  });
+}
+
+/** Holds less than what the rate gives back in half a second. */
+function isShort({ limit, windowMs, burst }: Rate): boolean {
+  return burst * windowMs < limit * 500;
+}

@@ -1,0 +1,38 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { actionsOfLine } from '../../../core/action/shell-actions.ts';
+import { readShellLine } from '../../../core/action/shell-line.ts';
+
+const PIECES = [
+  ...' \t\r\n;&|()<>\'"`\\#$={}',
+  '$(',
+  '<<',
+  ...['<<-', '$((', '[[ a =~ ', 'case a in ', ';;', 'trap '],
+  'E',
+  'rm',
+  'sh -c ',
+  'eval ',
+  'sudo ',
+  'find -exec ',
+];
+const text = fc.string({
+  unit: fc.oneof(fc.constantFrom(...PIECES), fc.string({ maxLength: 2 })),
+  size: 'medium',
+});
+
+describe('a line of a shell', () => {
+  it('shows its first command whatever follows', () => {
+    fc.assert(fc.property(text, (rest) => actionsOfLine(`rm a;${rest}`).includes('DeleteFiles')));
+  });
+
+  it.each([
+    ['single', (word: string) => `'${word.replaceAll("'", "'\\''")}'`],
+    ['double', (word: string) => `"${word.replaceAll(/["$`\\]/g, '\\$&')}"`],
+  ])('gives back every word in %s quotes, and no command from it', (_name, quote) => {
+    fc.assert(
+      fc.property(fc.array(text, { minLength: 1 }), (words) => {
+        expect(readShellLine(words.map(quote).join(' '))).toEqual([{ words, inputs: [] }]);
+      }),
+    );
+  });
+});

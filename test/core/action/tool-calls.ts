@@ -1,0 +1,60 @@
+// Calls of tools in the ways in which they come, and policies for them.
+
+import type { Call } from '../../../core/call/call.ts';
+import { createToolCost } from '../../../core/call/cost.ts';
+import { namesOfTool } from '../../../core/call/tool-name.ts';
+import type { DecideRequest } from '../../../core/chain/decide-request.ts';
+import { Decider } from '../../../core/decide/decider.ts';
+import { parsePolicy } from '../../../core/policy/parse.ts';
+import { type PolicySet, planPolicySet } from '../../../core/policy/plan.ts';
+import type { Policy } from '../../../core/policy/policy.ts';
+import { withSpec } from '../policy/policies.ts';
+import { createCall } from '../sample-rules.ts';
+
+export const BOUNDS = { maxBuckets: 100, maxKeysPerAgent: 100, maxChains: 100 };
+
+/** A call that reaches the sidecar. */
+export function arriving(name: string, args: Call['args'] = {}): Call {
+  const toolNames = namesOfTool(name);
+  return createCall({
+    kind: 'Tool',
+    tool: toolNames[0] ?? name,
+    toolNames,
+    args,
+    upstream: 'mail',
+    model: 'unknown',
+  });
+}
+
+/** A call in the answer of a model. */
+export function fromModel(name: string, args: Call['args'] = {}): Call {
+  return { ...arriving(name, args), isFromModel: true, upstream: 'openai', model: 'm' };
+}
+
+export function requestOf(call: Call): DecideRequest {
+  const cost = createToolCost({ learnedMs: 0, strictMs: 0 });
+  return { call, cost, metering: 'complete', maxHoldMs: 0, callerHash: () => 0 };
+}
+
+/** The policy with this `spec` alone. */
+export function policyWith(spec: object): Policy {
+  const parsed = parsePolicy(withSpec({ limits: undefined, ...spec }));
+  if (parsed.kind === 'invalid') throw new Error(JSON.stringify(parsed.problems));
+  return parsed.policy;
+}
+
+export function planOf(...specs: readonly object[]): PolicySet {
+  return planPolicySet(specs.map(policyWith), { labels: {}, namespaceLabels: {} }, 1);
+}
+
+export function deciderOf(...specs: readonly object[]): Decider {
+  const decider = new Decider(BOUNDS);
+  decider.apply(planOf(...specs), 0);
+  return decider;
+}
+
+/** Tells of one call after the other whether these policies allow it. */
+export function allowsUnder(...specs: readonly object[]): (call: Call) => boolean {
+  const decider = deciderOf(...specs);
+  return (call) => decider.decide(requestOf(call), 0).kind === 'admit';
+}

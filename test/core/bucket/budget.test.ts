@@ -1,0 +1,153 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { BucketTable } from '../../../core/bucket/bucket-table.ts';
+import { MAX_CLOSED } from '../../../core/bucket/budget-periods.ts';
+import { BudgetWorld, HOUR_MS, shapeOf } from './budget-world.ts';
+
+type Step = (world: BudgetWorld) => void;
+
+const steps: fc.Arbitrary<Step> = fc.oneof(
+  {
+    weight: 6,
+    arbitrary: fc.nat(12).map(
+      (amount): Step =>
+        (world) =>
+          world.reserve(amount),
+    ),
+  },
+  {
+    weight: 6,
+    arbitrary: fc.tuple(fc.nat(20), fc.nat(25)).map(
+      ([at, used]): Step =>
+        (world) =>
+          world.settle(at, used),
+    ),
+  },
+  {
+    weight: 2,
+    arbitrary: fc.tuple(fc.nat(20), fc.nat(8)).map(
+      ([at, more]): Step =>
+        (world) =>
+          world.useMore(at, more),
+    ),
+  },
+  {
+    weight: 2,
+    arbitrary: fc.integer({ min: 1, max: 3 }).map(
+      (hours): Step =>
+        (world) => {
+          if (world.canPass(hours)) world.passHours(hours);
+        },
+    ),
+  },
+  {
+    weight: 1,
+    arbitrary: fc.integer({ min: 1, max: 30 }).map(
+      (limit): Step =>
+        (world) =>
+          world.setLimit(limit),
+    ),
+  },
+);
+
+describe('a budget', () => {
+  it('holds what its dumb twin says, whatever ends when', () => {
+    fc.assert(
+      fc.property(fc.integer({ min: 1, max: 30 }), fc.array(steps, { maxLength: 60 }), (limit, list) => {
+        const world = new BudgetWorld(limit);
+        for (const step of list) {
+          step(world);
+          expect(world.level).toBe(world.dumbLevel);
+        }
+      }),
+      { numRuns: 3_000 },
+    );
+  });
+
+  it('begins anew with its period, and gets nothing back before', () => {
+    const world = new BudgetWorld(10);
+    world.reserve(10);
+    world.tellTime(HOUR_MS - 1);
+    expect(world.level).toBe(0);
+    world.passHours(1);
+    expect(world.level).toBe(10);
+  });
+
+  it('does not come back with a clock that goes back', () => {
+    const world = new BudgetWorld(10);
+    world.passHours(1);
+    world.reserve(10);
+    world.tellTime(30 * 60_000);
+    expect(world.level).toBe(0);
+    world.tellTime(HOUR_MS + 1);
+    expect(world.level).toBe(0);
+    world.tellTime(2 * HOUR_MS);
+    expect(world.level).toBe(10);
+  });
+
+  it('is not given what a call of an earlier period did not use', () => {
+    const world = new BudgetWorld(10);
+    world.reserve(8);
+    world.passHours(1);
+    world.reserve(3);
+    world.settle(0, 0);
+    expect(world.level).toBe(7);
+  });
+
+  it('carries over what a call of an earlier period used beyond the limit, less what comes back of it', () => {
+    const world = new BudgetWorld(10);
+    world.reserve(10);
+    world.reserve(6);
+    world.passHours(1);
+    expect(world.level).toBe(4);
+    world.settle(0, 7);
+    expect(world.level).toBe(7);
+    world.settle(0, 16);
+    expect(world.level).toBe(-3);
+  });
+
+  it('is paid by every period that passes, and never more than a period can pay', () => {
+    const world = new BudgetWorld(10);
+    world.reserve(35);
+    world.passHours(3);
+    expect(world.level).toBe(5);
+  });
+
+  it('lowered below what was used carries no debt over: it was allowed', () => {
+    const world = new BudgetWorld(10);
+    world.reserve(9);
+    world.setLimit(4);
+    expect(world.level).toBe(-5);
+    world.passHours(1);
+    expect(world.level).toBe(4);
+  });
+
+  it('forgets a call that is older than the periods it keeps in favour of the limit', () => {
+    const world = new BudgetWorld(10);
+    world.reserve(10);
+    for (let hour = 0; hour <= MAX_CLOSED; hour++) world.passHours(1);
+    world.reserve(1);
+    world.settle(0, 13);
+    expect(world.level).toBe(6);
+  });
+
+  it('is waited for to the end of its period, and of as many as a debt needs', () => {
+    const world = new BudgetWorld(10);
+    world.reserve(10);
+    world.table.tellTime(0, 20 * 60_000);
+    expect(world.table.waitMs(world.slot, 1, 0)).toBe(40 * 60_000);
+    expect(world.table.waitMs(world.slot, 1, 60_000)).toBe(39 * 60_000);
+    world.reserve(15);
+    expect(world.table.waitMs(world.slot, 5, 0)).toBe(100 * 60_000);
+    expect(world.table.waitMs(world.slot, 6, 0)).toBe(160 * 60_000);
+    expect(world.table.waitMs(world.slot, 11, 0)).toBe(Number.POSITIVE_INFINITY);
+  });
+
+  it('in total is waited for in vain', () => {
+    const table = new BucketTable();
+    const slot = table.allocate(shapeOf(3, { period: 'Total', timeZone: 'UTC' }), 3, 0);
+    table.charge(slot, 3);
+    expect(table.waitMs(slot, 1, 0)).toBe(Number.POSITIVE_INFINITY);
+    expect(table.nextTurnWallMs).toBe(Number.POSITIVE_INFINITY);
+  });
+});

@@ -1,0 +1,129 @@
+// The dumb twin of a bucket: it remembers everything that ever happened to it and works out its level from the whole
+// past, in whole numerators of 1 / window, each time it is asked. A call that has ended counts as if its actual cost had
+// been charged when it was admitted; what it used beyond its reservation counts from the moment that was charged, and of
+// several such charges the last are the first to be given back.
+//
+// New numbers leave what is used as it is. Where they alone would bring debt, that is forgiven instead: nothing that was charged
+// before comes back then, and a limit that is raised later gives so much less, until a full bucket has earned it.
+
+import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
+
+type Happening =
+  | { readonly kind: 'charge'; readonly atMs: number; readonly charge: DumbCharge }
+  | {
+      readonly kind: 'reshape';
+      readonly atMs: number;
+      readonly shape: BucketShape;
+      /** Units that are not used any more; below 0 for what was forgiven and is taken back. */
+      readonly forgiven: number;
+    };
+
+/** One charge of a dumb bucket. */
+type DumbCharge = { charged: number; isFinal: boolean };
+
+/** One reservation of a dumb bucket: what it charged when it was made, then what its use exceeded that by. */
+export type DumbCall = { readonly reserved: number; readonly charges: DumbCharge[] };
+
+/** A bucket that starts with `level` of its capacity. */
+export class DumbBucket {
+  readonly #first: BucketShape;
+  readonly #level: number;
+  readonly #startMs: number;
+  readonly #past: Happening[] = [];
+  #shape: BucketShape;
+  /** Not paid off yet, as a numerator over the window. */
+  #forgiven = 0n;
+  #passedMs: number;
+
+  constructor(shape: BucketShape, level: number, startMs: number) {
+    this.#first = shape;
+    this.#level = Math.min(level, shape.capacity);
+    this.#startMs = startMs;
+    this.#shape = shape;
+    this.#passedMs = startMs;
+  }
+
+  /** Time has passed: what a full bucket earns and cannot hold pays off what was forgiven. */
+  pass(nowMs: number): void {
+    const { capacity, limit, windowMs } = this.#shape;
+    const room = BigInt(capacity) * BigInt(windowMs) - this.numerator(this.#passedMs);
+    const surplus = BigInt(limit) * BigInt(nowMs - this.#passedMs) - room;
+    if (surplus > 0n) this.#forgiven = surplus < this.#forgiven ? this.#forgiven - surplus : 0n;
+    this.#passedMs = nowMs;
+  }
+
+  charge(amount: number, atMs: number): DumbCall {
+    return { reserved: amount, charges: [this.#charge(amount, atMs)] };
+  }
+
+  /** The call has used this much so far: what it was not charged for yet is charged now. */
+  topUp({ charges }: DumbCall, used: number, atMs: number): void {
+    const more = used - sum(charges);
+    if (more > 0) charges.push(this.#charge(more, atMs));
+  }
+
+  /** The call used this much: less than it was charged is refunded as if it had never been charged, more is charged now. */
+  settle(call: DumbCall, used: number, atMs: number): void {
+    this.topUp(call, used, atMs);
+    let left = used;
+    for (const charge of call.charges) {
+      if (!charge.isFinal) charge.charged = Math.min(charge.charged, left);
+      left = Math.max(0, left - charge.charged);
+    }
+  }
+
+  #charge(amount: number, atMs: number): DumbCharge {
+    const charge = { charged: amount, isFinal: false };
+    this.#past.push({ kind: 'charge', atMs, charge });
+    return charge;
+  }
+
+  reshape(shape: BucketShape, atMs: number): void {
+    const window = BigInt(shape.windowMs);
+    const level = this.level(atMs);
+    const more = shape.capacity - this.#shape.capacity;
+    const owed = Number((this.#forgiven + window - 1n) / window);
+    const forgiven = more > 0 ? -Math.min(owed, more) : Math.max(0, Math.min(-more, -(level + more)));
+    this.#past.push({ kind: 'reshape', atMs, shape, forgiven });
+    this.#shape = shape;
+    this.#forgiven += BigInt(forgiven) * window;
+    if (this.#forgiven < 0n) this.#forgiven = 0n;
+    if (forgiven > 0) for (const each of this.#past) if (each.kind === 'charge') each.charge.isFinal = true;
+  }
+
+  /** The exact level as a numerator over the window. */
+  numerator(nowMs: number): bigint {
+    let { capacity, limit, windowMs } = this.#first;
+    const window = BigInt(windowMs);
+    let used = BigInt(capacity - this.#level) * window;
+    let atMs = this.#startMs;
+    const earnUntil = (untilMs: number): void => {
+      if (untilMs <= atMs) return;
+      const left = used - BigInt(limit) * BigInt(untilMs - atMs);
+      used = left > 0n ? left : 0n;
+      atMs = untilMs;
+    };
+    for (const happening of this.#past) {
+      earnUntil(happening.atMs);
+      if (happening.kind === 'charge') used += BigInt(happening.charge.charged) * window;
+      else {
+        ({ capacity, limit } = happening.shape);
+        used -= BigInt(happening.forgiven) * window;
+      }
+    }
+    earnUntil(nowMs);
+    return BigInt(capacity) * window - used;
+  }
+
+  /** Whole units left, rounded down. */
+  level(nowMs: number): number {
+    const window = BigInt(this.#first.windowMs);
+    const numerator = this.numerator(nowMs);
+    const floor = numerator / window;
+    return Number(numerator < 0n && floor * window !== numerator ? floor - 1n : floor);
+  }
+}
+
+function sum(charges: readonly DumbCharge[]): number {
+  return charges.reduce((total, { charged }) => total + charged, 0);
+}

@@ -1,0 +1,178 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { BucketTable } from '../../../core/bucket/bucket-table.ts';
+import { chargeMarked } from './marked-charge.ts';
+
+const WINDOW_MS = 50;
+
+type Charge = { readonly atMs: number; readonly mark: number; units: number };
+
+/** The dumb twin: it remembers every charge for ever and counts those of the last window. */
+class DumbLog {
+  readonly charges: Charge[] = [];
+
+  used(nowMs: number): number {
+    const live = this.charges.filter(({ atMs }) => atMs + WINDOW_MS > nowMs);
+    return live.reduce((total, { units }) => total + units, 0);
+  }
+}
+
+type Step =
+  | { readonly kind: 'wait'; readonly elapsedMs: number }
+  | { readonly kind: 'charge' | 'resize'; readonly units: number }
+  | { readonly kind: 'close'; readonly which: number; readonly used: number };
+
+const anyStep: fc.Arbitrary<Step> = fc.oneof(
+  {
+    weight: 3,
+    arbitrary: fc.record({
+      kind: fc.constant('wait' as const),
+      elapsedMs: fc.oneof(fc.nat({ max: 6 }), fc.nat({ max: 30 })),
+    }),
+  },
+  {
+    weight: 4,
+    arbitrary: fc.record({ kind: fc.constant('charge' as const), units: fc.constantFrom(0, 1, 1, 2) }),
+  },
+  {
+    weight: 3,
+    arbitrary: fc.record({
+      kind: fc.constant('close' as const),
+      which: fc.nat(),
+      used: fc.constantFrom(0, 0, 1, 2, 3),
+    }),
+  },
+  {
+    weight: 1,
+    arbitrary: fc.record({ kind: fc.constant('resize' as const), units: fc.integer({ min: 1, max: 9 }) }),
+  },
+);
+
+/** A logged bucket and its twin. */
+class Pair {
+  readonly table = new BucketTable();
+  readonly twin = new DumbLog();
+  readonly slot: number;
+  readonly #open: Charge[] = [];
+  capacity = 5;
+  nowMs = 0;
+
+  constructor() {
+    this.slot = this.table.allocate(this.#shape(), this.capacity, 0);
+  }
+
+  do(step: Step): void {
+    if (step.kind === 'wait') this.nowMs += step.elapsedMs;
+    this.table.refill(this.slot, this.nowMs);
+    if (step.kind === 'charge') this.#charge(step.units);
+    if (step.kind === 'close') this.#close(step.which, step.used);
+    if (step.kind === 'resize') {
+      this.capacity = step.units;
+      this.table.reshape(this.slot, this.#shape(), this.nowMs);
+    }
+  }
+
+  get level(): number {
+    return this.table.levelOf(this.slot);
+  }
+
+  #shape() {
+    return { capacity: this.capacity, limit: this.capacity, windowMs: WINDOW_MS, side: 'Log' } as const;
+  }
+
+  #charge(units: number): void {
+    const charge = { atMs: this.nowMs, mark: chargeMarked(this.table, this.slot, units), units };
+    this.twin.charges.push(charge);
+    this.#open.push(charge);
+  }
+
+  /** What was used beyond the reservation is charged when that is known. */
+  #close(which: number, used: number): void {
+    const [one] = this.#open.splice(which % Math.max(1, this.#open.length), 1);
+    if (one === undefined) return;
+    this.table.close(this.slot, one.mark, one.units, used);
+    if (used > one.units) this.twin.charges.push({ atMs: this.nowMs, mark: -1, units: used - one.units });
+    one.units = Math.min(one.units, used);
+  }
+}
+
+const play = (steps: readonly Step[], check: (pair: Pair) => void): void => {
+  const pair = new Pair();
+  for (const step of steps) {
+    pair.do(step);
+    check(pair);
+  }
+};
+
+describe('a logged bucket', () => {
+  const anySteps = fc.array(anyStep, { minLength: 30, maxLength: 80 });
+
+  it('has used what was charged in the last window, whatever was given back since and whenever it is asked', () => {
+    fc.assert(
+      fc.property(anySteps, (steps) => {
+        play(steps, ({ level, capacity, twin, nowMs }) => expect(level).toBe(capacity - twin.used(nowMs)));
+      }),
+      { numRuns: 600 },
+    );
+  });
+
+  it('announces the least wait that is enough: one millisecond less is not', () => {
+    fc.assert(
+      fc.property(anySteps, fc.integer({ min: 1, max: 9 }), (steps, most) => {
+        play(steps, ({ table, slot, capacity, twin, nowMs }) => {
+          const amount = Math.min(most, capacity);
+          const waitMs = table.waitMs(slot, amount, nowMs);
+          expect(capacity - twin.used(nowMs + waitMs)).toBeGreaterThanOrEqual(amount);
+          if (waitMs > 0) expect(capacity - twin.used(nowMs + waitMs - 1)).toBeLessThan(amount);
+        });
+      }),
+      { numRuns: 300 },
+    );
+  });
+
+  it('never holds more than its size', () => {
+    const table = new BucketTable();
+    const slot = table.allocate({ capacity: 2, limit: 2, windowMs: WINDOW_MS, side: 'Log' }, 2, 0);
+    expect(table.waitMs(slot, 3, 0)).toBe(Number.POSITIVE_INFINITY);
+  });
+
+  it('that starts with less than its size holds the rest a window later', () => {
+    const table = new BucketTable();
+    const slot = table.allocate({ capacity: 5, limit: 5, windowMs: WINDOW_MS, side: 'Log' }, 2, 7);
+    expect(table.waitMs(slot, 5, 7)).toBe(WINDOW_MS);
+    expect(table.isForgettable(slot, 7 + WINDOW_MS - 1)).toBe(false);
+    expect(table.isForgettable(slot, 7 + WINDOW_MS)).toBe(true);
+  });
+});
+
+describe('a bucket whose limit becomes strict, or is so no more,', () => {
+  const even = { capacity: 10, limit: 10, windowMs: WINDOW_MS };
+
+  it('keeps what is used', () => {
+    const table = new BucketTable();
+    const slot = table.allocate(even, 10, 0);
+    chargeMarked(table, slot, 6);
+    table.reshape(slot, { ...even, side: 'Log' }, 25);
+    expect(table.levelOf(slot)).toBe(9);
+    expect(table.waitMs(slot, 10, 25)).toBe(WINDOW_MS);
+    table.reshape(slot, even, 50);
+    expect(table.levelOf(slot)).toBe(9);
+    table.refill(slot, 55);
+    expect(table.levelOf(slot)).toBe(10);
+  });
+
+  it('gives nothing back for calls from before', () => {
+    const table = new BucketTable();
+    const slot = table.allocate(even, 10, 0);
+    const before = chargeMarked(table, slot, 10);
+    table.reshape(slot, { ...even, side: 'Log' }, 0);
+    const logged = chargeMarked(table, slot, 0);
+    table.refill(slot, 1);
+    table.close(slot, before, 10, 0);
+    expect(table.levelOf(slot)).toBe(0);
+    table.reshape(slot, even, 1);
+    table.close(slot, logged, 0, 0);
+    expect(table.levelOf(slot)).toBe(0);
+    expect(table.isForgettable(slot, 1 + WINDOW_MS)).toBe(true);
+  });
+});

@@ -1,0 +1,140 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import { Decider } from '../../../core/decide/decider.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { BOUNDS, budgetOf, Disk, HOUR_MS, ruleOf } from '../decide/crashing-process.ts';
+import { allowedOf } from '../lease/meter.ts';
+import { SharedWorld } from '../lease/shared-world.ts';
+import { costOf, createCall } from '../sample-rules.ts';
+
+const FOR_GOOD = ruleOf('total', { ...budgetOf(100), calendar: { period: 'Total', timeZone: 'UTC' } });
+const RULE: LimitRule = { ...FOR_GOOD, idleMs: HOUR_MS };
+const LATEST_MS = (HOUR_MS * 17) / 16;
+
+let decider: Decider;
+let disk: Disk;
+let nowMs: number;
+let wallMs: number;
+
+beforeEach(() => {
+  disk = new Disk();
+  wallMs = 7 * HOUR_MS;
+  start();
+});
+
+/** As after a crash. */
+function start(rule = RULE): void {
+  nowMs = 0;
+  decider = new Decider(BOUNDS, { saved: disk.records });
+  decider.tellTime(nowMs, wallMs);
+  decider.apply({ revision: 1, rules: [rule], tools: [] }, nowMs);
+}
+
+function save(): void {
+  const due = decider.dueUse(nowMs);
+  if (due !== undefined && disk.save(due)) decider.useSaved(due);
+}
+
+/** With a sweep after a second, and one at the end. */
+function pass(ms: number): void {
+  for (const step of [1_000, ms - 1_000]) {
+    nowMs += step;
+    wallMs += step;
+    decider.tellTime(nowMs, wallMs);
+    decider.sweep(nowMs);
+    save();
+  }
+}
+
+function spend(tokens: number, user = 'ada'): boolean {
+  const request = { call: createCall({ user }), cost: costOf({ TotalTokens: tokens }), maxHoldMs: 0 };
+  const decision = decider.decide({ ...request, metering: 'complete', callerHash: () => 0 }, nowMs);
+  if (decision.kind === 'admit') decider.settle(decision.reservation, undefined, nowMs);
+  save();
+  return decision.kind === 'admit';
+}
+
+describe('a key under resetAfterIdle', () => {
+  it('leaves table and disk, so that ever new keys each have a budget of their own', () => {
+    for (let round = 0; round < 5; round++) {
+      expect(['a', 'b', 'c'].map((user) => spend(100, user + round))).toEqual([true, true, true]);
+      pass(LATEST_MS);
+      expect([decider.counts.keys.claimed, decider.counts.overflow.claimed, disk.records]).toEqual([
+        0,
+        0,
+        [],
+      ]);
+    }
+  });
+
+  it('is kept by calls that are denied, also across crashes', () => {
+    spend(100);
+    for (let round = 0; round < 5; round++) {
+      wallMs += HOUR_MS - 1;
+      start();
+      expect(spend(1)).toBe(false);
+    }
+  });
+
+  it('starts at 0 with its first call after a pause in which nothing ran', () => {
+    spend(100);
+    wallMs += LATEST_MS;
+    start();
+    expect([spend(100), spend(1)]).toEqual([true, false]);
+  });
+
+  it('is kept where its last call came before the process knew that its machine had slept', () => {
+    wallMs += 9 * HOUR_MS;
+    spend(100);
+    pass(HOUR_MS - 1);
+    expect(spend(1)).toBe(false);
+  });
+
+  it.each([
+    ['added', FOR_GOOD, RULE],
+    ['changed', { ...RULE, idleMs: 60_000 }, RULE],
+  ])('has all of its time from when the field is %s', (_, before, after) => {
+    start(before);
+    spend(100);
+    wallMs += 9 * HOUR_MS;
+    start(after);
+    pass(HOUR_MS);
+    expect(disk.records).toHaveLength(1);
+    pass(HOUR_MS / 8);
+    expect(disk.records).toEqual([]);
+  });
+
+  it('is kept for good once the field is removed', () => {
+    spend(100);
+    start(FOR_GOOD);
+    pass(9 * HOUR_MS);
+    expect([spend(1), disk.records[0]?.idleEnd]).toEqual([false, undefined]);
+  });
+});
+
+describe('under a control plane such a key', () => {
+  const rule = { ...RULE, failureMode: 'Closed', idleMs: 60_000 } as const;
+  const tryAll = (world: SharedWorld): number => {
+    world.call(0, { user: 'ada', units: 100 });
+    return allowedOf(world.run(5_000)).length;
+  };
+
+  it('is forgotten by its sidecar and its owner', () => {
+    const world = new SharedWorld({ seed: 1, rule, sidecars: 1 });
+    world.run(1_000);
+    expect([tryAll(world), tryAll(world)]).toEqual([1, 0]);
+    world.run(240_000);
+    expect([tryAll(world), tryAll(world)]).toEqual([1, 0]);
+  });
+
+  it('is kept by a new owner while a sidecar is missing that may spend its share', () => {
+    const world = new SharedWorld({ seed: 1, rule, sidecars: 2 });
+    world.run(1_000);
+    world.call(1, { user: 'ada' });
+    world.run(2_000);
+    world.cutOff(1);
+    world.killOwner();
+    world.startOwner();
+    world.run(240_000);
+    expect(tryAll(world)).toBe(0);
+  });
+});

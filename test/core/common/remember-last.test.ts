@@ -1,0 +1,19 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { rememberLast } from '../../../core/common/remember-last.ts';
+
+it('a remembered function answers as the function does, and runs only when an argument has changed', () => {
+  const argumentLists = fc.array(fc.array(fc.constantFrom('a', 'b', undefined), { maxLength: 2 }));
+  fc.assert(
+    fc.property(argumentLists, (lists) => {
+      let runs = 0;
+      const remembered = rememberLast((...given: unknown[]) => {
+        runs += 1;
+        return JSON.stringify(given);
+      });
+      const expected = lists.map((given) => JSON.stringify(given));
+      expect(lists.map((given) => remembered(...given))).toEqual(expected);
+      expect(runs).toBe(expected.filter((text, at) => text !== expected[at - 1]).length);
+    }),
+  );
+});

@@ -1,0 +1,99 @@
+import { expect, it } from 'vitest';
+import { type Call, UNREADABLE_ARGS } from '../../../core/call/call.ts';
+import { createToolCost } from '../../../core/call/cost.ts';
+import { readSummand } from '../../../core/decide/argument-sum.ts';
+import { Decider } from '../../../core/decide/decider.ts';
+import type { Decision } from '../../../core/decide/decision.ts';
+import { actualOf, UNSENT } from '../../../core/decide/settlement.ts';
+import { createCall } from '../sample-rules.ts';
+import { admittedOf } from './obedient-callers.ts';
+import { BOUNDS, planned } from './planned-sessions.ts';
+
+const sum = (argument: string, bound: string): string =>
+  `{name: ${argument}, match: {tools: [refund]}, unit: ArgumentSum, argument: ${argument}, ${bound}}`;
+const total = (limit: number): string => `budget: {limit: ${limit}, period: Total}`;
+
+function start(...limits: string[]) {
+  const decider = new Decider(BOUNDS);
+  const apply = (...given: string[]): void => decider.apply(planned(`{limits: [${given}]}`), 0);
+  apply(...limits);
+  const refund = (args: Call['args']): Decision => {
+    const call = createCall({ kind: 'Tool', tool: 'refund', toolNames: ['refund'], args });
+    const cost = createToolCost({ learnedMs: 0, strictMs: 0 });
+    return decider.decide({ call, cost, metering: 'complete', maxHoldMs: 9_000, callerHash: () => 0 }, 0);
+  };
+  return { decider, apply, refund };
+}
+
+const outcomeOf = (decision: Decision): string =>
+  decision.kind === 'refuse'
+    ? `${decision.refusal.reason} ${decision.refusal.violations[0]?.limit}`
+    : decision.kind;
+
+it.each([
+  [12.5, 12_500_000],
+  ['12.50', 12_500_000],
+  [0, 0],
+  [1.005, 1_005_000],
+  ['0.0000010', 1],
+  ['1.0000001', 1_000_001],
+  [1e-9, 1],
+  [1e20, 1e15 + 1],
+  [1e300, 1e15 + 1],
+])('reads %o as %d millionths', (total, millionths) => {
+  expect(readSummand({ order: { total } }, 'order.total')).toBe(millionths);
+});
+
+it('reads nothing that a server could take for another amount', () => {
+  const values = [-1, -1e-9, '-1', '', ' 1', '1e3', '0x10', '1,000', true, null, [1], {}, Number.NaN];
+  const others = [undefined, UNREADABLE_ARGS, { Amount: 1 }, { amount: 1, AMOUNT: 900 }];
+  for (const args of [...values.map((amount) => ({ amount })), ...others])
+    expect(readSummand(args, 'amount'), JSON.stringify(args)).toBeUndefined();
+  expect(readSummand({ a: [1] }, 'a.length')).toBeUndefined();
+});
+
+it('adds decimals exactly, and does not wait for open calls, which give nothing back', () => {
+  const { refund } = start(sum('amount', 'budget: {limit: "0.3", period: Total}'));
+  expect([0.1, 0.2, 0.000001, 0, 0.31].map((amount) => outcomeOf(refund({ amount })))).toEqual([
+    ...['admit', 'admit', 'BUDGET_EXHAUSTED amount', 'admit', 'REQUEST_EXCEEDS_LIMIT amount'],
+  ]);
+});
+
+it('sums two arguments of one call apart, and charges neither where one does not fit', () => {
+  const { refund } = start(sum('amount', total(100)), sum('items', total(3)));
+  const calls = [
+    [10, 2],
+    [90, 2],
+    [90, 1],
+    [1, 0],
+    [0, undefined],
+  ];
+  expect(calls.map(([amount, items]) => outcomeOf(refund({ amount, items })))).toEqual([
+    ...['admit', 'BUDGET_EXHAUSTED items', 'admit', 'BUDGET_EXHAUSTED amount', 'ARGUMENT_NOT_SUMMED items'],
+  ]);
+});
+
+it('keeps what a call added that was sent, however it went, and gives back that of one that was not', () => {
+  const { decider, refund } = start(sum('amount', total(10)));
+  decider.settle(admittedOf(refund({ amount: 10 })).reservation, UNSENT, 0);
+  decider.settle(admittedOf(refund({ amount: 6 })).reservation, actualOf({ kind: 'failed' }), 0);
+  decider.topUp(admittedOf(refund({ amount: 0 })).reservation, actualOf({ kind: 'counted' }), 0);
+  expect([4.000001, 4].map((amount) => refund({ amount }).kind)).toEqual(['refuse', 'admit']);
+});
+
+it('holds a call until a rate has room for its argument, also where limits change meanwhile', () => {
+  const rate = sum('amount', 'rates: [{limit: 100, window: 10s}]');
+  const { decider, apply, refund } = start(rate);
+  refund({ amount: 100 });
+  expect(outcomeOf(refund({ amount: 90 }))).toBe('SUM_RATE_EXCEEDED amount');
+  expect(refund({ amount: 10, items: 1 }).kind).toBe('hold');
+  apply(sum('items', total(1)), rate);
+  expect(decider.wake(999)).toEqual([]);
+  expect(decider.wake(1_000).map(({ decision }) => decision.kind)).toEqual(['admit']);
+});
+
+it('in Shadow only says what it would deny', () => {
+  const { refund } = start(sum('amount', `mode: Shadow, ${total(5)}`));
+  const reasons = [{ amount: 5 }, { amount: 1 }, {}].map((args) => admittedOf(refund(args)).shadow?.reason);
+  expect(reasons).toEqual([undefined, 'BUDGET_EXHAUSTED', 'ARGUMENT_NOT_SUMMED']);
+});

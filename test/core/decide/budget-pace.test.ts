@@ -1,0 +1,221 @@
+// A budget with a pace: at any time no more is used than its head start and the part of its period that is over.
+
+import { describe, expect, it } from 'vitest';
+import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
+import { TYPICAL } from '../../../core/call/cost.ts';
+import { UNIT_INDEX } from '../../../core/call/unit.ts';
+import type { DecideRequest } from '../../../core/chain/decide-request.ts';
+import type { Calendar } from '../../../core/common/calendar.ts';
+import { Decider } from '../../../core/decide/decider.ts';
+import type { Decision } from '../../../core/decide/decision.ts';
+import { toMessage } from '../../../core/denial/message.ts';
+import { bucketOfCall } from '../../../core/extra/budget-name.ts';
+import type { UseRecord } from '../../../core/key/durable-use.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { createChoices } from '../../../scripts/corpus/random.ts';
+import { budgetAct } from '../extra/acts.ts';
+import { allowedOf } from '../lease/meter.ts';
+import { SharedWorld } from '../lease/shared-world.ts';
+import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';
+
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
+const HOURLY: Calendar = { period: 'Hour', timeZone: 'UTC' };
+
+/** 6,000 an hour, 600 of them at once: 100 come due each minute. */
+function pacedOf(given: Partial<LimitRule> = {}, calendar = HOURLY): LimitRule {
+  const shape = { capacity: 6_000, limit: 6_000, windowMs: BUDGET_WINDOW_MS, calendar };
+  return createRule({ unit: 'OutputTokens', shape, headStartPercent: 10, ...given });
+}
+
+/** One process. Its wall clock is `startMs` at its time 0. */
+class Process {
+  readonly decider: Decider;
+  nowMs = 0;
+  readonly #startMs: number;
+
+  constructor(rule: LimitRule, startMs = 0, saved: readonly UseRecord[] = []) {
+    this.#startMs = startMs;
+    this.decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 }, { saved });
+    this.pass(0);
+    this.decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
+  }
+
+  pass(ms: number): void {
+    this.nowMs += ms;
+    this.decider.tellTime(this.nowMs, this.#startMs + this.nowMs);
+  }
+
+  open(tokens: number, given: Partial<DecideRequest> = {}): Decision {
+    const cost = costOf({ OutputTokens: tokens });
+    const request = { call: createCall(), cost, maxHoldMs: MINUTE_MS, callerHash: () => 0 };
+    return this.decider.decide({ ...request, metering: 'complete', ...given }, this.nowMs);
+  }
+
+  /** True if it is allowed; it ends at once. */
+  spend(tokens: number, used = tokens): boolean {
+    const decision = this.open(tokens);
+    if (decision.kind !== 'admit') return false;
+    return this.decider.settle(decision.reservation, amounts({ OutputTokens: used }), this.nowMs);
+  }
+
+  refusalOf(tokens: number, given: Partial<DecideRequest> = {}) {
+    const decision = this.open(tokens, given);
+    if (decision.kind !== 'refuse') throw new Error(`the call was not refused: ${decision.kind}`);
+    return decision.refusal;
+  }
+}
+
+describe('a budget with a pace', () => {
+  it('allows its head start at once, and tells the next call when it is due and why', () => {
+    const process = new Process(pacedOf());
+    expect(process.spend(600)).toBe(true);
+    const refusal = process.refusalOf(50);
+    expect(refusal).toMatchObject({ class: 'THROTTLED', reason: 'PACE_EXCEEDED', waitMs: 30_000 });
+    expect(toMessage(refusal)).toContain('left 0, requested 50. That is the pace of the limit');
+  });
+
+  it('keeps what was not spent for later in the period, and not for the next one', () => {
+    const process = new Process(pacedOf());
+    process.pass(30 * MINUTE_MS);
+    expect([process.spend(3_601), process.spend(3_600)]).toEqual([false, true]);
+    process.pass(30 * MINUTE_MS);
+    expect([process.spend(601), process.spend(600)]).toEqual([false, true]);
+  });
+
+  it('is used up only when all of it is, and then the wait is for the pace of the next period', () => {
+    const process = new Process(pacedOf());
+    process.pass(59 * MINUTE_MS);
+    expect(process.spend(6_000)).toBe(true);
+    expect(process.refusalOf(700)).toMatchObject({ reason: 'BUDGET_EXHAUSTED', waitMs: 2 * MINUTE_MS });
+  });
+
+  it('is not used up while open calls may give back enough', () => {
+    const process = new Process(pacedOf({ reserve: 'Strict' }));
+    const unknown = (tokens: number) => ({ cost: costOf({ OutputTokens: tokens }, {}) });
+    process.spend(100);
+    expect(process.open(500, unknown(500)).kind).toBe('admit');
+    expect(process.refusalOf(5_500)).toMatchObject({ reason: 'PACE_EXCEEDED', waitMs: 50 * MINUTE_MS });
+  });
+
+  it('has an extra amount due at once, and takes it for no debt when it is spent', () => {
+    const rule = pacedOf();
+    const process = new Process(rule);
+    process.spend(600);
+    process.decider.budgets.change(
+      budgetAct(bucketOfCall(rule, createCall()), { kind: 'add', units: 3_000 }),
+      0,
+    );
+    expect(process.spend(3_000)).toBe(true);
+    process.pass(59 * MINUTE_MS);
+    expect(process.spend(5_400)).toBe(true);
+    expect(process.refusalOf(600).waitMs).toBe(MINUTE_MS);
+  });
+
+  it.each([1, 2, 3])('tells waits that are true to the millisecond, with debts too: seed %i', (seed) => {
+    const { between } = createChoices(seed);
+    const process = new Process(pacedOf({ headStartPercent: between(1, 99) }), between(0, HOUR_MS));
+    let waits = 0;
+    for (let i = 0; i < 300; i++) {
+      const tokens = between(1, i % 5 === 0 ? 6_000 : 500);
+      if (process.spend(tokens, between(0, i % 7 === 0 ? 15_000 : tokens))) continue;
+      process.pass(process.refusalOf(tokens).waitMs - 1);
+      expect(process.spend(tokens)).toBe(false);
+      process.pass(1);
+      expect(process.spend(tokens)).toBe(true);
+      waits += 1;
+    }
+    expect(waits).toBeGreaterThan(50);
+  });
+
+  it.each([
+    ['2026-03-28T23:00Z', 23],
+    ['2026-10-24T22:00Z', 25],
+  ])('spreads the day that begins at %s over its %i hours', (start, hours) => {
+    const process = new Process(pacedOf({}, { period: 'Day', timeZone: 'Europe/Paris' }), Date.parse(start));
+    expect(process.refusalOf(3_600).waitMs).toBe((hours * HOUR_MS) / 2);
+  });
+
+  it('holds a call until it is due', () => {
+    const process = new Process(pacedOf({ maxWaitMs: 10_000 }));
+    process.spend(600);
+    expect(process.open(10).kind).toBe('hold');
+    expect(process.decider.nextWakeMs()).toBe(6_000);
+    expect(process.decider.wake(6_000)).toMatchObject([{ decision: { kind: 'admit' } }]);
+  });
+
+  it('lets a call that holds more than it typically uses wait for the typical amount', () => {
+    const process = new Process(pacedOf());
+    process.spend(600);
+    const cost = Array.from(costOf({ OutputTokens: 400 }, {})).with(TYPICAL + UNIT_INDEX.OutputTokens, 100);
+    expect(process.refusalOf(0, { cost }).waitMs).toBe(MINUTE_MS);
+    process.pass(MINUTE_MS);
+    expect(process.open(0, { cost }).kind).toBe('admit');
+  });
+
+  it('lowers a strict cap to what is due, but not to the least that would do at the end of a budget', () => {
+    const process = new Process(pacedOf({ reserve: 'Strict' }));
+    const price = { inputMicros: 0, outputMicrosPerMTok: 0 };
+    const output = { tokens: 4_000, least: 100, leastBeside: 700, isKept: true, price };
+    expect(process.refusalOf(4_000, { output }).waitMs).toBe(MINUTE_MS);
+    process.pass(2 * MINUTE_MS);
+    expect(process.open(4_000, { output })).toMatchObject({ kind: 'admit', cap: { tokens: 800 } });
+  });
+
+  it('shows percentages of the whole budget', () => {
+    const process = new Process(pacedOf());
+    const decision = process.open(600);
+    const standings = decision.kind === 'admit' ? process.decider.standings(decision.chain, 0) : [];
+    expect(standings).toMatchObject([{ usedPercent: 10, remaining: 5_400 }]);
+  });
+
+  it('in Shadow allows the call, and says what it would have done', () => {
+    const decision = new Process(pacedOf({ shadow: true })).open(700);
+    expect(decision).toMatchObject({ kind: 'admit', shadow: { reason: 'PACE_EXCEEDED', waitMs: MINUTE_MS } });
+  });
+
+  it('goes on after a restart, also where the pace is new', () => {
+    const { headStartPercent: _, ...unpaced } = pacedOf();
+    const before = new Process(unpaced);
+    before.spend(2_000);
+    const after = new Process(pacedOf(), 10 * MINUTE_MS, before.decider.exactUse(0)?.records);
+    expect(after.refusalOf(100).waitMs).toBe(5 * MINUTE_MS);
+  });
+});
+
+describe('sidecars under a budget with a pace', () => {
+  const rule = pacedOf({ failureMode: 'Closed', maxWaitMs: 2_000 });
+  const dueAt = (ms: number): number => 600 + (100 * ms) / MINUTE_MS;
+
+  it.each([1, 2, 3])('are never ahead of it together, through lost messages and crashes: seed %i', (seed) => {
+    const world = new SharedWorld({ seed, rule, sidecars: 5, faults: { lost: 20, doubled: 20, late: 20 } });
+    for (let at = 0; at < 5; at++)
+      world.keepCalling(at, 0.3, () => ({ units: world.choices.between(1, 20) }));
+    world.run(3 * MINUTE_MS);
+    world.restart(0);
+    world.killOwner();
+    world.run(5_000);
+    world.startOwner();
+    world.run(7 * MINUTE_MS);
+    let used = 0;
+    for (const call of allowedOf(world.calls)) {
+      used += call.used;
+      expect(used).toBeLessThanOrEqual(dueAt(call.atMs));
+    }
+    // A crash costs what was saved ahead, a 64th of the limit, and the calls that were open.
+    expect(used).toBeGreaterThan(dueAt(world.nowMs) - 6_000 / 64 - 60);
+    expect(world.calls.map(({ reason }) => reason)).toContain('PACE_EXCEEDED');
+  });
+
+  it('give back their shares when the budget gets its pace', () => {
+    const { headStartPercent: _, ...unpaced } = rule;
+    const world = new SharedWorld({ seed: 1, rule: unpaced, sidecars: 3 });
+    for (let at = 0; at < 3; at++) world.keepCalling(at, 1, () => ({ units: 5 }));
+    expect(world.run(20_000).some(({ hasAsked }) => !hasAsked)).toBe(true);
+    world.edit(rule, [0, 1, 2]);
+    world.run(2 * MINUTE_MS);
+    const used = 5 * allowedOf(world.calls).length;
+    expect(used).toBeLessThanOrEqual(dueAt(world.nowMs));
+    expect(used).toBeGreaterThan(dueAt(world.nowMs) - 20);
+  });
+});

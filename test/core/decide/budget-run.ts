@@ -1,0 +1,289 @@
+// Streams that share one budget, call after call, until they are told that it is used up: in virtual time, with the real
+// decider and estimates.
+
+import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
+import { createModelCost, TYPICAL } from '../../../core/call/cost.ts';
+import { UNIT_INDEX } from '../../../core/call/unit.ts';
+import type { Decider } from '../../../core/decide/decider.ts';
+import type { Decision } from '../../../core/decide/decision.ts';
+import type { CappedCall, SentCap } from '../../../core/decide/output-cap.ts';
+import { type EstimateInput, Estimator, INPUT_MARGIN } from '../../../core/estimate/estimator.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import type { HeldCall } from '../../../core/queue/hold-queue.ts';
+import { amounts, costOf as amountsOf, createCall, createRule } from '../sample-rules.ts';
+import {
+  type AgentName,
+  capOf,
+  type DrawnCall,
+  drawCall,
+  randomFrom,
+  type Stream,
+  WORKLOADS,
+  type Workload,
+} from '../workloads.ts';
+import { createDecider } from './obedient-callers.ts';
+
+/** Micro-dollars of a token. */
+const OUTPUT_PRICE = 5;
+
+const TOP_UP_MS = 1_000;
+
+/** Calls of each agent from which was learned before. */
+const EARLIER_CALLS = 300;
+
+/**
+ * How a call is charged before it ends: as limits do, or, for comparison, as they do elsewhere: not at all, or the most that its model can
+ * write.
+ */
+export type Law = LimitRule['reserve'] | 'afterwards' | 'maximum';
+
+/** The most that models write. */
+const MODEL_MAXIMUM = 128_000;
+
+export type BudgetRunOptions = {
+  readonly workload: Workload;
+  /** The budget in mean calls. */
+  readonly calls: number;
+  readonly streams: number;
+  readonly seed: number;
+  readonly law: Law;
+};
+
+/** How a budget ended. */
+export type BudgetEnd = {
+  /** Spent beyond it, in mean calls; below 0 for what was left. */
+  readonly over: number;
+  /** Denials for good, while more than a typical call of the agent was left. */
+  readonly falseDenials: number;
+  /** Answers that ended at a cap which was lowered. */
+  readonly cut: number;
+};
+
+type Caller = { readonly agent: AgentName; readonly stream: Stream; readonly number: number };
+type Due = { readonly atMs: number; readonly act: () => void };
+
+function costOf({ inputTokens, outputTokens }: DrawnCall): number {
+  return inputTokens + OUTPUT_PRICE * outputTokens;
+}
+
+const meanCosts = new Map<Workload, number>();
+
+/** Of a mixture each stream counts by how often it calls. */
+function meanCostOf(workload: Workload): number {
+  const known = meanCosts.get(workload);
+  if (known !== undefined) return known;
+  const random = randomFrom(1);
+  let [cost, calls] = [0, 0];
+  for (const agent of WORKLOADS[workload]) {
+    const stream = { turnsLeft: 0, context: 0 };
+    for (let ms = 0; ms < 5e7; calls++) {
+      const call = drawCall(agent, random, stream);
+      cost += costOf(call);
+      ms += lastsMs(call) + 1_000;
+    }
+  }
+  meanCosts.set(workload, cost / calls);
+  return cost / calls;
+}
+
+function lastsMs({ firstTokenMs, outputTokens, tokensPerMs }: DrawnCall): number {
+  return Math.ceil(firstTokenMs + outputTokens / tokensPerMs);
+}
+
+class BudgetRun {
+  readonly #random: () => number;
+  readonly #limit: number;
+  readonly #decider: Decider;
+  readonly #estimator = new Estimator();
+  readonly #law: Law;
+  readonly #held = new Map<HeldCall, (decision: Decision) => void>();
+  readonly #due: Due[] = [];
+  #nowMs = 0;
+  #spent = 0;
+  #open = 0;
+  #falseDenials = 0;
+  #cut = 0;
+
+  constructor({ workload, calls, seed, law }: BudgetRunOptions) {
+    this.#law = law;
+    this.#random = randomFrom(seed);
+    this.#limit = Math.round(calls * meanCostOf(workload));
+    this.#decider = createDecider([
+      budgetOf(this.#limit, law === 'Learned' || law === 'afterwards' ? 'Learned' : 'Strict'),
+    ]);
+    for (const agent of WORKLOADS[workload]) this.#teach(agent, randomFrom(seed + 1e6));
+  }
+
+  start(caller: Caller): void {
+    this.#after(200 * this.#random(), () => this.#call(caller));
+  }
+
+  finish(): Omit<BudgetEnd, 'over'> & { readonly overCost: number } {
+    for (;;) {
+      const atMs = Math.min(this.#due[0]?.atMs ?? Number.POSITIVE_INFINITY, this.#decider.nextWakeMs());
+      if (atMs === Number.POSITIVE_INFINITY) break;
+      this.#nowMs = Math.max(this.#nowMs, atMs);
+      while (this.#due[0] !== undefined && this.#due[0].atMs <= this.#nowMs) this.#due.shift()?.act();
+      for (const { held, decision } of this.#decider.wake(this.#nowMs)) {
+        this.#held.get(held)?.(decision);
+        this.#held.delete(held);
+      }
+    }
+    return { overCost: this.#spent - this.#limit, falseDenials: this.#falseDenials, cut: this.#cut };
+  }
+
+  #teach(agent: AgentName, random: () => number): void {
+    const stream = { turnsLeft: 0, context: 0 };
+    for (let i = 0; i < EARLIER_CALLS; i++) this.#learn(agent, drawCall(agent, random, stream));
+  }
+
+  #learn(agent: AgentName, { inputTokens, outputTokens }: DrawnCall): void {
+    const usage = { inputTokens, outputTokens, cacheReadTokens: 0, cacheWriteTokens: 0 };
+    this.#estimator.learn(toInput(agent), usage);
+  }
+
+  #after(ms: number, act: () => void): void {
+    const atMs = this.#nowMs + Math.ceil(ms);
+    let at = this.#due.length;
+    while (at > 0 && (this.#due[at - 1] as Due).atMs > atMs) at--;
+    this.#due.splice(at, 0, { atMs, act });
+  }
+
+  #call(caller: Caller): void {
+    this.#ask(caller, drawCall(caller.agent, this.#random, caller.stream));
+  }
+
+  #ask(caller: Caller, drawn: DrawnCall): void {
+    const { agent, number } = caller;
+    // Known to some 5 %.
+    const input = Math.ceil(drawn.inputTokens * (0.92 + 0.16 * this.#random()));
+    const request = {
+      ...this.#chargeOf(agent, input),
+      call: createCall({ agent, session: `s${number}` }),
+      metering: 'complete',
+      maxHoldMs: 60_000,
+      isPatient: true,
+      callerHash: () => number,
+    } as const;
+    const decided = (decision: Decision): void => {
+      if (decision.kind === 'admit') {
+        this.#run(caller, this.#cap(drawn, decision.cap), { input, reservation: decision.reservation });
+        return;
+      }
+      const waitMs = decision.kind === 'refuse' ? decision.refusal.waitMs : 0;
+      if (waitMs > 0) this.#after(waitMs, () => this.#ask(caller, drawn));
+      else if (this.#limit - this.#spent - this.#open >= Math.max(typicalOf(request), costOf(drawn)))
+        this.#falseDenials += 1;
+    };
+    const decision = this.#decider.decide(request, this.#nowMs);
+    if (decision.kind === 'hold') this.#held.set(decision.held, decided);
+    else decided(decision);
+  }
+
+  /** The answer ends at the cap that the call was sent with. */
+  #cap(drawn: DrawnCall, cap: SentCap | undefined): DrawnCall {
+    if (cap === undefined || drawn.outputTokens <= cap.tokens) return drawn;
+    this.#cut += 1;
+    return { ...drawn, outputTokens: cap.tokens };
+  }
+
+  /** What a call with so much input is charged before it ends, and how its cap may be lowered. */
+  #chargeOf(agent: AgentName, input: number): CappedCall {
+    if (this.#law === 'afterwards') return { cost: amountsOf({ USD: 1 }) };
+    if (this.#law === 'maximum') return { cost: amountsOf({ USD: input + OUTPUT_PRICE * MODEL_MAXIMUM }) };
+    const { learned, typical, ...rest } = this.#estimator.estimate(toInput(agent));
+    const known = Math.floor(input / 2);
+    const tokens = {
+      ...rest,
+      learned: { input, cacheReads: 0, output: learned.output },
+      typical: { input, cacheReads: 0, output: typical.output },
+      known: { input: known, cacheReads: 0, output: 0 },
+    };
+    const cap = capOf(agent);
+    const inputMicros = Math.ceil(INPUT_MARGIN * input);
+    const cost = createModelCost(tokens, {
+      learned: input + OUTPUT_PRICE * learned.output,
+      typical: input + OUTPUT_PRICE * typical.output,
+      strict: inputMicros + OUTPUT_PRICE * cap,
+      knownLearned: known,
+      knownStrict: known + OUTPUT_PRICE * cap,
+    });
+    const output = {
+      tokens: cap,
+      least: this.#estimator.usefulOutput(toInput(agent), 'alone'),
+      leastBeside: this.#estimator.usefulOutput(toInput(agent), 'beside'),
+      isKept: true,
+      price: { inputMicros, outputMicrosPerMTok: OUTPUT_PRICE * 1e6 },
+    };
+    return { cost, output };
+  }
+
+  #run(caller: Caller, drawn: DrawnCall, at: { readonly input: number; readonly reservation: number }): void {
+    const endMs = this.#nowMs + lastsMs(drawn);
+    const startMs = this.#nowMs;
+    this.#open += costOf(drawn);
+    const topUp = (): void => {
+      if (this.#nowMs >= endMs) return;
+      this.#topUp(caller.agent, drawn, { ...at, ranMs: this.#nowMs - startMs });
+      this.#after(TOP_UP_MS, topUp);
+    };
+    if (this.#law !== 'afterwards') this.#after(TOP_UP_MS, topUp);
+    this.#after(lastsMs(drawn), () => {
+      this.#open -= costOf(drawn);
+      this.#spent += costOf(drawn);
+      this.#decider.settle(at.reservation, amounts({ USD: costOf(drawn) }), this.#nowMs);
+      this.#learn(caller.agent, drawn);
+      this.#estimator.learnSpeed(toInput(caller.agent), drawn.outputTokens, lastsMs(drawn));
+      this.#after(300 + 1_000 * this.#random(), () => this.#call(caller));
+    });
+  }
+
+  #topUp(
+    agent: AgentName,
+    { isHidden, firstTokenMs, tokensPerMs }: DrawnCall,
+    {
+      input,
+      reservation,
+      ranMs,
+    }: { readonly input: number; readonly reservation: number; readonly ranMs: number },
+  ): void {
+    const shown = isHidden ? 0 : Math.ceil(Math.max(0, ranMs - firstTokenMs) * tokensPerMs);
+    const seen = isHidden ? this.#estimator.unseenOutput(toInput(agent), ranMs) : shown;
+    const used = amounts({ USD: input + OUTPUT_PRICE * shown });
+    const held = amounts({ USD: input + OUTPUT_PRICE * this.#estimator.heldOutput(toInput(agent), seen) });
+    this.#decider.topUp(reservation, used, this.#nowMs, held);
+  }
+}
+
+function typicalOf({ cost }: CappedCall): number {
+  return cost[TYPICAL + UNIT_INDEX.USD] ?? 0;
+}
+
+function budgetOf(limit: number, reserve: LimitRule['reserve']): LimitRule {
+  const calendar = { period: 'Total', timeZone: 'UTC' } as const;
+  const shape = { capacity: limit, limit, windowMs: BUDGET_WINDOW_MS, calendar };
+  return createRule({ unit: 'USD', shape, reserve, maxWaitMs: 2_000, maxEndWaitMs: 60_000 });
+}
+
+function toInput(agent: AgentName): EstimateInput {
+  return {
+    agent,
+    model: 'm',
+    features: undefined,
+    bodyBytes: 0,
+    maxOutputTokens: capOf(agent),
+    modelMaxOutputTokens: undefined,
+  };
+}
+
+/** Runs a budget to its end. */
+export function runBudget(options: BudgetRunOptions): BudgetEnd {
+  const run = new BudgetRun(options);
+  const agents = WORKLOADS[options.workload];
+  for (let number = 0; number < options.streams; number++) {
+    const agent = agents[number % agents.length] as AgentName;
+    run.start({ agent, number, stream: { turnsLeft: 0, context: 0 } });
+  }
+  const { overCost, ...end } = run.finish();
+  return { over: overCost / meanCostOf(options.workload), ...end };
+}

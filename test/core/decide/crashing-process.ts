@@ -1,0 +1,168 @@
+// A process without clock and disk of its own, whose use outlives it.
+
+import { BUDGET_WINDOW_MS, type BucketShape } from '../../../core/bucket/bucket-shape.ts';
+import { Decider } from '../../../core/decide/decider.ts';
+import type { BucketName, DueUse, UseRecord } from '../../../core/key/durable-use.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import type { Standing } from '../../../core/view/standing.ts';
+import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';
+
+export const HOUR_MS = 3_600_000;
+/** Of the decider. */
+export const BOUNDS = { maxBuckets: 100, maxKeysPerAgent: 3, maxChains: 100 };
+
+/** What a disk would hold: the records by their names. */
+export class Disk {
+  isFull = false;
+  writes = 0;
+  readonly #records = new Map<string, UseRecord>();
+
+  get records(): UseRecord[] {
+    return [...this.#records.values()];
+  }
+
+  save({ forgotten, records }: DueUse): boolean {
+    if (this.isFull) return false;
+    this.writes += 1;
+    for (const name of forgotten) this.#records.delete(keyOf(name));
+    for (const record of records) this.#records.set(keyOf(record), record);
+    return true;
+  }
+}
+
+function keyOf({ ruleId, kind, key }: BucketName): string {
+  return JSON.stringify([ruleId, kind, key]);
+}
+
+/** A limit for each user, on tokens. */
+export function ruleOf(limit: string, shape: BucketShape): LimitRule {
+  return createRule({ id: limit, limit, shape, per: ['user'], unit: 'TotalTokens' });
+}
+
+/** A budget of so many for each hour. */
+export function budgetOf(limit: number): BucketShape {
+  return {
+    capacity: limit,
+    limit,
+    windowMs: BUDGET_WINDOW_MS,
+    calendar: { period: 'Hour', timeZone: 'UTC' },
+  };
+}
+
+/** A process that decides and saves as the governor does, and can crash. */
+export class CrashingProcess {
+  readonly disk = new Disk();
+  readonly rules: readonly LimitRule[];
+  #decider: Decider;
+  #open: {
+    readonly reservation: number;
+    readonly amount: number;
+    readonly user: string;
+    readonly hour: number;
+  }[] = [];
+  #nowMs = 0;
+  #wallMs = 7 * HOUR_MS;
+  /** What calls used of each hour, by user; those that a crash left open count as reserved. */
+  readonly used = new Map<string, number>();
+
+  constructor(rules: readonly LimitRule[]) {
+    this.rules = rules;
+    this.#decider = this.#start();
+  }
+
+  call(user: string, amount: number): boolean {
+    const decision = this.#decider.decide(
+      {
+        call: createCall({ user }),
+        cost: costOf({ TotalTokens: amount }),
+        metering: 'complete',
+        maxHoldMs: 0,
+        callerHash: () => 0,
+      },
+      this.#nowMs,
+    );
+    if (decision.kind !== 'admit') return false;
+    if (!this.#save() && this.#decider.isBudgetUnsaved(decision.chain)) {
+      this.#decider.settle(decision.reservation, amounts({}), this.#nowMs);
+      return false;
+    }
+    this.#open.push({ reservation: decision.reservation, amount, user, hour: this.#hour });
+    return true;
+  }
+
+  settle(at: number, share: number): void {
+    const [call] = this.#open.splice(at % Math.max(1, this.#open.length), 1);
+    if (call === undefined) return;
+    const usedAmount = Math.floor(call.amount * share);
+    this.#decider.settle(call.reservation, amounts({ TotalTokens: usedAmount }), this.#nowMs);
+    this.#record(call, usedAmount);
+    this.#save();
+  }
+
+  pass(ms: number): void {
+    this.#nowMs += ms;
+    this.#wallMs += ms;
+    this.#decider.tellTime(this.#nowMs, this.#wallMs);
+    this.#decider.sweep(this.#nowMs);
+    this.#save();
+  }
+
+  /** Returns what would be left of every bucket after `downMs` without a crash, and what is. */
+  crash(downMs: number): { readonly before: Map<string, Standing>; readonly after: Map<string, Standing> } {
+    this.#nowMs += downMs;
+    this.#wallMs += downMs;
+    this.#decider.tellTime(this.#nowMs, this.#wallMs);
+    const before = this.standings();
+    for (const call of this.#open) this.#record(call, call.amount);
+    this.#restart();
+    return { before, after: this.standings() };
+  }
+
+  stop(): { readonly before: Map<string, Standing>; readonly after: Map<string, Standing> } {
+    while (this.#open.length > 0) this.settle(0, 1);
+    const before = this.standings();
+    const exact = this.#decider.exactUse(this.#nowMs);
+    if (exact !== undefined) this.disk.save(exact);
+    this.#restart();
+    return { before, after: this.standings() };
+  }
+
+  standings(): Map<string, Standing> {
+    const found = new Map<string, Standing>();
+    for (const rule of this.rules)
+      for (const { key, standing, isOverflow } of this.#decider.standingsByKey(rule, this.#nowMs))
+        found.set(`${rule.limit} ${isOverflow ? 'overflow' : key.join()}`, standing);
+    return found;
+  }
+
+  get #hour(): number {
+    return Math.floor(this.#wallMs / HOUR_MS);
+  }
+
+  /** Monotonic time begins anew with a process. */
+  #restart(): void {
+    this.#open = [];
+    this.#nowMs = 0;
+    this.#decider = this.#start();
+  }
+
+  #start(): Decider {
+    const decider = new Decider(BOUNDS, { saved: this.disk.records });
+    decider.tellTime(this.#nowMs, this.#wallMs);
+    decider.apply({ revision: 1, rules: this.rules, tools: [] }, this.#nowMs);
+    return decider;
+  }
+
+  #save(): boolean {
+    const due = this.#decider.dueUse(this.#nowMs);
+    if (due === undefined) return true;
+    if (!this.disk.save(due)) return false;
+    this.#decider.useSaved(due);
+    return true;
+  }
+
+  #record({ user, hour }: { readonly user: string; readonly hour: number }, amount: number): void {
+    const key = `${user} ${hour}`;
+    this.used.set(key, (this.used.get(key) ?? 0) + amount);
+  }
+}

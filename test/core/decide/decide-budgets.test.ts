@@ -1,0 +1,253 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import { BUDGET_WINDOW_MS, type BucketShape } from '../../../core/bucket/bucket-shape.ts';
+import { TYPICAL } from '../../../core/call/cost.ts';
+import { UNIT_INDEX } from '../../../core/call/unit.ts';
+import type { DecideRequest } from '../../../core/chain/decide-request.ts';
+import type { Calendar } from '../../../core/common/calendar.ts';
+import { Decider } from '../../../core/decide/decider.ts';
+import type { Decision } from '../../../core/decide/decision.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';
+
+const HOUR_MS = 3_600_000;
+const HOURLY: Calendar = { period: 'Hour', timeZone: 'UTC' };
+
+function budgetOf(limit: number, given: Partial<LimitRule> = {}, calendar = HOURLY): LimitRule {
+  const shape: BucketShape = { capacity: limit, limit, windowMs: BUDGET_WINDOW_MS, calendar };
+  return createRule({ unit: 'TotalTokens', limit: 'budget', shape, ...given });
+}
+
+let decider: Decider;
+let nowMs: number;
+
+beforeEach(() => {
+  decider = new Decider({ maxBuckets: 100, maxKeysPerAgent: 100, maxChains: 100 });
+  nowMs = 0;
+});
+
+/** Time passes. The wall clock began at an hour, so it is the time itself. */
+function pass(ms: number): void {
+  nowMs += ms;
+  decider.tellTime(nowMs, nowMs);
+}
+
+function apply(...rules: LimitRule[]): void {
+  decider.apply({ revision: 1, rules, tools: [] }, nowMs);
+}
+
+function call(tokens: number, given: Partial<DecideRequest> = {}): Decision {
+  const request = {
+    call: createCall(),
+    cost: costOf({ TotalTokens: tokens }),
+    metering: 'complete',
+    maxHoldMs: 60_000,
+    callerHash: () => 0,
+    ...given,
+  } as const;
+  return decider.decide(request, nowMs);
+}
+
+function refusalOf(decision: Decision) {
+  if (decision.kind !== 'refuse') throw new Error(`the call was not refused: ${decision.kind}`);
+  return decision.refusal;
+}
+
+describe('a call beyond a budget', () => {
+  it('is told to wait for the end of the period, and passes then', () => {
+    apply(budgetOf(100));
+    pass(HOUR_MS - 30_000);
+    expect(call(100).kind).toBe('admit');
+    const refusal = refusalOf(call(1));
+    expect(refusal).toMatchObject({ class: 'THROTTLED', reason: 'BUDGET_EXHAUSTED', waitMs: 30_000 });
+    pass(refusal.waitMs - 1);
+    expect(call(1).kind).toBe('refuse');
+    pass(1);
+    expect(call(1).kind).toBe('admit');
+  });
+
+  it('is DEFERRED where that is long', () => {
+    apply(budgetOf(100));
+    call(100);
+    expect(refusalOf(call(1))).toMatchObject({
+      class: 'DEFERRED',
+      reason: 'BUDGET_EXHAUSTED',
+      waitMs: HOUR_MS,
+    });
+  });
+
+  it('is EXHAUSTED where the budget never begins anew', () => {
+    apply(budgetOf(100, {}, { period: 'Total', timeZone: 'UTC' }));
+    call(100);
+    expect(refusalOf(call(1))).toMatchObject({ class: 'EXHAUSTED', reason: 'BUDGET_EXHAUSTED', waitMs: 0 });
+    pass(1_000 * HOUR_MS);
+    expect(refusalOf(call(1)).class).toBe('EXHAUSTED');
+  });
+
+  it('is too large where no period can hold it, and forbidden by a budget of nothing', () => {
+    apply(budgetOf(100));
+    expect(refusalOf(call(101))).toMatchObject({ class: 'TOO_LARGE' });
+    apply(budgetOf(0));
+    expect(refusalOf(call(1))).toMatchObject({ class: 'FORBIDDEN', reason: 'LIMIT_IS_ZERO' });
+  });
+
+  it('is told with others a time of its own within five seconds, the same each time', () => {
+    apply(budgetOf(100));
+    call(100);
+    const waits = [0, 2 ** 30, 2 ** 31, 2 ** 32 - 1].map(
+      (hash) => refusalOf(call(1, { callerHash: () => hash })).waitMs,
+    );
+    expect(waits).toEqual([HOUR_MS, HOUR_MS + 1_250, HOUR_MS + 2_500, HOUR_MS + 4_999]);
+    expect(refusalOf(call(1, { callerHash: () => 2 ** 31 })).waitMs).toBe(HOUR_MS + 2_500);
+  });
+
+  it('is held to the end of the period where its limit allows that, behind those who came first', () => {
+    apply(budgetOf(100, { maxWaitMs: 2_000 }));
+    pass(HOUR_MS - 1_500);
+    call(100);
+    expect(call(60).kind).toBe('hold');
+    expect(call(60).kind).toBe('hold');
+    expect(decider.nextWakeMs()).toBeLessThanOrEqual(HOUR_MS);
+    pass(1_499);
+    expect(decider.wake(nowMs)).toEqual([]);
+    pass(1);
+    // Nothing comes back to the second one before the next period: it does not wait in vain.
+    expect(decider.wake(nowMs).map(({ decision }) => decision)).toMatchObject([
+      { kind: 'admit' },
+      { kind: 'refuse', refusal: { reason: 'BUDGET_EXHAUSTED' } },
+    ]);
+  });
+
+  it('is refused by the budget when the rate beside it would pass sooner, and by the rate alone while the budget lasts', () => {
+    const rate = createRule({
+      unit: 'TotalTokens',
+      limit: 'rate',
+      shape: { capacity: 10, limit: 10, windowMs: 1_000 },
+    });
+    apply(budgetOf(15), rate);
+    call(10);
+    expect(refusalOf(call(5))).toMatchObject({ reason: 'TOKEN_RATE_EXCEEDED' });
+    pass(1_000);
+    call(5);
+    expect(refusalOf(call(10)).violations.map(({ limit, period }) => [limit, period])).toEqual([
+      ['budget', 'Hour'],
+      ['rate', undefined],
+    ]);
+  });
+
+  it('in Shadow passes, charged nowhere, and is recorded as what it would be', () => {
+    apply(budgetOf(100, { shadow: true }));
+    call(100);
+    const decision = call(1);
+    expect(decision).toMatchObject({
+      kind: 'admit',
+      shadow: { class: 'DEFERRED', reason: 'BUDGET_EXHAUSTED' },
+    });
+  });
+});
+
+describe('a call that a learned budget has no room for beside what open calls hold', () => {
+  /** A call that holds 60 tokens, of which 10 are certain, and typically uses 20. */
+  const learned = (given: Partial<DecideRequest> = {}): Decision => {
+    const cost = Array.from(costOf({ TotalTokens: 60 }, { TotalTokens: 10 }));
+    cost[TYPICAL + UNIT_INDEX.TotalTokens] = 20;
+    return call(0, { cost, isPatient: true, ...given });
+  };
+  const settle = (decision: Decision, tokens: number): void => {
+    if (decision.kind !== 'admit') throw new Error('it was not admitted');
+    decider.settle(decision.reservation, amounts({ TotalTokens: tokens }), nowMs);
+  };
+  const woken = (): readonly string[] => decider.wake(nowMs).map(({ decision }) => decision.kind);
+
+  it('waits for them as long as its client can, and passes when they end', () => {
+    apply(budgetOf(100, { maxWaitMs: 2_000, maxEndWaitMs: 60_000 }));
+    const first = learned();
+    expect(learned().kind).toBe('hold');
+    pass(59_999);
+    expect(woken()).toEqual([]);
+    settle(first, 20);
+    expect(woken()).toEqual(['admit']);
+  });
+
+  it('waits as long as the limit says where its client does not say how long it can', () => {
+    apply(budgetOf(100, { maxWaitMs: 2_000, maxEndWaitMs: 60_000 }));
+    learned();
+    expect(learned({ isPatient: false }).kind).toBe('hold');
+    pass(2_000);
+    expect(woken()).toEqual(['refuse']);
+  });
+
+  it('is told to come back when one may have ended, and never that the budget is used up', () => {
+    apply(budgetOf(100, { maxWaitMs: 0 }));
+    learned();
+    const refusal = refusalOf(learned());
+    expect(refusal).toMatchObject({ class: 'THROTTLED', reason: 'TOKEN_RATE_EXCEEDED' });
+    expect(refusal.waitMs).toBeLessThanOrEqual(30_000);
+  });
+
+  it('is told a wait in whole milliseconds: an owner can send no other', () => {
+    apply(budgetOf(100, { maxWaitMs: 0 }));
+    for (const tookMs of [700, 1_001]) {
+      const ended = learned();
+      pass(tookMs);
+      settle(ended, 1);
+    }
+    learned();
+    expect(refusalOf(learned()).waitMs).toBe(761);
+  });
+
+  it('is denied until the next period once they have used what a typical call needs', () => {
+    apply(budgetOf(100, { maxWaitMs: 2_000 }));
+    const first = learned();
+    if (first.kind !== 'admit') throw new Error('it fits');
+    decider.topUp(first.reservation, amounts({ TotalTokens: 81 }), nowMs, amounts({ TotalTokens: 95 }));
+    expect(refusalOf(learned())).toMatchObject({ reason: 'BUDGET_EXHAUSTED', waitMs: HOUR_MS });
+  });
+
+  it('passes where nobody else is open and a typical call fits: so a budget ends one call at a time', () => {
+    apply(budgetOf(100, { maxWaitMs: 2_000 }));
+    settle(learned(), 60);
+    const last = learned();
+    expect(last.kind).toBe('admit');
+    expect(learned().kind).toBe('hold');
+    settle(last, 15);
+    // The 60 tokens that it holds do not fit into 25, a typical call does.
+    expect(woken()).toEqual(['admit']);
+  });
+
+  it('never passes under Strict', () => {
+    apply(budgetOf(100, { reserve: 'Strict' }));
+    settle(learned(), 75);
+    expect(refusalOf(learned())).toMatchObject({ reason: 'BUDGET_EXHAUSTED' });
+  });
+
+  it('does not count what calls of the last period hold', () => {
+    apply(budgetOf(100, { maxWaitMs: 2_000 }));
+    const old = learned();
+    pass(HOUR_MS);
+    settle(learned(), 60);
+    expect(learned().kind).toBe('admit');
+    settle(old, 20);
+    expect(learned().kind).toBe('hold');
+  });
+});
+
+describe('a stream that runs over the end of a period', () => {
+  it('spends from the period in which it began, and what that lacks from the next', () => {
+    const rule = budgetOf(100);
+    apply(rule);
+    const decision = call(40);
+    if (decision.kind !== 'admit') throw new Error('it fits');
+    pass(HOUR_MS);
+    decider.topUp(decision.reservation, amounts({ TotalTokens: 90 }), nowMs);
+    expect(remaining(rule)).toBe(100);
+    decider.topUp(decision.reservation, amounts({ TotalTokens: 130 }), nowMs);
+    expect(remaining(rule)).toBe(70);
+    decider.settle(decision.reservation, amounts({ TotalTokens: 110 }), nowMs);
+    expect(remaining(rule)).toBe(90);
+  });
+});
+
+function remaining(rule: LimitRule): number | undefined {
+  const [entry] = decider.standingsByKey(rule, nowMs);
+  return entry?.standing.remaining;
+}

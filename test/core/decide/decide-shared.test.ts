@@ -1,0 +1,139 @@
+import { describe, expect, it } from 'vitest';
+import type { SharedTerms } from '../../../core/chain/decide-request.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { amounts, createCall, createRule, createToolRule } from '../sample-rules.ts';
+import { admittedOf, createDecider, tokenRequest, waitOf } from './obedient-callers.ts';
+
+const shape = { capacity: 100, limit: 100, windowMs: 1_000 };
+const own = createRule({ limit: 'own', shape, unit: 'TotalTokens' });
+const shared = createRule({ limit: 'shared', shape, unit: 'TotalTokens', shared: true });
+const granted: SharedTerms = { kind: 'granted', rules: new Set([shared.id]) };
+
+describe('a call under a shared limit', () => {
+  it('asks for it first, and charges nothing meanwhile', () => {
+    const decider = createDecider([own, shared]);
+    expect(decider.decide(tokenRequest(60, 1), 0)).toEqual({ kind: 'ask', rules: [shared] });
+    expect(decider.decide(tokenRequest(60, 1, { terms: granted }), 0).kind).toBe('admit');
+  });
+
+  it('is charged to the limits of this process alone once it is granted, and settled there', () => {
+    const decider = createDecider([own, shared]);
+    const { reservation, chain } = admittedOf(decider.decide(tokenRequest(60, 1, { terms: granted }), 0));
+    const remaining = () => decider.standings(chain, 0).map((standing) => standing.remaining);
+    expect(remaining()).toEqual([40, 100]);
+    decider.settle(reservation, amounts({ TotalTokens: 10 }), 0);
+    expect(remaining()).toEqual([90, 100]);
+  });
+
+  it.each([
+    ['holds too little', [createRule({ ...own, shape: { ...shape, capacity: 50 } })], []],
+    ['forbids the tool', [own], [createToolRule({ restricted: ['delete'] })]],
+    ['allows nothing', [createRule({ ...own, shape: { ...shape, capacity: 0 } })], []],
+  ])('is refused without asking where a limit of this process %s', (_why, rules, tools) => {
+    const decider = createDecider([...rules, shared], tools);
+    const call = createCall({ toolNames: ['delete'], tool: 'delete' });
+    expect(decider.decide(tokenRequest(60, 1, { call }), 0).kind).toBe('refuse');
+  });
+
+  it('is refused without asking where the shared limit itself allows nothing', () => {
+    const decider = createDecider([createRule({ ...shared, shape: { ...shape, capacity: 0 } })]);
+    expect(decider.decide(tokenRequest(60, 1), 0)).toMatchObject({ refusal: { reason: 'LIMIT_IS_ZERO' } });
+  });
+
+  it('is held with what it was granted, and asks for a limit that came meanwhile', () => {
+    const holding = createRule({ ...own, maxWaitMs: 2_000 });
+    const decider = createDecider([holding, shared]);
+    decider.decide(tokenRequest(100, 1, { terms: granted }), 0);
+    const request = tokenRequest(50, 2, { terms: granted, maxHoldMs: 2_000 });
+    expect(decider.decide(request, 0).kind).toBe('hold');
+    const newer = createRule({ ...shared, limit: 'newer', id: 'newer' });
+    decider.apply({ revision: 2, rules: [holding, shared, newer], tools: [] }, 10);
+    expect(decider.wake(10)).toMatchObject([{ decision: { kind: 'ask', rules: [newer] } }]);
+  });
+
+  it('shows what its owner said is left, which earns until the owner says more', () => {
+    const decider = createDecider([shared]);
+    const { chain } = admittedOf(decider.decide(tokenRequest(1, 1, { terms: granted }), 0));
+    decider.noteShared(createCall(), new Map([[shared.id, 20]]), 0);
+    expect(decider.standings(chain, 0)).toMatchObject([{ remaining: 20, usedPercent: 80 }]);
+    expect(decider.standings(chain, 100)).toMatchObject([{ remaining: 30 }]);
+    expect(decider.check(tokenRequest(50, 1), 100)).toMatchObject({
+      kind: 'refuse',
+      refusal: { waitMs: 200 },
+    });
+  });
+});
+
+describe('a shared limit without an owner, enforced by this process alone', () => {
+  const alone = (...rules: LimitRule[]): Extract<SharedTerms, { kind: 'granted' }> => ({
+    kind: 'granted',
+    rules: new Set(),
+    alone: new Set(rules.map(({ id }) => id)),
+  });
+
+  it('is charged here with its own numbers, beside limits that owners have granted', () => {
+    const other = createRule({ ...shared, limit: 'other', id: 'other' });
+    const decider = createDecider([shared, other]);
+    const terms = { ...alone(shared), rules: new Set([other.id]) } as const;
+    const { chain } = admittedOf(decider.decide(tokenRequest(60, 1, { terms }), 0));
+    expect(decider.standings(chain, 0).map(({ remaining }) => remaining)).toEqual([40, 100]);
+    expect(decider.decide(tokenRequest(60, 2, { terms }), 0)).toMatchObject({
+      refusal: { class: 'THROTTLED', waitMs: 200, violations: [{ limit: 'shared' }] },
+    });
+  });
+
+  it('still lets a call ask for the others', () => {
+    const other = createRule({ ...shared, limit: 'other', id: 'other' });
+    const decider = createDecider([shared, other]);
+    const decision = decider.decide(tokenRequest(60, 1, { terms: alone(shared) }), 0);
+    expect(decision).toEqual({ kind: 'ask', rules: [other] });
+  });
+
+  it('goes on from what its owner said last', () => {
+    const decider = createDecider([shared]);
+    decider.noteShared(createCall(), new Map([[shared.id, 20]]), 0);
+    const request = tokenRequest(50, 1, { terms: alone(shared) });
+    expect(waitOf(decider.decide(request, 0))).toBe(300);
+    expect(decider.decide(request, 300).kind).toBe('admit');
+  });
+
+  it.each([
+    ['concurrency', { capacity: 2, limit: 0, windowMs: 0 }, 'Concurrency', [0]],
+    ['a strict window', { capacity: 2, limit: 2, windowMs: 1_000, side: 'Log' }, 'Requests', [0, 2]],
+  ] as const)('lets in as many calls as it says where it counts %s, whatever others did', (...given) => {
+    const [, limits, unit, saidLeft] = given;
+    const rule = createRule({ shape: limits, unit, shared: true });
+    const decider = createDecider([rule]);
+    saidLeft.forEach((left, atMs) => {
+      decider.noteShared(createCall(), new Map([[rule.id, left]]), atMs);
+    });
+    const kinds = [1, 2, 3].map(
+      (hash) => decider.decide(tokenRequest(1, hash, { terms: alone(rule) }), 1_000).kind,
+    );
+    expect(kinds).toEqual(['admit', 'admit', 'refuse']);
+  });
+
+  it('keeps count of its open calls when an owner comes back', () => {
+    const gauge = createRule({
+      shape: { capacity: 2, limit: 0, windowMs: 0 },
+      unit: 'Concurrency',
+      shared: true,
+    });
+    const decider = createDecider([gauge]);
+    const request = tokenRequest(1, 1, { terms: alone(gauge) });
+    const { reservation, chain } = admittedOf(decider.decide(request, 0));
+    decider.noteShared(createCall(), new Map([[gauge.id, 2]]), 0);
+    expect(decider.standings(chain, 0)).toMatchObject([{ remaining: 1 }]);
+    decider.settle(reservation, undefined, 0);
+    expect(decider.standings(chain, 0)).toMatchObject([{ remaining: 2 }]);
+  });
+});
+
+describe('an owner', () => {
+  it('decides by the rules that it is asked for, whatever they match', () => {
+    const others = createRule({ limit: 'others', shape, match: { models: ['gpt-*'] } });
+    const decider = createDecider([own, others]);
+    const request = tokenRequest(60, 1, { terms: { kind: 'asked', rules: [others.id, 'unknown'] } });
+    expect(admittedOf(decider.decide(request, 0)).chain.rules).toEqual([others]);
+  });
+});

@@ -1,0 +1,126 @@
+// Budgets of quarters and years against a model that only knows the names of periods.
+
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
+import type { Calendar } from '../../../core/common/calendar.ts';
+import { Decider } from '../../../core/decide/decider.ts';
+import type { Decision } from '../../../core/decide/decision.ts';
+import { bucketOfCall } from '../../../core/extra/budget-name.ts';
+import type { UseRecord } from '../../../core/key/durable-use.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { budgetAct } from '../extra/acts.ts';
+import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';
+
+const DAY_MS = 86_400_000;
+const LIMIT = 36_600;
+
+function ruleOf(calendar: Calendar, given: Partial<LimitRule> = {}): LimitRule {
+  const shape = { capacity: LIMIT, limit: LIMIT, windowMs: BUDGET_WINDOW_MS, calendar };
+  return createRule({ unit: 'OutputTokens', reserve: 'Strict', shape, ...given });
+}
+
+/** A process that began at `startMs` with what an earlier one saved. */
+function start(rule: LimitRule, startMs: number, saved: readonly UseRecord[] = []) {
+  const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 }, { saved });
+  decider.tellTime(0, startMs);
+  decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
+  const at = (wallMs: number): number => {
+    decider.tellTime(wallMs - startMs, wallMs);
+    decider.sweep(wallMs - startMs);
+    return wallMs - startMs;
+  };
+  return {
+    spend: (tokens: number, wallMs: number): Decision => {
+      const request = {
+        call: createCall(),
+        cost: costOf({ OutputTokens: tokens }),
+        maxHoldMs: 0,
+        callerHash: () => 0,
+      };
+      const decision = decider.decide({ ...request, metering: 'complete' }, at(wallMs));
+      if (decision.kind === 'admit')
+        decider.settle(decision.reservation, amounts({ OutputTokens: tokens }), at(wallMs));
+      return decision;
+    },
+    add: (units: number, wallMs: number) =>
+      decider.budgets.change(
+        budgetAct(bucketOfCall(rule, createCall()), { kind: 'add', units }, { atMs: wallMs }),
+        at(wallMs),
+      ),
+    /** What it does not write again stays as it was saved. */
+    save: (wallMs: number): readonly UseRecord[] => {
+      const { records = [], forgotten = [] } = decider.exactUse(at(wallMs)) ?? {};
+      return records.length + forgotten.length > 0 ? records : saved;
+    },
+  };
+}
+
+function nameOfPeriod({ period, timeZone }: Calendar, wallMs: number): string {
+  const [month = 0, year] = new Date(wallMs)
+    .toLocaleDateString('en-US', { timeZone, year: 'numeric', month: 'numeric' })
+    .split('/')
+    .map(Number);
+  return period === 'Year' ? `${year}` : `${year} Q${Math.ceil(month / 3)}`;
+}
+
+type Step = { readonly afterMs: number; readonly kind: string; readonly units: number };
+
+/** Expects of each call what the model says. */
+function play(calendar: Calendar, steps: readonly Step[]): void {
+  const rule = ruleOf(calendar);
+  let wallMs = Date.UTC(2027, 11, 31);
+  let process = start(rule, wallMs);
+  const left = new Map<string, number>();
+  for (const { afterMs, kind, units } of steps) {
+    if (kind === 'restart') process = start(rule, wallMs + afterMs, process.save(wallMs));
+    wallMs += afterMs;
+    const name = nameOfPeriod(calendar, wallMs);
+    const had = left.get(name) ?? LIMIT;
+    if (kind === 'add') {
+      process.add(units, wallMs);
+      left.set(name, had + units);
+    }
+    if (kind !== 'spend') continue;
+    expect(process.spend(units, wallMs).kind === 'admit').toBe(units <= had);
+    if (units <= had) left.set(name, had - units);
+  }
+}
+
+describe('a budget of a quarter or a year', () => {
+  it('keeps what was spent and added until its period is over, across restarts, and no longer', () => {
+    const calendars = fc.record({
+      period: fc.constantFrom('Quarter', 'Year'),
+      timeZone: fc.constantFrom('UTC', 'America/New_York', 'Asia/Kathmandu', 'Pacific/Auckland'),
+    });
+    const steps = fc.record({
+      afterMs: fc.oneof(fc.nat(DAY_MS), fc.nat(100 * DAY_MS)),
+      kind: fc.constantFrom('spend', 'spend', 'spend', 'add', 'restart'),
+      units: fc.integer({ min: 1, max: LIMIT }),
+    });
+    fc.assert(fc.property(calendars, fc.array(steps, { minLength: 20, maxLength: 40 }), play), {
+      numRuns: 40,
+    });
+  });
+
+  it('with a pace comes due over the 366 days of a leap year', () => {
+    const newYearMs = Date.UTC(2028, 0);
+    const process = start(ruleOf({ period: 'Year', timeZone: 'UTC' }, { headStartPercent: 1 }), newYearMs);
+    expect(process.spend(366, newYearMs).kind).toBe('admit');
+    expect(process.spend(100, newYearMs + DAY_MS - 1).kind).toBe('refuse');
+    expect(process.spend(100, newYearMs + DAY_MS).kind).toBe('admit');
+  });
+
+  it('tells a call to wait for its end, however far that is', () => {
+    const newYearMs = Date.UTC(2028, 0);
+    const process = start(ruleOf({ period: 'Year', timeZone: 'UTC' }), newYearMs);
+    process.spend(LIMIT, newYearMs);
+    const decision = process.spend(1, newYearMs);
+    const refusal = decision.kind === 'refuse' ? decision.refusal : undefined;
+    expect(refusal).toMatchObject({
+      class: 'DEFERRED',
+      violations: [{ period: 'Year', windowSeconds: 366 * 86_400 }],
+    });
+    expect(Math.floor((refusal?.waitMs ?? 0) / DAY_MS)).toBe(366);
+  });
+});

@@ -1,0 +1,81 @@
+// The users of one busy agent, none of them verified: each has its own limits, and memory for them is bounded.
+
+import { expect, it } from 'vitest';
+import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
+import { Decider } from '../../../core/decide/decider.ts';
+import { toMessage } from '../../../core/denial/message.ts';
+import { DECIDER_BOUNDS } from '../../../sidecar/bounds.ts';
+import { heapBytes } from '../heap-bytes.ts';
+import { costOf, createCall, createRule } from '../sample-rules.ts';
+
+const USERS = 100_000;
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+const SWEEP_MS = 600_000;
+
+/** docs/threat-model.md says where it goes. */
+const MOST_BYTES = 160 * 2 ** 20;
+
+it(`${USERS} users a day are each let through up to their limit per hour and their budget per day`, {
+  timeout: 240_000,
+}, async ({ annotate }) => {
+  const decider = new Decider(DECIDER_BOUNDS, { saved: [] });
+  const rules = [
+    createRule({ limit: 'hour', per: ['user'], shape: { capacity: 2, limit: 2, windowMs: HOUR_MS } }),
+    createRule({
+      limit: 'day',
+      per: ['user'],
+      shape: {
+        capacity: 3,
+        limit: 3,
+        windowMs: BUDGET_WINDOW_MS,
+        calendar: { period: 'Day', timeZone: 'UTC' },
+      },
+    }),
+  ];
+  decider.apply({ revision: 1, rules, tools: [] }, 0);
+  const emptyBytes = heapBytes();
+  const cost = costOf({ Requests: 1 });
+  const ask = (user: number, nowMs: number): string => {
+    const call = createCall({ user: `user-${user}@example.com` });
+    const decision = decider.decide(
+      { call, cost, metering: 'complete', maxHoldMs: 0, callerHash: () => user },
+      nowMs,
+    );
+    if (decision.kind === 'admit') decider.settle(decision.reservation, undefined, nowMs);
+    return decision.kind;
+  };
+  const answers = new Set<string>();
+  let nextSweepMs = 0;
+  for (let user = 0; user < USERS; user++) {
+    const nowMs = Math.floor((user * (DAY_MS - 1)) / USERS);
+    for (; nextSweepMs <= nowMs; nextSweepMs += SWEEP_MS) decider.sweep(nowMs);
+    answers.add([ask(user, nowMs), ask(user, nowMs), ask(user, nowMs)].join());
+  }
+  expect([...answers]).toEqual(['admit,admit,refuse']);
+  const grownBytes = heapBytes() - emptyBytes;
+  const { keys, overflow } = decider.counts;
+  await annotate(`${keys.claimed} buckets, ${Math.round(grownBytes / 2 ** 20)} MiB`);
+  expect(keys.claimed).toBeGreaterThan(USERS);
+  expect(overflow.claimed).toBe(0);
+  expect(grownBytes).toBeLessThan(MOST_BYTES);
+  expect(ask(0, DAY_MS - 1)).toBe('admit');
+  expect(ask(0, DAY_MS - 1)).toBe('refuse');
+});
+
+it('a call that is denied because users share a limit is told so, and the bound', () => {
+  const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 2, maxChains: 10 });
+  const rule = createRule({ per: ['user'], shape: { capacity: 1, limit: 1, windowMs: HOUR_MS } });
+  decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
+  const ask = (user: string): string => {
+    const [call, cost] = [createCall({ user }), costOf({ Requests: 1 })];
+    const decision = decider.decide(
+      { call, cost, metering: 'complete', maxHoldMs: 0, callerHash: () => 1 },
+      0,
+    );
+    return decision.kind === 'refuse' ? toMessage(decision.refusal) : decision.kind;
+  };
+  expect(['ann', 'ben', 'cem'].map(ask)).toEqual(['admit', 'admit', 'admit']);
+  expect(ask('ann')).not.toContain('Others share');
+  expect(ask('dan')).toContain('Others share this limit');
+});

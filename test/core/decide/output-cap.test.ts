@@ -1,0 +1,130 @@
+// What strict limits make of a cap that does not fit, decided by the whole decider.
+
+import { describe, expect, it } from 'vitest';
+import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
+import { type CallCost, KNOWN_LEARNED } from '../../../core/call/cost.ts';
+import { UNIT_INDEX } from '../../../core/call/unit.ts';
+import type { DecideRequest } from '../../../core/chain/decide-request.ts';
+import type { Decision } from '../../../core/decide/decision.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';
+import { admittedOf, createDecider } from './obedient-callers.ts';
+
+const INPUT = 10;
+
+function budgetOf(limit: number, given: Partial<LimitRule> = {}): LimitRule {
+  const calendar = { period: 'Total', timeZone: 'UTC' } as const;
+  const shape = { capacity: limit, limit, windowMs: BUDGET_WINDOW_MS, calendar };
+  return createRule({ unit: 'TotalTokens', reserve: 'Strict', shape, maxWaitMs: 2_000, ...given });
+}
+
+function costAt(cap: number): CallCost {
+  const tokens = { InputTokens: INPUT, OutputTokens: cap, TotalTokens: INPUT + cap };
+  const cost = Array.from(costOf({ Requests: 1, ...tokens }));
+  // Open calls have certainly used their input alone.
+  cost[KNOWN_LEARNED + UNIT_INDEX.TotalTokens] = INPUT;
+  return cost;
+}
+
+/** A call of 10 input tokens with a cap of 1,000. Nine in ten such answers have 50 tokens, and 99 in 100 have 200. */
+function requestOf(given: Partial<DecideRequest> = {}): DecideRequest {
+  return {
+    call: createCall(),
+    cost: costAt(1_000),
+    output: {
+      tokens: 1_000,
+      least: 50,
+      leastBeside: 200,
+      isKept: true,
+      price: { inputMicros: 0, outputMicrosPerMTok: 0 },
+    },
+    metering: 'complete',
+    maxHoldMs: 60_000,
+    callerHash: () => 0,
+    ...given,
+  };
+}
+
+function capOf(decision: Decision): number | undefined {
+  return admittedOf(decision).cap?.tokens;
+}
+
+describe('the cap of a call under a strict budget', () => {
+  it('stays while it fits, and is then lowered to all that nobody holds', () => {
+    const decider = createDecider([budgetOf(1_510)]);
+    expect(capOf(decider.decide(requestOf(), 0))).toBeUndefined();
+    expect(capOf(decider.decide(requestOf(), 0))).toBe(490);
+    expect(decider.decide(requestOf(), 0).kind).toBe('hold');
+  });
+
+  it('is not lowered below what 99 in 100 need while an open call may give it back', () => {
+    const decider = createDecider([budgetOf(1_110)]);
+    const first = admittedOf(decider.decide(requestOf(), 0));
+    // 100 are free: enough for 90 tokens.
+    expect(decider.decide(requestOf(), 0).kind).toBe('hold');
+    decider.settle(first.reservation, amounts({ TotalTokens: 500 }), 1);
+    expect(decider.wake(1).map(({ decision }) => capOf(decision))).toEqual([600]);
+  });
+
+  it('may be what nine in ten need when nothing more can come back; below that the budget is used up', () => {
+    const decider = createDecider([budgetOf(1_010)]);
+    const use = (tokens: number): void => {
+      const { reservation } = admittedOf(
+        decider.decide(requestOf({ output: undefined, cost: costAt(10) }), 0),
+      );
+      decider.settle(reservation, amounts({ TotalTokens: tokens }), 0);
+    };
+    use(950);
+    const last = admittedOf(decider.decide(requestOf(), 0));
+    expect(last.cap?.tokens).toBe(50);
+    decider.settle(last.reservation, amounts({ TotalTokens: 1 }), 0);
+    expect(decider.decide(requestOf(), 0)).toMatchObject({ refusal: { reason: 'BUDGET_EXHAUSTED' } });
+  });
+
+  it('is what the smallest of all strict limits leaves', () => {
+    const output = budgetOf(300, { unit: 'OutputTokens', limit: 'output' });
+    const decider = createDecider([
+      budgetOf(500),
+      output,
+      budgetOf(20, { reserve: 'Learned', unit: 'Requests' }),
+    ]);
+    expect(capOf(decider.decide(requestOf(), 0))).toBe(300);
+  });
+
+  it('is sent where the call did not bound itself, also when it fits', () => {
+    const decider = createDecider([budgetOf(5_000)]);
+    const request = requestOf();
+    const output = request.output && { ...request.output, isKept: false };
+    expect(capOf(decider.decide({ ...request, output }, 0))).toBe(1_000);
+  });
+
+  it('makes the call too large only where the least that helps never fits', () => {
+    expect(createDecider([budgetOf(59)]).decide(requestOf(), 0)).toMatchObject({
+      refusal: { class: 'TOO_LARGE', violations: [{ requested: 60 }] },
+    });
+    expect(capOf(createDecider([budgetOf(60)]).decide(requestOf(), 0))).toBe(50);
+  });
+});
+
+describe('the cap of a call', () => {
+  it.each([
+    ['a learned budget', { reserve: 'Learned' }],
+    ['a budget in Shadow', { shadow: true }],
+    ['a strict budget of input', { unit: 'InputTokens' }],
+  ] as const)('is not touched by %s', (_, given) => {
+    const decider = createDecider([budgetOf(500, given)]);
+    const request = requestOf({ cost: costOf({ TotalTokens: 1_010 }, { TotalTokens: 10 }) });
+    expect(decider.decide(request, 0)).toMatchObject({ kind: 'admit', cap: undefined, shadow: undefined });
+  });
+});
+
+describe('a call that no cap bounds', () => {
+  it('is forbidden by strict limits on tokens and dollars alone', () => {
+    const decide = (given: Partial<LimitRule>): Decision =>
+      createDecider([budgetOf(5_000, given)]).decide(requestOf({ isUnbounded: true }), 0);
+    expect(decide({})).toMatchObject({ refusal: { class: 'FORBIDDEN', reason: 'COST_NOT_BOUNDED' } });
+    expect(decide({ unit: 'Requests' }).kind).toBe('admit');
+    expect(decide({ reserve: 'Learned' }).kind).toBe('admit');
+    expect(decide({ shadow: true })).toMatchObject({ kind: 'admit', shadow: { reason: 'COST_NOT_BOUNDED' } });
+  });
+});

@@ -1,0 +1,267 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { Decider } from '../../../core/decide/decider.ts';
+import { chunkOf, type DueUse, type UseRecord } from '../../../core/key/durable-use.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { costOf, createCall, createRule } from '../sample-rules.ts';
+import { BOUNDS, budgetOf, CrashingProcess, Disk, HOUR_MS, ruleOf } from './crashing-process.ts';
+
+const ALL_OF_100 = {
+  call: createCall({ user: 'ada' }),
+  cost: costOf({ TotalTokens: 100 }),
+  metering: 'complete',
+  maxHoldMs: 0,
+  callerHash: () => 0,
+} as const;
+
+type Step = (world: CrashingProcess) => void;
+
+const users = fc.constantFrom('ada', 'grace', 'alan', 'edsger');
+const steps: fc.Arbitrary<Step> = fc.oneof(
+  {
+    weight: 8,
+    arbitrary: fc.tuple(users, fc.nat(60)).map(
+      ([user, amount]): Step =>
+        (world) =>
+          void world.call(user, amount),
+    ),
+  },
+  {
+    weight: 6,
+    arbitrary: fc.tuple(fc.nat(20), fc.double({ min: 0, max: 1, noNaN: true })).map(
+      ([at, share]): Step =>
+        (world) =>
+          world.settle(at, share),
+    ),
+  },
+  {
+    weight: 3,
+    arbitrary: fc.integer({ min: 1, max: HOUR_MS }).map(
+      (ms): Step =>
+        (world) =>
+          world.pass(ms),
+    ),
+  },
+  {
+    weight: 2,
+    arbitrary: fc.constantFrom(0, 60_000, HOUR_MS).map(
+      (downMs): Step =>
+        (world) =>
+          checkCrash(world, downMs),
+    ),
+  },
+  { weight: 1, arbitrary: fc.constant<Step>(checkStop) },
+  {
+    weight: 1,
+    arbitrary: fc.boolean().map(
+      (isFull): Step =>
+        (world) => {
+          world.disk.isFull = isFull;
+        },
+    ),
+  },
+);
+
+function checkCrash(world: CrashingProcess, downMs: number): void {
+  const wasFull = world.disk.isFull;
+  const { before, after } = world.crash(downMs);
+  for (const [name, standing] of before) {
+    // A bucket that is not there any more would be full.
+    const left = after.get(name)?.remaining ?? standing.rule.shape.capacity;
+    if (standing.rule.shape.calendar !== undefined || !wasFull)
+      expect(left).toBeLessThanOrEqual(standing.remaining);
+    if (!wasFull)
+      expect(left).toBeGreaterThanOrEqual(standing.remaining - chunkOf(standing.rule.shape.capacity));
+  }
+}
+
+function checkStop(world: CrashingProcess): void {
+  if (world.disk.isFull) return;
+  const { before, after } = world.stop();
+  for (const [name, { rule, remaining }] of before)
+    expect(after.get(name)?.remaining ?? rule.shape.capacity).toBe(remaining);
+}
+
+describe('use that outlives the process', () => {
+  it('is never more than a budget in any period, whenever the process crashes or the disk is full', () => {
+    fc.assert(
+      fc.property(fc.array(steps, { maxLength: 80 }), (list) => {
+        const world = new CrashingProcess([ruleOf('budget', budgetOf(200))]);
+        for (const step of list) step(world);
+        world.crash(0);
+        for (const used of world.used.values()) expect(used).toBeLessThanOrEqual(200);
+      }),
+      { numRuns: 1_000 },
+    );
+  });
+
+  it('of a slow bucket is forgotten by no crash, and a crash costs at most a chunk', () => {
+    fc.assert(
+      fc.property(fc.array(steps, { maxLength: 80 }), (list) => {
+        const world = new CrashingProcess([ruleOf('slow', { capacity: 300, limit: 200, windowMs: HOUR_MS })]);
+        world.disk.isFull = false;
+        for (const step of list) {
+          step(world);
+          world.disk.isFull = false;
+        }
+      }),
+      { numRuns: 1_000 },
+    );
+  });
+
+  it('of a fast bucket is not saved at all', () => {
+    const world = new CrashingProcess([ruleOf('fast', { capacity: 100, limit: 100, windowMs: 60_000 })]);
+    expect(world.call('ada', 50)).toBe(true);
+    expect(world.disk.writes).toBe(0);
+  });
+
+  it('of a limit that is edited to a slow one is saved from then on', () => {
+    const disk = new Disk();
+    const decider = new Decider(BOUNDS, { saved: disk.records });
+    const ruleWith = (capacity: number): LimitRule =>
+      createRule({
+        id: 'r',
+        unit: 'TotalTokens',
+        per: ['user'],
+        shape: { capacity, limit: 100, windowMs: 60_000 },
+      });
+    decider.apply({ revision: 1, rules: [ruleWith(100)], tools: [] }, 0);
+    expect(decider.decide(ALL_OF_100, 0).kind).toBe('admit');
+    expect(decider.dueUse(0)).toBeUndefined();
+    decider.apply({ revision: 2, rules: [ruleWith(1_000)], tools: [] }, 0);
+    expect(decider.dueUse(0)?.records).toMatchObject([{ ruleId: 'r', used: 108 }]);
+  });
+
+  it.each([
+    ['the process runs', [100, 100]],
+    ['it is down', [1_000, 100]],
+  ])('is no debt when the limit is lowered while %s, and does not come back with it', (_, capacities) => {
+    const disk = new Disk();
+    const limitTo = (decider: Decider, capacity: number): number => {
+      const rule = ruleOf('day', { capacity, limit: capacity, windowMs: 24 * HOUR_MS });
+      decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
+      disk.save(decider.dueUse(0) ?? { forgotten: [], records: [], slots: [] });
+      return [...decider.standingsByKey(rule, 0)][0]?.standing.remaining ?? capacity;
+    };
+    const first = new Decider(BOUNDS, { saved: [] });
+    limitTo(first, 1_000);
+    for (let i = 0; i < 10; i++) expect(first.decide(ALL_OF_100, 0).kind).toBe('admit');
+    const left = capacities.map((capacity, i) =>
+      limitTo(i === 0 ? first : new Decider(BOUNDS, { saved: disk.records }), capacity),
+    );
+    expect(left).toEqual([0, 0]);
+    expect(limitTo(new Decider(BOUNDS, { saved: disk.records }), 1_000)).toBe(0);
+  });
+
+  it('is saved anew when its limit earns more from now on', () => {
+    const decider = new Decider(BOUNDS, { saved: [] });
+    const ruleWith = (limit: number): LimitRule => ruleOf('r', { capacity: 1_000, limit, windowMs: HOUR_MS });
+    decider.apply({ revision: 1, rules: [ruleWith(1)], tools: [] }, 0);
+    decider.decide(ALL_OF_100, 0);
+    decider.useSaved(decider.dueUse(0) as DueUse);
+    expect(decider.dueUse(0)).toBeUndefined();
+    decider.apply({ revision: 2, rules: [ruleWith(500)], tools: [] }, HOUR_MS);
+    expect(decider.dueUse(HOUR_MS)?.records).toMatchObject([{ used: 107 }]);
+  });
+
+  it('is saved once for many calls', () => {
+    const world = new CrashingProcess([ruleOf('budget', budgetOf(6_400))]);
+    for (let i = 0; i < 1_000; i++) {
+      expect(world.call('ada', 1)).toBe(true);
+      world.settle(0, 1);
+    }
+    expect(world.disk.writes).toBeLessThan(25);
+  });
+
+  it('is forgotten on the disk too when its bucket is full again', () => {
+    const world = new CrashingProcess([ruleOf('budget', budgetOf(100))]);
+    world.call('ada', 50);
+    world.settle(0, 1);
+    expect(world.disk.records).toHaveLength(1);
+    world.pass(2 * HOUR_MS);
+    expect(world.disk.records).toEqual([]);
+  });
+
+  it('is resumed in the period of a clock that went back meanwhile', () => {
+    const disk = new Disk();
+    const rule = ruleOf('budget', budgetOf(100));
+    const start = (wallMs: number): Decider => {
+      const decider = new Decider(BOUNDS, { saved: disk.records });
+      decider.tellTime(0, wallMs);
+      decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
+      return decider;
+    };
+    const first = start(8 * HOUR_MS);
+    expect(first.decide(ALL_OF_100, 0).kind).toBe('admit');
+    disk.save(first.dueUse(0) as DueUse);
+    const second = start(7 * HOUR_MS);
+    expect(second.decide(ALL_OF_100, 0).kind).toBe('refuse');
+    second.tellTime(HOUR_MS, 8 * HOUR_MS);
+    expect(second.decide(ALL_OF_100, HOUR_MS).kind).toBe('refuse');
+    second.tellTime(2 * HOUR_MS, 9 * HOUR_MS);
+    expect(second.decide(ALL_OF_100, 2 * HOUR_MS).kind).toBe('admit');
+  });
+
+  it.each([
+    'America/Los_Angeles',
+    'Asia/Tokyo',
+  ])('is resumed in the period that runs, although the policy has another time zone now (%s)', (timeZone) => {
+    const wallMs = Date.UTC(2026, 5, 1, 22);
+    const start = (zone: string, saved: readonly UseRecord[]): Decider => {
+      const calendar = { period: 'Day', timeZone: zone } as const;
+      const decider = new Decider(BOUNDS, { saved });
+      decider.tellTime(0, wallMs);
+      decider.apply({ revision: 1, rules: [ruleOf('day', { ...budgetOf(100), calendar })], tools: [] }, 0);
+      return decider;
+    };
+    const first = start('UTC', []);
+    expect(first.decide(ALL_OF_100, 0).kind).toBe('admit');
+    const second = start(timeZone, first.exactUse(0)?.records ?? []);
+    expect(second.decide(ALL_OF_100, 0).kind).toBe('refuse');
+    second.tellTime(HOUR_MS, wallMs + HOUR_MS);
+    expect(second.decide(ALL_OF_100, HOUR_MS).kind).toBe('refuse');
+    second.tellTime(2 * HOUR_MS, wallMs + 2 * HOUR_MS);
+    expect(second.decide(ALL_OF_100, 2 * HOUR_MS).kind).toBe('admit');
+  });
+
+  it.each([
+    ['listed', false],
+    ['no longer listed', true],
+  ])('of an agent counts when the agent is %s after a restart', (_, wasListed) => {
+    const rule = createRule({ shape: budgetOf(100), per: ['agent'], unit: 'TotalTokens' });
+    const start = (saved: readonly UseRecord[]): Decider => {
+      const decider = new Decider(BOUNDS, { saved });
+      decider.tellTime(0, 7 * HOUR_MS);
+      decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
+      return decider;
+    };
+    const ask = (decider: Decider, agentListed: boolean): string =>
+      decider.decide({ ...ALL_OF_100, call: createCall({ agentListed }) }, 0).kind;
+    const first = start([]);
+    expect(ask(first, wasListed)).toBe('admit');
+    const second = start(first.exactUse(0)?.records ?? []);
+    expect(ask(second, !wasListed)).toBe('refuse');
+    const third = start(second.exactUse(0)?.records ?? []);
+    expect([ask(third, wasListed), ask(third, !wasListed)]).toEqual(['refuse', 'refuse']);
+    third.tellTime(HOUR_MS, 8 * HOUR_MS);
+    expect(ask(third, !wasListed)).toBe('admit');
+  });
+
+  it('waits for the policy that it belongs to, and outlives its deletion', () => {
+    const world = new CrashingProcess([ruleOf('budget', budgetOf(100))]);
+    world.call('ada', 100);
+    const decider = new Decider(BOUNDS, { saved: world.disk.records });
+    decider.tellTime(0, 7 * HOUR_MS);
+    decider.apply({ revision: 1, rules: [], tools: [] }, 0);
+    decider.sweep(0);
+    decider.apply({ revision: 2, rules: world.rules, tools: [] }, 0);
+    decider.apply({ revision: 3, rules: [], tools: [] }, 0);
+    decider.sweep(2_000);
+    decider.apply({ revision: 4, rules: world.rules, tools: [] }, 2_000);
+    const [rule] = world.rules;
+    const left = [...decider.standingsByKey(rule as LimitRule, 2_000)].map(
+      ({ standing }) => standing.remaining,
+    );
+    expect(left).toEqual([0]);
+  });
+});

@@ -1,0 +1,53 @@
+import { expect, it } from 'vitest';
+import type { Call } from '../../../core/call/call.ts';
+import { REMEMBERED_SESSIONS, SessionBounds } from '../../../core/decide/session-bounds.ts';
+import { createCall } from '../sample-rules.ts';
+import { planned } from './planned-sessions.ts';
+
+const HOUR_MS = 3_600_000;
+
+function boundsOf(sessions: string) {
+  const bounds = new SessionBounds();
+  const apply = (given: string): void => bounds.apply(planned(`{sessions: ${given}}`).sessions ?? []);
+  apply(sessions);
+  const call = (wallMs: number, given: Partial<Call> = {}): string | undefined => {
+    bounds.begin(createCall(given), wallMs);
+    return bounds.refusalOf(createCall(given), 'Enforce', wallMs)?.reason;
+  };
+  return { apply, call };
+}
+
+it('denies a session from maxAge after its first call on, and no other one', () => {
+  const { call } = boundsOf('{maxAge: 1h}');
+  expect([call(5), call(HOUR_MS + 4), call(HOUR_MS + 5)]).toEqual([undefined, undefined, 'SESSION_TOO_OLD']);
+  for (const other of [{ session: 't' }, { agent: 'b' }, { user: 'ann', userVerified: true }])
+    expect(call(2 * HOUR_MS, other)).toBeUndefined();
+  expect(call(2 * HOUR_MS, { user: 'only said' })).toBe('SESSION_TOO_OLD');
+});
+
+it('leaves the tool calls in the answer of a call that runs', () => {
+  const { call } = boundsOf('{maxAge: 1h}');
+  call(0);
+  expect(call(HOUR_MS, { isFromModel: true })).toBeUndefined();
+});
+
+it('keeps the age of a session when the policy changes', () => {
+  const { call, apply } = boundsOf('{maxAge: 1h}');
+  call(0);
+  apply('{maxAge: 2h}');
+  expect([call(HOUR_MS), call(2 * HOUR_MS)]).toEqual([undefined, 'SESSION_TOO_OLD']);
+});
+
+it('forgets a session only when very many others have called since its last call', () => {
+  const { call } = boundsOf('{maxAge: 1h}');
+  const others = (count: number, name: string): void => {
+    for (let i = 0; i < count; i++) call(0, { session: `${name}${i}` });
+  };
+  call(0);
+  for (const name of ['a', 'b', 'c']) {
+    others(REMEMBERED_SESSIONS - 1, name);
+    expect(call(HOUR_MS)).toBe('SESSION_TOO_OLD');
+  }
+  others(2 * REMEMBERED_SESSIONS, 'd');
+  expect(call(HOUR_MS)).toBeUndefined();
+});

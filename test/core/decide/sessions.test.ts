@@ -1,0 +1,246 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import type { DecideRequest } from '../../../core/chain/decide-request.ts';
+import { Decider } from '../../../core/decide/decider.ts';
+import { isDurable } from '../../../core/key/durable-use.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { ruleOf } from '../policy/planned-rules.ts';
+import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';
+import { admittedOf, createDecider, tokenRequest, waitOf } from './obedient-callers.ts';
+
+const WINDOW_MS = 10_000;
+const COST = costOf({ Requests: 1, Sessions: 1 });
+
+function sessionRule(limit: number, given: Readonly<Record<string, unknown>> = {}): LimitRule {
+  const rates = [{ limit, window: '10s' }];
+  return ruleOf({ unit: 'Sessions', rates, onLimit: { action: 'Deny' }, ...given });
+}
+
+function requestOf(session: string, call: object = {}, given: Partial<DecideRequest> = {}): DecideRequest {
+  return {
+    ...tokenRequest(0, hashOf(session)),
+    cost: COST,
+    call: createCall({ session, ...call }),
+    ...given,
+  };
+}
+
+const hashOf = (session: string): number =>
+  [...session].reduce((hash, char) => hash * 31 + char.charCodeAt(0), 7);
+
+/** The dumb twin: it remembers every admitted call and looks through them all. */
+class DumbSessions {
+  readonly admitted: { readonly atMs: number; readonly session: string }[] = [];
+
+  activeAt(nowMs: number): Set<string> {
+    const live = this.admitted.filter(({ atMs }) => atMs + WINDOW_MS > nowMs);
+    return new Set(live.map(({ session }) => session));
+  }
+
+  /** Distinct sessions in the fullest window. */
+  most(): number {
+    const windows = this.admitted.map(({ atMs: fromMs }) =>
+      this.admitted.filter(({ atMs }) => atMs >= fromMs && atMs < fromMs + WINDOW_MS),
+    );
+    return Math.max(0, ...windows.map((calls) => new Set(calls.map(({ session }) => session)).size));
+  }
+}
+
+type AnyCall = { readonly elapsedMs: number; readonly session: string; readonly ends: boolean | undefined };
+
+const anyCalls: fc.Arbitrary<AnyCall[]> = fc.array(
+  fc.record({
+    elapsedMs: fc.oneof(fc.constant(0), fc.nat({ max: 3_000 }), fc.constantFrom(WINDOW_MS, WINDOW_MS - 1)),
+    session: fc.nat({ max: 7 }).map((n) => `s${n}`),
+    // How some call ends, sometimes before it was sent.
+    ends: fc.option(fc.boolean(), { nil: undefined }),
+  }),
+  { maxLength: 120 },
+);
+
+/** A decider and its twin. */
+class World {
+  readonly twin = new DumbSessions();
+  readonly #limit: number;
+  readonly #rule: LimitRule;
+  readonly #decider: Decider;
+  readonly #open: number[] = [];
+  #nowMs = 0;
+
+  constructor(limit: number) {
+    this.#limit = limit;
+    this.#rule = sessionRule(limit);
+    this.#decider = createDecider([this.#rule]);
+  }
+
+  get active(): Set<string> {
+    return this.twin.activeAt(this.#nowMs);
+  }
+
+  get remaining(): number | undefined {
+    const [first] = [...this.#decider.standingsByKey(this.#rule, this.#nowMs)];
+    return first?.standing.remaining;
+  }
+
+  call({ elapsedMs, session, ends }: AnyCall): void {
+    this.#nowMs += elapsedMs;
+    const hasRoom = this.active.has(session) || this.active.size < this.#limit;
+    // Asking beforehand says the same, and makes nobody active.
+    expect(this.#decider.check(requestOf(session), this.#nowMs).kind).toBe(hasRoom ? 'admit' : 'refuse');
+    const decision = this.#decider.decide(requestOf(session), this.#nowMs);
+    expect(decision.kind).toBe(hasRoom ? 'admit' : 'refuse');
+    if (decision.kind === 'admit') {
+      this.twin.admitted.push({ atMs: this.#nowMs, session });
+      this.#open.push(decision.reservation);
+    }
+    const ended = ends === undefined ? undefined : this.#open.shift();
+    // A call that was never sent leaves its session active.
+    if (ended !== undefined) this.#decider.settle(ended, amounts({ Requests: ends ? 1 : 0 }), this.#nowMs);
+  }
+}
+
+describe('a limit on sessions', () => {
+  it('admits every call of an active session and newcomers while there is room: never more in any window', () => {
+    fc.assert(
+      fc.property(fc.integer({ min: 1, max: 5 }), anyCalls, (limit, calls) => {
+        const world = new World(limit);
+        for (const call of calls) world.call(call);
+        expect(world.twin.most()).toBeLessThanOrEqual(limit);
+        if (calls.length > 0) expect(world.remaining).toBe(limit - world.active.size);
+      }),
+      { numRuns: 400 },
+    );
+  });
+
+  it('announces the time at which the least recently active session is that no more', () => {
+    const decider = createDecider([sessionRule(2)]);
+    decider.decide(requestOf('a'), 0);
+    decider.decide(requestOf('b'), 1_000);
+    decider.decide(requestOf('a'), 2_000);
+    const refused = decider.decide(requestOf('c'), 3_000);
+    expect(refused).toMatchObject({
+      refusal: {
+        reason: 'SESSIONS_EXCEEDED',
+        waitMs: 8_000,
+        violations: [{ quota: 2, remaining: 0, requested: 1 }],
+      },
+    });
+    expect(decider.decide(requestOf('c'), 10_999).kind).toBe('refuse');
+    expect(decider.decide(requestOf('c'), 11_000).kind).toBe('admit');
+    // b has gone: it is a newcomer again.
+    expect(waitOf(decider.decide(requestOf('b'), 11_000))).toBe(1_000);
+  });
+
+  it('tells newcomers who are refused together different times where one place comes free after the other', () => {
+    const decider = createDecider([sessionRule(2)]);
+    decider.decide(requestOf('a'), 0);
+    decider.decide(requestOf('b'), 4_000);
+    const sessions = ['c', 'd', 'e', 'f'];
+    const dues = sessions.map((session) => 5_000 + (waitOf(decider.decide(requestOf(session), 5_000)) ?? 0));
+    const byTime = sessions
+      .map((session, at) => ({ session, dueMs: dues[at] ?? 0 }))
+      .sort((a, b) => a.dueMs - b.dueMs);
+    expect(byTime[0]?.dueMs).toBeGreaterThanOrEqual(10_000);
+    expect(byTime[2]?.dueMs).toBeGreaterThanOrEqual(20_000);
+    for (const { session, dueMs } of byTime)
+      expect(decider.decide(requestOf(session), dueMs).kind).toBe('admit');
+  });
+
+  it('holds a newcomer until a session is inactive, and lets the calls of active ones go first', () => {
+    const rule = sessionRule(1, { onLimit: { action: 'Hold', maxWait: '5s' } });
+    const decider = createDecider([rule]);
+    const mayHold = { maxHoldMs: 60_000 };
+    decider.decide(requestOf('a'), 0);
+    expect(decider.decide(requestOf('b', {}, mayHold), 6_000).kind).toBe('hold');
+    expect(decider.decide(requestOf('a', {}, mayHold), 7_000).kind).toBe('admit');
+    // a stays for ten more seconds, which is longer than b may be held.
+    expect(decider.wake(10_000)).toEqual([]);
+    expect(decider.wake(11_000)).toMatchObject([{ decision: { kind: 'refuse' } }]);
+    expect(decider.decide(requestOf('b', {}, mayHold), 13_000).kind).toBe('hold');
+    expect(decider.wake(17_000)).toMatchObject([{ decision: { kind: 'admit' } }]);
+  });
+
+  it('takes a session that comes back just when it is inactive for a newcomer, whoever comes in the same moment', () => {
+    const decider = createDecider([sessionRule(1)]);
+    decider.decide(requestOf('a'), 0);
+    expect(decider.decide(requestOf('a'), WINDOW_MS).kind).toBe('admit');
+    expect(decider.decide(requestOf('b'), WINDOW_MS).kind).toBe('refuse');
+  });
+
+  it('counts the sessions of each key apart', () => {
+    const decider = createDecider([sessionRule(1, { per: ['user'] })]);
+    expect(decider.decide(requestOf('s', { user: 'ada' }), 0).kind).toBe('admit');
+    expect(decider.decide(requestOf('s', { user: 'bob' }), 0).kind).toBe('admit');
+    expect(decider.decide(requestOf('t', { user: 'bob' }), 0).kind).toBe('refuse');
+  });
+
+  it('makes no session active that another limit refuses', () => {
+    const calls = createRule({ limit: 'calls', shape: { capacity: 1, limit: 1, windowMs: 60_000 } });
+    const decider = createDecider([sessionRule(2), calls]);
+    decider.decide(requestOf('a'), 0);
+    for (const session of ['b', 'c', 'd']) expect(decider.decide(requestOf(session), 0).kind).toBe('refuse');
+    const [active] = [...decider.standingsByKey(sessionRule(2), 0)];
+    expect(active?.standing.remaining).toBe(1);
+  });
+
+  it('in Shadow says whom it would have refused, and does not take them for active', () => {
+    const decider = createDecider([sessionRule(1, { mode: 'Shadow' })]);
+    expect(admittedOf(decider.decide(requestOf('a'), 0)).shadow).toBeUndefined();
+    for (let i = 0; i < 2; i++) {
+      const { shadow } = admittedOf(decider.decide(requestOf('b'), 5_000));
+      expect(shadow).toMatchObject({ reason: 'SESSIONS_EXCEEDED', waitMs: 5_000 });
+    }
+    expect(admittedOf(decider.decide(requestOf('b'), 10_000)).shadow).toBeUndefined();
+  });
+
+  it('of 0 forbids', () => {
+    const rule = sessionRule(0, { onLimit: undefined, warnAt: [] });
+    expect(createDecider([rule]).decide(requestOf('a'), 0)).toMatchObject({
+      refusal: { class: 'FORBIDDEN', reason: 'LIMIT_IS_ZERO' },
+    });
+  });
+
+  it('keeps who is active when its number changes', () => {
+    const decider = createDecider([sessionRule(3)]);
+    for (const session of ['a', 'b', 'c']) decider.decide(requestOf(session), 0);
+    decider.apply({ revision: 2, rules: [sessionRule(1)], tools: [] }, 1);
+    expect(decider.decide(requestOf('a'), 5_000).kind).toBe('admit');
+    expect(waitOf(decider.decide(requestOf('d'), 5_000))).toBe(10_000);
+    decider.apply({ revision: 3, rules: [sessionRule(4)], tools: [] }, 5_000);
+    expect(decider.decide(requestOf('d'), 5_000).kind).toBe('admit');
+    expect(decider.decide(requestOf('e'), 5_000).kind).toBe('refuse');
+  });
+
+  it('takes a key that leaves a shared bucket for one with as many active sessions as that', () => {
+    const decider = new Decider({ maxBuckets: 1, maxKeysPerAgent: 10, maxChains: 10 });
+    const rule = sessionRule(2, { per: ['user'] });
+    decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
+    const first = admittedOf(decider.decide(requestOf('x', { user: 'first' }), 0));
+    decider.settle(first.reservation, undefined, 0);
+    decider.decide(requestOf('y', { user: 'late' }), 9_000);
+    decider.sweep(WINDOW_MS);
+    // The bucket of `first` was forgotten, so `late` gets one of its own.
+    expect(decider.decide(requestOf('z', { user: 'late' }), WINDOW_MS).kind).toBe('admit');
+    expect(waitOf(decider.decide(requestOf('w', { user: 'late' }), WINDOW_MS))).toBe(WINDOW_MS);
+  });
+
+  it('starts anew with the process: who was active is not saved', () => {
+    expect(isDurable(sessionRule(20).shape)).toBe(false);
+    expect(isDurable({ ...sessionRule(20).shape, windowMs: 3_600_000 })).toBe(false);
+  });
+
+  it('remembers no session that it refused, and none that is inactive', () => {
+    const decider = createDecider([sessionRule(3)]);
+    for (let i = 0; i < 5_000; i++) {
+      const decision = decider.decide(requestOf(`s${i}`), 0);
+      if (decision.kind === 'admit') decider.settle(decision.reservation, undefined, 0);
+    }
+    const [full] = [...decider.standingsByKey(sessionRule(3), 0)];
+    expect(full?.standing.remaining).toBe(0);
+    expect(decider.counts.keys.trusted).toBe(1);
+    decider.sweep(WINDOW_MS - 1);
+    expect(decider.counts.keys.trusted).toBe(1);
+    decider.sweep(2 * WINDOW_MS);
+    expect(decider.counts.keys.trusted).toBe(0);
+  });
+});

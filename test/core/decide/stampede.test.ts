@@ -1,0 +1,59 @@
+// A thousand agents start in the same second, under a limit of a hundred calls a second that names no `maxWait`.
+
+import { describe, expect, it } from 'vitest';
+import type { DecideRequest } from '../../../core/chain/decide-request.ts';
+import type { Decision } from '../../../core/decide/decision.ts';
+import type { HeldCall } from '../../../core/queue/hold-queue.ts';
+import { mostInASecond } from '../../../examples/crowd/busiest-second.ts';
+import { Agenda } from '../lease/agenda.ts';
+import { createCall, createRule } from '../sample-rules.ts';
+import { createDecider, tokenRequest } from './obedient-callers.ts';
+
+const AGENTS = 1_000;
+const RULE = createRule({
+  shape: { capacity: 1, limit: 100, windowMs: 1_000 },
+  maxWaitMs: 2_000,
+  maxEndWaitMs: 60_000,
+});
+
+/** When calls were allowed, and how many were denied. Whoever is denied comes again when it was told. */
+function stampede(client: Partial<DecideRequest>) {
+  const decider = createDecider([RULE]);
+  const agenda = new Agenda();
+  const held = new Map<HeldCall, number>();
+  const seen = { allowedMs: [] as number[], denials: 0 };
+  const goOn = (agent: number, decision: Decision): void => {
+    if (decision.kind === 'hold') held.set(decision.held, agent);
+    if (decision.kind === 'admit') seen.allowedMs.push(agenda.nowMs);
+    if (decision.kind !== 'refuse') return;
+    seen.denials += 1;
+    agenda.at(agenda.nowMs + decision.refusal.waitMs, () => call(agent));
+  };
+  const call = (agent: number): void => {
+    const given = { call: createCall({ agent: `a${agent}` }), maxHoldMs: 60_000, ...client };
+    goOn(agent, decider.decide(tokenRequest(1, agent, given), agenda.nowMs));
+  };
+  for (let agent = 0; agent < AGENTS; agent++) agenda.at(agent, () => call(agent));
+  while (agenda.nowMs < 15_000) {
+    for (const woken of decider.wake(agenda.nowMs)) goOn(held.get(woken.held) ?? -1, woken.decision);
+    agenda.run(1);
+  }
+  return seen;
+}
+
+describe('a thousand agents that start in the same second', () => {
+  it('are held and never denied where they announce a deadline, and are done in 10 s', () => {
+    const { allowedMs, denials } = stampede({ isPatient: true, isHeldFirst: true });
+    expect(denials).toBe(0);
+    expect(allowedMs).toHaveLength(AGENTS);
+    expect(allowedMs.at(-1)).toBeLessThanOrEqual(10_000);
+    expect(mostInASecond(allowedMs)).toBe(100);
+  });
+
+  it('are done in 15 s where they announce none and come back when they are told', () => {
+    const { allowedMs, denials } = stampede({});
+    expect(denials).toBeGreaterThan(0);
+    expect(allowedMs).toHaveLength(AGENTS);
+    expect(mostInASecond(allowedMs)).toBe(100);
+  });
+});

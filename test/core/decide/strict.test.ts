@@ -1,0 +1,240 @@
+// A strict limit, from the words of a policy to what a decider lets pass: in no window, wherever it begins, was more than
+// the limit charged.
+
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { LEARNED, STRICT } from '../../../core/call/cost.ts';
+import { UNIT_INDEX } from '../../../core/call/unit.ts';
+import type { Decider } from '../../../core/decide/decider.ts';
+import type { Decision } from '../../../core/decide/decision.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { ruleOf, strictRule } from '../policy/planned-rules.ts';
+import { amounts, costOf } from '../sample-rules.ts';
+import { createDecider, tokenRequest, waitOf } from './obedient-callers.ts';
+
+const WINDOW_MS = 1_000;
+
+/** What was admitted when, and what it cost in the end. */
+type Admitted = { readonly atMs: number; used: number; readonly reservation: number };
+
+/** The window that begins at every charge is the fullest of those that begin after the charge before. */
+function fullestWindow(calls: readonly Admitted[]): number {
+  let most = 0;
+  for (const { atMs: fromMs } of calls) {
+    const inside = calls.filter(({ atMs }) => atMs >= fromMs && atMs < fromMs + WINDOW_MS);
+    most = Math.max(
+      most,
+      inside.reduce((sum, { used }) => sum + used, 0),
+    );
+  }
+  return most;
+}
+
+/** The same, said as it is promised: every window of that length that begins at any millisecond. */
+function fullestOfAllWindows(calls: readonly Admitted[], endMs: number): number {
+  const used = new Float64Array(endMs + WINDOW_MS + 1);
+  for (const { atMs, used: each } of calls) used[atMs] = (used[atMs] ?? 0) + each;
+  let sum = 0;
+  let most = 0;
+  for (let ms = 0; ms <= endMs; ms++) {
+    sum += (used[ms] ?? 0) - (ms >= WINDOW_MS ? (used[ms - WINDOW_MS] ?? 0) : 0);
+    most = Math.max(most, sum);
+  }
+  return most;
+}
+
+type Step =
+  | { readonly kind: 'wait'; readonly elapsedMs: number }
+  | { readonly kind: 'call'; readonly amount: number; readonly times: number }
+  | { readonly kind: 'settle'; readonly which: number; readonly usedPercent: number | undefined };
+
+const anySteps: fc.Arbitrary<Step[]> = fc.array(
+  fc.oneof(
+    {
+      weight: 3,
+      arbitrary: fc.record({
+        kind: fc.constant('wait' as const),
+        // Aligned and unaligned, and to the very end of a window.
+        elapsedMs: fc.oneof(
+          fc.nat({ max: 40 }),
+          fc.nat({ max: 1_100 }),
+          fc.constantFrom(1, 999, 1_000, 1_001),
+        ),
+      }),
+    },
+    {
+      weight: 4,
+      arbitrary: fc.record({
+        kind: fc.constant('call' as const),
+        amount: fc.oneof(fc.integer({ min: 1, max: 30 }), fc.integer({ min: 1, max: 250 })),
+        times: fc.integer({ min: 1, max: 8 }),
+      }),
+    },
+    {
+      weight: 3,
+      arbitrary: fc.record({
+        kind: fc.constant('settle' as const),
+        which: fc.nat(),
+        usedPercent: fc.option(fc.nat({ max: 100 }), { nil: undefined }),
+      }),
+    },
+  ),
+  { maxLength: 80 },
+);
+
+/** Calls that each cost one of the counted units; an unsent one costs nothing. */
+function playCounts(rule: LimitRule, steps: readonly Step[]) {
+  return play(rule, steps, {
+    costOf: () => costOf({ Requests: 1, ToolCalls: 1 }),
+    usedOf: (_, percent) => (percent !== undefined && percent < 50 ? 0 : 1),
+  });
+}
+
+/** Calls of tokens whose Learned guess is a tenth of the most that they may cost, and that use anything up to that. */
+function playTokens(rule: LimitRule, steps: readonly Step[]) {
+  return play(rule, steps, {
+    costOf: (amount) => {
+      // Nothing is known of it: what may be too large is refused all the same.
+      const cost = Array.from(costOf({ Requests: 1 }));
+      cost[LEARNED + UNIT_INDEX.TotalTokens] = Math.ceil(amount / 10);
+      cost[STRICT + UNIT_INDEX.TotalTokens] = amount;
+      return cost;
+    },
+    usedOf: (amount, percent) => (percent === undefined ? amount : Math.floor((amount * percent) / 100)),
+  });
+}
+
+type Traffic = {
+  costOf(amount: number): ArrayLike<number>;
+  usedOf(amount: number, percent: number | undefined): number;
+};
+
+/** Random traffic on one rule, settled in any order. */
+class World {
+  readonly calls: Admitted[] = [];
+  readonly refused: Decision[] = [];
+  nowMs = 0;
+  readonly #decider: Decider;
+  readonly #traffic: Traffic;
+  readonly #open: { readonly call: Admitted; readonly amount: number }[] = [];
+
+  constructor(rule: LimitRule, traffic: Traffic) {
+    this.#decider = createDecider([rule]);
+    this.#traffic = traffic;
+  }
+
+  do(step: Step): void {
+    if (step.kind === 'wait') this.nowMs += step.elapsedMs;
+    if (step.kind === 'call') for (let i = 0; i < step.times; i++) this.#call(step.amount);
+    if (step.kind === 'settle') this.#settle(step.which, step.usedPercent);
+  }
+
+  #call(amount: number): void {
+    const decision = this.#decider.decide(
+      { ...tokenRequest(0, 1), cost: this.#traffic.costOf(amount) },
+      this.nowMs,
+    );
+    if (decision.kind !== 'admit') {
+      this.refused.push(decision);
+      return;
+    }
+    const used = this.#traffic.usedOf(amount, undefined);
+    const call = { atMs: this.nowMs, used, reservation: decision.reservation };
+    this.calls.push(call);
+    this.#open.push({ call, amount });
+  }
+
+  #settle(which: number, usedPercent: number | undefined): void {
+    const [one] = this.#open.splice(which % Math.max(1, this.#open.length), 1);
+    if (one === undefined) return;
+    const used = this.#traffic.usedOf(one.amount, usedPercent);
+    one.call.used = used;
+    const actual = amounts({ Requests: used, ToolCalls: used, TotalTokens: used });
+    this.#decider.settle(one.call.reservation, usedPercent === undefined ? undefined : actual, this.nowMs);
+  }
+}
+
+function play(rule: LimitRule, steps: readonly Step[], traffic: Traffic): World {
+  const world = new World(rule, traffic);
+  for (const step of steps) world.do(step);
+  return world;
+}
+
+describe('a strict limit', () => {
+  it.each(['Requests', 'ToolCalls'])('of %s up to a hundred is kept in every window', (unit) => {
+    fc.assert(
+      fc.property(fc.integer({ min: 1, max: 100 }), anySteps, (limit, steps) => {
+        const { calls, nowMs } = playCounts(strictRule(unit, limit), steps);
+        expect(fullestWindow(calls)).toBeLessThanOrEqual(limit);
+        expect(fullestOfAllWindows(calls, nowMs)).toBe(fullestWindow(calls));
+      }),
+      { numRuns: 150 },
+    );
+  });
+
+  it('of more requests than are counted one by one is kept in every window', () => {
+    fc.assert(
+      fc.property(fc.integer({ min: 101, max: 130 }), anySteps, (limit, steps) => {
+        const { calls, nowMs } = playCounts(strictRule('Requests', limit), steps);
+        expect(fullestOfAllWindows(calls, nowMs)).toBeLessThanOrEqual(limit);
+      }),
+      { numRuns: 150 },
+    );
+  });
+
+  it('of tokens is kept in every window, whatever calls use of what they set aside', () => {
+    fc.assert(
+      fc.property(
+        fc.integer({ min: 2, max: 300 }),
+        fc.option(fc.integer({ min: 20, max: 99 }), { nil: undefined }),
+        anySteps,
+        (limit, burstPercent, steps) => {
+          const burst = Math.floor((limit * (burstPercent ?? 0)) / 100);
+          const isWritten = burst >= Math.ceil(limit / 5);
+          const rule = strictRule('TotalTokens', limit, isWritten ? { burst } : {});
+          const { calls, nowMs } = playTokens(rule, steps);
+          expect(fullestOfAllWindows(calls, nowMs)).toBeLessThanOrEqual(limit);
+        },
+      ),
+      { numRuns: 300 },
+    );
+  });
+
+  it('lets the whole limit pass at once where calls are counted one by one, and again a window later', () => {
+    const wait = { kind: 'wait', elapsedMs: WINDOW_MS } as const;
+    const burst = { kind: 'call', amount: 1, times: 50 } as const;
+    const { calls } = playCounts(strictRule('Requests', 40), [burst, wait, burst, wait, burst]);
+    expect(calls.length).toBe(3 * 40);
+    const early = { kind: 'wait', elapsedMs: WINDOW_MS - 1 } as const;
+    expect(playCounts(strictRule('Requests', 40), [burst, early, burst]).calls.length).toBe(40);
+  });
+
+  it('refuses as too large what may cost more than its bucket holds, although less is known to be used', () => {
+    const { calls, refused } = playTokens(strictRule('TotalTokens', 100), [
+      { kind: 'call', amount: 21, times: 1 },
+      { kind: 'call', amount: 20, times: 1 },
+    ]);
+    expect(refused).toMatchObject([{ kind: 'refuse', refusal: { class: 'TOO_LARGE' } }]);
+    expect(calls.length).toBe(1);
+  });
+
+  it('says its whole limit to people, and the size of its bucket as the most of one call', () => {
+    const rule = strictRule('TotalTokens', 100, { burst: 40 });
+    expect(rule).toMatchObject({ quota: 100, shape: { capacity: 40, limit: 60 }, reserve: 'Strict' });
+    const { refused } = playTokens(rule, [{ kind: 'call', amount: 41, times: 1 }]);
+    expect(refused).toMatchObject([{ refusal: { violations: [{ quota: 100, maxPerCall: 40 }] } }]);
+  });
+
+  it('keeps what was used when it becomes strict while policies are in force, and when it grows beyond a log', () => {
+    const loose = ruleOf({ rates: [{ limit: 50, window: '1s' }] });
+    const decider = createDecider([loose]);
+    const request = tokenRequest(0, 1);
+    for (let i = 0; i < 30; i++) decider.decide(request, 0);
+    decider.apply({ revision: 2, rules: [strictRule('Requests', 50)], tools: [] }, 0);
+    for (let i = 0; i < 20; i++) expect(decider.decide(request, 500).kind).toBe('admit');
+    expect(decider.decide(request, 500).kind).toBe('refuse');
+    decider.apply({ revision: 3, rules: [strictRule('Requests', 200)], tools: [] }, 500);
+    // A bucket of 40 that lacks 50: ten more than it holds come back in 63 ms.
+    expect(waitOf(decider.decide(request, 500))).toBe(Math.ceil((11 * 1_000) / 160));
+  });
+});

@@ -1,0 +1,165 @@
+// How well sidecars share limits of the usual sizes.
+
+import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
+import { createRule } from '../sample-rules.ts';
+import { allowedOf, excessOf, idealOf, unfairnessOf, unitsOf } from './meter.ts';
+import { type DecidedCall, SharedWorld, type WorldOptions } from './shared-world.ts';
+
+export const MINUTE_MS = 60_000;
+export const HOUR_MS = 60 * MINUTE_MS;
+export const DAY_MS = 24 * HOUR_MS;
+
+/** A limit, what its calls cost, and how fast its owner is. */
+export type Limit = Pick<WorldOptions, 'rule' | 'reportMs'> & { readonly cost: (choices: Choices) => number };
+
+/** So many units a window, which the bucket holds too. */
+export function createRate(limit: number, windowMs: number, more: Partial<LimitRule> = {}): LimitRule {
+  return createRule({ unit: 'TotalTokens', shape: { capacity: limit, limit, windowMs }, ...more });
+}
+
+/** So many micro-dollars a day. */
+export function createBudget(limit: number, more: Partial<LimitRule> = {}): LimitRule {
+  const shape = {
+    capacity: limit,
+    limit,
+    windowMs: BUDGET_WINDOW_MS,
+    calendar: { period: 'Day', timeZone: 'UTC' },
+  } as const;
+  return createRule({ unit: 'USD', shape, failureMode: 'Closed', ...more });
+}
+
+function logNormal({ between }: Choices, median: number, sigma: number): number {
+  const normal =
+    Math.sqrt(-2 * Math.log(between(1, 1e9) / 1e9)) * Math.cos((Math.PI * between(0, 1e9)) / 1e9);
+  return Math.ceil(median * Math.exp(sigma * normal));
+}
+
+/** Around 2,500, and one call in fifty has 100,000 or the whole bucket. */
+function tokens(limit: number): Limit {
+  const cost = (choices: Choices): number =>
+    choices.between(1, 50) === 1
+      ? Math.min(limit, 100_000)
+      : Math.min(20_000, Math.max(200, logNormal(choices, 2_500, 1)));
+  return { rule: createRate(limit, MINUTE_MS), cost };
+}
+
+/** A call costs 4 cents on the mean. */
+export function dollars(perDay: number): Limit {
+  return { rule: createBudget(1e6 * perDay), cost: (choices) => logNormal(choices, 30_000, 0.8) };
+}
+
+export const RATES = {
+  '40 calls/s': { rule: createRate(40, 1_000), cost: () => 1 },
+  '1,000 calls/s': { rule: createRate(1_000, 1_000), cost: () => 1 },
+  '100 calls/min': { rule: createRate(100, MINUTE_MS), cost: () => 1 },
+  '50k tokens/min': tokens(50_000),
+  '1M tokens/min': tokens(1e6),
+} as const satisfies Record<string, Limit>;
+
+/** So many sidecars want so many times the limit together, each alike. */
+export function evenly(sidecars: number, load: number): number[] {
+  return Array.from({ length: sidecars }, () => load / sidecars);
+}
+
+function meanCostOf({ cost }: Limit): number {
+  const choices = createChoices(7);
+  return Array.from({ length: 20_000 }, () => cost(choices) / 20_000).reduce((sum, each) => sum + each);
+}
+
+/** `demand`: what calls want at each sidecar, as parts of the limit. */
+function createBusyWorld(limit: Limit, demand: readonly number[], seed: number): SharedWorld {
+  const { rule, cost, reportMs } = limit;
+  const world = new SharedWorld({ seed, rule, reportMs, sidecars: demand.length });
+  const callsPerS = (1_000 * rule.shape.limit) / Math.min(DAY_MS, rule.shape.windowMs) / meanCostOf(limit);
+  for (const [at, part] of demand.entries())
+    world.keepCalling(at, part * callsPerS, () => ({ units: cost(world.choices) }));
+  return world;
+}
+
+function aloneOf(calls: readonly DecidedCall[]): number {
+  return calls.filter(({ hasAsked }) => !hasAsked).length / calls.length;
+}
+
+/** A rate with its owner, over twenty windows. `used`: of what one bucket allows. `alone`: decided without asking. */
+export function measureConnected(limit: Limit, demand: readonly number[], seed: number) {
+  const { windowMs } = limit.rule.shape;
+  const world = createBusyWorld(limit, demand, seed);
+  world.run(10 * windowMs);
+  const { reports, nowMs } = world;
+  const calls = world.run(20 * windowMs);
+  const allowed = allowedOf(calls);
+  const waits = allowed.map(({ cameMs, atMs }) => atMs - cameMs).sort((a, b) => a - b);
+  return {
+    over: excessOf(limit.rule, world.calls),
+    used: unitsOf(allowed) / idealOf(limit.rule, world.calls, nowMs),
+    passed: allowed.length / calls.length,
+    alone: aloneOf(calls),
+    unfair: unfairnessOf(calls),
+    reportsPerS: (1_000 * (world.reports - reports)) / (20 * windowMs) / demand.length,
+    meanWaitMs: waits.reduce((sum, each) => sum + each) / waits.length,
+    p99WaitMs: waits[Math.floor(0.99 * waits.length)] ?? 0,
+  };
+}
+
+/** A rate without an owner for sixty windows. What is used of it in the first 10 s, in the rest, and in three windows after. */
+export function measureOutage(limit: Limit, demand: readonly number[], seed: number) {
+  const { windowMs, limit: units } = limit.rule.shape;
+  const world = createBusyWorld(limit, demand, seed);
+  const usedIn = (ms: number): number => unitsOf(allowedOf(world.run(ms))) / ((units * ms) / windowMs);
+  world.run(10 * windowMs);
+  world.killOwner();
+  const before = world.calls.length;
+  const [first, rest] = [usedIn(10_000), usedIn(60 * windowMs - 10_000)];
+  const calls = world.calls.slice(before);
+  world.startOwner();
+  world.run(10_000);
+  const after = usedIn(Math.max(30_000, 3 * windowMs));
+  return {
+    over: excessOf(limit.rule, world.calls),
+    passed: allowedOf(calls).length / calls.length,
+    first,
+    rest,
+    after,
+  };
+}
+
+/**
+ * A budget of which three times as much is wanted. What is left at the end and at the first denial is in calls. `knownAfterMs`: a sidecar
+ * dies when three tenths are spent, and so much later that is known.
+ */
+export function measureBudget(limit: Limit, sidecars: number, seed: number, knownAfterMs?: number) {
+  const world = createBusyWorld(limit, evenly(sidecars, 3), seed);
+  world.run(DAY_MS / 10);
+  if (knownAfterMs !== undefined) {
+    world.kill(0);
+    world.agenda.at(world.nowMs + knownAfterMs, () => world.bury(0));
+  }
+  while (world.nowMs < 0.9 * DAY_MS && world.calls.length - allowedOf(world.calls).length < 100)
+    world.run(HOUR_MS / 2);
+  const { capacity } = limit.rule.shape;
+  const allowed = allowedOf(world.calls);
+  const untilDenial = world.calls.slice(
+    0,
+    world.calls.findIndex(({ reason }) => reason !== ''),
+  );
+  return {
+    over: excessOf(limit.rule, world.calls),
+    left: (capacity - unitsOf(allowed)) / meanCostOf(limit),
+    leftAtDenial: (capacity - unitsOf(untilDenial)) / meanCostOf(limit),
+    lost: 1 - unitsOf(allowed) / capacity,
+    alone: aloneOf(allowed),
+  };
+}
+
+/** A budget without an owner for the hour after noon: how many calls came, and how many passed. */
+export function measureBudgetOutage(limit: Limit, demand: readonly number[], seed: number) {
+  const world = createBusyWorld(limit, demand, seed);
+  world.run(DAY_MS / 2);
+  world.killOwner();
+  // Under a small budget an hour may have no call.
+  world.agenda.at(world.nowMs + HOUR_MS / 2, () => world.call(0, { units: limit.cost(world.choices) }));
+  const calls = world.run(HOUR_MS);
+  return { over: excessOf(limit.rule, world.calls), calls: calls.length, passed: allowedOf(calls).length };
+}

@@ -1,0 +1,31 @@
+// Asks that their owner holds for long, and in great numbers.
+
+import { expect, it } from 'vitest';
+import { AskBook, type OpenAsk } from '../../../core/lease/owner/reserve-requests.ts';
+import { MAX_HELD } from '../../../core/queue/hold-queue.ts';
+import { createRule } from '../sample-rules.ts';
+import { OneSidecar } from './one-sidecar.ts';
+
+const slot = createRule({
+  unit: 'Concurrency',
+  maxWaitMs: 60_000,
+  shape: { capacity: 1, limit: 0, windowMs: 0 },
+});
+
+it.each([
+  5_000, 29_000,
+])('an ask is answered at the end of its hold, although another owner takes over after %d ms', (afterMs) => {
+  const world = new OneSidecar([slot]);
+  world.ask(slot, { Concurrency: 1 });
+  world.pass(50);
+  const id = world.ask(slot, { Concurrency: 1 }, 30_000);
+  expect(world.pass(afterMs)).toEqual([]);
+  world.replaceOwner();
+  expect(world.pass(30_100 - afterMs)).toMatchObject([{ id, kind: 'refused' }]);
+});
+
+it('an owner takes as many asks of one sidecar as a line holds, beside calls that run', () => {
+  const book = new AskBook();
+  for (let id = 0; id < 2 * MAX_HELD + 10_000; id += 1) book.add({ ask: { id } } as OpenAsk);
+  expect(book.isFull).toBe(false);
+});

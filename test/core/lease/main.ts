@@ -1,0 +1,133 @@
+// `make sim`: how well sidecars share rates and budgets (docs/distributed.md). Exit code 1 where a limit was exceeded by more than is
+// promised. `node test/core/lease/main.ts TABLE` prints one table; SEEDS=10 runs more of each.
+
+import { tableLines } from '../../../cli/table.ts';
+import {
+  DAY_MS,
+  dollars,
+  evenly,
+  measureBudget,
+  measureBudgetOutage,
+  measureConnected,
+  measureOutage,
+  RATES,
+} from './figures.ts';
+
+const SEEDS = Array.from({ length: Number(process.env.SEEDS ?? 1) }, (_, at) => at + 1);
+
+/** The mean of each figure over all seeds, and the most that was over. */
+function meanOf<Figures extends Record<string, number> & { over: number }>(
+  measure: (seed: number) => Figures,
+  mostOver = 0,
+): Figures {
+  const runs = SEEDS.map(measure);
+  const over = Math.max(...runs.map((run) => run.over));
+  if (over > mostOver) process.exitCode = 1;
+  const mean = (field: string): number => runs.reduce((sum, run) => sum + (run[field] ?? 0), 0) / runs.length;
+  return {
+    ...Object.fromEntries(Object.keys(runs[0] ?? {}).map((field) => [field, mean(field)])),
+    over,
+  } as Figures;
+}
+
+function printTable(head: readonly string[], rows: readonly (readonly string[])[]): void {
+  console.log(`${tableLines({ head, words: 1 }, rows).join('\n')}\n`);
+}
+
+const percent = (part: number): string => (100 * part).toFixed(part < 0.0995 ? 1 : 0);
+
+const rates = Object.entries(RATES).flatMap(([name, limit]) =>
+  [10, 100].map((sidecars) => ({ name: `${name}, ${sidecars}`, limit, sidecars })),
+);
+
+function printConnected(): void {
+  const crowd = { name: '1,000 calls/s, 1,000', limit: RATES['1,000 calls/s'], sidecars: 1_000 };
+  const rows = [...rates, crowd].map(({ name, limit, sidecars }) => {
+    const full = meanOf((seed) => measureConnected(limit, evenly(sidecars, 3), seed));
+    const skewed = meanOf((seed) => measureConnected(limit, [2.7, ...evenly(sidecars - 1, 0.3)], seed));
+    const light = meanOf((seed) => measureConnected(limit, evenly(sidecars, 0.3), seed));
+    const parts = [full.used, full.alone, light.alone, full.unfair, skewed.unfair].map(percent);
+    const waits = `${full.meanWaitMs.toFixed(0)}, ${full.p99WaitMs.toFixed(0)}`;
+    return [
+      name,
+      `${Math.max(full.over, skewed.over, light.over)}`,
+      ...parts,
+      full.reportsPerS.toFixed(1),
+      waits,
+    ];
+  });
+  printTable(
+    [
+      'limit, sidecars',
+      'over',
+      'used %',
+      'alone %',
+      'at 0.3 %',
+      'unfair %',
+      'greedy %',
+      'reports/s',
+      'wait, p99 ms',
+    ],
+    rows,
+  );
+}
+
+function printOutage(): void {
+  const rows = rates.map(({ name, limit, sidecars }) => {
+    const { capacity } = limit.rule.shape;
+    const oneCallEach = sidecars * (name.includes('tokens') ? Math.min(capacity, 100_000) : 1);
+    const light = meanOf((seed) => measureOutage(limit, evenly(sidecars, 0.1), seed), oneCallEach);
+    const full = meanOf((seed) => measureOutage(limit, evenly(sidecars, 3), seed), oneCallEach);
+    return [
+      name,
+      (Math.max(light.over, full.over) / capacity).toFixed(2),
+      ...[light.passed, full.first, full.rest, full.after].map(percent),
+    ];
+  });
+  printTable(
+    ['no owner', 'over, buckets', 'light: passed %', 'full: first 10 s %', 'then %', 'afterwards %'],
+    rows,
+  );
+}
+
+function printBudgets(): void {
+  const rows = [5, 500].flatMap((perDay) =>
+    [2, 10, 100].map((sidecars) => {
+      const limit = dollars(perDay);
+      const { over, left, leftAtDenial, alone } = meanOf((seed) => measureBudget(limit, sidecars, seed));
+      const lost = [3_000, DAY_MS].map((ms) =>
+        sidecars > 10 ? '-' : percent(meanOf((seed) => measureBudget(limit, sidecars, seed, ms)).lost),
+      );
+      const { calls, passed } = meanOf((seed) => measureBudgetOutage(limit, evenly(sidecars, 0.3), seed));
+      return [
+        `$${perDay} a day, ${sidecars}`,
+        `${over}`,
+        left.toFixed(1),
+        leftAtDenial.toFixed(1),
+        percent(alone),
+        ...lost,
+        percent(passed / calls),
+      ];
+    }),
+  );
+  printTable(
+    [
+      'budget, sidecars',
+      'over',
+      'calls left',
+      'at first denial',
+      'alone %',
+      'death %',
+      'unknown %',
+      'no owner %',
+    ],
+    rows,
+  );
+}
+
+for (const [name, print] of Object.entries({
+  connected: printConnected,
+  outage: printOutage,
+  budgets: printBudgets,
+}))
+  if ((process.argv[2] ?? name) === name) print();

@@ -1,0 +1,104 @@
+// The users of one busy agent at the owner of their limits, none of them verified.
+
+import { expect, it } from 'vitest';
+import { toMessage } from '../../../core/denial/message.ts';
+import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
+import type { Answer } from '../../../core/lease/protocol/reserve-messages.ts';
+import { toWholeRefusal } from '../../../core/lease/protocol/shared-denial.ts';
+import { Borrower } from '../../../core/lease/sidecar/reserve-client.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { heapBytes } from '../heap-bytes.ts';
+import { costOf, createCall } from '../sample-rules.ts';
+import { createBudget, createRate, HOUR_MS } from './figures.ts';
+
+const USERS = 100_000;
+const AT_ONCE = 100;
+const PER_USER = { per: ['user'], unit: 'Requests' } as const;
+const HOUR = createRate(1, HOUR_MS, { ...PER_USER, id: 'hour', limit: 'hour' });
+const DAY = createBudget(1, { ...PER_USER, id: 'day', limit: 'day' });
+const COST = Array.from(costOf({ Requests: 1 }));
+
+/** An owner, and a sidecar that asks for each call. `elsewhere`: buckets of the replica's other shards. */
+function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
+  const start = { shard: 0, epoch: 1, isFirst: true, saved: [], expected: new Set<string>(), spreads: true };
+  const owner = new ShardOwner({ ...start, bucketsElsewhere: () => elsewhere }, { nowMs: 0, wallMs: 0 });
+  owner.apply({ revision: 1, rules, tools: [] }, 0);
+  const borrower = new Borrower(0);
+  const wanted = { rules: rules.map(({ id }) => id), cost: COST, maxHoldMs: 0, callerHash: 1 };
+  let nowMs = 0;
+  const talk = (more = {}): Answer[] => {
+    nowMs += 100;
+    const report = borrower.takeReport(1, nowMs);
+    if (report !== undefined) owner.take('s', { ...report, ...more }, nowMs);
+    const due = owner.takeDueUse();
+    if (due !== undefined) owner.useSaved(due, nowMs);
+    return [...owner.takeReplies(nowMs).values()].flatMap((reply) => borrower.take(reply, nowMs));
+  };
+  /** One call of each of these users; `more` goes with the reports. Returns the refusals, as callers read them. */
+  const call = (first: number, count: number, more = {}): string[] => {
+    for (let user = first; user < first + count; user++)
+      borrower.ask(
+        {
+          ...wanted,
+          metering: 'complete',
+          call: createCall({ user: `user-${user}@example.com` }),
+        },
+        nowMs,
+      );
+    const answers: Answer[] = [];
+    while (answers.length < count) answers.push(...talk(more));
+    for (const { id } of answers) borrower.end(id, undefined);
+    return answers.flatMap((each) => (each.kind === 'refused' ? toMessage(toWholeRefusal(each, rules)) : []));
+  };
+  /** Calls of so many users, with a pause after each hundred. */
+  const callAll = (users: number, pauseMs: number): void => {
+    for (let first = 0; first < users; first += AT_ONCE) {
+      expect(call(first, AT_ONCE)).toEqual([]);
+      nowMs += pauseMs;
+      owner.wake(nowMs, nowMs);
+    }
+  };
+  return { owner, call, callAll };
+}
+
+it(`${USERS} users a day each have their own limit per hour and budget per day`, {
+  timeout: 240_000,
+}, async ({ annotate }) => {
+  const { owner, call, callAll } = createOwner([HOUR, DAY]);
+  const emptyBytes = heapBytes();
+  callAll(USERS, (23 * HOUR_MS * AT_ONCE) / USERS);
+  const grownBytes = heapBytes() - emptyBytes;
+  await annotate(`${owner.bucketsOf('claimed')} buckets, ${Math.round(grownBytes / 2 ** 20)} MiB`);
+  expect(grownBytes).toBeLessThan(180 * 2 ** 20);
+  expect(call(0, 1)).toEqual([expect.not.stringContaining('Others share')]);
+});
+
+it('where other shards have taken all room, 1,000 users are still counted apart, and the next are told that they share', () => {
+  const { call, callAll } = createOwner([HOUR, DAY], Number.POSITIVE_INFINITY);
+  callAll(1_000, 0);
+  expect(call(1_000, 2)).toEqual([expect.stringContaining('Others share this limit')]);
+});
+
+it('what a sidecar may have spent of any bucket is charged to all, with little memory', () => {
+  const rule = createRate(3, 24 * HOUR_MS, PER_USER);
+  const { call, callAll } = createOwner([rule]);
+  callAll(15_000, 2_000);
+  const beforeBytes = heapBytes();
+  const part = { rule: rule.id, session: 1, acked: 0, part: 0, isIdle: false, silentMs: 0, spentBefore: 2 };
+  expect(call(0, 1, { equalParts: [part] })).toHaveLength(1);
+  expect(heapBytes() - beforeBytes).toBeLessThan(20 * 2 ** 20);
+  expect(call(14_000, 1)).toHaveLength(1);
+}, 60_000);
+
+it('a bucket that is forgotten while a write is under way is deleted by the next one', () => {
+  const { owner, call, callAll } = createOwner([HOUR]);
+  callAll(200, HOUR_MS / 3);
+  // With it the owner hears that the last calls are over.
+  call(199, 1);
+  owner.wake(1.5 * HOUR_MS, 1.5 * HOUR_MS);
+  const due = owner.takeDueUse();
+  expect(due?.forgotten).toHaveLength(100);
+  owner.wake(2 * HOUR_MS, 2 * HOUR_MS);
+  if (due !== undefined) owner.useSaved(due, 2 * HOUR_MS);
+  expect(owner.takeDueUse()?.forgotten).toHaveLength(100);
+});

@@ -1,0 +1,132 @@
+// One sidecar and the owners of one shard, one after the other, where a test says what is lost and who dies when.
+
+import type { Unit } from '../../../core/call/unit.ts';
+import type { UseRecord } from '../../../core/key/durable-use.ts';
+import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
+import type { Answer } from '../../../core/lease/protocol/reserve-messages.ts';
+import { Borrower } from '../../../core/lease/sidecar/reserve-client.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { Disk } from '../decide/crashing-process.ts';
+import { costOf, createCall } from '../sample-rules.ts';
+
+/** Longer than an owner waits before it grants anything. */
+const SETTLED_MS = 2_000;
+
+/** Begins with an owner that grants. */
+export class OneSidecar {
+  readonly borrower = new Borrower(0);
+  readonly disk = new Disk();
+  /** Nothing that the owner says arrives. */
+  isDeaf = false;
+  /** Nothing is saved. */
+  isStoreAway = false;
+  /** The sidecar has the newest policies. */
+  isFollowing = true;
+  /** How often the sidecar was told to begin anew. */
+  sessions = 0;
+  #rules: readonly LimitRule[];
+  #revision = 1;
+  #followed = 1;
+  #owner: ShardOwner;
+  #epoch = 1;
+  #session = '';
+  #nowMs = 0;
+
+  constructor(rules: readonly LimitRule[]) {
+    this.#rules = rules;
+    this.#owner = this.#takeOver([], undefined);
+    this.pass(SETTLED_MS);
+  }
+
+  /** A call asks for one rule, or for several. */
+  ask(
+    rules: LimitRule | readonly LimitRule[],
+    cost: Partial<Record<Unit, number>>,
+    maxHoldMs = 0,
+    isHeldFirst = false,
+  ): number {
+    return this.borrower.ask(
+      {
+        ...{
+          rules: [rules].flat().map(({ id }) => id),
+          call: createCall(),
+          metering: 'complete',
+          maxHoldMs,
+          isHeldFirst,
+          callerHash: 1,
+        },
+        cost: Array.from(costOf(cost)),
+      },
+      this.#nowMs,
+    );
+  }
+
+  /** The policies change at the owner. */
+  change(rules: readonly LimitRule[]): void {
+    this.#rules = rules;
+    this.#revision += 1;
+    this.#apply(this.#owner);
+  }
+
+  /** The owner dies, and another one takes over. */
+  replaceOwner(): void {
+    this.#epoch += 1;
+    this.#owner = this.#takeOver(['s'], undefined);
+    this.borrower.repeat();
+  }
+
+  /** The owner stops in order, once its grants are over. The next one has these rules. Returns what is handed over. */
+  moveOwner(rules = this.#rules): readonly UseRecord[] | undefined {
+    this.#epoch += 1;
+    const handedOver = this.#owner.handover(this.#nowMs);
+    this.#rules = rules;
+    this.#owner = this.#takeOver(['s'], handedOver);
+    this.borrower.repeat();
+    return handedOver;
+  }
+
+  /** Lets so much time pass. Returns the answers that came. */
+  pass(ms: number): Answer[] {
+    const answers: Answer[] = [];
+    for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; this.#nowMs += 10)
+      answers.push(...this.#talk());
+    return answers;
+  }
+
+  #takeOver(expected: readonly string[], handedOver: readonly UseRecord[] | undefined): ShardOwner {
+    const start = {
+      shard: 0,
+      epoch: this.#epoch,
+      isFirst: false,
+      saved: this.disk.records,
+      handedOver,
+      expected: new Set(expected),
+    };
+    const owner = new ShardOwner(start, { nowMs: this.#nowMs, wallMs: this.#nowMs });
+    this.#apply(owner);
+    return owner;
+  }
+
+  #apply(owner: ShardOwner): void {
+    owner.apply({ revision: this.#revision, rules: this.#rules, tools: [] }, this.#nowMs);
+  }
+
+  #talk(): Answer[] {
+    if (this.isFollowing) this.#followed = this.#revision;
+    const report = this.borrower.takeReport(this.#followed, this.#nowMs);
+    if (report !== undefined) this.#owner.take('s', report, this.#nowMs);
+    this.#owner.wake(this.#nowMs, this.#nowMs);
+    const due = this.#owner.takeDueUse();
+    if (due !== undefined && this.isStoreAway) this.#owner.useNotSaved(this.#nowMs);
+    else if (due !== undefined) {
+      this.disk.save(due);
+      this.#owner.useSaved(due, this.#nowMs);
+    }
+    return [...this.#owner.takeReplies(this.#nowMs).values()].flatMap((reply) => {
+      const session = `${reply.epoch} ${reply.session}`;
+      if (session !== this.#session) this.sessions += 1;
+      this.#session = session;
+      return this.isDeaf ? [] : this.borrower.take(reply, this.#nowMs);
+    });
+  }
+}

@@ -1,0 +1,128 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import { atOwnerMs, GRANT_MS } from '../../../../core/lease/protocol/clocks.ts';
+import { createRule } from '../../sample-rules.ts';
+import { OneSidecar } from '../one-sidecar.ts';
+
+/** Earns one in 100 ms. */
+const rate = createRule({ shape: { capacity: 10, limit: 10, windowMs: 1_000 } });
+
+it('lets a new owner begin with nothing, and earn only once earlier grants are over', () => {
+  const world = new OneSidecar([rate]);
+  world.replaceOwner();
+  world.ask(rate, { Requests: 1 });
+  expect(world.pass(atOwnerMs(GRANT_MS) + 50)).toMatchObject([{ kind: 'refused' }]);
+  world.pass(100);
+  world.ask(rate, { Requests: 1 });
+  expect(world.pass(50)).toMatchObject([{ kind: 'granted' }]);
+});
+
+it('holds a call for any wait whose client loses what is denied, and others for as long as the limit says', () => {
+  const slow = createRule({
+    shape: { capacity: 1, limit: 1, windowMs: 10_000 },
+    ...{ maxWaitMs: 2_000, maxEndWaitMs: 60_000 },
+  });
+  const world = new OneSidecar([slow]);
+  world.ask(slow, { Requests: 1 });
+  world.pass(50);
+  world.ask(slow, { Requests: 1 }, 60_000);
+  expect(world.pass(50)).toMatchObject([{ kind: 'refused' }]);
+  world.ask(slow, { Requests: 1 }, 60_000, true);
+  expect(world.pass(30_000)).toMatchObject([{ kind: 'granted' }]);
+});
+
+describe('a sidecar that asks for a limit that is gone', () => {
+  const renamed = createRule({ limit: 'renamed', shape: rate.shape });
+
+  function begin(): OneSidecar {
+    const world = new OneSidecar([rate]);
+    world.isFollowing = false;
+    world.change([renamed]);
+    world.ask(rate, { Requests: 1 });
+    return world;
+  }
+
+  it('gets an answer as soon as it has the newest policies, by which it decides anew', () => {
+    const world = begin();
+    expect(world.pass(1_000)).toEqual([]);
+    world.isFollowing = true;
+    expect(world.pass(300)).toMatchObject([{ kind: 'granted', limits: [] }]);
+  });
+
+  it('is not granted what was held for it before that', () => {
+    const held = createRule({
+      unit: 'Concurrency',
+      shape: { capacity: 1, limit: 0, windowMs: 0 },
+      maxWaitMs: 9_000,
+    });
+    const world = new OneSidecar([held]);
+    world.ask(held, { Concurrency: 1 });
+    world.pass(50);
+    world.ask(held, { Concurrency: 1 }, 9_000);
+    world.pass(50);
+    world.isFollowing = false;
+    world.change([renamed]);
+    expect(world.pass(1_400)).toEqual([]);
+    expect(world.pass(300)).toMatchObject([{ kind: 'refused', reason: 'OWNER_MISSING' }]);
+  });
+
+  it('is refused when it does not follow, from then on at once, and only that limit', () => {
+    const world = begin();
+    const refused = { kind: 'refused', class: 'UNAVAILABLE', reason: 'OWNER_MISSING' };
+    expect(world.pass(1_600)).toMatchObject([refused]);
+    world.ask(rate, { Requests: 1 });
+    expect(world.pass(50)).toMatchObject([refused]);
+    world.ask(renamed, { Requests: 1 });
+    expect(world.pass(50)).toMatchObject([{ kind: 'granted' }]);
+  });
+});
+
+it('goes on from what the owner before has handed over, and earns from then', () => {
+  const minute = createRule({ shape: { capacity: 10, limit: 10, windowMs: 60_000 } });
+  const world = new OneSidecar([minute]);
+  expect(world.moveOwner()).toBeUndefined();
+  world.pass(atOwnerMs(GRANT_MS) + 60_000);
+  for (let i = 0; i < 7; i++) world.ask(minute, { Requests: 1 });
+  world.pass(atOwnerMs(GRANT_MS));
+  expect(world.moveOwner()).toMatchObject([{ used: 7 }]);
+  world.pass(atOwnerMs(GRANT_MS) + 50);
+  for (let i = 0; i < 4; i++) world.ask(minute, { Requests: 1 });
+  const answers = world.pass(50);
+  expect(answers.map(({ kind }) => kind).sort()).toEqual(['granted', 'granted', 'granted', 'refused']);
+  // What was handed over is known for certain, so it can be handed over again at once.
+  expect(world.moveOwner()).toMatchObject([{ used: 10 }]);
+});
+
+describe('what was handed over', () => {
+  const minute = createRule({ shape: { capacity: 10, limit: 10, windowMs: 60_000 } });
+  let world: OneSidecar;
+  beforeEach(() => {
+    world = new OneSidecar([minute]);
+    world.pass(atOwnerMs(GRANT_MS) + 60_000);
+    expect(grantsOf(10)).toBe(10);
+    world.pass(2_000);
+  });
+
+  /** How many of so many calls are granted. */
+  function grantsOf(calls: number): number {
+    for (let i = 0; i < calls; i++) world.ask(minute, { Requests: 1 });
+    const granted = world.pass(100).filter(({ kind }) => kind === 'granted');
+    for (const { id } of granted) world.borrower.end(id, undefined);
+    return granted.length;
+  }
+
+  it('is handed on by an owner that did not have the limit', () => {
+    world.moveOwner([]);
+    world.pass(2_000);
+    world.moveOwner([minute]);
+    world.pass(2_000);
+    expect(grantsOf(10)).toBeLessThan(2);
+  });
+
+  it('outlives an owner that must save it by the new numbers of the limit', () => {
+    world.moveOwner([{ ...minute, shape: { ...minute.shape, capacity: 20 } }]);
+    world.pass(1_000);
+    world.replaceOwner();
+    world.pass(2_000);
+    expect(grantsOf(20)).toBeLessThan(12);
+  });
+});

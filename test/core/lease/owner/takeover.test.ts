@@ -1,0 +1,138 @@
+// A new owner, and sidecars that hold slots which it does not know of yet.
+
+import { beforeEach, describe, expect, it } from 'vitest';
+import { ShardOwner } from '../../../../core/lease/owner/shard-owner.ts';
+import type { OwnerStart } from '../../../../core/lease/owner/takeover.ts';
+import { atOwnerMs, GRANT_MS } from '../../../../core/lease/protocol/clocks.ts';
+import type { Reply } from '../../../../core/lease/protocol/reserve-messages.ts';
+import { Borrower, type Wanted } from '../../../../core/lease/sidecar/reserve-client.ts';
+import type { LimitRule } from '../../../../core/policy/plan.ts';
+import { costOf, createCall, createRule } from '../../sample-rules.ts';
+
+const MINUTE = 60_000;
+
+const slotsOf = (max: number, failureMode: LimitRule['failureMode'] = 'Share') =>
+  createRule({ unit: 'Concurrency', shape: { capacity: max, limit: 0, windowMs: 0 }, failureMode });
+
+let nowMs: number;
+let owner: ShardOwner;
+let sidecars: Map<string, Borrower>;
+beforeEach(() => {
+  nowMs = 0;
+  sidecars = new Map(['one', 'two'].map((name) => [name, new Borrower(0)]));
+});
+
+function begin(rule: LimitRule, epoch: number, start: Partial<OwnerStart> = {}): void {
+  const expected = new Set(sidecars.keys());
+  owner = new ShardOwner(
+    { shard: 0, epoch, isFirst: epoch === 1, saved: [], expected, ...start },
+    { nowMs, wallMs: nowMs },
+  );
+  owner.apply({ revision: 1, rules: [rule], tools: [] }, nowMs);
+  for (const sidecar of sidecars.values()) sidecar.repeat();
+}
+
+function report(name: string, sidecar: Borrower): void {
+  const said = sidecar.takeReport(1, nowMs);
+  if (said !== undefined) owner.take(name, said, nowMs);
+}
+
+/** How many calls this sidecar hears to be granted. */
+function hear(name: string, reply: Reply): number {
+  const answers = sidecars.get(name)?.take(reply, nowMs) ?? [];
+  return answers.filter(({ kind }) => kind === 'granted').length;
+}
+
+/** Calls that sidecars hear to be granted in so much time; `silent`: those that are cut off. */
+function pass(ms: number, silent: readonly string[] = []): number {
+  let granted = 0;
+  for (const endMs = nowMs + ms; nowMs < endMs; nowMs += 10) {
+    for (const [name, sidecar] of sidecars) if (!silent.includes(name)) report(name, sidecar);
+    owner.wake(nowMs, nowMs);
+    for (const [name, reply] of owner.takeReplies(nowMs)) granted += hear(name, reply);
+  }
+  return granted;
+}
+
+function ask(name: string, rule: LimitRule, calls = 1): number[] {
+  const wanted: Wanted = {
+    ...{ rules: [rule.id], call: createCall(), metering: 'complete', maxHoldMs: 0, callerHash: 1 },
+    cost: Array.from(costOf({ Concurrency: 1 })),
+  };
+  return Array.from({ length: calls }, () => (sidecars.get(name) as Borrower).ask(wanted, nowMs));
+}
+
+describe('a new owner', () => {
+  it('gives out no slot before it knows all that run, however many reports that takes', () => {
+    const rule = slotsOf(350);
+    begin(rule, 1);
+    ask('one', rule, 350);
+    expect(pass(1_000)).toBe(350);
+    begin(rule, 2);
+    const grantsMs = atOwnerMs(GRANT_MS);
+    pass(grantsMs - 10, ['one']);
+    ask('two', rule);
+    expect(pass(3_000)).toBe(0);
+  });
+
+  it('hears at once of sidecars that have nothing running', () => {
+    const rule = slotsOf(1);
+    begin(rule, 1);
+    ask('one', rule).forEach((id) => {
+      pass(100);
+      sidecars.get('one')?.end(id, undefined);
+    });
+    pass(100);
+    begin(rule, 2);
+    ask('two', rule);
+    expect(pass(atOwnerMs(GRANT_MS) + 500)).toBe(1);
+  });
+
+  it('counts calls that run although others have their slots by now, and grants none until there is room', () => {
+    const rule = slotsOf(2);
+    begin(rule, 1);
+    const [first = 0, second = 0] = ask('one', rule, 2);
+    pass(100);
+    begin(rule, 2);
+    pass(11_000, ['one']);
+    const [third = 0] = ask('two', rule);
+    expect(pass(1_000, ['one'])).toBe(1);
+    pass(1_000);
+    // Three run, and there are two slots.
+    for (const [name, id, granted] of [
+      ['one', first, 0],
+      ['two', third, 1],
+    ] as const) {
+      sidecars.get(name)?.end(id, undefined);
+      pass(500);
+      ask('two', rule);
+      expect(pass(1_000)).toBe(granted);
+    }
+    sidecars.get('one')?.end(second, undefined);
+  });
+
+  it.each([
+    ['Share', 10_000],
+    ['Open', 10_000],
+    ['Closed', 15 * MINUTE],
+  ] as const)('waits for a sidecar that is cut off as failureMode %s says', (failureMode, waitMs) => {
+    const rule = slotsOf(1, failureMode);
+    begin(rule, 1);
+    ask('one', rule);
+    pass(100);
+    begin(rule, 2);
+    ask('two', rule);
+    expect(pass(waitMs - 10, ['one'])).toBe(0);
+    expect(pass(atOwnerMs(waitMs) - waitMs + 1_500, ['one'])).toBe(1);
+  });
+
+  it('waits for nobody who is known to be dead, or never asked for anything', () => {
+    const rule = slotsOf(1, 'Closed');
+    begin(rule, 2, { expected: new Set(['dead', 'idle']) });
+    owner.gone('dead', nowMs);
+    ask('two', rule);
+    expect(pass(2_000)).toBe(0);
+    owner.hasNothing('idle', nowMs);
+    expect(pass(1_000)).toBe(1);
+  });
+});

@@ -1,0 +1,122 @@
+// Who gets how much of a shared rate that is full.
+
+import { describe, expect, it } from 'vitest';
+import { BelievedPriority } from '../../../core/lease/owner/capped-priority.ts';
+import { Parties } from '../../../core/lease/owner/parties.ts';
+import { recalledUpTo } from '../../../core/lease/owner/recall.ts';
+import { toSharedLimit } from '../../../core/lease/protocol/shared-limit.ts';
+import { WEIGHTS } from '../../../core/policy/priority.ts';
+import { createCall } from '../sample-rules.ts';
+import { contest, type Party } from './contest.ts';
+import { createRate, HOUR_MS } from './figures.ts';
+import { allowedOf } from './meter.ts';
+import { SharedWorld } from './shared-world.ts';
+
+const CLASSES = ['Critical', 'High', 'Normal', 'Low', 'Background'] as const;
+
+describe.each([
+  ['Deny', 0],
+  ['Hold', 2_000],
+])('under %s', (_, maxWaitMs) => {
+  /** A hundred sidecars take turns only where the limit is large. */
+  const got = (limit: number, parties: readonly Party[]) => {
+    const result = contest(createRate(limit, 1_000, { maxWaitMs }), parties);
+    expect(result.over).toBe(0);
+    expect(result.got.reduce((sum, each) => sum + each)).toBeGreaterThan(0.95);
+    return result;
+  };
+
+  it.each([
+    [1, 100],
+    [100, 300],
+  ])('Critical keeps 95 percent of its calls beside %i Background pods, which get the rest', (pods, limit) => {
+    const result = got(limit, [
+      { wants: 0.6, priority: 'Critical' },
+      { wants: 3, priority: 'Background', pods },
+    ]);
+    expect(result.passed[0]).toBeGreaterThan(0.95);
+    expect(result.got[1]).toBeGreaterThan(0.3);
+  });
+
+  it('each priority gets its weight of the limit, within three hundredths of it', () => {
+    const result = got(
+      100,
+      CLASSES.map((priority) => ({ wants: 0.8, priority })),
+    );
+    for (const [at, priority] of CLASSES.entries())
+      expect(Math.abs((result.got[at] ?? 0) - WEIGHTS[priority] / 31)).toBeLessThan(0.03);
+  });
+
+  it('a user who wants ten times as much as another gets at most 1.05 times its half', () => {
+    expect(got(100, [{ wants: 6 }, { wants: 0.6 }]).got[0]).toBeLessThanOrEqual(0.525);
+  });
+
+  it.each([
+    [10, 100],
+    [100, 300],
+  ])('a user with %i pods beside one with one pod gets, of %i calls a second, at most 1.05 times its half', (pods, limit) => {
+    expect(got(limit, [{ wants: 3, pods }, { wants: 1 }]).got[0]).toBeLessThanOrEqual(0.525);
+  });
+});
+
+it('a thousand agents at 200 sidecars that announce a deadline and start in the same second are all allowed within 15 s', () => {
+  const rule = createRate(100, 1_000, { maxWaitMs: 2_000, maxEndWaitMs: 60_000 });
+  const world = new SharedWorld({ seed: 1, rule, sidecars: 200 });
+  world.run(2_000);
+  for (let at = 0; at < 1_000; at++)
+    world.agenda.at(world.nowMs + at, () =>
+      world.call(at % 200, { isHeldFirst: true, by: { agent: `a${at}` } }),
+    );
+  const calls = world.run(15_000);
+  expect(allowedOf(calls)).toHaveLength(1_000);
+});
+
+describe('a sidecar counts', () => {
+  /** Each sidecar has had so much, for calls of these proven users. */
+  const countedOf = (...sidecars: readonly (readonly [units: number, ...users: string[]])[]): number[] => {
+    const parties = new Parties({
+      weightOf: () => 4,
+      hadBy: (id) => ({ units: sidecars[Number(id)]?.[0] ?? 0, typical: 1 }),
+    });
+    for (const [at, [, ...users]] of sidecars.entries())
+      for (const user of users) parties.note(`${at}`, createCall({ user, userVerified: true }));
+    return sidecars.map((_, at) => Math.round(parties.countedUnits(`${at}`, 0)));
+  };
+
+  it('for itself where all are of one party, or each of its own', () => {
+    expect(countedOf([400, 'a'], [100, 'a'])).toEqual([400, 100]);
+    expect(countedOf([400, 'a'], [100, 'b'])).toEqual([400, 100]);
+  });
+
+  it('as its party, unless it had far less than the busy ones of it', () => {
+    expect(countedOf([400, 'a'], [390, 'a'], [10, 'a'], [800, 'b'])).toEqual([800, 800, 0, 800]);
+  });
+
+  it('as its agent where it serves several users', () => {
+    expect(countedOf([400, 'a', 'b'], [400, 'c', 'd'], [800, 'a'])).toEqual([800, 800, 800]);
+  });
+});
+
+describe('shares are called back', () => {
+  const holding = [16, 1, 4].map((weight) => ({ weight, leased: 10 }));
+
+  it.each([
+    ['from the lowest priority where it holds enough', 1_000, 5, 1],
+    ['from the next one too where it does not', 1_000, 6, 4],
+    ['from all where a denial would be for hours', HOUR_MS, 5, Number.POSITIVE_INFINITY],
+  ])('%s', (_, windowMs, units, upTo) => {
+    expect(recalledUpTo(toSharedLimit(createRate(100, windowMs)), holding, units)).toBe(upTo);
+  });
+});
+
+it('an owner believes no priority that its policies give to nobody in the namespace, and any lower one', () => {
+  const believed = new BelievedPriority([
+    { namespace: 'team', selector: [], namespaceSelector: [], priority: 'High' },
+  ]);
+  const limit = createRate(100, 1_000);
+  expect(believed.weightOf({ namespace: 'Critical', cluster: 'Normal' }, 'team', limit)).toBe(WEIGHTS.High);
+  expect(believed.weightOf({ namespace: 'Critical', cluster: 'Normal' }, 'other', limit)).toBe(
+    WEIGHTS.Normal,
+  );
+  expect(believed.weightOf({ namespace: 'Low', cluster: 'Normal' }, 'team', limit)).toBe(WEIGHTS.Low);
+});

@@ -1,0 +1,124 @@
+import { describe, expect, it } from 'vitest';
+import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
+import { chunkOf } from '../../../core/key/durable-use.ts';
+import { createRule } from '../sample-rules.ts';
+import { AskWorld, type MeteredCall, type WorldOptions } from './reserve-world.ts';
+
+const BAD = { lost: 50, doubled: 50, late: 20 };
+
+const calls = createRule({ limit: 'calls', shape: { capacity: 30, limit: 60, windowMs: 1_000 } });
+const slots = createRule({
+  limit: 'slots',
+  unit: 'Concurrency',
+  shape: { capacity: 20, limit: 0, windowMs: 0 },
+});
+const budget = createRule({
+  limit: 'budget',
+  unit: 'TotalTokens',
+  shape: {
+    capacity: 100_000,
+    limit: 100_000,
+    windowMs: BUDGET_WINDOW_MS,
+    calendar: { period: 'Day', timeZone: 'UTC' },
+  },
+});
+
+function run(given: Partial<WorldOptions>, ms: number): AskWorld {
+  const world = new AskWorld({
+    seed: 1,
+    rules: [calls],
+    sidecars: 4,
+    faults: BAD,
+    callsPerS: 180,
+    maxTokens: 100,
+    maxHoldMs: 0,
+    crashEveryMs: Number.POSITIVE_INFINITY,
+    ...given,
+  });
+  world.run(ms);
+  return world;
+}
+
+/** The most that was admitted beyond one bucket with these numbers. */
+function excessOf(
+  { capacity, limit, windowMs }: typeof calls.shape,
+  admitted: readonly MeteredCall[],
+): number {
+  let level = capacity;
+  let lastMs = 0;
+  let excess = 0;
+  for (const { atMs } of admitted) {
+    level = Math.min(capacity, level + ((atMs - lastMs) * limit) / windowMs) - 1;
+    lastMs = atMs;
+    excess = Math.max(excess, -level);
+  }
+  return excess;
+}
+
+const seeds = [...Array.from({ length: 12 }, (_, at) => at + 1), 15, 21, 27];
+
+describe('a rate that sidecars ask for', () => {
+  it.each(seeds)('is never exceeded and well used, whatever the network does (seed %i)', (seed) => {
+    const world = run({ seed }, 30_000);
+    expect(excessOf(calls.shape, world.calls)).toBeLessThan(1e-6);
+    expect(world.calls.length).toBeGreaterThan(0.9 * 30 * 60);
+  });
+
+  // The second one takes 30 s to fill, so that a new owner cannot know how much was left.
+  it.each(
+    seeds.flatMap((seed) => [
+      { seed, capacity: 30, limit: 60 },
+      { seed, capacity: 300, limit: 10 },
+    ]),
+  )('is never exceeded when owners die ($capacity, $limit a second, seed $seed)', ({
+    seed,
+    capacity,
+    limit,
+  }) => {
+    const rule = createRule({ shape: { capacity, limit, windowMs: 1_000 } });
+    const world = run({ seed, rules: [rule], crashEveryMs: 12_000 }, 60_000);
+    expect(excessOf(rule.shape, world.calls)).toBeLessThan(1e-6);
+    expect(world.calls.length).toBeGreaterThan(0.4 * 60 * limit);
+  });
+});
+
+describe('slots that sidecars ask for', () => {
+  it.each(seeds)('are never more than there are, when owners die too (seed %i)', (seed) => {
+    const world = run({ seed, rules: [slots], crashEveryMs: 15_000, callsPerS: 60 }, 60_000);
+    const changes = world.calls.flatMap(({ atMs, endedMs = Number.POSITIVE_INFINITY }) => [
+      { atMs, by: 1 },
+      { atMs: endedMs, by: -1 },
+    ]);
+    changes.sort((a, b) => a.atMs - b.atMs || a.by - b.by);
+    let running = 0;
+    let most = 0;
+    for (const { by } of changes) {
+      running += by;
+      most = Math.max(most, running);
+    }
+    expect(most).toBeLessThanOrEqual(20);
+    expect(most).toBeGreaterThan(15);
+  });
+});
+
+describe('a slot', () => {
+  it.each(
+    seeds,
+  )('is free again once its call has ended, however often that call was heard of (seed %i)', (seed) => {
+    const faults = { lost: 100, doubled: 500, late: 300 };
+    const { calls: admitted } = run({ seed, rules: [slots], faults, callsPerS: 60 }, 80_000);
+    const between = (fromMs: number, toMs: number) =>
+      admitted.filter(({ atMs }) => atMs >= fromMs && atMs < toMs).length;
+    expect(between(50_000, 80_000)).toBeGreaterThan(0.8 * between(10_000, 40_000));
+  });
+});
+
+describe('a budget that sidecars ask for', () => {
+  it.each(seeds)('is never overspent, and a death costs a chunk and what was open (seed %i)', (seed) => {
+    const world = run({ seed, rules: [budget], crashEveryMs: 12_000, callsPerS: 150 }, 60_000);
+    const used = world.calls.reduce((sum, call) => sum + call.used, 0);
+    expect(used).toBeLessThanOrEqual(budget.shape.capacity);
+    const lost = world.reservedAtCrashes + world.crashes * chunkOf(budget.shape.capacity);
+    expect(used).toBeGreaterThan(budget.shape.capacity - lost - 100);
+  });
+});

@@ -1,0 +1,315 @@
+// Sidecars, the owner of one limit and a network between them, in virtual time. Every call is written down as its sidecar decides it.
+
+import { type Call, UNKNOWN } from '../../../core/call/call.ts';
+import type { BudgetAct, BudgetResult } from '../../../core/extra/budget-act.ts';
+import type { BucketName, DueUse, UseRecord } from '../../../core/key/durable-use.ts';
+import type { Death } from '../../../core/lease/owner/bucket-shares.ts';
+import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
+import type { OwnerStart } from '../../../core/lease/owner/takeover.ts';
+import type { KeptShares } from '../../../core/lease/sidecar/share-holder.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import type { Priority } from '../../../core/policy/policy.ts';
+import { WEIGHTS } from '../../../core/policy/priority.ts';
+import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
+import { readReply, toReplyMessage } from '../../../wire/reply-message.ts';
+import { amounts, costOf, createCall } from '../sample-rules.ts';
+import { Agenda } from './agenda.ts';
+import type { Faults } from './lossy-network.ts';
+import { SimulatedSidecar } from './simulated-sidecar.ts';
+
+export type WorldOptions = {
+  readonly seed: number;
+  readonly rule: LimitRule;
+  readonly sidecars: number;
+  /** Left out: messages arrive in order, as on a stream. They take 1 to 50 ms, late ones up to 3 s. */
+  readonly faults?: Faults | undefined;
+  /** How the first owner begins. */
+  readonly owner?: Partial<OwnerStart>;
+  /** The owner reads one report after the other, and takes so long for each. Left out: no time. */
+  readonly reportMs?: number | undefined;
+  /** What each sidecar says; the policies give every priority to somebody. Left out: Normal. */
+  readonly priorityOf?: (at: number) => Priority;
+};
+
+/** One call: `units` are reserved, and it ends after `lastsMs` with `used`. One unit, and over at once, unless it says otherwise. */
+export type Wish = {
+  readonly user?: string;
+  /** Left out: each sidecar has an agent of its own. */
+  readonly by?: Partial<Call>;
+  /** Its client announces a deadline. */
+  readonly isHeldFirst?: boolean;
+  readonly units?: number;
+  readonly used?: number;
+  readonly lastsMs?: number;
+};
+
+/** What became of one. `reason`: '' where it was allowed. */
+export type DecidedCall = {
+  readonly sidecar: number;
+  readonly user: string;
+  readonly used: number;
+  readonly cameMs: number;
+  readonly atMs: number;
+  readonly reason: string;
+  readonly hasAsked: boolean;
+};
+
+const PRIORITY_RULES = (Object.keys(WEIGHTS) as Priority[]).map((priority) => ({
+  ...{ namespace: undefined, namespaceSelector: [], priority },
+  selector: [{ operator: 'Exists', key: priority }] as const,
+}));
+
+/** It begins with an owner, and with sidecars that connect to it. */
+export class SharedWorld {
+  readonly agenda = new Agenda();
+  readonly choices: Choices;
+  /** In the order of their decisions. */
+  readonly calls: DecidedCall[] = [];
+  readonly sidecars: SimulatedSidecar[] = [];
+  /** Sidecars whose messages are lost: those that they send, and those to them. */
+  readonly mute = new Set<number>();
+  readonly deaf = new Set<number>();
+  reports = 0;
+  readonly #faults: Faults | undefined;
+  readonly #reportMs: number;
+  readonly #priorityOf: WorldOptions['priorityOf'];
+  /** What owners have saved, by bucket. */
+  readonly #saved = new Map<string, UseRecord>();
+  /** Processes that are not known to be dead, and where they run. */
+  readonly #register = new Map<string, number>();
+  /** When the last message arrives, by way. */
+  readonly #arrivesMs = new Map<number, number>();
+  readonly #serveAt = this.agenda.createTimer(() => this.#serve());
+  #rule: LimitRule;
+  #revision = 1;
+  #owner: ShardOwner | undefined;
+  #handedOver: readonly UseRecord[] | undefined;
+  #epoch = 0;
+  #processes = 0;
+  #busyUntilMs = 0;
+
+  constructor({ seed, rule, sidecars, faults, owner, reportMs = 0, priorityOf }: WorldOptions) {
+    this.#priorityOf = priorityOf;
+    this.choices = createChoices(seed);
+    this.#rule = rule;
+    this.#faults = faults;
+    this.#reportMs = reportMs;
+    this.startOwner(owner);
+    for (let at = 0; at < sidecars; at++) this.start(at, undefined);
+  }
+
+  get nowMs(): number {
+    return this.agenda.nowMs;
+  }
+
+  /** Returns the calls that were decided meanwhile. */
+  run(ms: number): DecidedCall[] {
+    const before = this.calls.length;
+    this.agenda.run(ms);
+    return this.calls.slice(before);
+  }
+
+  call(
+    at: number,
+    { user = UNKNOWN, units = 1, used = units, lastsMs = 0, by, isHeldFirst }: Wish = {},
+  ): void {
+    const sidecar = this.#sidecar(at);
+    if (sidecar.isDead) return;
+    const { unit } = this.#rule;
+    const cameMs = this.nowMs;
+    const hash = this.choices.between(0, 1e9);
+    const call = createCall({ agent: `a${at}`, user, ...by });
+    const request = {
+      call,
+      cost: costOf({ [unit]: units }),
+      metering: 'complete',
+      maxHoldMs: 60_000,
+      isPatient: isHeldFirst,
+      isHeldFirst,
+      callerHash: () => hash,
+    } as const;
+    sidecar.call(request, ({ reason, hasAsked, end }) => {
+      this.calls.push({ sidecar: at, user, used, cameMs, atMs: this.nowMs, reason, hasAsked });
+      if (end !== undefined) this.agenda.at(this.nowMs + lastsMs, () => end(amounts({ [unit]: used })));
+    });
+  }
+
+  /** From now on calls come at random times, so many a second, but for those that `wish` leaves out. */
+  keepCalling(at: number, perS: number, wish: () => Wish | undefined = () => ({})): void {
+    const next = (afterMs: number): void => {
+      const atMs = afterMs - (1_000 * Math.log(this.choices.between(1, 1e9) / 1e9)) / perS;
+      this.agenda.at(atMs, () => {
+        const wished = wish();
+        if (wished !== undefined) this.call(at, wished);
+        next(atMs);
+      });
+    };
+    if (perS > 0) next(this.nowMs);
+  }
+
+  /** No message reaches the sidecar, and none of it arrives, until `heal`. */
+  cutOff(at: number): void {
+    this.mute.add(at);
+    this.deaf.add(at);
+  }
+
+  heal(at: number): void {
+    this.mute.delete(at);
+    this.deaf.delete(at);
+  }
+
+  kill(at: number): void {
+    this.#sidecar(at).isDead = true;
+  }
+
+  /** Its death becomes known. */
+  bury(at: number): void {
+    this.#bury(this.#sidecar(at).instance, 'for good');
+  }
+
+  /** It is killed, and begins with what it has kept. */
+  restart(at: number): void {
+    this.kill(at);
+    this.start(at, this.#sidecar(at).kept);
+  }
+
+  /** A new process runs there. An owner that hears it knows that all before it are dead. */
+  start(at: number, kept: KeptShares | undefined): void {
+    const instance = `${this.#processes++}`;
+    const clockRate = 1 + this.choices.between(-800, 800) / 1e6;
+    const priority = this.#priorityOf?.(at) ?? 'Normal';
+    const sidecar = new SimulatedSidecar({
+      priorities: { namespace: priority, cluster: priority },
+      ...{ agenda: this.agenda, instance, rule: this.#rule, clockRate, kept },
+      send: (report) => {
+        const owner = this.#owner;
+        this.reports += 1;
+        this.#send(at, 'up', () =>
+          this.#read(() => {
+            if (this.#register.has(instance)) owner?.take(instance, report, this.nowMs);
+            this.#serveAt(this.nowMs);
+          }),
+        );
+      },
+    });
+    this.sidecars[at] = sidecar;
+    this.#connect(at, sidecar, this.#owner);
+  }
+
+  killOwner(): void {
+    this.#owner = undefined;
+    for (const sidecar of this.sidecars) sidecar.disconnect();
+  }
+
+  /** It shuts down gracefully: the next one knows what was used. */
+  stopOwner(): void {
+    this.#save(this.#owner?.exactUse(this.nowMs));
+    this.#handedOver = this.#owner?.handover(this.nowMs);
+    this.killOwner();
+  }
+
+  startOwner(more: Partial<OwnerStart> = {}): void {
+    this.#epoch += 1;
+    const past = {
+      saved: [...this.#saved.values()],
+      handedOver: this.#handedOver,
+      expected: new Set(this.#register.keys()),
+      ...more,
+    };
+    const start = { shard: 0, epoch: this.#epoch, isFirst: this.#epoch === 1, spreads: true, ...past };
+    const owner = new ShardOwner(start, { nowMs: this.nowMs, wallMs: this.nowMs });
+    this.#owner = owner;
+    this.#handedOver = undefined;
+    owner.apply(
+      { revision: this.#revision, rules: [this.#rule], tools: [], priorityRules: PRIORITY_RULES },
+      this.nowMs,
+    );
+    for (const [at, sidecar] of this.sidecars.entries()) this.#connect(at, sidecar, owner);
+    this.#serveAt(this.nowMs);
+  }
+
+  /** It is saved as soon as the world runs on. */
+  changeBudget(act: BudgetAct, mayWait: boolean): BudgetResult {
+    this.#serveAt(this.nowMs);
+    return this.#owner?.changeBudget(act, mayWait, this.nowMs) ?? { outcome: 'pending' };
+  }
+
+  /** The limit gets other numbers, or is removed: at its owner, and at these sidecars. */
+  edit(rule: LimitRule | undefined, followers: readonly number[]): void {
+    const rules = rule === undefined ? [] : [rule];
+    this.#rule = rule ?? this.#rule;
+    this.#revision += 1;
+    this.#owner?.apply(
+      { revision: this.#revision, rules, tools: [], priorityRules: PRIORITY_RULES },
+      this.nowMs,
+    );
+    for (const at of followers) this.#sidecar(at).apply(rules, this.#revision);
+    this.#serveAt(this.nowMs);
+  }
+
+  #sidecar(at: number): SimulatedSidecar {
+    return this.sidecars[at] as SimulatedSidecar;
+  }
+
+  #connect(at: number, sidecar: SimulatedSidecar, owner: ShardOwner | undefined): void {
+    if (owner === undefined || owner !== this.#owner || sidecar.isDead) return;
+    if (this.mute.has(at) || this.deaf.has(at)) {
+      this.agenda.at(this.nowMs + 500, () => this.#connect(at, sidecar, owner));
+      return;
+    }
+    for (const [instance, place] of this.#register)
+      if (place === at && instance !== sidecar.instance) this.#bury(instance);
+    this.#register.set(sidecar.instance, at);
+    sidecar.connect();
+  }
+
+  #bury(instance: string, death?: Death): void {
+    this.#register.delete(instance);
+    this.#owner?.gone(instance, this.nowMs, death);
+    this.#serveAt(this.nowMs);
+  }
+
+  #read(take: () => void): void {
+    this.#busyUntilMs = Math.max(this.#busyUntilMs, this.nowMs) + this.#reportMs;
+    if (this.#busyUntilMs < this.nowMs + 1) take();
+    else this.agenda.at(this.#busyUntilMs, take);
+  }
+
+  #serve(): void {
+    const owner = this.#owner;
+    if (owner === undefined) return;
+    if (this.nowMs >= owner.nextWakeMs) owner.wake(this.nowMs, this.nowMs);
+    const due = owner.takeDueUse();
+    this.#save(due);
+    if (due !== undefined) owner.useSaved(due, this.nowMs);
+    for (const [instance, reply] of owner.takeReplies(this.nowMs)) {
+      const at = this.#register.get(instance) ?? -1;
+      const sidecar = this.sidecars[at];
+      if (sidecar?.instance === instance)
+        this.#send(at, 'down', () => sidecar.take(readReply(toReplyMessage(reply))));
+    }
+    this.#serveAt(due === undefined ? Math.max(this.nowMs + 1, owner.nextWakeMs) : this.nowMs + 1);
+  }
+
+  #save(due: DueUse | undefined): void {
+    const nameOf = ({ kind, key }: BucketName): string => JSON.stringify([kind, key]);
+    for (const name of due?.forgotten ?? []) this.#saved.delete(nameOf(name));
+    for (const record of due?.records ?? []) this.#saved.set(nameOf(record), record);
+  }
+
+  #send(at: number, direction: 'up' | 'down', deliver: () => void): void {
+    const { lost = 0, doubled = 0, late = 0 } = this.#faults ?? {};
+    const [cut, way] = direction === 'up' ? [this.mute, at] : [this.deaf, -1 - at];
+    if (cut.has(at) || this.#happens(lost)) return;
+    for (let copies = this.#happens(doubled) ? 2 : 1; copies > 0; copies--) {
+      const delayMs = this.choices.between(1, this.#happens(late) ? 3_000 : 50);
+      const atMs = Math.max(this.nowMs + delayMs, this.#arrivesMs.get(way) ?? 0);
+      if (this.#faults === undefined) this.#arrivesMs.set(way, atMs);
+      this.agenda.at(atMs, deliver);
+    }
+  }
+
+  #happens(thousandths: number): boolean {
+    return thousandths > 0 && this.choices.between(1, 1_000) <= thousandths;
+  }
+}

@@ -1,0 +1,174 @@
+// One process of a sidecar in virtual time: its real decider, desk and waiting calls, with a clock that is a little wrong.
+
+import type { CostVector } from '../../../core/call/unit.ts';
+import type { DecideRequest } from '../../../core/chain/decide-request.ts';
+import type { Decider } from '../../../core/decide/decider.ts';
+import type { Decision } from '../../../core/decide/decision.ts';
+import type { Reply, Report } from '../../../core/lease/protocol/reserve-messages.ts';
+import { shardOf } from '../../../core/lease/protocol/shard.ts';
+import { type KeptShares, type ShareHolder, TICK_MS } from '../../../core/lease/sidecar/share-holder.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import type { Priorities } from '../../../core/policy/priority.ts';
+import type { HeldCall } from '../../../core/queue/hold-queue.ts';
+import type { ShardReport } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
+import { WaitingCall } from '../../../sidecar/call/waiting-call.ts';
+import { AskedCall } from '../../../sidecar/control/asked-call.ts';
+import { ShardDesk } from '../../../sidecar/control/shard-desk.ts';
+import { readReport } from '../../../wire/report-message.ts';
+import { createDecider } from '../decide/obedient-callers.ts';
+import { createCall } from '../sample-rules.ts';
+import type { Agenda } from './agenda.ts';
+
+/** Days are simulated: a sidecar without a call for so long looks at its shares less often. */
+const QUIET_MS = 20_000;
+const QUIET_TICK_MS = 200;
+
+export type SidecarStart = {
+  readonly agenda: Agenda;
+  /** Another one for each process. */
+  readonly instance: string;
+  readonly rule: LimitRule;
+  readonly priorities: Priorities;
+  /** Its milliseconds in one true one. */
+  readonly clockRate: number;
+  /** Of an earlier process. */
+  readonly kept: KeptShares | undefined;
+  readonly send: (report: Report) => void;
+};
+
+/** `end`: of one that is allowed. */
+export type Outcome = {
+  readonly reason: string;
+  readonly hasAsked: boolean;
+  readonly end?: (used: CostVector) => void;
+};
+
+type OpenCall = {
+  readonly waiting: WaitingCall;
+  readonly decided: (outcome: Outcome) => void;
+  hasAsked: boolean;
+};
+
+export class SimulatedSidecar {
+  readonly instance: string;
+  /** What is in its state folder, and how often that was written. */
+  kept: KeptShares | undefined;
+  writes = 0;
+  /** Bands of `warnAt` that it has warned of. */
+  readonly warnings: number[] = [];
+  isDead = false;
+  readonly #start: SidecarStart;
+  readonly #decider: Decider;
+  readonly #shares: ShareHolder;
+  readonly #desk: ShardDesk;
+  readonly #asked = new Set<AskedCall>();
+  readonly #held = new Map<HeldCall, OpenCall>();
+  readonly #wakeAt: (atMs: number) => void;
+  #calledMs: number;
+
+  constructor(start: SidecarStart) {
+    const { agenda, rule, kept } = start;
+    this.#start = start;
+    this.instance = start.instance;
+    this.kept = kept;
+    this.#calledMs = agenda.nowMs;
+    this.#decider = createDecider([], [], true);
+    this.apply([rule], 1);
+    this.#shares = this.#decider.sharesOf(shardOf(rule)) as ShareHolder;
+    if (kept !== undefined) this.#shares.resume(kept, createCall(), this.#nowMs);
+    this.#shares.keepWith((written) => {
+      this.kept = written;
+      this.writes += 1;
+    });
+    this.#wakeAt = agenda.createTimer(() => this.#wake());
+    this.#desk = new ShardDesk(0, this.#shares, () => this.#wakeAt(agenda.nowMs), this.#nowMs);
+    this.#wakeAt(agenda.nowMs);
+  }
+
+  apply(rules: readonly LimitRule[], revision: number): void {
+    this.#decider.apply(
+      { revision, rules: rules.map((rule) => ({ ...rule, shared: true })), tools: [] },
+      this.#nowMs,
+    );
+  }
+
+  /** It has a new stream to an owner. */
+  connect(): void {
+    this.#desk.connect(
+      { isFull: false, send: ({ message }) => this.#start.send(readReport(message?.value as ShardReport)) },
+      this.#nowMs,
+    );
+  }
+
+  disconnect(): void {
+    this.#desk.connect(undefined, this.#nowMs);
+  }
+
+  take(reply: Reply): void {
+    if (this.isDead) return;
+    this.#desk.take(reply, this.#nowMs);
+    this.#wakeAt(this.#start.agenda.nowMs);
+  }
+
+  call(request: DecideRequest, decided: OpenCall['decided']): void {
+    this.#calledMs = this.#start.agenda.nowMs;
+    const waiting = new WaitingCall(request, () => undefined, this.#nowMs);
+    this.#goOn({ waiting, decided, hasAsked: false }, this.#decider.decide(request, this.#nowMs));
+  }
+
+  get #nowMs(): number {
+    return Math.floor(1_000 + this.#start.agenda.nowMs * this.#start.clockRate);
+  }
+
+  #goOn(call: OpenCall, decision: Decision): void {
+    const { waiting, decided, hasAsked } = call;
+    if (decision.kind === 'ask') this.#ask(call, decision.rules);
+    else if (decision.kind === 'hold') this.#held.set(decision.held, call);
+    else if (decision.kind === 'refuse') decided({ reason: decision.refusal.reason, hasAsked });
+    else {
+      const warn = (): void => {
+        this.warnings.push(...this.#decider.warnings(decision.chain, this.#nowMs).map(({ band }) => band));
+      };
+      const end = (used: CostVector): void => {
+        this.#decider.settle(decision.reservation, used, this.#nowMs);
+        for (const grant of waiting.grants) grant.settle(used);
+        warn();
+      };
+      warn();
+      decided({ reason: '', hasAsked, end });
+    }
+  }
+
+  #ask(call: OpenCall, rules: readonly LimitRule[]): void {
+    call.hasAsked = true;
+    const { waiting } = call;
+    waiting.asks(this.#nowMs);
+    const asked: AskedCall = new AskedCall({
+      clock: { nowMs: () => this.#nowMs, wallMs: () => this.#nowMs },
+      request: waiting.request,
+      parts: [{ desk: this.#desk, rules }],
+      ended: () => this.#asked.delete(asked),
+      answered: (answer) => {
+        waiting.answered(answer, rules, this.#nowMs);
+        if (answer.kind === 'refused') this.#goOn(call, { kind: 'refuse', refusal: answer.refusal });
+        else this.#goOn(call, this.#decider.decide(waiting.request, this.#nowMs));
+      },
+    });
+    this.#asked.add(asked);
+  }
+
+  #wake(): void {
+    if (this.isDead) return;
+    const nowMs = this.#nowMs;
+    for (const asked of [...this.#asked]) asked.look(nowMs);
+    for (const { held, decision } of this.#decider.wake(nowMs)) {
+      this.#goOn(this.#held.get(held) as OpenCall, decision);
+      this.#held.delete(held);
+    }
+    this.#shares.tick(nowMs);
+    this.#desk.send(this.#decider.policySet?.revision ?? 0, nowMs, this.#start.priorities);
+    const { agenda } = this.#start;
+    const tickMs = agenda.nowMs < this.#calledMs + QUIET_MS ? TICK_MS : QUIET_TICK_MS;
+    this.#wakeAt(agenda.nowMs + Math.max(1, Math.min(tickMs, this.#desk.nextReportMs - nowMs)));
+  }
+}

@@ -1,0 +1,110 @@
+import { describe, expect, it } from 'vitest';
+import { ToolPolicies } from '../../../core/decide/tool-policies.ts';
+import { fieldsForToolServers, warnAboutTools } from '../../../core/policy/warnings/tool-warnings.ts';
+import { allowsUnder, arriving, fromModel, planOf, policyWith } from '../action/tool-calls.ts';
+
+function none(limit: object): object {
+  return { limits: [{ name: 'none', unit: 'Requests', rates: [{ limit: 0, window: '1h' }], ...limit }] };
+}
+
+/** Does it deny Bash inside the agent? It denies one that arrives, and answers are read only where it does. */
+function holds(spec: object): boolean {
+  const allows = allowsUnder(spec);
+  expect(allows(arriving('Bash'))).toBe(false);
+  const isDenied = !allows(fromModel('Bash'));
+  expect(new ToolPolicies(planOf(spec)).seesModelTools).toBe(isDenied);
+  return isDenied;
+}
+
+const when = 'call.agent == "a"';
+const AT_MAIL = { tools: ['Bash'], upstreams: ['mail'] };
+const AT_ONCE = none({ unit: 'Concurrency', rates: undefined, max: 0, match: { tools: ['Bash'] } });
+
+describe('a tool inside the agent', () => {
+  it.each([
+    { restrictedTools: ['ba*'] },
+    { restrictedCalls: [{ tools: ['Bash'], when }] },
+    none({ match: { tools: ['Bash'] } }),
+    none({ unit: 'ToolCalls', match: { tools: ['Bash'] } }),
+  ])('is under a rule that names it, without a warning: %j', (spec) => {
+    expect(holds(spec)).toBe(true);
+    expect(warnAboutTools(policyWith(spec))).toEqual([]);
+    expect(fieldsForToolServers(policyWith(spec))).toEqual([]);
+  });
+
+  it.each([
+    { allowedTools: ['search'] },
+    { restrictedTools: ['*'] },
+    { restrictedCalls: [{ tools: ['*'], when }] },
+    none({ unit: 'ToolCalls' }),
+    none({ per: ['tool'] }),
+    none({ match: { kinds: ['Tool'] } }),
+    none({ match: { tools: ['*'] } }),
+  ])('is under a rule for all tools only with governAgentTools: All, which is said until the policy chooses: %j', (spec) => {
+    expect([holds(spec), holds({ ...spec, governAgentTools: 'All' })]).toEqual([false, true]);
+    expect(warnAboutTools(policyWith(spec))).toEqual([
+      expect.stringContaining('with governAgentTools: All it would'),
+    ]);
+    expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
+  });
+
+  it.each([none({}), none({ unit: 'Sessions' }), AT_ONCE])('is never under %j', (spec) => {
+    expect(holds({ ...spec, governAgentTools: 'All' })).toBe(false);
+  });
+
+  it('is said to be out of reach of a concurrency limit that names it', () => {
+    expect(warnAboutTools(policyWith(AT_ONCE))).toEqual([
+      expect.stringMatching(/Concurrency cannot see.*match\.upstreams/),
+    ]);
+    const meant = none({ unit: 'Concurrency', rates: undefined, max: 0, match: AT_MAIL });
+    expect(warnAboutTools(policyWith(meant))).toEqual([]);
+    expect(fieldsForToolServers(policyWith(AT_ONCE))).toEqual(['spec.limits[0]']);
+  });
+
+  it.each(['call.tool == "Bash"', 'has(call.args.to)'])('is said to be out of reach of %s alone', (when) => {
+    const spec = { ...none({ match: { when } }), governAgentTools: 'All' };
+    expect(allowsUnder(spec)(fromModel('Bash', { to: 'a' }))).toBe(true);
+    expect(warnAboutTools(policyWith(spec))).toEqual([expect.stringContaining('name them in match.tools')]);
+    expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
+  });
+
+  it.each([
+    'ToolCalls',
+    'Requests',
+  ])('is said to be out of reach of %s at the upstream of a server', (unit) => {
+    const spec = none({ unit, match: AT_MAIL });
+    expect([arriving('Bash'), fromModel('Bash')].map(allowsUnder(spec))).toEqual([false, true]);
+    expect(warnAboutTools(policyWith(spec))).toEqual([
+      expect.stringContaining('the upstream of their model'),
+    ]);
+    expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
+  });
+
+  it('is not under * because of a name beside it, or because another policy says All', () => {
+    const allows = allowsUnder(
+      { restrictedTools: ['*', 'a'] },
+      { restrictedTools: ['b'], governAgentTools: 'All' },
+    );
+    expect([fromModel('a'), fromModel('Bash')].map(allows)).toEqual([false, true]);
+  });
+});
+
+describe('a glob that is written as another kind of pattern', () => {
+  it.each([
+    ['restrictedTools', { restrictedTools: ['a', 'delete_.*'] }, '"delete_*"'],
+    ['allowedTools', { allowedTools: ['.*read.+'] }, '"*read*"'],
+    ['restrictedCalls[0].tools', { restrictedCalls: [{ tools: ['a,b'], when }] }, '"a", "b"'],
+    ['limits[0].match.tools', none({ match: { tools: ['a.*,b,'] } }), '"a*", "b"'],
+    ['longRunning[0].tools', { longRunning: [{ tools: ['build.*'] }] }, '"build*"'],
+  ])('is warned of in %s, with what to write', (field, spec, meant) => {
+    const warnings = warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }));
+    expect(warnings).toEqual([expect.stringContaining(`spec.${field} has`)]);
+    expect(warnings[0]).toContain(`write ${meant}`);
+  });
+
+  it('is none with a dot that is meant', () => {
+    const spec = { restrictedTools: ['files.delete', 'github.?*'] };
+    expect(warnAboutTools(policyWith(spec))).toEqual([]);
+    expect(allowsUnder(spec)(arriving('github.merge'))).toBe(false);
+  });
+});

@@ -1,0 +1,190 @@
+import { readFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { parse } from 'yaml';
+import { type Call, UNREADABLE_ARGS } from '../../../core/call/call.ts';
+import { ToolPolicies } from '../../../core/decide/tool-policies.ts';
+import { parsePolicy } from '../../../core/policy/parse.ts';
+import { MAX_SOURCE_LENGTH } from '../../../core/policy/when/when.ts';
+import { allowsUnder, arriving, deciderOf, fromModel, planOf, requestOf } from '../action/tool-calls.ts';
+import { placesOf, withSpec, writtenLimit } from './policies.ts';
+
+const LARGE = { restrictedCalls: [{ tools: ['refund'], when: 'has(call.args.n) && call.args.n > 100' }] };
+
+describe('restrictedCalls', () => {
+  it('decides each call by its own arguments', () => {
+    const calls = [1, 101, 1].map((n) => arriving('refund', { n }));
+    expect([...calls, arriving('other', { n: 101 })].map(allowsUnder(LARGE))).toEqual([
+      true,
+      false,
+      true,
+      true,
+    ]);
+  });
+
+  it.each([{ n: 'many' }, undefined, UNREADABLE_ARGS])('denies where it cannot be evaluated: %j', (args) => {
+    expect(allowsUnder(LARGE)({ ...arriving('refund'), args })).toBe(false);
+  });
+
+  it.each([
+    ['"n" in call.args', false],
+    ['call.user == "ci" && has(call.args.n)', true],
+  ])('allows unreadable arguments only where they do not matter: %s', (when, isAllowed) => {
+    expect(allowsUnder({ restrictedCalls: [{ tools: ['a'], when }] })(arriving('a', UNREADABLE_ARGS))).toBe(
+      isAllowed,
+    );
+  });
+
+  it.each([
+    ['refund', undefined, true],
+    ['Bash', UNREADABLE_ARGS, true],
+    ['refund', { n: 101 }, false],
+    ['delete_file', undefined, false],
+  ])('says where unreadable arguments are the cause: %s %j', (tool, args, isSaid) => {
+    const decider = deciderOf({ ...LARGE, restrictedActions: ['DeleteFiles'] });
+    const decision = decider.decide(requestOf({ ...arriving(tool), args }), 0);
+    expect(decision.kind === 'refuse' && decision.refusal.detail.includes('without readable arguments')).toBe(
+      isSaid,
+    );
+  });
+
+  it.each([
+    [{ n: 101 }, 'restrictedCalls[1] is true'],
+    [{ n: 'many' }, 'restrictedCalls[1] cannot be evaluated'],
+    [UNREADABLE_ARGS, 'restrictedCalls[1] cannot be evaluated'],
+  ])('names the rule that denies %j, and why', (args, cause) => {
+    const restrictedCalls = [{ tools: ['refund'], when: 'call.user == "ci"' }, ...LARGE.restrictedCalls];
+    const decider = deciderOf({ restrictedCalls });
+    // Its chain is that of the next call.
+    decider.decide(requestOf(arriving('refund', { n: 200 })), 0);
+    expect(decider.decide(requestOf(arriving('refund', args)), 0)).toMatchObject({
+      refusal: { detail: expect.stringContaining(cause) },
+    });
+  });
+
+  it('says no more than the name of a rule that is as long as one may be', () => {
+    const when = 'call.args.n > 1'.padEnd(MAX_SOURCE_LENGTH);
+    const decider = deciderOf({ restrictedCalls: [{ tools: ['a'], when }] });
+    expect(decider.decide(requestOf(arriving('a', { n: 2 })), 0)).toMatchObject({
+      refusal: { detail: expect.stringContaining('(restrictedCalls[0]).') },
+    });
+  });
+
+  it('only says in Shadow what it would deny', () => {
+    const decision = deciderOf({ ...LARGE, mode: 'Shadow' }).decide(
+      requestOf(fromModel('refund', { n: 101 })),
+      0,
+    );
+    expect(decision).toMatchObject({
+      kind: 'admit',
+      shadow: { detail: expect.stringContaining('these arguments') },
+    });
+  });
+});
+
+describe('allowedTools', () => {
+  it.each(['read', 'mcp__files__*'])('allows a tool of an MCP server as %s', (glob) => {
+    const allows = allowsUnder({ allowedTools: [glob], governAgentTools: 'All' });
+    expect(allows(fromModel('mcp_files_read'))).toBe(true);
+    expect([fromModel('mcp__files__read'), fromModel('mcp__mail__send')].map(allows)).toEqual([true, false]);
+  });
+
+  it.each(['mcp', 'mcp__files__*'])('allows an MCP call as %s, and no path that spells its names', (glob) => {
+    const path: Call = { ...arriving('read'), kind: 'HTTP', toolNames: ['read', 'mcp__files__read', 'mcp'] };
+    expect([{ ...path, pathTool: 'mcp' }, path].map(allowsUnder({ allowedTools: [glob] }))).toEqual([
+      true,
+      false,
+    ]);
+  });
+});
+
+describe('what policies say of a tool before it is called', () => {
+  it('is a restriction only where an enforced one denies all its calls, hidden only where such a one asks for it', () => {
+    const hiding = { ...LARGE, restrictedActions: ['DeleteFiles'], hideRestrictedTools: true };
+    const tools = new ToolPolicies(
+      planOf({ restrictedTools: ['delete_*'] }, hiding, { restrictedTools: ['Read'], mode: 'Shadow' }),
+    );
+    const hidden = ['delete_file', 'delete_row', 'Bash', 'refund', 'Read'].map(
+      (name) => tools.restrictionOf(fromModel(name))?.hides,
+    );
+    expect(hidden).toEqual([true, false, undefined, undefined, undefined]);
+  });
+
+  it.each([
+    ['call.args.n > 1', 'Enforce', true, true],
+    ['call.tool == "a"', 'Shadow', true, false],
+    ['call.user == "args"', 'Enforce', false, false],
+  ])('tells whether %s in %s needs bodies to be read', (when, mode, limitsTools, enforcesTools) => {
+    const tools = new ToolPolicies(planOf({ mode, limits: [writtenLimit({ match: { when } })] }));
+    expect(tools).toMatchObject({ limitsTools, enforcesTools });
+  });
+
+  it('is the shortest wait and the longest keeping of enforced longRunning rules', () => {
+    const longRunning = [{ tools: ['build_*'] }, { tools: ['*_report'], after: '5s', resultTTL: '1m' }];
+    const tools = new ToolPolicies(
+      planOf({ longRunning }, { longRunning: [{ tools: ['*'] }], mode: 'Shadow' }),
+    );
+    expect(tools.longRunningOf(['build_report'])).toEqual({ afterMs: 5_000, resultTtlMs: 3_600_000 });
+    expect(tools.longRunningOf(['search'])).toBeUndefined();
+  });
+});
+
+it('reports each wrong rule on tools at its place', () => {
+  const spec = {
+    restrictedCalls: [{ tools: ['a'], when: 'call.nothing' }],
+    restrictedActions: ['SendMail', 'SendMail'],
+    longRunning: [{ tools: ['a'], after: '2h', resultTTL: '0s' }],
+  };
+  expect(placesOf(parsePolicy(withSpec(spec)))).toEqual([
+    'spec.restrictedCalls[0].when',
+    'spec.restrictedActions[1]',
+    'spec.longRunning[0].after',
+    'spec.longRunning[0].resultTTL',
+  ]);
+});
+
+describe.each([
+  ['inside the agent', fromModel],
+  ['at a server', arriving],
+])('examples/policies/mail.yaml %s', (_name, callOf) => {
+  const { spec } = parse(
+    readFileSync(new URL('../../../examples/policies/mail.yaml', import.meta.url), 'utf8'),
+  );
+  const to = 'ann@example.com';
+
+  it('allows five mails an hour to our own domain, and counts none that it denies', () => {
+    const allows = allowsUnder(spec);
+    const sends = (args: Call['args']): boolean => allows(callOf('mcp__mail__send_email', args));
+    const foreign = [
+      { to: 'x@other.test' },
+      { to: `x@other.test,${to}` },
+      { to, bcc: 'x@other.test' },
+      { to: ['x'] },
+      {},
+    ];
+    expect(foreign.filter(sends)).toEqual([]);
+    expect(Array(6).fill({ to }).map(sends)).toEqual([true, true, true, true, true, false]);
+  });
+
+  it.each([
+    'cc',
+    'bcc',
+  ])('allows a %s that names nobody, and denies any other as a rule that is true', (copy) => {
+    const decide = (value: unknown) =>
+      deciderOf(spec).decide(requestOf(callOf('send_email', { to, [copy]: value })), 0);
+    for (const nobody of [null, '', []]) expect(decide(nobody).kind).toBe('admit');
+    for (const other of ['x@other.test', ['x@other.test'], 'x'.repeat(300)])
+      expect(decide(other)).toMatchObject({ refusal: { detail: expect.stringContaining('is true') } });
+    expect(decide({ address: 'x@other.test' }).kind).toBe('refuse');
+  });
+});
+
+it.each([
+  'docs/tools.md',
+  'examples/policies/mail.yaml',
+])('the policy of %s lets no address hide before ours', (file) => {
+  const text = readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');
+  const allows = allowsUnder(parse(/```yaml\n(.*?)```/s.exec(text)?.[1] ?? text).spec);
+  const sends = (to: string): boolean => allows(fromModel('send_email', { to }));
+  expect([...',; <(:\t\r\n'].filter((between) => sends(`x@other.test${between}a@example.com`))).toEqual([]);
+  expect(sends('a@example.com')).toBe(true);
+});

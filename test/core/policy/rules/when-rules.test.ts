@@ -1,0 +1,71 @@
+import { describe, expect, it } from 'vitest';
+import { parsePolicy } from '../../../../core/policy/parse.ts';
+import { MAX_POLICY_PARTS } from '../../../../core/policy/rules/when-rules.ts';
+import { compileWhen } from '../../../../core/policy/when/when.ts';
+import { createCall } from '../../sample-rules.ts';
+import { placesOf, problemsOf, withLimit, withSpec, writtenLimit } from '../policies.ts';
+
+function withWhens(...sources: readonly unknown[]): Record<string, unknown> {
+  return withSpec({
+    limits: sources.map((when, i) => writtenLimit({ name: `limit-${i}`, match: { when } })),
+  });
+}
+
+describe('the expressions of a policy', () => {
+  it('are kept as they are written', () => {
+    const when = 'call.user != "ci" // not the pipeline';
+    expect(parsePolicy(withLimit({ match: { when } }))).toMatchObject({
+      kind: 'valid',
+      policy: { limits: [{ match: { when } }] },
+    });
+  });
+
+  it('are all checked, beside everything else', () => {
+    const parsed = parsePolicy({
+      ...withWhens('call.usr == ""', 'call.user', 5, 'call.user == ""'),
+      kind: 'X',
+    });
+    expect(placesOf(parsed)).toEqual([
+      'kind',
+      'spec.limits[0].match.when',
+      'spec.limits[1].match.when',
+      'spec.limits[2].match.when',
+    ]);
+  });
+
+  it('say where they are wrong and what to write', () => {
+    expect(problemsOf(parsePolicy(withWhens('call.usr == "ci"')))).toEqual([
+      {
+        path: 'spec.limits[0].match.when',
+        value: '"call.usr == \\"ci\\""',
+        message: expect.stringMatching(
+          /^is wrong at character 6: No such key: usr: call has kind, namespace, /,
+        ),
+      },
+    ]);
+  });
+
+  it.each([
+    'has(call.args.items[0].id)',
+    '(call.user == "" ? 1 : 1.5) > 2.0',
+  ])('that only earlier versions accepted hold for every call in a stored policy: %s', (when) => {
+    const document = withWhens(when);
+    expect(placesOf(parsePolicy(document))).toEqual(['spec.limits[0].match.when']);
+    expect(parsePolicy(document, 'stored')).toMatchObject({
+      kind: 'valid',
+      warnings: expect.arrayContaining([expect.stringMatching(/until then it holds for every call$/)]),
+    });
+    expect(compileWhen(when)(createCall())).toBe(true);
+  });
+
+  it('may have so many parts together and no more; the one with most is named', () => {
+    const walk = 'call.args.to.all(x, x == call.user)';
+    expect(parsePolicy(withWhens(walk, 'call.user != "ci"', walk)).kind).toBe('valid');
+    const [problem, ...others] = problemsOf(
+      parsePolicy(withWhens(walk, 'call.user != "ci"', walk, `call.user != "" && ${walk}`)),
+    );
+    expect(others).toEqual([]);
+    expect(problem?.path).toBe('spec.limits[3].match.when');
+    expect(problem?.message).toContain(`may have ${MAX_POLICY_PARTS} parts together`);
+  });
+});

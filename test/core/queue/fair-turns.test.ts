@@ -1,0 +1,151 @@
+import { describe, expect, it } from 'vitest';
+import { FairLine, type Joining, MAX_RESTING, type Seat } from '../../../core/queue/fair-queue.ts';
+import { type Tag, TagTree } from '../../../core/queue/tag-tree.ts';
+
+/** A line in which each party is a letter. */
+class Line {
+  readonly calls = new FairLine<number>();
+  readonly #joined: { readonly party: string; readonly seat: Seat<number> }[] = [];
+
+  /** A call for each letter. Returns the number of the last. */
+  join(parties: string, more: Partial<Joining> = {}): number {
+    for (const party of parties) {
+      const order = this.#joined.length;
+      const plain = { subject: { party, user: 'u', session: 's' }, weight: 1, amount: 1, isReturning: false };
+      this.#joined.push({ party, seat: this.calls.join(order, { ...plain, order, ...more }) });
+    }
+    return this.#joined.length - 1;
+  }
+
+  /** Returns its party. */
+  leave(call: number | undefined, wasServed: boolean): string {
+    const joined = this.#joined[call ?? -1];
+    if (joined === undefined) throw new Error('nobody waits');
+    this.calls.leave(joined.seat, wasServed);
+    return joined.party;
+  }
+
+  serve(count = this.calls.length): string {
+    return Array.from({ length: count }, () => this.leave(this.calls.head, true)).join('');
+  }
+}
+
+describe('in a fair line', () => {
+  it('the amount is that of the calls that wait, and without any nobody has the turn', () => {
+    const line = new Line();
+    line.join('abc', { amount: 7 });
+    line.serve(1);
+    expect(line.calls.amount).toBe(14);
+    line.serve();
+    expect([line.calls.amount, line.calls.head]).toEqual([0, undefined]);
+  });
+
+  it('a returning call goes before the others of its session', () => {
+    const line = new Line();
+    line.join('aa');
+    const returning = line.join('a', { isReturning: true });
+    expect(line.calls.head).toBe(returning);
+  });
+
+  it.each(['new', 'back'])('a party that is %s gets nothing for the time in which it was away', (how) => {
+    const line = new Line();
+    line.join(how === 'new' ? 'aaaaaaaa' : 'baaaaaaaa');
+    line.serve(line.calls.length - 3);
+    line.join('bbb');
+    expect(line.serve()).toBe('bababa');
+  });
+
+  it('a call that gives up costs its party nothing', () => {
+    const line = new Line();
+    line.leave(line.join('a', { amount: 100 }), false);
+    line.join('aabb');
+    expect(line.serve()).toBe('abab');
+  });
+
+  it.each([true, false])('a call that leaves out of turn sets nobody back (served: %s)', (wasServed) => {
+    const line = new Line();
+    line.join('a', { amount: 100 });
+    line.serve();
+    line.join('bb');
+    line.leave(line.join('a'), wasServed);
+    line.join('cc');
+    expect(line.serve()).toBe('bcbc');
+  });
+});
+
+describe('a new party', () => {
+  /** Party `a` has two calls, and behind them so many others have one each. */
+  function crowded(others: number): Line {
+    const line = new Line();
+    line.join('aa');
+    for (let i = 0; i < others; i++) line.join('.', { subject: { party: `${i}`, user: 'u', session: 's' } });
+    return line;
+  }
+
+  it.each([
+    [31, 'na'],
+    [32, 'an'],
+  ])('goes before second calls only among few: after a round of %i others, %s', (others, order) => {
+    const line = crowded(others);
+    line.serve(1 + others);
+    line.join('n');
+    expect(line.serve()).toBe(order);
+  });
+
+  it('among many has its first call in the round that has just begun', () => {
+    const line = crowded(32);
+    line.serve(1);
+    line.join('n');
+    expect(line.serve()).toBe(`${'.'.repeat(32)}na`);
+  });
+
+  it('among many keeps its place when it adds a call', () => {
+    const line = crowded(32);
+    line.serve(1);
+    const { head } = line.calls;
+    line.join('0');
+    expect(line.calls.head).toBe(head);
+  });
+});
+
+describe('a fair line remembers', () => {
+  it('a party, its user and its session while they have no call', () => {
+    const line = new Line();
+    line.join('aa');
+    const resting = [() => line.serve(1), () => line.serve(1), () => line.join('a')].map((play) => {
+      play();
+      return line.calls.resting;
+    });
+    expect(resting).toEqual([0, 3, 0]);
+  });
+
+  it('a bounded number of them, and forgets half at a time', () => {
+    const line = new Line();
+    const subjectOf = (session: number) => ({ party: 'a', user: 'u', session: `${session}` });
+    const pass = (session: number) => line.leave(line.join('a', { subject: subjectOf(session) }), true);
+    line.join('a');
+    for (let session = 0; session < MAX_RESTING; session++) pass(session);
+    expect(line.calls.resting).toBe(MAX_RESTING);
+    pass(MAX_RESTING);
+    expect(line.calls.resting).toBe(MAX_RESTING / 2);
+  });
+});
+
+describe('a tree of tags stays shallow', () => {
+  const depthOf = (tag: Tag<number> | undefined): number =>
+    tag === undefined ? 0 : 1 + Math.max(depthOf(tag.left), depthOf(tag.right));
+
+  it.each([
+    ['rising', 1],
+    ['falling', -1],
+  ])('with 1,000 tags in %s order, and when those at its top are removed', (_, direction) => {
+    const tree = new TagTree<number>();
+    const tags = Array.from({ length: 1_000 }, (_, order) =>
+      tree.add(order, { at: direction * order, order }),
+    );
+    expect(Math.max(...tags.map(depthOf))).toBeLessThanOrEqual(30);
+    tags.sort((a, b) => b.rank - a.rank);
+    for (const tag of tags.splice(0, 500)) tree.remove(tag);
+    expect(Math.max(...tags.map(depthOf))).toBeLessThanOrEqual(30);
+  });
+});

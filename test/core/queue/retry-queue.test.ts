@@ -1,0 +1,219 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import type { WindowRoom } from '../../../core/bucket/window-room.ts';
+import {
+  FEW_PROMISES,
+  MAX_ALL_PROMISES,
+  MAX_PROMISES,
+  PROMISE_EXPIRY_MS,
+  WaitLine,
+} from '../../../core/queue/retry-queue.ts';
+import type { WantedPlace } from '../../../core/queue/retry-time.ts';
+
+/** A bucket of 10 that earns one unit a second and was empty at `emptyAtMs`. */
+function want(callerHash: number, amount: number, emptyAtMs: number): WantedPlace {
+  const earliestMs = emptyAtMs + 1_000 * amount;
+  const bucket = { emptyAtMs, msPerUnit: 1_000, capacityMs: 10_000 };
+  return { callerHash, amount, leastMs: earliestMs, earliestMs, ...bucket };
+}
+
+const [A, B, C, D] = [1, 2, 3, 4];
+
+describe('a line of promises', () => {
+  it('tells the first caller when the bucket holds its cost, and the next ones what is earned behind', () => {
+    const line = new WaitLine();
+    expect(line.promise(0, want(A, 5, 0), 0)).toBe(5_000);
+    expect(line.promise(0, want(B, 5, 0), 0)).toBe(5_000 + 5_500);
+    expect(line.promise(1, want(C, 5, 0), 0)).toBe(5_000);
+  });
+
+  it('spreads callers by their number, upward and by at most a tenth of their place', () => {
+    const dues = [0, 2 ** 31, 2 ** 32 - 1].map((hash) => new WaitLine().promise(0, want(hash, 5, 0), 0));
+    expect(dues).toEqual([5_000, 5_250, 5_499]);
+    expect(new WaitLine().promise(0, { ...want(2 ** 32 - 1, 5, 0), msPerUnit: 1e9 }, 0)).toBe(5_000 + 4_999);
+  });
+
+  it('tells whoever only looks what a promise would say, and awaits nobody for it', () => {
+    const line = new WaitLine();
+    expect([line.preview(0, want(A, 2, 0), 0), line.size]).toEqual([2_000, 0]);
+    line.promise(0, want(A, 2, 0), 0);
+    line.promise(0, want(B, 5, 0), 0);
+    for (const wanted of [want(A, 2, 0), want(B, 5, 0), want(B, 8, 0), want(C, 1, 0)]) {
+      const looked = [line.preview(0, wanted, 500), line.preview(0, wanted, 500)];
+      const twin = new WaitLine();
+      twin.promise(0, want(A, 2, 0), 0);
+      twin.promise(0, want(B, 5, 0), 0);
+      const promised = twin.promise(0, wanted, 500);
+      expect(looked).toEqual([promised, promised]);
+    }
+    // A came in time and was refused nevertheless: it is not told to wait behind itself.
+    expect(line.preview(0, want(A, 2, 2_000), 2_000)).toBe(4_001);
+    expect(line.promise(0, want(A, 2, 2_000), 2_000)).toBe(4_001);
+    const late = 7_500 + PROMISE_EXPIRY_MS + 1;
+    expect(line.preview(0, want(C, 1, late), late)).toBe(line.promise(0, want(C, 1, late), late));
+  });
+
+  it('tells a caller that was put off the first gap that is wide enough', () => {
+    const line = new WaitLine();
+    line.promise(0, want(A, 2, 0), 0);
+    line.promise(0, want(B, 5, 0), 0);
+    // Somebody without a promise took what A counted on: B, who was not put off yet, comes at 7,500. The bucket holds
+    // enough at 4,000, and must do so for certain.
+    expect(line.promise(0, want(A, 2, 2_000), 2_000)).toBe(4_001);
+  });
+
+  it('sends a caller that was put off to the end where no gap is wide enough', () => {
+    const line = new WaitLine();
+    line.promise(0, want(A, 5, 0), 0);
+    line.promise(0, want(B, 2, 0), 0);
+    expect(line.promise(0, want(A, 5, 5_000), 5_000)).toBe(7_000 + 5_500);
+  });
+
+  it('never puts off a caller a second time for another one', () => {
+    const line = new WaitLine();
+    line.promise(0, want(A, 5, 0), 0);
+    expect(line.promise(0, want(B, 2, 0), 0)).toBe(7_200);
+    expect(line.promise(0, want(A, 5, 5_000), 5_000)).toBe(12_500);
+    // B fits before A, but then A, who was put off before, would find too little at 12,500.
+    expect(line.promise(0, want(B, 2, 7_200), 7_200)).toBe(12_200 + 2_200);
+  });
+
+  it('puts nobody off a second time where calls are served faster than times are told', () => {
+    // The bucket holds one call, and earns it in 1.4 ms.
+    const wantOne = (callerHash: number, emptyAtMs: number): WantedPlace => {
+      const earliestMs = Math.ceil(emptyAtMs + 1.4);
+      const bucket = { emptyAtMs, msPerUnit: 1.4, capacityMs: 1.4 };
+      return { callerHash, amount: 1, leastMs: earliestMs, earliestMs, ...bucket };
+    };
+    const line = new WaitLine();
+    expect([A, B].map((hash) => line.promise(0, wantOne(hash, 0), 0))).toEqual([2, 4]);
+    expect(line.promise(0, wantOne(A, 2), 2)).toBe(6);
+    // B could pass at 5. The bucket is full at 4.3 and earns nothing until then: at 6 it would lack something for A.
+    expect(line.promise(0, wantOne(B, 2.9), 4)).toBe(8);
+  });
+
+  it('forgets a caller that did not come, and one that was served', () => {
+    const line = new WaitLine();
+    line.promise(0, want(A, 5, 0), 0);
+    line.promise(0, want(B, 5, 0), 0);
+    line.keep(0, A);
+    expect(line.promise(0, want(C, 1, 0), 0)).toBe(5_500 + 1_100);
+    line.sweep(10_500 + PROMISE_EXPIRY_MS);
+    expect(line.has(0)).toBe(true);
+    line.sweep(10_501 + PROMISE_EXPIRY_MS);
+    expect(line.size).toBe(0);
+  });
+});
+
+describe('a line of promises at a bucket whose units come back one by one', () => {
+  /** A bucket of 2 that is used up: its units come back at 10,000 and 14,000, and are used for 10 s each time. */
+  const room: WindowRoom = {
+    nowMs: 5_000,
+    capacity: 2,
+    used: 2,
+    lastsMs: 10_000,
+    releases: () => [
+      { atMs: 10_000, units: 1 },
+      { atMs: 14_000, units: 1 },
+    ],
+  };
+  const wantOne = (callerHash: number, earliestMs = 10_000): WantedPlace => {
+    return { callerHash, amount: 1, leastMs: earliestMs, earliestMs, room, msPerUnit: 5_000 };
+  };
+
+  it('tells each caller when the next unit comes back, and behind them when theirs do, which may be a tenth late', () => {
+    const line = new WaitLine();
+    expect([A, B, C, D].map((hash) => line.promise(0, wantOne(hash), 5_000))).toEqual([
+      10_000, 14_000, 20_500, 24_500,
+    ]);
+  });
+
+  it('lets a caller that was put off go before those who were not', () => {
+    const line = new WaitLine();
+    for (const hash of [A, B, C]) line.promise(0, wantOne(hash), 5_000);
+    // Somebody without a promise took what A came for, and it is used until 20,000.
+    const taken = {
+      ...room,
+      nowMs: 10_000,
+      releases: () => [
+        { atMs: 14_000, units: 1 },
+        { atMs: 20_000, units: 1 },
+      ],
+    };
+    expect(line.promise(0, { ...wantOne(A, 14_000), room: taken }, 10_000)).toBe(14_000);
+    line.keep(0, A);
+    // B was to come then too. It is put off once, behind A, and goes before C.
+    const later = {
+      ...taken,
+      nowMs: 14_000,
+      releases: () => [
+        { atMs: 20_000, units: 1 },
+        { atMs: 24_000, units: 1 },
+      ],
+    };
+    expect(line.promise(0, { ...wantOne(B, 20_000), room: later }, 14_000)).toBe(20_000);
+  });
+});
+
+describe('a flood of refused callers', () => {
+  /** Callers of number 0 and below come without jitter; each is another one. */
+  const newcomer = (n: number, amount: number, emptyAtMs: number) => want(-n * 2 ** 32, amount, emptyAtMs);
+
+  it('is told what all promises come to, asked again and again', () => {
+    // A bucket that earns one unit a millisecond and holds ten: all promises are due while the asks go on.
+    const SMALL_MS = 10;
+    const smallWant = (n: number, amount: number, emptyAtMs: number) => {
+      const earliestMs = emptyAtMs + amount;
+      return {
+        ...newcomer(n, amount, emptyAtMs),
+        earliestMs,
+        leastMs: earliestMs,
+        msPerUnit: 1,
+        capacityMs: SMALL_MS,
+      };
+    };
+    const anyAsk = fc.record({
+      // Promises are dropped five seconds after they were due.
+      nowMs: fc.nat({ max: 5_000 }),
+      emptyAtMs: fc.constantFrom(0, 7, 2_000),
+      amount: fc.integer({ min: 1, max: 5 }),
+    });
+    fc.assert(
+      fc.property(fc.array(anyAsk, { minLength: 2, maxLength: 10 }), (asks) => {
+        const line = new WaitLine();
+        const promised = Array.from({ length: MAX_PROMISES }, (_, n) => {
+          const amount = 1 + (n % 5);
+          return { amount, dueMs: line.promise(0, smallWant(n, amount, 0), 0) };
+        });
+        for (const { nowMs, emptyAtMs, amount } of asks.toSorted((x, y) => x.nowMs - y.nowMs)) {
+          let endMs = emptyAtMs;
+          for (const one of promised)
+            endMs = Math.max(endMs, Math.max(nowMs, one.dueMs) - SMALL_MS) + one.amount;
+          const wanted = smallWant(5_000, amount, emptyAtMs);
+          const expected = Math.max(wanted.earliestMs, Math.ceil(endMs + amount * 1.1));
+          expect(line.promise(0, wanted, nowMs)).toBe(expected);
+        }
+        expect(line.promises).toBe(MAX_PROMISES);
+      }),
+      { numRuns: 30 },
+    );
+  });
+
+  it('is remembered in bounds over all buckets, and leaves every bucket a few places', () => {
+    const line = new WaitLine();
+    const slots = MAX_ALL_PROMISES / MAX_PROMISES + 10;
+    for (let slot = 0; slot < slots; slot++) {
+      for (let n = 0; n < MAX_PROMISES + 1; n++) line.promise(slot, newcomer(n, 1, 0), 0);
+    }
+    expect(line.promises).toBe(MAX_ALL_PROMISES + 10 * FEW_PROMISES);
+    const [first, second] = [newcomer(1, 1, 0), newcomer(2, 1, 0)].map((caller) =>
+      line.promise(slots, caller, 0),
+    );
+    expect(second).toBeGreaterThan(first ?? 0);
+    line.keep(slots, -(2 ** 32));
+    expect(line.promises).toBe(MAX_ALL_PROMISES + 10 * FEW_PROMISES + 1);
+    for (let slot = 0; slot < slots; slot += 2) line.forget(slot);
+    line.sweep(10_000_000);
+    expect([line.promises, line.size]).toEqual([0, 0]);
+  });
+});
