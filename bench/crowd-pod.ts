@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { mapOf } from '../core/policy/finding.ts';
 import { CA_CONFIG_MAP, TOKEN_AUDIENCE } from '../operator/inject/sidecar-container.ts';
-import { API_SETTINGS } from '../operator/kube/api-address.ts';
-import { ApiClient } from '../operator/kube/api-client.ts';
+import { API_SETTINGS } from '../operator/kube/api/api-address.ts';
+import { ApiClient } from '../operator/kube/api/api-client.ts';
 import { readAccess } from '../sidecar/control/control-access.ts';
 import { ReplicaStream } from '../sidecar/control/replica-stream.ts';
 

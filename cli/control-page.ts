@@ -1,6 +1,6 @@
 // The page of `flyball control`: on loopback, and with the code of its terminal, as that of `serve`.
 
-import { PAGE_PORT as USUAL_PORT } from '../operator/page/page-settings.ts';
+import { PAGE_PORT as USUAL_PORT } from '../operator/kube/page/page-settings.ts';
 import type { ReplicaPage } from '../operator/page/replica-page.ts';
 import type { Confirmation } from '../sidecar/identity/confirmation.ts';
 import { createLoopbackAccess } from '../sidecar/identity/loopback-access.ts';

@@ -2,7 +2,7 @@
 
 import { hostname } from 'node:os';
 import { INJECTION_SETTINGS, toInjectionSettings } from '../operator/inject/injection-settings.ts';
-import { API_SETTINGS, toApiAddress } from '../operator/kube/api-address.ts';
+import { API_SETTINGS, toApiAddress } from '../operator/kube/api/api-address.ts';
 import { OPERATOR_SETTINGS } from '../operator/kube/operator-settings.ts';
 import { ETCD_SETTINGS, toEtcdAddress } from '../operator/store/etcd-settings.ts';
 import { createLineWriter } from '../runtime/line-writer.ts';

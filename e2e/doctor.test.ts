@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ControlPlaneView } from '../cli/control-plane-view.ts';
 import type { PodResource } from '../cli/doctor/resources.ts';
-import { createAuthority, issue } from '../operator/kube/certificate-authority.ts';
+import { createAuthority, issue } from '../operator/kube/certificates/certificate-authority.ts';
 import { writePlugin } from '../scripts/plugin/plugin-file.ts';
 import type { ProgramFailure } from './cluster/program.ts';
 import { Doctor } from './doctor.ts';

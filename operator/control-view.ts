@@ -2,7 +2,7 @@
 
 import type { DirectoryState } from './registry/publisher.ts';
 import { keptShards, type ReplicaState, storeSilentMs } from './replica-state.ts';
-import type { Member } from './shards/cluster-layout.ts';
+import type { Member } from './membership/cluster-layout.ts';
 import type { ShardState } from './shards/owned-shard.ts';
 import type { RegisteredSidecar } from './sidecars/register-layout.ts';
 import type { MissingSidecar } from './sidecars/sidecar-register.ts';

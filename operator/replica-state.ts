@@ -5,7 +5,7 @@ import type { ReadinessCheck } from '../runtime/health-server.ts';
 import type { ControlMetrics } from './metrics.ts';
 import type { DirectoryState } from './registry/publisher.ts';
 import type { RegistryState } from './registry/registry.ts';
-import type { Cluster } from './shards/cluster-layout.ts';
+import type { Cluster } from './membership/cluster-layout.ts';
 import type { ShardState } from './shards/owned-shard.ts';
 import type { RegisteredSidecar } from './sidecars/register-layout.ts';
 import type { MissingSidecar } from './sidecars/sidecar-register.ts';

@@ -4,7 +4,7 @@ import { crdOf } from '../../core/policy/crd/crd.ts';
 import { POLICY_KINDS } from '../../core/policy/description.ts';
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import { mapOf } from '../../core/policy/finding.ts';
-import { POLICY_PLURALS } from '../../operator/kube/policy-resource.ts';
+import { POLICY_PLURALS } from '../../operator/kube/policies/policy-resource.ts';
 import type { Check, Snapshot } from './check.ts';
 import { INSTALL, operatorsOf } from './parts.ts';
 import { whereOf } from './policy-words.ts';

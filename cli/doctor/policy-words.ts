@@ -2,8 +2,8 @@
 
 import type { PolicyKind } from '../../core/policy/description.ts';
 import { mapOf } from '../../core/policy/finding.ts';
-import type { Resource } from '../../operator/kube/api-client.ts';
-import { POLICY_PLURALS } from '../../operator/kube/policy-resource.ts';
+import type { Resource } from '../../operator/kube/api/api-client.ts';
+import { POLICY_PLURALS } from '../../operator/kube/policies/policy-resource.ts';
 
 /** `ratelimitpolicy agents/code-review`. */
 export function whereOf({ kind, metadata }: Resource): string {

@@ -8,8 +8,8 @@ import {
   type LinkRequest,
   MAX_LINK_MS,
   REVOKE_PATH,
-} from '../../operator/page/link-request.ts';
-import { PAGE_PORT } from '../../operator/page/page-settings.ts';
+} from '../../operator/kube/page/link-request.ts';
+import { PAGE_PORT } from '../../operator/kube/page/page-settings.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, duration, string } from '../../runtime/setting-parsers.ts';

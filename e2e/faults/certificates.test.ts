@@ -2,8 +2,8 @@
 // to end, and the second one was made long enough ago to take over two minutes from now.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createAuthority } from '../../operator/kube/certificate-authority.ts';
-import { AUTHORITY_SECRET } from '../../operator/kube/certificates.ts';
+import { createAuthority } from '../../operator/kube/certificates/certificate-authority.ts';
+import { AUTHORITY_SECRET } from '../../operator/kube/certificates/certificates.ts';
 import { AgentsUnderLimit } from '../agents-under-limit.ts';
 import { Installation } from '../installation.ts';
 

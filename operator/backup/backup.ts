@@ -4,7 +4,7 @@ import { Problem } from '../../runtime/problem.ts';
 import { digestOf } from '../../wire/digest.ts';
 import { BOOKS } from '../approvals/stored-books.ts';
 import { HEAD_KEY, readHead } from '../registry/registry-layout.ts';
-import { CLUSTER_PREFIX } from '../shards/cluster-layout.ts';
+import { CLUSTER_PREFIX } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { type Entry, KEY_PREFIX, type Store } from '../store/store.ts';
 

@@ -5,7 +5,7 @@ import { partsOfRule } from '../../core/extra/budget-name.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { ControlMetrics } from '../metrics.ts';
-import { claimKey } from '../shards/cluster-layout.ts';
+import { claimKey } from '../membership/cluster-layout.ts';
 import type { OwnedShard } from '../shards/owned-shard.ts';
 import type { AskedAct, BudgetRegister } from './budget-register.ts';
 

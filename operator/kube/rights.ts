@@ -5,10 +5,10 @@ import { mapOf } from '../../core/policy/finding.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { CA_CONFIG_MAP } from '../inject/sidecar-container.ts';
 import { uninstallHookOf } from './admission/uninstall-admission.ts';
-import type { ApiClient } from './api-client.ts';
+import type { ApiClient } from './api/api-client.ts';
 import type { OperatorSettings } from './operator-settings.ts';
-import { secretsOf } from './owner.ts';
-import { POLICY_PLURALS } from './policy-resource.ts';
+import { secretsOf } from './certificates/owner-reference.ts';
+import { POLICY_PLURALS } from './policies/policy-resource.ts';
 
 /** A rule of a role. */
 export type Right = {

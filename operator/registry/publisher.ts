@@ -5,7 +5,7 @@ import type { PolicyLoad, PolicySource } from '../../core/policy/policy-source.t
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { digestOf } from '../../wire/digest.ts';
-import { type Cluster, claimKey } from '../shards/cluster-layout.ts';
+import { type Cluster, claimKey } from '../membership/cluster-layout.ts';
 import { readDocuments } from './policy-document.ts';
 import { type PublishPlan, planPublishing } from './publish-plan.ts';
 import type { Registry, RegistryState } from './registry.ts';

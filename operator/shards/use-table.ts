@@ -10,7 +10,7 @@ import { Problem } from '../../runtime/problem.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { OrderedWriter } from '../store/ordered-writer.ts';
 import { type Change, type Entry, KEY_PREFIX, MAX_WRITE_BYTES, type Store } from '../store/store.ts';
-import { claimKey } from './cluster-layout.ts';
+import { claimKey } from '../membership/cluster-layout.ts';
 
 /** One ownership of a shard. */
 export type Ownership = { readonly shard: number; readonly epoch: number };

@@ -2,7 +2,7 @@
 
 import { create } from '@bufbuild/protobuf';
 import { type Owners, OwnersSchema } from '../../proto/gen/flyball/v1/control_service_pb.ts';
-import type { Cluster } from '../shards/cluster-layout.ts';
+import type { Cluster } from '../membership/cluster-layout.ts';
 
 /** The message for the cluster at one revision. */
 export function toOwnersMessage({ revision, members, holders, offset = 0 }: Cluster): Owners {

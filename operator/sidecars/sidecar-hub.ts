@@ -19,7 +19,7 @@ import type { ControlMetrics } from '../metrics.ts';
 import type { ReplicaNotices } from '../notices/replica-notices.ts';
 import type { PageData } from '../page/page-data.ts';
 import type { PolicySet } from '../registry/registry-reader.ts';
-import type { Cluster } from '../shards/cluster-layout.ts';
+import type { Cluster } from '../membership/cluster-layout.ts';
 import type { QuarantineDesk } from '../stops/quarantine-desk.ts';
 import type { SharedTasks } from '../tasks/shared-tasks.ts';
 import { answerTaskRequest } from '../tasks/task-requests.ts';

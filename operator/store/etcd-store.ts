@@ -4,7 +4,7 @@ import type { ICompare, IRequestOp } from 'etcd3';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { type CallTerms, type EtcdAddress, EtcdClient } from './etcd-client.ts';
-import { EtcdFollower } from './etcd-follower.ts';
+import { EtcdFollower } from './etcd-watcher.ts';
 import { type EtcdLease, grantLease } from './etcd-lease.ts';
 import { readRange } from './etcd-range.ts';
 import { EtcdUpkeep } from './etcd-upkeep.ts';

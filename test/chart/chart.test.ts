@@ -7,7 +7,7 @@ import { INJECTION_SETTINGS, toInjectionSettings } from '../../operator/inject/i
 import { sidecarContainer, sidecarVolumes } from '../../operator/inject/sidecar-container.ts';
 import { OPERATOR_SETTINGS } from '../../operator/kube/operator-settings.ts';
 import { type Right, rightsOf } from '../../operator/kube/rights.ts';
-import { PAGE_PORT } from '../../operator/page/page-settings.ts';
+import { PAGE_PORT } from '../../operator/kube/page/page-settings.ts';
 import { OTLP_SETTINGS } from '../../runtime/otlp/otlp-settings.ts';
 import { readSettings } from '../../runtime/settings.ts';
 import { NOTICE_SETTINGS } from '../../wire/notices/notice-settings.ts';

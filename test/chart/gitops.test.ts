@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { listOf, mapOf } from '../../core/policy/finding.ts';
-import { trustWebhooks } from '../../operator/kube/webhook-trust.ts';
+import { trustWebhooks } from '../../operator/kube/certificates/webhook-trust.ts';
 import { type ApiServer, hasKubernetes, startApiServer } from '../kube/api-server.ts';
 import { type OperatorClient, openClient } from '../kube/operator-client.ts';
 import { WEBHOOKS } from '../kube/webhooks.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { vi } from 'vitest';
 import type { Arrived } from '../../examples/provider/excess.ts';
 import { createProvider, type Provider, type ReceivedRequest } from '../../examples/provider/provider.ts';
-import { CLUSTER_PREFIX, readCluster } from '../../operator/shards/cluster-layout.ts';
+import { CLUSTER_PREFIX, readCluster } from '../../operator/membership/cluster-layout.ts';
 import { readRegisters } from '../../operator/sidecars/register-layout.ts';
 import { createEtcdStore } from '../../operator/store/etcd-store.ts';
 import type { Store } from '../../operator/store/store.ts';

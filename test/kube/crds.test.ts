@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { isMap, mapOf } from '../../core/policy/finding.ts';
 import { parsePolicy } from '../../core/policy/parse.ts';
-import type { AdmissionServer } from '../../operator/kube/admission-server.ts';
+import type { AdmissionServer } from '../../operator/kube/admission/admission-server.ts';
 import { BAD_POLICIES } from '../core/policy/bad-policies.ts';
 import { toJson } from '../core/policy/mutated-policies.ts';
 import { problemsOf, withLimit, withSpec, withTop, writtenLimit } from '../core/policy/policies.ts';

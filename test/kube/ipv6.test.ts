@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { mapOf } from '../../core/policy/finding.ts';
 import type { Pod } from '../../operator/inject/pod.ts';
 import { TOKEN_AUDIENCE } from '../../operator/inject/sidecar-container.ts';
-import { createAuthority, issue } from '../../operator/kube/certificate-authority.ts';
+import { createAuthority, issue } from '../../operator/kube/certificates/certificate-authority.ts';
 import { listen } from '../../runtime/listen.ts';
 import { createCertificate } from '../certificate.ts';
 import { find, hasHelm, render } from '../chart/chart.ts';

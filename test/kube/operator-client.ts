@@ -1,6 +1,6 @@
 // The operator's own client of a test's API server.
 
-import { ApiClient } from '../../operator/kube/api-client.ts';
+import { ApiClient } from '../../operator/kube/api/api-client.ts';
 import { createFolder } from '../folder.ts';
 import type { ApiServer } from './api-server.ts';
 

@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { GRANT_MS } from '../../core/lease/protocol/clocks.ts';
 import { preferredOwner, shardOf } from '../../core/lease/protocol/shard.ts';
-import { memberKey } from '../../operator/shards/cluster-layout.ts';
+import { memberKey } from '../../operator/membership/cluster-layout.ts';
 import { FORGOTTEN_PREFIX, forgottenKey } from '../../operator/sidecars/register-layout.ts';
 import { createMemoryStore } from '../../operator/store/memory-store.ts';
 import type { Store } from '../../operator/store/store.ts';

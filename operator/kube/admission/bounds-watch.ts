@@ -8,8 +8,8 @@ import {
   type NamespaceBounds,
   type ResourceQuota,
 } from '../../inject/namespace-bounds.ts';
-import type { ApiClient, Resource } from '../api-client.ts';
-import { ResourceFollower } from '../resource-follower.ts';
+import type { ApiClient, Resource } from '../api/api-client.ts';
+import { ResourceFollower } from '../api/resource-watcher.ts';
 
 /** Follows from its making until it is closed. Without the right to, it knows of none, and the log says so. */
 export class BoundsWatch {

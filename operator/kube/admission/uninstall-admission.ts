@@ -4,12 +4,12 @@
 import { mapOf } from '../../../core/policy/finding.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Log } from '../../../runtime/log.ts';
-import type { Admission, AdmissionRequest } from '../admission-server.ts';
-import { type ApiClient, undefinedIfAbsent } from '../api-client.ts';
+import type { Admission, AdmissionRequest } from './admission-server.ts';
+import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
 import type { OperatorSettings } from '../operator-settings.ts';
-import { applyStatus } from '../policies/status-apply.ts';
-import { toUninstalledStatus } from '../policies/uninstalled-status.ts';
-import type { PolicyResource } from '../policy-resource.ts';
+import { applyStatus } from '../status/status-apply.ts';
+import { toUninstalledStatus } from '../status/uninstalled-status.ts';
+import type { PolicyResource } from '../policies/policy-resource.ts';
 
 export type UninstallParts = {
   readonly settings: Pick<OperatorSettings, 'namespace' | 'service'>;

@@ -3,8 +3,8 @@
 
 import type { Configuration, KubernetesObject, ResponseContext } from '@kubernetes/client-node';
 import type { Dispatcher } from 'undici';
-import type { ApiAddress } from '../api-address.ts';
-import type { ApiRequest, Resource } from '../api-client.ts';
+import type { ApiAddress } from './api-address.ts';
+import type { ApiRequest, Resource } from './api-client.ts';
 import {
   createConfiguration,
   KubernetesObjectApi,

@@ -6,7 +6,7 @@ import type { Cluster, User } from '@kubernetes/client-node';
 import { parse } from 'yaml';
 import { listOf, mapOf } from '../../../core/policy/finding.ts';
 import { Problem } from '../../../runtime/problem.ts';
-import type { ApiAddress } from '../api-address.ts';
+import type { ApiAddress } from './api-address.ts';
 import { KubeConfig } from './kubernetes-library.ts';
 
 /** One context of a kubeconfig. `name` is undefined where there is no kubeconfig. */

@@ -5,7 +5,7 @@ import { createHealthServer, type ReadinessCheck } from '../../../runtime/health
 import type { Lifecycle } from '../../../runtime/lifecycle.ts';
 import type { Log } from '../../../runtime/log.ts';
 import type { HostPort } from '../../../runtime/setting-parsers.ts';
-import type { ResourceFollower } from '../resource-follower.ts';
+import type { ResourceFollower } from './resource-watcher.ts';
 
 const UNKNOWN = { name: 'cluster', ok: false, detail: 'the API server has not told yet what there is' };
 const STALE =

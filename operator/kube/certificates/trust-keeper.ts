@@ -2,13 +2,13 @@
 
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Log } from '../../../runtime/log.ts';
-import type { ApiClient } from '../api-client.ts';
-import { AUTHORITY_SECRET, type Certificates } from '../certificates.ts';
-import type { EtcdCertificates } from '../etcd-certificates.ts';
+import type { ApiClient } from '../api/api-client.ts';
+import { AUTHORITY_SECRET, type Certificates } from './certificates.ts';
+import type { EtcdCertificates } from './etcd-certificates.ts';
 import type { OperatorSettings } from '../operator-settings.ts';
-import { type Owner, ownSecrets, readOwner } from '../owner.ts';
-import type { TrustBundles } from '../trust-bundles.ts';
-import { trustWebhooks } from '../webhook-trust.ts';
+import { type Owner, ownSecrets, readOwner } from './owner-reference.ts';
+import type { TrustBundles } from './trust-bundles.ts';
+import { trustWebhooks } from './webhook-trust.ts';
 
 export type TrustKeeperOptions = {
   readonly settings: Pick<OperatorSettings, 'namespace' | 'service' | 'ownEtcd'>;

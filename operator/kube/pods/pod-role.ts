@@ -3,7 +3,7 @@
 import { listOf, mapOf } from '../../../core/policy/finding.ts';
 import type { Labels } from '../../../core/policy/value/selector.ts';
 import { POD_KEYS, readPodKey } from '../../inject/pod-keys.ts';
-import type { Resource } from '../api-client.ts';
+import type { Resource } from '../api/api-client.ts';
 
 /**
  * `opted-in`, `opted-out`: by its own label or annotation; Flyball's own pods opt out. `system`: it can never get a sidecar.

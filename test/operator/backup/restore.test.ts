@@ -16,7 +16,7 @@ import {
   claimKey,
   memberKey,
   readCluster,
-} from '../../../operator/shards/cluster-layout.ts';
+} from '../../../operator/membership/cluster-layout.ts';
 import { readSavedUse, UseTable } from '../../../operator/shards/use-table.ts';
 import { toOwnersMessage } from '../../../operator/sidecars/owners-message.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';

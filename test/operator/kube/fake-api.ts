@@ -1,6 +1,6 @@
 // An API server in memory: resources with versions, lists in pages, watches, and whatever a test makes of them.
 
-import type { ApiRequest, Resource, WatchEvent } from '../../../operator/kube/api-client.ts';
+import type { ApiRequest, Resource, WatchEvent } from '../../../operator/kube/api/api-client.ts';
 import { Problem } from '../../../runtime/problem.ts';
 
 type Metadata = Readonly<Record<string, unknown>>;

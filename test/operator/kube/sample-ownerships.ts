@@ -1,7 +1,7 @@
 // Who owns which shard, as a replica sees it.
 
-import type { Ownerships } from '../../../operator/kube/ownerless-shards.ts';
-import { CLAIMS } from '../../../operator/shards/cluster-layout.ts';
+import type { Ownerships } from '../../../operator/kube/status/ownerless-shards.ts';
+import { CLAIMS } from '../../../operator/membership/cluster-layout.ts';
 
 /** Another replica owns all shards but these. */
 export function ownedBut(...ownerless: readonly number[]): Ownerships {

@@ -1,7 +1,7 @@
 // Policies as they are in a cluster.
 
-import type { Resource } from '../../../operator/kube/api-client.ts';
-import { type PolicyResource, readPolicyResource } from '../../../operator/kube/policy-resource.ts';
+import type { Resource } from '../../../operator/kube/api/api-client.ts';
+import { type PolicyResource, readPolicyResource } from '../../../operator/kube/policies/policy-resource.ts';
 
 const API = '/apis/flyball.dev/v1alpha1';
 

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { UseRecord } from '../../../core/key/durable-use.ts';
-import { claimKey } from '../../../operator/shards/cluster-layout.ts';
+import { claimKey } from '../../../operator/membership/cluster-layout.ts';
 import { UseTable } from '../../../operator/shards/use-table.ts';
 import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';

@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
-import { EtcdFollower, type FollowerPace } from '../../../operator/store/etcd-follower.ts';
+import { EtcdFollower, type FollowerPace } from '../../../operator/store/etcd-watcher.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
 import type { Reading, Store } from '../../../operator/store/store.ts';
 import { createClock } from '../../../runtime/clock.ts';

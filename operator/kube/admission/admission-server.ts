@@ -1,0 +1,165 @@
+// The port that the API server asks before it creates or changes something.
+
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { createServer, type Server } from 'node:https';
+import { mapOf } from '../../../core/policy/finding.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { closeServer } from '../../../runtime/close-server.ts';
+import { listen } from '../../../runtime/listen.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { Problem, toProblem } from '../../../runtime/problem.ts';
+import type { HostPort } from '../../../runtime/setting-parsers.ts';
+import type { JsonPatchOperation } from '../../inject/json-patch.ts';
+import type { Resource } from '../api/api-client.ts';
+import type { KeyPair } from '../certificates/certificate-authority.ts';
+import type { OPERATOR_METRICS, OperatorMetrics } from '../metrics.ts';
+import { RequestRoom } from './request-memory.ts';
+
+/** What is asked: https://kubernetes.io/docs/reference/config-api/apiserver-admission.v1/ */
+export type AdmissionRequest = {
+  readonly uid: string;
+  readonly namespace?: string;
+  readonly name?: string;
+  readonly operation: string;
+  readonly dryRun?: boolean;
+  readonly userInfo: { readonly username?: string };
+  readonly object: Resource;
+  readonly oldObject: Resource | null;
+};
+
+/** What is answered. */
+export type Admission = {
+  /** Why the request is refused; undefined lets it pass. */
+  readonly problem?: string;
+  readonly patch?: readonly JsonPatchOperation[];
+  /** Shown to whoever made the request. */
+  readonly warnings?: readonly string[];
+};
+
+/** Decides about requests to one path. */
+export type Admit = (request: AdmissionRequest) => Promise<Admission>;
+
+/** Paths that the API server may ask. */
+export type WebhookPath = (typeof OPERATOR_METRICS.webhookRequests.labels.webhook)[number];
+
+export type AdmissionServerOptions = {
+  readonly handlers: Readonly<Record<WebhookPath, Admit>>;
+  readonly certificate: KeyPair;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: Pick<OperatorMetrics, 'webhookLatency' | 'webhookRequests'>;
+};
+
+/** The longest that an answer waits for anything outside this process: half of the shortest `timeoutSeconds` of a webhook. */
+export const ADMISSION_WAIT_MS = 500;
+
+const TIMEOUT_MS = 10_000;
+
+/** The API server closes idle connections after 90 s. It must be first: what it sends on one that we close is lost. */
+const IDLE_MS = 120_000;
+
+/** Answers the API server. */
+export class AdmissionServer {
+  readonly #options: AdmissionServerOptions;
+  readonly #server: Server;
+  readonly #room = new RequestRoom();
+
+  constructor(options: AdmissionServerOptions) {
+    this.#options = options;
+    this.#server = createServer(
+      {
+        ...options.certificate,
+        ...{ minVersion: 'TLSv1.2', handshakeTimeout: TIMEOUT_MS, keepAliveTimeout: IDLE_MS },
+        ...{ headersTimeout: TIMEOUT_MS, requestTimeout: TIMEOUT_MS, connectionsCheckingInterval: 1_000 },
+      },
+      (request, response) => void this.#serve(request, response),
+    );
+  }
+
+  /** Resolves to the port in use. Rejects with the system's error. */
+  listen({ host, port }: HostPort): Promise<number> {
+    return listen(this.#server, host, port);
+  }
+
+  /** There is a new certificate. */
+  renew(certificate: KeyPair): void {
+    this.#server.setSecureContext(certificate);
+  }
+
+  /** Answers what has come, for `graceMs` at most. */
+  close(graceMs: number): Promise<void> {
+    return closeServer(this.#server, graceMs);
+  }
+
+  async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { handlers, clock, metrics } = this.#options;
+    const [path = ''] = (request.url ?? '').split('?', 1);
+    if (!isWebhook(path, handlers)) {
+      this.#send(response, 404, { message: 'nothing here' });
+      return;
+    }
+    const startMs = clock.nowMs();
+    const { status, body } = await this.#answer(request, handlers[path]);
+    this.#send(response, status, body);
+    metrics.webhookRequests.at({ webhook: path, code: String(status) }).add(1);
+    metrics.webhookLatency.at({ webhook: path }).record((clock.nowMs() - startMs) / 1_000);
+  }
+
+  async #answer(request: IncomingMessage, admit: Admit): Promise<Answer> {
+    try {
+      return await this.#room.use(request, async (body) => {
+        const review = readReview(body);
+        const response = toResponse(review.request.uid, await admit(review.request));
+        return { status: 200, body: { ...review, request: undefined, response } };
+      });
+    } catch (error) {
+      const { code, meaning, message } = toProblem(error);
+      // Whoever sends nonsense must not fill the log with it.
+      const isNonsense = code === 'INVALID' || code === 'TOO_LARGE' || code === 'EXHAUSTED';
+      this.#options.log[isNonsense ? 'debug' : 'warn']('an admission request was not answered', { error });
+      return { status: meaning.httpStatus, body: { message } };
+    }
+  }
+
+  #send(response: ServerResponse, status: number, body: Resource): void {
+    // Whatever is wrong with a request, its connection may hold more of it; and a server that stops keeps none.
+    if (status !== 200 || !this.#server.listening) response.setHeader('connection', 'close');
+    response.writeHead(status, { 'content-type': 'application/json' });
+    response.end(JSON.stringify(body));
+  }
+}
+
+type Answer = { readonly status: number; readonly body: Resource };
+type Review = Resource & { readonly request: AdmissionRequest };
+
+function isWebhook(path: string, handlers: AdmissionServerOptions['handlers']): path is WebhookPath {
+  return Object.hasOwn(handlers, path);
+}
+
+/** Throws a Problem (INVALID) for what no API server sends. */
+function readReview(body: string): Review {
+  const review = mapOf(parseJson(body));
+  if (mapOf(review.request).uid === undefined) throw new Problem('INVALID', 'that is no AdmissionReview');
+  return review as Review; // The API server keeps to its contract.
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw new Problem('INVALID', 'the body is not JSON');
+  }
+}
+
+function toResponse(uid: string, { problem, patch = [], warnings = [] }: Admission): Resource {
+  return {
+    uid,
+    allowed: problem === undefined,
+    warnings,
+    ...(problem !== undefined && { status: { message: problem, code: 400, reason: 'Invalid' } }),
+    ...(patch.length > 0 && {
+      patchType: 'JSONPatch',
+      patch: Buffer.from(JSON.stringify(patch)).toString('base64'),
+    }),
+  };
+}

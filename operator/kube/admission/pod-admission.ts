@@ -1,0 +1,93 @@
+// Puts sidecars into new pods when the API server asks.
+
+import { listOf, mapOf } from '../../../core/policy/finding.ts';
+import type { Labels } from '../../../core/policy/value/selector.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { type Injection, injectSidecar } from '../../inject/injection.ts';
+import type { InjectionSettings } from '../../inject/injection-settings.ts';
+import type { NamespaceBounds } from '../../inject/namespace-bounds.ts';
+import type { Pod } from '../../inject/pod.ts';
+import type { Admission, AdmissionRequest } from './admission-server.ts';
+import { readAgentPod } from '../pods/agent-pod.ts';
+import type { Resource } from '../api/api-client.ts';
+import type { EventObject, Events } from '../api/events.ts';
+import type { OperatorMetrics } from '../metrics.ts';
+import type { TrustBundles } from '../certificates/trust-bundles.ts';
+
+export type PodAdmissionOptions = {
+  readonly settings: InjectionSettings;
+  readonly bundles: Pick<TrustBundles, 'ensure'>;
+  readonly events: Pick<Events, 'say'>;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: Pick<OperatorMetrics, 'injections'>;
+  /** What a namespace demands of the resources of its pods, as far as that is known now. */
+  boundsOf?(namespace: string): NamespaceBounds;
+  /** Of a namespace. */
+  labelsOf(namespace: string): Promise<Labels>;
+};
+
+/** Answers for pods. */
+export class PodAdmission {
+  readonly #options: PodAdmissionOptions;
+
+  constructor(options: PodAdmissionOptions) {
+    this.#options = options;
+  }
+
+  async admit({ object, namespace = '', dryRun }: AdmissionRequest): Promise<Admission> {
+    const { settings, bundles, clock, log, metrics, labelsOf } = this.#options;
+    const place = { namespace, namespaceLabels: await labelsOf(namespace) };
+    const bounds = this.#options.boundsOf?.(namespace);
+    const injection = injectSidecar(object as unknown as Pod, { ...place, bounds }, settings);
+    if (dryRun !== true) {
+      // A sidecar can wait for it. The API server cannot: it would start the pod without one.
+      if (injection.kind === 'injected')
+        void bundles
+          .ensure(namespace, clock.nowMs())
+          .catch((error: unknown) => log.warn('sidecars find no certificates', { name: namespace, error }));
+      this.#tell(injection, namespace, object);
+      // The API server asks again about a pod that has just got its sidecar, once anybody else has changed it.
+      if (!readAgentPod(object).isInjected) metrics.injections.at({ outcome: injection.kind }).add(1);
+    }
+    return toAdmission(injection);
+  }
+
+  /** Whoever made the pod is no person mostly, and reads no warnings. */
+  #tell(injection: Injection, namespace: string, { metadata }: Resource): void {
+    const { events, log } = this.#options;
+    const { name, generateName, ownerReferences } = mapOf(metadata);
+    const problems = injection.kind === 'refused' ? [injection.problem] : injection.warnings;
+    log.debug('a pod was looked at', {
+      name: `${namespace}/${name ?? generateName}`,
+      status: injection.kind,
+      reason: injection.kind === 'skipped' ? injection.reason : problems.join('; '),
+    });
+    const owner = listOf(ownerReferences)
+      .map(mapOf)
+      .find(({ controller }) => controller === true);
+    if (owner === undefined || problems.length === 0) return;
+    const { apiVersion, kind, name: ownerName, uid } = owner as Readonly<Record<string, string>>;
+    const about = { apiVersion, kind, namespace, name: ownerName, uid } as EventObject; // The API server checks owners.
+    const reason = REASONS[injection.kind];
+    for (const message of problems) events.say(about, { type: 'Warning', reason, message });
+  }
+}
+
+const REASONS: Readonly<Record<Injection['kind'], string>> = {
+  injected: 'PartlyGoverned',
+  skipped: 'NotInjected',
+  refused: 'InjectionRefused',
+};
+
+function toAdmission(injection: Injection): Admission {
+  switch (injection.kind) {
+    case 'injected':
+      return { patch: injection.patch, warnings: injection.warnings };
+    case 'skipped':
+      return { warnings: injection.warnings };
+    case 'refused':
+      return { problem: injection.problem };
+  }
+}

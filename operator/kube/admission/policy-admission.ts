@@ -1,0 +1,114 @@
+// What the API server asks about policies: is a changed one valid, and who changes it?
+
+import { isDeepStrictEqual } from 'node:util';
+import type { PolicyKind } from '../../../core/policy/description.ts';
+import { mapOf } from '../../../core/policy/finding.ts';
+import { parsePolicy } from '../../../core/policy/parse.ts';
+import type { ParsedPolicy } from '../../../core/policy/policy.ts';
+import { describeProblem } from '../../../core/policy/problem.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { toPrintable } from '../../../runtime/printable.ts';
+import { type JsonPatchOperation, pointer } from '../../inject/json-patch.ts';
+import { ADMISSION_WAIT_MS, type Admission, type AdmissionRequest } from './admission-server.ts';
+import { within } from '../api/within.ts';
+import type { Resource } from '../api/api-client.ts';
+import { CHANGED_BY, toChangedBy } from '../policies/changed-by.ts';
+import type { Deletions } from '../policies/deletions.ts';
+import { markedIdOf, toDocument } from '../policies/policy-resource.ts';
+
+/** Longer names are cut. */
+const MAX_NAME = 256;
+
+/**
+ * Characters of all problems, or of all warnings. From 4,096 characters of warnings on, those of other webhooks included, the API server
+ * cuts each one and drops the last.
+ */
+const MAX_LENGTH = 3_072;
+
+const MAX_LINE_LENGTH = 1_024;
+
+export type PolicyAdmissionOptions = {
+  readonly deletions: Pick<Deletions, 'note'>;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Is there a policy with this id? Whoever else reaches our port must not fill the store with names. */
+  exists(id: string): boolean;
+  /** As `Certificates.secrets`. */
+  secrets(): readonly string[];
+};
+
+export class PolicyAdmission {
+  readonly #options: PolicyAdmissionOptions;
+
+  constructor(options: PolicyAdmissionOptions) {
+    this.#options = options;
+  }
+
+  /** Denies what the parser refuses of a new or changed `spec`, and nothing else. */
+  async admit({ operation, object, oldObject, userInfo, dryRun }: AdmissionRequest): Promise<Admission> {
+    const by = String(userInfo.username ?? 'unknown').slice(0, MAX_NAME);
+    if (operation === 'DELETE') {
+      if (dryRun !== true) await this.#noteDeletion(oldObject ?? {}, by);
+      return {};
+    }
+    // Whatever is stored, its labels can be changed and its finalizers removed.
+    if (oldObject !== null && isDeepStrictEqual(object.spec, oldObject.spec))
+      return { patch: stamp(object, annotationsOf(oldObject)[CHANGED_BY]) };
+    const parsed = parse(object);
+    if (parsed.kind === 'invalid') {
+      const lines = shorten(parsed.problems.map(describeProblem));
+      return { problem: ['the policy is not valid:', ...lines].join('\n- ') };
+    }
+    const [secret = ''] = this.#options.secrets();
+    const generation = Number(mapOf(oldObject?.metadata).generation ?? 0) + 1;
+    const changedBy = toChangedBy(by, { id: identify(object), generation }, secret);
+    return { patch: stamp(object, changedBy), warnings: shorten(parsed.warnings) };
+  }
+
+  async #noteDeletion(policy: Resource, by: string): Promise<void> {
+    const { deletions, clock, log, exists } = this.#options;
+    const id = identify(policy);
+    if (!exists(id)) return;
+    const noted = deletions.note(id, by, clock.wallMs()).catch((error: unknown) => {
+      log.warn('it is not known who deleted a policy', { policy: id, error });
+    });
+    // Without a head start the deletion could be published before the note is there, and the record would name nobody.
+    await within(ADMISSION_WAIT_MS, noted);
+  }
+}
+
+function identify({ kind, metadata }: Resource): string {
+  return markedIdOf(kind as PolicyKind, mapOf(metadata));
+}
+
+/** The API server has not made the name yet that `generateName` asks for. */
+function parse(policy: Resource): ParsedPolicy {
+  const metadata = { name: 'generated', ...mapOf(policy.metadata) };
+  return parsePolicy(toDocument(policy.kind as PolicyKind, { ...policy, metadata }), 'new');
+}
+
+/** The first lines that have room, and how many others there are. */
+function shorten(lines: readonly string[]): readonly string[] {
+  const printable = lines.map((line) => toPrintable(line, MAX_LINE_LENGTH));
+  let length = 0;
+  const end = printable.findIndex((line) => {
+    length += line.length;
+    return length > MAX_LENGTH;
+  });
+  return end === -1
+    ? printable
+    : [...printable.slice(0, end), `and ${lines.length - end} more: flyball check shows them`];
+}
+
+/** The annotation says this, whatever somebody writes there. */
+function stamp(object: Resource, changedBy: unknown): JsonPatchOperation[] {
+  const { [CHANGED_BY]: said, ...others } = annotationsOf(object);
+  if (changedBy === said) return [];
+  const value = { ...others, ...(changedBy !== undefined && { [CHANGED_BY]: changedBy }) };
+  return [{ op: 'add', path: pointer('metadata', 'annotations'), value }];
+}
+
+function annotationsOf({ metadata }: Resource): Readonly<Record<string, unknown>> {
+  return mapOf(mapOf(metadata).annotations);
+}

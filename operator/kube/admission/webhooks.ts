@@ -1,0 +1,114 @@
+// What the API server asks an operator, and by which certificates it and the sidecars believe the answers.
+
+import type { Labels } from '../../../core/policy/value/selector.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Lifecycle } from '../../../runtime/lifecycle.ts';
+import type { Log } from '../../../runtime/log.ts';
+import type { InjectionSettings } from '../../inject/injection-settings.ts';
+import { BoundsWatch } from './bounds-watch.ts';
+import { admitUninstall } from './uninstall-admission.ts';
+import { AdmissionServer } from './admission-server.ts';
+import type { ApiClient } from '../api/api-client.ts';
+import { TrustKeeper } from '../certificates/trust-keeper.ts';
+import type { Certificates } from '../certificates/certificates.ts';
+import type { ClusterPolicies } from '../policies/cluster-policies.ts';
+import type { ClusterWatch } from '../pods/cluster-watch.ts';
+import type { Deletions } from '../policies/deletions.ts';
+import type { EtcdCertificates } from '../certificates/etcd-certificates.ts';
+import type { Events } from '../api/events.ts';
+import type { OperatorMetrics } from '../metrics.ts';
+import type { OperatorSettings } from '../operator-settings.ts';
+import type { Owner } from '../certificates/owner-reference.ts';
+import type { PodAccess } from '../pods/pod-access.ts';
+import { PodAdmission } from './pod-admission.ts';
+import { PolicyAdmission } from './policy-admission.ts';
+import { repeat } from '../api/repeat.ts';
+import { TrustBundles } from '../certificates/trust-bundles.ts';
+
+export type WebhookParts = {
+  readonly settings: Pick<OperatorSettings, 'namespace' | 'service' | 'webhook' | 'ownEtcd'>;
+  readonly injection: InjectionSettings;
+  readonly client: ApiClient;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Ends what is started here. */
+  readonly lifecycle: Lifecycle;
+  readonly certificates: Certificates;
+  readonly etcdCertificates: EtcdCertificates | undefined;
+  readonly owner: Owner;
+  readonly access: PodAccess;
+  readonly watch: ClusterWatch;
+  readonly policies: ClusterPolicies;
+  readonly deletions: Deletions;
+  readonly events: Events;
+  readonly metrics: OperatorMetrics;
+};
+
+/** How soon namespaces hear whom to trust, where no new pod asks for it. */
+const SPREAD_MS = 10_000;
+
+/** Certificates, and whether everybody trusts them, are looked at this often. A replica that starts while their Secret is missing makes others. */
+const TRUST_LOOK_MS = 5_000;
+
+const CLOSE_GRACE_MS = 5_000;
+
+/** Resolves once the API server can ask. Rejects with its Problems, and with the system's error when nobody can listen. */
+export async function serveWebhooks(parts: WebhookParts): Promise<void> {
+  const { settings, injection, clock, log, lifecycle, metrics } = parts;
+  const { certificates, access, watch, policies, deletions, events } = parts;
+  const bundles = spreadTrust(parts);
+  const labelsOf = (namespace: string): Promise<Labels> => watch.labelsOf(namespace);
+  const bounds = new BoundsWatch(parts.client, log);
+  lifecycle.onStop('bounds watch', () => bounds.close(), 0);
+  const pods = new PodAdmission({
+    ...{ settings: injection, bundles, events, clock, log, metrics, labelsOf },
+    boundsOf: (namespace) => bounds.boundsOf(namespace),
+  });
+  const exists = (id: string): boolean => policies.resources.some((policy) => policy.id === id);
+  const changes = new PolicyAdmission({ deletions, clock, log, exists, secrets: () => certificates.secrets });
+  const server = new AdmissionServer({
+    ...{ certificate: certificates.own, clock, log, metrics },
+    handlers: {
+      '/pods': (request) => pods.admit(request),
+      '/policies': (request) => changes.admit(request),
+      '/uninstall': (request) => admitUninstall(request, parts),
+    },
+  });
+  await server.listen(settings.webhook);
+  lifecycle.onStop('admission server', () => server.close(CLOSE_GRACE_MS), CLOSE_GRACE_MS);
+  const renewed = (): void => {
+    server.renew(certificates.own);
+    access.renew();
+  };
+  await keepTrust(new TrustKeeper({ ...parts, bundles, renewed }), parts);
+}
+
+/** Resolves after the first reconcile, and rejects with its Problems. Of later failures in a row the first is logged. */
+async function keepTrust(keeper: TrustKeeper, { log, lifecycle }: WebhookParts): Promise<void> {
+  await keeper.reconcile();
+  let isFailing = false;
+  const reconcile = async (): Promise<void> => {
+    await keeper.reconcile();
+    if (isFailing) log.warn('certificates are renewed and distributed again');
+    isFailing = false;
+  };
+  const stop = repeat(TRUST_LOOK_MS, reconcile, (error) => {
+    if (!isFailing) log.error('failed to renew or distribute certificates: the present ones stay', { error });
+    isFailing = true;
+  });
+  lifecycle.onStop('certificates', stop, 0);
+}
+
+/** Sidecars hear whom to trust, now and whenever that changes. */
+function spreadTrust(parts: WebhookParts): TrustBundles {
+  const { settings, client, clock, log, lifecycle, certificates, owner, watch } = parts;
+  const bundles = new TrustBundles({
+    ...{ client, log, owner, trusted: () => certificates.trusted },
+    namespaces: () => [settings.namespace, ...watch.governedNamespaces()],
+  });
+  const spread = (): Promise<void> => bundles.spread(clock.nowMs());
+  void spread();
+  const stop = repeat(SPREAD_MS, spread, (error) => log.error('whom to trust was not spread', { error }));
+  lifecycle.onStop('trust bundles', stop, 0);
+  return bundles;
+}

@@ -1,0 +1,65 @@
+// Where the API server of Kubernetes is, and how we prove to it who we are.
+
+import { Problem } from '../../../runtime/problem.ts';
+import { string, url } from '../../../runtime/setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../../../runtime/settings.ts';
+
+/** Where Kubernetes puts what a pod needs to speak to its API server. */
+const OWN_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount';
+
+/** By default those of the pod that this runs in. */
+export const API_SETTINGS = {
+  kubeconfig: {
+    flag: '--kubeconfig',
+    env: 'KUBECONFIG',
+    parser: string('FILE'),
+    doc: 'A kubeconfig, or several with colons between them, for an operator outside the cluster.',
+  },
+  kubeContext: {
+    flag: '--kube-context',
+    env: 'FLYBALL_KUBE_CONTEXT',
+    parser: string('NAME'),
+    doc: 'The context of that kubeconfig; by default the one that is current at the start.',
+  },
+  kubeApi: {
+    flag: '--kube-api',
+    env: 'FLYBALL_KUBE_API',
+    parser: url('https://10.0.0.1:6443'),
+    default: 'https://kubernetes.default.svc',
+    doc: 'The API server of the cluster, without a kubeconfig.',
+  },
+  kubeCa: {
+    flag: '--kube-ca',
+    env: 'FLYBALL_KUBE_CA',
+    parser: string('FILE'),
+    default: `${OWN_ACCOUNT}/ca.crt`,
+    doc: 'PEM certificates that its own is signed with; read again every minute.',
+  },
+  kubeToken: {
+    flag: '--kube-token',
+    env: 'FLYBALL_KUBE_TOKEN',
+    parser: string('FILE'),
+    default: `${OWN_ACCOUNT}/token`,
+    doc: 'A file with the token of our service account; read again every minute.',
+  },
+} as const satisfies SettingsTable;
+
+type Given = SettingsOf<typeof API_SETTINGS>;
+
+/** A kubeconfig wins over the three others. */
+export type ApiAddress = Pick<Given, 'kubeApi' | 'kubeCa' | 'kubeToken'> & Partial<Given>;
+
+/**
+ * KUBECONFIG is often set for other programs, so it yields to --kube-api, --kube-ca and --kube-token. `origins`: the flag or variable of
+ * each setting that was given. Throws a Problem (INVALID) for settings that contradict each other.
+ */
+export function toApiAddress(settings: Given, origins: ReadonlyMap<string, string>): ApiAddress {
+  const { kubeApi, kubeCa, kubeToken, kubeContext } = settings;
+  const direct = origins.get('kubeApi') ?? origins.get('kubeCa') ?? origins.get('kubeToken');
+  if (direct !== undefined && origins.get('kubeconfig') === API_SETTINGS.kubeconfig.flag)
+    throw new Problem('INVALID', `--kubeconfig and ${direct} both say how to reach the API server: give one`);
+  const kubeconfig = direct === undefined ? settings.kubeconfig : undefined;
+  if (kubeContext !== undefined && kubeconfig === undefined)
+    throw new Problem('INVALID', '--kube-context needs a kubeconfig: give --kubeconfig FILE');
+  return { kubeApi, kubeCa, kubeToken, kubeconfig, kubeContext };
+}

@@ -1,0 +1,196 @@
+// Speaks to the API server of Kubernetes in plain JSON, so that fields which this version does not know are never lost. How the official
+// client is used for it: docs/adr/0045-kubernetes-client.md.
+
+import { setMaxListeners } from 'node:events';
+import type { Readable } from 'node:stream';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { V1Status } from '@kubernetes/client-node';
+import { Problem, type ProblemCode, toProblem } from '../../../runtime/problem.ts';
+import type { ApiConnection, ApiResponse } from './api-connection.ts';
+import type { ApiAddress } from './api-address.ts';
+
+/** A resource as the API server sends it. */
+export type Resource = Readonly<Record<string, unknown>>;
+
+export type ApiRequest = {
+  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+  /** Of the resource or collection, such as `/api/v1/pods`. */
+  readonly path: string;
+  readonly query?: Readonly<Record<string, string>>;
+  readonly body?: Resource;
+  /** Of a PATCH: it is a strategic merge patch, and no server-side apply. */
+  readonly isMerge?: boolean;
+};
+
+/** One line of a watch. */
+export type WatchEvent = { readonly type: string; readonly object: Resource };
+
+/** The API server sends a bookmark every minute or two: a watch that is silent for longer is dead. */
+const WATCH_SILENCE_MS = 150_000;
+
+/** A request that is told to come back later is repeated for so long. */
+const PATIENCE_MS = 60_000;
+
+/** Whatever `Retry-After` says, no wait is longer. */
+const MAX_RETRY_AFTER_S = 300;
+
+const CODES: Readonly<Record<number, ProblemCode>> = {
+  400: 'INVALID',
+  401: 'UNAUTHENTICATED',
+  403: 'FORBIDDEN',
+  404: 'NOT_FOUND',
+  409: 'CONFLICT',
+  413: 'TOO_LARGE',
+  422: 'INVALID',
+  429: 'EXHAUSTED',
+};
+
+/**
+ * Every method rejects with a Problem; its message is that of the API server. A request that gets 429 or 503 with `Retry-After` is sent
+ * again after that time, for a minute.
+ */
+export class ApiClient {
+  readonly #connection: ApiConnection;
+  readonly #silenceMs: number;
+  readonly #closed = new AbortController();
+  /** Set during `patiently`. */
+  #onBusy: ((waitMs: number) => void) | undefined;
+
+  private constructor(connection: ApiConnection, silenceMs: number) {
+    this.#connection = connection;
+    this.#silenceMs = silenceMs;
+    setMaxListeners(0, this.#closed.signal);
+  }
+
+  /**
+   * Logs in, and connects when it is first used. A watch that is silent for longer than `silenceMs` breaks. Rejects with a Problem:
+   * INVALID for files that cannot be used, UNAVAILABLE for a login that fails.
+   */
+  static async open(address: ApiAddress, silenceMs = WATCH_SILENCE_MS): Promise<ApiClient> {
+    // Other commands import this file too, and must not load the library.
+    const { ApiConnection } = await import('./api-connection.ts');
+    return new ApiClient(await ApiConnection.open(address), silenceMs);
+  }
+
+  /** Resolves to the answer. */
+  async send(request: ApiRequest): Promise<Resource> {
+    const { body } = await this.#request(() => this.#connection.send(request), this.#closed.signal);
+    try {
+      return JSON.parse(await body.text()) as Resource;
+    } catch (error) {
+      throw new Problem('UNAVAILABLE', 'the API server sent no whole answer', error);
+    }
+  }
+
+  /**
+   * Puts a resource as we want it, by server-side apply: fields that we do not name are left alone. `path` is that of the resource
+   * or of its `/status`.
+   */
+  apply(path: string, body: Resource): Promise<Resource> {
+    return this.send({ method: 'PATCH', path, query: { fieldManager: 'flyball', force: 'true' }, body });
+  }
+
+  /** The events of a watch, until it ends. Rejects when it breaks. */
+  async *watch(
+    path: string,
+    query: Readonly<Record<string, string>>,
+    signal: AbortSignal,
+  ): AsyncGenerator<WatchEvent> {
+    const request = { method: 'GET', path, query: { ...query, watch: 'true' } } as const;
+    const send = () => this.#connection.stream(request, this.#silenceMs, signal);
+    const { body } = await this.#request(send, AbortSignal.any([signal, this.#closed.signal]));
+    for await (const line of readLines(body)) yield JSON.parse(line) as WatchEvent;
+  }
+
+  /** While `task` runs, no request gives up on a busy API server, and none fails with 429. `onBusy` is called before each wait. */
+  async patiently<Result>(task: () => Promise<Result>, onBusy: (waitMs: number) => void): Promise<Result> {
+    this.#onBusy = onBusy;
+    try {
+      return await task();
+    } finally {
+      this.#onBusy = undefined;
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#closed.abort();
+    await this.#connection.config.close();
+  }
+
+  async #request<Body>(
+    send: () => Promise<ApiResponse<Body>>,
+    signal: AbortSignal,
+  ): Promise<ApiResponse<Body>> {
+    const endMs = performance.now() + PATIENCE_MS;
+    for (;;) {
+      const response = await this.#authenticated(send);
+      if (response.status < 300) return response;
+      const problem = await toProblemOf(response);
+      const isPatient = this.#onBusy !== undefined;
+      const waitMs = retryAfterMs(response) ?? (isPatient && response.status === 429 ? 1_000 : undefined);
+      if (waitMs === undefined || (!isPatient && performance.now() > endMs)) throw problem;
+      this.#onBusy?.(waitMs);
+      // Requests that were turned away together do not come back together.
+      await pause(waitMs * (1 + Math.random() / 4), undefined, { signal }).catch(() =>
+        Promise.reject(problem),
+      );
+    }
+  }
+
+  /** Credentials may have been replaced before their time, so a request that gets 401 is sent once more. */
+  async #authenticated<Body>(send: () => Promise<ApiResponse<Body>>): Promise<ApiResponse<Body>> {
+    const { config } = this.#connection;
+    try {
+      this.#closed.signal.throwIfAborted();
+      const response = await send();
+      if (response.status !== 401) return response;
+      await response.body.text();
+      config.logOut();
+      return await send();
+    } catch (error) {
+      config.reload();
+      throw error instanceof Problem ? error : toUnreached(error);
+    }
+  }
+}
+
+/** For `catch`: what is not there is undefined. */
+export function undefinedIfAbsent(error: unknown): undefined {
+  if (toProblem(error).code !== 'NOT_FOUND') throw error;
+}
+
+/** The last one counts only when it is whole. */
+async function* readLines(body: Readable): AsyncGenerator<string> {
+  let rest = '';
+  for await (const text of body.setEncoding('utf8') as AsyncIterable<string>) {
+    const lines = (rest + text).split('\n');
+    rest = lines.pop() ?? '';
+    yield* lines;
+  }
+}
+
+/** Undefined where the API server does not ask for the request again. It gives whole seconds. */
+function retryAfterMs({ status, retryAfter = '' }: ApiResponse<unknown>): number | undefined {
+  if ((status !== 429 && status !== 503) || !/^\d+$/.test(retryAfter)) return undefined;
+  return 1_000 * Math.min(Math.max(Number(retryAfter), 1), MAX_RETRY_AFTER_S);
+}
+
+/** Codes of OpenSSL for a certificate that no known CA has signed. */
+const UNTRUSTED = /^(UNABLE_TO_(VERIFY|GET_ISSUER)|(DEPTH_ZERO_)?SELF_SIGNED|CERT_SIGNATURE)/;
+
+function toUnreached(error: unknown): Problem {
+  const { cause = error } = error as { readonly cause?: unknown }; // `fetch` wraps the errors of the network.
+  const message = UNTRUSTED.test(String((cause as { readonly code?: unknown }).code))
+    ? 'the certificate of the API server is not signed by the CA of --kube-ca or of the kubeconfig: put the new CA there'
+    : 'the API server does not answer';
+  return new Problem('UNAVAILABLE', message, cause);
+}
+
+async function toProblemOf({ status, body }: ApiResponse<unknown>): Promise<Problem> {
+  const said: V1Status | undefined = await body
+    .text()
+    .then(JSON.parse)
+    .catch(() => undefined);
+  const message = typeof said?.message === 'string' ? said.message : `status ${status}`;
+  return new Problem(CODES[status] ?? 'UNAVAILABLE', `the API server says: ${message}`);
+}

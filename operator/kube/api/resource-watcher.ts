@@ -1,0 +1,185 @@
+// Keeps up with a collection of resources: lists it, then watches from there. Whatever is in doubt (a broken or silent watch, a
+// version that is gone) ends the watch, and everything is listed again; so it is now and then without a doubt.
+
+import { setTimeout as pause } from 'node:timers/promises';
+import { mapOf } from '../../../core/policy/finding.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import { onceATurn } from '../../once-a-turn.ts';
+import type { ApiClient, Resource, WatchEvent } from './api-client.ts';
+
+export type FollowerOptions<Item> = {
+  readonly client: Pick<ApiClient, 'send' | 'watch'>;
+  readonly log: Log;
+  /** Of the collection, such as `/api/v1/pods`. */
+  readonly path: string;
+  readonly pace?: Partial<FollowerPace>;
+  /** What is kept of a resource. */
+  toItem(resource: Resource): Item;
+  /** Told once everything is known, and after every change. */
+  changed?(): void;
+};
+
+/** Resources of one answer of a list. */
+const PAGE = 500;
+
+/** The API server ends a watch after a time between these, in seconds; replicas then do not come back at once. */
+const MIN_WATCH_S = 300;
+const MAX_WATCH_S = 600;
+
+export type FollowerPace = {
+  /** Everything is listed again this often. */
+  readonly relistMs: number;
+  /** A watch that ends by itself before this time is in doubt: so might the next one, and the next. */
+  readonly shortWatchMs: number;
+  /** The longest waits after one doubt, and after many in a row. */
+  readonly minPauseMs: number;
+  readonly maxPauseMs: number;
+  /** A doubt after this time without any is the first one again. */
+  readonly calmMs: number;
+  /** What is known is stale after this time without a list, an event or a bookmark. */
+  readonly staleMs: number;
+};
+
+const PACE: FollowerPace = {
+  relistMs: 600_000,
+  shortWatchMs: 1_000,
+  minPauseMs: 800,
+  maxPauseMs: 30_000,
+  calmMs: 120_000,
+  // Longer than a silent watch, the longest pause and a list together.
+  staleMs: 240_000,
+};
+
+/** Follows from its making until it is stopped. */
+export class ResourceFollower<Item> {
+  readonly #options: FollowerOptions<Item>;
+  readonly #pace: FollowerPace;
+  readonly #stopped = new AbortController();
+  readonly #tell: () => void;
+  #items = new Map<string, Item>();
+  /** The newest version that is known; undefined before the first list. */
+  #version: string | undefined;
+  /** In a row. */
+  #doubts = 0;
+  #doubtedMs = Number.NEGATIVE_INFINITY;
+  #receivedMs = performance.now();
+
+  constructor(options: FollowerOptions<Item>) {
+    this.#options = options;
+    this.#pace = { ...PACE, ...options.pace };
+    this.#tell = onceATurn(() => {
+      if (!this.#stopped.signal.aborted) options.changed?.();
+    });
+    void this.#run();
+  }
+
+  /** Has everything been listed once? */
+  get isSynced(): boolean {
+    return this.#version !== undefined;
+  }
+
+  /** Has the API server sent nothing for minutes? Then changes may have been missed. */
+  get isStale(): boolean {
+    return performance.now() - this.#receivedMs > this.#pace.staleMs;
+  }
+
+  /** Another one whenever something has changed; now and then also when nothing has. */
+  get version(): string {
+    return this.#version ?? '';
+  }
+
+  /** Everything that there is, by `NAMESPACE/NAME`, or by name. */
+  get items(): ReadonlyMap<string, Item> {
+    return this.#items;
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#stopped;
+    while (!signal.aborted) {
+      try {
+        await this.#list();
+        await this.#watch(performance.now() + this.#pace.relistMs);
+      } catch (error) {
+        if (signal.aborted) return;
+        await this.#doubt(error);
+      }
+    }
+  }
+
+  /** Resolves when it is time to list again. */
+  async #doubt(error: unknown): Promise<void> {
+    const { log, path } = this.#options;
+    const { calmMs, minPauseMs, maxPauseMs, staleMs } = this.#pace;
+    const nowMs = performance.now();
+    this.#doubts = nowMs - this.#doubtedMs > calmMs ? 0 : this.#doubts + 1;
+    // One watch that breaks is nothing; what lasts must be seen.
+    log[this.#doubts > 0 ? 'warn' : 'debug']('resources are listed anew', { name: path, error });
+    // After an outage every replica is unready. They must be ready again before kubelet can report that, or new pods get no sidecar.
+    // One that answers with errors may be overloaded, and is not hurried.
+    const isUnreached = error instanceof Problem && error.cause !== undefined;
+    const isUrgent = isUnreached && nowMs + maxPauseMs - this.#receivedMs > staleMs;
+    const longestMs = Math.min(maxPauseMs, minPauseMs * 2 ** (isUrgent ? 1 : this.#doubts));
+    await pause(Math.random() * longestMs, undefined, { signal: this.#stopped.signal }).catch(
+      () => undefined,
+    );
+    this.#doubtedMs = performance.now();
+  }
+
+  /** Reads all pages, of one version. */
+  async #list(): Promise<void> {
+    const items = new Map<string, Item>();
+    let list: Resource;
+    let next = '';
+    do {
+      const query = { limit: String(PAGE), ...(next !== '' && { continue: next }) };
+      list = await this.#options.client.send({ method: 'GET', path: this.#options.path, query });
+      for (const resource of list.items as readonly Resource[])
+        items.set(keyOf(resource), this.#options.toItem(resource));
+      next = String(mapOf(list.metadata).continue ?? '');
+    } while (next !== '');
+    this.#items = items;
+    this.#version = versionOf(list);
+    this.#receivedMs = performance.now();
+    this.#tell();
+  }
+
+  /** Watches, again and again from where the last watch ended, until everything is to be listed. */
+  async #watch(untilMs: number): Promise<void> {
+    const { client, path } = this.#options;
+    const { signal } = this.#stopped;
+    while (!signal.aborted && performance.now() < untilMs) {
+      const seconds = MIN_WATCH_S + Math.random() * (MAX_WATCH_S - MIN_WATCH_S);
+      const query = {
+        ...{ resourceVersion: this.#version ?? '', allowWatchBookmarks: 'true' },
+        timeoutSeconds: String(Math.round(seconds)),
+      };
+      const startMs = performance.now();
+      for await (const event of client.watch(path, query, signal)) this.#take(event);
+      if (performance.now() - startMs < this.#pace.shortWatchMs) throw new Error('the watch ended at once');
+    }
+  }
+
+  #take({ type, object }: WatchEvent): void {
+    if (type === 'ERROR') throw new Error(`the watch ended: ${object.reason}`);
+    this.#version = versionOf(object);
+    this.#receivedMs = performance.now();
+    if (type === 'BOOKMARK') return;
+    if (type === 'DELETED') this.#items.delete(keyOf(object));
+    else this.#items.set(keyOf(object), this.#options.toItem(object));
+    this.#tell();
+  }
+}
+
+function versionOf({ metadata }: Resource): string {
+  return String(mapOf(metadata).resourceVersion ?? '');
+}
+
+function keyOf({ metadata }: Resource): string {
+  const { namespace, name } = mapOf(metadata);
+  return namespace === undefined ? String(name) : `${namespace}/${name}`;
+}

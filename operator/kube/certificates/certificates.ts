@@ -1,0 +1,117 @@
+// The certificates of this replica. Authorities are kept in a Secret that all replicas read; the replica's own certificate lives in
+// memory alone.
+//
+// A new authority is trusted for a while before it signs anything, and until it is over. So nothing is cut off when one follows another.
+
+import type { Clock } from '../../../runtime/clock.ts';
+import type { ApiClient } from '../api/api-client.ts';
+import { createAuthority, isDue, isKeyPair, issue, type KeyPair, termOf } from './certificate-authority.ts';
+import { type Files, keepSecret, type Renewal } from '../api/shared-secret.ts';
+
+const DAY_MS = 86_400_000;
+const AUTHORITY_LASTS_MS = 365 * DAY_MS;
+const OWN_LASTS_MS = 7 * DAY_MS;
+
+/** By then whoever trusts authorities has heard of a new one: kubelet brings it to pods within some minutes. */
+const SPREAD_MS = 3_600_000;
+
+export type CertificatesOptions = {
+  readonly client: Pick<ApiClient, 'send'>;
+  readonly clock: Pick<Clock, 'wallMs'>;
+  readonly namespace: string;
+  /** Names and addresses by which others reach this replica. */
+  readonly names: readonly string[];
+};
+
+export class Certificates {
+  readonly #options: CertificatesOptions;
+  /** The oldest first. */
+  #authorities: readonly KeyPair[] = [];
+  #own: (KeyPair & { readonly signer: string }) | undefined;
+
+  private constructor(options: CertificatesOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves when there is a certificate. Rejects with the Problems of the API server. */
+  static async open(options: CertificatesOptions): Promise<Certificates> {
+    const certificates = new Certificates(options);
+    await certificates.renew();
+    return certificates;
+  }
+
+  /** The newest certificate of this replica. */
+  get own(): KeyPair {
+    if (this.#own === undefined) throw new Error('there is no certificate yet');
+    return this.#own;
+  }
+
+  /** PEM: what others should trust. */
+  get trusted(): string {
+    return this.#authorities.map(({ cert }) => cert).join('\n');
+  }
+
+  /** What replicas alone know, the oldest first. */
+  get secrets(): readonly string[] {
+    return this.#authorities.map(({ key }) => key);
+  }
+
+  /** Makes what is due, and hears what other replicas have made. Call it at least every minute. Rejects with the Problems of the API server. */
+  async renew(): Promise<Renewal> {
+    const { client, namespace, clock, names } = this.#options;
+    const wallMs = clock.wallMs();
+    let isRestored = false;
+    const files = await keepSecret({ client, namespace, name: AUTHORITY_SECRET }, async (found) => {
+      const kept = readAuthorities(found);
+      const isLost = (known: KeyPair): boolean =>
+        termOf(known).untilMs > wallMs && !kept.some(({ cert }) => cert === known.cert);
+      isRestored = this.#authorities.some(isLost);
+      return toFiles(await this.#revise(kept, wallMs));
+    });
+    this.#authorities = readAuthorities(files);
+    const signer = signerOf(this.#authorities, wallMs);
+    if (this.#own?.signer === signer.cert && !isDue(this.#own, wallMs)) return { isRestored };
+    const own = await issue(signer, { names, lastsMs: OWN_LASTS_MS }, wallMs);
+    this.#own = { ...own, signer: signer.cert };
+    return { isRestored };
+  }
+
+  /** All that are good. What this replica knows and somebody has removed or damaged is kept again: others trust it. */
+  async #revise(kept: readonly KeyPair[], wallMs: number): Promise<readonly KeyPair[]> {
+    const known = new Map([...kept, ...this.#authorities].map((pair) => [pair.cert, pair]));
+    const good = [...known.values()].filter((pair) => termOf(pair).untilMs > wallMs).sort(byAge);
+    const newest = good.at(-1);
+    return newest !== undefined && !isDue(newest, wallMs)
+      ? good
+      : [...good, await createAuthority(AUTHORITY_LASTS_MS, wallMs)];
+  }
+}
+
+/** Where they are kept. */
+export const AUTHORITY_SECRET = 'flyball-authority';
+
+/** All in one file each. */
+function toFiles(authorities: readonly KeyPair[]): Files {
+  const join = (field: keyof KeyPair): string => authorities.map((each) => `${each[field]}\n`).join('');
+  return { 'ca.crt': join('cert'), 'ca.key': join('key') };
+}
+
+const PEM = /-----BEGIN [^-]+-----[^-]+-----END [^-]+-----/g;
+
+/** Those that are whole. */
+function readAuthorities(files: Files): readonly KeyPair[] {
+  const keys = files['ca.key']?.match(PEM) ?? [];
+  const certs = files['ca.crt']?.match(PEM) ?? [];
+  return certs.map((cert, at) => ({ cert, key: keys[at] ?? '' })).filter(isKeyPair);
+}
+
+/** The newest that everybody has heard of; the oldest where nobody can have heard of any. */
+function signerOf(authorities: readonly KeyPair[], wallMs: number): KeyPair {
+  const signer = authorities.findLast((pair) => termOf(pair).madeMs + SPREAD_MS < wallMs) ?? authorities[0];
+  if (signer === undefined) throw new Error('there is no authority');
+  return signer;
+}
+
+function byAge(a: KeyPair, b: KeyPair): number {
+  return termOf(a).madeMs - termOf(b).madeMs;
+}

@@ -1,0 +1,74 @@
+// Certificates for the etcd that the chart brings: an authority of its own, which members and operators alone know. etcd reads a
+// renewed certificate by itself, but not a new authority; so this one lasts for ten years.
+
+import { X509Certificate } from 'node:crypto';
+import type { TlsFiles } from '../../../runtime/grpc-tls.ts';
+import { createAuthority, isDue, isKeyPair, issue, type KeyPair } from './certificate-authority.ts';
+import { type Files, keepSecret, type Renewal, type SecretPlace } from '../api/shared-secret.ts';
+
+const DAY_MS = 86_400_000;
+const AUTHORITY_LASTS_MS = 3_650 * DAY_MS;
+const LASTS_MS = 90 * DAY_MS;
+
+export class EtcdCertificates {
+  readonly #place: SecretPlace;
+  #authority: KeyPair | undefined;
+  #own: KeyPair | undefined;
+
+  /** `name`: of the Service of the members, and of the Secret that they mount: ca.crt, tls.crt, tls.key. */
+  constructor(place: SecretPlace) {
+    this.#place = place;
+  }
+
+  /** What this operator shows to etcd, and trusts. */
+  get files(): TlsFiles {
+    if (this.#own === undefined || this.#authority === undefined)
+      throw new Error('there are no certificates yet');
+    const { cert, key } = this.#own;
+    return { ca: Buffer.from(this.#authority.cert), own: { cert: Buffer.from(cert), key: Buffer.from(key) } };
+  }
+
+  /** Makes and renews what is due. Rejects with the Problems of the API server. */
+  async renew(wallMs: number): Promise<Renewal> {
+    let isRestored = false;
+    const kept = await keepSecret(this.#place, (files) => {
+      isRestored = this.#authority !== undefined && readPair(files, 'ca') === undefined;
+      return this.#revise(files, wallMs);
+    });
+    const authority = readPair(kept, 'ca');
+    if (authority === undefined) throw new Error('what was just written is no key pair');
+    if (this.#own === undefined || isDue(this.#own, wallMs) || !isSigned(this.#own, authority))
+      this.#own = await issue(authority, { names: ['flyball-operator'], lastsMs: LASTS_MS }, wallMs);
+    this.#authority = authority;
+    return { isRestored };
+  }
+
+  /** What somebody has removed or damaged is kept again: the members that run trust no other authority. */
+  async #revise(files: Files, wallMs: number): Promise<Files> {
+    const authority =
+      readPair(files, 'ca') ?? this.#authority ?? (await createAuthority(AUTHORITY_LASTS_MS, wallMs));
+    const kept = readPair(files, 'tls');
+    const isGood = kept !== undefined && !isDue(kept, wallMs) && isSigned(kept, authority);
+    const members = isGood ? kept : await issue(authority, { names: this.#names, lastsMs: LASTS_MS }, wallMs);
+    return { ...toFiles(authority, 'ca'), ...toFiles(members, 'tls') };
+  }
+
+  get #names(): readonly string[] {
+    const domain = `${this.#place.name}.${this.#place.namespace}.svc`;
+    return [domain, `*.${domain}`, `*.${domain}.cluster.local`, 'localhost', '127.0.0.1'];
+  }
+}
+
+function toFiles({ cert, key }: KeyPair, name: string): Files {
+  return { [`${name}.crt`]: cert, [`${name}.key`]: key };
+}
+
+/** Undefined where it is not whole. */
+function readPair(files: Files, name: string): KeyPair | undefined {
+  const pair = { cert: files[`${name}.crt`] ?? '', key: files[`${name}.key`] ?? '' };
+  return isKeyPair(pair) ? pair : undefined;
+}
+
+function isSigned({ cert }: KeyPair, authority: KeyPair): boolean {
+  return new X509Certificate(cert).verify(new X509Certificate(authority.cert).publicKey);
+}

@@ -1,0 +1,61 @@
+// Everything that operators make belongs to their ClusterRole: when somebody uninstalls the chart, the API server deletes the role, and
+// Kubernetes whatever belongs to it, in every namespace. Nothing of ours has to run for that.
+
+import { listOf, mapOf } from '../../../core/policy/finding.ts';
+import { type ApiClient, type Resource, undefinedIfAbsent } from '../api/api-client.ts';
+import { AUTHORITY_SECRET } from './certificates.ts';
+import type { OperatorSettings } from '../operator-settings.ts';
+
+const API = 'rbac.authorization.k8s.io/v1';
+
+type Client = Pick<ApiClient, 'apply' | 'send'>;
+
+/** An entry of `metadata.ownerReferences`. */
+export type Owner = Resource;
+
+/** The role has the name of the Service. Rejects with the Problems of the API server. */
+export async function readOwner(client: Pick<ApiClient, 'send'>, name: string): Promise<Owner> {
+  const role = await client.send({ method: 'GET', path: `/apis/${API}/clusterroles/${name}` });
+  return { apiVersion: API, kind: 'ClusterRole', name, uid: mapOf(role.metadata).uid };
+}
+
+/** The Secrets that operators make. */
+export function secretsOf({ ownEtcd }: Pick<OperatorSettings, 'ownEtcd'>): readonly string[] {
+  return ownEtcd === undefined ? [AUTHORITY_SECRET] : [AUTHORITY_SECRET, ownEtcd];
+}
+
+/**
+ * The Secrets belong to the owner. That of etcd also belongs to its StatefulSet, and so outlasts a role that is replaced: a replica that
+ * started without it would make a CA that no running member trusts. Rejects with the Problems of the API server.
+ */
+export async function ownSecrets(
+  client: Client,
+  owner: Owner,
+  { namespace, ownEtcd }: Pick<OperatorSettings, 'namespace' | 'ownEtcd'>,
+): Promise<void> {
+  await ownSecret(client, { namespace, name: AUTHORITY_SECRET }, [owner]);
+  if (ownEtcd === undefined) return;
+  // Its first pod names it, and pods may be read already.
+  const path = `/api/v1/namespaces/${namespace}/pods/${ownEtcd}-0`;
+  const sets = ownersOf(await client.send({ method: 'GET', path }).catch(undefinedIfAbsent))
+    .filter(({ kind }) => kind === 'StatefulSet')
+    .map(({ apiVersion, kind, name, uid }) => ({ apiVersion, kind, name, uid }));
+  await ownSecret(client, { namespace, name: ownEtcd }, [owner, ...sets]);
+}
+
+async function ownSecret(
+  client: Client,
+  { namespace, name }: { readonly namespace: string; readonly name: string },
+  owners: readonly Owner[],
+): Promise<void> {
+  const path = `/api/v1/namespaces/${namespace}/secrets/${name}`;
+  const secret = await client.send({ method: 'GET', path }).catch(undefinedIfAbsent);
+  const present = ownersOf(secret).map(({ uid }) => uid);
+  if (secret === undefined || owners.every(({ uid }) => present.includes(uid))) return;
+  const metadata = { name, namespace, ownerReferences: owners };
+  await client.apply(path, { apiVersion: 'v1', kind: 'Secret', metadata });
+}
+
+function ownersOf(resource: Resource | undefined): readonly Owner[] {
+  return listOf(mapOf(resource?.metadata).ownerReferences).map(mapOf);
+}

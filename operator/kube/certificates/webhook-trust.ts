@@ -1,0 +1,50 @@
+// Tells the API server by which certificates our webhooks are to be trusted.
+//
+// Not by server-side apply: that would make us an owner of each webhook as a whole. When a later chart drops one, its name and caBundle
+// would stay, which is no valid webhook, and the API server would refuse the chart.
+
+import { listOf, mapOf } from '../../../core/policy/finding.ts';
+import { toProblem } from '../../../runtime/problem.ts';
+import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
+
+const API = 'admissionregistration.k8s.io/v1';
+const MANAGER = 'flyball';
+
+/**
+ * Sets `caBundle` of every webhook of the configuration with this name, and gives up what earlier versions own there by server-side
+ * apply. False where there is none: it is what people delete first when pods do not start. `sparesOthers`: it writes nothing while
+ * each webhook has some `caBundle`. Rejects with the Problems of the API server.
+ */
+export async function trustWebhooks(
+  client: Pick<ApiClient, 'send'>,
+  name: string,
+  trusted: string,
+  sparesOthers = false,
+): Promise<boolean> {
+  const path = `/apis/${API}/mutatingwebhookconfigurations/${name}`;
+  const found = await client.send({ method: 'GET', path }).catch(undefinedIfAbsent);
+  if (found === undefined) return false;
+  const webhooks = listOf(found.webhooks).map(mapOf);
+  const caBundle = Buffer.from(trusted).toString('base64');
+  const { resourceVersion, managedFields } = mapOf(found.metadata);
+  const managers = listOf(managedFields).map(mapOf);
+  const others = managers.filter(({ manager, operation }) => manager !== MANAGER || operation !== 'Apply');
+  const present = webhooks.map(({ clientConfig }) => mapOf(clientConfig).caBundle);
+  const isWritten = present.every((each) => each === caBundle || (sparesOthers && Boolean(each)));
+  if (isWritten && others.length === managers.length) return true;
+  try {
+    await client.send({
+      ...{ method: 'PATCH', path, query: { fieldManager: MANAGER } },
+      isMerge: true,
+      body: {
+        ...{ apiVersion: 'admissionregistration.k8s.io/v1', kind: 'MutatingWebhookConfiguration' },
+        metadata: { resourceVersion, managedFields: others },
+        webhooks: webhooks.map((webhook) => ({ name: webhook.name, clientConfig: { caBundle } })),
+      },
+    });
+    return true;
+  } catch (error) {
+    if (toProblem(error).code !== 'CONFLICT') throw error;
+    return trustWebhooks(client, name, trusted, sparesOthers);
+  }
+}

@@ -1,0 +1,124 @@
+// Who looks at the page of a cluster: the owner of a token that the API server knows, or the holder of a link. No header that only
+// names somebody is believed.
+
+import type { IncomingMessage } from 'node:http';
+import type { AccessDenial, PageAccess, Viewer } from '../../../page/server/access.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { Problem, type ProblemCode, toProblem } from '../../../runtime/problem.ts';
+import { PASS_PREFIX, type Pass, type Passes } from './passes.ts';
+import type { TokenUsers } from './token-users.ts';
+import type { UserRights } from './user-rights.ts';
+
+export type ClusterAccessParts = {
+  readonly users: TokenUsers;
+  readonly rights: UserRights;
+  readonly passes: Passes;
+  /** Where people reach the page. */
+  readonly url: URL | undefined;
+  readonly clock: Clock;
+  readonly log: Log;
+};
+
+const COOKIE = 'flyball-page';
+const COOKIE_VALUE = new RegExp(`(?:^|;) *${COOKIE}=([^;]+)`);
+
+/** Of a pasted token, unless that ends before. */
+const SIGN_IN_MS = 8 * 3_600_000;
+
+/** Whoever reaches the page can have it fail many times a second while a neighbour is silent. */
+const WARN_EVERY_MS = 10_000;
+
+const STATUSES: Partial<Record<ProblemCode, AccessDenial['status']>> = {
+  UNAUTHENTICATED: 401,
+  FORBIDDEN: 403,
+  TOO_LARGE: 403,
+  EXHAUSTED: 429,
+};
+
+export class ClusterAccess implements PageAccess {
+  readonly proof = 'sign-in';
+  readonly #parts: ClusterAccessParts;
+  #warnedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: ClusterAccessParts) {
+    this.#parts = parts;
+  }
+
+  viewer(request: IncomingMessage): Promise<Viewer | AccessDenial> {
+    return this.#identify(request).catch((error: unknown) => this.#toDenial(error));
+  }
+
+  actor(request: IncomingMessage): Promise<Viewer | AccessDenial> {
+    return this.viewer(request);
+  }
+
+  async signIn(request: IncomingMessage, token: string | undefined): Promise<string | AccessDenial> {
+    if (token === undefined) return this.#toCookie(request, '', 0);
+    const { passes, clock } = this.#parts;
+    try {
+      const given = token.trim();
+      const pass = await this.#toPass(given);
+      await this.#toViewer(pass);
+      const value = given.startsWith(PASS_PREFIX) ? given : await passes.seal(pass);
+      return this.#toCookie(request, value, pass.untilMs - clock.wallMs());
+    } catch (error) {
+      return this.#toDenial(error);
+    }
+  }
+
+  /** Who has opened a link is its holder, behind a proxy too; once the link is over, they are who the proxy says. */
+  async #identify({ headers }: IncomingMessage): Promise<Viewer> {
+    const [, cookie] = COOKIE_VALUE.exec(headers.cookie ?? '') ?? [];
+    const [, bearer] = /^Bearer +(\S+)$/i.exec(headers.authorization ?? '') ?? [];
+    try {
+      if (cookie !== undefined) return await this.#toViewer(await this.#parts.passes.open(cookie));
+    } catch (error) {
+      if (bearer === undefined || toProblem(error).code !== 'UNAUTHENTICATED') throw error;
+    }
+    return this.#toViewer(await this.#toPass(bearer ?? ''));
+  }
+
+  async #toPass(token: string): Promise<Pass> {
+    if (token === '')
+      throw new Problem(
+        'UNAUTHENTICATED',
+        'Sign in with a token of the cluster, or open a link: kubectl flyball page prints one.',
+      );
+    if (token.startsWith(PASS_PREFIX)) return this.#parts.passes.open(token);
+    return { kind: 'token', token, untilMs: this.#parts.clock.wallMs() + SIGN_IN_MS };
+  }
+
+  async #toViewer(pass: Pass): Promise<Viewer> {
+    const user = pass.kind === 'link' ? pass.maker : await this.#parts.users.of(pass.token);
+    const { name, scope } = pass.kind === 'link' ? pass : { name: user.username, scope: { mayAct: true } };
+    const { reads, acts } = await this.#parts.rights.of(user, scope);
+    if (reads === 'all' || reads.size > 0) return { name, reads, acts };
+    const detail =
+      pass.kind === 'link'
+        ? `${user.username}, who made this link, may no longer see its namespaces. Ask for a new link.`
+        : `${name} may not list ratelimitpolicies in any namespace. Ask for the role view in yours.`;
+    throw new Problem('FORBIDDEN', detail);
+  }
+
+  #toCookie({ headers }: IncomingMessage, value: string, lastsMs: number): string {
+    const { url } = this.#parts;
+    const isSecure =
+      headers.origin?.startsWith('https:') ||
+      headers['x-forwarded-proto'] === 'https' ||
+      (url?.protocol === 'https:' && url.host === headers.host);
+    const age = Math.ceil(lastsMs / 1_000);
+    return `${COOKIE}=${value}; Path=/; Max-Age=${age}; HttpOnly; SameSite=Strict${isSecure ? '; Secure' : ''}`;
+  }
+
+  #toDenial(error: unknown): AccessDenial {
+    const { code, message } = toProblem(error);
+    const status = STATUSES[code] ?? 503;
+    const nowMs = this.#parts.clock.nowMs();
+    if (status === 503 && nowMs >= this.#warnedMs + WARN_EVERY_MS) {
+      this.#warnedMs = nowMs;
+      this.#parts.log.warn('nobody can sign in to the page', { error });
+    }
+    return { status, detail: message };
+  }
+}

@@ -1,0 +1,24 @@
+// A person as the API server knows them.
+
+import { listOf, mapOf } from '../../../core/policy/finding.ts';
+
+/** UserInfo of authentication.k8s.io. Authorizers may go by each field. */
+export type ClusterUser = {
+  readonly username: string;
+  readonly uid: string;
+  readonly groups: readonly string[];
+  readonly extra: Readonly<Record<string, readonly string[]>>;
+};
+
+/** Undefined where it names nobody. */
+export function readClusterUser(userInfo: unknown): ClusterUser | undefined {
+  const { username, uid, groups, extra } = mapOf(userInfo);
+  if (typeof username !== 'string' || username === '') return undefined;
+  const toTexts = (list: unknown): readonly string[] => listOf(list).map(String);
+  return {
+    username,
+    uid: typeof uid === 'string' ? uid : '',
+    groups: toTexts(groups),
+    extra: Object.fromEntries(Object.entries(mapOf(extra)).map(([name, list]) => [name, toTexts(list)])),
+  };
+}

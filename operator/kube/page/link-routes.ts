@@ -1,0 +1,98 @@
+// Makes and revokes links, for programs of the operator's pod: whoever may forward a port to it, and can stop every agent that way.
+
+import { randomBytes } from 'node:crypto';
+import { listOf } from '../../../core/policy/finding.ts';
+import type { Reach } from '../../../page/server/access.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { PrivateRoutes } from '../../../runtime/health-server.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { toPrintable } from '../../../runtime/printable.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import { parseJsonMap } from '../../store/json-map.ts';
+import { readClusterUser } from './cluster-user.ts';
+import {
+  LINKS_PATH,
+  type Link,
+  type LinkReply,
+  MAX_HOLDER_LENGTH,
+  MAX_LINK_MS,
+  REVOKE_PATH,
+} from './link-request.ts';
+import type { Pass, Passes } from './passes.ts';
+import type { UserRights } from './user-rights.ts';
+
+export type LinkParts = {
+  readonly passes: Passes;
+  readonly rights: UserRights;
+  readonly url: URL | undefined;
+  readonly clock: Clock;
+  readonly log: Log;
+  namespaces(): readonly string[];
+};
+
+type LinkPass = Extract<Pass, { kind: 'link' }>;
+
+export function linkRoutes(parts: LinkParts): PrivateRoutes {
+  return {
+    actions: {
+      [LINKS_PATH]: (query) => makeLink(query.get('request') ?? '', parts).catch(toDenied),
+      [REVOKE_PATH]: async (query) => {
+        await parts.passes.revokeAll();
+        parts.log.info('all links and sign-ins of the page were revoked', { name: query.get('by') ?? '' });
+        return {};
+      },
+    },
+  };
+}
+
+function toDenied(error: unknown): LinkReply {
+  if (error instanceof Problem) return { kind: 'denied', detail: error.message };
+  throw error;
+}
+
+async function makeLink(request: string, parts: LinkParts): Promise<Link> {
+  const pass = toPass(request, parts.clock.wallMs());
+  const { name, maker, scope, untilMs } = pass;
+  const { reads, acts } = await parts.rights.of(maker, scope);
+  demand(reads, 'list', pass);
+  if (scope.mayAct) demand(acts, 'update', pass);
+  const unknown = scope.namespaces?.find((each) => !parts.namespaces().includes(each));
+  if (unknown !== undefined) throw new Problem('NOT_FOUND', `there is no namespace "${unknown}"`);
+  const token = await parts.passes.seal(pass);
+  const value = JSON.stringify({ until: new Date(untilMs), ...scope });
+  parts.log.info('a link to the page was made', { name, value });
+  return { kind: 'made', token, name, untilMs, url: parts.url?.href ?? null };
+}
+
+function toPass(request: string, wallMs: number): LinkPass {
+  const { namespaces, mayAct, lastsMs, holder, ...rest } = parseJsonMap(request);
+  const maker = readClusterUser(rest.maker);
+  if (maker === undefined) throw new Problem('INVALID', 'the request does not say who makes the link');
+  if (typeof lastsMs !== 'number' || lastsMs <= 0 || lastsMs > MAX_LINK_MS)
+    throw new Problem('INVALID', 'a link lasts 7 days at most');
+  const who = typeof holder === 'string' ? toPrintable(holder, MAX_HOLDER_LENGTH) : '';
+  const link = `link ${randomBytes(3).toString('hex')} of ${maker.username}`;
+  const scope = {
+    namespaces: namespaces === undefined ? undefined : listOf(namespaces).map(String),
+    mayAct: mayAct === true,
+  };
+  return {
+    kind: 'link',
+    name: who === '' ? link : `${who} (${link})`,
+    maker,
+    scope,
+    untilMs: wallMs + lastsMs,
+  };
+}
+
+/** Throws a Problem (FORBIDDEN) unless the maker has the right in each namespace of the link, or in any where it names none. */
+function demand(reach: Reach, verb: string, { maker, scope }: LinkPass): void {
+  if (reach === 'all') return;
+  const lacking = scope.namespaces?.find((each) => !reach.has(each));
+  if (lacking === undefined && reach.size > 0) return;
+  const where = lacking === undefined ? 'any namespace' : `the namespace "${lacking}"`;
+  throw new Problem(
+    'FORBIDDEN',
+    `${maker.username} may not ${verb} ratelimitpolicies in ${where}, and a link has no more rights than its maker`,
+  );
+}

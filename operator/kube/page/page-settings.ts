@@ -1,0 +1,24 @@
+// The settings of the page of an operator.
+
+import { hostPort, url } from '../../../runtime/setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../../../runtime/settings.ts';
+
+export const PAGE_PORT = 15_598;
+
+export const CLUSTER_PAGE_SETTINGS = {
+  page: {
+    flag: '--page-listen',
+    env: 'FLYBALL_PAGE_LISTEN',
+    parser: hostPort(),
+    default: `*:${PAGE_PORT}`,
+    doc: 'Where to serve the page, to people who sign in.',
+  },
+  pageUrl: {
+    flag: '--page-url',
+    env: 'FLYBALL_PAGE_URL',
+    parser: url('https://flyball.example.com'),
+    doc: 'Where people reach the page: links begin with it.',
+  },
+} as const satisfies SettingsTable;
+
+export type ClusterPageSettings = Partial<SettingsOf<typeof CLUSTER_PAGE_SETTINGS>>;

@@ -1,0 +1,106 @@
+// What a link or a cookie holds, sealed with AES-256-GCM so that every replica can open it and nobody else can read or change it.
+//
+// The key is derived from a secret of the replicas and a salt in the store: a copy of the store opens nothing, and a new salt revokes all.
+
+import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, randomUUID } from 'node:crypto';
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import type { Clock } from '../../../runtime/clock.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import { AnswerMemory } from '../api/response-cache.ts';
+import { KEY_PREFIX, type Store } from '../../store/store.ts';
+import type { ClusterUser } from './cluster-user.ts';
+import type { Scope } from './user-rights.ts';
+
+/** `untilMs` is by the wall clock. */
+export type Pass = { readonly untilMs: number } & (
+  | { readonly kind: 'link'; readonly name: string; readonly maker: ClusterUser; readonly scope: Scope }
+  | { readonly kind: 'token'; readonly token: string }
+);
+
+export type PassesOptions = {
+  readonly store: Pick<Store, 'read' | 'write'>;
+  readonly clock: Clock;
+  /** What replicas alone know, the oldest first. */
+  secrets(): readonly string[];
+};
+
+/** Tells a pass from a token of the cluster. */
+export const PASS_PREFIX = 'fb1_';
+
+/** Browsers keep cookies of 4,096 bytes, name included. */
+const MAX_LENGTH = 4_000;
+
+export const SALT_KEY = `${KEY_PREFIX}v1/page/salt`;
+const SALT_REMEMBERED_MS = 2_000;
+
+const CIPHER = 'aes-256-gcm';
+const NONCE_BYTES = 12;
+const TAG_BYTES = 16;
+
+/** Every method rejects with a Problem (UNAVAILABLE) while the store does not answer. */
+export class Passes {
+  readonly #options: PassesOptions;
+  readonly #keys = new AnswerMemory<readonly Buffer[]>(SALT_REMEMBERED_MS, 1);
+
+  constructor(options: PassesOptions) {
+    this.#options = options;
+  }
+
+  /** Rejects with a Problem (TOO_LARGE) where no cookie could hold it. */
+  async seal(pass: Pass): Promise<string> {
+    // Another replica may have revoked all a moment ago.
+    const key = (await this.#readKeys()).at(-1);
+    if (key === undefined) throw new Error('there is no secret');
+    const nonce = randomBytes(NONCE_BYTES);
+    const cipher = createCipheriv(CIPHER, key, nonce);
+    const body = [cipher.update(deflateRawSync(JSON.stringify(pass))), cipher.final()];
+    const text = PASS_PREFIX + Buffer.concat([nonce, cipher.getAuthTag(), ...body]).toString('base64url');
+    if (text.length <= MAX_LENGTH) return text;
+    throw new Problem('TOO_LARGE', 'This identity is too large for a cookie: use one with fewer groups.');
+  }
+
+  /** Rejects with a Problem (UNAUTHENTICATED) for one that is altered, revoked or expired. */
+  async open(text: string): Promise<Pass> {
+    const { clock } = this.#options;
+    const sealed = Buffer.from(text.slice(PASS_PREFIX.length), 'base64url');
+    const keys = await this.#keys.get('', clock.nowMs(), () => this.#readKeys());
+    // Decoding forgives characters that are foreign or left over.
+    const isWhole = text === PASS_PREFIX + sealed.toString('base64url');
+    const [pass] = isWhole ? keys.flatMap((key) => unseal(sealed, key) ?? []) : [];
+    if (pass !== undefined && clock.wallMs() < pass.untilMs) return pass;
+    const what = pass === undefined ? 'is incomplete or was revoked' : 'has expired';
+    throw new Problem(
+      'UNAUTHENTICATED',
+      `This link or sign-in ${what}. Sign in again, or ask for a new link: kubectl flyball page.`,
+    );
+  }
+
+  /** None that was sealed before opens any more: here at once, at other replicas within two seconds. */
+  async revokeAll(): Promise<void> {
+    await this.#options.store.write([], [{ kind: 'put', key: SALT_KEY, value: randomUUID() }]).catch(fail);
+    this.#keys.clear();
+  }
+
+  async #readKeys(): Promise<readonly Buffer[]> {
+    const { entries } = await this.#options.store.read(SALT_KEY).catch(fail);
+    const salt = entries[0]?.value ?? '';
+    return this.#options.secrets().map((each) => Buffer.from(hkdfSync('sha256', each, salt, 'page', 32)));
+  }
+}
+
+function fail(error: unknown): never {
+  throw new Problem('UNAVAILABLE', 'etcd does not answer, which keeps what is revoked. Try again.', error);
+}
+
+function unseal(sealed: Buffer, key: Buffer): Pass | undefined {
+  try {
+    const cipher = createDecipheriv(CIPHER, key, sealed.subarray(0, NONCE_BYTES), {
+      authTagLength: TAG_BYTES,
+    });
+    cipher.setAuthTag(sealed.subarray(NONCE_BYTES, NONCE_BYTES + TAG_BYTES));
+    const body = Buffer.concat([cipher.update(sealed.subarray(NONCE_BYTES + TAG_BYTES)), cipher.final()]);
+    return JSON.parse(inflateRawSync(body).toString()) as Pass; // Only `seal` has the key.
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,121 @@
+// Where a person may read and act, by SubjectAccessReview. Kubernetes cannot list somebody's namespaces, so each is asked about.
+
+import { hash } from 'node:crypto';
+import { mapOf } from '../../../core/policy/finding.ts';
+import type { Reach, Viewer } from '../../../page/server/access.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { Problem, toProblem } from '../../../runtime/problem.ts';
+import { AnswerMemory } from '../api/response-cache.ts';
+import type { ApiClient } from '../api/api-client.ts';
+import { POLICY_PLURALS } from '../policies/policy-resource.ts';
+import type { ClusterUser } from './cluster-user.ts';
+
+/** The most that is wanted of somebody's rights. `namespaces`: undefined for all. */
+export type Scope = { readonly namespaces?: readonly string[] | undefined; readonly mayAct: boolean };
+
+export type UserRightsOptions = {
+  readonly client: Pick<ApiClient, 'send'>;
+  readonly clock: Pick<Clock, 'nowMs'>;
+  /** All that the cluster has. */
+  namespaces(): readonly string[];
+};
+
+type Rights = Pick<Viewer, 'reads' | 'acts'>;
+
+/** What somebody must be allowed to do with policies: to read, and to act. */
+type Verb = 'list' | 'update';
+
+/** A right that is taken away is gone after this time. */
+const REMEMBERED_MS = 30_000;
+const MAX_REMEMBERED = 1_000;
+
+/** A no holds so long for each namespace that was asked about: an open page costs five reviews a second and verb, in any cluster. */
+const NO_HOLDS_MS = 200;
+
+/** Reviews at a time for one person, and people whose namespaces are searched at a time. */
+const MAX_ASKED = 8;
+const MAX_SEARCHES = 8;
+
+const NOWHERE: Reach = new Set();
+
+export class UserRights {
+  readonly #options: UserRightsOptions;
+  readonly #answers = new AnswerMemory<Rights>(REMEMBERED_MS, MAX_REMEMBERED);
+  /** What the last search of all namespaces found: until the next one, these alone are asked about. */
+  readonly #found = new Map<string, { readonly names: ReadonlySet<string>; readonly untilMs: number }>();
+  #searches = 0;
+
+  constructor(options: UserRightsOptions) {
+    this.#options = options;
+  }
+
+  /** `acts` is within `reads`, and that within the scope. Rejects with a Problem (UNAVAILABLE, EXHAUSTED) unless every review is answered. */
+  of(user: ClusterUser, { namespaces, mayAct }: Scope): Promise<Rights> {
+    const key = hash('sha256', JSON.stringify([user, namespaces, mayAct]));
+    return this.#answers.get(key, this.#options.clock.nowMs(), async () => {
+      const reads = await this.#reach(key, user, 'list', namespaces ? new Set(namespaces) : 'all');
+      return { reads, acts: mayAct ? await this.#reach(key, user, 'update', reads) : NOWHERE };
+    });
+  }
+
+  async #reach(key: string, user: ClusterUser, verb: Verb, within: Reach): Promise<Reach> {
+    const may = (namespace?: string, resource = POLICY_PLURALS.RateLimitPolicy): Promise<boolean> =>
+      this.#review(user, { group: 'flyball.dev', resource, verb, namespace });
+    const names = within === 'all' ? this.#options.namespaces() : [...within];
+    if (!(await may())) return new Set(await this.#search(`${verb} ${key}`, names, may));
+    const isAll = within === 'all' && (await may(undefined, POLICY_PLURALS.ClusterRateLimitPolicy));
+    return isAll ? 'all' : new Set(names);
+  }
+
+  async #search(key: string, names: readonly string[], may: May): Promise<readonly string[]> {
+    const nowMs = this.#options.clock.nowMs();
+    const last = this.#found.get(key);
+    if (last !== undefined && nowMs < last.untilMs)
+      return keepAllowed(
+        names.filter((name) => last.names.has(name)),
+        may,
+      );
+    if (names.length <= MAX_ASKED) return keepAllowed(names, may);
+    if (this.#searches >= MAX_SEARCHES)
+      throw new Problem('EXHAUSTED', 'The rights of many people are being looked up. Try again soon.');
+    this.#searches += 1;
+    const found = await keepAllowed(names, may).finally(() => {
+      this.#searches -= 1;
+    });
+    if (this.#found.size >= MAX_REMEMBERED) this.#found.clear();
+    this.#found.set(key, { names: new Set(found), untilMs: nowMs + names.length * NO_HOLDS_MS });
+    return found;
+  }
+
+  async #review({ username, ...user }: ClusterUser, resourceAttributes: object): Promise<boolean> {
+    const { status } = await this.#options.client
+      .send({
+        method: 'POST',
+        path: '/apis/authorization.k8s.io/v1/subjectaccessreviews',
+        body: {
+          ...{ apiVersion: 'authorization.k8s.io/v1', kind: 'SubjectAccessReview' },
+          spec: { user: username, ...user, resourceAttributes },
+        },
+      })
+      .catch((error: unknown) => {
+        throw new Problem('UNAVAILABLE', toProblem(error).code === 'FORBIDDEN' ? OLD_CHART : SILENT, error);
+      });
+    return mapOf(status).allowed === true;
+  }
+}
+
+const OLD_CHART = 'The operator may not create subjectaccessreviews: upgrade the chart, which grants it.';
+const SILENT = 'The API server does not say what you may see. Try again.';
+
+type May = (namespace: string) => Promise<boolean>;
+
+/** Sorted. The first review that fails ends it. */
+async function keepAllowed(names: readonly string[], may: May): Promise<readonly string[]> {
+  const allowed: string[] = [];
+  for (let at = 0; at < names.length; at += MAX_ASKED) {
+    const some = names.slice(at, at + MAX_ASKED);
+    const answers = await Promise.all(some.map((name) => may(name)));
+    allowed.push(...some.filter((_, i) => answers[i]));
+  }
+  return allowed.sort();
+}

@@ -1,0 +1,63 @@
+// A pod as far as it matters whether policies are enforced in it.
+
+import { listOf, mapOf } from '../../../core/policy/finding.ts';
+import type { Labels } from '../../../core/policy/value/selector.ts';
+import { UNGOVERNED } from '../../inject/injection.ts';
+import { SIDECAR } from '../../inject/sidecar-container.ts';
+import type { Resource } from '../api/api-client.ts';
+import { type PodRole, readPodRole } from './pod-role.ts';
+
+export type AgentPod = {
+  readonly namespace: string;
+  readonly name: string;
+  readonly uid: string;
+  readonly labels: Labels;
+  /** Has it a sidecar? */
+  readonly isInjected: boolean;
+  /** Of a pod without one. */
+  readonly role?: PodRole;
+  /** Can its agent make calls now? One that has not started, is ending or has ended makes none. */
+  readonly isRunning: boolean;
+  /** All its containers have stopped for good. */
+  readonly hasEnded: boolean;
+  /** Which of its calls go past the sidecar, and why; undefined for none. */
+  readonly ungoverned: string | undefined;
+};
+
+/** Reads a pod, whatever has become of it. */
+export function readAgentPod({ metadata, spec, status }: Resource): AgentPod {
+  const { namespace, name, uid, labels, annotations, deletionTimestamp } = mapOf(metadata);
+  const { phase, initContainerStatuses } = mapOf(status);
+  const isInjected = listOf(mapOf(spec).initContainers).some(
+    (container) => mapOf(container).name === SIDECAR,
+  );
+  const sidecar = listOf(initContainerStatuses)
+    .map(mapOf)
+    .find((each) => each.name === SIDECAR);
+  const hasEnded = phase === 'Succeeded' || phase === 'Failed';
+  const hasStarted = isInjected
+    ? mapOf(sidecar?.state).running !== undefined && !hasEnded
+    : phase === 'Running';
+  const ungoverned = mapOf(annotations)[UNGOVERNED];
+  return {
+    namespace: String(namespace),
+    name: String(name),
+    uid: String(uid),
+    labels: mapOf(labels) as Labels, // The API server takes only strings.
+    isInjected,
+    ...(!isInjected && { role: readPodRole({ metadata, spec }) }),
+    isRunning: hasStarted && deletionTimestamp === undefined,
+    hasEnded,
+    ungoverned: typeof ungoverned === 'string' ? ungoverned : undefined,
+  };
+}
+
+export function byNamespace<Pod extends AgentPod>(pods: Iterable<Pod>): ReadonlyMap<string, readonly Pod[]> {
+  const groups = new Map<string, Pod[]>();
+  for (const pod of pods) {
+    const group = groups.get(pod.namespace);
+    if (group === undefined) groups.set(pod.namespace, [pod]);
+    else group.push(pod);
+  }
+  return groups;
+}

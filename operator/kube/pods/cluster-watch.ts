@@ -1,0 +1,97 @@
+// Pods and namespaces as they are now.
+
+import { mapOf } from '../../../core/policy/finding.ts';
+import type { Labels } from '../../../core/policy/value/selector.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { POD_KEYS } from '../../inject/pod-keys.ts';
+import { ADMISSION_WAIT_MS } from '../admission/admission-server.ts';
+import { type AgentPod, readAgentPod } from './agent-pod.ts';
+import { within } from '../api/within.ts';
+import type { ApiClient, Resource } from '../api/api-client.ts';
+import { ResourceFollower } from '../api/resource-watcher.ts';
+
+const UNREAD =
+  'a pod got its sidecar without the labels of its namespace, which the API server did not send in time: restart it if a policy selects namespaces by label';
+
+/** Follows from its making until it is closed. */
+export class ClusterWatch {
+  readonly #client: Pick<ApiClient, 'send'>;
+  readonly #log: Log;
+  readonly #readings = new Map<string, Promise<Labels>>();
+  readonly #pods: ResourceFollower<AgentPod>;
+  readonly #namespaces: ResourceFollower<Labels>;
+
+  constructor(client: Pick<ApiClient, 'send' | 'watch'>, log: Log) {
+    this.#client = client;
+    this.#log = log;
+    this.#pods = new ResourceFollower({ client, log, path: '/api/v1/pods', toItem: readAgentPod });
+    this.#namespaces = new ResourceFollower({ client, log, path: '/api/v1/namespaces', toItem: readLabels });
+  }
+
+  /** Is everything known? */
+  get isSynced(): boolean {
+    return this.#pods.isSynced && this.#namespaces.isSynced;
+  }
+
+  /** See `ResourceFollower.isStale`. */
+  get isStale(): boolean {
+    return this.#pods.isStale || this.#namespaces.isStale;
+  }
+
+  /** See `ResourceFollower.version`. */
+  get version(): string {
+    return `${this.#pods.version} ${this.#namespaces.version}`;
+  }
+
+  /** By `NAMESPACE/NAME`. */
+  get pods(): ReadonlyMap<string, AgentPod> {
+    return this.#pods.items;
+  }
+
+  /** Those of running sidecars, each as often as it has one. */
+  governedNamespaces(): readonly string[] {
+    const governed = [...this.pods.values()].filter(({ isInjected, isRunning }) => isInjected && isRunning);
+    return governed.map(({ namespace }) => namespace);
+  }
+
+  /** By name of the namespace. */
+  get namespaceLabels(): ReadonlyMap<string, Labels> {
+    return this.#namespaces.items;
+  }
+
+  /**
+   * The labels of the namespace of a pod that the webhook is asked about, within ADMISSION_WAIT_MS. The watch may not have reported the
+   * namespace or its label yet. Where the API server does not say either, the label counts as set: the webhook is asked about pods of other
+   * namespaces only when they say themselves what they want. Never rejects.
+   */
+  async labelsOf(namespace: string): Promise<Labels> {
+    const known = this.namespaceLabels.get(namespace);
+    if (known?.[POD_KEYS.injectLabel.key] === 'enabled') return known;
+    const read = await within(ADMISSION_WAIT_MS, this.#read(namespace)).catch(() => undefined);
+    if (read !== undefined) return read;
+    const latest = this.namespaceLabels.get(namespace);
+    if (latest === undefined) this.#log.warn(UNREAD, { name: namespace });
+    return { ...latest, [POD_KEYS.injectLabel.key]: 'enabled' };
+  }
+
+  /** One request at a time for each namespace, however many pods wait for it. */
+  #read(namespace: string): Promise<Labels> {
+    const reading =
+      this.#readings.get(namespace) ??
+      this.#client
+        .send({ method: 'GET', path: `/api/v1/namespaces/${namespace}` })
+        .then(readLabels)
+        .finally(() => this.#readings.delete(namespace));
+    this.#readings.set(namespace, reading);
+    return reading;
+  }
+
+  close(): void {
+    this.#pods.stop();
+    this.#namespaces.stop();
+  }
+}
+
+function readLabels({ metadata }: Resource): Labels {
+  return mapOf(mapOf(metadata).labels) as Labels; // The API server takes only strings.
+}

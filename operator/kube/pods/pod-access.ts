@@ -1,0 +1,41 @@
+// Lets sidecars in by the identity of their pods.
+
+import type { Socket } from 'node:net';
+import { createServer, type Server } from 'node:tls';
+import type { Metadata } from '@grpc/grpc-js';
+import type { Clock } from '../../../runtime/clock.ts';
+import { type ProvenIdentity, type SidecarAccess, TLS_PORT, toToken } from '../../sidecars/sidecar-access.ts';
+import type { Certificates } from '../certificates/certificates.ts';
+import type { PodIdentities } from './pod-identity.ts';
+
+/** By certificates of our own and tokens of the cluster. */
+export class PodAccess implements SidecarAccess {
+  readonly #certificates: Certificates;
+  readonly #identities: PodIdentities;
+  readonly #clock: Clock;
+  #server: Server | undefined;
+
+  constructor(certificates: Certificates, identities: PodIdentities, clock: Clock) {
+    this.#certificates = certificates;
+    this.#identities = identities;
+    this.#clock = clock;
+  }
+
+  createServer(accept: (socket: Socket) => void): Server {
+    const { cert, key } = this.#certificates.own;
+    this.#server = createServer({ ...TLS_PORT, minVersion: 'TLSv1.3', cert, key }, accept);
+    return this.#server;
+  }
+
+  identify(metadata: Metadata): Promise<ProvenIdentity> {
+    const [given = ''] = metadata.get('authorization');
+    return this.#identities.of(toToken(String(given)), this.#clock.nowMs());
+  }
+
+  /** There are new certificates. Connections keep those that they began with. */
+  renew(): void {
+    this.#server?.setSecureContext(this.#certificates.own);
+  }
+
+  close(): void {}
+}

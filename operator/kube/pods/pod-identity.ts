@@ -1,0 +1,82 @@
+// Which pod a sidecar runs in, by the token that kubelet gives it alone. The API server says whether it is good; it is not once the
+// pod is deleted.
+
+import { hash } from 'node:crypto';
+import { listOf, mapOf } from '../../../core/policy/finding.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import { TOKEN_AUDIENCE } from '../../inject/sidecar-container.ts';
+import type { ProvenIdentity } from '../../sidecars/sidecar-access.ts';
+import { AnswerMemory } from '../api/response-cache.ts';
+import type { ApiClient } from '../api/api-client.ts';
+
+/** An answer is good for so long: sidecars come back all at once when a replica stops. */
+const REMEMBERED_MS = 10_000;
+
+/** Questions at a time, and those that may wait for one. */
+const MAX_ASKED = 50;
+const MAX_WAITING = 10_000;
+
+/** Answers that are kept. */
+const MAX_REMEMBERED = 10_000;
+
+/** Asks the API server whose token it is. */
+export class PodIdentities {
+  readonly #client: Pick<ApiClient, 'send'>;
+  /** By digest of the token. */
+  readonly #answers = new AnswerMemory<ProvenIdentity>(REMEMBERED_MS, MAX_REMEMBERED);
+  readonly #waiting: (() => void)[] = [];
+  #asked = 0;
+
+  constructor(client: Pick<ApiClient, 'send'>) {
+    this.#client = client;
+  }
+
+  /** Rejects with a Problem: UNAUTHENTICATED for one that is not good, else what the API server says. */
+  async of(token: string, nowMs: number): Promise<ProvenIdentity> {
+    if (token === '') throw new Problem('UNAUTHENTICATED', 'there is no token');
+    return this.#answers.get(hash('sha256', token), nowMs, () => this.#inTurn(() => this.#review(token)));
+  }
+
+  async #inTurn<Result>(task: () => Promise<Result>): Promise<Result> {
+    if (this.#waiting.length >= MAX_WAITING)
+      throw new Problem('EXHAUSTED', 'too many identities are being proven; try again');
+    if (this.#asked >= MAX_ASKED) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    else this.#asked += 1;
+    try {
+      return await task();
+    } finally {
+      const next = this.#waiting.shift();
+      if (next === undefined) this.#asked -= 1;
+      else next();
+    }
+  }
+
+  async #review(token: string): Promise<ProvenIdentity> {
+    const review = await this.#client.send({
+      method: 'POST',
+      path: '/apis/authentication.k8s.io/v1/tokenreviews',
+      body: {
+        apiVersion: 'authentication.k8s.io/v1',
+        kind: 'TokenReview',
+        spec: { token, audiences: [TOKEN_AUDIENCE] },
+      },
+    });
+    const { authenticated, user, audiences } = mapOf(review.status);
+    const isOurs = authenticated === true && listOf(audiences).includes(TOKEN_AUDIENCE);
+    const pod = isOurs ? toPod(mapOf(user)) : undefined;
+    if (pod === undefined) throw new Problem('UNAUTHENTICATED', 'the token is not that of a running pod');
+    return pod;
+  }
+}
+
+const ACCOUNT = /^system:serviceaccount:([^:]+):/;
+
+/** Undefined for a token that is not bound to a pod. */
+function toPod({ username, extra }: Readonly<Record<string, unknown>>): ProvenIdentity | undefined {
+  const [, namespace] = ACCOUNT.exec(String(username)) ?? [];
+  const [name] = listOf(mapOf(extra)['authentication.kubernetes.io/pod-name']);
+  const [podUid] = listOf(mapOf(extra)['authentication.kubernetes.io/pod-uid']);
+  if (namespace === undefined || typeof name !== 'string' || typeof podUid !== 'string') return undefined;
+  const [node] = listOf(mapOf(extra)['authentication.kubernetes.io/node-name']);
+  return { namespace, name, podUid, ...(typeof node === 'string' && { node }) };
+}

@@ -1,0 +1,105 @@
+// The policies of a cluster, as a source like the directory of a machine.
+
+import { API_VERSION, type PolicyKind } from '../../../core/policy/description.ts';
+import type { PolicyLoad, PolicySource } from '../../../core/policy/policy-source.ts';
+import type { Log } from '../../../runtime/log.ts';
+import type { ApiClient } from '../api/api-client.ts';
+import type { Deletions } from './deletions.ts';
+import { POLICY_PLURALS, type PolicyResource, readPolicyResource } from './policy-resource.ts';
+import { ResourceFollower } from '../api/resource-watcher.ts';
+
+/** Follows from its making until it is closed. */
+export class ClusterPolicies implements PolicySource {
+  readonly #deletions: Pick<Deletions, 'authors'>;
+  readonly #followers: readonly ResourceFollower<PolicyResource>[];
+  readonly #first: Promise<void>;
+  #resolveFirst: () => void = () => undefined;
+  #changed: ((load: PolicyLoad) => void) | undefined;
+
+  /** `secrets`: as `Certificates.secrets`. */
+  constructor(
+    client: Pick<ApiClient, 'send' | 'watch'>,
+    deletions: Pick<Deletions, 'authors'>,
+    log: Log,
+    secrets: () => readonly string[],
+  ) {
+    this.#deletions = deletions;
+    this.#first = new Promise((resolve) => {
+      this.#resolveFirst = resolve;
+    });
+    const kinds = Object.keys(POLICY_PLURALS) as PolicyKind[];
+    this.#followers = kinds.map(
+      (kind) =>
+        new ResourceFollower({
+          ...{ client, log, path: `/apis/${API_VERSION}/${POLICY_PLURALS[kind]}` },
+          toItem: (resource) => readPolicyResource(kind, resource, secrets()),
+          changed: () => this.#tell(),
+        }),
+    );
+  }
+
+  /** Is everything known? */
+  get isSynced(): boolean {
+    return this.#followers.every(({ isSynced }) => isSynced);
+  }
+
+  /** See `ResourceFollower.isStale`. */
+  get isStale(): boolean {
+    return this.#followers.some(({ isStale }) => isStale);
+  }
+
+  /** See `ResourceFollower.version`. */
+  get version(): string {
+    return this.#followers.map(({ version }) => version).join(' ');
+  }
+
+  /** Every policy that there is, valid or not. */
+  get resources(): readonly PolicyResource[] {
+    return this.#followers.flatMap(({ items }) => [...items.values()]);
+  }
+
+  /** Resolves once both kinds are known. */
+  async load(): Promise<PolicyLoad> {
+    await this.#first;
+    return this.#read();
+  }
+
+  watch(changed: (load: PolicyLoad) => void): void {
+    this.#changed = changed;
+  }
+
+  /** By what our webhook has written down. */
+  async authors(): Promise<ReadonlyMap<string, string>> {
+    const changed = this.resources.flatMap(({ id, changedBy }) =>
+      changedBy === undefined ? [] : [[id, changedBy] as const],
+    );
+    return new Map([...(await this.#deletions.authors()), ...changed]);
+  }
+
+  close(): void {
+    for (const follower of this.#followers) follower.stop();
+  }
+
+  /**
+   * Also when no policy has changed, but a status: that we hear of it shows that what we know is not old. A replica that took over from
+   * another one publishes only then what that one had not published yet.
+   */
+  #tell(): void {
+    if (!this.isSynced) return;
+    this.#resolveFirst();
+    this.#changed?.(this.#read());
+  }
+
+  #read(): PolicyLoad {
+    const valid = this.resources.flatMap(({ parsed, text }) =>
+      parsed.kind === 'valid' ? [{ ...parsed, text }] : [],
+    );
+    return {
+      kind: 'loaded',
+      policies: valid.map(({ policy }) => policy),
+      documents: valid.map(({ text }) => text),
+      kept: this.resources.flatMap(({ parsed, id }) => (parsed.kind === 'invalid' ? [id] : [])),
+      warnings: [],
+    };
+  }
+}

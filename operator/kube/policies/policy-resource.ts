@@ -1,0 +1,87 @@
+// A policy as it is in the cluster.
+
+import { API_VERSION, type PolicyKind } from '../../../core/policy/description.ts';
+import { mapOf } from '../../../core/policy/finding.ts';
+import { parsePolicy } from '../../../core/policy/parse.ts';
+import type { ParsedPolicy } from '../../../core/policy/policy.ts';
+import type { Resource } from '../api/api-client.ts';
+import { CHANGED_BY, readChangedBy } from './changed-by.ts';
+
+export type PolicyResource = {
+  readonly kind: PolicyKind;
+  /** See `idOf`. */
+  readonly id: string;
+  readonly namespace: string | undefined;
+  readonly name: string;
+  readonly uid: string;
+  readonly generation: number;
+  readonly resourceVersion: string;
+  /** Who changed it last; undefined where nobody knows. */
+  readonly changedBy: string | undefined;
+  /** What is published: only what people wrote, so that a change of the status is none of the policy. */
+  readonly text: string;
+  readonly parsed: ParsedPolicy;
+  readonly status: Resource;
+};
+
+/** Names of the kinds in paths. */
+export const POLICY_PLURALS: Readonly<Record<PolicyKind, string>> = {
+  RateLimitPolicy: 'ratelimitpolicies',
+  ClusterRateLimitPolicy: 'clusterratelimitpolicies',
+};
+
+/**
+ * Reads a resource of a list or a watch; those of a list do not name their kind. `secrets`: of the replicas, without which it is not known
+ * who changed it.
+ */
+export function readPolicyResource(
+  kind: PolicyKind,
+  { metadata, spec, status }: Resource,
+  secrets: readonly string[] = [],
+): PolicyResource {
+  const { name, namespace, uid, generation, resourceVersion } = mapOf(metadata);
+  const document = toDocument(kind, { metadata, spec });
+  const id = idOf(kind, { namespace, name });
+  return {
+    kind,
+    id,
+    changedBy: authorOf(kind, mapOf(metadata), secrets),
+    namespace: namespace === undefined ? undefined : String(namespace),
+    name: String(name),
+    uid: String(uid),
+    generation: Number(generation),
+    resourceVersion: String(resourceVersion),
+    text: JSON.stringify(document),
+    parsed: parsePolicy(document, 'stored'),
+    status: mapOf(status),
+  };
+}
+
+function authorOf(kind: PolicyKind, metadata: Resource, secrets: readonly string[]): string | undefined {
+  const annotation = mapOf(metadata.annotations)[CHANGED_BY];
+  const generation = Number(metadata.generation);
+  const read = (given: Resource) =>
+    readChangedBy(annotation, { id: markedIdOf(kind, given), generation }, secrets);
+  return read(metadata) ?? (generation === 1 ? read({ ...metadata, name: undefined }) : undefined);
+}
+
+/** The id that the mark of an author is for. The API server makes a name of `generateName` only after it has asked the webhook. */
+export function markedIdOf(kind: PolicyKind, { namespace, name, generateName }: Resource): string {
+  return idOf(kind, { namespace, name: name ?? `${generateName ?? ''}*` });
+}
+
+/** Only what people wrote. */
+export function toDocument(kind: PolicyKind, { metadata, spec }: Resource): Resource {
+  const { name, namespace } = mapOf(metadata);
+  return {
+    apiVersion: API_VERSION,
+    kind,
+    metadata: { name, ...(namespace !== undefined && { namespace }) },
+    spec,
+  };
+}
+
+/** As in the registry: KIND/NAMESPACE/NAME, or KIND/NAME. */
+export function idOf(kind: PolicyKind, { namespace, name }: Readonly<Record<string, unknown>>): string {
+  return [kind, ...(namespace === undefined ? [] : [namespace]), name].join('/');
+}

@@ -1,0 +1,84 @@
+// What the publisher knows of the cluster when it says how policies stand.
+
+import type { ReplicaState } from '../../replica-state.ts';
+import { followRegister, toSidecars } from '../../sidecars/register-layout.ts';
+import type { Reading, Store } from '../../store/store.ts';
+import { byNamespace } from '../pods/agent-pod.ts';
+import type { ClusterPolicies } from '../policies/cluster-policies.ts';
+import type { ClusterWatch } from '../pods/cluster-watch.ts';
+import { OwnerlessShards, type Ownerships } from './ownerless-shards.ts';
+import { newestTraffic } from '../pods/calls-past.ts';
+import type { ClusterView, RunningPod } from './policy-status.ts';
+import { RevisionLog } from './revision-log.ts';
+
+export type ClusterViewerOptions = {
+  readonly policies: Pick<ClusterPolicies, 'isSynced' | 'resources' | 'version'>;
+  readonly watch: Pick<ClusterWatch, 'isSynced' | 'namespaceLabels' | 'pods' | 'version'>;
+  readonly store: Pick<Store, 'follow'>;
+  state(): Pick<ReplicaState, 'isPublisher' | 'registry'> & Ownerships;
+};
+
+/** Looks from its making until it is closed. */
+export class ClusterViewer {
+  readonly #options: ClusterViewerOptions;
+  readonly #revisions = new RevisionLog();
+  readonly #ownerless = new OwnerlessShards();
+  readonly #stop: () => void;
+  #register: Reading | undefined;
+  #last: { readonly version: string; readonly view: ClusterView } | undefined;
+
+  constructor(options: ClusterViewerOptions) {
+    this.#options = options;
+    this.#stop = followRegister(options.store, (register) => {
+      this.#register = register;
+    });
+  }
+
+  /** The same object while nothing has changed. Undefined for a replica that does not publish, or does not know enough yet. */
+  get view(): ClusterView | undefined {
+    const { policies, watch, state } = this.#options;
+    const { isPublisher, registry, ...ownerships } = state();
+    const ownerless = this.#ownerless.find(ownerships);
+    const isKnown = policies.isSynced && watch.isSynced;
+    if (!isPublisher || !isKnown || registry === undefined || this.#register === undefined) return undefined;
+    this.#revisions.take(registry);
+    const version = [
+      policies.version,
+      watch.version,
+      this.#register.revision,
+      this.#revisions.newest,
+      ...ownerless,
+    ].join();
+    if (this.#last?.version !== version)
+      this.#last = { version, view: this.#look(this.#register, ownerless) };
+    return this.#last.view;
+  }
+
+  close(): void {
+    this.#stop();
+  }
+
+  #look(register: Reading, ownerless: ReadonlySet<number>): ClusterView {
+    const { policies, watch } = this.#options;
+    const enforced = new Map<string, number>();
+    const sidecars = toSidecars(register);
+    const traffic = newestTraffic(sidecars, ({ podUid }) => podUid);
+    // Several replicas know a sidecar, and one that is dead may have heard of it long ago. None goes back to older policies.
+    for (const { namespace, name, revision } of sidecars)
+      enforced.set(`${namespace}/${name}`, Math.max(revision, enforced.get(`${namespace}/${name}`) ?? 0));
+    const pods = [...watch.pods]
+      .filter(([, { isRunning }]) => isRunning)
+      .map(
+        ([name, pod]): RunningPod => ({
+          ...pod,
+          enforced: enforced.get(name) ?? 0,
+          past: traffic.get(pod.uid)?.past,
+        }),
+      );
+    return {
+      ...{ policies: policies.resources, pods: byNamespace(pods), namespaceLabels: watch.namespaceLabels },
+      ownerless,
+      revisionOf: (text) => this.#revisions.of(text),
+    };
+  }
+}

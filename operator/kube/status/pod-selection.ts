@@ -1,0 +1,63 @@
+// Which pods a policy must be enforced in. A selector may match much that is no agent: that is no error, and nobody should restart it.
+
+import type { Policy } from '../../../core/policy/policy.ts';
+import { holdsFor, type Labels, type Selector } from '../../../core/policy/value/selector.ts';
+import { POD_KEYS } from '../../inject/pod-keys.ts';
+import type { AgentPod } from '../pods/agent-pod.ts';
+
+/** Both by namespace. */
+export type SelectablePods<Pod extends AgentPod> = {
+  readonly pods: ReadonlyMap<string, readonly Pod[]>;
+  readonly namespaceLabels: ReadonlyMap<string, Labels>;
+};
+
+export type PodSelection<Pod extends AgentPod> = {
+  /** Those that have a sidecar, or need one. */
+  readonly pods: readonly Pod[];
+  /** The selectors match them too. They have no sidecar and need none. */
+  readonly leftOut: readonly Pod[];
+  /** Namespaces in which no pod has a sidecar, although a pod that matches may be an agent. */
+  readonly bareNamespaces: readonly string[];
+};
+
+/**
+ * A pod without a sidecar needs one when the policy names it by a label, when it or its namespace asks for one, or when it has a
+ * variable of a provider; also when the policy names its namespace and no pod there has one. Never when `isExempt`.
+ */
+export function selectPods<Pod extends AgentPod>(
+  { namespace, selector, namespaceSelector }: Policy,
+  view: SelectablePods<Pod>,
+): PodSelection<Pod> {
+  const namesNamespace = namespace !== undefined || asksForLabel(namespaceSelector);
+  const parts = (namespace === undefined ? [...view.pods.keys()].sort() : [namespace]).flatMap((name) => {
+    const labels = view.namespaceLabels.get(name) ?? {};
+    if (!holdsFor(namespaceSelector, labels)) return [];
+    const all = view.pods.get(name) ?? [];
+    const isBare = !all.some(({ isInjected }) => isInjected);
+    const wish = labels[POD_KEYS.injectLabel.key];
+    const countsUnknown = wish === 'enabled' || asksForLabel(selector) || (isBare && namesNamespace);
+    const counts = (pod: Pod): boolean =>
+      pod.isInjected || (!isExempt(pod, wish) && (pod.role !== 'unknown' || countsUnknown));
+    const matching = all.filter((pod) => holdsFor(selector, pod.labels));
+    const isListed = isBare && matching.some((pod) => !isExempt(pod, wish));
+    return [
+      { name, isListed, pods: matching.filter(counts), leftOut: matching.filter((pod) => !counts(pod)) },
+    ];
+  });
+  return {
+    pods: parts.flatMap(({ pods }) => pods),
+    leftOut: parts.flatMap(({ leftOut }) => leftOut),
+    bareNamespaces: parts.filter(({ isListed }) => isListed).map(({ name }) => name),
+  };
+}
+
+/** `wish`: the label of its namespace. */
+function isExempt({ role }: AgentPod, wish: string | undefined): boolean {
+  if (role === 'opted-in') return false;
+  return role === 'opted-out' || role === 'system' || role === 'database' || wish === 'disabled';
+}
+
+/** A selector that only excludes matches whatever else runs. */
+function asksForLabel(selector: Selector): boolean {
+  return selector.some(({ operator }) => operator === 'In' || operator === 'Exists');
+}

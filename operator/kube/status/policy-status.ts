@@ -1,0 +1,219 @@
+// What `kubectl get` and `describe` say of a policy: is it valid, published, and enforced in every pod that it is for?
+
+import { shardOf } from '../../../core/lease/protocol/shard.ts';
+import { listOf, mapOf } from '../../../core/policy/finding.ts';
+import { isShareable } from '../../../core/policy/plan.ts';
+import type { Policy } from '../../../core/policy/policy.ts';
+import { describeProblem } from '../../../core/policy/problem.ts';
+import { toPrintable } from '../../../runtime/printable.ts';
+import type { Sighting } from '../../../wire/pod-traffic.ts';
+import type { AgentPod } from '../pods/agent-pod.ts';
+import type { Resource } from '../api/api-client.ts';
+import { toPastVerdict } from '../pods/calls-past.ts';
+import { type PodSelection, type SelectablePods, selectPods } from './pod-selection.ts';
+import type { PolicyResource } from '../policies/policy-resource.ts';
+
+/** A pod that runs. */
+export type RunningPod = AgentPod & {
+  /** Revision of the policies that its sidecar enforces; 0 for none. */
+  readonly enforced: number;
+  /** Where it is known to call past its sidecar. */
+  readonly past?: Sighting | undefined;
+};
+
+/** What is known of the cluster. */
+export type ClusterView = SelectablePods<RunningPod> & {
+  readonly policies: readonly PolicyResource[];
+  /** Shards that nobody has served for a while. */
+  readonly ownerless: ReadonlySet<number>;
+  /** Since which revision the text of a policy is in force; undefined while it is not. */
+  revisionOf(text: string): number | undefined;
+};
+
+type Verdict = {
+  readonly status: 'True' | 'False' | 'Unknown';
+  readonly reason: string;
+  readonly message: string;
+};
+
+/** See https://github.com/kubernetes/community/blob/master/contributors/devel/sig-architecture/api-conventions.md#typical-status-properties */
+export type Condition = Verdict & {
+  readonly type: string;
+  readonly observedGeneration: number;
+  readonly lastTransitionTime: string;
+};
+
+export type PolicyStatus = {
+  readonly observedGeneration: number;
+  /** Of the registry, since which this generation is in force. */
+  readonly revision?: number;
+  readonly targets: { readonly pods: number; readonly injected: number; readonly enforcing: number };
+  readonly conditions: readonly Condition[];
+};
+
+/** Characters of a message: the API server takes 32 KiB, and pods have a say in it. */
+const MAX_MESSAGE = 8_192;
+
+/** Names in a message. */
+const MAX_NAMED = 3;
+
+const NO_PODS: PodSelection<RunningPod> = { pods: [], leftOut: [], bareNamespaces: [] };
+
+/** The status of a policy as it should be now. */
+export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wallMs: number): PolicyStatus {
+  const { parsed, generation } = resource;
+  const revision = parsed.kind === 'valid' ? toRevision(resource, view) : undefined;
+  const selection = parsed.kind === 'valid' ? selectPods(parsed.policy, view) : NO_PODS;
+  const { pods } = selection;
+  const injected = pods.filter(({ isInjected }) => isInjected);
+  const late = injected.filter(({ enforced }) => enforced < (revision ?? Number.POSITIVE_INFINITY));
+  const verdicts = {
+    Accepted: toAccepted(resource),
+    Published: toPublished(resource, revision),
+    Enforced: toEnforced(resource, revision, { ...selection, late }, view),
+  };
+  const conditions = Object.entries({ ...verdicts, Ready: toReady(verdicts) }).map(([type, verdict]) => ({
+    ...{
+      type,
+      ...verdict,
+      message: toPrintable(verdict.message, MAX_MESSAGE),
+      observedGeneration: generation,
+    },
+    lastTransitionTime:
+      sinceOf(resource, type, verdict) ?? new Date(wallMs).toISOString().replace(/\.\d+/, ''),
+  }));
+  return {
+    observedGeneration: generation,
+    ...(revision !== undefined && { revision }),
+    targets: { pods: pods.length, injected: injected.length, enforcing: injected.length - late.length },
+    conditions,
+  };
+}
+
+/** Since which one it is in force. A publisher that took over knows that it was, and the status since when. */
+function toRevision({ text, generation, status }: PolicyResource, view: ClusterView): number | undefined {
+  const known = view.revisionOf(text);
+  const told = status.observedGeneration === generation ? Number(status.revision ?? known) : known;
+  return known === undefined || told === undefined ? undefined : Math.min(known, told);
+}
+
+function toAccepted({ parsed }: PolicyResource): Verdict {
+  if (parsed.kind === 'valid')
+    return { status: 'True', reason: 'Valid', message: parsed.warnings.join('; ') };
+  const isExpression = parsed.problems.every(({ path }) => path.endsWith('.when'));
+  return {
+    status: 'False',
+    reason: isExpression ? 'InvalidExpression' : 'InvalidSpec',
+    message: `${parsed.problems.map(describeProblem).join('; ')}. What was active before stays so`,
+  };
+}
+
+function toPublished({ parsed }: PolicyResource, revision: number | undefined): Verdict {
+  if (revision !== undefined) return { status: 'True', reason: 'Published', message: `revision ${revision}` };
+  return parsed.kind === 'valid'
+    ? { status: 'False', reason: 'Pending', message: 'the control plane has not published it yet' }
+    : { status: 'False', reason: 'NotAccepted', message: 'it is not valid' };
+}
+
+type Selected = PodSelection<RunningPod> & { readonly late: readonly AgentPod[] };
+
+function toEnforced(
+  resource: PolicyResource,
+  revision: number | undefined,
+  { pods, late, ...rest }: Selected,
+  view: ClusterView,
+): Verdict {
+  const { parsed } = resource;
+  if (parsed.kind === 'invalid') return { ...toAccepted(resource), reason: 'NotAccepted' };
+  if (revision === undefined)
+    return { status: 'Unknown', reason: 'NotPublished', message: 'it is not published yet' };
+  if (pods.length === 0)
+    return { status: 'Unknown', reason: 'NoPods', message: `it selects no running pod${toRemarks(rest)}` };
+  const bare = pods.filter(({ isInjected }) => !isInjected);
+  if (bare.length > 0) {
+    const message = `${bare.length} of ${pods.length} pods have no sidecar: ${namesOf(bare)}${toRemarks(rest)}. ${INJECT}`;
+    return { status: 'False', reason: 'PodsNotInjected', message };
+  }
+  const leaking = pods.filter(({ ungoverned }) => ungoverned !== undefined);
+  if (leaking[0]?.ungoverned !== undefined) {
+    const message = `${leaking.length} of ${pods.length} pods: ${namesOf(leaking)}: ${leaking[0].ungoverned}`;
+    return { status: 'False', reason: 'UpstreamUnknown', message };
+  }
+  const past = toPastVerdict(pods, namesOf);
+  if (past !== undefined) return past;
+  if (lacksOwner(parsed.policy, view)) return OWNER_MISSING;
+  const enforcing = `${pods.length - late.length}/${pods.length} sidecars at revision ${revision}`;
+  if (late.length > 0)
+    return {
+      status: 'False',
+      reason: 'WaitingForSidecars',
+      message: `${enforcing}; waiting for ${namesOf(late)}`,
+    };
+  return parsed.policy.mode === 'Shadow'
+    ? { status: 'False', reason: 'Shadow', message: `${enforcing}; mode Shadow records and refuses nothing` }
+    : { status: 'True', reason: 'Enforced', message: `${enforcing}${toRemarks(rest)}` };
+}
+
+const INJECT =
+  'Label the namespace flyball.dev/inject=enabled and restart these pods. Label those that are no agents flyball.dev/inject=disabled instead';
+
+/** What the policy matches and does not govern; '' for nothing. No numbers: the status would be written for every pod of a cluster. */
+function toRemarks({ leftOut, bareNamespaces }: Omit<PodSelection<AgentPod>, 'pods'>): string {
+  const kinds = Object.entries(LEFT_OUT)
+    .filter(([role]) => leftOut.some((pod) => pod.role === role))
+    .map(([, words]) => words);
+  const where = bareNamespaces.length === 1 ? 'the namespace' : 'the namespaces';
+  return [
+    bareNamespaces.length === 0 ? '' : `; no pod has a sidecar in ${where} ${someOf(bareNamespaces)}`,
+    kinds.length === 0 ? '' : `; left out: ${[...new Set(kinds)].join(', ')}`,
+  ].join('');
+}
+
+const LEFT_OUT = {
+  'opted-out': 'pods that opted out',
+  // Only the label of its namespace leaves an agent out.
+  agent: 'pods that opted out',
+  database: 'databases',
+  unknown: 'pods that ask for no sidecar',
+} as const;
+
+const OWNER_MISSING: Verdict = {
+  status: 'False',
+  reason: 'OwnerMissing',
+  message:
+    'no replica serves its shared limits: sidecars live on their parts of rates and budgets, and failureMode decides about other calls. kubectl flyball doctor says why',
+};
+
+function lacksOwner({ namespace, name, limits }: Policy, { ownerless }: ClusterView): boolean {
+  return limits.some(isShareable) && ownerless.has(shardOf({ namespace, policy: name }));
+}
+
+/** Nothing is left to do for whoever wrote it. */
+function toReady(verdicts: Readonly<Record<'Accepted' | 'Published' | 'Enforced', Verdict>>): Verdict {
+  const { Accepted, Published, Enforced } = verdicts;
+  const missing = [Accepted, Published].find(({ status }) => status !== 'True');
+  if (missing !== undefined) return missing;
+  const isFine = Enforced.status !== 'False' || Enforced.reason === 'Shadow';
+  return { status: isFine ? 'True' : 'False', reason: Enforced.reason, message: Enforced.message };
+}
+
+function namesOf(pods: readonly AgentPod[]): string {
+  return someOf(pods.map(({ namespace, name }) => `${namespace}/${name}`));
+}
+
+function someOf(names: readonly string[]): string {
+  const more = names.length > MAX_NAMED ? [`and ${names.length - MAX_NAMED} more`] : [];
+  return [...names.slice(0, MAX_NAMED), ...more].join(', ');
+}
+
+/** What a status says of one type; nothing where it does not. */
+export function conditionOf(status: Resource, type: string): Resource {
+  const conditions = listOf(status.conditions).map(mapOf);
+  return conditions.find((condition) => condition.type === type) ?? {};
+}
+
+/** Since when a condition has this status; undefined when it had another. */
+function sinceOf({ status }: PolicyResource, type: string, verdict: Verdict): string | undefined {
+  const before = conditionOf(status, type);
+  return before.status === verdict.status ? String(before.lastTransitionTime) : undefined;
+}

@@ -1,0 +1,22 @@
+// Writes the status of one policy.
+
+import { API_VERSION } from '../../../core/policy/description.ts';
+import type { ApiClient, Resource } from '../api/api-client.ts';
+import { POLICY_PLURALS, type PolicyResource } from '../policies/policy-resource.ts';
+
+/**
+ * Replaces what operators wrote before. Rejects with the Problems of the API server: NOT_FOUND or CONFLICT where the policy is gone,
+ * and CONFLICT where it is no longer at `resourceVersion`, if that is given.
+ */
+export async function applyStatus(
+  client: Pick<ApiClient, 'apply'>,
+  { kind, namespace, name, uid }: PolicyResource,
+  status: Resource,
+  resourceVersion?: string,
+): Promise<void> {
+  const place = namespace === undefined ? '' : `namespaces/${namespace}/`;
+  const path = `/apis/${API_VERSION}/${place}${POLICY_PLURALS[kind]}/${name}/status`;
+  // One of the same name that was made meanwhile is another policy.
+  const metadata = { name, uid, resourceVersion, ...(namespace !== undefined && { namespace }) };
+  await client.apply(path, { apiVersion: API_VERSION, kind, metadata, status });
+}

@@ -1,0 +1,172 @@
+// Keeps the status of every policy true, while this replica is the one that publishes.
+
+import { setTimeout as pause } from 'node:timers/promises';
+import { API_VERSION } from '../../../core/policy/description.ts';
+import { listOf, mapOf } from '../../../core/policy/finding.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { toProblem } from '../../../runtime/problem.ts';
+import type { ApiClient, Resource } from '../api/api-client.ts';
+import type { Events } from '../api/events.ts';
+import { applyStatus } from './status-apply.ts';
+import { UNINSTALLED } from './uninstalled-status.ts';
+import type { PolicyResource } from '../policies/policy-resource.ts';
+import { type ClusterView, conditionOf, type PolicyStatus, toPolicyStatus } from './policy-status.ts';
+
+export type StatusWriterOptions = {
+  readonly client: Pick<ApiClient, 'apply'>;
+  readonly events: Pick<Events, 'say'>;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** As `ClusterViewer.view`. */
+  view(): ClusterView | undefined;
+};
+
+/** Between two looks at everything. */
+const LOOK_MS = 500;
+
+/** After the API server did not answer. */
+const RETRY_MS = 5_000;
+
+/** Writes at a time. */
+const MAX_WRITES = 10;
+
+/**
+ * What was written is not written again before this time, whatever the resource says: the watch may be late, somebody else may write
+ * statuses too, and the API server may refuse ours.
+ */
+const SURE_MS = 60_000;
+
+/** An operator that still runs so long after an uninstall began was not uninstalled after all. */
+const UNINSTALL_MS = 120_000;
+
+/** Looks until it is closed. */
+export class StatusWriter {
+  readonly #options: StatusWriterOptions;
+  readonly #stopped = new AbortController();
+  /** By uid of the policy. */
+  readonly #written = new Map<string, Written>();
+  /** Every policy said what it should when this was known. */
+  #settled: ClusterView | undefined;
+  readonly #startedWallMs: number;
+  readonly #ended: Promise<void>;
+
+  constructor(options: StatusWriterOptions) {
+    this.#options = options;
+    this.#startedWallMs = options.clock.wallMs();
+    this.#ended = this.#run();
+  }
+
+  async close(): Promise<void> {
+    this.#stopped.abort();
+    await this.#ended;
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#stopped;
+    while (!signal.aborted) {
+      let pauseMs = LOOK_MS;
+      try {
+        await this.#look();
+      } catch (error) {
+        this.#options.log.warn('the status of policies cannot be written now', { error });
+        pauseMs = RETRY_MS;
+      }
+      await pause(pauseMs, undefined, { signal }).catch(() => undefined);
+    }
+  }
+
+  async #look(): Promise<void> {
+    const view = this.#options.view();
+    if (view === undefined) {
+      this.#written.clear();
+      this.#settled = undefined;
+      return;
+    }
+    if (view === this.#settled) return;
+    this.#forget(view);
+    const wrong = view.policies.flatMap((policy) => this.#findWrong(policy, view));
+    const surePastMs = this.#options.clock.nowMs() - SURE_MS;
+    const due = wrong
+      .filter(({ policy }) => !this.#isUninstalling(policy))
+      .filter(({ text, last }) => last?.text !== text || last.atMs < surePastMs);
+    for (let at = 0; at < due.length && !this.#stopped.signal.aborted; at += MAX_WRITES)
+      await Promise.all(due.slice(at, at + MAX_WRITES).map((each) => this.#write(each)));
+    if (wrong.length === 0) this.#settled = view;
+  }
+
+  /** Of this installation, and not of an earlier one. Times in a status are whole seconds. */
+  #isUninstalling({ status }: PolicyResource): boolean {
+    const { reason, lastTransitionTime } = conditionOf(status, 'Enforced');
+    const sinceMs = Date.parse(String(lastTransitionTime));
+    const isRecent = Math.abs(this.#options.clock.wallMs() - sinceMs) < UNINSTALL_MS;
+    return reason === UNINSTALLED && isRecent && sinceMs + 1_000 > this.#startedWallMs;
+  }
+
+  /** What was written for policies that are gone. */
+  #forget({ policies }: ClusterView): void {
+    const uids = new Set(policies.map(({ uid }) => uid));
+    for (const uid of this.#written.keys()) if (!uids.has(uid)) this.#written.delete(uid);
+  }
+
+  /** Nothing for a policy that says what it should. */
+  #findWrong(policy: PolicyResource, view: ClusterView): readonly Wrong[] {
+    const last = this.#written.get(policy.uid);
+    const isUninstalled = conditionOf(policy.status, 'Enforced').reason === UNINSTALLED;
+    const before = isUninstalled ? policy.status : (last?.status ?? policy.status);
+    const status = toPolicyStatus({ ...policy, status: before }, view, this.#options.clock.wallMs());
+    const text = meaningOf(status);
+    return text === meaningOf(policy.status) ? [] : [{ policy, before, status, text, last }];
+  }
+
+  async #write({ policy, before, status, text }: Wrong): Promise<void> {
+    try {
+      // Else it could overtake the last status, which another replica writes at an uninstall.
+      await applyStatus(this.#options.client, policy, status, policy.resourceVersion);
+      this.#tell(policy, before, status);
+    } catch (error) {
+      const { code, meaning } = toProblem(error);
+      // The watch brings what has changed.
+      if (code === 'CONFLICT') return;
+      const isGone = code === 'NOT_FOUND';
+      if (meaning.retryable && !isGone) throw error;
+      if (!isGone) this.#options.log.warn('the status of a policy was refused', { policy: policy.id, error });
+    }
+    this.#written.set(policy.uid, { status, text, atMs: this.#options.clock.nowMs() });
+  }
+
+  /** Says whether it is enforced, and from when not. */
+  #tell({ kind, namespace = '', name, uid }: PolicyResource, before: Resource, status: PolicyStatus): void {
+    const { reason, message, status: isEnforced } = conditionOf(status, 'Enforced');
+    if (PASSING.has(String(reason)) || reason === conditionOf(before, 'Enforced').reason) return;
+    const type = isEnforced === 'False' && reason !== 'Shadow' ? 'Warning' : 'Normal';
+    this.#options.events.say(
+      { apiVersion: API_VERSION, kind, namespace, name, uid },
+      { type, reason: String(reason), message: String(message) },
+    );
+  }
+}
+
+/** Reasons that are over by themselves in a moment. */
+const PASSING: ReadonlySet<string> = new Set(['NotPublished', 'WaitingForSidecars']);
+
+type Written = { readonly status: PolicyStatus; readonly text: string; readonly atMs: number };
+
+/** A policy that does not say what it should. */
+type Wrong = {
+  readonly policy: PolicyResource;
+  /** What it said last, as far as we know. */
+  readonly before: Resource;
+  readonly status: PolicyStatus;
+  readonly text: string;
+  readonly last: Written | undefined;
+};
+
+/** Times that something changed are not compared: they follow from the rest. */
+function meaningOf({ observedGeneration, revision, targets, conditions }: Resource): string {
+  const { pods, injected, enforcing } = mapOf(targets);
+  const told = listOf(conditions)
+    .map(mapOf)
+    .map((each) => [each.type, each.status, each.reason, each.message, each.observedGeneration]);
+  return JSON.stringify([observedGeneration, revision, pods, injected, enforcing, told]);
+}

@@ -1,0 +1,85 @@
+// What anybody who reaches the port of the webhooks can do.
+
+import { request } from 'node:https';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { AdmissionServer } from '../../../../operator/kube/admission/admission-server.ts';
+import { createAuthority, issue } from '../../../../operator/kube/certificates/certificate-authority.ts';
+import { OPERATOR_METRICS } from '../../../../operator/kube/metrics.ts';
+import { createClock } from '../../../../runtime/clock.ts';
+import { createInstruments } from '../../../../runtime/instruments.ts';
+import { createTelemetry, type Telemetry } from '../../../../runtime/telemetry.ts';
+import { SILENT } from '../../../silent-log.ts';
+
+let server: AdmissionServer;
+let telemetry: Telemetry;
+let port: number;
+beforeEach(async () => {
+  const clock = createClock();
+  telemetry = createTelemetry(clock);
+  const authority = await createAuthority(3_600_000, Date.now());
+  server = new AdmissionServer({
+    certificate: await issue(authority, { names: ['127.0.0.1'], lastsMs: 3_600_000 }, Date.now()),
+    ...{ clock, log: SILENT, metrics: createInstruments(OPERATOR_METRICS, telemetry) },
+    handlers: {
+      '/pods': async ({ name }) => ({ warnings: [`it is called ${name}`] }),
+      '/uninstall': async () => ({}),
+      '/policies': () => Promise.reject(new Error('a fault of ours')),
+    },
+  });
+  port = await server.listen({ host: '127.0.0.1', port: 0 });
+});
+afterEach(() => server.close(0));
+
+type Answer = { readonly status: number | undefined; readonly text: string; readonly idle: string };
+
+function post(path: string, body: string | Buffer): Promise<Answer> {
+  return new Promise((resolve, reject) => {
+    const options = { host: '127.0.0.1', port, path, method: 'POST', rejectUnauthorized: false };
+    const sent = request(options, async (response) => {
+      const text = (await response.setEncoding('utf8').toArray()).join('');
+      resolve({ status: response.statusCode, text, idle: String(response.headers['keep-alive']) });
+    });
+    sent.on('error', reject);
+    sent.end(body);
+  });
+}
+
+const REVIEW = JSON.stringify({ apiVersion: 'v1', request: { uid: 'u', name: 'a' } });
+
+describe('the port of the webhooks', () => {
+  it('answers a review, and keeps the connection for longer than an API server does', async () => {
+    const { status, text, idle } = await post('/pods', REVIEW);
+    expect(status).toBe(200);
+    const response = { uid: 'u', allowed: true, warnings: ['it is called a'] };
+    expect(JSON.parse(text)).toEqual({ apiVersion: 'v1', response });
+    expect(idle).toBe('timeout=120');
+  });
+
+  it.each<[string, string, string | Buffer, number]>([
+    ['another path', '/', REVIEW, 404],
+    ['a path that objects have by themselves', '/constructor', REVIEW, 404],
+    ['no JSON', '/pods', '{', 400],
+    ['another document', '/pods', '[]', 400],
+    ['no body', '/pods', '', 400],
+    ['a small body that is large once it is read', '/pods', `[${'{},'.repeat(2 ** 21)}{}]`, 400],
+    ['a body without end', '/pods', Buffer.alloc(9 * 2 ** 20, ' '), 413],
+    ['what makes us fail', '/policies', REVIEW, 500],
+  ])('survives %s', async (_what, path, body, status) => {
+    const answer = await post(path, body);
+    expect(answer.status).toBe(status);
+    expect(answer.text).not.toContain('a fault of ours');
+    expect((await post('/pods', REVIEW)).status).toBe(200);
+  });
+
+  it('counts what was asked, under names that dashboards know', async () => {
+    for (const body of [REVIEW, REVIEW, '{']) await post('/pods', body);
+    await post('/nowhere', REVIEW);
+    const lines = (await telemetry.scrape()).split('\n');
+    const told = lines.filter((line) => line.startsWith('controller_runtime_webhook_requests_total{'));
+    expect(told).toEqual([
+      'controller_runtime_webhook_requests_total{webhook="/pods",code="200"} 2',
+      'controller_runtime_webhook_requests_total{webhook="/pods",code="400"} 1',
+    ]);
+    expect(lines).toContain('controller_runtime_webhook_latency_seconds_count{webhook="/pods"} 3');
+  });
+});

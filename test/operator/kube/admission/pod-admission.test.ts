@@ -1,0 +1,75 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { AdmissionRequest } from '../../../../operator/kube/admission/admission-server.ts';
+import type { Resource } from '../../../../operator/kube/api/api-client.ts';
+import { Events } from '../../../../operator/kube/api/events.ts';
+import { OPERATOR_METRICS } from '../../../../operator/kube/metrics.ts';
+import { PodAdmission } from '../../../../operator/kube/admission/pod-admission.ts';
+import { TrustBundles } from '../../../../operator/kube/certificates/trust-bundles.ts';
+import { createInstruments } from '../../../../runtime/instruments.ts';
+import { Problem } from '../../../../runtime/problem.ts';
+import { createTelemetry } from '../../../../runtime/telemetry.ts';
+import { createFakeClock } from '../../../runtime/fake-clock.ts';
+import { SILENT } from '../../../silent-log.ts';
+import { injectionSettings, PLACE } from '../../inject/settings.ts';
+import { FakeApi } from '../fake-api.ts';
+
+const OWNER = { apiVersion: 'apps/v1', kind: 'ReplicaSet', name: 'coder-1', uid: 'u', controller: true };
+
+let api: FakeApi;
+let admission: PodAdmission;
+beforeEach(() => {
+  api = new FakeApi();
+  const clock = createFakeClock();
+  admission = new PodAdmission({
+    settings: injectionSettings(),
+    bundles: new TrustBundles({
+      ...{ client: api, log: SILENT, owner: {}, trusted: () => 'pem' },
+      namespaces: () => [],
+    }),
+    events: new Events(api, clock, SILENT),
+    ...{ clock, log: SILENT, metrics: createInstruments(OPERATOR_METRICS, createTelemetry(clock)) },
+    labelsOf: async () => PLACE.namespaceLabels,
+  });
+});
+
+/** A pod of a ReplicaSet. */
+function admit(spec: Resource = {}, changes: Partial<AdmissionRequest> = {}) {
+  const metadata = { generateName: 'coder-1-', ownerReferences: [OWNER] };
+  const object = { metadata, spec: { containers: [{ name: 'agent', image: 'agent' }], ...spec } };
+  const request = { uid: 'u', namespace: 'agents', operation: 'CREATE', userInfo: {}, oldObject: null };
+  return admission.admit({ ...request, object, ...changes });
+}
+
+const asked = (): readonly string[] => api.requests.map(({ path }) => path.split('/').slice(5).join('/'));
+
+describe('a new pod', () => {
+  it('gets a sidecar, and finds whom that one may trust', async () => {
+    expect((await admit()).patch?.length).toBeGreaterThan(0);
+    expect(asked()).toEqual(['configmaps/flyball-ca']);
+  });
+
+  it('gets a sidecar also when that cannot be written now', async () => {
+    api.before = () => {
+      throw new Problem('UNAVAILABLE', 'the API server does not answer');
+    };
+    expect((await admit()).patch?.length).toBeGreaterThan(0);
+  });
+
+  it('that gets none although somebody wants it is told of at its owner', async () => {
+    const { patch, warnings = [] } = await admit({ hostNetwork: true });
+    expect([patch, warnings.length]).toEqual([undefined, 1]);
+    expect(api.requests.map(({ body }) => body)).toMatchObject([
+      {
+        involvedObject: { kind: 'ReplicaSet', name: 'coder-1' },
+        reason: 'NotInjected',
+        message: warnings[0],
+      },
+    ]);
+  });
+
+  it('of a trial leaves nothing behind', async () => {
+    await admit({}, { dryRun: true });
+    await admit({ hostNetwork: true }, { dryRun: true });
+    expect(asked()).toEqual([]);
+  });
+});

@@ -1,0 +1,187 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { AdmissionRequest } from '../../../../operator/kube/admission/admission-server.ts';
+import type { Resource } from '../../../../operator/kube/api/api-client.ts';
+import { CHANGED_BY, readChangedBy, toChangedBy } from '../../../../operator/kube/policies/changed-by.ts';
+import { Deletions } from '../../../../operator/kube/policies/deletions.ts';
+import { PolicyAdmission } from '../../../../operator/kube/admission/policy-admission.ts';
+import { readPolicyResource } from '../../../../operator/kube/policies/policy-resource.ts';
+import { createMemoryStore } from '../../../../operator/store/memory-store.ts';
+import { Problem } from '../../../../runtime/problem.ts';
+import { createFakeClock, type FakeClock } from '../../../runtime/fake-clock.ts';
+import { SILENT } from '../../../silent-log.ts';
+
+let clock: FakeClock;
+let deletions: Deletions;
+beforeEach(() => {
+  clock = createFakeClock();
+  deletions = new Deletions(createMemoryStore(clock));
+});
+
+/** A policy whose annotation says `said`. */
+function policy(limit: number, said?: string, generation = 4): Resource {
+  const annotations = { note: 'kept', ...(said !== undefined && { [CHANGED_BY]: said }) };
+  const metadata = { name: 'calls', namespace: 'agents', generation, annotations };
+  return { kind: 'RateLimitPolicy', metadata, spec: specOf({ limit, window: '1m' }) };
+}
+
+const specOf = (rate: object, more: object = {}) => ({
+  limits: [{ name: 'calls', unit: 'Requests', rates: [rate], ...more }],
+});
+
+const ID = 'RateLimitPolicy/agents/calls';
+
+const admit = (request: Partial<AdmissionRequest>, store: Pick<Deletions, 'note'> = deletions) =>
+  new PolicyAdmission({
+    deletions: store,
+    clock,
+    log: SILENT,
+    exists: (id) => id === ID,
+    secrets: () => ['new', 'old'],
+  }).admit({
+    ...{ uid: '1', operation: 'UPDATE', userInfo: { username: 'bob' }, object: policy(1), oldObject: null },
+    ...request,
+  });
+
+const changedBy = (user: string, generation: number, secret = 'new'): string =>
+  toChangedBy(user, { id: ID, generation }, secret);
+
+const ANN = changedBy('ann', 4);
+const BOB = changedBy('bob', 5);
+
+describe('the annotation of who changed a policy', () => {
+  it.each<[string, Resource, Resource | null, string | undefined]>([
+    ['names who made it', policy(1), null, changedBy('bob', 1)],
+    ['names who made it, whatever that one says', policy(1, ANN), null, changedBy('bob', 1)],
+    ['names who changed the spec', policy(2, ANN), policy(1, ANN), BOB],
+    ['stays when something else is changed', policy(1, ANN), policy(1, ANN), ANN],
+    ['stays when somebody changes it', policy(1, BOB), policy(1, ANN), ANN],
+    ['stays when somebody removes it', policy(1), policy(1, ANN), ANN],
+    ['cannot be added where nobody knows', policy(1, ANN), policy(1), undefined],
+  ])('%s', async (_rule, object, oldObject, expected) => {
+    const { patch = [], problem } = await admit({ object, oldObject });
+    expect(problem).toBeUndefined();
+    const value = patch[0]?.value ?? (object.metadata as Resource).annotations;
+    expect(value).toEqual({ note: 'kept', ...(expected !== undefined && { [CHANGED_BY]: expected }) });
+  });
+
+  const read = (annotation: unknown, change: { id?: string; generation?: number } = {}) =>
+    readChangedBy(annotation, { id: ID, generation: 4, ...change }, ['new', 'old']);
+
+  it('counts for the change that it was written for alone: the next one may have passed us by', () => {
+    expect([read(ANN), read(changedBy('ann', 4, 'old'))]).toEqual(['ann', 'ann']);
+    expect(read(ANN, { generation: 5 })).toBeUndefined();
+    expect(read(ANN, { id: 'RateLimitPolicy/agents/other' })).toBeUndefined();
+    expect(read(undefined)).toBeUndefined();
+  });
+
+  it('counts for a policy whose name is generated, and for none with another prefix', async () => {
+    const metadata = { generateName: 'trial-', namespace: 'agents' };
+    const { patch = [] } = await admit({ operation: 'CREATE', object: { ...policy(1), metadata } });
+    const stored = { ...metadata, name: 'trial-x7k2p', generation: 1, annotations: patch[0]?.value };
+    const authorOf = (change: Resource) =>
+      readPolicyResource('RateLimitPolicy', { metadata: { ...stored, ...change } }, ['new']).changedBy;
+    const changes = [{}, { generation: 2 }, { generateName: 'other-' }];
+    expect(changes.map(authorOf)).toEqual(['bob', undefined, undefined]);
+  });
+
+  it('counts from replicas alone, also while none of them is asked', () => {
+    for (const forged of [
+      'ann',
+      'ann (generation 4)',
+      changedBy('ann', 4, 'guessed'),
+      ANN.replace('ann', 'bob'),
+    ])
+      expect(read(forged)).toBeUndefined();
+  });
+});
+
+describe('a policy', () => {
+  const bad = { ...policy(1), spec: specOf({ limit: -1, window: '1m' }, { unit: 'Request' }) };
+  const PROBLEMS =
+    'the policy is not valid:\n' +
+    '- spec.limits[0].unit = "Request": must be one of Requests, ToolCalls, InputTokens, OutputTokens, TotalTokens, ' +
+    'ComputeSeconds, Concurrency, Sessions, USD, ArgumentSum: did you mean Requests?\n' +
+    '- spec.limits[0].rates[0].limit = -1: must be an amount such as 500, 50k or 2M (dollars: a quoted decimal string ' +
+    'such as "25.00")';
+
+  it('is denied with all problems, each with its value and the fix, when somebody writes a wrong spec', async () => {
+    expect(await admit({ operation: 'CREATE', object: bad })).toEqual({ problem: PROBLEMS });
+    expect(await admit({ object: bad, oldObject: policy(1) })).toEqual({ problem: PROBLEMS });
+    expect((await admit({ object: { ...policy(1), spec: undefined } })).problem).toContain(
+      'spec: is required',
+    );
+  });
+
+  it('is denied when only earlier versions accepted it, and stays while it is stored', async () => {
+    const budget = { limit: 5, period: 'Day', timeZone: 'PST' };
+    const outdated = { ...policy(1), spec: { limits: [{ name: 'calls', unit: 'Requests', budget }] } };
+    expect((await admit({ operation: 'CREATE', object: outdated })).problem).toContain('timeZone = "PST"');
+    expect(readPolicyResource('RateLimitPolicy', outdated).parsed).toMatchObject({
+      kind: 'valid',
+      warnings: [expect.stringContaining('until then UTC counts')],
+    });
+  });
+
+  it('can be changed and deleted whatever its stored spec is, as long as that stays', async () => {
+    const [limit] = bad.spec.limits;
+    const reordered = { limits: [Object.fromEntries(Object.entries(limit ?? {}).reverse())] };
+    const object = { ...bad, spec: reordered, metadata: { name: 'calls', labels: { team: 'a' } } };
+    expect((await admit({ object, oldObject: bad })).problem).toBeUndefined();
+    expect(await admit({ operation: 'DELETE', oldObject: bad })).toEqual({});
+  });
+
+  it('needs no name yet when the API server is to make one', async () => {
+    const object = { ...policy(1), metadata: { generateName: 'calls-' } };
+    expect((await admit({ operation: 'CREATE', object })).problem).toBeUndefined();
+  });
+
+  const perUser = (count: number) => {
+    const [limit] = specOf({ limit: 1, window: '1m' }).limits;
+    const limits = Array.from({ length: count }, (_, n) => ({ ...limit, name: `n${n}`, per: ['user'] }));
+    return { ...policy(1), spec: { limits } };
+  };
+
+  it('is stored with the warnings of the parser, when its spec is written', async () => {
+    const expected = [expect.stringMatching(/^spec\.limits\[0\]\.per counts each user apart/)];
+    expect((await admit({ object: perUser(1), oldObject: policy(1) })).warnings).toEqual(expected);
+    expect((await admit({ object: perUser(1), oldObject: perUser(1) })).warnings).toBeUndefined();
+  });
+
+  it('gets fewer words than an API server and a terminal take, and the number of the others', async () => {
+    const { warnings = [] } = await admit({ object: perUser(32) });
+    expect(warnings.join('').length).toBeLessThan(4_096);
+    expect(warnings.at(-1)).toBe(`and ${33 - warnings.length} more: flyball check shows them`);
+    const tools = Array.from({ length: 99 }, () => '{}');
+    const { problem = '' } = await admit({ object: { ...policy(1), spec: { restrictedTools: tools } } });
+    expect(problem.length).toBeLessThan(4_096);
+    expect(problem).toMatch(/\n- and \d+ more: flyball check shows them$/);
+  });
+});
+
+describe('who deleted a policy', () => {
+  const request = { operation: 'DELETE', oldObject: policy(1) } as const;
+  it('is remembered until it is surely published, and not for a trial', async () => {
+    await admit({ ...request, dryRun: true });
+    expect((await deletions.authors()).size).toBe(0);
+    await admit(request);
+    expect([...(await deletions.authors())]).toEqual([[ID, 'bob']]);
+    clock.advance(3_700_000);
+    await deletions.note('RateLimitPolicy/agents/other', 'ann', clock.wallMs());
+    expect([...(await deletions.authors()).keys()]).toEqual(['RateLimitPolicy/agents/other']);
+  });
+
+  it('is not written down of policies that there are not', async () => {
+    const metadata = { namespace: 'agents', name: 'made-up' };
+    await admit({ ...request, oldObject: { ...policy(1), metadata } });
+    expect((await deletions.authors()).size).toBe(0);
+  });
+
+  it('keeps nobody from deleting while the store hangs', async () => {
+    expect(await admit(request, { note: () => new Promise(() => undefined) })).toEqual({});
+  });
+
+  it('keeps nobody from deleting while the store is away', async () => {
+    const note = () => Promise.reject(new Problem('UNAVAILABLE', 'etcd does not answer'));
+    expect(await admit(request, { note })).toEqual({});
+  });
+});

@@ -1,0 +1,60 @@
+import { PassThrough } from 'node:stream';
+import { expect, it } from 'vitest';
+import { RequestRoom } from '../../../../operator/kube/admission/request-memory.ts';
+
+const MIB = 2 ** 20;
+const read = async (body: string): Promise<string> => body;
+
+function bodyOf(bytes: number): PassThrough {
+  const request = new PassThrough({ highWaterMark: 8 * MIB });
+  request.write(Buffer.alloc(bytes, ' '));
+  return request;
+}
+
+it('bodies that do not come whole are cut off, the oldest first, before they take too much memory together', async () => {
+  const room = new RequestRoom();
+  const stalled = Array.from({ length: 6 }, () => bodyOf(3 * MIB));
+  const cut = stalled.map((request) => expect(room.use(request, read)).rejects.toThrow('did not come whole'));
+  // Two of them fit.
+  await Promise.all(cut.slice(0, 4));
+  expect(stalled.map(({ destroyed }) => destroyed)).toEqual([true, true, true, true, false, false]);
+  const good = new PassThrough();
+  good.end('a review');
+  expect(await room.use(good, read)).toBe('a review');
+  for (const request of stalled) request.destroy();
+  await Promise.all(cut);
+});
+
+it('a body that has been arriving for longest makes room for others, also when it sends more', async () => {
+  const room = new RequestRoom();
+  const slow = bodyOf(5 * MIB);
+  const refused = expect(room.use(slow, read)).rejects.toMatchObject({ code: 'EXHAUSTED' });
+  const good = bodyOf(2 * MIB);
+  const answered = room.use(good, read);
+  await new Promise(setImmediate);
+  slow.write(Buffer.alloc(2 * MIB, ' '));
+  await new Promise(setImmediate);
+  good.end();
+  expect(await answered).toHaveLength(2 * MIB);
+  await refused;
+});
+
+it('what is being answered keeps its room, and what finds none may try again', async () => {
+  const room = new RequestRoom();
+  let finish = (): void => undefined;
+  const answered = new Promise<void>((resolve) => {
+    finish = resolve;
+  });
+  let first: Promise<void> | undefined;
+  await new Promise<void>((isRead) => {
+    first = room.use(bodyOf(5 * MIB).end(), () => {
+      isRead();
+      return answered;
+    });
+  });
+  await expect(room.use(bodyOf(5 * MIB).end(), read)).rejects.toMatchObject({ code: 'EXHAUSTED' });
+  expect(await room.use(bodyOf(2 * MIB).end(), read)).toHaveLength(2 * MIB);
+  finish();
+  await first;
+  expect(await room.use(bodyOf(5 * MIB).end(), read)).toHaveLength(5 * MIB);
+});

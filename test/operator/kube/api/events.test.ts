@@ -1,0 +1,29 @@
+import { expect, it } from 'vitest';
+import { Events } from '../../../../operator/kube/api/events.ts';
+import { createFakeClock } from '../../../runtime/fake-clock.ts';
+import { SILENT } from '../../../silent-log.ts';
+import { FakeApi } from '../fake-api.ts';
+
+const ABOUT = { apiVersion: 'v1', kind: 'Pod', namespace: 'agents', name: 'a' };
+const TEXT = { type: 'Warning', reason: 'NotInjected', message: 'it uses the network of its node' } as const;
+
+it('the same is said once in ten minutes, and something else at once', () => {
+  const [api, clock] = [new FakeApi(), createFakeClock()];
+  const events = new Events(api, clock, SILENT);
+  events.say(ABOUT, TEXT);
+  events.say(ABOUT, TEXT);
+  expect(api.requests.length).toBe(1);
+  events.say({ ...ABOUT, name: 'b' }, TEXT);
+  events.say(ABOUT, { ...TEXT, message: 'another reason' });
+  expect(api.requests.length).toBe(3);
+  clock.advance(600_000);
+  events.say(ABOUT, TEXT);
+  expect(api.requests.length).toBe(4);
+});
+
+it('thousands of different things are not all said', () => {
+  const [api, clock] = [new FakeApi(), createFakeClock()];
+  const events = new Events(api, clock, SILENT);
+  for (let n = 0; n < 6_000; n++) events.say({ ...ABOUT, name: `pod-${n}` }, TEXT);
+  expect(api.requests.length).toBe(5_000);
+});

@@ -1,0 +1,190 @@
+import { setImmediate as turn } from 'node:timers/promises';
+import fc from 'fast-check';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { mapOf } from '../../../../core/policy/finding.ts';
+import { checkCluster } from '../../../../operator/kube/api/probes.ts';
+import type { Resource } from '../../../../operator/kube/api/api-client.ts';
+import { type FollowerPace, ResourceFollower } from '../../../../operator/kube/api/resource-watcher.ts';
+import { Problem } from '../../../../runtime/problem.ts';
+import { until } from '../../../sidecar/until.ts';
+import { SILENT } from '../../../silent-log.ts';
+import { FakeApi, type WatchEnd } from '../fake-api.ts';
+
+const PODS = '/api/v1/pods';
+const podAt = (n: number): string => `/api/v1/namespaces/agents/pods/${n}`;
+
+/** Nobody waits. */
+const HASTE = { relistMs: 60_000, shortWatchMs: 0, minPauseMs: 0, maxPauseMs: 0, calmMs: 0 };
+
+const versionOf = ({ metadata }: Resource): unknown => mapOf(metadata).resourceVersion;
+
+function follow(
+  api: FakeApi,
+  pace: Partial<FollowerPace> = HASTE,
+  changed?: () => void,
+): ResourceFollower<unknown> {
+  const follower = new ResourceFollower({
+    ...{ client: api, log: SILENT, path: PODS, toItem: versionOf, pace },
+    ...(changed && { changed }),
+  });
+  onTestFinished(() => follower.stop());
+  return follower;
+}
+
+/** What the follower should know. */
+const truthOf = (api: FakeApi): unknown[] => api.in(PODS).map(versionOf).sort();
+const knownBy = (follower: ResourceFollower<unknown>): unknown[] => [...follower.items.values()].sort();
+const synced = (follower: ResourceFollower<unknown>) => until(() => follower.isSynced, Boolean);
+const listsOf = (api: FakeApi): number => api.requests.length;
+
+const ends = fc.array(
+  fc.record<WatchEnd>({ after: fc.nat(5), how: fc.constantFrom('ends', 'breaks', 'gone') }),
+  { maxLength: 20 },
+);
+/** Answers of lists that fail, and places of pods that are changed or, below zero, deleted. */
+const failures = fc.array(fc.boolean(), { maxLength: 10 });
+const changes = fc.array(fc.integer({ min: -20, max: 20 }), { minLength: 1, maxLength: 60 });
+
+describe('whoever follows resources', () => {
+  it('knows in the end what there is, wherever watches and lists break', async () => {
+    await fc.assert(
+      fc.asyncProperty(ends, failures, changes, async (watchEnds, answers, places) => {
+        const api = new FakeApi();
+        api.watchEnds.push(...watchEnds);
+        api.before = () => {
+          if (answers.shift() === true) throw new Problem('UNAVAILABLE', 'etcd leader changed');
+        };
+        const follower = new ResourceFollower({
+          ...{ client: api, log: SILENT, path: PODS, toItem: versionOf, pace: HASTE },
+        });
+        for (const place of places) {
+          if (place < 0) api.delete(podAt(-place));
+          else api.put(podAt(place), {});
+          await turn();
+        }
+        await until(
+          () => follower.isSynced && JSON.stringify(knownBy(follower)) === JSON.stringify(truthOf(api)),
+          Boolean,
+        );
+        follower.stop();
+      }),
+      { numRuns: 150 },
+    );
+  });
+
+  it('reads all pages, and begins again when what they are of is gone meanwhile', async () => {
+    const api = new FakeApi();
+    for (let n = 0; n < 1_001; n++) api.put(podAt(n), {});
+    let pages = 0;
+    api.before = () => {
+      if (++pages === 2) throw new Problem('UNAVAILABLE', 'the provided continue parameter is too old');
+    };
+    const follower = follow(api);
+    await synced(follower);
+    expect(knownBy(follower)).toEqual(truthOf(api));
+    expect(pages).toBe(5);
+  });
+
+  it('goes on from where a watch ended by itself, without a list', async () => {
+    const api = new FakeApi();
+    api.watchEnds.push({ after: 1, how: 'ends' }, { after: 1, how: 'ends' });
+    const follower = follow(api);
+    await synced(follower);
+    for (const n of [1, 2, 3]) api.put(podAt(n), {});
+    await until(
+      () => follower.items.size,
+      (size) => size === 3,
+    );
+    expect([listsOf(api), follower.version]).toEqual([1, '4']);
+  });
+
+  it('asks less and less often when watches end at once, again and again', async () => {
+    const api = new FakeApi();
+    api.watchEnds.push(...Array.from({ length: 10_000 }, (): WatchEnd => ({ after: 0, how: 'ends' })));
+    const pace = { ...HASTE, shortWatchMs: 1_000, minPauseMs: 20, maxPauseMs: 10_000, calmMs: 60_000 };
+    follow(api, pace);
+    const startMs = performance.now();
+    await until(
+      () => performance.now() - startMs,
+      (passedMs) => passedMs > 500,
+    );
+    expect(10_000 - api.watchEnds.length).toBeLessThan(30);
+  });
+
+  it('tells once of what happens at once, and nothing after it was stopped', async () => {
+    const api = new FakeApi();
+    let told = 0;
+    const follower = follow(api, HASTE, () => {
+      told += 1;
+    });
+    await until(
+      () => told,
+      (count) => count === 1,
+    );
+    for (let n = 0; n < 100; n++) api.put(podAt(n), {});
+    await until(
+      () => follower.items.size,
+      (size) => size === 100,
+    );
+    await turn();
+    expect(told).toBeLessThan(10);
+    const before = told;
+    follower.stop();
+    api.put(podAt(1), {});
+    await turn();
+    await turn();
+    expect(told).toBe(before);
+  });
+});
+
+describe('a replica', () => {
+  /** Changes a pod all the time: on a slow machine one event could be stale before anybody looks. */
+  const untilReady = (api: FakeApi, follower: ResourceFollower<unknown>) =>
+    until(
+      () => api.put(podAt(1), {}) && checkCluster([follower]),
+      ({ ok }) => ok,
+    );
+
+  it('is unready while it has heard nothing for long, and tries again soon however long that lasts', async () => {
+    const api = new FakeApi();
+    api.watchEnds.push({ after: 0, how: 'breaks' });
+    const follower = follow(api, { minPauseMs: 1, maxPauseMs: 3_600_000, calmMs: 3_600_000, staleMs: 200 });
+    api.before = () => {
+      throw new Problem('UNAVAILABLE', 'the API server does not answer', new Error('ECONNREFUSED'));
+    };
+    const check = () => checkCluster([follower]);
+    await until(check, ({ ok, detail }) => !ok && detail.includes('nothing for minutes'));
+    // With pauses that double, the fortieth would be an hour.
+    await until(
+      () => listsOf(api),
+      (lists) => lists > 40,
+    );
+    api.before = () => undefined;
+    await untilReady(api, follower);
+  });
+
+  it('does not hurry an API server that answers with errors, however long that lasts', async () => {
+    const [overloaded, gone] = [new FakeApi(), new FakeApi()];
+    overloaded.before = () => {
+      throw new Problem('UNAVAILABLE', 'the API server says: timeout');
+    };
+    gone.before = () => {
+      throw new Problem('UNAVAILABLE', 'the API server does not answer', new Error('ECONNREFUSED'));
+    };
+    for (const api of [overloaded, gone])
+      follow(api, { minPauseMs: 1, maxPauseMs: 3_600_000, calmMs: 3_600_000, staleMs: 200 });
+    await until(
+      () => listsOf(gone),
+      (lists) => lists > 100,
+    );
+    expect(listsOf(overloaded)).toBeLessThan(40);
+  });
+
+  it('is ready again with the next event of a watch', async () => {
+    const api = new FakeApi();
+    const follower = follow(api, { staleMs: 200 });
+    await until(() => follower.isSynced && follower.isStale, Boolean);
+    await untilReady(api, follower);
+    expect(listsOf(api)).toBe(1);
+  });
+});

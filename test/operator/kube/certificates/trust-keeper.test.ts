@@ -1,0 +1,108 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import { listOf, mapOf } from '../../../../core/policy/finding.ts';
+import { TrustKeeper } from '../../../../operator/kube/certificates/trust-keeper.ts';
+import { Certificates } from '../../../../operator/kube/certificates/certificates.ts';
+import { EtcdCertificates } from '../../../../operator/kube/certificates/etcd-certificates.ts';
+import { readOwner } from '../../../../operator/kube/certificates/owner-reference.ts';
+import { TrustBundles } from '../../../../operator/kube/certificates/trust-bundles.ts';
+import type { Log } from '../../../../runtime/log.ts';
+import { createFakeClock } from '../../../runtime/fake-clock.ts';
+import { SILENT } from '../../../silent-log.ts';
+import { FakeApi } from '../fake-api.ts';
+
+const ROLE = '/apis/rbac.authorization.k8s.io/v1/clusterroles/flyball';
+const WEBHOOKS = '/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations/flyball';
+const AUTHORITY = '/api/v1/namespaces/flyball/secrets/flyball-authority';
+const ETCD = '/api/v1/namespaces/flyball/secrets/flyball-etcd';
+const BUNDLE = '/api/v1/namespaces/agents/configmaps/flyball-ca';
+const MADE = [AUTHORITY, ETCD, BUNDLE];
+
+describe('what a replica keeps for trust', () => {
+  const clock = createFakeClock();
+  let api: FakeApi;
+  let warnings: string[];
+  let bundles: TrustBundles;
+  let keeper: TrustKeeper;
+
+  beforeEach(async () => {
+    api = new FakeApi();
+    warnings = [];
+    api.put(ROLE, {});
+    api.put(WEBHOOKS, { webhooks: [{ name: 'a' }] });
+    const log: Log = { ...SILENT, warn: (message, fields) => warnings.push(`${fields?.name}: ${message}`) };
+    const settings = { namespace: 'flyball', service: 'flyball', ownEtcd: 'flyball-etcd' };
+    const common = { client: api, clock, log, namespace: 'flyball', owner: await readOwner(api, 'flyball') };
+    const certificates = await Certificates.open({ ...common, names: ['a'] });
+    const etcdCertificates = new EtcdCertificates({ ...common, name: 'flyball-etcd' });
+    const trusted = (): string => certificates.trusted;
+    bundles = new TrustBundles({ ...common, trusted, namespaces: () => ['agents'] });
+    const renewed = (): void => undefined;
+    keeper = new TrustKeeper({ ...common, settings, certificates, etcdCertificates, bundles, renewed });
+    await keeper.reconcile();
+    await bundles.spread(0);
+  });
+
+  const authorityIn = (path: string): unknown => mapOf(api.at(path)?.data)['ca.crt'];
+  const ownersOf = (path: string): unknown[] =>
+    listOf(mapOf(api.at(path)?.metadata).ownerReferences).map((owner) => mapOf(owner).uid);
+
+  /** As the garbage collector of Kubernetes does it. */
+  function deleteRole(): void {
+    for (const path of [ROLE, ...MADE]) api.delete(path);
+  }
+
+  it('is made again with the same CAs for a role that was replaced, and the log says so', async () => {
+    const before = MADE.map(authorityIn);
+    deleteRole();
+    const { uid } = mapOf(api.put(ROLE, {}).metadata);
+    await keeper.reconcile();
+    expect(MADE.map(authorityIn)).toEqual(before);
+    expect(MADE.map(ownersOf)).toEqual([[uid], [uid], [uid]]);
+    expect(warnings.toSorted()).toEqual([
+      'agents: a CA bundle was deleted, and was made again',
+      'flyball-authority: a Secret was deleted or damaged, and was made again with the same CA',
+      'flyball-etcd: a Secret was deleted or damaged, and was made again with the same CA',
+      'flyball: the ClusterRole was replaced: Secrets and CA bundles now belong to the new one',
+    ]);
+  });
+
+  it('is not made again without a role, so an uninstall leaves nothing', async () => {
+    deleteRole();
+    await expect(keeper.reconcile()).rejects.toThrow('not found');
+    expect(MADE.map((path) => api.at(path))).toEqual([undefined, undefined, undefined]);
+  });
+
+  it('is not written, and nothing is logged, while all is there', async () => {
+    api.requests.length = 0;
+    await keeper.reconcile();
+    expect([api.requests.filter(({ method }) => method !== 'GET'), warnings]).toEqual([[], []]);
+  });
+
+  it('is written at once into webhooks without a caBundle, and after a minute over that of somebody else', async () => {
+    const written = api.at(WEBHOOKS)?.webhooks;
+    api.put(WEBHOOKS, { webhooks: [{ name: 'a' }] });
+    await keeper.reconcile();
+    expect(api.at(WEBHOOKS)?.webhooks).toEqual(written);
+    const others = api.put(WEBHOOKS, { webhooks: [{ name: 'a', clientConfig: { caBundle: 'other' } }] });
+    await keeper.reconcile();
+    expect(api.at(WEBHOOKS)).toEqual(others);
+    clock.advance(60_000);
+    await keeper.reconcile();
+    expect(api.at(WEBHOOKS)?.webhooks).toEqual(written);
+  });
+
+  it('belongs to the StatefulSet too, where running members of etcd need it', async () => {
+    const ownerReferences = [{ kind: 'StatefulSet', name: 'flyball-etcd', uid: 'set', controller: true }];
+    api.put('/api/v1/namespaces/flyball/pods/flyball-etcd-0', { metadata: { ownerReferences } });
+    await keeper.reconcile();
+    expect(ownersOf(ETCD)).toEqual([...ownersOf(AUTHORITY), 'set']);
+  });
+
+  it('is back within ten minutes where somebody deleted a CA bundle and no pod starts', async () => {
+    api.delete(BUNDLE);
+    await bundles.spread(599_000);
+    expect(api.at(BUNDLE)).toBeUndefined();
+    await bundles.spread(600_000);
+    expect(authorityIn(BUNDLE)).toContain('BEGIN CERTIFICATE');
+  });
+});

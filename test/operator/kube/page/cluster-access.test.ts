@@ -1,0 +1,327 @@
+// Signing in, in virtual time, with an API server that knows what the test tells it. On a real one: test/kube/page.test.ts.
+
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { mapOf } from '../../../../core/policy/finding.ts';
+import type { ApiRequest, Resource } from '../../../../operator/kube/api/api-client.ts';
+import { checkRights } from '../../../../operator/kube/rights.ts';
+import { createClusterPage } from '../../../../operator/kube/page/cluster-page.ts';
+import {
+  LINKS_PATH,
+  type LinkReply,
+  type LinkRequest,
+  MAX_LINK_MS,
+  REVOKE_PATH,
+} from '../../../../operator/kube/page/link-request.ts';
+import type { ReplicaPage } from '../../../../operator/page/replica-page.ts';
+import { createMemoryStore } from '../../../../operator/store/memory-store.ts';
+import type { Store } from '../../../../operator/store/store.ts';
+import { Problem } from '../../../../runtime/problem.ts';
+
+const HOUR_MS = 3_600_000;
+const PUBLIC = new URL('https://flyball.example.com');
+
+let timeMs: number;
+let namespaces: string[];
+let secrets: string[];
+/** `USER VERB RESOURCE NAMESPACE`, with `*` for every namespace. */
+let grants: Set<string>;
+/** Users by token. */
+let tokens: Map<string, Resource>;
+let reviews: { tokens: number; rights: number };
+let failure: Problem | undefined;
+let logged: string;
+let store: Store;
+let page: ReplicaPage;
+
+const clock = { nowMs: () => timeMs, wallMs: () => 1_800_000_000_000 + timeMs };
+
+async function send({ path, body }: ApiRequest): Promise<Resource> {
+  const { token, user, resourceAttributes } = mapOf(body?.spec);
+  const isToken = path.endsWith('/tokenreviews');
+  reviews[isToken ? 'tokens' : 'rights'] += 1;
+  if (failure !== undefined) throw failure;
+  if (isToken)
+    return { status: { authenticated: tokens.has(String(token)), user: tokens.get(String(token)) } };
+  const { verb, resource, namespace } = mapOf(resourceAttributes);
+  return {
+    status: { allowed: ['*', namespace].some((at) => grants.has(`${user} ${verb} ${resource} ${at}`)) },
+  };
+}
+
+function startReplica(): ReplicaPage {
+  const note = (...said: unknown[]): void => {
+    logged += JSON.stringify(said);
+  };
+  const log = { debug: note, info: note, warn: note, error: note };
+  return createClusterPage(
+    { page: { host: '*', port: 0 }, pageUrl: PUBLIC },
+    { client: { send }, clock, store, log, secrets: () => secrets, namespaces: () => namespaces },
+  ) as ReplicaPage;
+}
+
+function grant(user: string, verbs: string, ...places: string[]): void {
+  for (const verb of verbs.split(' '))
+    for (const place of places) grants.add(`${user} ${verb} ratelimitpolicies ${place}`);
+}
+
+beforeEach(() => {
+  [timeMs, logged, failure] = [0, '', undefined];
+  [namespaces, secrets, grants] = [['a', 'b', 'c'], ['secret'], new Set()];
+  tokens = new Map([['token-of-ann', { username: 'ann' }]]);
+  reviews = { tokens: 0, rights: 0 };
+  store = createMemoryStore(clock);
+  page = startReplica();
+  grant('ann', 'list', 'a', 'b');
+  grant('ann', 'update', 'a', 'c');
+});
+
+const requestWith = (headers: IncomingHttpHeaders) => ({ headers }) as IncomingMessage;
+const bearer = (token: string) => requestWith({ authorization: `Bearer ${token}` });
+const see = (token: string, at = page) => at.access.viewer(bearer(token));
+const ANN = { name: 'ann', reads: new Set(['a', 'b']), acts: new Set(['a']) };
+
+const signIn = async (token: string | undefined, headers = {}) =>
+  page.access.signIn?.(requestWith(headers), token);
+const cookieOf = async (token: string) => String(await signIn(token)).split(';')[0];
+
+async function askForLink(more: Partial<LinkRequest> = {}): Promise<LinkReply> {
+  const request = JSON.stringify({ maker: { username: 'ann' }, mayAct: false, lastsMs: HOUR_MS, ...more });
+  return (await page.routes?.actions?.[LINKS_PATH]?.(new URLSearchParams({ request }))) as LinkReply;
+}
+
+async function makeLink(more: Partial<LinkRequest> = {}): Promise<string> {
+  const reply = await askForLink(more);
+  if (reply.kind === 'denied') throw new Error(reply.detail);
+  return reply.token;
+}
+
+it('an operator starts under a chart that does not let it review the rights of others', async () => {
+  const client = {
+    send: async ({ body }: ApiRequest) => ({
+      status: { allowed: mapOf(mapOf(body?.spec).resourceAttributes).resource !== 'subjectaccessreviews' },
+    }),
+  };
+  const installed = { namespace: 'flyball', service: 'flyball', ownEtcd: undefined };
+  await expect(checkRights(client, installed)).resolves.toBeUndefined();
+});
+
+describe('the owner of a token', () => {
+  it('reads where they may list policies, and acts where they may also update them', async () => {
+    expect(await see('token-of-ann')).toEqual(ANN);
+  });
+
+  it('sees what belongs to no namespace only with the right to policies of the cluster', async () => {
+    grant('ann', 'list', '*');
+    expect(await see('token-of-ann')).toMatchObject({ reads: new Set(namespaces) });
+    grants.add('ann list clusterratelimitpolicies *');
+    timeMs += 30_000;
+    expect(await see('token-of-ann')).toMatchObject({ reads: 'all', acts: new Set(['a', 'c']) });
+  });
+
+  it('loses a right, and a token, within 30 s, in a cookie too', async () => {
+    const request = requestWith({ cookie: `other=1; ${await cookieOf('token-of-ann')}` });
+    grants.delete('ann list ratelimitpolicies a');
+    timeMs += 30_000;
+    expect(await page.access.viewer(request)).toEqual({ ...ANN, reads: new Set(['b']), acts: new Set() });
+    tokens.clear();
+    timeMs += 30_000;
+    expect(await page.access.viewer(request)).toMatchObject({ status: 401 });
+  });
+
+  it.each([
+    [new Problem('UNAVAILABLE', 'silent'), 'does not say'],
+    [new Problem('FORBIDDEN', 'no'), 'upgrade the chart'],
+  ])('sees nothing while the API server does not answer: %s', async (problem, words) => {
+    const link = await makeLink();
+    await see('token-of-ann');
+    failure = problem;
+    timeMs += 30_000;
+    expect(await see('token-of-ann')).toMatchObject({ status: 503 });
+    expect(await see(link)).toEqual({ status: 503, detail: expect.stringContaining(words) });
+    failure = undefined;
+    expect(await see('token-of-ann')).toEqual(ANN);
+    expect(logged).toContain('nobody can sign in');
+    for (const secret of ['token-of-ann', link.slice(0, 30)]) expect(logged).not.toContain(secret);
+  });
+});
+
+describe('the API server', () => {
+  it('is asked nothing about requests without a token, or with a wrong link', async () => {
+    for (const headers of [{}, { 'x-forwarded-user': 'ann' }, { cookie: 'flyball-page=token-of-ann' }])
+      expect(await page.access.viewer(requestWith(headers))).toMatchObject({ status: 401 });
+    expect(await see('fb1_wrong')).toMatchObject({ status: 401 });
+    expect(reviews).toEqual({ tokens: 0, rights: 0 });
+  });
+
+  it('is asked about two wrong tokens a second, and who was signed in stays so', async () => {
+    await see('token-of-ann');
+    const link = await makeLink();
+    for (let second = 0; second < 60; second++) {
+      timeMs += 1_000;
+      const answers = await Promise.all(Array.from({ length: 50 }, (_, i) => see(`wrong-${second}-${i}`)));
+      expect(answers.at(-1)).toMatchObject({ status: 429 });
+      expect(await see('token-of-ann')).toEqual(ANN);
+    }
+    expect(await see(link)).toMatchObject({ reads: ANN.reads });
+    expect(reviews.tokens).toBe(20 + 2 * 59 + 3);
+  });
+
+  it('is asked about any number of right tokens', async () => {
+    for (let i = 0; i < 100; i++) {
+      tokens.set(`token-${i}`, { username: 'ann' });
+      expect(await see(`token-${i}`)).toEqual(ANN);
+    }
+  });
+
+  describe('of 3,000 namespaces', () => {
+    beforeEach(() => {
+      namespaces.push(...Array.from({ length: 2_997 }, (_, i) => `team-${i}`));
+    });
+
+    it('is asked about each once in ten minutes for an open page, while rights that are lost end within 30 s', async () => {
+      for (; timeMs < 570_000; timeMs += 2_000) await see('token-of-ann');
+      expect(reviews.rights).toBeLessThan(3_200);
+      grants.delete('ann list ratelimitpolicies b');
+      grant('ann', 'list', 'c');
+      expect(await see('token-of-ann')).toMatchObject({ reads: new Set(['a']) });
+      timeMs += 30_000;
+      expect(await see('token-of-ann')).toMatchObject({ reads: new Set(['a', 'c']) });
+    });
+
+    it('is asked four times for an administrator, and twice for a link to one namespace', async () => {
+      await see(await makeLink({ namespaces: ['a'] }));
+      expect(reviews.rights).toBe(2);
+      grant('ann', 'list update', '*');
+      grants.add('ann list clusterratelimitpolicies *').add('ann update clusterratelimitpolicies *');
+      expect(await see('token-of-ann')).toEqual({ name: 'ann', reads: 'all', acts: 'all' });
+      expect(reviews.rights).toBe(2 + 4);
+    });
+
+    it('is searched for eight people at a time', async () => {
+      for (let i = 0; i < 9; i++) tokens.set(`token-${i}`, { username: 'ann', uid: `${i}` });
+      const answers = await Promise.all(Array.from({ length: 9 }, (_, i) => see(`token-${i}`)));
+      expect(answers.filter((answer) => 'status' in answer)).toMatchObject([{ status: 429 }]);
+      expect(await see('token-8')).toEqual(ANN);
+    });
+  });
+});
+
+describe('a cookie', () => {
+  it('is good at every replica, for eight hours', async () => {
+    const set = String(await signIn(' token-of-ann\n'));
+    expect(set).toMatch(/^flyball-page=fb1_[\w-]+; Path=\/; Max-Age=28800; HttpOnly; SameSite=Strict$/);
+    const request = requestWith({ cookie: set.split(';')[0] });
+    timeMs += 8 * HOUR_MS - 1;
+    expect(await startReplica().access.viewer(request)).toEqual(ANN);
+    timeMs += 1;
+    expect(await page.access.viewer(request)).toMatchObject({ status: 401 });
+  });
+
+  it.each([
+    { origin: PUBLIC.origin },
+    { 'x-forwarded-proto': 'https' },
+    { host: PUBLIC.host },
+  ])('is Secure behind TLS: %o', async (headers) => {
+    expect(await signIn('token-of-ann', headers)).toMatch(/; Secure$/);
+  });
+
+  it('is given to nobody who may see nothing, and taken from who signs out', async () => {
+    expect(await signIn('wrong')).toMatchObject({ status: 401 });
+    expect(await signIn(undefined)).toMatch(/^flyball-page=; Path=\/; Max-Age=0;/);
+    grants.clear();
+    expect(await signIn('token-of-ann')).toEqual({
+      status: 403,
+      detail: expect.stringContaining('role view'),
+    });
+  });
+
+  it('of a link counts before the token of a proxy, until the link is over', async () => {
+    const cookie = await cookieOf(await makeLink({ namespaces: ['b'] }));
+    const request = requestWith({ cookie, authorization: 'Bearer token-of-ann' });
+    expect(await page.access.viewer(request)).toMatchObject({ reads: new Set(['b']) });
+    timeMs += HOUR_MS;
+    expect(await page.access.viewer(request)).toEqual(ANN);
+  });
+});
+
+describe('a link', () => {
+  it('reads only, unless it is to act, and is named after holder and maker', async () => {
+    expect(await see(await makeLink())).toMatchObject({ reads: ANN.reads, acts: new Set() });
+    expect(await see(await makeLink({ namespaces: ['a'], mayAct: true, holder: 'bob' }))).toEqual({
+      name: expect.stringMatching(/^bob \(link \w{6} of ann\)$/),
+      ...{ reads: new Set(['a']), acts: new Set(['a']) },
+    });
+  });
+
+  it('of an administrator has only the namespaces that it names', async () => {
+    grant('ann', 'list update', '*');
+    grants.add('ann list clusterratelimitpolicies *').add('ann update clusterratelimitpolicies *');
+    const link = await makeLink({ namespaces: ['b'], mayAct: true });
+    expect(await see(link)).toMatchObject({ reads: new Set(['b']), acts: new Set(['b']) });
+    expect(await askForLink({ namespaces: ['typo'] })).toMatchObject({
+      detail: 'there is no namespace "typo"',
+    });
+  });
+
+  it.each<[Partial<LinkRequest>, string]>([
+    [{ namespaces: ['a', 'c'] }, 'ann may not list ratelimitpolicies in the namespace "c"'],
+    [{ namespaces: ['b'], mayAct: true }, 'ann may not update ratelimitpolicies in the namespace "b"'],
+    [{ maker: { username: 'bob' } }, 'bob may not list ratelimitpolicies in any namespace'],
+    [{ maker: {} }, 'who makes the link'],
+    [{ lastsMs: MAX_LINK_MS + 1 }, '7 days at most'],
+  ])('is not made beyond what may be: %o', async (more, words) => {
+    expect(await askForLink(more)).toEqual({ kind: 'denied', detail: expect.stringContaining(words) });
+  });
+
+  it('loses what its maker loses', async () => {
+    const link = await makeLink();
+    grants.clear();
+    timeMs += 30_000;
+    expect(await see(link)).toEqual({ status: 403, detail: expect.stringContaining('who made this link') });
+  });
+
+  it('expires, and so does its cookie', async () => {
+    const link = await makeLink();
+    timeMs += HOUR_MS - 1_000;
+    expect(await signIn(link)).toContain('; Max-Age=1;');
+    const cookie = await cookieOf(link);
+    timeMs += 1_000;
+    const expired = { status: 401, detail: expect.stringContaining('has expired') };
+    expect(await signIn(link)).toEqual(expired);
+    expect(await page.access.viewer(requestWith({ cookie }))).toEqual(expired);
+  });
+
+  it('is worth nothing with any character changed, added or cut off', async () => {
+    const link = await makeLink();
+    const changed = [...link].flatMap((each, at) =>
+      at < 4 ? [] : [link.slice(0, at), link.slice(0, at) + (each === 'A' ? 'B' : 'A') + link.slice(at + 1)],
+    );
+    for (const each of [...changed, `${link}A`, `${link}!`])
+      expect(await see(each)).toMatchObject({ status: 401 });
+  });
+
+  it('outlasts the coming of a new secret, and not the end of its own', async () => {
+    const link = await makeLink();
+    secrets = ['secret', 'next'];
+    expect(await see(link, startReplica())).toMatchObject({ reads: ANN.reads });
+    secrets = ['next'];
+    expect(await see(link, startReplica())).toMatchObject({ status: 401 });
+  });
+
+  it('ends with all others and all sign-ins, at every replica within 2 s', async () => {
+    const [link, cookie, other] = [await makeLink(), await cookieOf('token-of-ann'), startReplica()];
+    expect(await see(link, other)).toMatchObject({ reads: ANN.reads });
+    await page.routes?.actions?.[REVOKE_PATH]?.(new URLSearchParams());
+    timeMs += 2_000;
+    expect(await see(link, other)).toMatchObject({ status: 401 });
+    expect(await other.access.viewer(requestWith({ cookie }))).toMatchObject({ status: 401 });
+    expect(await see(await makeLink(), other)).toMatchObject({ reads: ANN.reads });
+  });
+
+  it('opens nothing while the store cannot say what is revoked', async () => {
+    const link = await makeLink();
+    await store.close();
+    expect(await see(link)).toMatchObject({ status: 503 });
+  });
+});

@@ -1,0 +1,48 @@
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { ClusterWatch } from '../../../../operator/kube/pods/cluster-watch.ts';
+import { Problem } from '../../../../runtime/problem.ts';
+import { until } from '../../../sidecar/until.ts';
+import { SILENT } from '../../../silent-log.ts';
+import { FakeApi } from '../fake-api.ts';
+
+const AGENTS = '/api/v1/namespaces/agents';
+const LABELLED = { team: 'a', 'flyball.dev/inject': 'enabled' };
+
+/** A watch that has listed the namespace with these labels, and lags behind from then on. */
+async function lagBehind(api: FakeApi, labels: object): Promise<ClusterWatch> {
+  api.put(AGENTS, { metadata: { labels } });
+  const send = api.send.bind(api);
+  const watch = new ClusterWatch({ send, watch: (_, query, signal) => api.watch('', query, signal) }, SILENT);
+  onTestFinished(() => watch.close());
+  await until(() => watch.isSynced, Boolean);
+  api.requests.length = 0;
+  return watch;
+}
+
+describe('the labels of the namespace of a new pod', () => {
+  it('cost no request where it is known to want sidecars', async () => {
+    const api = new FakeApi();
+    expect(await (await lagBehind(api, LABELLED)).labelsOf('agents')).toEqual(LABELLED);
+    expect(api.requests).toEqual([]);
+  });
+
+  it('are read once for many pods where it was labelled a moment ago', async () => {
+    const api = new FakeApi();
+    const watch = await lagBehind(api, {});
+    api.put(AGENTS, { metadata: { labels: LABELLED } });
+    expect(await Promise.all([watch.labelsOf('agents'), watch.labelsOf('agents')])).toEqual([
+      LABELLED,
+      LABELLED,
+    ]);
+    expect(api.requests.length).toBe(1);
+  });
+
+  it('are the known ones and the wish for sidecars where they cannot be read', async () => {
+    const api = new FakeApi();
+    const watch = await lagBehind(api, { team: 'a' });
+    api.before = () => {
+      throw new Problem('EXHAUSTED', 'too many requests');
+    };
+    expect(await watch.labelsOf('agents')).toEqual(LABELLED);
+  });
+});

@@ -1,0 +1,79 @@
+import { expect, it } from 'vitest';
+import { readAgentPod } from '../../../../operator/kube/pods/agent-pod.ts';
+import { findDead } from '../../../../operator/kube/pods/dead-pods.ts';
+import { Problem } from '../../../../runtime/problem.ts';
+import { FakeApi } from '../fake-api.ts';
+
+const sidecar = (name: string, podUid = '') => ({
+  ...{ instance: `run-of-${name}`, namespace: 'agents', name, podUid },
+});
+const podAt = (name: string): string => `/api/v1/namespaces/agents/pods/${name}`;
+
+it('a sidecar is dead when the API server has no pod of its name, not when we have not heard of it yet', async () => {
+  const api = new FakeApi();
+  const known = new Map([['agents/known', readAgentPod(api.put(podAt('known'), {}))]]);
+  api.put(podAt('new'), {});
+  const sidecars = ['known', 'new', 'gone'].map((name) => sidecar(name));
+  expect(await findDead(api, sidecars, known)).toEqual(['run-of-gone']);
+  expect(api.requests.length).toBe(2);
+});
+
+it('a sidecar is dead when another pod has its name', async () => {
+  const api = new FakeApi();
+  const { uid } = readAgentPod(api.put(podAt('db-0'), {}));
+  const pods = new Map([['agents/db-0', readAgentPod(api.put(podAt('db-0'), {}))]]);
+  expect(await findDead(api, [sidecar('db-0', uid)], pods)).toEqual([]);
+  expect(await findDead(api, [sidecar('db-0', 'that-of-before')], pods)).toEqual(['run-of-db-0']);
+});
+
+it('nobody is dead while the API server does not answer', async () => {
+  const api = new FakeApi();
+  api.before = () => {
+    throw new Problem('UNAVAILABLE', 'the API server does not answer');
+  };
+  await expect(findDead(api, [sidecar('gone')], new Map())).rejects.toThrow('does not answer');
+});
+
+it('thousands that are gone at once are asked for in turn', async () => {
+  const api = new FakeApi();
+  let asked = 0;
+  let most = 0;
+  const client = {
+    send: async (request: Parameters<FakeApi['send']>[0]) => {
+      most = Math.max(most, ++asked);
+      await new Promise(setImmediate);
+      asked -= 1;
+      return api.send(request);
+    },
+  };
+  const sidecars = Array.from({ length: 2_000 }, (_, n) => sidecar(`pod-${n}`));
+  expect((await findDead(client, sidecars, new Map())).length).toBe(2_000);
+  expect(most).toBe(50);
+});
+
+it.each([
+  ['Ready', 'dead', 'True'],
+  ['gone', 'dead', undefined],
+  ['unreachable', 'not dead', 'Unknown'],
+  ['not ready', 'not dead', 'False'],
+])('the sidecar of a deleted pod whose node is %s is %s', async (_node, verdict, status) => {
+  const api = new FakeApi();
+  if (status !== undefined)
+    api.put('/api/v1/nodes/n', { status: { conditions: [{ type: 'Ready', status }] } });
+  const sidecars = ['a', 'b'].map((name) => ({ ...sidecar(name), node: 'n' }));
+  expect(await findDead(api, sidecars, new Map())).toHaveLength(verdict === 'dead' ? 2 : 0);
+  expect(api.requests).toHaveLength(verdict === 'dead' ? 3 : 1);
+});
+
+it('with the roles of an earlier chart, which may not read nodes, a deleted pod is dead', async () => {
+  const send = async ({ path }: { readonly path: string }): Promise<never> => {
+    throw new Problem(path.includes('/nodes/') ? 'FORBIDDEN' : 'NOT_FOUND', 'no');
+  };
+  expect(await findDead({ send }, [{ ...sidecar('a'), node: 'n' }], new Map())).toEqual(['run-of-a']);
+});
+
+it.each(['Failed', 'Succeeded'])('the sidecar of a pod that stays in the phase %s is dead', async (phase) => {
+  const api = new FakeApi();
+  const pods = new Map([['agents/job', readAgentPod(api.put(podAt('job'), { status: { phase } }))]]);
+  expect(await findDead(api, [sidecar('job')], pods)).toEqual(['run-of-job']);
+});

@@ -1,0 +1,118 @@
+// What is in force of the policies of a cluster, by real replicas.
+
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { toChangedBy } from '../../../../operator/kube/policies/changed-by.ts';
+import { ClusterPolicies } from '../../../../operator/kube/policies/cluster-policies.ts';
+import { AUDIT_PREFIX, readEntry } from '../../../../operator/registry/registry-layout.ts';
+import { until } from '../../../sidecar/until.ts';
+import { SILENT } from '../../../silent-log.ts';
+import { ControlWorld, type WorldReplica } from '../../control-world.ts';
+import { FakeApi } from '../fake-api.ts';
+import { allow, clusterPolicyAt, INVALID, policyAt } from '../sample-policies.ts';
+
+let api: FakeApi;
+let world: ControlWorld;
+let deleters: Map<string, string>;
+beforeEach(() => {
+  api = new FakeApi();
+  world = new ControlWorld();
+  deleters = new Map();
+});
+afterEach(() => world.close());
+
+const start = (): Promise<WorldReplica> =>
+  world.start(new ClusterPolicies(api, { authors: async () => deleters }, SILENT, () => ['secret']));
+
+/** What is in force, as NAME=LIMIT. */
+function inForce({ state }: WorldReplica): string {
+  const { registry } = state;
+  if (registry?.kind !== 'current') return 'nothing';
+  return registry.policies.documents
+    .map((text) => {
+      const { metadata, spec } = JSON.parse(text);
+      return `${metadata.name}=${spec.limits[0].rates[0].limit}`;
+    })
+    .join();
+}
+
+const become = (replica: WorldReplica, policies: string): Promise<string> =>
+  until(
+    () => inForce(replica),
+    (now) => now === policies,
+  );
+
+const entries = () => world.keys.read(AUDIT_PREFIX).entries.map(({ value }) => readEntry(value));
+
+describe('the policies of a cluster', () => {
+  it('of both kinds come in force, change and go, each with the name of who did it', async () => {
+    api.put(policyAt('own'), allow(1));
+    const replica = await start();
+    await become(replica, 'own=1');
+    const metadata = {
+      annotations: {
+        'flyball.dev/changed-by': toChangedBy(
+          'ann',
+          { id: 'ClusterRateLimitPolicy/all', generation: 1 },
+          'secret',
+        ),
+      },
+    };
+    api.put(clusterPolicyAt('all'), { ...allow(2), metadata });
+    await become(replica, 'all=2,own=1');
+    deleters.set('RateLimitPolicy/agents/own', 'bob');
+    api.delete(policyAt('own'));
+    await become(replica, 'all=2');
+    expect(entries().map((entry) => entry?.changes.map(({ policy, by }) => `${policy} ${by}`))).toEqual([
+      ['RateLimitPolicy/agents/own undefined'],
+      ['ClusterRateLimitPolicy/all ann'],
+      ['RateLimitPolicy/agents/own bob'],
+    ]);
+  });
+
+  it('that become invalid stay in force as they were, also for an operator that starts then', async () => {
+    api.put(policyAt('a'), allow(1));
+    api.put(policyAt('b'), allow(1));
+    const replica = await start();
+    await become(replica, 'a=1,b=1');
+    api.put(policyAt('a'), INVALID);
+    api.put(policyAt('b'), allow(2));
+    await become(replica, 'a=1,b=2');
+    await replica.close();
+    const next = await start();
+    api.put(policyAt('b'), allow(3));
+    await become(next, 'a=1,b=3');
+    api.delete(policyAt('a'));
+    await become(next, 'b=3');
+  });
+
+  it('that were renamed are in force under the new name alone', async () => {
+    api.put(policyAt('old'), allow(1));
+    const replica = await start();
+    await become(replica, 'old=1');
+    api.put(policyAt('new'), allow(1));
+    api.delete(policyAt('old'));
+    await become(replica, 'new=1');
+  });
+
+  it('are not published again for a new status, label or annotation', async () => {
+    api.put(policyAt('a'), allow(1));
+    const replica = await start();
+    await become(replica, 'a=1');
+    api.put(policyAt('a'), { ...allow(1), status: { revision: 1 } });
+    api.put(policyAt('a'), { ...allow(1), metadata: { labels: { team: 'a' }, annotations: { note: 'b' } } });
+    api.put(policyAt('a'), allow(2));
+    await become(replica, 'a=2');
+    expect(entries().length).toBe(2);
+  });
+
+  it('that were changed and deleted while no operator ran are as they are now when one starts', async () => {
+    api.put(policyAt('a'), allow(1));
+    api.put(policyAt('b'), allow(1));
+    const replica = await start();
+    await become(replica, 'a=1,b=1');
+    await replica.close();
+    api.put(policyAt('a'), allow(2));
+    api.delete(policyAt('b'));
+    await become(await start(), 'a=2');
+  });
+});

@@ -1,0 +1,21 @@
+import { expect, it } from 'vitest';
+import { RevisionLog } from '../../../../operator/kube/status/revision-log.ts';
+import type { RegistryState } from '../../../../operator/registry/registry.ts';
+
+const at = (revision: number, ...documents: readonly string[]): RegistryState => ({
+  kind: 'current',
+  policies: { lineage: 'a', revision, digest: '', documents },
+});
+
+it('a policy is in force since the revision that brought it as it is, not since the newest', () => {
+  const log = new RevisionLog();
+  expect(log.of('a')).toBeUndefined();
+  log.take(at(3, 'a'));
+  log.take(at(4, 'a', 'b'));
+  log.take({ kind: 'doubtful', problem: 'it was restored' });
+  expect(['a', 'b'].map((text) => log.of(text))).toEqual([3, 4]);
+  log.take(at(5, 'b'));
+  expect(log.of('a')).toBeUndefined();
+  log.take(at(6, 'a', 'b'));
+  expect(['a', 'b'].map((text) => log.of(text))).toEqual([6, 4]);
+});

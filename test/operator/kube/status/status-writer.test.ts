@@ -1,0 +1,187 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { mapOf } from '../../../../core/policy/finding.ts';
+import type { Resource } from '../../../../operator/kube/api/api-client.ts';
+import { ClusterPolicies } from '../../../../operator/kube/policies/cluster-policies.ts';
+import { ClusterViewer } from '../../../../operator/kube/status/cluster-view.ts';
+import { ClusterWatch } from '../../../../operator/kube/pods/cluster-watch.ts';
+import type { EventText } from '../../../../operator/kube/api/events.ts';
+import { toUninstalledStatus } from '../../../../operator/kube/status/uninstalled-status.ts';
+import { StatusWriter } from '../../../../operator/kube/status/status-writer.ts';
+import type { RegistryState } from '../../../../operator/registry/registry.ts';
+import { createMemoryStore } from '../../../../operator/store/memory-store.ts';
+import type { Store } from '../../../../operator/store/store.ts';
+import { Problem } from '../../../../runtime/problem.ts';
+import { createFakeClock, type FakeClock } from '../../../runtime/fake-clock.ts';
+import { until } from '../../../sidecar/until.ts';
+import { SILENT } from '../../../silent-log.ts';
+import { FakeApi } from '../fake-api.ts';
+import { ownedBut } from '../sample-ownerships.ts';
+import { allow, policyAt } from '../sample-policies.ts';
+
+let api: FakeApi;
+let clock: FakeClock;
+let store: Store;
+let policies: ClusterPolicies;
+let watch: ClusterWatch;
+let viewer: ClusterViewer;
+let isPublisher: boolean;
+let said: EventText[];
+const writers: StatusWriter[] = [];
+
+beforeEach(() => {
+  api = new FakeApi();
+  clock = createFakeClock();
+  store = createMemoryStore(clock);
+  policies = new ClusterPolicies(api, { authors: async () => new Map() }, SILENT, () => []);
+  watch = new ClusterWatch(api, SILENT);
+  isPublisher = true;
+  viewer = new ClusterViewer({
+    policies,
+    watch,
+    store,
+    state: () => ({ ...ownedBut(), isPublisher, registry: inForce() }),
+  });
+  said = [];
+});
+afterEach(async () => {
+  await Promise.all(writers.splice(0).map((writer) => writer.close()));
+  viewer.close();
+  watch.close();
+  policies.close();
+  await store.close();
+});
+
+/** Everything that there is. */
+function inForce(): RegistryState {
+  const documents = policies.resources.map(({ text }) => text);
+  const revision = policies.resources.reduce((sum, { generation }) => sum + generation, 0);
+  return { kind: 'current', policies: { lineage: 'a', revision, digest: '', documents } };
+}
+
+function startWriter(): void {
+  const events = { say: (_about: unknown, text: EventText) => said.push(text) };
+  writers.push(new StatusWriter({ client: api, events, clock, log: SILENT, view: () => viewer.view }));
+}
+
+/** Names of the policies whose status was written, oldest first. */
+const written = (): readonly string[] =>
+  api.requests.flatMap(({ method, path }) => (method === 'PATCH' ? [path.split('/').at(-2) ?? ''] : []));
+
+const untilWritten = (name: string): Promise<readonly string[]> =>
+  until(written, (names) => names.includes(name));
+
+/** One more policy, whose status shows that everything was looked at once more. */
+async function lookAgain(name: string): Promise<void> {
+  api.put(policyAt(name), allow(1));
+  await untilWritten(name);
+}
+
+const reasonOf = (name: string): unknown =>
+  (mapOf(api.at(policyAt(name))?.status).conditions as readonly Resource[] | undefined)?.at(2)?.reason;
+
+const RUNNING = { phase: 'Running', initContainerStatuses: [{ name: 'flyball', state: { running: {} } }] };
+
+describe('the status of policies', () => {
+  it('is written once, and again only when something has changed', async () => {
+    api.put(policyAt('a'), allow(1));
+    startWriter();
+    await untilWritten('a');
+    expect(reasonOf('a')).toBe('NoPods');
+    api.put('/api/v1/namespaces/others/pods/other', { status: { phase: 'Running' } });
+    await lookAgain('b');
+    expect(written()).toEqual(['a', 'b']);
+    api.put(policyAt('a'), { ...api.at(policyAt('a')), ...allow(2) });
+    await until(written, (names) => names.length === 3);
+    expect(written()).toEqual(['a', 'b', 'a']);
+    expect(said.map(({ reason }) => reason)).toEqual(['NoPods', 'NoPods']);
+  });
+
+  it('counts what a sidecar said last, whatever a replica that is dead had heard', async () => {
+    const pod = { spec: { initContainers: [{ name: 'flyball' }] }, status: RUNNING };
+    api.put('/api/v1/namespaces/agents/pods/one', pod);
+    api.put(policyAt('a'), allow(1));
+    api.put(policyAt('b'), allow(1));
+    for (const [replica, revision] of Object.entries({ alive: 2, dead: 1 })) {
+      const value = JSON.stringify([{ instance: 'i', namespace: 'agents', name: 'one', revision }]);
+      await store.write([], [{ kind: 'put', key: `/flyball/v1/agents/${replica}/00`, value }]);
+    }
+    startWriter();
+    await until(() => reasonOf('b'), Boolean);
+    expect([reasonOf('a'), reasonOf('b')]).toEqual(['Enforced', 'Enforced']);
+  });
+
+  it('is written by the replica that publishes alone, and by the next one only where it is wrong', async () => {
+    isPublisher = false;
+    api.put(policyAt('a'), allow(1));
+    startWriter();
+    await until(() => policies.isSynced && watch.isSynced, Boolean);
+    expect(viewer.view).toBeUndefined();
+    isPublisher = true;
+    await untilWritten('a');
+    startWriter();
+    await lookAgain('b');
+    await until(() => reasonOf('b'), Boolean);
+    expect(written().filter((name) => name === 'a')).toEqual(['a']);
+  });
+
+  it('stays Uninstalled for two minutes, unless that is of an earlier installation', async () => {
+    api.put(policyAt('earlier'), { ...allow(1), status: toUninstalledStatus(1, clock.wallMs() - 5_000) });
+    api.put(policyAt('a'), { ...allow(1), status: toUninstalledStatus(1, clock.wallMs()) });
+    startWriter();
+    await untilWritten('earlier');
+    await lookAgain('b');
+    expect(reasonOf('a')).toBe('Uninstalled');
+    clock.advance(121_000);
+    await untilWritten('a');
+  });
+
+  it('stays Uninstalled when that is written while another status is on its way', async () => {
+    api.put(policyAt('a'), allow(1));
+    api.before = ({ method, path }) => {
+      if (method === 'PATCH' && path.includes('/a/'))
+        api.put(policyAt('a'), { ...allow(1), status: toUninstalledStatus(1, clock.wallMs()) });
+    };
+    startWriter();
+    await untilWritten('a');
+    await lookAgain('b');
+    expect(reasonOf('a')).toBe('Uninstalled');
+  });
+
+  it('is written again at once when the policy was changed meanwhile', async () => {
+    api.put(policyAt('a'), allow(1));
+    api.before = () => {
+      if (written().length === 1) api.put(policyAt('a'), allow(1));
+    };
+    startWriter();
+    expect(await until(() => reasonOf('a'), Boolean)).toBe('NoPods');
+  });
+
+  it('is not fought over with somebody else who writes it', async () => {
+    api.put(policyAt('a'), allow(1));
+    const own = api;
+    api.before = ({ method, path }) => {
+      if (method === 'PATCH' && path.includes('/a/'))
+        setImmediate(() => own.put(policyAt('a'), { ...allow(1), status: { revision: 99 } }));
+    };
+    startWriter();
+    await untilWritten('a');
+    for (const name of ['b', 'c', 'd']) await lookAgain(name);
+    expect(written().filter((name) => name === 'a').length).toBe(1);
+    clock.advance(61_000);
+    await until(written, (names) => names.filter((name) => name === 'a').length === 2);
+  });
+
+  it('of a policy that is gone, or whose status is refused, keeps no other from being written', async () => {
+    const names = Array.from({ length: 30 }, (_, n) => `p${n + 10}`);
+    for (const name of names) api.put(policyAt(name), allow(1));
+    api.before = ({ method, path }) => {
+      if (method !== 'PATCH') return;
+      if (path.includes('/p11/')) throw new Problem('NOT_FOUND', 'not found');
+      if (path.includes('/p12/')) throw new Problem('INVALID', 'denied by a policy of the cluster');
+    };
+    startWriter();
+    await until(() => reasonOf('p39'), Boolean);
+    await lookAgain('q');
+    expect(written().toSorted()).toEqual([...names, 'q']);
+  });
+});

@@ -1,0 +1,111 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { preferredOwner, SHARDS } from '../../../core/lease/protocol/shard.ts';
+import { type ClaimView, planClaims, SETTLED_MS } from '../../../operator/membership/claim-plan.ts';
+import { CLAIMS, type Claim } from '../../../operator/membership/cluster-layout.ts';
+
+const NOW_MS = 100_000;
+const LONG_AGO = 0;
+const JUST_NOW = NOW_MS - SETTLED_MS + 1;
+
+function shardsOf(name: string, members: readonly string[]): Claim[] {
+  return CLAIMS.filter((claim) => claim !== 'publisher' && preferredOwner(claim, members) === name);
+}
+
+function viewOf(view: Partial<ClaimView>): ClaimView {
+  return { self: 'a', members: new Map([['a', LONG_AGO]]), held: new Set(), own: new Set(), ...view };
+}
+
+const all = new Set(CLAIMS);
+const two = new Map([
+  ['a', LONG_AGO],
+  ['b', LONG_AGO],
+]);
+
+describe('a replica', () => {
+  it.each<[string, Partial<ClaimView>, readonly Claim[], readonly Claim[]]>([
+    ['alone takes everything', {}, CLAIMS, []],
+    ['that is not listed counts itself in', { members: new Map() }, CLAIMS, []],
+    ['takes nothing that somebody has', { held: all }, [], []],
+    [
+      'takes its own shards, and publishes if nobody does',
+      { members: two },
+      [...shardsOf('a', ['a', 'b']), 'publisher'],
+      [],
+    ],
+    [
+      'gives a newcomer its shards, and goes on publishing',
+      { members: two, held: all, own: all },
+      [],
+      shardsOf('b', ['a', 'b']),
+    ],
+    [
+      'gives nothing to a newcomer that may be gone soon',
+      { members: new Map([...two, ['b', JUST_NOW]]), held: all, own: all },
+      [],
+      [],
+    ],
+    [
+      'leaves to a newcomer what nobody has',
+      { members: new Map([...two, ['b', JUST_NOW]]) },
+      [...shardsOf('a', ['a', 'b']), 'publisher'],
+      [],
+    ],
+  ])('%s', (_rule, view, take, give) => {
+    expect(planClaims(viewOf(view), NOW_MS)).toEqual({ take, give });
+  });
+});
+
+describe('replicas that follow their plans', () => {
+  const NAMES = ['a', 'b', 'c', 'd'];
+  /** Which replica looks next, and whether it reads the members anew; or which one comes or goes. */
+  const steps = fc.array(
+    fc.record({
+      who: fc.constantFrom(...NAMES),
+      does: fc.constantFrom('look', 'look', 'stale', 'come', 'go'),
+    }),
+    { maxLength: 60 },
+  );
+
+  it('own every shard, each its own, once members stay as they are, whatever was read before', () => {
+    fc.assert(
+      fc.property(steps, (history) => {
+        const world = new ClaimWorld();
+        for (const { who, does } of history) world.step(who, does);
+        world.step('a', 'come');
+        // One round to read who is there and to give up, one to take.
+        for (const name of [...NAMES, ...NAMES, ...NAMES]) world.step(name, 'look');
+        const members = [...world.members];
+        for (let shard = 0; shard < SHARDS; shard++)
+          expect(world.owners.get(shard)).toBe(preferredOwner(shard, members));
+        expect(members).toContain(world.owners.get('publisher'));
+      }),
+    );
+  });
+});
+
+/** A store that keeps claims, and replicas that may have read it long ago. */
+class ClaimWorld {
+  readonly members = new Set<string>();
+  readonly owners = new Map<Claim, string>();
+  readonly #read = new Map<string, readonly string[]>();
+
+  step(name: string, does: string): void {
+    if (does === 'come') this.members.add(name);
+    if (does === 'go') {
+      this.members.delete(name);
+      for (const [claim, owner] of this.owners) if (owner === name) this.owners.delete(claim);
+    }
+    if (!this.members.has(name)) return;
+    if (does === 'look') this.#read.set(name, [...this.members]);
+    const members = new Map((this.#read.get(name) ?? []).map((each) => [each, LONG_AGO]));
+    const own = new Set([...this.owners].filter(([, owner]) => owner === name).map(([claim]) => claim));
+    const view = { self: name, members, held: new Set(this.owners.keys()), own };
+    const { take, give } = planClaims(view, NOW_MS);
+    for (const claim of give) this.owners.delete(claim);
+    for (const claim of take) {
+      expect(this.owners.has(claim)).toBe(false);
+      this.owners.set(claim, name);
+    }
+  }
+}

@@ -1,0 +1,236 @@
+import { afterEach, describe, expect, it } from 'vitest';
+import { preferredOwner, SHARDS } from '../../../core/lease/protocol/shard.ts';
+import {
+  CLAIMS,
+  type Claim,
+  type Cluster,
+  claimKey,
+  memberKey,
+} from '../../../operator/membership/cluster-layout.ts';
+import { Membership } from '../../../operator/membership/membership.ts';
+import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
+import { createMemoryStore } from '../../../operator/store/memory-store.ts';
+import type { Store } from '../../../operator/store/store.ts';
+import { createClock } from '../../../runtime/clock.ts';
+import { until } from '../../sidecar/until.ts';
+import { SILENT } from '../../silent-log.ts';
+
+type Replica = {
+  readonly membership: Membership;
+  readonly own: Map<Claim, number>;
+  readonly events: string[];
+  /** Shards that may give shares. */
+  readonly spreading: Set<Claim>;
+  cluster(): Cluster | undefined;
+};
+
+const clock = createClock();
+let keys = new MemoryKeys();
+let stops: (() => Promise<void>)[] = [];
+
+afterEach(async () => {
+  await Promise.all(stops.map((stop) => stop()));
+  stops = [];
+  keys = new MemoryKeys();
+});
+
+function join(name: string, store = createMemoryStore(clock, keys)): Replica {
+  const own = new Map<Claim, number>();
+  const events: string[] = [];
+  const spreading = new Set<Claim>();
+  let cluster: Cluster | undefined;
+  const end = (event: string, claim: Claim): void => {
+    events.push(`${event} ${claim}`);
+    own.delete(claim);
+    spreading.delete(claim);
+  };
+  const user = {
+    won: (claim: Claim, epoch: number, spreads: boolean) => {
+      own.set(claim, epoch);
+      if (spreads && claim !== 'publisher') spreading.add(claim);
+    },
+    release: async (claim: Claim) => end('released', claim),
+    lost: (claim: Claim) => end('lost', claim),
+    clusterChanged: (changed: Cluster) => {
+      cluster = changed;
+    },
+  };
+  const membership = new Membership({
+    store,
+    clock,
+    log: SILENT,
+    name,
+    address: `${name}:1`,
+    healthPort: 2,
+    user,
+  });
+  stops.push(async () => {
+    await membership.leave();
+    await store.close();
+  });
+  return { membership, own, events, spreading, cluster: () => cluster };
+}
+
+const shardsFor = (name: string, members: readonly string[]): Claim[] =>
+  CLAIMS.filter((claim) => claim !== 'publisher' && preferredOwner(claim, members) === name);
+const shardsOf = ({ own }: Replica): Claim[] =>
+  [...own.keys()].filter((claim) => claim !== 'publisher').sort((a, b) => Number(a) - Number(b));
+
+describe('a replica', () => {
+  it('alone gets every claim, and everybody can see where it is', async () => {
+    const a = join('a');
+    await until(
+      () => a.own.size,
+      (size) => size === CLAIMS.length,
+    );
+    expect(a.membership.safeUntilMs).toBeGreaterThan(clock.nowMs());
+    const cluster = await until(a.cluster, (seen) => seen?.holders.size === CLAIMS.length);
+    expect(cluster?.members.get('a')?.address).toBe('a:1');
+    for (const [claim, epoch] of a.own)
+      expect(cluster?.holders.get(claim)).toMatchObject({ replica: 'a', epoch });
+  });
+
+  it('that comes gets its shards from the others, who release them first', async () => {
+    const a = join('a');
+    await until(
+      () => a.own.size,
+      (size) => size === CLAIMS.length,
+    );
+    const b = join('b');
+    const moved = shardsFor('b', ['a', 'b']);
+    await until(
+      () => b.own.size,
+      (size) => size === moved.length,
+    );
+    expect(shardsOf(b)).toEqual(moved);
+    expect(a.events.toSorted()).toEqual(moved.map((shard) => `released ${shard}`).toSorted());
+    expect(a.own.has('publisher')).toBe(true);
+  });
+
+  it('gives shares once every replica knows them, and none of its shards to one that does not', async () => {
+    const old = createMemoryStore(clock, keys);
+    const entry = { address: 'old:1', healthPort: 2, policies: '', lease: 'of an earlier version' };
+    await old.write([], [{ kind: 'put', key: memberKey('old'), value: JSON.stringify(entry) }]);
+    const a = join('a');
+    await until(
+      () => a.own.size,
+      (size) => size === CLAIMS.length,
+    );
+    expect(a.spreading.size).toBe(0);
+    await old.write([], [{ kind: 'delete', key: memberKey('old') }]);
+    await until(
+      () => a.spreading.size,
+      (size) => size === SHARDS,
+    );
+    await old.close();
+  });
+
+  it('that leaves releases everything, and the others have it at once', async () => {
+    const a = join('a');
+    const b = join('b');
+    await until(
+      () => a.own.size + b.own.size,
+      (size) => size === CLAIMS.length,
+    );
+    await a.membership.leave();
+    stops.shift();
+    expect(a.own.size).toBe(0);
+    await until(
+      () => b.own.size,
+      (size) => size === CLAIMS.length,
+    );
+  });
+
+  it('that the store forgot has lost everything, and begins anew with later epochs', async () => {
+    const a = join('a');
+    await until(
+      () => a.own.size,
+      (size) => size === CLAIMS.length,
+    );
+    const before = new Map(a.own);
+    const lease = a.cluster()?.members.get('a')?.lease ?? '';
+    keys.endLease(lease);
+    expect(a.own.size).toBe(0);
+    expect(a.events.length).toBe(CLAIMS.length);
+    await until(
+      () => a.own.size,
+      (size) => size === CLAIMS.length,
+    );
+    for (const [claim, epoch] of a.own) expect(epoch).toBeGreaterThan(before.get(claim) ?? 0);
+  });
+
+  it('loses a claim that somebody deletes by hand, and takes it anew', async () => {
+    const a = join('a');
+    await until(
+      () => a.own.size,
+      (size) => size === CLAIMS.length,
+    );
+    const epoch = a.own.get(7) ?? 0;
+    keys.write([], [{ kind: 'delete', key: claimKey(7) }]);
+    await until(
+      () => a.own.get(7) ?? 0,
+      (later) => later > epoch,
+    );
+    expect(a.events).toEqual(['lost 7']);
+  });
+
+  it('takes nothing as long as another one has its name', async () => {
+    const a = join('a');
+    await until(
+      () => a.own.size,
+      (size) => size === CLAIMS.length,
+    );
+    const impostor = join('a');
+    await until(impostor.cluster, (cluster) => cluster !== undefined);
+    expect(impostor.membership.isListed).toBe(false);
+    keys.write([], [{ kind: 'delete', key: claimKey(7) }]);
+    await until(
+      () => a.events.length + (a.own.has(7) ? 1 : 0),
+      (count) => count === 2,
+    );
+    expect(impostor.own.size).toBe(0);
+  });
+
+  it('that sees nobody but itself tries everything, and gets nothing that somebody has', async () => {
+    const a = join('a');
+    await until(
+      () => a.own.size,
+      (size) => size === CLAIMS.length,
+    );
+    const store = createMemoryStore(clock, keys);
+    const tried = new Set<string>();
+    const blind: Store = {
+      ...store,
+      get health() {
+        return store.health;
+      },
+      write: (conditions, changes) => {
+        for (const { key } of changes) tried.add(key);
+        return store.write(conditions, changes);
+      },
+      follow: (prefix, changed) =>
+        store.follow(prefix, ({ revision, entries }) =>
+          changed({ revision, entries: entries.filter(({ key }) => key === memberKey('b')) }),
+        ),
+    };
+    const b = join('b', blind);
+    await until(
+      () => tried.size,
+      (size) => size > CLAIMS.length,
+    );
+    expect([b.own.size, a.own.size, a.events]).toEqual([0, CLAIMS.length, []]);
+  });
+
+  it('is listed again when somebody deletes it by hand', async () => {
+    const a = join('a');
+    await until(
+      () => a.own.size,
+      (size) => size === CLAIMS.length,
+    );
+    keys.write([], [{ kind: 'delete', key: memberKey('a') }]);
+    const { revision } = keys.read('');
+    await until(a.cluster, (seen) => seen !== undefined && seen.revision > revision && seen.members.has('a'));
+    expect(a.membership.isListed).toBe(true);
+    expect(shardsOf(a).length).toBe(SHARDS);
+  });
+});
