@@ -10,8 +10,8 @@ import { mapOf } from '../core/policy/finding.ts';
 import { CA_CONFIG_MAP, TOKEN_AUDIENCE } from '../operator/inject/sidecar-container.ts';
 import { API_SETTINGS } from '../operator/kube/api/api-address.ts';
 import { ApiClient } from '../operator/kube/api/api-client.ts';
-import { readAccess } from '../sidecar/control/control-access.ts';
-import { ReplicaStream } from '../sidecar/control/replica-stream.ts';
+import { readAccess } from '../sidecar/control/link/control-access.ts';
+import { ReplicaStream } from '../sidecar/control/link/replica-stream.ts';
 
 const [count = '', namespace = ''] = process.argv.slice(2);
 const OPERATOR = 'flyball.flyball.svc:15590';

@@ -15,7 +15,7 @@ import { DECIDER_BOUNDS } from '../sidecar/bounds.ts';
 import { Governor } from '../sidecar/call/governor.ts';
 import { ControlPlane } from '../sidecar/control/control-plane.ts';
 import { createMetrics } from '../sidecar/metrics.ts';
-import { SIDECAR_SETTINGS, type SidecarSettings } from '../sidecar/settings.ts';
+import { SIDECAR_SETTINGS, type SidecarSettings } from '../sidecar/settings/settings.ts';
 import { LOAD_CORE } from './pinned-process.ts';
 
 /** Sidecars that connect at the same time. */

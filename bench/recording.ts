@@ -10,8 +10,8 @@ import { createTelemetry } from '../runtime/telemetry.ts';
 import { createDecisionIds } from '../sidecar/call/decision-id.ts';
 import { AT_ONCE } from '../sidecar/call/waited.ts';
 import { createMetrics } from '../sidecar/metrics.ts';
-import { createLedger } from '../sidecar/records/ledger.ts';
-import type { Decision, Settlement } from '../sidecar/records/ledger-line.ts';
+import { createLedger } from '../sidecar/records/decision-log.ts';
+import type { Decision, Settlement } from '../sidecar/records/log-line.ts';
 import { leastNanoseconds } from './least-nanoseconds.ts';
 import { printRatio, printTable } from './report.ts';
 

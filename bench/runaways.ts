@@ -10,7 +10,7 @@ import { CreepWatch, DAY_MS } from '../core/runaway/creep-watch.ts';
 import { fingerprintOf } from '../core/runaway/fingerprint.ts';
 import { RunawayRules, type SeenCall } from '../core/runaway/runaway-rules.ts';
 import { atOnce } from '../runtime/slices.ts';
-import { JsonScan } from '../sidecar/protocol/json-scan.ts';
+import { JsonScan } from '../sidecar/protocol/json/json-scan.ts';
 import { parseRequest } from '../sidecar/protocol/openai/chat/request.ts';
 import { turns } from '../sidecar/protocol/openai/chat/turns.ts';
 import { readTurnInSteps } from '../sidecar/protocol/turns/turn-reader.ts';

@@ -8,7 +8,7 @@ import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseUpstreamUrl } from '../runtime/name-parsers.ts';
 import { PROVIDERS } from '../sidecar/protocol/providers.ts';
-import type { SidecarSettings } from '../sidecar/settings.ts';
+import type { SidecarSettings } from '../sidecar/settings/settings.ts';
 import { addressOf, baseUrls } from '../wire/base-urls.ts';
 import { CODEX, clientOfWord } from '../wire/clients.ts';
 import type { Terminal } from './command.ts';

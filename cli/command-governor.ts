@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Policy } from '../core/policy/policy.ts';
 import type { UsageRow } from '../sidecar/records/usage-totals.ts';
-import type { SidecarSettings } from '../sidecar/settings.ts';
+import type { SidecarSettings } from '../sidecar/settings/settings.ts';
 import type { Sidecar } from '../sidecar/sidecar.ts';
 import type { BudgetFolder } from '../sidecar/usage-store/kept-use.ts';
 import { agentUrl, RUN_ID } from '../wire/base-urls.ts';

@@ -7,7 +7,7 @@ import { warnAboutUpstreams } from '../core/policy/warnings/glob-warnings.ts';
 import { fieldsForToolServers, TOOLS_PAGE } from '../core/policy/warnings/tool-warnings.ts';
 import { agentLabels } from '../sidecar/identity/agent-labels.ts';
 import { PROVIDERS } from '../sidecar/protocol/providers.ts';
-import type { SidecarSettings } from '../sidecar/settings.ts';
+import type { SidecarSettings } from '../sidecar/settings/settings.ts';
 import { providerOf } from '../wire/base-urls.ts';
 
 /** A line for each such rule of the run's own policy files; '' without any. */

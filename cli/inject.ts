@@ -14,7 +14,7 @@ import { toPrintable } from '../runtime/printable.ts';
 import { Problem } from '../runtime/problem.ts';
 import { string } from '../runtime/setting-parsers.ts';
 import { PROVIDERS } from '../sidecar/protocol/providers.ts';
-import { SIDECAR_SETTINGS } from '../sidecar/settings.ts';
+import { SIDECAR_SETTINGS } from '../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Terminal } from './command.ts';
 import { type InjectedPod, injectYaml } from './inject-yaml.ts';
 

@@ -6,7 +6,7 @@ import { isMap } from '../core/policy/finding.ts';
 import { type SettingParser, url } from '../runtime/setting-parsers.ts';
 import { PROVIDERS } from '../sidecar/protocol/providers.ts';
 import type { UsageRow } from '../sidecar/records/usage-totals.ts';
-import { DEFAULT_ORIGIN } from '../sidecar/settings.ts';
+import { DEFAULT_ORIGIN } from '../sidecar/settings/settings.ts';
 import type { AboutView, UsageView } from '../sidecar/views/own-views.ts';
 import { agentUrl, type ProviderAddress, RUN_ID, RUN_PREFIX } from '../wire/base-urls.ts';
 import { ask } from './ask.ts';

@@ -3,9 +3,9 @@
 
 import { appendFileSync, existsSync, mkdirSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import type { LedgerEntry } from '../sidecar/records/ledger.ts';
-import { readLedgerFile } from '../sidecar/records/ledger-file.ts';
-import type { LedgerLine } from '../sidecar/records/ledger-line.ts';
+import type { LedgerEntry } from '../sidecar/records/decision-log.ts';
+import { readLedgerFile } from '../sidecar/records/log-file.ts';
+import type { LedgerLine } from '../sidecar/records/log-line.ts';
 
 /** The newer file first. */
 const FILES = ['decisions.jsonl', 'decisions.1.jsonl'] as const;

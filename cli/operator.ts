@@ -8,7 +8,7 @@ import { ETCD_SETTINGS, toEtcdAddress } from '../operator/store/etcd-settings.ts
 import { createLineWriter } from '../runtime/line-writer.ts';
 import { createLog } from '../runtime/log.ts';
 import { Problem } from '../runtime/problem.ts';
-import { parseClusterSettings } from '../sidecar/cluster-settings.ts';
+import { parseClusterSettings } from '../sidecar/settings/cluster-settings.ts';
 import { PROVIDERS } from '../sidecar/protocol/providers.ts';
 import { type Command, EXIT, type Invocation } from './command.ts';
 import { untilStopped } from './stop-signal.ts';

@@ -5,7 +5,7 @@ import { type Price, type PriceTable, priceOf } from '../core/price/price-table.
 import { createSimilarPrices, pricesOf } from '../core/price/similar-price.ts';
 import { Problem } from '../runtime/problem.ts';
 import { readPrices } from '../sidecar/meter/price-file.ts';
-import { SIDECAR_SETTINGS } from '../sidecar/settings.ts';
+import { SIDECAR_SETTINGS } from '../sidecar/settings/settings.ts';
 import { type Command, EXIT } from './command.ts';
 import { tableLines } from './table.ts';
 

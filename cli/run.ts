@@ -4,7 +4,7 @@ import { basename } from 'node:path';
 import { boolean } from '../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../runtime/settings.ts';
 import type { UsageRow } from '../sidecar/records/usage-totals.ts';
-import { SIDECAR_SETTINGS } from '../sidecar/settings.ts';
+import { SIDECAR_SETTINGS } from '../sidecar/settings/settings.ts';
 import { type ChildEnd, exitCodeOf, runChild } from './child.ts';
 import { leadClients } from './client-command.ts';
 import { clientLimitsEnvironment, clientLimitsProblem } from './client-limits.ts';

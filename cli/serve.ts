@@ -4,7 +4,7 @@ import { UNKNOWN } from '../core/call/call.ts';
 import { Problem } from '../runtime/problem.ts';
 import type { SettingsOf } from '../runtime/settings.ts';
 import { PROVIDERS } from '../sidecar/protocol/providers.ts';
-import { SIDECAR_SETTINGS } from '../sidecar/settings.ts';
+import { SIDECAR_SETTINGS } from '../sidecar/settings/settings.ts';
 import type { Sidecar } from '../sidecar/sidecar.ts';
 import { agentUrl, baseUrls } from '../wire/base-urls.ts';
 import { type Command, EXIT, type Terminal } from './command.ts';

@@ -10,7 +10,7 @@ import type { Confirmation } from '../sidecar/identity/confirmation.ts';
 import type { Workload } from '../sidecar/identity/identity.ts';
 import { PROVIDERS } from '../sidecar/protocol/providers.ts';
 import type { LimitedCall } from '../sidecar/records/call-recorder.ts';
-import type { SidecarSettings } from '../sidecar/settings.ts';
+import type { SidecarSettings } from '../sidecar/settings/settings.ts';
 import { type Sidecar, startSidecar } from '../sidecar/sidecar.ts';
 import type { SidecarParts } from '../sidecar/sidecar-parts.ts';
 import type { BudgetFolder } from '../sidecar/usage-store/kept-use.ts';

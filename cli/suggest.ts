@@ -6,7 +6,7 @@ import type { ProfileCounts, UseProfile, UseSeen } from '../core/suggest/use-pro
 import { Problem } from '../runtime/problem.ts';
 import { boolean, type SettingParser } from '../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../runtime/settings.ts';
-import { mergeLedgerFiles } from '../sidecar/records/ledger-merge.ts';
+import { mergeLedgerFiles } from '../sidecar/records/log-merge.ts';
 import { type Command, EXIT, type Terminal } from './command.ts';
 import { type ObservedLog, observeLog } from './observed-log.ts';
 import { predictSuggested, suggestionMarkdown, withPrediction } from './suggestion-prediction.ts';

@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../core/policy/finding.ts';
 import { boolean, url, urls } from '../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../runtime/settings.ts';
-import { DEFAULT_ORIGIN } from '../sidecar/settings.ts';
+import { DEFAULT_ORIGIN } from '../sidecar/settings/settings.ts';
 import type { TopView } from '../sidecar/views/top-view.ts';
 import { ask } from './ask.ts';
 import { type Command, EXIT, type Terminal } from './command.ts';

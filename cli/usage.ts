@@ -9,7 +9,7 @@ import { toAmountOf } from '../core/policy/value/amount.ts';
 import { Problem, toProblem } from '../runtime/problem.ts';
 import { string, url } from '../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../runtime/settings.ts';
-import { DEFAULT_ORIGIN } from '../sidecar/settings.ts';
+import { DEFAULT_ORIGIN } from '../sidecar/settings/settings.ts';
 import { isRunning, listUse } from '../sidecar/usage-store/use-list.ts';
 import { createActId } from './budget/budget-actions.ts';
 import { describeFailure } from './budget/budget-words.ts';

@@ -6,7 +6,7 @@ import { CONTROL_SETTINGS } from '../operator/control-settings.ts';
 import { INJECTION_SETTINGS } from '../operator/inject/injection-settings.ts';
 import { ETCD_SETTINGS } from '../operator/store/etcd-settings.ts';
 import { renderSettingsReference } from '../runtime/settings-reference.ts';
-import { SIDECAR_SETTINGS } from '../sidecar/settings.ts';
+import { SIDECAR_SETTINGS } from '../sidecar/settings/settings.ts';
 
 const HEAD = `# Settings
 

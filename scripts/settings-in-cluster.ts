@@ -1,7 +1,7 @@
 // How each setting of a sidecar is given in a cluster, or why it is not. docs/injection.md shows it, and a test tries each row.
 
 import { POD_KEYS } from '../operator/inject/pod-keys.ts';
-import type { SidecarSettings } from '../sidecar/settings.ts';
+import type { SidecarSettings } from '../sidecar/settings/settings.ts';
 
 export type WayInCluster =
   | { readonly annotation: keyof typeof POD_KEYS }

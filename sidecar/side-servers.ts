@@ -10,7 +10,7 @@ import type { ControlPlane } from './control/control-plane.ts';
 import type { GrpcContext } from './grpc-api/grpc-context.ts';
 import type { HttpProxy } from './http-proxy/http-proxy.ts';
 import type { CallRecords } from './records/call-records.ts';
-import type { SidecarSettings } from './settings.ts';
+import type { SidecarSettings } from './settings/settings.ts';
 import { CLOSE_GRACE_MS, type Foundation, type SidecarParts } from './sidecar-parts.ts';
 import type { KeptUse } from './usage-store/kept-use.ts';
 import type { PageParts, PageWish } from './views/own-page.ts';

@@ -5,7 +5,7 @@ import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { toTimestamp } from '../../core/stop/stop.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
-import type { SidecarSettings } from '../../sidecar/settings.ts';
+import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 
 const MAX_LINE = 1_200;
 

@@ -7,7 +7,7 @@ import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { string } from '../../runtime/setting-parsers.ts';
-import { SIDECAR_SETTINGS } from '../../sidecar/settings.ts';
+import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import type { Terminal } from '../command.ts';
 import type { PodResource } from '../doctor/resources.ts';
 import { SUGGEST_SETTINGS, suggestFrom } from '../suggest.ts';

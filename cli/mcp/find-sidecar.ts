@@ -1,7 +1,7 @@
 // Which sidecars decide the calls of a stdio server.
 
 import { isMap } from '../../core/policy/finding.ts';
-import { DEFAULT_ORIGIN } from '../../sidecar/settings.ts';
+import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import { ask } from '../ask.ts';
 import { loopbackUrl } from '../join.ts';
 import { findRunAddress } from '../run-address.ts';

@@ -7,7 +7,7 @@ import { type LimitRule, type PolicySet, planPolicySet, policyOf } from '../../c
 import { type LimitView, toView } from '../../core/view/limit-view.ts';
 import { readSettings } from '../../runtime/settings.ts';
 import { agentLabels } from '../../sidecar/identity/agent-labels.ts';
-import { SIDECAR_SETTINGS, type SidecarSettings } from '../../sidecar/settings.ts';
+import { SIDECAR_SETTINGS, type SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { askRaw } from '../ask.ts';
 import { type CommandGovernor, findGovernor } from '../command-governor.ts';
 import { createPolicyDirectory } from '../policy-directory.ts';

@@ -1,7 +1,7 @@
 // The settings of `flyball mcp`.
 
 import { name } from '../../runtime/name-parsers.ts';
-import { SIDECAR_SETTINGS } from '../../sidecar/settings.ts';
+import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import type { Invocation } from '../command.ts';
 import { loopbackUrl } from '../join.ts';
 

@@ -4,7 +4,7 @@ import type { Policy } from '../../core/policy/policy.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, count, duration, string } from '../../runtime/setting-parsers.ts';
 import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
-import { SIDECAR_SETTINGS } from '../../sidecar/settings.ts';
+import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { describeProblems } from '../check.ts';
 import { type Command, EXIT, type Invocation } from '../command.ts';
 import { readPolicyFiles } from '../policy-directory.ts';

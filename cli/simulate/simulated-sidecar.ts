@@ -269,7 +269,7 @@ export class SimulatedSidecar {
     });
   }
 
-  /** See sidecar/cheaper-models/model-choice.ts. */
+  /** See sidecar/http-proxy/cheaper-models/model-choice.ts. */
   #findOffers(attempt: Attempt): void {
     const preview = this.#decider.check(this.#toRequest(attempt, attempt.metered), this.#nowMs);
     const { chain } = preview;

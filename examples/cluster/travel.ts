@@ -19,7 +19,7 @@ export function readAdmissions(decisionLogs: readonly string[], { policy }: Limi
   return decisionLogs
     .flatMap((file) => readFileSync(file, 'utf8').split('\n'))
     .filter((text) => text !== '')
-    .map((text) => JSON.parse(text) as Line) // As sidecar/records/ledger.ts writes it.
+    .map((text) => JSON.parse(text) as Line) // As sidecar/records/decision-log.ts writes it.
     .filter(({ event, outcome, reason }) => event === 'decision' && outcome !== 'aborted' && reason === '')
     .filter(({ limits = [] }) => limits.some((limit) => limit.policy === policy))
     .map(({ ts }) => ts)

@@ -7,7 +7,7 @@ import type { ToolMeter } from '../meter/tool-meter.ts';
 import type { CallObserver } from './call-observer.ts';
 import type { CallTracing } from './call-tracing.ts';
 import type { Governor } from './governor.ts';
-import type { RefusedCallers } from './refused-callers.ts';
+import type { RefusedCallers } from './denied-callers.ts';
 
 /** One for each front end: its connections are numbered by itself. */
 export type CallContext = {

@@ -3,7 +3,7 @@
 // they were made, and no call pays for randomness or a clock.
 
 import { randomBytes } from 'node:crypto';
-import { ALPHABET, fromBase32, PAIRS, toBase32 } from './base32.ts';
+import { ALPHABET, fromBase32, PAIRS, toBase32 } from '../../core/common/base32.ts';
 
 const TIME_LENGTH = 10;
 const PROCESS_LENGTH = 8;

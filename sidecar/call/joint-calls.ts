@@ -12,7 +12,7 @@ import { keyOf, keyText } from '../../core/key/key.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Governor } from './governor.ts';
 import type { CallRequest } from './pending-call.ts';
-import { refusal } from './refusals.ts';
+import { refusal } from './denials.ts';
 
 export type JointPlan =
   /** To be decided in this order. */

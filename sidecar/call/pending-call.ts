@@ -10,7 +10,7 @@ import type { CallContext } from './call-context.ts';
 import type { Undo } from './counted-calls.ts';
 import { type Denial, deny } from './deny.ts';
 import type { Hold } from './governor.ts';
-import type { RepeatableCall } from './refused-callers.ts';
+import type { RepeatableCall } from './denied-callers.ts';
 import { ReturningCaller } from './returning-caller.ts';
 import { AT_ONCE, type Waited } from './waited.ts';
 

@@ -1,7 +1,7 @@
 // The caller of one call, who may be refused with a place in line and must be known again when it comes for it.
 
 import type { Clock } from '../../runtime/clock.ts';
-import type { RefusedCallers, RepeatableCall } from './refused-callers.ts';
+import type { RefusedCallers, RepeatableCall } from './denied-callers.ts';
 
 /** What callers are known again by. */
 export type CallerMemory = { readonly refusedCallers: RefusedCallers; readonly clock: Clock };

@@ -5,7 +5,7 @@ import { MAX_OPEN } from '../../core/approval/approval-book.ts';
 import type { ApprovalReply } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { type ApprovalDesk, subjectOf } from '../../wire/approvals/approval-keeper.ts';
-import type { ReplicaStream } from './replica-stream.ts';
+import type { ReplicaStream } from './link/replica-stream.ts';
 
 type Stream = Pick<ReplicaStream, 'isFull' | 'send'>;
 

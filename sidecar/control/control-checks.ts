@@ -3,8 +3,8 @@
 import { policyLabel } from '../../core/denial/denial.ts';
 import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
 import type { ReadinessCheck } from '../../runtime/health-server.ts';
-import type { withoutOwner } from './asked-call.ts';
-import type { ReplicaCounts } from './control-link.ts';
+import type { withoutOwner } from './reserve/reserving-call.ts';
+import type { ReplicaCounts } from './link/control-link.ts';
 import type { AppliedPolicies } from './control-policies.ts';
 
 /** Where policies outlive the process, and the revision with which this one began; 0 for none. */

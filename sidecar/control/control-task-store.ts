@@ -11,7 +11,7 @@ import {
 } from '../../core/task/task-store.ts';
 import type { TaskStoreReply, TaskStoreRequestSchema } from '../../proto/gen/flyball/v1/task_store_pb.ts';
 import { Problem } from '../../runtime/problem.ts';
-import type { ReplicaStream } from './replica-stream.ts';
+import type { ReplicaStream } from './link/replica-stream.ts';
 
 type Operation = NonNullable<MessageInitShape<typeof TaskStoreRequestSchema>['operation']>;
 

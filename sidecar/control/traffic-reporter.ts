@@ -1,7 +1,7 @@
 // Reports to every control replica what the sidecar sees of the traffic of its pod.
 
 import { type PodTraffic, toTrafficMessage } from '../../wire/pod-traffic.ts';
-import type { ReplicaStream } from './replica-stream.ts';
+import type { ReplicaStream } from './link/replica-stream.ts';
 
 type Stream = Pick<ReplicaStream, 'isFull' | 'send'>;
 

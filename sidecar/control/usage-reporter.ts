@@ -7,7 +7,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import { inSlices } from '../../runtime/slices.ts';
 import { MAX_DECISIONS, toActivityText } from '../../wire/activity-message.ts';
 import type { UsageMessage } from '../../wire/usage-message.ts';
-import type { ReplicaStream } from './replica-stream.ts';
+import type { ReplicaStream } from './link/replica-stream.ts';
 import { UsageOutbox } from './usage-outbox.ts';
 
 /** What is reported. */

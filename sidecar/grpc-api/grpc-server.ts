@@ -10,7 +10,7 @@ import { Health } from '../../proto/gen/grpc/health/v1/health_pb.ts';
 import { listen } from '../../runtime/listen.ts';
 import { addService } from '../../wire/service-definition.ts';
 import { OpenCalls } from '../call/open-calls.ts';
-import { RefusedCallers } from '../call/refused-callers.ts';
+import { RefusedCallers } from '../call/denied-callers.ts';
 import { Connections } from './connections.ts';
 import type { GrpcContext } from './grpc-context.ts';
 import { createHealthService } from './health-service.ts';

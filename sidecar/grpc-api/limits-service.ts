@@ -27,7 +27,7 @@ import {
 import type { Handlers, Received } from '../../wire/service-definition.ts';
 import { deny } from '../call/deny.ts';
 import { MAX_HOLD_MS } from '../call/hold-bound.ts';
-import { identityInvalid, stopping } from '../call/refusals.ts';
+import { identityInvalid, stopping } from '../call/denials.ts';
 import { type GrpcRefusal, toGrpcRefusal } from './answer.ts';
 import { toBackpressureMessage } from './backpressure-message.ts';
 import { readCall, readQuery, strangerOf, unreadCall } from './call-request.ts';

@@ -2,7 +2,7 @@
 
 import { status } from '@grpc/grpc-js';
 import type { Refusal } from '../../core/denial/denial.ts';
-import { identityInvalid, malformed } from '../call/refusals.ts';
+import { identityInvalid, malformed } from '../call/denials.ts';
 import { type GrpcRefusal, toGrpcError, toGrpcRefusal } from './answer.ts';
 import type { ReadCall } from './call-request.ts';
 import type { FieldProblem } from './field-problems.ts';

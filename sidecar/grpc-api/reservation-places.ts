@@ -3,7 +3,7 @@
 // each would fill the old generation, and with it the collector's time.
 
 import { randomFillSync } from 'node:crypto';
-import { fromBase32, PAIRS } from '../call/base32.ts';
+import { fromBase32, PAIRS } from '../../core/common/base32.ts';
 
 /** Random numbers are fetched many at a time: a system call for each would cost more than the rest. */
 const POOL_NUMBERS = 1_024;

@@ -4,7 +4,7 @@ import { METERED_UNITS } from '../../core/call/unit.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
 import type { Denial } from '../call/deny.ts';
 import type { CallsResult } from '../call/pending-calls.ts';
-import type { Splice } from '../protocol/body-splice.ts';
+import type { Splice } from '../protocol/json/body-splice.ts';
 import type { Answer } from '../protocol/protocol.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { silenceMs } from './caller.ts';

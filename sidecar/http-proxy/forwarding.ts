@@ -13,7 +13,7 @@ import type { Answer, AnswerHead, UsageReader } from '../protocol/protocol.ts';
 import { whenRead } from '../protocol/when-read.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { upstreamFailed } from '../upstream/upstream-error.ts';
-import { sendAnswer } from './answer-sender.ts';
+import { sendAnswer } from '../response/answer-sender.ts';
 import type { Failure } from './call-use.ts';
 import { showLimits } from './client-limits.ts';
 import type { ForwardedCall } from './forwarded-call.ts';
@@ -21,7 +21,7 @@ import { readAnswerHeaders } from './header-pass.ts';
 import type { ProxyContext } from './http-proxy.ts';
 import { appendLimitHeaders } from './limit-headers.ts';
 import { isRedirect, type SentModelCall } from './redirects.ts';
-import type { UpstreamTarget } from './target.ts';
+import type { UpstreamTarget } from '../upstream/target.ts';
 
 /** Informational answers forwarded; an upstream that sends more would fill our memory before its head. */
 const MAX_INFORMATIONAL = 16;

@@ -8,8 +8,8 @@ import { requestProblem } from '../../runtime/request-problem.ts';
 import type { CallContext } from '../call/call-context.ts';
 import { deny } from '../call/deny.ts';
 import { OpenCalls } from '../call/open-calls.ts';
-import { identityInvalid, malformed, stopping } from '../call/refusals.ts';
-import { RefusedCallers } from '../call/refused-callers.ts';
+import { identityInvalid, malformed, stopping } from '../call/denials.ts';
+import { RefusedCallers } from '../call/denied-callers.ts';
 import type { RequestHead } from '../http1/head.ts';
 import { HttpServer } from '../http1/http-server.ts';
 import type { Messages, RequestFault } from '../http1/request-handler.ts';
@@ -27,20 +27,20 @@ import type { OpenedTasks } from '../tasks/open-tasks.ts';
 import { TaskRouter } from '../tasks/task-router.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { OpenCount } from '../views/top-view.ts';
-import { sendAnswer, toWholeResponse } from './answer-sender.ts';
+import { sendAnswer, toWholeResponse } from '../response/answer-sender.ts';
 import { BackgroundJobs } from './background-jobs.ts';
 import { identify, NO_CONTENT } from './caller.ts';
 import { dialectOf } from './dialect.ts';
 import { Exchange } from './exchange.ts';
 import { createHeaderRoles, type HeaderRoles } from './header-pass.ts';
 import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
-import { unknownRoute, upgradeNotForwarded } from './http-refusals.ts';
+import { unknownRoute, upgradeNotForwarded } from './http-denials.ts';
 import type { Cancellation } from './mcp-ending.ts';
 import { answerOwn, type OwnRoutes } from './own-routes.ts';
 import { answerPerson, type PersonRoutes } from './person-routes.ts';
 import { Redirects } from './redirects.ts';
 import { stdioRouteOf } from './stdio-route.ts';
-import { type OwnTarget, parseTarget, type UpstreamTarget } from './target.ts';
+import { type OwnTarget, parseTarget, type UpstreamTarget } from '../upstream/target.ts';
 
 /** What every exchange needs. */
 export type ProxyContext = CallContext & {

@@ -2,15 +2,15 @@
 
 import type { Refusal } from '../../core/denial/denial.ts';
 import type { ProviderAddress } from '../../wire/base-urls.ts';
-import { identityInvalid } from '../call/refusals.ts';
+import { identityInvalid } from '../call/denials.ts';
 import { fieldValue } from '../http1/fields.ts';
 import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import type { ViewQuery } from '../views/limits-view.ts';
-import { sendAnswer, toJsonAnswer } from './answer-sender.ts';
-import { unknownRoute } from './http-refusals.ts';
-import type { OwnTarget } from './target.ts';
+import { sendAnswer, toJsonAnswer } from '../response/answer-sender.ts';
+import { unknownRoute } from './http-denials.ts';
+import type { OwnTarget } from '../upstream/target.ts';
 
 /** What the endpoints answer from: JSON-ready data. An agent that is undefined was not named in the path. */
 export interface OwnRoutes {

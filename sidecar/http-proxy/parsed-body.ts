@@ -2,11 +2,11 @@
 
 import type { Refusal } from '../../core/denial/denial.ts';
 import { inSlices, type Steps } from '../../runtime/slices.ts';
-import { malformed } from '../call/refusals.ts';
+import { malformed } from '../call/denials.ts';
 import { fieldValue } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { decodeRequestBody, toCoding } from '../protocol/content-encoding.ts';
-import { scanOf } from '../protocol/json-outline.ts';
+import { scanOf } from '../protocol/json/json-outline.ts';
 import type { Endpoint, RequestFacts } from '../protocol/protocol.ts';
 import { type ReadTurn, readTurnInSteps } from '../protocol/turns/turn-reader.ts';
 

@@ -8,7 +8,7 @@ import { clientOfCall } from '../../wire/clients.ts';
 import type { CallTrace } from '../call/call-tracing.ts';
 import type { Denial } from '../call/deny.ts';
 import type { CallRequest } from '../call/pending-call.ts';
-import type { RepeatableCall } from '../call/refused-callers.ts';
+import type { RepeatableCall } from '../call/denied-callers.ts';
 import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
 import type { ModelCaller } from '../model-tools/tool-decisions.ts';
 import { toMcpAnswer } from '../protocol/mcp/answer.ts';
@@ -25,11 +25,11 @@ import {
   type RequestContent,
   repeatsOf,
 } from './caller.ts';
-import { EditedResponse } from './edited-response.ts';
+import { EditedResponse } from '../response/edited-response.ts';
 import type { CallMeters } from './forwarded-call.ts';
 import { CLIENT_HEADER, type RequestHeaders, readRequestHeaders } from './header-pass.ts';
 import type { ProxyContext } from './http-proxy.ts';
-import type { UpstreamTarget } from './target.ts';
+import type { UpstreamTarget } from '../upstream/target.ts';
 import { type ToolRequest, ToolRequestReader } from './tool-request.ts';
 import { askUncompressed, toMcpTarget } from './upstream-request.ts';
 

@@ -7,7 +7,7 @@ import type { Endpoint } from '../protocol/protocol.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { AllowedRequest } from './allowed-request.ts';
 import type { ReadRequest } from './proxied-request.ts';
-import type { UpstreamTarget } from './target.ts';
+import type { UpstreamTarget } from '../upstream/target.ts';
 
 /** Places remembered; of more the one that was named longest ago is forgotten. Clients follow at once. */
 const MAX_REDIRECTS = 1_000;

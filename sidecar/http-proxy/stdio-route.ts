@@ -13,7 +13,7 @@ import { IncomingBody } from '../http1/incoming-body.ts';
 import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import type { Target, UpstreamTarget } from './target.ts';
+import type { Target, UpstreamTarget } from '../upstream/target.ts';
 
 const ROUTE = /^\/v1\/mcp\/([^/]+)\/(request|response)$/;
 

@@ -7,7 +7,7 @@ import { type Fields, fieldValue } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { decodeRequestBody, toCoding } from '../protocol/content-encoding.ts';
 import { type JsonBody, mayBeJson, readJsonInSteps } from '../protocol/http/json-body.ts';
-import { scanOf } from '../protocol/json-outline.ts';
+import { scanOf } from '../protocol/json/json-outline.ts';
 
 export type ToolBody = {
   /** The bytes to forward; undefined where they are still to be taken from the request. */

@@ -6,7 +6,7 @@ import { namesOfTool } from '../../core/call/tool-name.ts';
 import type { Refusal } from '../../core/denial/denial.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import { inSlices, type Steps } from '../../runtime/slices.ts';
-import { malformed } from '../call/refusals.ts';
+import { malformed } from '../call/denials.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { MAX_KEYS, mayBeJson } from '../protocol/http/json-body.ts';
 import { HEADERS_DIFFER, LISTEN_LATER } from '../protocol/mcp/answer.ts';
@@ -28,7 +28,7 @@ import type { Answer, CallFacts } from '../protocol/protocol.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { NOTHING_SAID } from './caller.ts';
 import type { ProxyContext } from './http-proxy.ts';
-import type { UpstreamTarget } from './target.ts';
+import type { UpstreamTarget } from '../upstream/target.ts';
 import { argumentsOf, readToolBody, type ToolBody } from './tool-body.ts';
 
 /** A request before its body is read. */

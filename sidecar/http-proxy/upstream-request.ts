@@ -3,10 +3,10 @@
 import { NO_BYTES } from '../http1/body-piece.ts';
 import type { OutgoingRequest } from '../http1/dispatcher.ts';
 import type { Messages } from '../http1/request-handler.ts';
-import { applySplices, type Splice, splicedParts } from '../protocol/body-splice.ts';
+import { applySplices, type Splice, splicedParts } from '../protocol/json/body-splice.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { RequestHeaders } from './header-pass.ts';
-import type { UpstreamTarget } from './target.ts';
+import type { UpstreamTarget } from '../upstream/target.ts';
 
 /** Up to here a changed body is copied, and leaves in one piece. */
 const MAX_COPIED_BYTES = 64 * 1_024;

@@ -1,7 +1,7 @@
 // Tells the person at a terminal from the agent, which runs as the same user: by a code that is only in the memory of this process and on that screen.
 
 import { randomInt, timingSafeEqual } from 'node:crypto';
-import { ALPHABET } from '../call/base32.ts';
+import { ALPHABET } from '../../core/common/base32.ts';
 
 export const CODE_HEADER = 'flyball-code';
 

@@ -6,7 +6,7 @@ import type { JWTPayload, JWTVerifyOptions, JWTVerifyResult } from 'jose';
 import { CLEAN_ID } from '../../core/call/call.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
-import type { SidecarSettings } from '../settings.ts';
+import type { SidecarSettings } from '../settings/settings.ts';
 import { readUserKeys, type UserKeys } from './user-keys.ts';
 
 /** What a token proves, or why it proves nothing; `detail` holds no text of the token. */

@@ -12,7 +12,7 @@ import { billMicros } from '../../core/price/bill.ts';
 import type { Price } from '../../core/price/price-table.ts';
 import { type Service, spendOf, strictPriceOf } from '../../core/price/spend.ts';
 import type { StrictCaps } from '../../wire/call-settings.ts';
-import type { OutputField } from '../protocol/output-field.ts';
+import type { OutputField } from '../protocol/read-request/output-field.ts';
 import type { EstimateError, Meter, MeteredCall, MeteredUse } from './meter.ts';
 import type { PriceLookup } from './price-lookup.ts';
 

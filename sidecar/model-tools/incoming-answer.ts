@@ -1,7 +1,7 @@
 // One answer of a provider while it comes: what of it has no tool call, and the events of each call, kept together.
 
 import { type Framing, framingOf, parseEvent } from '../protocol/tool-calls/framing.ts';
-import type { Json } from '../protocol/tool-calls/json.ts';
+import type { Json } from '../protocol/json/json.ts';
 import { ProviderCalls } from '../protocol/tool-calls/provider-calls.ts';
 import {
   type ModelAnswer,

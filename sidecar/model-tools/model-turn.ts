@@ -4,7 +4,7 @@
 import type { Refusal } from '../../core/denial/denial.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { Denial } from '../call/deny.ts';
-import { malformed, refusal } from '../call/refusals.ts';
+import { malformed, refusal } from '../call/denials.ts';
 import type { ResponseWriter } from '../http1/request-handler.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
 import { createNotice, NOTICE_MARKER, toErrorText, toPlainName } from '../protocol/tool-calls/notice.ts';

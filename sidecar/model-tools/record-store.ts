@@ -16,7 +16,7 @@ import {
 import { join } from 'node:path';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
-import { mapOf, parseExactly } from '../protocol/tool-calls/json.ts';
+import { mapOf, parseExactly } from '../protocol/json/json.ts';
 
 const FORMAT = 1;
 

@@ -1,7 +1,7 @@
 // The body of a response from its first withheld call on.
 
 import { type Framing, parseEvent } from '../protocol/tool-calls/framing.ts';
-import type { Json } from '../protocol/tool-calls/json.ts';
+import type { Json } from '../protocol/json/json.ts';
 import type { AnswerRewriter, Notices } from '../protocol/tool-calls/tool-dialect.ts';
 import type { Passage } from './incoming-answer.ts';
 

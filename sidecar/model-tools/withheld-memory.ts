@@ -1,7 +1,7 @@
 // What later requests need of the calls that were withheld.
 
 import { hash } from 'node:crypto';
-import { isMap, type Json, listOf, mapsOf, textOf } from '../protocol/tool-calls/json.ts';
+import { isMap, type Json, listOf, mapsOf, textOf } from '../protocol/json/json.ts';
 import type { Notice } from '../protocol/tool-calls/notice.ts';
 import type {
   Continuation,

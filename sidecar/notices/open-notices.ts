@@ -13,7 +13,7 @@ import { SentInMemory } from '../../wire/notices/sent-notices.ts';
 import type { Governor } from '../call/governor.ts';
 import type { ControlPlane } from '../control/control-plane.ts';
 import type { Metrics } from '../metrics.ts';
-import type { SidecarSettings } from '../settings.ts';
+import type { SidecarSettings } from '../settings/settings.ts';
 import type { SidecarParts } from '../sidecar-parts.ts';
 import type { StopSources } from '../stops/stop-sources.ts';
 import { SentFiles } from './sent-files.ts';

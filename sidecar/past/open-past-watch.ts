@@ -3,7 +3,7 @@
 import { CLIENTS } from '../../wire/clients.ts';
 import type { ControlPlane } from '../control/control-plane.ts';
 import type { Metrics } from '../metrics.ts';
-import type { SidecarSettings } from '../settings.ts';
+import type { SidecarSettings } from '../settings/settings.ts';
 import { CLOSE_GRACE_MS, type Foundation, type SidecarParts } from '../sidecar-parts.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { findProxy } from '../upstream/upstream-table.ts';

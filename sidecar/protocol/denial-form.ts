@@ -4,7 +4,7 @@ import type { Refusal } from '../../core/denial/denial.ts';
 import { toCause } from '../../core/denial/message.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import type { DenialForm } from '../../wire/clients.ts';
-import type { Dialect } from './refusal-headers.ts';
+import type { Dialect } from './denial-headers.ts';
 
 /** The dialect with what `form` says in it. The rest stays, so that programs read the same as everywhere. */
 export function inForm(dialect: Dialect, form: DenialForm, refusal: Refusal, wallClockMs: number): Dialect {

@@ -8,9 +8,9 @@ import type { Refusal } from '../../core/denial/denial.ts';
 import type { InputFeatures } from '../../core/estimate/features.ts';
 import type { Steps } from '../../runtime/slices.ts';
 import type { DenialForm } from '../../wire/clients.ts';
-import type { Splice } from './body-splice.ts';
-import type { JsonScan } from './json-scan.ts';
-import type { OutputField } from './output-field.ts';
+import type { Splice } from './json/body-splice.ts';
+import type { JsonScan } from './json/json-scan.ts';
+import type { OutputField } from './read-request/output-field.ts';
 import type { ToolDialect } from './tool-calls/tool-dialect.ts';
 import type { TurnDialect } from './turns/turn-dialect.ts';
 

@@ -1,6 +1,6 @@
 // Token counts in answers. They come from a server that may be wrong or hostile: what is no count is as if not there.
 
-import type { JsonScan } from './json-scan.ts';
+import type { JsonScan } from './json/json-scan.ts';
 
 const QUOTE = 0x22;
 /** Of Number.MAX_SAFE_INTEGER. */

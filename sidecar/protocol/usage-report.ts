@@ -2,7 +2,7 @@
 
 import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
 import type { Usage } from '../../core/call/usage.ts';
-import type { JsonScan } from './json-scan.ts';
+import type { JsonScan } from './json/json-scan.ts';
 
 /** The usage itself, or what the tools of the provider used where that stands beside it. */
 export type ReportPart = 'usage' | 'tools';

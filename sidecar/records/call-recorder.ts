@@ -21,8 +21,8 @@ import type { Waited } from '../call/waited.ts';
 import type { EstimateError } from '../meter/meter.ts';
 import { BAD_INPUT_REASONS, type Metrics, toStatusClass } from '../metrics.ts';
 import type { Binding, CallHistory } from './call-history.ts';
-import type { Ledger } from './ledger.ts';
-import type { DecisionOutcome, SettleOutcome } from './ledger-line.ts';
+import type { Ledger } from './decision-log.ts';
+import type { DecisionOutcome, SettleOutcome } from './log-line.ts';
 import { ModelCounters } from './model-counters.ts';
 import type { UsageTotals } from './usage-totals.ts';
 

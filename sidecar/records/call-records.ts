@@ -15,7 +15,7 @@ import type { OpenCount } from '../views/top-view.ts';
 import { CallHistory } from './call-history.ts';
 import { CallRecorder, type LimitedCall, type Records } from './call-recorder.ts';
 import { type HistoryPlace, keepHistory } from './kept-history.ts';
-import { createLedger, type Ledger, type LedgerEntry } from './ledger.ts';
+import { createLedger, type Ledger, type LedgerEntry } from './decision-log.ts';
 import { type UsageRow, UsageTotals } from './usage-totals.ts';
 
 const REMEMBERED_DECISIONS = 10_000;

@@ -1,6 +1,6 @@
 // The newest settlements as rows of numbers: few are ever looked at, so none is made into text before.
 
-import type { Settlement } from './ledger-line.ts';
+import type { Settlement } from './log-line.ts';
 
 const SEQUENCE = 0;
 const WALL_MS = 1;

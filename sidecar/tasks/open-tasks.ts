@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { SWEEP_MS } from '../../core/task/task-store.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { Problem } from '../../runtime/problem.ts';
-import type { SidecarSettings } from '../settings.ts';
+import type { SidecarSettings } from '../settings/settings.ts';
 import { SqliteTaskStore } from './store/sqlite-task-store.ts';
 import { type RecordsContext, TaskRecords, type TaskStorage } from './store/task-records.ts';
 import { Tasks } from './tasks.ts';

@@ -3,7 +3,7 @@
 
 import { end, isOpen, type ResultHead, renew, type Task } from '../../core/task/task.ts';
 import type { StoredTask } from '../../core/task/task-store.ts';
-import { sendAnswer } from '../http-proxy/answer-sender.ts';
+import { sendAnswer } from '../response/answer-sender.ts';
 import { fieldValue } from '../http1/fields.ts';
 import type { Messages, ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
 import type { KeptResponse } from './kept-response.ts';

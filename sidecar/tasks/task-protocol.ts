@@ -2,7 +2,7 @@
 
 import { Problem } from '../../runtime/problem.ts';
 import type { Governor } from '../call/governor.ts';
-import type { UpstreamTarget } from '../http-proxy/target.ts';
+import type { UpstreamTarget } from '../upstream/target.ts';
 import { fieldValue, withoutFields } from '../http1/fields.ts';
 import type { RequestHead } from '../http1/head.ts';
 import type { Messages, WholeResponse } from '../http1/request-handler.ts';

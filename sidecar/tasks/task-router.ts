@@ -3,9 +3,9 @@
 import { hash } from 'node:crypto';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import type { CallContext } from '../call/call-context.ts';
-import { sendAnswer } from '../http-proxy/answer-sender.ts';
-import { EditedResponse } from '../http-proxy/edited-response.ts';
-import type { OwnTarget, UpstreamTarget } from '../http-proxy/target.ts';
+import { sendAnswer } from '../response/answer-sender.ts';
+import { EditedResponse } from '../response/edited-response.ts';
+import type { OwnTarget, UpstreamTarget } from '../upstream/target.ts';
 import { fieldValue } from '../http1/fields.ts';
 import type { IncomingBody } from '../http1/incoming-body.ts';
 import type { Messages } from '../http1/request-handler.ts';

@@ -18,7 +18,7 @@ import { toStatusMessage } from '../../core/task/task-text.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { sendAnswer } from '../http-proxy/answer-sender.ts';
+import { sendAnswer } from '../response/answer-sender.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import type { MemoryBudget } from './kept-response.ts';
 import { RunningTask, type UnstoredEnd } from './running-task.ts';

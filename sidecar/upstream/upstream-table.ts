@@ -5,7 +5,7 @@ import { Problem } from '../../runtime/problem.ts';
 import { disguiseProblem, providerOf } from '../../wire/base-urls.ts';
 import { knownEnvironments, PROXY_VARIABLES } from '../../wire/told-environment.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
-import type { SidecarSettings } from '../settings.ts';
+import type { SidecarSettings } from '../settings/settings.ts';
 import { KeyedDispatcher } from './keyed-dispatcher.ts';
 import { PodCas } from './pod-cas.ts';
 import { ProviderKey } from './provider-key.ts';

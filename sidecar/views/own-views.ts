@@ -6,7 +6,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Governor } from '../call/governor.ts';
 import type { OwnRoutes } from '../http-proxy/own-routes.ts';
 import type { Workload } from '../identity/identity.ts';
-import type { LedgerEntry } from '../records/ledger.ts';
+import type { LedgerEntry } from '../records/decision-log.ts';
 import type { UsageRow } from '../records/usage-totals.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import {

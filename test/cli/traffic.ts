@@ -3,7 +3,7 @@
 import { type Call, UNKNOWN } from '../../core/call/call.ts';
 import { createChoices } from '../../scripts/corpus/random.ts';
 import { createDecisionIds } from '../../sidecar/call/decision-id.ts';
-import { LedgerFormat } from '../../sidecar/records/ledger-format.ts';
+import { LedgerFormat } from '../../sidecar/records/log-format.ts';
 import { createCall } from '../core/sample-rules.ts';
 import { decisionOf, settlementOf } from '../sidecar/records/ledger-samples.ts';
 

@@ -6,7 +6,7 @@ import { createProvider, type Provider, type ProviderOptions } from '../../examp
 import type { Log } from '../../runtime/log.ts';
 import type { Workload } from '../../sidecar/identity/identity.ts';
 import { type Provider as ModelProvider, PROVIDERS } from '../../sidecar/protocol/providers.ts';
-import type { SidecarSettings } from '../../sidecar/settings.ts';
+import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { type Sidecar, startSidecar } from '../../sidecar/sidecar.ts';
 import type { SidecarParts } from '../../sidecar/sidecar-parts.ts';
 import { SILENT } from '../silent-log.ts';

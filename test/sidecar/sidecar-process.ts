@@ -2,7 +2,7 @@
 
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import type { SidecarSettings } from '../../sidecar/settings.ts';
+import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { createFolder } from '../folder.ts';
 import type { Crash } from './state/crash-points.ts';
 

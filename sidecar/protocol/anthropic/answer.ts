@@ -6,7 +6,7 @@ import { httpStatusOf } from '../../../core/denial/deny-class.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import { type FamilyReading, type LimitFamily, readFamilies } from '../limit-families.ts';
 import type { Answer, AnswerContext } from '../protocol.ts';
-import { type Dialect, type Header, toDialectAnswer } from '../refusal-headers.ts';
+import { type Dialect, type Header, toDialectAnswer } from '../denial-headers.ts';
 
 /** `error.type` of the envelope: the provider's own names. */
 const ERROR_TYPES: Readonly<Record<DenyClass, string>> = {

@@ -8,7 +8,7 @@ import { toMessage } from '../../../core/denial/message.ts';
 import { announcedWait } from '../../../core/denial/retry-after.ts';
 import { countedViolations, limitName, toReadingWords } from '../../../core/denial/violation.ts';
 import type { Answer, AnswerContext } from '../protocol.ts';
-import { toDialectAnswer } from '../refusal-headers.ts';
+import { toDialectAnswer } from '../denial-headers.ts';
 
 const TYPE = 'type.googleapis.com/google.rpc.';
 

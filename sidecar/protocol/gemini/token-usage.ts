@@ -1,10 +1,10 @@
 // Usage as this API reports it, with every answer and every chunk of a stream.
 
 import type { Usage } from '../../../core/call/usage.ts';
-import { MAX_WORD_BYTES } from '../answer-shape.ts';
-import { readFieldsIfObject } from '../json-fields.ts';
-import { KeyTable } from '../json-keys.ts';
-import type { JsonScan } from '../json-scan.ts';
+import { MAX_WORD_BYTES } from '../read-answer/answer-shape.ts';
+import { readFieldsIfObject } from '../json/json-fields.ts';
+import { KeyTable } from '../json/json-keys.ts';
+import type { JsonScan } from '../json/json-scan.ts';
 import { readTokens } from '../token-count.ts';
 import { laterUsage, type ReportPart, type UsageReport } from '../usage-report.ts';
 import { toTier } from './tier.ts';

@@ -6,7 +6,7 @@ import { httpStatusOf } from '../../../core/denial/deny-class.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import { countedViolations, limitName } from '../../../core/denial/violation.ts';
 import type { Answer, AnswerContext } from '../protocol.ts';
-import { toDialectAnswer } from '../refusal-headers.ts';
+import { toDialectAnswer } from '../denial-headers.ts';
 
 type Problem = { readonly type: string; readonly title: string };
 

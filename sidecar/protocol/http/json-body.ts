@@ -2,9 +2,9 @@
 
 import { isUtf8 } from 'node:buffer';
 import { atOnce, type Steps } from '../../../runtime/slices.ts';
-import { JsonScan, type JsonVisitor } from '../json-scan.ts';
-import { decodeString } from '../json-tokens.ts';
-import { takeValue } from '../json-value.ts';
+import { JsonScan, type JsonVisitor } from '../json/json-scan.ts';
+import { decodeString } from '../json/json-tokens.ts';
+import { takeValue } from '../json/json-value.ts';
 
 export type JsonBody = {
   readonly value: unknown;

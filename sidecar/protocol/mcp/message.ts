@@ -4,7 +4,7 @@ import { UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { isMap } from '../../../core/policy/finding.ts';
 import type { Steps } from '../../../runtime/slices.ts';
 import { foldKey, type JsonBody } from '../http/json-body.ts';
-import { STEP_BYTES } from '../json-outline.ts';
+import { STEP_BYTES } from '../json/json-outline.ts';
 
 type JsonMap = Readonly<Record<string, unknown>>;
 

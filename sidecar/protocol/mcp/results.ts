@@ -1,10 +1,10 @@
 // What a server answers. Results are known by their form: on a resumed stream they come without their request.
 
 import { isMap } from '../../../core/policy/finding.ts';
-import { applySplices, type Splice } from '../body-splice.ts';
+import { applySplices, type Splice } from '../json/body-splice.ts';
 import { parseJson } from '../http/json-body.ts';
-import { KeyTable } from '../json-keys.ts';
-import { JsonScan } from '../json-scan.ts';
+import { KeyTable } from '../json/json-keys.ts';
+import { JsonScan } from '../json/json-scan.ts';
 import { LIMITS_RESOURCE } from './limits-resource.ts';
 
 const KEYS = new KeyTable(['result', 'tools', 'resources', 'nextCursor', 'content']);

@@ -8,7 +8,7 @@ import { httpStatusOf } from '../../../core/denial/deny-class.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import { type FamilyReading, type LimitFamily, readFamilies } from '../limit-families.ts';
 import type { Answer, AnswerContext } from '../protocol.ts';
-import { type Header, toDialectAnswer } from '../refusal-headers.ts';
+import { type Header, toDialectAnswer } from '../denial-headers.ts';
 
 /**
  * `type` and `code` of the envelope. `insufficient_quota` makes frameworks stop instead of backing off; the other

@@ -1,7 +1,7 @@
 // Who calls, as the bodies of the OpenAI API say it.
 
-import type { JsonScan } from '../json-scan.ts';
-import { readId } from '../request-fields.ts';
+import type { JsonScan } from '../json/json-scan.ts';
+import { readId } from '../read-request/request-fields.ts';
 
 /** The fields that say it; part of the key table of a request. */
 export const CALLER_FIELDS = ['user', 'safety_identifier', 'prompt_cache_key'] as const;

@@ -1,9 +1,9 @@
 // Usage as this API reports it. Chats and responses mean the same by it under names of their own, which gateways mix.
 
 import type { Usage } from '../../../core/call/usage.ts';
-import { readFieldsIfObject } from '../json-fields.ts';
-import { KeyTable } from '../json-keys.ts';
-import type { JsonScan } from '../json-scan.ts';
+import { readFieldsIfObject } from '../json/json-fields.ts';
+import { KeyTable } from '../json/json-keys.ts';
+import type { JsonScan } from '../json/json-scan.ts';
 import { readTokens } from '../token-count.ts';
 import { laterUsage, type UsageReport } from '../usage-report.ts';
 

@@ -1,6 +1,6 @@
 // How the events of an answer stand in its body. Text is latin1, one character for each byte, so that it is forwarded as it came.
 
-import { isMap, type Json, parseExactly, textOf } from './json.ts';
+import { isMap, type Json, parseExactly, textOf } from '../json/json.ts';
 import type { ToolDialect } from './tool-dialect.ts';
 
 /** A frame is an event with all that stands around it. */

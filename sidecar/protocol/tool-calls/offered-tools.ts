@@ -1,6 +1,6 @@
 // Lists of tools that a request offers, with some taken out.
 
-import { isMap, type Json, listOf } from './json.ts';
+import { isMap, type Json, listOf } from '../json/json.ts';
 import { isSame, type RequestDocument } from './request-document.ts';
 
 /** What stays of a tool: itself, a narrower one, or nothing. */

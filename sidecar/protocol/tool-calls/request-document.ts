@@ -1,8 +1,8 @@
 // The body of a request, to be changed field by field. Fields, and items of lists, that stay keep their bytes.
 
-import { scanAgain } from '../json-outline.ts';
-import { JsonScan } from '../json-scan.ts';
-import { isMap, parseExactly } from './json.ts';
+import { scanAgain } from '../json/json-outline.ts';
+import { JsonScan } from '../json/json-scan.ts';
+import { isMap, parseExactly } from '../json/json.ts';
 
 const OPEN_ARRAY = 0x5b;
 

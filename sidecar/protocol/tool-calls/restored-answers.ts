@@ -1,6 +1,6 @@
 // One message of an agent's history, as the answers that the provider really gave.
 
-import { type Json, textOf } from './json.ts';
+import { type Json, textOf } from '../json/json.ts';
 import { splitAtNotices } from './notice.ts';
 import type { WithheldCall, WithheldCalls } from './tool-dialect.ts';
 

@@ -3,7 +3,7 @@
 //
 // A part is a block, an item or a part of an answer, as the API writes it. A plain answer counts as a stream of one event.
 
-import type { Json } from './json.ts';
+import type { Json } from '../json/json.ts';
 import type { Notice } from './notice.ts';
 import type { ProviderCalls } from './provider-calls.ts';
 import type { RequestDocument } from './request-document.ts';

@@ -1,6 +1,6 @@
 // How one model API writes the history of a conversation. Each has a file `turns.ts`.
 
-import { isMap, type Json, textOf } from '../tool-calls/json.ts';
+import { isMap, type Json, textOf } from '../json/json.ts';
 
 /** A part of an item of the history. `id` is '' where calls and results are paired by their order. */
 export type Piece =

@@ -5,7 +5,7 @@ import { saysItWaits } from '../../../core/approval/approval-words.ts';
 import type { News, Turn } from '../../../core/runaway/conversation.ts';
 import { fingerprintOf } from '../../../core/runaway/fingerprint.ts';
 import type { Steps } from '../../../runtime/slices.ts';
-import type { JsonScan } from '../json-scan.ts';
+import type { JsonScan } from '../json/json-scan.ts';
 import { History } from './history.ts';
 import { openingOf } from './opening.ts';
 import { type Piece, type TurnDialect, textsOf } from './turn-dialect.ts';

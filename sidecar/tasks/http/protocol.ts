@@ -4,7 +4,7 @@ import { hash } from 'node:crypto';
 import type { Task } from '../../../core/task/task.ts';
 import { toAcceptedText } from '../../../core/task/task-text.ts';
 import { Problem } from '../../../runtime/problem.ts';
-import { toJsonAnswer } from '../../http-proxy/answer-sender.ts';
+import { toJsonAnswer } from '../../response/answer-sender.ts';
 import { fieldValue } from '../../http1/fields.ts';
 import type { WholeResponse } from '../../http1/request-handler.ts';
 import { cleanId } from '../../identity/identity.ts';

@@ -2,7 +2,7 @@
 
 import { isOpen, type Task, type TaskKey } from '../../../core/task/task.ts';
 import { Problem } from '../../../runtime/problem.ts';
-import { sendAnswer, toJsonAnswer } from '../../http-proxy/answer-sender.ts';
+import { sendAnswer, toJsonAnswer } from '../../response/answer-sender.ts';
 import { NO_BYTES } from '../../http1/body-piece.ts';
 import { fieldValue } from '../../http1/fields.ts';
 import type { Messages } from '../../http1/request-handler.ts';

@@ -3,7 +3,7 @@
 import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { TASK_ID } from '../../../core/task/task.ts';
 import type { Problem } from '../../../runtime/problem.ts';
-import { toJsonAnswer } from '../../http-proxy/answer-sender.ts';
+import { toJsonAnswer } from '../../response/answer-sender.ts';
 import { fieldValue } from '../../http1/fields.ts';
 import { cleanId } from '../../identity/identity.ts';
 import { readJson } from '../../protocol/http/json-body.ts';

@@ -6,7 +6,7 @@ import { digestArguments } from '../../../sidecar/call/argument-digest.ts';
 import { MATCH_MS, MAX_COUNTED_CALLS } from '../../../sidecar/call/counted-calls.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { PendingCall } from '../../../sidecar/call/pending-call.ts';
-import { RefusedCallers } from '../../../sidecar/call/refused-callers.ts';
+import { RefusedCallers } from '../../../sidecar/call/denied-callers.ts';
 import { ToolMeter } from '../../../sidecar/meter/tool-meter.ts';
 import { arriving, BOUNDS, fromModel, planOf, requestOf } from '../../core/action/tool-calls.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';

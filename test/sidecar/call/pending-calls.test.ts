@@ -8,7 +8,7 @@ import type { CallContext } from '../../../sidecar/call/call-context.ts';
 import type { CallObserver } from '../../../sidecar/call/call-observer.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { type CallsResult, PendingCalls } from '../../../sidecar/call/pending-calls.ts';
-import { RefusedCallers } from '../../../sidecar/call/refused-callers.ts';
+import { RefusedCallers } from '../../../sidecar/call/denied-callers.ts';
 import { ToolMeter } from '../../../sidecar/meter/tool-meter.ts';
 import { createCall, createRule } from '../../core/sample-rules.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';

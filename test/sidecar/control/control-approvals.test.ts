@@ -7,7 +7,7 @@ import { ApprovalRequestSchema } from '../../../proto/gen/flyball/v1/approval_pb
 import { createClock } from '../../../runtime/clock.ts';
 import { LocalBooks } from '../../../sidecar/approvals/local-books.ts';
 import { ControlApprovals } from '../../../sidecar/control/control-approvals.ts';
-import type { ReplicaStream } from '../../../sidecar/control/replica-stream.ts';
+import type { ReplicaStream } from '../../../sidecar/control/link/replica-stream.ts';
 import { ApprovalKeeper } from '../../../wire/approvals/approval-keeper.ts';
 import { SILENT } from '../../silent-log.ts';
 

@@ -1,6 +1,6 @@
 // What a sidecar says about its calls: limits, gauges and the ledger. The provider's meter is the judge of it.
 
-import type { LedgerEntry } from '../../../sidecar/records/ledger.ts';
+import type { LedgerEntry } from '../../../sidecar/records/decision-log.ts';
 import type { LimitsView } from '../../../sidecar/views/limits-view.ts';
 import { parsePrometheusText } from '../../runtime/prometheus-text.ts';
 import type { Governed } from '../governed.ts';

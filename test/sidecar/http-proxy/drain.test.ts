@@ -2,8 +2,8 @@
 
 import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { parseLedgerLine } from '../../../sidecar/records/ledger-line.ts';
-import type { SidecarSettings } from '../../../sidecar/settings.ts';
+import { parseLedgerLine } from '../../../sidecar/records/log-line.ts';
+import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { startSidecarProcess } from '../sidecar-process.ts';

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { brotliCompressSync, gzipSync, zstdCompressSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { SidecarSettings } from '../../../sidecar/settings.ts';
+import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { readUsed, untilClear } from './books.ts';
 import { askChat, chatBody } from './chat.ts';

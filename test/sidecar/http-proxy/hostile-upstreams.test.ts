@@ -3,7 +3,7 @@
 
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { SidecarSettings } from '../../../sidecar/settings.ts';
+import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { median } from '../../median.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { type ProcessUse, type SidecarProcess, startSidecarProcess } from '../sidecar-process.ts';

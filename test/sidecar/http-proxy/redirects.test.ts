@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Redirects } from '../../../sidecar/http-proxy/redirects.ts';
-import type { UpstreamTarget } from '../../../sidecar/http-proxy/target.ts';
+import type { UpstreamTarget } from '../../../sidecar/upstream/target.ts';
 
 const UPSTREAM = {
   name: 'openai',

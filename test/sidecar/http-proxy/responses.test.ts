@@ -9,7 +9,7 @@ import type {
 } from 'openai/resources/responses/responses';
 import type { Stream } from 'openai/streaming';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { LedgerEntry } from '../../../sidecar/records/ledger.ts';
+import type { LedgerEntry } from '../../../sidecar/records/decision-log.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { until } from '../until.ts';
 import { readEntry, readGauges, readMetric, readUsed, untilClear } from './books.ts';

@@ -2,8 +2,8 @@
 
 import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { LedgerEntry } from '../../../sidecar/records/ledger.ts';
-import type { SidecarSettings } from '../../../sidecar/settings.ts';
+import type { LedgerEntry } from '../../../sidecar/records/decision-log.ts';
+import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { flyball } from '../../cli/flyball.ts';
 import { createFolder } from '../../folder.ts';
 import { DEAD_UPSTREAM, type Governed, policyOf, startGoverned } from '../governed.ts';

@@ -1,7 +1,7 @@
 import { createHmac, generateKeyPairSync, randomUUID } from 'node:crypto';
 import { afterAll, describe, expect, it } from 'vitest';
 import { openUserTokens, type TokenCheck, type UserTokens } from '../../../sidecar/identity/user-tokens.ts';
-import type { SidecarSettings } from '../../../sidecar/settings.ts';
+import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { createFolder } from '../../folder.ts';
 import { createFakeClock, type FakeClock } from '../../runtime/fake-clock.ts';
 import { defaultSettings } from '../defaults.ts';

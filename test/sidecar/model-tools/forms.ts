@@ -2,7 +2,7 @@
 
 import { onTestFinished } from 'vitest';
 import type { Api } from '../../../examples/provider/script/script.ts';
-import type { SidecarSettings } from '../../../sidecar/settings.ts';
+import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../governed.ts';
 import { createScriptedUpstream, everyUpstream } from '../http-proxy/scripted-upstream.ts';
 

@@ -6,7 +6,7 @@ import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { describeDecision } from '../../../cli/explain.ts';
 import { call, inTurn, say, think } from '../../../examples/provider/script/script.ts';
-import { readLedgerFile } from '../../../sidecar/records/ledger-file.ts';
+import { readLedgerFile } from '../../../sidecar/records/log-file.ts';
 import { sumUsage } from '../../../sidecar/records/usage-totals.ts';
 import { temporaryFolder } from '../../temporary-folder.ts';
 import { type Governed, policyOf } from '../governed.ts';

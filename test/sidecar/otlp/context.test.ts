@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { ratio } from '../../../runtime/otlp/otlp-settings.ts';
 import { readSettings } from '../../../runtime/settings.ts';
 import { chooseSampler } from '../../../sidecar/otlp/sampler.ts';
-import { SIDECAR_SETTINGS, type SidecarSettings } from '../../../sidecar/settings.ts';
+import { SIDECAR_SETTINGS, type SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { createRawClients, requestHead } from '../http-proxy/raw-client.ts';
 import { createScriptedUpstream, everyUpstream } from '../http-proxy/scripted-upstream.ts';
 import { CALLER_ID, startTraced, TRACE_ID, TRACEPARENT } from './traced.ts';

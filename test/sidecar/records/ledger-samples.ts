@@ -3,7 +3,7 @@
 import type { Call } from '../../../core/call/call.ts';
 import type { Refusal, Violation } from '../../../core/denial/denial.ts';
 import { AT_ONCE } from '../../../sidecar/call/waited.ts';
-import type { Decision, Settlement } from '../../../sidecar/records/ledger-line.ts';
+import type { Decision, Settlement } from '../../../sidecar/records/log-line.ts';
 
 export const CALL: Call = {
   kind: 'LLM',

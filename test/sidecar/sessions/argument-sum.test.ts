@@ -2,7 +2,7 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { describeDecision } from '../../../cli/explain.ts';
-import type { LedgerEntry } from '../../../sidecar/records/ledger.ts';
+import type { LedgerEntry } from '../../../sidecar/records/decision-log.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { startControlled } from '../control/controlled.ts';
 import { type Governed, policyOf } from '../governed.ts';

@@ -3,7 +3,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { describeDecision } from '../../../cli/explain.ts';
 import { Families, REMEMBERED_SUBAGENTS } from '../../../sidecar/identity/families.ts';
-import type { LedgerEntry } from '../../../sidecar/records/ledger.ts';
+import type { LedgerEntry } from '../../../sidecar/records/decision-log.ts';
 import { call } from '../control/controlled.ts';
 import { type Governed, policyOf } from '../governed.ts';
 import { askChat, chatBody } from '../http-proxy/chat.ts';

@@ -2,7 +2,7 @@
 
 import type { TaskWrite } from '../../../core/task/task.ts';
 import { Secret } from '../../../runtime/secret.ts';
-import type { SidecarSettings } from '../../../sidecar/settings.ts';
+import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { TaskRecords } from '../../../sidecar/tasks/store/task-records.ts';
 import { type GovernedOptions, startGoverned } from '../governed.ts';
 

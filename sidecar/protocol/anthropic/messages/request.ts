@@ -1,15 +1,15 @@
 // The body of POST /v1/messages: what it says about its cost and its caller, in one pass and without a copy.
 
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
-import { InputMeter } from '../../input-meter.ts';
-import { readObjectInSteps, takeType } from '../../json-fields.ts';
-import { KeyTable } from '../../json-keys.ts';
-import { JsonScan } from '../../json-scan.ts';
+import { InputMeter } from '../../read-request/input-meter.ts';
+import { readObjectInSteps, takeType } from '../../json/json-fields.ts';
+import { KeyTable } from '../../json/json-keys.ts';
+import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
-import { OutputFields } from '../../output-field.ts';
+import { OutputFields } from '../../read-request/output-field.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
-import { readCount, readFlag, readId, readIsGiven, readModel, readText } from '../../request-fields.ts';
-import { parseBody, type RequestReader } from '../../request-reader.ts';
+import { readCount, readFlag, readId, readIsGiven, readModel, readText } from '../../read-request/request-fields.ts';
+import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { parseUserId, type UserId } from './user-id.ts';
 
 const OPEN_ARRAY = 0x5b;

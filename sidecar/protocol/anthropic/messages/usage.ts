@@ -1,11 +1,11 @@
 // The answers of POST /v1/messages: where their usage is.
 
-import { AnswerReader } from '../../answer-reader.ts';
-import { shapeOf } from '../../answer-shape.ts';
-import { createEitherReader } from '../../either-reader.ts';
-import { KeySearch } from '../../key-search.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { shapeOf } from '../../read-answer/answer-shape.ts';
+import { createEitherReader } from '../../read-answer/either-reader.ts';
+import { KeySearch } from '../../json/key-search.ts';
 import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
-import { StreamReader, type StreamShape } from '../../stream-reader.ts';
+import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
 import { MessageUsage } from './message-usage.ts';
 
 const ANSWER = shapeOf({ id: 'id', usage: 'usage', model: 'model', content: 'text', error: 'error' });

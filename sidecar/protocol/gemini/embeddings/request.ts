@@ -1,13 +1,13 @@
 // The bodies of embedContent and batchEmbedContents: what they say about their cost, in one pass and without a copy.
 
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
-import { InputMeter } from '../../input-meter.ts';
-import { readObjectInSteps } from '../../json-fields.ts';
-import { KeyTable } from '../../json-keys.ts';
-import { JsonScan } from '../../json-scan.ts';
+import { InputMeter } from '../../read-request/input-meter.ts';
+import { readObjectInSteps } from '../../json/json-fields.ts';
+import { KeyTable } from '../../json/json-keys.ts';
+import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
-import { parseBody, type RequestReader } from '../../request-reader.ts';
+import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 
 const OPEN_ARRAY = 0x5b;
 

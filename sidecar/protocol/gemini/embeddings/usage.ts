@@ -1,8 +1,8 @@
 // The answers of embedContent and batchEmbedContents: where their usage is. Older models report none.
 
-import { AnswerReader } from '../../answer-reader.ts';
-import { shapeOf } from '../../answer-shape.ts';
-import { readerFor } from '../../encoded-reader.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { shapeOf } from '../../read-answer/answer-shape.ts';
+import { readerFor } from '../../read-answer/encoded-reader.ts';
 import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { TokenUsage } from '../token-usage.ts';
 

@@ -2,15 +2,15 @@
 // two names, as JSON and as protocol buffers write it.
 
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
-import { InputMeter } from '../../input-meter.ts';
-import { readObjectInSteps } from '../../json-fields.ts';
-import { KeyTable } from '../../json-keys.ts';
-import { JsonScan } from '../../json-scan.ts';
+import { InputMeter } from '../../read-request/input-meter.ts';
+import { readObjectInSteps } from '../../json/json-fields.ts';
+import { KeyTable } from '../../json/json-keys.ts';
+import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
-import { OutputFields } from '../../output-field.ts';
+import { OutputFields } from '../../read-request/output-field.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
-import { readCount, readId, readText } from '../../request-fields.ts';
-import { parseBody, type RequestReader } from '../../request-reader.ts';
+import { readCount, readId, readText } from '../../read-request/request-fields.ts';
+import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { toTier } from '../tier.ts';
 
 const FIELDS = new KeyTable([

@@ -1,6 +1,6 @@
 // The history of a request to generate content.
 
-import { isMap, type Json, mapOf, mapsOf, textOf } from '../../tool-calls/json.ts';
+import { isMap, type Json, mapOf, mapsOf, textOf } from '../../json/json.ts';
 import type { Piece, TurnDialect } from '../../turns/turn-dialect.ts';
 import { fieldOf } from './tools/spelling.ts';
 

@@ -1,11 +1,11 @@
 // The answers of generateContent: where their usage is.
 
-import { AnswerReader } from '../../answer-reader.ts';
-import { shapeOf } from '../../answer-shape.ts';
-import { createEitherReader } from '../../either-reader.ts';
-import { KeySearch } from '../../key-search.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { shapeOf } from '../../read-answer/answer-shape.ts';
+import { createEitherReader } from '../../read-answer/either-reader.ts';
+import { KeySearch } from '../../json/key-search.ts';
 import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
-import { StreamReader, type StreamShape } from '../../stream-reader.ts';
+import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
 import { TokenUsage } from '../token-usage.ts';
 
 /** Beside the text of the model, parts hold its media and what it wants back unread. */

@@ -1,8 +1,8 @@
 // Usage as chat completions report it: in a plain answer, and in the chunks of a stream.
 
-import { type AnswerShape, shapeOf } from '../../answer-shape.ts';
-import { KeySearch } from '../../key-search.ts';
-import type { StreamShape } from '../../stream-reader.ts';
+import { type AnswerShape, shapeOf } from '../../read-answer/answer-shape.ts';
+import { KeySearch } from '../../json/key-search.ts';
+import type { StreamShape } from '../../read-answer/stream-reader.ts';
 
 /** Some report, or fail, within a choice (Moonshot, OpenRouter) or in a field of their own (Groq). */
 const REPORT = { usage: 'usage', error: 'error' } as const;

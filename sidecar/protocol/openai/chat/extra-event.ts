@@ -1,10 +1,10 @@
 // Takes the usage event that only we asked for out of a stream, and leaves every other byte where and when it was.
 
-import { ChunkSpan } from '../../chunk-span.ts';
-import { spaceEnd } from '../../json-tokens.ts';
-import { KeySearch } from '../../key-search.ts';
-import { MAX_EVENT_BYTES, type SseEvents } from '../../sse-events.ts';
-import type { EventFilter } from '../../stream-reader.ts';
+import { ChunkSpan } from '../../read-answer/chunk-span.ts';
+import { spaceEnd } from '../../json/json-tokens.ts';
+import { KeySearch } from '../../json/key-search.ts';
+import { MAX_EVENT_BYTES, type SseEvents } from '../../read-answer/sse-events.ts';
+import type { EventFilter } from '../../read-answer/stream-reader.ts';
 import { isUsageChunk } from './usage-chunk.ts';
 
 const OPEN_ARRAY = 0x5b;

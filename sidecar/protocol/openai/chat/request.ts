@@ -1,15 +1,15 @@
 // The body of POST /chat/completions, and of its older form POST /completions: what it says about its cost and its caller, in one pass and without a copy.
 
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
-import type { Splice } from '../../body-splice.ts';
-import { InputMeter } from '../../input-meter.ts';
-import { KeyTable } from '../../json-keys.ts';
-import { JsonScan } from '../../json-scan.ts';
+import type { Splice } from '../../json/body-splice.ts';
+import { InputMeter } from '../../read-request/input-meter.ts';
+import { KeyTable } from '../../json/json-keys.ts';
+import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
-import { OutputFields } from '../../output-field.ts';
+import { OutputFields } from '../../read-request/output-field.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
-import { readCount, readFlag, readModel, readText, takeNull } from '../../request-fields.ts';
-import { parseBody, type RequestReader } from '../../request-reader.ts';
+import { readCount, readFlag, readModel, readText, takeNull } from '../../read-request/request-fields.ts';
+import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { CALLER_FIELDS, CallerFields } from '../caller-fields.ts';
 import { addStreamOptions, readStreamOptions } from './usage-splice.ts';
 

@@ -1,6 +1,6 @@
 // The history of a chat completion request.
 
-import { type Json, mapOf, mapsOf, textOf } from '../../tool-calls/json.ts';
+import { type Json, mapOf, mapsOf, textOf } from '../../json/json.ts';
 import { type Piece, readsAsFailure, type TurnDialect } from '../../turns/turn-dialect.ts';
 
 export const turns: TurnDialect = {

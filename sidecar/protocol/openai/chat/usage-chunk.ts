@@ -1,8 +1,8 @@
 // The chunk that a stream has only because usage was asked for. Some servers send their last chunk unasked, and say more in it.
 
-import { KeyTable } from '../../json-keys.ts';
-import { JsonScan } from '../../json-scan.ts';
-import { spaceEnd } from '../../json-tokens.ts';
+import { KeyTable } from '../../json/json-keys.ts';
+import { JsonScan } from '../../json/json-scan.ts';
+import { spaceEnd } from '../../json/json-tokens.ts';
 
 const OPEN_ARRAY = 0x5b;
 const OPEN_OBJECT = 0x7b;

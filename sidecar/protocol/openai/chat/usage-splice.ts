@@ -1,10 +1,10 @@
 // How to ask the provider for usage in a stream whose caller did not, where there is exactly one way to read its body.
 
 import type { Steps } from '../../../../runtime/slices.ts';
-import type { Splice } from '../../body-splice.ts';
-import { readFieldsInSteps } from '../../json-fields.ts';
-import { KeyTable } from '../../json-keys.ts';
-import type { JsonScan } from '../../json-scan.ts';
+import type { Splice } from '../../json/body-splice.ts';
+import { readFieldsInSteps } from '../../json/json-fields.ts';
+import { KeyTable } from '../../json/json-keys.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
 
 const LOWER_F = 0x66;
 const LOWER_N = 0x6e;

@@ -1,9 +1,9 @@
 // The answers of POST /chat/completions: where their usage is.
 
-import { AnswerReader } from '../../answer-reader.ts';
-import { createEitherReader } from '../../either-reader.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { createEitherReader } from '../../read-answer/either-reader.ts';
 import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
-import { StreamReader } from '../../stream-reader.ts';
+import { StreamReader } from '../../read-answer/stream-reader.ts';
 import { LastUsage, readTokenUsage } from '../token-usage.ts';
 import { CHAT_ANSWER, CHAT_STREAM } from './chat-usage.ts';
 import { ExtraEventFilter } from './extra-event.ts';

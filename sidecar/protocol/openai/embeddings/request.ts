@@ -1,13 +1,13 @@
 // The body of POST /embeddings: what it says about its cost and its caller, in one pass and without a copy.
 
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
-import { InputMeter } from '../../input-meter.ts';
-import { KeyTable } from '../../json-keys.ts';
-import { JsonScan } from '../../json-scan.ts';
+import { InputMeter } from '../../read-request/input-meter.ts';
+import { KeyTable } from '../../json/json-keys.ts';
+import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
-import { readId, readModel } from '../../request-fields.ts';
-import { parseBody, type RequestReader } from '../../request-reader.ts';
+import { readId, readModel } from '../../read-request/request-fields.ts';
+import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 
 const FIELDS = new KeyTable(['model', 'input', 'user']);
 type Field = (typeof FIELDS.names)[number];

@@ -1,12 +1,12 @@
 // The answers of POST /embeddings: where their usage is.
 
 import type { Usage } from '../../../../core/call/usage.ts';
-import { AnswerReader } from '../../answer-reader.ts';
-import { shapeOf } from '../../answer-shape.ts';
-import { readerFor } from '../../encoded-reader.ts';
-import { readFieldsIfObject } from '../../json-fields.ts';
-import { KeyTable } from '../../json-keys.ts';
-import type { JsonScan } from '../../json-scan.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { shapeOf } from '../../read-answer/answer-shape.ts';
+import { readerFor } from '../../read-answer/encoded-reader.ts';
+import { readFieldsIfObject } from '../../json/json-fields.ts';
+import { KeyTable } from '../../json/json-keys.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
 import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { readTokens } from '../../token-count.ts';
 import { LastUsage } from '../token-usage.ts';

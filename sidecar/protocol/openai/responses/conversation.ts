@@ -1,10 +1,10 @@
 // The conversation that a response continues: its id, or an object with it.
 
 import type { Steps } from '../../../../runtime/slices.ts';
-import { readFieldsInSteps } from '../../json-fields.ts';
-import { KeyTable } from '../../json-keys.ts';
-import type { JsonScan } from '../../json-scan.ts';
-import { readId } from '../../request-fields.ts';
+import { readFieldsInSteps } from '../../json/json-fields.ts';
+import { KeyTable } from '../../json/json-keys.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
+import { readId } from '../../read-request/request-fields.ts';
 
 const OPEN_OBJECT = 0x7b;
 const KEYS = new KeyTable(['id']);

@@ -2,14 +2,14 @@
 
 import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
-import { InputMeter } from '../../input-meter.ts';
-import { KeyTable } from '../../json-keys.ts';
-import { JsonScan } from '../../json-scan.ts';
+import { InputMeter } from '../../read-request/input-meter.ts';
+import { KeyTable } from '../../json/json-keys.ts';
+import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
-import { OutputFields } from '../../output-field.ts';
+import { OutputFields } from '../../read-request/output-field.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
-import { readFlag, readId, readModel, readText } from '../../request-fields.ts';
-import { parseBody, type RequestReader } from '../../request-reader.ts';
+import { readFlag, readId, readModel, readText } from '../../read-request/request-fields.ts';
+import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { CALLER_FIELDS, CallerFields } from '../caller-fields.ts';
 import { readConversation } from './conversation.ts';
 

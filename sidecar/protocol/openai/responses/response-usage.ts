@@ -1,12 +1,12 @@
 // Usage as responses report it: in a plain answer, and in the events of a stream that bring the whole response.
 
 import type { Usage } from '../../../../core/call/usage.ts';
-import { type SearchCount, shapeOf } from '../../answer-shape.ts';
-import { readFieldsIfObject } from '../../json-fields.ts';
-import { KeyTable } from '../../json-keys.ts';
-import type { JsonScan } from '../../json-scan.ts';
-import { KeySearch } from '../../key-search.ts';
-import type { StreamShape } from '../../stream-reader.ts';
+import { type SearchCount, shapeOf } from '../../read-answer/answer-shape.ts';
+import { readFieldsIfObject } from '../../json/json-fields.ts';
+import { KeyTable } from '../../json/json-keys.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
+import { KeySearch } from '../../json/key-search.ts';
+import type { StreamShape } from '../../read-answer/stream-reader.ts';
 import { readTokens } from '../../token-count.ts';
 import { laterUsage, type ReportPart, type UsageReport } from '../../usage-report.ts';
 import { readTokenUsage } from '../token-usage.ts';

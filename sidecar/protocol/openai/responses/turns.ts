@@ -1,6 +1,6 @@
 // The history of a request for a response.
 
-import { type Json, textOf } from '../../tool-calls/json.ts';
+import { type Json, textOf } from '../../json/json.ts';
 import { type Piece, readsAsFailure, type TurnDialect } from '../../turns/turn-dialect.ts';
 
 export const turns: TurnDialect = {

@@ -1,9 +1,9 @@
 // The answers of POST /responses, and of asking for a response later: where their usage is, and whether it is final.
 
-import { AnswerReader } from '../../answer-reader.ts';
-import { createEitherReader } from '../../either-reader.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { createEitherReader } from '../../read-answer/either-reader.ts';
 import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
-import { StreamReader } from '../../stream-reader.ts';
+import { StreamReader } from '../../read-answer/stream-reader.ts';
 import { RESPONSE_ANSWER, RESPONSE_STREAM, ResponseUsage } from './response-usage.ts';
 
 /** A reader for one answer, plain or streamed. */

@@ -1,6 +1,6 @@
 // How messages speak of tools.
 
-import { isMap, mapOf } from '../../../tool-calls/json.ts';
+import { isMap, mapOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
 import { askAgain, restore, resume, signatureOf, toResult, toStored } from './history.ts';
 import { filterOffers } from './offers.ts';

@@ -1,7 +1,7 @@
 // The tools and MCP servers that a request for a message offers.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import { type Json, mapOf, mapsOf, textOf } from '../../../tool-calls/json.ts';
+import { type Json, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { narrowTools } from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';

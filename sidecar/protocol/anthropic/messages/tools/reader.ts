@@ -9,7 +9,7 @@ import {
   parseExactly,
   textOf,
   toArguments,
-} from '../../../tool-calls/json.ts';
+} from '../../../json/json.ts';
 import { namesOfProviderTool, type ProviderCalls } from '../../../tool-calls/provider-calls.ts';
 import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
 

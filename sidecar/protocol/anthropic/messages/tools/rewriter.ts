@@ -1,6 +1,6 @@
 // A message with a text block in the place of each withheld call.
 
-import { type Json, mapOf, mapsOf, numberOf } from '../../../tool-calls/json.ts';
+import { type Json, mapOf, mapsOf, numberOf } from '../../../json/json.ts';
 import type { Notice } from '../../../tool-calls/notice.ts';
 import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';

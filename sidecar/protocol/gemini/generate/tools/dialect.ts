@@ -1,6 +1,6 @@
 // How Gemini speaks of tools.
 
-import { mapOf } from '../../../tool-calls/json.ts';
+import { mapOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
 import { askAgain, restore, toResult, toStored } from './history.ts';
 import { filterOffers } from './offers.ts';

@@ -1,6 +1,6 @@
 // The contents of a Gemini request, with the calls that were withheld and their error results.
 
-import { isMap, type Json, listOf, mapOf, mapsOf, textOf } from '../../../tool-calls/json.ts';
+import { isMap, type Json, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { hasNotice } from '../../../tool-calls/notice.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import { restoreAnswers, withResults } from '../../../tool-calls/restored-answers.ts';

@@ -1,7 +1,7 @@
 // The tools that a Gemini request offers: sets with functions of the agent, and a field for each tool of the provider.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import { type Json, mapOf, textOf } from '../../../tool-calls/json.ts';
+import { type Json, mapOf, textOf } from '../../../json/json.ts';
 import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';

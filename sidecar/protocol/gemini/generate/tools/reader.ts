@@ -10,7 +10,7 @@ import {
   numberOf,
   textOf,
   toArguments,
-} from '../../../tool-calls/json.ts';
+} from '../../../json/json.ts';
 import type { ProviderCalls } from '../../../tool-calls/provider-calls.ts';
 import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
 

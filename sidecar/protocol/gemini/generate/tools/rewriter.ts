@@ -1,6 +1,6 @@
 // A Gemini answer with a text in the place of each withheld call.
 
-import { type Json, mapOf, mapsOf } from '../../../tool-calls/json.ts';
+import { type Json, mapOf, mapsOf } from '../../../json/json.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { partsOf } from './reader.ts';
 

@@ -1,6 +1,6 @@
 // The Gemini API takes the name of each field in two spellings.
 
-import type { Json } from '../../../tool-calls/json.ts';
+import type { Json } from '../../../json/json.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 
 export function toSnakeCase(name: string): string {

@@ -1,6 +1,6 @@
 // How chat completions speak of tools.
 
-import { mapOf, textOf } from '../../../tool-calls/json.ts';
+import { mapOf, textOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
 import { askAgain, restore, toResult, toStored } from './history.ts';
 import { filterOffers, SEARCH_FIELD } from './offers.ts';

@@ -1,6 +1,6 @@
 // The messages of a chat request, with the calls that were withheld and their error results.
 
-import { isMap, type Json, listOf, mapOf, mapsOf, textOf } from '../../../tool-calls/json.ts';
+import { isMap, type Json, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import { restoreAnswers } from '../../../tool-calls/restored-answers.ts';
 import type { ModelAnswer, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';

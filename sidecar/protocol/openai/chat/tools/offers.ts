@@ -1,7 +1,7 @@
 // The tools that a chat request offers.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import { isMap, type Json, mapOf, textOf } from '../../../tool-calls/json.ts';
+import { isMap, type Json, mapOf, textOf } from '../../../json/json.ts';
 import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';

@@ -10,7 +10,7 @@ import {
   numberOf,
   textOf,
   toArguments,
-} from '../../../tool-calls/json.ts';
+} from '../../../json/json.ts';
 import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
 
 /** The type that we give to a `function_call`, the form before `tool_calls`. */

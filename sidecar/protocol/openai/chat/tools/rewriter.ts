@@ -1,6 +1,6 @@
 // A chat completion with notices in its content. Allowed calls follow them, each whole.
 
-import { isMap, type Json, mapOf, mapsOf, numberOf, textOf } from '../../../tool-calls/json.ts';
+import { isMap, type Json, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { toCallFields } from './history.ts';
 import { isPlain } from './reader.ts';

@@ -1,7 +1,7 @@
 // The kinds of item by which a response asks its agent to run something.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import { type Json, mapOf, textOf, toArguments } from '../../../tool-calls/json.ts';
+import { type Json, mapOf, textOf, toArguments } from '../../../json/json.ts';
 import { callsOfProgram } from '../../../tool-calls/program-calls.ts';
 import { type ToolCall, UnreadableAnswer } from '../../../tool-calls/tool-dialect.ts';
 

@@ -1,6 +1,6 @@
 // How responses speak of tools.
 
-import { mapOf, textOf } from '../../../tool-calls/json.ts';
+import { mapOf, textOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
 import { toResult, toStored } from './call-items.ts';
 import { askAgain, restore, resume, signatureOf } from './history.ts';

@@ -1,7 +1,7 @@
 // The tools that a request for a response offers.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import { isMap, type Json, mapOf, textOf } from '../../../tool-calls/json.ts';
+import { isMap, type Json, mapOf, textOf } from '../../../json/json.ts';
 import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';

@@ -1,7 +1,7 @@
 // The tool calls of a response: items that are whole at their output_item.done.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import { type Json, mapOf, mapsOf, numberOf, textOf } from '../../../tool-calls/json.ts';
+import { type Json, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
 import { namesOfProviderTool, type ProviderCalls } from '../../../tool-calls/provider-calls.ts';
 import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
 import { isCall, isHosted, toCall } from './call-items.ts';

@@ -1,6 +1,6 @@
 // A response with a message in the place of each withheld call. It keeps its first id: clients end at another one.
 
-import { isMap, type Json, mapOf, mapsOf, numberOf, textOf } from '../../../tool-calls/json.ts';
+import { isMap, type Json, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
 import type { Notice } from '../../../tool-calls/notice.ts';
 import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';

@@ -1,7 +1,7 @@
 // A stream tells of an item several times: when it begins, when it is done, and in the whole response at the end. Some servers give it
 // other ids each time.
 
-import type { Json } from '../../../tool-calls/json.ts';
+import type { Json } from '../../../json/json.ts';
 import { argumentsOf } from './call-items.ts';
 
 /** By what an item is known where its ids stay. */

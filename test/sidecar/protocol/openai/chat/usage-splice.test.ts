@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { applySplices } from '../../../../../sidecar/protocol/body-splice.ts';
+import { applySplices } from '../../../../../sidecar/protocol/json/body-splice.ts';
 import { parseRequest } from '../../../../../sidecar/protocol/openai/chat/request.ts';
 import { jsonText } from '../../json-text.ts';
 

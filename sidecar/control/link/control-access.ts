@@ -1,0 +1,70 @@
+// How a sidecar proves to the control plane who it is, and the control plane to the sidecar.
+
+import { readFile } from 'node:fs/promises';
+import { isIP } from 'node:net';
+import { checkServerIdentity, type PeerCertificate } from 'node:tls';
+import { type ChannelCredentials, type ChannelOptions, credentials, Metadata } from '@grpc/grpc-js';
+import { isLoopback } from '../../../runtime/loopback.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import type { SidecarSettings } from '../../settings/settings.ts';
+import { hostOf } from '../../settings/control-addresses.ts';
+
+/** What a stream is opened with. */
+export type ControlAccess = {
+  readonly credentials: ChannelCredentials;
+  readonly metadata: Metadata;
+  readonly options: ChannelOptions;
+};
+
+type AccessFiles = Pick<SidecarSettings, 'controlCa' | 'controlCert' | 'controlKey' | 'controlToken'>;
+
+/**
+ * Reads the files that the settings name: anew for each stream, because certificates and tokens are replaced while a sidecar
+ * runs. `address` is HOST:PORT. Throws a Problem (INVALID) for a file that cannot be used, and (FORBIDDEN) for an address that must
+ * not be spoken to in plain text.
+ */
+export async function readAccess(
+  files: AccessFiles,
+  address: string,
+  isEncrypted: boolean,
+): Promise<ControlAccess> {
+  if (!isEncrypted && !isLoopback(hostOf(address)))
+    throw new Problem('FORBIDDEN', 'a replica on another machine is reached by https:// alone');
+  const metadata = new Metadata();
+  const token = await read(files.controlToken);
+  if (token !== null) metadata.set('authorization', `Bearer ${token.toString('latin1').trim()}`);
+  if (!isEncrypted) return { credentials: credentials.createInsecure(), metadata, options: {} };
+  return { ...(await readCertificates(files, hostOf(address))), metadata };
+}
+
+async function readCertificates(
+  files: AccessFiles,
+  host: string,
+): Promise<Pick<ControlAccess, 'credentials' | 'options'>> {
+  const [ca, cert, key] = await Promise.all([
+    read(files.controlCa),
+    read(files.controlCert),
+    read(files.controlKey),
+  ]);
+  // Node refuses to name an address to the server, as grpc-js does (RFC 6066 allows only names). The certificate must still be
+  // for the address.
+  const options = isIP(host) === 0 ? {} : { 'grpc.ssl_target_name_override': 'localhost' };
+  const verify = {
+    checkServerIdentity: (_: string, peer: PeerCertificate) => checkServerIdentity(host, peer),
+  };
+  try {
+    return { credentials: credentials.createSsl(ca, key, cert, verify), options };
+  } catch (error) {
+    const message = 'the files of --control-ca, --control-cert and --control-key are no certificates and key';
+    throw new Problem('INVALID', message, error);
+  }
+}
+
+async function read(path: string | undefined): Promise<Buffer | null> {
+  if (path === undefined) return null;
+  try {
+    return await readFile(path);
+  } catch (error) {
+    throw new Problem('INVALID', `the file ${path} cannot be read`, error);
+  }
+}

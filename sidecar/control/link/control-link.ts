@@ -1,0 +1,242 @@
+// The streams of one sidecar to all control replicas: first to the addresses that it was given, then to those that the replicas
+// know of each other.
+
+import type { Reply } from '../../../core/lease/protocol/reserve-messages.ts';
+import type { ApprovalReply } from '../../../proto/gen/flyball/v1/approval_pb.ts';
+import type { Owners, UsageStored, Welcome } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
+import type { TaskStoreReply } from '../../../proto/gen/flyball/v1/task_store_pb.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Log, LogFields } from '../../../runtime/log.ts';
+import type { Problem } from '../../../runtime/problem.ts';
+import { type PolicyRevision, readPolicies } from '../../../wire/policies-message.ts';
+import { readReply } from '../../../wire/reply-message.ts';
+import type { ControlAccess } from './control-access.ts';
+import type { AppliedPolicies } from '../control-policies.ts';
+import { type Connection, type LinkContext, ReplicaLink, type Verdict } from './replica-link.ts';
+import type { ControlMessage, Hello, ReplicaStream } from './replica-stream.ts';
+
+/** Who hears of the control plane. */
+export type ControlListener = {
+  /** `lineage`: of the registry that they are of. */
+  policies(received: PolicyRevision, lineage: string): AppliedPolicies;
+  /** As `Stops.list` of the contract. A Problem that it throws ends the stream. */
+  stops(list: string): void;
+  reply(reply: Reply): void;
+  taskReply(reply: TaskStoreReply): void;
+  approvalReply?(reply: ApprovalReply): void;
+  usageStored?(stored: UsageStored): void;
+  /** Owners have changed, or the streams to them. */
+  changed(): void;
+  /** Shards that were ever asked for anything. */
+  asked(): readonly number[];
+};
+
+export type ControlLinkOptions = {
+  /** HOST:PORT, each. */
+  readonly addresses: readonly string[];
+  /** What a stream to this address is opened with. Rejects with a Problem where there must be none. */
+  readonly access: (address: string) => Promise<ControlAccess>;
+  /** All but the lineage, which is known here. */
+  readonly hello: () => Hello;
+  /** The registry that an earlier process followed; '' for none. */
+  readonly lineage: string;
+  /** The file by which the next process will follow the same; undefined where it follows any. */
+  readonly keptIn: string | undefined;
+  readonly listener: ControlListener;
+  readonly clock: Clock;
+  readonly log: Log;
+};
+
+/** Replicas by how they are linked. foreign: they follow another registry. */
+export type ReplicaCounts = { readonly connected: number; readonly lost: number; readonly foreign: number };
+
+/** What replicas have said of themselves. */
+type OwnerTable = {
+  readonly revision: bigint;
+  /** Names by address. */
+  readonly replicas: ReadonlyMap<string, string>;
+  /** Names of owners. */
+  readonly shards: ReadonlyMap<number, string>;
+};
+
+/** Many sidecars hear of a new replica at the same time. They connect to it within this time. */
+const SPREAD_MS = 1_000;
+
+const FOREIGN =
+  'control replica follows another registry and is not obeyed: restart this sidecar to follow it';
+const FOREIGN_TO_KEPT =
+  'control replica follows another registry and is not obeyed: to follow it, delete the file of kept policies and restart this sidecar, or replace its pod';
+
+/** Connects at once. */
+export class ControlLink {
+  readonly #options: ControlLinkOptions;
+  readonly #context: LinkContext;
+  readonly #links = new Map<string, ReplicaLink>();
+  #owners: OwnerTable = { revision: -1n, replicas: new Map(), shards: new Map() };
+  /** What is wrong with links, by address, as it was logged. */
+  readonly #troubles = new Map<string, 'lost' | 'foreign'>();
+  /** The registry that is followed; '' before the first welcome. */
+  #lineage: string;
+
+  constructor(options: ControlLinkOptions) {
+    this.#options = options;
+    this.#lineage = options.lineage;
+    this.#context = {
+      clock: options.clock,
+      access: options.access,
+      hello: () => ({ ...options.hello(), lineage: this.#lineage }),
+      welcomed: (welcome) => this.#judge(welcome),
+      received: (message, stream) => this.#receive(message, stream),
+      changed: (link, problem) => this.#changed(link, problem),
+    };
+    for (const address of options.addresses) this.#add(address, 0);
+  }
+
+  /** The stream to the owner of a shard; undefined while it has none, or none that can be reached. */
+  streamOf(shard: number): ReplicaStream | undefined {
+    const owner = this.#owners.shards.get(shard);
+    return owner === undefined ? undefined : this.#connectionTo(owner)?.stream;
+  }
+
+  /** The streams to the replicas that store tasks. */
+  get taskStreams(): readonly ReplicaStream[] {
+    return [...this.#links.values()].flatMap(({ connection }) =>
+      connection?.stream.storesTasks ? connection.stream : [],
+    );
+  }
+
+  /** One to each replica that is connected. */
+  get streams(): readonly ReplicaStream[] {
+    return [...this.#links.values()].flatMap(({ connection }) => connection?.stream ?? []);
+  }
+
+  /** A stream to some replica that reads; undefined while there is none. */
+  get anyStream(): ReplicaStream | undefined {
+    return [...this.#links.values()].find(({ connection }) => connection?.stream.isFull === false)?.connection
+      ?.stream;
+  }
+
+  /** How many replicas there are. */
+  get counts(): ReplicaCounts {
+    const links = [...this.#links.values()].filter(({ spareFor }) => spareFor === undefined);
+    const connected = links.filter(({ connection }) => connection !== undefined).length;
+    const foreign = links.filter(({ isForeign }) => isForeign).length;
+    return { connected, foreign, lost: links.length - connected - foreign };
+  }
+
+  /** Ends every stream once its replica has taken what was sent. Never rejects. */
+  async close(): Promise<void> {
+    await Promise.all([...this.#links.values()].map((link) => link.close()));
+  }
+
+  #add(address: string, delayMs: number): void {
+    const link = new ReplicaLink(address, this.#context);
+    this.#links.set(address, link);
+    link.connect(delayMs);
+  }
+
+  #connectionTo(replica: string): Connection | undefined {
+    for (const { connection } of this.#links.values()) if (connection?.replica === replica) return connection;
+    return undefined;
+  }
+
+  #judge({ replica, lineage }: Welcome): Verdict {
+    if (this.#lineage !== '' && lineage !== this.#lineage) return 'foreign';
+    this.#lineage = lineage;
+    return this.#connectionTo(replica) === undefined ? 'taken' : 'spare';
+  }
+
+  #receive(message: ControlMessage, stream: ReplicaStream): void {
+    const { listener } = this.#options;
+    switch (message.case) {
+      case 'policies': {
+        const { revision, problem } = listener.policies(readPolicies(message.value), this.#lineage);
+        const value = { revision: BigInt(revision), problem };
+        stream.send({ message: { case: 'policiesApplied', value } });
+        return;
+      }
+      case 'owners': {
+        this.#take(message.value);
+        const value = { revision: this.#owners.revision, asked: [...listener.asked()] };
+        stream.send({ message: { case: 'ownersTaken', value } });
+        return;
+      }
+      case 'stops':
+        listener.stops(message.value.list);
+        return;
+      case 'approvalReply':
+        listener.approvalReply?.(message.value);
+        return;
+      case 'usageStored':
+        listener.usageStored?.(message.value);
+        return;
+      case 'taskReply':
+        listener.taskReply(message.value);
+        return;
+      case 'reply':
+        listener.reply(readReply(message.value));
+        return;
+    }
+  }
+
+  #take({ revision, replicas, shards }: Owners): void {
+    if (revision <= this.#owners.revision) return;
+    this.#owners = {
+      revision,
+      replicas: new Map(replicas.map(({ address, name }) => [address, name])),
+      shards: new Map(shards.map(({ shard, replica }) => [shard, replica])),
+    };
+    this.#connectAll();
+    // One that has come back owns shards soon.
+    for (const address of this.#owners.replicas.keys())
+      this.#links.get(address)?.hurry(Math.random() * SPREAD_MS);
+    this.#options.listener.changed();
+  }
+
+  /** One stream to each replica, whatever address it was found by. */
+  #connectAll(): void {
+    for (const [address, name] of this.#owners.replicas) {
+      if (!this.#links.has(address) && this.#connectionTo(name) === undefined)
+        this.#add(address, Math.random() * SPREAD_MS);
+    }
+    for (const [address, link] of this.#links) {
+      const { spareFor, connection } = link;
+      const isKnown = this.#owners.replicas.has(address) || this.#options.addresses.includes(address);
+      if (!isKnown && connection === undefined) {
+        void link.close();
+        this.#links.delete(address);
+        this.#troubles.delete(address);
+      } else if (spareFor !== undefined && this.#connectionTo(spareFor) === undefined) {
+        link.connect(Math.random() * SPREAD_MS);
+      }
+    }
+  }
+
+  #changed(link: ReplicaLink, problem: Problem | undefined): void {
+    this.#logChange(link, problem);
+    if (link.connection === undefined) this.#connectAll();
+    this.#options.listener.changed();
+  }
+
+  /** Each change once, however many attempts fail in between. */
+  #logChange(link: ReplicaLink, problem: Problem | undefined): void {
+    const { log, keptIn } = this.#options;
+    const { address } = link;
+    const trouble = link.isForeign ? 'foreign' : problem && 'lost';
+    if (trouble === this.#troubles.get(address)) return;
+    if (trouble === undefined) {
+      this.#troubles.delete(address);
+      log.warn('control replica is connected again', { address });
+      return;
+    }
+    this.#troubles.set(address, trouble);
+    if (trouble === 'foreign' && keptIn !== undefined) log.error(FOREIGN_TO_KEPT, { address, file: keptIn });
+    else if (trouble === 'foreign') log.error(FOREIGN, { address });
+    else log.warn('control replica is not connected', { address, ...toFields(problem) });
+  }
+}
+
+/** Where the network is the reason, its message says all; the trace of a stream says nothing. */
+function toFields(problem: Problem | undefined): LogFields {
+  return problem?.cause === undefined ? { problem: problem?.message ?? '' } : { error: problem };
+}

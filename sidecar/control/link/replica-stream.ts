@@ -1,0 +1,167 @@
+// One stream to one control replica, from the attempt to connect to its end.
+
+import { create, type MessageInitShape } from '@bufbuild/protobuf';
+import { Client, type ClientDuplexStream, type StatusObject } from '@grpc/grpc-js';
+import {
+  ConnectRequestSchema,
+  type ConnectResponse,
+  ControlService,
+  type HelloSchema,
+  type Welcome,
+} from '../../../proto/gen/flyball/v1/control_service_pb.ts';
+import { toReason } from '../../../runtime/grpc-words.ts';
+import { Problem, toProblem } from '../../../runtime/problem.ts';
+import { MAX_RESPONSE_BYTES } from '../../../wire/policies-message.ts';
+import { type Received, toDefinition } from '../../../wire/service-definition.ts';
+import type { ControlAccess } from './control-access.ts';
+
+/** Who a sidecar says it is. */
+export type Hello = MessageInitShape<typeof HelloSchema>;
+
+/** What a replica says after its welcome. */
+export type ControlMessage = Exclude<ConnectResponse['message'], { case: 'welcome' } | { case: undefined }>;
+
+/** Who hears of a stream. Nobody does after `close`. */
+export type StreamListener = {
+  /** First, and once. */
+  welcomed(welcome: Welcome): void;
+  /** A Problem that it throws ends the stream. */
+  received(message: ControlMessage): void;
+  /** The replica reads again: see `isFull`. */
+  drained(): void;
+  /** Last, and once. */
+  ended(problem: Problem): void;
+};
+
+/** From the attempt to connect to the welcome. */
+const WELCOME_TIMEOUT_MS = 5_000;
+
+/** From the last message to the end. */
+const CLOSE_TIMEOUT_MS = 1_000;
+
+const CHANNEL_OPTIONS = {
+  // A replica that is silent on the wire for both is gone.
+  'grpc.keepalive_time_ms': 10_000,
+  'grpc.keepalive_timeout_ms': 5_000,
+  'grpc.max_receive_message_length': MAX_RESPONSE_BYTES,
+  // The proxy of the environment is for the calls of agents.
+  'grpc.enable_http_proxy': 0,
+  'grpc.service_config_disable_resolution': 1,
+  'grpc.enable_retries': 0,
+  // A connection for each stream: when to try again is decided in `replica-link.ts`, and files are read anew.
+  'grpc.use_local_subchannel_pool': 1,
+  'grpc.enable_channelz': 0,
+};
+
+const CONNECT = toDefinition(ControlService.method.connect);
+
+/** A stream that has said hello. */
+export class ReplicaStream {
+  /** By its welcome. */
+  storesTasks = false;
+  sidecarSettings = '';
+  resumeAt: Pick<Welcome, 'healthPort' | 'isOnCluster'> | undefined;
+  keepsApprovals = false;
+  reportEveryMs = 0;
+  readonly #listener: StreamListener;
+  readonly #call: ClientDuplexStream<Received<typeof ConnectRequestSchema>, ConnectResponse>;
+  readonly #ended: Promise<void>;
+  /** Cancels the call when the replica lets it wait. */
+  #patience: NodeJS.Timeout | undefined;
+  #isWelcome = false;
+  #isClosed = false;
+  /** Why it was cancelled from here. */
+  #problem: Problem | undefined;
+
+  /** `target` is HOST:PORT. */
+  constructor(target: string, access: ControlAccess, hello: Hello, listener: StreamListener) {
+    const client = new Client(target, access.credentials, { ...CHANNEL_OPTIONS, ...access.options });
+    const { path, requestSerialize, responseDeserialize } = CONNECT;
+    const call = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, access.metadata);
+    this.#listener = listener;
+    this.#call = call;
+    call.on('data', (response: ConnectResponse) => this.#receive(response));
+    call.on('drain', () => listener.drained());
+    // The status says the same.
+    call.on('error', () => undefined);
+    this.#ended = new Promise((resolve) => {
+      call.on('status', (status: StatusObject) => {
+        client.close();
+        this.#end(status);
+        resolve();
+      });
+    });
+    this.#cancelAfter(WELCOME_TIMEOUT_MS, new Problem('TIMEOUT', 'the replica does not answer'));
+    this.send({ message: { case: 'hello', value: hello } });
+  }
+
+  /** The replica does not read: whatever is sent now only waits in memory. */
+  get isFull(): boolean {
+    return this.#call.writableNeedDrain;
+  }
+
+  /** Sends a message; does nothing once the stream is over. */
+  send(request: MessageInitShape<typeof ConnectRequestSchema>): void {
+    if (this.#call.writable) this.#call.write({ message: create(ConnectRequestSchema, request) });
+  }
+
+  /** Ends it once the replica has taken what was sent, or after a second. Never rejects. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    this.#call.end();
+    this.#cancelAfter(CLOSE_TIMEOUT_MS);
+    return this.#ended;
+  }
+
+  #cancelAfter(patienceMs: number, problem?: Problem): void {
+    clearTimeout(this.#patience);
+    this.#patience = setTimeout(() => this.#cancel(problem), patienceMs);
+  }
+
+  #cancel(problem: Problem | undefined): void {
+    this.#problem = problem;
+    this.#call.cancel();
+  }
+
+  #receive({ message }: ConnectResponse): void {
+    // What had arrived before the end is still delivered.
+    if (this.#isClosed || this.#problem !== undefined) return;
+    try {
+      if (message.case === 'welcome' && !this.#isWelcome) {
+        this.#isWelcome = true;
+        this.storesTasks = message.value.storesTasks;
+        this.sidecarSettings = message.value.sidecarSettings;
+        this.resumeAt = message.value;
+        this.keepsApprovals = message.value.keepsApprovals;
+        this.reportEveryMs = message.value.reportEveryMs;
+        clearTimeout(this.#patience);
+        this.#listener.welcomed(message.value);
+      } else if (this.#isWelcome && message.case !== 'welcome') {
+        // A replica of a later version may say what is not known here.
+        if (message.case !== undefined) this.#listener.received(message);
+      } else throw new Problem('INVALID', 'the replica does not begin with one welcome');
+    } catch (error) {
+      this.#cancel(toProblem(error));
+    }
+  }
+
+  #end(status: StatusObject): void {
+    clearTimeout(this.#patience);
+    if (!this.#isClosed) this.#listener.ended(this.#problem ?? toProblemOf(status));
+    this.#isClosed = true;
+  }
+}
+
+/** What Node says of a server that answers, but not in HTTP/2. */
+const NOT_HTTP2 = 'Protocol error';
+
+const WRONG_PORT =
+  "what answers there does not speak gRPC: give --control the address of a replica's --listen (port 15590 by default), not that of its --health";
+
+/** The details are those of the library or of the replica, and hold nothing of the calls of agents. */
+function toProblemOf({ code, details }: StatusObject): Problem {
+  const reason = toReason(details);
+  if (reason === NOT_HTTP2) return new Problem('UNAVAILABLE', WRONG_PORT);
+  const message = reason === details ? `the stream ended with gRPC status ${code}: ${details}` : reason;
+  return new Problem('UNAVAILABLE', message);
+}

@@ -1,0 +1,184 @@
+// Asks the owners of shared limits for all calls of this process. What is said in one turn of the event loop travels together.
+
+import type { DecideRequest } from '../../../core/chain/decide-request.ts';
+import type { Reply } from '../../../core/lease/protocol/reserve-messages.ts';
+import { SHARDS, shardOf } from '../../../core/lease/protocol/shard.ts';
+import { type ShareHolder, TICK_MS } from '../../../core/lease/sidecar/share-holder.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import type { Priorities } from '../../../core/policy/priority.ts';
+import { type Clock, type ClockReading, readClock, wasSuspended } from '../../../runtime/clock.ts';
+import type { SharedAnswer, SharedLimits } from '../../call/shared-limits.ts';
+import type { AskOutcome } from './reserve-outcome.ts';
+import { AskedCall, type AskedPart } from './reserving-call.ts';
+import type { ReplicaStream } from '../link/replica-stream.ts';
+import { ShardDesk } from './shard-client.ts';
+
+export type SharedAsksOptions = {
+  readonly clock: Clock;
+  /** Of the policies in force. */
+  readonly revision: () => number;
+  readonly priorities: () => Priorities;
+  /** What the owner of a shard gives to this process. */
+  readonly sharesOf: (shard: number) => ShareHolder | undefined;
+  /** The stream to the owner of a shard; undefined while there is none. */
+  readonly streamOf: (shard: number) => ReplicaStream | undefined;
+  /** Told how each call's asking ended. */
+  readonly ended: (outcome: AskOutcome, tookMs: number) => void;
+};
+
+/** How often calls are looked at that may wait for an owner in vain. */
+const LOOK_MS = 100;
+
+/** A timer that is so late says that the whole process stood still. */
+const STANDSTILL_MS = 1_000;
+
+/** The desks of all shards that limits of this process are in. */
+export class SharedAsks implements SharedLimits {
+  readonly #options: SharedAsksOptions;
+  readonly #desks = new Map<number, ShardDesk>();
+  readonly #waiting = new Set<AskedCall>();
+  #hasLeft = false;
+  #sending: NodeJS.Immediate | undefined;
+  #reporter: NodeJS.Timeout | undefined;
+  #looker: NodeJS.Timeout | undefined;
+  readonly #ticker: NodeJS.Timeout;
+  #ticked: ClockReading;
+
+  constructor(options: SharedAsksOptions) {
+    this.#options = options;
+    this.#ticked = readClock(options.clock);
+    this.#ticker = setInterval(() => this.#tick(), TICK_MS).unref();
+  }
+
+  ask(
+    request: DecideRequest,
+    rules: readonly LimitRule[],
+    answered: (answer: SharedAnswer) => void,
+  ): () => void {
+    const { clock, ended } = this.#options;
+    const call = new AskedCall({
+      clock,
+      request,
+      parts: this.#partsOf(rules),
+      answered,
+      ended: (outcome, tookMs) => {
+        this.#waiting.delete(call);
+        ended(outcome, tookMs);
+      },
+    });
+    this.#waiting.add(call);
+    if (this.#looker === undefined) this.#lookLater();
+    return () => call.giveUp();
+  }
+
+  /** These rules are in force: who owns the shared ones of them is watched from now on. */
+  expect(rules: readonly LimitRule[]): void {
+    for (const rule of rules) if (rule.shared) this.#deskOf(shardOf(rule));
+  }
+
+  /** The shared ones of these rules that nobody answers for. */
+  ownerless(rules: readonly LimitRule[]): readonly LimitRule[] {
+    const nowMs = this.#options.clock.nowMs();
+    return rules.filter((rule) => rule.shared && this.#deskOf(shardOf(rule)).isLost(nowMs));
+  }
+
+  /** Those whose owners hear of this process. */
+  get shards(): readonly number[] {
+    return [...this.#desks.keys()];
+  }
+
+  /** An owner has answered. */
+  take(reply: Reply): void {
+    this.#desks.get(reply.shard)?.take(reply, this.#options.clock.nowMs());
+    this.#sendSoon();
+  }
+
+  /** Owners or the streams to them have changed. */
+  connect(): void {
+    const nowMs = this.#options.clock.nowMs();
+    for (const [shard, desk] of this.#desks) desk.connect(this.#options.streamOf(shard), nowMs);
+    this.#sendSoon();
+  }
+
+  /** Tells every owner that this sidecar is gone, also those that it never asked. Every call must have ended. */
+  leave(): void {
+    const told = new Set([undefined, ...this.shards.map(this.#options.streamOf)]);
+    for (let shard = 0; shard < SHARDS; shard++) {
+      const stream = this.#options.streamOf(shard);
+      if (!told.has(stream)) this.#deskOf(shard);
+      told.add(stream);
+    }
+    const desks = [...this.#desks.values()];
+    // Once any replica hears of it, all owners give its parts to others. Otherwise the next start goes on with them.
+    if (desks.some(({ isConnected }) => isConnected))
+      for (const desk of desks) desk.leave(this.#options.clock.nowMs());
+    this.#send();
+    this.#hasLeft = true;
+    clearImmediate(this.#sending);
+    clearTimeout(this.#reporter);
+    clearTimeout(this.#looker);
+    clearInterval(this.#ticker);
+  }
+
+  #partsOf(rules: readonly LimitRule[]): AskedPart[] {
+    const byShard = new Map<number, LimitRule[]>();
+    for (const rule of rules) {
+      const shard = shardOf(rule);
+      const known = byShard.get(shard);
+      if (known === undefined) byShard.set(shard, [rule]);
+      else known.push(rule);
+    }
+    return [...byShard].map(([shard, own]) => ({ desk: this.#deskOf(shard), rules: own }));
+  }
+
+  #deskOf(shard: number): ShardDesk {
+    const known = this.#desks.get(shard);
+    if (known !== undefined) return known;
+    const { clock, streamOf, sharesOf } = this.#options;
+    const desk = new ShardDesk(shard, sharesOf(shard), () => this.#sendSoon(), clock.nowMs());
+    desk.connect(streamOf(shard), clock.nowMs());
+    this.#desks.set(shard, desk);
+    return desk;
+  }
+
+  #tick(): void {
+    const now = readClock(this.#options.clock);
+    const hasSlept = wasSuspended(this.#ticked, now);
+    this.#ticked = now;
+    for (const desk of this.#desks.values()) {
+      if (hasSlept) desk.slept();
+      desk.tick(now.nowMs);
+    }
+  }
+
+  #sendSoon(): void {
+    this.#sending ??= setImmediate(() => this.#send());
+  }
+
+  #send(): void {
+    this.#sending = undefined;
+    if (this.#hasLeft) return;
+    const nowMs = this.#options.clock.nowMs();
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const desk of this.#desks.values()) {
+      desk.send(this.#options.revision(), nowMs, this.#options.priorities());
+      nextMs = Math.min(nextMs, desk.nextReportMs);
+    }
+    clearTimeout(this.#reporter);
+    if (nextMs < Number.POSITIVE_INFINITY)
+      this.#reporter = setTimeout(() => this.#send(), Math.max(1, nextMs - nowMs));
+  }
+
+  #lookLater(): void {
+    const dueMs = this.#options.clock.nowMs() + LOOK_MS;
+    this.#looker = setTimeout(() => this.#look(dueMs), LOOK_MS);
+  }
+
+  #look(dueMs: number): void {
+    const nowMs = this.#options.clock.nowMs();
+    // After a standstill of this process, answers that have arrived are still to be read.
+    if (nowMs < dueMs + STANDSTILL_MS) for (const call of this.#waiting) call.look(nowMs);
+    this.#looker = undefined;
+    if (this.#waiting.size > 0) this.#lookLater();
+  }
+}

@@ -1,0 +1,225 @@
+// One call that asks for shared limits: its parts go to several owners at once, and all of them grant it or none does.
+
+import type { CostVector } from '../../../core/call/unit.ts';
+import { type DecideRequest, patientWaitMs } from '../../../core/chain/decide-request.ts';
+import { sumsOf } from '../../../core/decide/argument-sum.ts';
+import { refuseOwnerless } from '../../../core/decide/deny.ts';
+import { UNSENT } from '../../../core/decide/settlement.ts';
+import type { Refusal } from '../../../core/denial/denial.ts';
+import { GRANT_MS } from '../../../core/lease/protocol/clocks.ts';
+import type { Answer } from '../../../core/lease/protocol/reserve-messages.ts';
+import { toSharedCall } from '../../../core/lease/protocol/shared-call.ts';
+import { toWholeRefusal } from '../../../core/lease/protocol/shared-denial.ts';
+import { isSpreadable } from '../../../core/lease/protocol/shared-limit.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Grant, SharedAnswer } from '../../call/shared-limits.ts';
+import type { AskOutcome } from './reserve-outcome.ts';
+import type { ShardDesk } from './shard-client.ts';
+
+/** The limits of a call that are in one shard. */
+export type AskedPart = { readonly desk: ShardDesk; readonly rules: readonly LimitRule[] };
+
+export type AskedCallOptions = {
+  readonly clock: Clock;
+  readonly request: DecideRequest;
+  readonly parts: readonly AskedPart[];
+  /** Called once, later. */
+  readonly answered: (answer: SharedAnswer) => void;
+  /** Told once, before `answered`. */
+  readonly ended: (outcome: AskOutcome, tookMs: number) => void;
+};
+
+type Part = AskedPart & {
+  /** Of the ask; 0 where nobody is asked. */
+  id: number;
+  /** alone: no owner answers, and this process decides: by its shares, or by the whole limit where it may. */
+  state: 'asked' | 'granted' | 'alone';
+  grantedMs: number;
+};
+
+/** Asks at once. */
+export class AskedCall implements Grant {
+  readonly #clock: Clock;
+  /** Until the call is granted: its request holds a body, and what is granted may run for hours. */
+  #undecided: AskedCallOptions | undefined;
+  readonly #sinceMs: number;
+  readonly #holdMs: number;
+  readonly #parts: readonly Part[];
+  readonly #remaining = new Map<string, number>();
+  /** The least cap that any owner has left it. */
+  #outputCap = Number.POSITIVE_INFINITY;
+  /** The longest hold of any owner. */
+  #heldMs = 0;
+  #isOver = false;
+
+  constructor(options: AskedCallOptions) {
+    const { clock, request, parts } = options;
+    this.#clock = clock;
+    this.#undecided = options;
+    this.#sinceMs = clock.nowMs();
+    const maxWaitMs = parts.flatMap(({ rules }) =>
+      rules.map((rule) => (request.isPatient ? patientWaitMs(rule, request) : rule.maxWaitMs)),
+    );
+    this.#holdMs = Math.min(request.maxHoldMs, Math.max(...maxWaitMs));
+    this.#parts = parts.map((part) => this.#ask(part));
+    // Nobody may be told before this returns.
+    if (this.#parts.every(({ state }) => state === 'alone')) queueMicrotask(() => this.#grantIfWhole());
+  }
+
+  get #options(): AskedCallOptions {
+    if (this.#undecided === undefined) throw new Error('a call was granted, and is decided again');
+    return this.#undecided;
+  }
+
+  settle(actual: CostVector | undefined): void {
+    for (const { desk, id, state } of this.#parts) if (state === 'granted') desk.end(id, actual);
+  }
+
+  topUp(usedSoFar: CostVector, held: CostVector): void {
+    for (const { desk, id, state } of this.#parts) if (state === 'granted') desk.topUp(id, usedSoFar, held);
+  }
+
+  /** The caller is gone. */
+  giveUp(): void {
+    if (!this.#isOver) this.#end('abandoned');
+  }
+
+  /** Goes on without the owners for which the call has waited long enough. To be called now and then. */
+  look(nowMs: number): void {
+    for (const part of this.#parts) {
+      if (this.#isOver) return;
+      if (part.state === 'asked') this.#lookAt(part, nowMs);
+    }
+  }
+
+  #lookAt(part: Part, nowMs: number): void {
+    const { desk, rules } = part;
+    const { request } = this.#options;
+    const lastMs = this.#sinceMs + Math.min(request.maxHoldMs, request.patienceMs ?? request.maxHoldMs);
+    if (nowMs < Math.min(desk.heldUntilMs, lastMs)) return;
+    const isLate = nowMs >= desk.patientUntilMs(this.#sinceMs, this.#holdMs);
+    if (!isLate && !desk.isLost(nowMs)) return;
+    // An owner that has announced a hold is not missing, though this call cannot wait for it.
+    if (isLate && nowMs >= desk.heldUntilMs) desk.gaveUp();
+    const hereAtMs = Math.max(
+      ...rules.map((rule) => (mayBeAlone(rule) ? nowMs : desk.hereAtMs(rule, request, nowMs))),
+    );
+    if (hereAtMs <= nowMs) this.#goOnWithout(part, true);
+    else if (isLate && hereAtMs > lastMs) this.#goOnWithout(part, false);
+  }
+
+  #ask({ desk, rules }: AskedPart): Part {
+    const isAlone = rules.every(mayBeAlone) && desk.isLost(this.#sinceMs);
+    const part: Part = { desk, rules, id: 0, state: isAlone ? 'alone' : 'asked', grantedMs: 0 };
+    if (!isAlone) this.#askOwner(part, this.#holdMs);
+    return part;
+  }
+
+  #askOwner(part: Part, maxHoldMs: number): void {
+    const { call, cost, output, metering, isPatient, isHeldFirst, callerHash } = this.#options.request;
+    const wanted = {
+      rules: part.rules.map(({ id }) => id),
+      call: toSharedCall(call),
+      cost,
+      sums: sumsOf(part.rules, call),
+      output,
+      metering,
+      maxHoldMs,
+      isPatient,
+      isHeldFirst,
+      callerHash: callerHash(),
+    };
+    part.state = 'asked';
+    part.id = part.desk.ask(wanted, (answer) => this.#take(part, answer), this.#clock.nowMs());
+  }
+
+  /** While one owner held the call, what another one granted came back to its bucket: it is asked once more. */
+  #renew(nowMs: number): void {
+    const old = this.#parts.filter(
+      ({ state, grantedMs }) => state === 'granted' && nowMs >= grantedMs + GRANT_MS,
+    );
+    for (const part of old) {
+      part.desk.end(part.id, UNSENT);
+      this.#askOwner(part, Math.max(0, this.#holdMs - (nowMs - this.#sinceMs)));
+    }
+  }
+
+  #take(part: Part, answer: Answer): void {
+    this.#heldMs = Math.max(this.#heldMs, answer.heldMs);
+    if (answer.kind === 'refused') {
+      const isGone = answer.reason === 'OWNER_MISSING';
+      // This sidecar does not follow: to keep alone what has no owner any more would be a way around the limits of today.
+      if (isGone)
+        this.#goOnWithout(
+          part,
+          part.rules.every(({ shadow }) => shadow),
+        );
+      else this.#refuse('refused', toWholeRefusal(answer, part.rules));
+      return;
+    }
+    part.state = 'granted';
+    part.grantedMs = this.#clock.nowMs();
+    this.#outputCap = Math.min(this.#outputCap, answer.outputCap ?? Number.POSITIVE_INFINITY);
+    for (const { rule, remaining } of answer.limits) this.#remaining.set(rule, remaining);
+    this.#grantIfWhole();
+  }
+
+  #goOnWithout(part: Part, isAllowed: boolean): void {
+    const { desk, id, rules } = part;
+    if (!isAllowed) {
+      this.#refuse('unavailable', refuseOwnerless(rules, this.#options.request.callerHash()));
+      return;
+    }
+    desk.end(id, UNSENT);
+    part.state = 'alone';
+    this.#grantIfWhole();
+  }
+
+  #grantIfWhole(): void {
+    const isAsking = (): boolean => this.#parts.some(({ state }) => state === 'asked');
+    if (this.#isOver || isAsking()) return;
+    this.#renew(this.#clock.nowMs());
+    if (isAsking()) return;
+    const alone = this.#parts.flatMap(({ state, rules }) => (state === 'alone' ? rules : []));
+    this.#isOver = true;
+    const { ended, answered } = this.#options;
+    this.#undecided = undefined;
+    ended(alone.length > 0 ? 'alone' : 'granted', this.#clock.nowMs() - this.#sinceMs);
+    const granted = {
+      grant: this,
+      remaining: this.#remaining,
+      alone,
+      whole: alone.filter(mayBeAlone),
+      outputCap: this.#outputCap,
+    };
+    answered({ kind: 'granted', heldMs: this.#heldMs, ...granted });
+  }
+
+  #refuse(outcome: AskOutcome, refusal: Refusal): void {
+    this.#end(outcome);
+    this.#options.answered({ kind: 'refused', heldMs: this.#heldMs, refusal });
+  }
+
+  /** Nothing will be sent: whatever was set aside, or is yet to be, is given back. */
+  #end(outcome: AskOutcome): void {
+    this.#isOver = true;
+    const { ended } = this.#options;
+    for (const { desk, id, state } of this.#parts) if (state !== 'alone') desk.end(id, UNSENT);
+    ended(outcome, this.#clock.nowMs() - this.#sinceMs);
+  }
+}
+
+/**
+ * What becomes of calls under a shared limit while it has no owner. part: this process lives on its part of the limit. unshared: it enforces
+ * the limit alone. `hasParts`: owners give parts.
+ */
+export function withoutOwner(rule: LimitRule, hasParts: boolean): 'part' | 'unshared' | 'refused' {
+  if (mayBeAlone(rule)) return 'unshared';
+  return hasParts && isSpreadable(rule) ? 'part' : 'refused';
+}
+
+/** Without an owner, may the process that asks enforce the limit by itself? What is in Shadow refuses nobody. */
+export function mayBeAlone({ failureMode, shadow }: LimitRule): boolean {
+  return failureMode === 'Open' || shadow;
+}

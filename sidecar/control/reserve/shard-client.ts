@@ -1,0 +1,147 @@
+// What this sidecar asks of one shard, whoever owns it: the borrower, a stream to the owner, and who waits for which answer.
+
+import type { CostVector } from '../../../core/call/unit.ts';
+import type { DecideRequest } from '../../../core/chain/decide-request.ts';
+import type { Answer, Reply } from '../../../core/lease/protocol/reserve-messages.ts';
+import { Borrower, type Wanted } from '../../../core/lease/sidecar/reserve-client.ts';
+import type { ShareHolder } from '../../../core/lease/sidecar/share-holder.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { NORMAL } from '../../../core/policy/priority.ts';
+import { toReportMessage } from '../../../wire/report-message.ts';
+import type { ReplicaStream } from '../link/replica-stream.ts';
+
+/** The longest wait for an owner that is not there, or does not answer in time. */
+const PARK_MS = 2_000;
+
+/** The way to an owner. */
+type OwnerStream = Pick<ReplicaStream, 'isFull' | 'send'>;
+
+/** Times are whole monotonic milliseconds. */
+export class ShardDesk {
+  readonly #borrower: Borrower;
+  /** What the owner gives to this process; undefined where nothing spreads. */
+  readonly shares: ShareHolder | undefined;
+  readonly #said: () => void;
+  readonly #waiting = new Map<number, (answer: Answer) => void>();
+  #stream: OwnerStream | undefined;
+  /** Undefined while there is a stream to an owner. */
+  #missingSinceMs: number | undefined;
+  /** There is one, and it left a call without an answer. */
+  #isSilent = false;
+  #heardMs = Number.NEGATIVE_INFINITY;
+  #heldUntilMs = Number.NEGATIVE_INFINITY;
+
+  /** `shares`: what the owner gives. `said` is told whenever there is something to `send`. */
+  constructor(shard: number, shares: ShareHolder | undefined, said: () => void, nowMs: number) {
+    this.#borrower = new Borrower(shard, shares);
+    this.shares = shares;
+    this.#said = said;
+    this.#missingSinceMs = nowMs;
+  }
+
+  /** Is there a stream to the owner? */
+  get isConnected(): boolean {
+    return this.#stream !== undefined;
+  }
+
+  /** Does nobody answer, and has nobody for longer than a call would wait? */
+  isLost(nowMs: number): boolean {
+    return this.#isSilent || (this.#missingSinceMs !== undefined && nowMs >= this.#missingSinceMs + PARK_MS);
+  }
+
+  /** Until when a call waits that asked at `sinceMs` and that the owner may hold for `holdMs`. */
+  patientUntilMs(sinceMs: number, holdMs: number): number {
+    const fromMs =
+      this.#missingSinceMs === undefined ? sinceMs + holdMs : Math.max(sinceMs, this.#missingSinceMs);
+    return fromMs + PARK_MS;
+  }
+
+  /** Until when the owner has said that it holds asks, whatever their limits allow. */
+  get heldUntilMs(): number {
+    return this.#heldUntilMs;
+  }
+
+  /** See `ShareHolder.hereAtMs`. An owner that says anything is not missing, though it may leave a call waiting. */
+  hereAtMs(rule: LimitRule, request: DecideRequest, nowMs: number): number {
+    if (this.shares === undefined || nowMs < this.#heardMs + PARK_MS / 2) return Number.POSITIVE_INFINITY;
+    return this.shares.hereAtMs(rule, request, nowMs);
+  }
+
+  /** When `send` must be called at the latest. */
+  get nextReportMs(): number {
+    return this.#stream === undefined ? Number.POSITIVE_INFINITY : this.#borrower.nextReportMs;
+  }
+
+  /** One call asks. `answered` is called at most once, and not after `end`. */
+  ask(wanted: Wanted, answered: (answer: Answer) => void, nowMs: number): number {
+    const id = this.#borrower.ask(wanted, nowMs);
+    this.#waiting.set(id, answered);
+    this.#said();
+    return id;
+  }
+
+  /** See `Borrower.end`. */
+  end(id: number, used: CostVector | undefined): void {
+    this.#waiting.delete(id);
+    this.#borrower.end(id, used);
+    this.#said();
+  }
+
+  topUp(id: number, usedSoFar: CostVector, held: CostVector): void {
+    this.#borrower.topUp(id, usedSoFar, held);
+    this.#said();
+  }
+
+  /** A call has waited in vain. */
+  gaveUp(): void {
+    this.#isSilent = this.#stream !== undefined;
+  }
+
+  /** Takes in what an owner says. */
+  take(reply: Reply, nowMs: number): void {
+    this.#isSilent = false;
+    this.#heardMs = nowMs;
+    if (reply.holdsMs !== undefined) this.#heldUntilMs = nowMs + reply.holdsMs + PARK_MS;
+    for (const answer of this.#borrower.take(reply, nowMs)) {
+      const answered = this.#waiting.get(answer.id);
+      this.#waiting.delete(answer.id);
+      answered?.(answer);
+    }
+  }
+
+  /** The stream to the owner; undefined while there is none. What was not acknowledged is said again on another one. */
+  connect(stream: OwnerStream | undefined, nowMs: number): void {
+    if (stream === this.#stream) return;
+    this.#stream = stream;
+    this.#heldUntilMs = Number.NEGATIVE_INFINITY;
+    this.#isSilent = false;
+    this.#missingSinceMs = stream === undefined ? nowMs : undefined;
+    if (stream !== undefined) this.#borrower.repeat();
+  }
+
+  /** Sends what there is to say, unless the owner does not read. */
+  send(revision: number, nowMs: number, priorities = NORMAL): void {
+    while (this.#stream !== undefined && !this.#stream.isFull) {
+      const report = this.#borrower.takeReport(revision, nowMs);
+      if (report === undefined) return;
+      this.#stream.send({ message: { case: 'report', value: toReportMessage({ ...report, priorities }) } });
+    }
+  }
+
+  /** Time passes for what is lent. To be called every TICK_MS. */
+  tick(nowMs: number): void {
+    this.shares?.tick(nowMs);
+    if (this.isConnected && this.shares?.isReportDue) this.#said();
+  }
+
+  /** The machine slept, and the monotonic clock with it. */
+  slept(): void {
+    this.#borrower.slept();
+  }
+
+  /** The sidecar stops, and every call has ended. */
+  leave(nowMs: number): void {
+    this.shares?.leave(nowMs);
+    this.#borrower.leave();
+  }
+}

@@ -1,0 +1,206 @@
+// One model call under budgets with `cheaperModels`: which model it is decided as. The laws are in core/decide/cheaper-models.ts.
+
+import { STRICT } from '../../../core/call/cost.ts';
+import { WITH_CACHE_READS } from '../../../core/call/unit.ts';
+import {
+  canTake,
+  isCheaper,
+  isDue,
+  type ModelChange,
+  type ModelOffer,
+  offersFor,
+  offersInsteadOf,
+} from '../../../core/decide/cheaper-models.ts';
+import type { FinalDecision, Preview } from '../../../core/decide/decision.ts';
+import { UNSENT } from '../../../core/decide/settlement.ts';
+import { policyLabel, type Refusal } from '../../../core/denial/denial.ts';
+import { type LimitRule, policyOf } from '../../../core/policy/plan.ts';
+import type { CallRequest, ModelReview } from '../../call/pending-call.ts';
+import type { Waited } from '../../call/waited.ts';
+import { forOtherBody } from '../header-pass.ts';
+import type { ProxyContext } from '../http-proxy.ts';
+import type { MeteredRequest, ProxiedRequest, ReadRequest } from '../proxied-request.ts';
+import type { UpstreamTarget } from '../../upstream/target.ts';
+import { forOtherModel, type ModelRequest } from './other-model.ts';
+
+/** A request with its one call, ready to be decided. */
+export type ModelAttempt = { readonly read: ReadRequest; readonly metered: MeteredRequest };
+
+/** The attempt that an offer makes. */
+type Offered = ModelAttempt & { readonly offer: ModelOffer; readonly target: UpstreamTarget };
+
+/** `isChanged`: it is not the request that came. */
+type Decide = (attempt: ModelAttempt, isChanged: boolean) => void;
+
+type Context = Pick<ProxyContext, 'governor' | 'priceOf'>;
+
+/**
+ * Calls `decide` with the request for the model that is due, and once more whenever a decision shows that another one is. Such a decision
+ * is not recorded, and charged nowhere. Target and headers of `request` are those of the last attempt.
+ */
+export function chooseModel(
+  context: Context,
+  request: ProxiedRequest,
+  own: ModelAttempt,
+  decide: Decide,
+): void {
+  const { endpoint, decoded, facts } = own.read;
+  const body = decoded ?? facts.body;
+  const { call } = own.metered.request;
+  if (endpoint === undefined || body === undefined || call.kind !== 'LLM' || facts.isTiedToModel) {
+    decide(own, false);
+    return;
+  }
+  const asked = { model: call.model, target: request.target, endpoint, body };
+  new ModelChoice(context, request, { own, asked, decide }).start();
+}
+
+type Given = { readonly own: ModelAttempt; readonly asked: ModelRequest; readonly decide: Decide };
+
+class ModelChoice implements ModelReview {
+  change: ModelChange | undefined;
+  readonly #context: Context;
+  readonly #request: ProxiedRequest;
+  readonly #given: Given;
+  /** The limits of the call as it came. */
+  #ownRules: readonly LimitRule[] = [];
+  #offers: readonly ModelOffer[] = [];
+  /** Undefined while it has its own model. */
+  #taken: Offered | undefined;
+  #heldMs = 0;
+
+  constructor(context: Context, request: ProxiedRequest, given: Given) {
+    this.#context = context;
+    this.#request = request;
+    this.#given = given;
+  }
+
+  start(): void {
+    const { own, asked } = this.#given;
+    const preview = this.#preview(own.metered.request);
+    const { chain } = preview;
+    // Another model is no way around what forbids the call.
+    if (chain !== undefined && (preview.kind !== 'refuse' || preview.refusal.class !== 'FORBIDDEN')) {
+      this.#ownRules = chain.rules;
+      this.#offers = offersFor(asked.model, chain.rules, (at) =>
+        this.#context.governor.spentPercent(chain, at),
+      );
+    }
+    this.#decide(this.#findDue());
+  }
+
+  hasOtherFor(refusal: Refusal): boolean {
+    return this.#find(offersInsteadOf(refusal, this.#offers)) !== undefined;
+  }
+
+  isReplaced(decision: FinalDecision, { heldMs }: Waited): boolean {
+    const next =
+      decision.kind === 'admit'
+        ? this.#lookAgain(decision)
+        : this.#find(offersInsteadOf(decision.refusal, this.#offers));
+    if (next === undefined) return false;
+    if (decision.kind === 'admit') this.#context.governor.settle(decision.reservation, UNSENT);
+    this.#heldMs += heldMs;
+    this.#decide(next);
+    return true;
+  }
+
+  /** Owners have said with their grant what is spent of the budgets of which this process knew nothing. */
+  #lookAgain({ chain, cap }: Extract<FinalDecision, { kind: 'admit' }>): Offered | undefined {
+    if (this.#offers.every(({ spentPercent }) => spentPercent !== undefined)) return undefined;
+    const cost = cap?.cost ?? (this.#taken ?? this.#given.own).metered.request.cost;
+    this.#offers = this.#offers.map((offer) => {
+      const { id, per } = offer.rule;
+      const at = chain.rules.findIndex((rule) => rule.id === id);
+      const isOtherBucket = at < 0 || (this.#taken !== undefined && per.includes('model'));
+      if (offer.spentPercent !== undefined || isOtherBucket) return offer;
+      const granted = cost[chain.chargeAt[at] as number] as number;
+      return { ...offer, spentPercent: this.#context.governor.spentPercent(chain, at, granted) };
+    });
+    return this.#findDue();
+  }
+
+  /** Where only Shadow has one, that is noted and nothing is changed. */
+  #findDue(): Offered | undefined {
+    const due = this.#offers.filter(isDue);
+    const enforced = this.#find(due.filter(({ rule }) => !rule.shadow));
+    if (enforced !== undefined || this.#taken !== undefined) return enforced;
+    const shadow = this.#find(due.filter(({ rule }) => rule.shadow));
+    this.change = shadow && this.#toChange(shadow.offer);
+    return undefined;
+  }
+
+  #find(offers: readonly ModelOffer[]): Offered | undefined {
+    for (const offer of offers) {
+      const offered = this.#toAttempt(offer);
+      if (offered !== undefined && !this.#isBarred(offered.metered.request)) return offered;
+    }
+    return undefined;
+  }
+
+  /** Undefined unless its model can take the call, and is cheaper than the last one: so attempts come to an end. */
+  #toAttempt(offer: ModelOffer): Offered | undefined {
+    const { priceOf } = this.#context;
+    const { own, asked } = this.#given;
+    const [price, ownPrice, lastPrice] = [
+      offer.with,
+      asked.model,
+      this.#taken?.offer.with ?? asked.model,
+    ].map((model) => priceOf(model));
+    if (!price || !ownPrice || !lastPrice || !isCheaper(price, lastPrice)) return undefined;
+    const changed = forOtherModel(asked, this.#request.upstream, offer.with, price.maxOutputTokens);
+    if (changed === undefined) return undefined;
+    const { target, endpoint, facts, call } = changed;
+    const needs = {
+      inputTokens: own.metered.request.cost[STRICT + WITH_CACHE_READS.InputTokens] as number,
+      leastOutputTokens: facts.output?.least ?? 1,
+      tier: call.tier,
+    };
+    if (!canTake(price, ownPrice, needs)) return undefined;
+    const read = { facts, endpoint };
+    const metered = this.#request.meter(call, read);
+    const request = { ...metered.request, call: { ...metered.request.call, path: target.path } };
+    return { offer, target, read, metered: { ...metered, request } };
+  }
+
+  /** Forbidden, too large, or for long denied by a limit that its own model does not have. */
+  #isBarred(request: CallRequest): boolean {
+    const preview = this.#preview(request);
+    if (preview.kind !== 'refuse' || preview.refusal.class === 'THROTTLED') return false;
+    const { class: denyClass, violations } = preview.refusal;
+    const isNew = violations.some(
+      ({ policy, limit }) =>
+        !this.#ownRules.some(
+          (rule) => rule.limit === limit && policyLabel(policyOf(rule)) === policyLabel(policy),
+        ),
+    );
+    return isNew || denyClass === 'FORBIDDEN' || denyClass === 'TOO_LARGE';
+  }
+
+  #preview(request: CallRequest): Preview {
+    return this.#context.governor.check({ ...request, callerHash: () => 0 });
+  }
+
+  #decide(offered: Offered | undefined): void {
+    const { own, decide } = this.#given;
+    if (offered !== undefined) {
+      this.#taken = offered;
+      this.change = this.#toChange(offered.offer);
+      this.#request.changeModel(offered.offer.with, offered.target, forOtherBody(this.#request.headers));
+    }
+    const { read, metered } = offered ?? own;
+    const maxHoldMs = Math.max(0, metered.request.maxHoldMs - this.#heldMs);
+    const { personWaitMs: wholeMs } = metered.request;
+    const personWaitMs = wholeMs && Math.max(0, wholeMs - this.#heldMs);
+    const request = { ...metered.request, maxHoldMs, personWaitMs, review: this };
+    decide({ read, metered: { ...metered, request } }, offered !== undefined);
+  }
+
+  #toChange({ with: to, rule, fromSpentPercent, spentPercent }: ModelOffer): ModelChange {
+    return {
+      ...{ from: this.#given.asked.model, to, policy: policyLabel(policyOf(rule)), limit: rule.limit },
+      ...{ fromSpentPercent, isShadow: rule.shadow },
+      ...(spentPercent !== undefined && { spentPercent }),
+    };
+  }
+}

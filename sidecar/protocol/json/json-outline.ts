@@ -1,0 +1,240 @@
+// The long parts of a large JSON document, found in steps. With them a scan takes any value in a short time.
+
+import type { Steps } from '../../../runtime/slices.ts';
+import { JsonScan, MAX_DEPTH } from './json-scan.ts';
+import { digitsEnd, isEscaped, MALFORMED, scalarEnd, spaceEnd, stringEnd } from './json-tokens.ts';
+
+/** A string, a number, a container or a run of white space. */
+export type LongPart = {
+  /** Behind it; MALFORMED where the document goes wrong within it. */
+  readonly end: number;
+  /** Itself and the values in it, up to where it goes wrong. */
+  readonly values: number;
+  /** That is what goes wrong. */
+  readonly isTooDeep: boolean;
+};
+
+export type JsonOutline = {
+  /** Every part that is longer is listed, up to the first fault of the document. */
+  readonly stepBytes: number;
+  /** By their first byte. */
+  readonly parts: ReadonlyMap<number, LongPart>;
+};
+
+/** Of the slowest kind so many bytes are read in a third of a millisecond. */
+export const STEP_BYTES = 16 * 1_024;
+
+/** Smaller documents are read at once, in at most 2 ms and mostly in 0.05: an outline would add a third to that. */
+const MIN_OUTLINED_BYTES = 256 * 1_024;
+
+const SPACE = 0x20;
+const QUOTE = 0x22;
+const PLUS = 0x2b;
+const COMMA = 0x2c;
+const MINUS = 0x2d;
+const DOT = 0x2e;
+const ZERO = 0x30;
+const NINE = 0x39;
+const COLON = 0x3a;
+const UPPER_E = 0x45;
+const OPEN_ARRAY = 0x5b;
+const CLOSE_ARRAY = 0x5d;
+const LOWER_E = 0x65;
+const OPEN_OBJECT = 0x7b;
+const CLOSE_OBJECT = 0x7d;
+
+/** For as long as their documents live. */
+const outlines = new WeakMap<Buffer, JsonOutline>();
+
+/** A scan of a whole document, with an outline where that is large. The bytes must not change afterwards. */
+export function* scanOf(bytes: Buffer): Steps<JsonScan> {
+  if (bytes.length < MIN_OUTLINED_BYTES) return new JsonScan(bytes);
+  outlines.set(bytes, yield* outlineOf(bytes));
+  return scanAgain(bytes);
+}
+
+/** The same at once: with the outline that `scanOf` has made of this very buffer, or without one. */
+export function scanAgain(bytes: Buffer): JsonScan {
+  return new JsonScan(bytes, 0, bytes.length, outlines.get(bytes));
+}
+
+/** Of any bytes. It takes the grammar as `JsonScan` does. */
+export function outlineOf(bytes: Buffer, stepBytes = STEP_BYTES): Steps<JsonOutline> {
+  return new Outliner(bytes, stepBytes).read();
+}
+
+type Expected = 'value' | 'first item' | 'key' | 'first key' | 'colon' | 'comma' | 'nothing';
+
+type OpenContainer = {
+  readonly start: number;
+  readonly closer: number;
+  readonly element: 'key' | 'value';
+  readonly valuesBefore: number;
+};
+
+class Outliner {
+  readonly #bytes: Buffer;
+  readonly #stepBytes: number;
+  readonly #parts = new Map<number, LongPart>();
+  readonly #open: OpenContainer[] = [];
+  #pos: number;
+  #values = 0;
+  #expected: Expected = 'value';
+
+  constructor(bytes: Buffer, stepBytes: number) {
+    this.#bytes = bytes;
+    this.#pos = new JsonScan(bytes).pos;
+    this.#stepBytes = stepBytes;
+  }
+
+  *read(): Steps<JsonOutline> {
+    while (this.#expected !== 'nothing') {
+      if (this.#takeShortTokens()) {
+        const start = this.#pos;
+        const end = yield* this.#longTokenEnd(start);
+        const isPart = end === MALFORMED ? (this.#bytes[start] ?? 0) > SPACE : end - start > 1;
+        if (isPart) this.#parts.set(start, { end, values: 1, isTooDeep: false });
+        this.#take(end);
+      }
+      yield;
+    }
+    return { stepBytes: this.#stepBytes, parts: this.#parts };
+  }
+
+  /** One step. True where it has stopped at a token that may be long. */
+  #takeShortTokens(): boolean {
+    // Native searches end with their buffer.
+    const window = this.#bytes.subarray(0, this.#pos + this.#stepBytes);
+    const first = this.#pos;
+    while (this.#expected !== 'nothing') {
+      const end = tokenEnd(window, this.#pos);
+      if (end >= window.length) return this.#pos === first;
+      this.#take(end);
+    }
+    return false;
+  }
+
+  *#longTokenEnd(start: number): Steps<number> {
+    const bytes = this.#bytes;
+    const byte = bytes[start] ?? 0;
+    if (byte === QUOTE) return yield* this.#stringEnd(start + 1);
+    if (byte === MINUS || (byte >= ZERO && byte <= NINE)) return yield* this.#numberEnd(start);
+    return byte <= SPACE ? yield* this.#runEnd(spaceEnd, start) : tokenEnd(bytes, start);
+  }
+
+  *#stringEnd(start: number): Steps<number> {
+    const bytes = this.#bytes;
+    for (let from = start; from < bytes.length; ) {
+      const window = bytes.subarray(0, from + this.#stepBytes);
+      const quote = stringEnd(window, from, window.length);
+      if (quote !== MALFORMED) return quote + 1;
+      from = isEscaped(bytes, from, window.length) ? window.length + 1 : window.length;
+      yield;
+    }
+    return MALFORMED;
+  }
+
+  *#numberEnd(start: number): Steps<number> {
+    const bytes = this.#bytes;
+    const first = bytes[start] === MINUS ? start + 1 : start;
+    let end = yield* this.#runEnd(digitsEnd, first);
+    if (bytes[first] === ZERO && end > first + 1) return MALFORMED;
+    if (bytes[end] === DOT) end = yield* this.#runEnd(digitsEnd, end + 1);
+    if (bytes[end] !== LOWER_E && bytes[end] !== UPPER_E) return end;
+    const hasSign = bytes[end + 1] === PLUS || bytes[end + 1] === MINUS;
+    return yield* this.#runEnd(digitsEnd, hasSign ? end + 2 : end + 1);
+  }
+
+  /** Behind one or more bytes of a kind; MALFORMED where there is none. */
+  *#runEnd(endOf: typeof spaceEnd, start: number): Steps<number> {
+    for (let from = start; ; from += this.#stepBytes) {
+      const found = endOf(this.#bytes, from, Math.min(from + this.#stepBytes, this.#bytes.length));
+      const end = found === MALFORMED ? from : found;
+      if (end < from + this.#stepBytes) return end > start ? end : MALFORMED;
+      yield;
+    }
+  }
+
+  /** Takes the next token, which ends there. */
+  #take(end: number): void {
+    const byte = this.#bytes[this.#pos] ?? 0;
+    const next = end >= MALFORMED ? undefined : this.#behind(byte, end);
+    if (next === undefined) this.#fail(false);
+    else this.#expected = next;
+    this.#pos = end;
+  }
+
+  /** What is expected behind a token; undefined where it has no place here. */
+  #behind(byte: number, end: number): Expected | undefined {
+    const expected = this.#expected;
+    if (byte <= SPACE) return expected;
+    switch (expected) {
+      case 'comma':
+        return byte === COMMA ? this.#open.at(-1)?.element : this.#close(byte, end);
+      case 'colon':
+        return byte === COLON ? 'value' : undefined;
+      case 'key':
+        return byte === QUOTE ? 'colon' : undefined;
+      case 'first key':
+        return byte === QUOTE ? 'colon' : this.#close(byte, end);
+      case 'first item':
+        return this.#close(byte, end) ?? this.#value(byte);
+      default:
+        return this.#value(byte);
+    }
+  }
+
+  #value(byte: number): Expected | undefined {
+    if (byte !== OPEN_ARRAY && byte !== OPEN_OBJECT) {
+      if (isPunctuation(byte)) return undefined;
+      this.#values += 1;
+      return 'comma';
+    }
+    if (this.#open.length === MAX_DEPTH) {
+      this.#fail(true);
+      return 'nothing';
+    }
+    const isArray = byte === OPEN_ARRAY;
+    this.#open.push({
+      start: this.#pos,
+      closer: isArray ? CLOSE_ARRAY : CLOSE_OBJECT,
+      element: isArray ? 'value' : 'key',
+      valuesBefore: this.#values,
+    });
+    this.#values += 1;
+    return isArray ? 'first item' : 'first key';
+  }
+
+  #close(byte: number, end: number): Expected | undefined {
+    const container = this.#open.at(-1);
+    if (container?.closer !== byte) return undefined;
+    this.#open.pop();
+    const { start, valuesBefore } = container;
+    if (end - start > this.#stepBytes)
+      this.#parts.set(start, { end, values: this.#values - valuesBefore, isTooDeep: false });
+    return 'comma';
+  }
+
+  #fail(isTooDeep: boolean): void {
+    // A scan counts a value before it finds that there is none.
+    const values = this.#expected === 'comma' ? this.#values : this.#values + 1;
+    for (const { start, valuesBefore } of this.#open)
+      this.#parts.set(start, { end: MALFORMED, values: values - valuesBefore, isTooDeep });
+    this.#expected = 'nothing';
+  }
+}
+
+/** Behind the token or the white space at `start`; MALFORMED or more where there is none. */
+function tokenEnd(bytes: Buffer, start: number): number {
+  const byte = bytes[start] ?? 0;
+  if (byte === QUOTE) return stringEnd(bytes, start + 1, bytes.length) + 1;
+  if (isPunctuation(byte)) return start + 1;
+  const end = byte <= SPACE ? spaceEnd(bytes, start, bytes.length) : scalarEnd(bytes, start, bytes.length);
+  return end > start ? end : MALFORMED;
+}
+
+function isPunctuation(byte: number): boolean {
+  const isBracket =
+    byte === OPEN_ARRAY || byte === CLOSE_ARRAY || byte === OPEN_OBJECT || byte === CLOSE_OBJECT;
+  return isBracket || byte === COMMA || byte === COLON;
+}

@@ -1,0 +1,388 @@
+// A cursor over one complete JSON document. The caller walks the objects it knows and reads the fields it wants; all
+// else is stepped over byte by byte, so that nothing is built and nothing is allocated in proportion to the document.
+
+import type { Steps } from '../../../runtime/slices.ts';
+import { type KeyTable, LOOK_ALIKE } from './json-keys.ts';
+import type { JsonOutline, LongPart } from './json-outline.ts';
+import { decodeString, MALFORMED, numberIn, scalarEnd, spaceEnd, stringEnd } from './json-tokens.ts';
+
+/** Containers nested deeper than this are a problem. */
+export const MAX_DEPTH = 64;
+/** Longer numbers are not read: nothing that we count needs them. */
+export const MAX_NUMBER_BYTES = 64;
+/**
+ * A document with more values is a problem: no prompt has as many, and stepping over them one by one would block every
+ * other call.
+ */
+const MAX_VALUES = 250_000;
+/** So many numbers one after another are stepped over in about 20 ms: tokens, of which a request may hold 300,000 and more. */
+const MAX_NUMBERS = 2_000_000;
+/** What `peek` returns when nothing is left. */
+export const END = -1;
+
+const SPACE = 0x20;
+const QUOTE = 0x22;
+const COMMA = 0x2c;
+const MINUS = 0x2d;
+const ZERO = 0x30;
+const NINE = 0x39;
+const COLON = 0x3a;
+const OPEN_ARRAY = 0x5b;
+const CLOSE_ARRAY = 0x5d;
+const LOWER_F = 0x66;
+const LOWER_T = 0x74;
+const OPEN_OBJECT = 0x7b;
+const CLOSE_OBJECT = 0x7d;
+
+const NOT_JSON = 'the body must be a well-formed JSON object';
+const TOO_MANY = `the body must not hold more than ${MAX_VALUES} values`;
+const TOO_MANY_NUMBERS = `the body must not hold more than ${MAX_NUMBERS} numbers`;
+const TOO_DEEP = `the body must not nest deeper than ${MAX_DEPTH} levels`;
+
+/** Is told what `walk` passes. Offsets are in the scanned bytes; those of keys and strings lie inside the quotes. */
+export interface JsonVisitor {
+  /** The key of the value that comes next. */
+  key(start: number, end: number): void;
+  string(start: number, end: number): void;
+  /** A container opens; `start` is its bracket. */
+  open(start: number): void;
+  /** A container closed; `end` is behind its bracket. */
+  close(end: number): void;
+}
+
+/**
+ * Reads JSON (RFC 8259) from `bytes[start, end)`; a byte order mark in front is skipped.
+ *
+ * Promises: one pass, time linear in the document, nesting bounded by MAX_DEPTH. The grammar is checked everywhere but
+ * inside strings that are only stepped over: escapes, control characters and UTF-8 are checked in strings that are
+ * read. After the first problem each method returns false, undefined or END, so that the caller may look at `problem`
+ * once, when it is done. A document is well formed when `atEnd()` is true.
+ *
+ * With the outline of its bytes it gives the same results, and no method but `walk` takes longer than a step. Loops over elements then
+ * yield when `isDue()`.
+ */
+export class JsonScan {
+  readonly bytes: Buffer;
+  readonly outline: JsonOutline | undefined;
+  /** Offset of the next byte to read. */
+  pos: number;
+  /** The first thing that was wrong: one sentence without any text of the document. */
+  problem: string | undefined = undefined;
+  /** How many were stepped over or walked. */
+  values = 0;
+  private readonly end: number;
+  private depth = 0;
+  private numbers = 0;
+  /** True between an opening bracket and the first element. */
+  private fresh = false;
+  private keyFrom = 0;
+  private keyTo = 0;
+  private visitor: JsonVisitor | undefined = undefined;
+  private pauseAt: number;
+
+  constructor(bytes: Buffer, start = 0, end: number = bytes.length, outline?: JsonOutline) {
+    this.bytes = bytes;
+    this.end = end;
+    this.outline = outline;
+    this.pauseAt = outline === undefined ? MALFORMED : start + outline.stepBytes;
+    this.pos = hasByteOrderMark(bytes, start, end) ? start + 3 : start;
+  }
+
+  /** A new scan of the same bytes, or of one value in them. */
+  again(start = 0, end = this.end): JsonScan {
+    return new JsonScan(this.bytes, start, end, this.outline);
+  }
+
+  /** Records the first problem and ends the scan. Returns false. */
+  fail(problem: string): false {
+    this.problem ??= problem;
+    this.pos = this.end;
+    return false;
+  }
+
+  /** The next byte that is not white space, without taking it; END when nothing is left. */
+  peek(): number {
+    const { bytes, pos, end } = this;
+    const byte = pos < end ? (bytes[pos] ?? END) : END;
+    if (byte > SPACE) return byte;
+    this.pos = this.spaceEnd(pos);
+    return this.pos < end ? (bytes[this.pos] ?? END) : END;
+  }
+
+  /** Whether the container that `peek` has shown has no elements. */
+  isEmpty(): boolean {
+    const byte = this.bytes[this.spaceEnd(this.pos + 1)];
+    return byte === (this.bytes[this.pos] === OPEN_ARRAY ? CLOSE_ARRAY : CLOSE_OBJECT);
+  }
+
+  /** True once for each step of bytes that was taken; never without an outline. */
+  isDue(): boolean {
+    if (this.pos < this.pauseAt || this.outline === undefined) return false;
+    this.pauseAt = this.pos + this.outline.stepBytes;
+    return true;
+  }
+
+  /** Whether the next value is a well-formed container that takes more than a step. */
+  isLongContainer(): boolean {
+    const first = this.peek();
+    const part = first === OPEN_ARRAY || first === OPEN_OBJECT ? this.partAt(this.pos) : undefined;
+    return part !== undefined && part.end !== MALFORMED && this.values + part.values <= MAX_VALUES;
+  }
+
+  /** Takes the `{` of an object; its members follow by `nextKey`. */
+  enterObject(): boolean {
+    return this.enter(OPEN_OBJECT);
+  }
+
+  /** Takes the `[` of an array; its items follow by `nextItem`. */
+  enterArray(): boolean {
+    return this.enter(OPEN_ARRAY);
+  }
+
+  /** Takes a key and its colon, so that the value is next; false after the last member, whose `}` is taken. */
+  nextKey(): boolean {
+    return this.nextElement(CLOSE_OBJECT) && this.takeKey();
+  }
+
+  /** Makes the next item the next value; false after the last one, whose `]` is taken. */
+  nextItem(): boolean {
+    return this.nextElement(CLOSE_ARRAY);
+  }
+
+  /** Which name of the table the key taken last is: its index, or NO_KEY. A look-alike is a problem. */
+  keyIn(table: KeyTable): number {
+    const index = table.find(this.bytes, this.keyFrom, this.keyTo);
+    if (index === LOOK_ALIKE) this.fail(`the names of fields must be written exactly, ${table.spelling}`);
+    return index;
+  }
+
+  /** The text of the key taken last; undefined where it is no valid string. */
+  keyText(): string | undefined {
+    return decodeString(this.bytes, this.keyFrom, this.keyTo);
+  }
+
+  /** Takes one value: its text when it is a valid string of at most `maxBytes` bytes in the document. */
+  readString(maxBytes: number): string | undefined {
+    const isString = this.peek() === QUOTE;
+    const start = this.pos + 1;
+    if (!this.skip() || !isString || this.pos - 1 - start > maxBytes) return undefined;
+    return decodeString(this.bytes, start, this.pos - 1);
+  }
+
+  /** Takes one value: its value when it is a number, written in at most MAX_NUMBER_BYTES. */
+  readNumber(): number | undefined {
+    const first = this.peek();
+    const start = this.pos;
+    const isNumber = first <= NINE && first !== QUOTE;
+    if (!this.skip() || !isNumber || this.pos - start > MAX_NUMBER_BYTES) return undefined;
+    return numberIn(this.bytes, start, this.pos);
+  }
+
+  /** Takes one value: its value when it is true or false. */
+  readBoolean(): boolean | undefined {
+    const first = this.peek();
+    if (!this.skip()) return undefined;
+    return first === LOWER_T ? true : first === LOWER_F ? false : undefined;
+  }
+
+  /** Takes one value of any kind. */
+  skip(): boolean {
+    return this.walk(undefined);
+  }
+
+  /** Takes the numbers that come next in an array, until a pause is due; returns how many. */
+  skipNumbers(): number {
+    const { bytes, end } = this;
+    let count = 0;
+    let pos = this.peek() === END ? end : this.pos;
+    let next = pos;
+    while (isNumber(bytes[next])) {
+      count += 1;
+      pos = this.spaceEnd(this.partAt(next)?.end ?? scalarEnd(bytes, next, end));
+      if (bytes[pos] !== COMMA || this.numbers + count > MAX_NUMBERS || pos >= this.pauseAt) break;
+      next = this.spaceEnd(pos + 1);
+    }
+    this.pos = pos;
+    this.numbers += count;
+    if (pos > end) this.fail(NOT_JSON);
+    if (this.numbers > MAX_NUMBERS) this.fail(TOO_MANY_NUMBERS);
+    return count;
+  }
+
+  /** Takes one value of any kind and tells the visitor what is in it. */
+  walk(visitor: JsonVisitor | undefined): boolean {
+    this.visitor = visitor;
+    const start = this.spaceEnd(this.pos);
+    const part = this.partAt(start);
+    this.pos = part === undefined ? this.valueEnd(start, this.depth) : this.longValueEnd(start, part);
+    return this.pos <= this.end ? this.problem === undefined : this.fail(NOT_JSON);
+  }
+
+  /** The same in steps. */
+  *walkInSteps(visitor: JsonVisitor): Steps {
+    if (this.isLongContainer()) yield* this.walkElements(visitor, undefined);
+    else this.walk(visitor);
+  }
+
+  /** The same for an array, or a long container, that `peek` has shown. Adds start and end of each element to `bounds`. */
+  *walkElements(visitor: JsonVisitor, bounds: number[] | undefined): Steps {
+    const isArray = this.bytes[this.pos] === OPEN_ARRAY;
+    this.values += 1;
+    if (this.values > MAX_VALUES) this.fail(TOO_MANY);
+    visitor.open(this.pos);
+    this.enter(isArray ? OPEN_ARRAY : OPEN_OBJECT);
+    while (isArray ? this.nextItem() : this.nextKey()) {
+      if (!isArray) visitor.key(this.keyFrom, this.keyTo);
+      const isLong = this.isLongContainer();
+      const start = this.pos;
+      if (isLong) yield* this.walkElements(visitor, undefined);
+      else this.walk(visitor);
+      bounds?.push(start, this.pos);
+      if (this.isDue()) yield;
+    }
+    visitor.close(this.pos);
+  }
+
+  /** True when only white space is left, and there was no problem; anything else is a problem. */
+  atEnd(): boolean {
+    if (this.peek() !== END) this.fail(NOT_JSON);
+    return this.problem === undefined;
+  }
+
+  // The methods below carry the position in locals: twice as fast as in a field. Each returns an offset that is not
+  // before the one it was given, MALFORMED at the latest, so that they end whatever the bytes are.
+
+  private valueEnd(pos: number, depth: number): number {
+    this.values += 1;
+    if (this.values > MAX_VALUES) {
+      this.fail(TOO_MANY);
+      return MALFORMED;
+    }
+    const byte = this.bytes[pos];
+    if (byte === QUOTE) return this.stringEnd(pos);
+    if (byte === OPEN_OBJECT) return this.objectEnd(pos, depth + 1);
+    if (byte === OPEN_ARRAY) return this.arrayEnd(pos, depth + 1);
+    return scalarEnd(this.bytes, pos, this.end);
+  }
+
+  private longValueEnd(start: number, { end, values, isTooDeep }: LongPart): number {
+    const isWhole = end !== MALFORMED && this.values + values <= MAX_VALUES;
+    const byte = this.bytes[start];
+    if (isWhole && this.visitor !== undefined && (byte === OPEN_ARRAY || byte === OPEN_OBJECT))
+      return this.valueEnd(start, this.depth);
+    this.values += values;
+    if (this.values > MAX_VALUES) this.fail(TOO_MANY);
+    if (isTooDeep) this.fail(TOO_DEEP);
+    if (isWhole && byte === QUOTE) this.visitor?.string(start + 1, end - 1);
+    return isWhole ? end : MALFORMED;
+  }
+
+  private partAt(start: number): LongPart | undefined {
+    return this.outline?.parts.get(start);
+  }
+
+  private stringEnd(pos: number): number {
+    const quote = stringEnd(this.bytes, pos + 1, this.end);
+    this.visitor?.string(pos + 1, quote);
+    return quote + 1;
+  }
+
+  private arrayEnd(start: number, depth: number): number {
+    if (depth > MAX_DEPTH) return this.failDeep();
+    const { bytes, visitor } = this;
+    visitor?.open(start);
+    let pos = this.spaceEnd(start + 1);
+    if (bytes[pos] !== CLOSE_ARRAY) {
+      for (;;) {
+        pos = this.spaceEnd(this.valueEnd(pos, depth));
+        if (bytes[pos] !== COMMA) break;
+        pos = this.spaceEnd(pos + 1);
+      }
+      if (bytes[pos] !== CLOSE_ARRAY) return MALFORMED;
+    }
+    visitor?.close(pos + 1);
+    return pos + 1;
+  }
+
+  private objectEnd(start: number, depth: number): number {
+    if (depth > MAX_DEPTH) return this.failDeep();
+    const { bytes, visitor } = this;
+    visitor?.open(start);
+    let pos = this.spaceEnd(start + 1);
+    if (bytes[pos] !== CLOSE_OBJECT) {
+      for (;;) {
+        pos = this.spaceEnd(this.valueEnd(this.keyEnd(pos), depth));
+        if (bytes[pos] !== COMMA) break;
+        pos = this.spaceEnd(pos + 1);
+      }
+      if (bytes[pos] !== CLOSE_OBJECT) return MALFORMED;
+    }
+    visitor?.close(pos + 1);
+    return pos + 1;
+  }
+
+  private keyEnd(pos: number): number {
+    if (this.bytes[pos] !== QUOTE) return MALFORMED;
+    const quote = stringEnd(this.bytes, pos + 1, this.end);
+    this.visitor?.key(pos + 1, quote);
+    const colon = this.spaceEnd(quote + 1);
+    return this.bytes[colon] === COLON ? this.spaceEnd(colon + 1) : this.end + 1;
+  }
+
+  private spaceEnd(start: number): number {
+    const byte = this.bytes[start] ?? 0;
+    return byte > SPACE ? start : (this.partAt(start)?.end ?? spaceEnd(this.bytes, start, this.end));
+  }
+
+  private failDeep(): number {
+    this.fail(TOO_DEEP);
+    return MALFORMED;
+  }
+
+  private take(byte: number): boolean {
+    const isNext = this.pos < this.end && this.bytes[this.pos] === byte;
+    if (!isNext && this.peek() !== byte) return this.fail(NOT_JSON);
+    this.pos += 1;
+    return true;
+  }
+
+  private enter(bracket: number): boolean {
+    this.fresh = true;
+    if (!this.take(bracket)) return false;
+    if (this.depth === MAX_DEPTH) return this.fail(TOO_DEEP);
+    this.depth += 1;
+    return true;
+  }
+
+  private nextElement(closer: number): boolean {
+    const byte = this.peek();
+    const fresh = this.fresh;
+    this.fresh = false;
+    if (byte === closer) {
+      this.pos += 1;
+      this.depth -= 1;
+      return false;
+    }
+    if (fresh) return true;
+    this.pos += 1;
+    return byte === COMMA || this.fail(NOT_JSON);
+  }
+
+  private takeKey(): boolean {
+    if (!this.take(QUOTE)) return false;
+    this.keyFrom = this.pos;
+    const part = this.partAt(this.pos - 1);
+    this.keyTo = part === undefined ? stringEnd(this.bytes, this.pos, this.end) : part.end - 1;
+    this.pos = this.keyTo + 1;
+    return this.take(COLON);
+  }
+}
+
+/** Whether a value that begins so is a number. */
+function isNumber(first = 0): boolean {
+  return first === MINUS || (first >= ZERO && first <= NINE);
+}
+
+function hasByteOrderMark(bytes: Buffer, start: number, end: number): boolean {
+  return end - start >= 3 && bytes[start] === 0xef && bytes[start + 1] === 0xbb && bytes[start + 2] === 0xbf;
+}

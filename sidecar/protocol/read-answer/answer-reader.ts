@@ -1,0 +1,297 @@
+// Reads a JSON answer while it passes: its usage, how much text it brings, and how it ended.
+
+import type { Usage } from '../../../core/call/usage.ts';
+import {
+  type AnswerShape,
+  createWords,
+  hasFailed,
+  isReport,
+  isResult,
+  MAX_USAGE_BYTES,
+  MAX_WORD_BYTES,
+  type Part,
+  readAnswer,
+  type SearchCount,
+  type Word,
+} from './answer-shape.ts';
+import { ChunkSpan } from './chunk-span.ts';
+import { NO_KEY } from '../json/json-keys.ts';
+import { JsonScan } from '../json/json-scan.ts';
+import { decodeString, isEscaped, MALFORMED, stringEnd } from '../json/json-tokens.ts';
+import type { AnswerEnd, JobState, UsageReader } from '../protocol.ts';
+import { servedUsage } from '../served-usage.ts';
+import type { ReportPart, UsageReport } from '../usage-report.ts';
+
+const QUOTE = 0x22;
+const COMMA = 0x2c;
+const COLON = 0x3a;
+const OPEN_OBJECT = 0x7b;
+/** What sets `{` apart from `[`. */
+const BRACE_BIT = 0x20;
+const EMPTY = Buffer.alloc(0);
+
+const IS_STRUCTURE = new Uint8Array(256);
+for (const byte of Buffer.from('"{}[]:,')) IS_STRUCTURE[byte] = 1;
+
+const WORDS: ReadonlySet<string> = new Set<Word>(['id', 'status', 'type', 'model', 'tier', 'finish']);
+
+/** A job of which an answer says this is over. */
+const OVER = new Set(['completed', 'incomplete', 'failed', 'cancelled']);
+
+/** What an answer says of its job by these two fields; undefined when it does not name one. */
+export function toJobState(id: string | undefined, status: string | undefined): JobState | undefined {
+  return id === undefined ? undefined : { id, isOver: status !== undefined && OVER.has(status) };
+}
+
+/** A container in which members matter, or whose items are such containers. */
+type Level = { readonly shape: AnswerShape; readonly isObject: boolean };
+
+/**
+ * Follows the brackets and strings of one JSON document, an object or a list of such, over any cuts; what it keeps is at most one key, one usage object
+ * and a few words. `outputBytes` counts all strings that are values inside of text, names of types and roles included.
+ * The document is only followed, not checked: a malformed one reports whatever was seen.
+ */
+export class AnswerReader implements UsageReader {
+  outputBytes = 0;
+  words = createWords();
+  hasError = false;
+  webSearches = 0;
+  fileSearches = 0;
+  private hasResult = false;
+  private readonly shape: AnswerShape;
+  private readonly report: UsageReport;
+  private hasBegun = false;
+  private isList = false;
+  private isOver = false;
+  private depth = 0;
+  /** Those that are open, the outermost first: containers inside of them that do not matter are only counted. */
+  private readonly levels: Level[] = [];
+  /** What the value is that the position is in, as far as the innermost level tells. */
+  private part: Part | undefined = undefined;
+  private isText = false;
+  /** In an object that matters, before a key. */
+  private expectsKey = false;
+  private isInString = false;
+  /** The last chunk ended between a backslash and what it escapes. */
+  private isInEscape = false;
+  private stringBytes = 0;
+  /** The key, the usage object or the word that is being kept. */
+  private readonly span = new ChunkSpan(MAX_USAGE_BYTES);
+  private isKeeping = false;
+
+  constructor(shape: AnswerShape, report: UsageReport) {
+    this.shape = shape;
+    this.report = report;
+  }
+
+  usage(): Usage | undefined {
+    const { id, model, tier } = this.words;
+    const { webSearches, fileSearches } = this;
+    return servedUsage(this.report.usage, { id, model, tier, webSearches, fileSearches });
+  }
+
+  /** In the middle of a document usage may still come, whatever its status says; one without status is about no job. */
+  get job(): JobState | undefined {
+    const { id, status } = this.words;
+    if (this.isOver && status === undefined) return undefined;
+    return toJobState(id, this.isOver ? status : undefined);
+  }
+
+  get isBlank(): boolean {
+    return !this.isOver && this.depth === 0;
+  }
+
+  get ending(): AnswerEnd {
+    // A list is a stream: what comes in front of an error was made.
+    if (this.isList && this.hasError) return 'failed';
+    if (!this.isOver) return 'open';
+    // Some servers tell of an error in words of their own: then there is nothing of what was asked for.
+    const isOther = !this.hasResult && this.words.status === undefined;
+    return this.usage() === undefined && (isOther || hasFailed(this)) ? 'failed' : 'whole';
+  }
+
+  push(chunk: Buffer): Buffer {
+    if (!this.hasBegun) {
+      this.hasBegun = true;
+      this.isOver = this.readWhole(chunk);
+    }
+    let pos = 0;
+    while (pos < chunk.length && !this.isOver) {
+      pos = this.isInString ? this.passString(chunk, pos) : this.passStructure(chunk, pos);
+    }
+    if (this.isKeeping) this.span.carry(chunk, chunk.length);
+    return chunk;
+  }
+
+  end(): Buffer {
+    return EMPTY;
+  }
+
+  /** Most answers come in one chunk: a scan of the whole costs half. False when this is not a whole document. */
+  private readWhole(chunk: Buffer): boolean {
+    const { shape, report } = this;
+    const { usual = shape } = shape;
+    let found = readAnswer(new JsonScan(chunk), usual, report);
+    if (found === undefined) return false;
+    if (usual !== shape && report.usage === undefined)
+      found = readAnswer(new JsonScan(chunk), shape, report) ?? found;
+    this.words = found.words;
+    this.hasError = found.hasError;
+    this.hasResult = found.hasResult;
+    this.outputBytes = found.textBytes;
+    this.webSearches = found.webSearches;
+    this.fileSearches = found.fileSearches;
+    return true;
+  }
+
+  /** Goes on behind the next opening quote, or to the end of the chunk. */
+  private passStructure(chunk: Buffer, start: number): number {
+    let pos = structureFrom(chunk, start);
+    while (pos < chunk.length) {
+      const byte = chunk[pos] ?? 0;
+      pos += 1;
+      if (byte === QUOTE) {
+        this.openString(pos);
+        return pos;
+      }
+      if (byte === COLON) this.passColon(pos);
+      else if (byte === COMMA) this.passComma();
+      else if ((byte | BRACE_BIT) === OPEN_OBJECT) this.open(byte);
+      else this.close(chunk, pos);
+      if (this.isOver) return pos;
+      pos = structureFrom(chunk, pos);
+    }
+    return pos;
+  }
+
+  /** Goes on behind the closing quote, or to the end of the chunk. */
+  private passString(chunk: Buffer, start: number): number {
+    const from = this.isInEscape ? start + 1 : start;
+    const quote = stringEnd(chunk, from, chunk.length);
+    const end = quote === MALFORMED ? chunk.length : quote;
+    this.stringBytes += end - start;
+    if (this.isText && !this.expectsKey) this.outputBytes += end - start;
+    this.isInEscape = quote === MALFORMED && isEscaped(chunk, from, chunk.length);
+    if (quote === MALFORMED) return chunk.length;
+    this.isInString = false;
+    if (this.expectsKey) this.closeKey(chunk, quote);
+    else if (this.isKeeping && isWord(this.part)) this.closeWord(this.part, chunk, quote);
+    return quote + 1;
+  }
+
+  private openString(at: number): void {
+    this.isInString = true;
+    this.stringBytes = 0;
+    if (this.expectsKey) this.keep(at);
+    else if (this.depth === this.levels.length) {
+      if (isWord(this.part)) this.keep(at);
+      else this.noteValue();
+    }
+  }
+
+  /** A string or a container begins that is what its key says. */
+  private noteValue(): void {
+    this.hasError ||= this.part === 'error';
+    this.hasResult ||= isResult(this.part);
+  }
+
+  private closeWord(word: Word | SearchCount, chunk: Buffer, end: number): void {
+    const { span } = this;
+    this.isKeeping = false;
+    const isKept = span.finish(chunk, end) && span.end - span.start <= MAX_WORD_BYTES;
+    const text = isKept ? decodeString(span.bytes, span.start, span.end) : undefined;
+    if (typeof word === 'function') word(text, this);
+    else this.words[word] = text;
+  }
+
+  private closeKey(chunk: Buffer, end: number): void {
+    const { span } = this;
+    const { keys, parts } = this.innermost.shape;
+    this.expectsKey = false;
+    this.isKeeping = false;
+    const index = span.finish(chunk, end) ? keys.find(span.bytes, span.start, span.end) : NO_KEY;
+    this.enter(index < 0 ? undefined : parts[index]);
+  }
+
+  private passColon(valueAt: number): void {
+    if (this.depth === this.levels.length) {
+      if (isReport(this.part)) this.keep(valueAt);
+    } else if (this.isText) {
+      // The string before a colon was a key.
+      this.outputBytes -= this.stringBytes;
+    }
+  }
+
+  private passComma(): void {
+    if (this.depth !== this.levels.length || !this.innermost.isObject) return;
+    this.isKeeping = false;
+    this.enter(undefined);
+    this.expectsKey = true;
+  }
+
+  private open(byte: number): void {
+    const { depth, levels, part } = this;
+    this.depth += 1;
+    if (depth !== levels.length) return;
+    this.noteValue();
+    const isObject = byte === OPEN_OBJECT;
+    if (depth === 0) this.isList = !isObject && this.shape.mayBeList === true;
+    const shape = depth === 0 ? this.shape : part;
+    const isNamed = depth === 0 ? this.isList : this.innermost.isObject;
+    if (typeof shape !== 'object' || (!isObject && !isNamed)) return;
+    levels.push({ shape, isObject });
+    this.expectsKey = isObject;
+    // The items of a list are what the list is.
+    this.enter(isObject ? undefined : shape);
+  }
+
+  private close(chunk: Buffer, end: number): void {
+    const { levels } = this;
+    this.depth -= 1;
+    if (this.depth < levels.length) this.leave();
+    else if (this.depth === levels.length && isReport(this.part) && this.isKeeping)
+      this.closeReport(this.part, chunk, end);
+    if (this.depth <= 0) this.isOver = true;
+  }
+
+  /** Behind the last member or item of the innermost level. */
+  private leave(): void {
+    const { shape } = this.levels.pop() ?? { shape: this.shape };
+    this.isKeeping = false;
+    this.expectsKey = false;
+    // In a list the next item is like this one.
+    this.enter(this.levels.at(-1)?.isObject === false ? shape : undefined);
+  }
+
+  private closeReport(part: ReportPart, chunk: Buffer, end: number): void {
+    const { span } = this;
+    this.isKeeping = false;
+    if (span.finish(chunk, end)) this.report.read(new JsonScan(span.bytes, span.start, span.end), part)?.();
+  }
+
+  private enter(part: Part | undefined): void {
+    this.part = part;
+    if (part === undefined) this.isText = this.levels.at(-1)?.shape.isText === true;
+    else this.isText = part === 'text' || (typeof part === 'object' && part.isText);
+  }
+
+  private get innermost(): Level {
+    return this.levels.at(-1) ?? { shape: this.shape, isObject: false };
+  }
+
+  private keep(at: number): void {
+    this.isKeeping = true;
+    this.span.begin(at);
+  }
+}
+
+function isWord(part: Part | undefined): part is Word | SearchCount {
+  return typeof part === 'function' || (typeof part === 'string' && WORDS.has(part));
+}
+
+/** The offset of the next quote, bracket, colon or comma; the length of the chunk when there is none. */
+function structureFrom(chunk: Buffer, start: number): number {
+  let pos = start;
+  while (pos < chunk.length && IS_STRUCTURE[chunk[pos] ?? 0] === 0) pos += 1;
+  return pos;
+}

@@ -1,0 +1,69 @@
+// Whether an answer is plain or an event stream. SDKs go by what they asked for, so a wrong content type goes unnoticed by them.
+
+import type { Usage } from '../../../core/call/usage.ts';
+import { readerFor } from './encoded-reader.ts';
+import type { AnswerEnd, AnswerHead, Asked, JobState, UsageReader } from '../protocol.ts';
+
+/** White space, and the bytes of a byte order mark. */
+const BLANK: ReadonlySet<number> = new Set(Buffer.from(' \t\r\n\ufeff'));
+const BEGINS_JSON = Buffer.from('{[');
+/** A comment, `data`, `event`, `id`, `retry`. */
+const BEGINS_EVENT = Buffer.from(':deir');
+
+/** Makes a reader of the decoded answer. */
+type CreateReader = (isStream: boolean) => UsageReader;
+
+/** A reader for one answer as it comes: as its request and its content type say, and where they disagree, as it begins. */
+export function createEitherReader({ stream }: Asked, head: AnswerHead, create: CreateReader): UsageReader {
+  const type = head.contentType.toLowerCase();
+  const isLabelledStream = type.startsWith('text/event-stream');
+  if (stream === isLabelledStream) return readerFor(head, create(stream));
+  return readerFor(head, new EitherReader(create, isLabelledStream || !type.includes('json')));
+}
+
+class EitherReader implements UsageReader {
+  private readonly create: CreateReader;
+  private inner: UsageReader;
+  private hasBegun = false;
+
+  /** `isStream` holds for a body that begins like neither. */
+  constructor(create: CreateReader, isStream: boolean) {
+    this.create = create;
+    this.inner = create(isStream);
+  }
+
+  get outputBytes(): number {
+    return this.inner.outputBytes;
+  }
+
+  get ending(): AnswerEnd {
+    return this.inner.ending ?? 'open';
+  }
+
+  get isBlank(): boolean {
+    return this.inner.isBlank === true;
+  }
+
+  get job(): JobState | undefined {
+    return this.inner.job;
+  }
+
+  usage(): Usage | undefined {
+    return this.inner.usage();
+  }
+
+  push(chunk: Buffer): Buffer {
+    if (!this.hasBegun) {
+      const first = chunk.find((byte) => !BLANK.has(byte));
+      if (first === undefined) return chunk;
+      this.hasBegun = true;
+      const isStream = BEGINS_EVENT.includes(first);
+      if (isStream || BEGINS_JSON.includes(first)) this.inner = this.create(isStream);
+    }
+    return this.inner.push(chunk);
+  }
+
+  end(): Buffer {
+    return this.inner.end();
+  }
+}

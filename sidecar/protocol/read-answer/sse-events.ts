@@ -1,0 +1,251 @@
+// The events of a stream (WHATWG HTML, "server-sent events"), found while its chunks pass.
+
+import { startsWith } from '../json/json-tokens.ts';
+
+const LINE_FEED = 0x0a;
+const CARRIAGE_RETURN = 0x0d;
+const COLON = 0x3a;
+const DATA = Buffer.from('data:');
+const BYTE_ORDER_MARK = Buffer.from('\ufeff');
+const LINE_END = Buffer.from('\n');
+const EMPTY = Buffer.alloc(0);
+
+/** Data of more bytes is not kept: it comes in pieces. */
+export const MAX_EVENT_BYTES = 65_536;
+const FIRST_BYTES = 1_024;
+
+/** What the line is that the position is in. */
+type Line = 'new' | 'field' | 'data' | 'other';
+
+/**
+ * Splits a stream into events. Lines end in LF, CRLF or CR; a byte order mark in front is left out. Which events there are
+ * does not depend on how the stream was cut into chunks.
+ *
+ * After each `push` call `next` until it is false; at the end of the stream call `flush` once. After a call that returned
+ * true, the event covers `[from, to)` of the stream, comments in front of it left out, and `bytes[start, end)` is its data:
+ * in place where it lies in one line of one chunk, else a copy in which line feeds join its lines. Data of more than
+ * MAX_EVENT_BYTES went to `passLong` in pieces instead, and `isLong` is true.
+ */
+export class SseEvents {
+  bytes: Buffer = EMPTY;
+  start = 0;
+  end = 0;
+  isLong = false;
+  /** Of the event that the position is in, also when it has no end yet; -1 between events. */
+  from = -1;
+  to = 0;
+  private readonly passLong: (piece: Buffer) => void;
+  private chunk: Buffer = EMPTY;
+  /** Offset of the chunk in the stream. */
+  private base = 0;
+  /** In the chunk: the first byte that was not looked at. */
+  private pos = 0;
+  /** In the chunk, at or behind `pos`; its length when there is none. */
+  private lineFeed = 0;
+  private carriageReturn = 0;
+  /** The chunk ended in a CR; an LF in front of the next one belongs to it. */
+  private endsInReturn = false;
+  /** Of the byte order mark, in front of everything. */
+  private markBytes = 0;
+  private line: Line = 'new';
+  /** In a field: how many bytes of `data:` there were. */
+  private matched = 0;
+  private hasData = false;
+  private isWhole = false;
+  private store = EMPTY;
+
+  constructor(passLong: (piece: Buffer) => void) {
+    this.passLong = passLong;
+  }
+
+  /** Bytes pushed so far. */
+  get total(): number {
+    return this.base + this.chunk.length;
+  }
+
+  push(chunk: Buffer): void {
+    this.base += this.chunk.length;
+    this.chunk = chunk;
+    this.pos = 0;
+    if (this.markBytes === this.base) this.skipMark();
+    this.lineFeed = find(chunk, LINE_FEED, this.pos);
+    this.carriageReturn = find(chunk, CARRIAGE_RETURN, this.pos);
+  }
+
+  next(): boolean {
+    if (this.isWhole) this.forget();
+    while (this.pos < this.chunk.length) {
+      if (this.takeUsualEvent()) return true;
+      if (this.passLine() && this.endLine()) return true;
+    }
+    // The chunk is not ours beyond this call.
+    if (this.bytes === this.chunk) this.copy();
+    return false;
+  }
+
+  /** The last event, when the stream ended without the empty line behind it. */
+  flush(): boolean {
+    this.push(EMPTY);
+    if (this.isWhole) this.forget();
+    this.endsInReturn = false;
+    return this.from >= 0 && this.endEvent();
+  }
+
+  /** Most events end in one line of data and two line feeds, all in one chunk: that is taken in one step. */
+  private takeUsualEvent(): boolean {
+    if (this.line !== 'new' || this.hasData || this.endsInReturn) return false;
+    const { chunk, pos } = this;
+    const end = this.lineEnd();
+    const isLast = end + 1 < chunk.length && chunk[end] === LINE_FEED && chunk[end + 1] === LINE_FEED;
+    if (!isLast || end - pos > MAX_EVENT_BYTES || !startsWith(chunk, pos, DATA)) return false;
+    if (this.from < 0) this.from = this.base + pos;
+    this.stand(chunk, pos + DATA.length, end);
+    this.pos = end + 2;
+    return this.endEvent();
+  }
+
+  /** Goes on behind the end of the line; false when that is not in the chunk. */
+  private passLine(): boolean {
+    const { chunk } = this;
+    if (this.endsInReturn) {
+      this.endsInReturn = false;
+      if (chunk[this.pos] === LINE_FEED) this.pos += 1;
+      return true;
+    }
+    const end = this.lineEnd();
+    if (end > this.pos) this.takePart(end);
+    const isReturn = chunk[end] === CARRIAGE_RETURN;
+    this.endsInReturn = isReturn && end === chunk.length - 1;
+    const isInChunk = end < chunk.length && !this.endsInReturn;
+    if (isInChunk) this.pos = isReturn && chunk[end + 1] === LINE_FEED ? end + 2 : end + 1;
+    else this.pos = chunk.length;
+    return isInChunk;
+  }
+
+  /** Where in the chunk the line has its end; the length of the chunk when it goes on. */
+  private lineEnd(): number {
+    const { chunk, pos } = this;
+    // Between events the empty line is next.
+    if (this.lineFeed < pos) this.lineFeed = chunk[pos] === LINE_FEED ? pos : find(chunk, LINE_FEED, pos);
+    if (this.carriageReturn < pos) this.carriageReturn = find(chunk, CARRIAGE_RETURN, pos);
+    return Math.min(this.lineFeed, this.carriageReturn);
+  }
+
+  /** The line goes on until `end`, which is behind the position. */
+  private takePart(end: number): void {
+    const { chunk } = this;
+    if (this.line === 'new') this.beginLine();
+    while (this.line === 'field' && this.pos < end) {
+      if (chunk[this.pos] !== DATA[this.matched]) this.line = 'other';
+      else {
+        this.pos += 1;
+        this.matched += 1;
+        if (this.matched === DATA.length) this.beginData();
+      }
+    }
+    if (this.line === 'data') this.takeData(chunk, this.pos, end);
+  }
+
+  private beginLine(): void {
+    const { chunk, pos } = this;
+    if (chunk[pos] === COLON) {
+      this.line = 'other';
+      return;
+    }
+    if (this.from < 0) this.from = this.base + pos;
+    this.line = 'field';
+    this.matched = 0;
+    // Seldom is a line cut within its name.
+    if (!startsWith(chunk, pos, DATA)) return;
+    this.pos += DATA.length;
+    this.beginData();
+  }
+
+  private beginData(): void {
+    this.line = 'data';
+    if (this.hasData) this.takeData(LINE_END, 0, 1);
+    this.hasData = true;
+  }
+
+  private takeData(from: Buffer, start: number, end: number): void {
+    const keptBytes = this.end - this.start;
+    if (!this.isLong && keptBytes + end - start <= MAX_EVENT_BYTES) {
+      if (keptBytes > 0) this.append(from, start, end);
+      else this.stand(from, start, end);
+      return;
+    }
+    if (!this.isLong && keptBytes > 0) this.passLong(this.bytes.subarray(this.start, this.end));
+    this.isLong = true;
+    this.stand(EMPTY, 0, 0);
+    this.passLong(from.subarray(start, end));
+  }
+
+  /** True at the end of an event. */
+  private endLine(): boolean {
+    const isEmpty = this.line === 'new';
+    this.line = 'new';
+    return isEmpty && this.from >= 0 && this.endEvent();
+  }
+
+  private endEvent(): true {
+    this.to = this.base + this.pos;
+    this.isWhole = true;
+    return true;
+  }
+
+  private forget(): void {
+    this.isWhole = false;
+    this.isLong = false;
+    this.hasData = false;
+    this.from = -1;
+    this.stand(EMPTY, 0, 0);
+  }
+
+  private stand(bytes: Buffer, start: number, end: number): void {
+    this.bytes = bytes;
+    this.start = start;
+    this.end = end;
+  }
+
+  private append(from: Buffer, start: number, end: number): void {
+    if (this.bytes !== this.store) this.copy();
+    this.reserve(this.end + end - start);
+    from.copy(this.store, this.end, start, end);
+    this.stand(this.store, 0, this.end + end - start);
+  }
+
+  private copy(): void {
+    const { bytes, start, end } = this;
+    this.reserve(end - start);
+    bytes.copy(this.store, 0, start, end);
+    this.stand(this.store, 0, end - start);
+  }
+
+  private reserve(bytes: number): void {
+    if (bytes <= this.store.length) return;
+    const grown = Buffer.allocUnsafe(
+      Math.max(bytes, Math.min(Math.max(FIRST_BYTES, 2 * this.store.length), MAX_EVENT_BYTES)),
+    );
+    this.store.copy(grown);
+    this.store = grown;
+  }
+
+  /** What only begins like the mark is the beginning of a field that nobody knows. */
+  private skipMark(): void {
+    const { chunk } = this;
+    while (this.pos < chunk.length && chunk[this.pos] === BYTE_ORDER_MARK[this.markBytes]) {
+      this.pos += 1;
+      this.markBytes += 1;
+    }
+    if (this.markBytes === 0 || this.markBytes === BYTE_ORDER_MARK.length || this.pos === chunk.length)
+      return;
+    this.line = 'other';
+    this.from = 0;
+  }
+}
+
+/** The offset of the byte at or behind `from`; the length of the chunk when there is none. */
+function find(chunk: Buffer, byte: number, from: number): number {
+  const at = chunk.indexOf(byte, from);
+  return at < 0 ? chunk.length : at;
+}

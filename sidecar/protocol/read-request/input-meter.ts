@@ -1,0 +1,216 @@
+// The features of one request that the estimator works on, gathered in the pass that steps over the messages.
+
+import type { InputFeatures } from '../../../core/estimate/features.ts';
+import type { Steps } from '../../../runtime/slices.ts';
+import { ContentVisitor } from './content-visitor.ts';
+import { takeType } from '../json/json-fields.ts';
+import { type KeyTable, NO_KEY } from '../json/json-keys.ts';
+import type { JsonScan } from '../json/json-scan.ts';
+
+const OPEN_ARRAY = 0x5b;
+const OPEN_OBJECT = 0x7b;
+const LOWER_N = 0x6e;
+
+/**
+ * Takes from a scan the values that reach the model, in any order, and sums up what they are. Data of images, audio and
+ * files is never counted as text. A value that is null counts nothing.
+ */
+export class InputMeter {
+  /** See `RequestFacts`. */
+  readonly itemBounds: number[] = [];
+  private readonly scan: JsonScan;
+  private readonly visitor: ContentVisitor;
+  private messages = 0;
+  private tools = 0;
+  private tokens = 0;
+  private references = 0;
+  private repeatedBytes = 0;
+
+  constructor(scan: JsonScan) {
+    this.scan = scan;
+    this.visitor = new ContentVisitor(scan.bytes);
+  }
+
+  /** Takes the value of `messages`, or of `input` of a response: items, or one text. */
+  *readMessages(): Steps {
+    const { scan, visitor } = this;
+    const first = scan.peek();
+    const start = scan.pos;
+    if (first === OPEN_ARRAY) {
+      visitor.items = 0;
+      yield* scan.walkElements(visitor, this.itemBounds);
+      this.messages += visitor.items;
+    } else {
+      yield* this.readText();
+      this.itemBounds.push(start, scan.pos);
+      if (first !== LOWER_N) this.messages += 1;
+    }
+  }
+
+  /**
+   * Takes texts to embed or to complete: one, or an array of them; each a string or an array of tokens. Each is a message;
+   * returns how many.
+   */
+  *readTexts(): Steps<number> {
+    const { scan } = this;
+    if (scan.peek() !== OPEN_ARRAY) {
+      this.messages += 1;
+      yield* this.readText();
+      return 1;
+    }
+    scan.enterArray();
+    let texts = 0;
+    let isOneText = false;
+    while (scan.nextItem()) {
+      const isTokens: boolean = yield* this.readTokensOrText();
+      // A pause may part the tokens of one text.
+      if (!(isTokens && isOneText)) texts += 1;
+      isOneText = isTokens;
+    }
+    const messages = isOneText ? 1 : texts;
+    this.messages += messages;
+    return messages;
+  }
+
+  /** Takes the reference to a prompt that is stored at the provider, and the values for its variables; false for null. */
+  *readStoredPrompt(): Steps<boolean> {
+    const isGiven = this.scan.peek() !== LOWER_N;
+    if (isGiven) this.noteReference();
+    yield* this.readText();
+    return isGiven;
+  }
+
+  /** The model reads something that the body only points to. */
+  noteReference(): void {
+    this.references += 1;
+  }
+
+  /** Takes a value whose strings are prompt: a system prompt as a string or in parts. */
+  readText(): Steps {
+    return this.scan.walkInSteps(this.visitor);
+  }
+
+  /** Takes a system prompt, which each call of a conversation brings. */
+  *readInstructions(): Steps {
+    const before = this.textBytes;
+    yield* this.readText();
+    this.repeatedBytes += this.textBytes - before;
+  }
+
+  /** Takes a value that reaches the model as JSON: a schema. */
+  readCode(): void {
+    const isNull = this.scan.peek() === LOWER_N;
+    const start = this.scan.pos;
+    if (this.scan.skip() && !isNull) this.visitor.tally.add(this.scan.bytes, start, this.scan.pos, true);
+  }
+
+  /**
+   * Takes the definitions of tools: code, and counted. Returns how many of them the provider runs: those with a type that
+   * `isRunByCaller` does not know.
+   */
+  readTools(isRunByCaller?: (type: string) => boolean): Steps<number> {
+    return this.readToolList(() => this.takeTool(isRunByCaller));
+  }
+
+  /**
+   * Takes tools that come in sets: under the keys of `functions` stand lists of those that the caller runs. Each other member is a tool
+   * that the provider runs, and the model reads what it brings. Returns how many these are.
+   */
+  readToolSets(functions: KeyTable): Steps<number> {
+    return this.readToolList(() => this.takeToolSet(functions));
+  }
+
+  features(): InputFeatures {
+    const { proseBytes, codeBytes, digitBytes, nonAsciiBytes } = this.visitor.tally;
+    const references = this.references + this.visitor.references;
+    return {
+      proseBytes,
+      codeBytes,
+      digitBytes,
+      nonAsciiBytes,
+      messages: this.messages,
+      media: this.visitor.media,
+      tools: this.tools,
+      tokens: this.tokens === 0 ? undefined : this.tokens,
+      references: references === 0 ? undefined : references,
+      repeatedBytes: references === 0 ? undefined : this.repeatedBytes,
+    };
+  }
+
+  private get textBytes(): number {
+    const { proseBytes, codeBytes, nonAsciiBytes } = this.visitor.tally;
+    return proseBytes + codeBytes + nonAsciiBytes;
+  }
+
+  /** Takes a list as code. `takeItem` takes one item, and says how many tools in it the provider runs: the model reads what they bring. */
+  private *readToolList(takeItem: () => Steps<number>): Steps<number> {
+    const { scan } = this;
+    if (scan.peek() !== OPEN_ARRAY) {
+      this.readCode();
+      return 0;
+    }
+    const start = scan.pos;
+    let runByProvider = 0;
+    scan.enterArray();
+    while (scan.nextItem() && scan.problem === undefined) {
+      runByProvider += yield* takeItem();
+      if (scan.isDue()) yield;
+    }
+    const before = this.textBytes;
+    this.visitor.tally.add(scan.bytes, start, scan.pos, true);
+    this.repeatedBytes += this.textBytes - before;
+    this.references += runByProvider;
+    return runByProvider;
+  }
+
+  private *takeToolSet(functions: KeyTable): Steps<number> {
+    const { scan } = this;
+    if (scan.peek() !== OPEN_OBJECT) {
+      scan.skip();
+      return 0;
+    }
+    let runByProvider = 0;
+    scan.enterObject();
+    while (scan.nextKey()) {
+      if (scan.keyIn(functions) === NO_KEY) {
+        runByProvider += 1;
+        scan.skip();
+      } else if (scan.peek() === OPEN_ARRAY) yield* this.takeFunctions();
+      else scan.skip();
+      if (scan.isDue()) yield;
+    }
+    return runByProvider;
+  }
+
+  private *takeFunctions(): Steps {
+    const { scan } = this;
+    scan.enterArray();
+    while (scan.nextItem() && scan.skip()) {
+      this.tools += 1;
+      if (scan.isDue()) yield;
+    }
+  }
+
+  /** Takes one tool; 1 where the provider runs it. */
+  private *takeTool(isRunByCaller: ((type: string) => boolean) | undefined): Steps<number> {
+    this.tools += 1;
+    if (isRunByCaller === undefined) return this.scan.skip() ? 0 : 1;
+    const type = yield* takeType(this.scan);
+    return type === undefined || isRunByCaller(type) ? 0 : 1;
+  }
+
+  /** Takes one item of an array of texts, or tokens up to a pause or the next item that is none; true for tokens. */
+  private *readTokensOrText(): Steps<boolean> {
+    const { scan } = this;
+    if (scan.isDue()) yield;
+    if (scan.peek() === OPEN_ARRAY) {
+      scan.enterArray();
+      while (scan.nextItem()) yield* this.readTokensOrText();
+      return false;
+    }
+    const tokens = scan.skipNumbers();
+    this.tokens += tokens;
+    if (tokens === 0) yield* this.readText();
+    return tokens > 0;
+  }
+}

@@ -1,0 +1,168 @@
+// How a ledger line is written: by hand, because it happens twice per call and JSON.stringify takes longer.
+
+import { rememberLast } from '../../core/common/remember-last.ts';
+import { policyLabel, type Violation } from '../../core/denial/denial.ts';
+import { toPrintable } from '../../runtime/printable.ts';
+import type { Decision, Settlement } from './log-line.ts';
+
+/** Users and sessions are chosen by callers: enough of them to recognise one, no more. */
+const MAX_CALLER_TEXT = 64;
+const MAX_NAME = 128;
+const MAX_LIMITS = 8;
+const MAX_CACHED = 1_000;
+
+/**
+ * A text field as it stands in a line, `,"agent":"reviewer"`, remembered by value: most calls of a sidecar carry the
+ * same few names, and a lookup costs a third of looking at every character.
+ */
+class TextField {
+  readonly #head: string;
+  readonly #maxLength: number;
+  readonly #known = new Map<string, string>();
+
+  constructor(name: string, maxLength: number) {
+    this.#head = `,"${name}":`;
+    this.#maxLength = maxLength;
+  }
+
+  of(value: string): string {
+    const known = this.#known.get(value);
+    if (known !== undefined) return known;
+    // Joined, it is one piece in memory; added, it would be two in every line.
+    const field = [this.#head, JSON.stringify(toPrintable(value, this.#maxLength))].join('');
+    // Callers may send a new user with every call: what is remembered is bounded in number and length.
+    if (this.#known.size >= MAX_CACHED) this.#known.clear();
+    if (value.length <= this.#maxLength) this.#known.set(value, field);
+    return field;
+  }
+}
+
+/** Writes the lines of one ledger. */
+export class LedgerFormat {
+  readonly #tenant = new TextField('tenant', MAX_NAME);
+  readonly #agent = new TextField('agent', MAX_NAME);
+  readonly #user = new TextField('user', MAX_CALLER_TEXT);
+  readonly #session = new TextField('session', MAX_CALLER_TEXT);
+  readonly #pod = new TextField('pod', MAX_NAME);
+  readonly #upstream = new TextField('upstream', MAX_NAME);
+  readonly #model = new TextField('model', MAX_NAME);
+  readonly #tool = new TextField('tool', MAX_NAME);
+  readonly #namespace = new TextField('namespace', MAX_NAME);
+  readonly #forbidder = new TextField('policy', 2 * MAX_NAME);
+  readonly #detail = new TextField('detail', 2 * MAX_NAME);
+  readonly #policy = new TextField('policy', MAX_NAME);
+  readonly #limit = new TextField('limit', MAX_NAME);
+  // Each piece of a line costs its time, and these are mostly as in the line before.
+  readonly #callerPart = rememberLast((tenant: string, agent: string, user: string, isVerified: boolean) =>
+    [
+      this.#tenant.of(tenant),
+      this.#agent.of(agent),
+      this.#user.of(user),
+      ',"userVerified":',
+      isVerified,
+    ].join(''),
+  );
+  readonly #placePart = rememberLast((session: string, pod: string, kind: string, upstream: string) =>
+    [this.#session.of(session), this.#pod.of(pod), `,"kind":"${kind}"`, this.#upstream.of(upstream)].join(''),
+  );
+  readonly #namePart = rememberLast((revision: number, namespace: string, policy: string, limit: string) =>
+    [
+      '{"revision":',
+      number(revision),
+      this.#namespace.of(namespace),
+      this.#policy.of(policy),
+      this.#limit.of(limit),
+    ].join(''),
+  );
+  readonly #shapePart = rememberLast(
+    (unit: string, per: readonly string[], quota: number, windowSeconds: number) =>
+      [
+        `,"unit":"${unit}","per":"${per.join(',')}"`,
+        `,"quota":${number(quota)},"windowSeconds":${number(windowSeconds)}`,
+      ].join(''),
+  );
+
+  /** The line of a decision, with its line break. At most 16 KiB. */
+  decision(decision: Decision): string {
+    const { call, refusal } = decision;
+    return (
+      `{"event":"decision","id":"${decision.id}","ts":${number(decision.wallMs)}` +
+      `,"revision":${number(decision.revision)},"outcome":"${decision.outcome}"` +
+      this.#refusal(decision) +
+      this.#callerPart(call.tenant, call.agent, call.user, call.userVerified) +
+      this.#placePart(call.session, call.pod, call.kind, call.upstream) +
+      this.#model.of(call.model) +
+      this.#tool.of(call.tool) +
+      (call.isFromModel === true ? ',"fromModel":true' : '') +
+      priorities(decision) +
+      (decision.modelChange === undefined ? '' : `,"modelChange":${JSON.stringify(decision.modelChange)}`) +
+      restraints(decision) +
+      `,"limits":[${this.#limits(refusal?.violations, decision.tightest)}]}\n`
+    );
+  }
+
+  #refusal({ refusal, waited: { heldFor } }: Decision): string {
+    if (refusal === undefined && heldFor !== undefined)
+      return `,"class":"","reason":""${this.#forbidder.of(policyLabel(heldFor.policy))}${this.#detail.of(heldFor.detail)}`;
+    if (refusal === undefined) return ',"class":"","reason":"","policy":""';
+    const forbidder =
+      refusal.policy === undefined
+        ? this.#forbidder.of('')
+        : this.#forbidder.of(policyLabel(refusal.policy)) + this.#detail.of(refusal.detail);
+    return `,"class":"${refusal.class}","reason":"${refusal.reason}"${forbidder}`;
+  }
+
+  #limits(violations: readonly Violation[] | undefined, tightest: Violation | undefined): string {
+    if (violations === undefined) return tightest === undefined ? '' : this.#limitLine(tightest);
+    let limits = '';
+    for (const violation of violations.slice(0, MAX_LIMITS)) {
+      limits += limits === '' ? this.#limitLine(violation) : `,${this.#limitLine(violation)}`;
+    }
+    return limits;
+  }
+
+  #limitLine(violation: Violation): string {
+    const { policy } = violation;
+    // Two lines with what is left of a sum would tell an argument.
+    const remaining = violation.unit === 'ArgumentSum' ? 0 : violation.remaining;
+    return (
+      this.#namePart(policy.revision, policy.namespace ?? '', policy.name, violation.limit) +
+      this.#shapePart(violation.unit, violation.per, violation.quota, violation.windowSeconds) +
+      `,"period":"${violation.period ?? ''}","remaining":${number(remaining)},"requested":${number(violation.requested)}}`
+    );
+  }
+
+  /** The line of a settlement, with its line break. */
+  settlement(settlement: Settlement): string {
+    const { usage } = settlement;
+    return (
+      `{"event":"settle","id":"${settlement.id}","ts":${number(settlement.wallMs)}` +
+      `,"outcome":"${settlement.outcome}","status":${number(settlement.status)}` +
+      `,"reason":"${settlement.reason ?? ''}"` +
+      `,"inputTokens":${number(usage.inputTokens)},"cacheReadTokens":${number(usage.cacheReadTokens)}` +
+      `,"cacheWriteTokens":${number(usage.cacheWriteTokens)},"outputTokens":${number(usage.outputTokens)}` +
+      `,"costMicros":${number(settlement.costMicros)}` +
+      (settlement.estimated ? ',"estimated":true' : ',"estimated":false') +
+      (settlement.cut === true ? ',"cut":true' : ',"cut":false') +
+      `,"durationMs":${number(settlement.durationMs)},"origin":"${settlement.origin}"}\n`
+    );
+  }
+}
+
+function priorities({ priorities: given }: Decision): string {
+  if (given === undefined || (given.namespace === 'Normal' && given.cluster === 'Normal')) return '';
+  return `,"priorities":{"namespace":"${given.namespace}","cluster":"${given.cluster}"}`;
+}
+
+/** Each piece of a line costs its time, and of most calls all of these are 0. */
+function restraints({ refusal, waited: { heldMs, askedMs }, outputCap = 0 }: Decision): string {
+  const waitMs = refusal?.waitMs ?? 0;
+  if (waitMs === 0 && heldMs === 0 && askedMs === 0 && outputCap === 0)
+    return ',"waitMs":0,"heldMs":0,"askedMs":0,"outputCap":0';
+  return `,"waitMs":${number(waitMs)},"heldMs":${number(heldMs)},"askedMs":${number(askedMs)},"outputCap":${number(outputCap)}`;
+}
+
+/** A number that is none would make the line unreadable; it is written as -1, which no amount of ours can be. */
+function number(value: number): string | number {
+  return Number.isFinite(value) ? value : -1;
+}

@@ -1,0 +1,115 @@
+// Prices and user keys. A pod that chose its own could make its calls free, or be any user: in a cluster the control plane sends them.
+
+import { isMap } from '../../core/policy/finding.ts';
+import type { PriceTable } from '../../core/price/price-table.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Log } from '../../runtime/log.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { readSettings, type SettingsOf } from '../../runtime/settings.ts';
+import type { SentSettings } from '../control/sent-settings.ts';
+import { parseUserKeys, type UserKeys } from '../identity/user-keys.ts';
+import { createUserTokens, openUserTokens, type UserTokens } from '../identity/user-tokens.ts';
+import { builtInPrices, parsePrices, readPrices } from '../meter/price-file.ts';
+import { createPriceLookup, type PriceLookup, type UnpricedModels } from '../meter/price-lookup.ts';
+import { SIDECAR_SETTINGS, type SidecarSettings } from './settings.ts';
+
+const { prices, unpricedModels, userKeys, userTokenHeader, userClaim, userIssuer, userAudience } =
+  SIDECAR_SETTINGS;
+const WORDS = { unpricedModels, userTokenHeader, userClaim, userIssuer, userAudience };
+
+/** By the names that they have below `sidecar` in the values of the chart. Of a file its text is sent. */
+export const CLUSTER_SETTINGS = { prices, userKeys, ...WORDS };
+
+type ClusterSettings = SettingsOf<typeof WORDS> & {
+  readonly prices: PriceTable | undefined;
+  readonly userKeys: UserKeys | undefined;
+};
+
+/**
+ * Reads a JSON object of texts, or '' for none. Names that this version does not know are ignored. Throws a Problem (INVALID) that
+ * names the value of the chart.
+ */
+export function parseClusterSettings(json: string): ClusterSettings {
+  const given = toTexts(json);
+  const flag = new Map(Object.entries(WORDS).map(([name, row]) => [row.flag as string, given.get(name)]));
+  const read = readSettings(WORDS, { flag, env: new Map() });
+  if (read.kind === 'invalid') throw new Problem('INVALID', read.problems.map(toValueName).join('; '));
+  const [table, keys] = [given.get('prices'), given.get('userKeys')];
+  const vain = Object.keys(WORDS).find((name) => name.startsWith('user') && given.has(name));
+  if (keys === undefined && vain !== undefined)
+    throw new Problem(
+      'INVALID',
+      `sidecar.${vain}: users are verified only with sidecar.userKeys; give it too`,
+    );
+  return {
+    ...read.settings,
+    prices: table === undefined ? undefined : parsePrices(table, 'in sidecar.prices'),
+    userKeys: keys === undefined ? undefined : parseUserKeys(keys, 'in sidecar.userKeys'),
+  };
+}
+
+function toTexts(json: string): ReadonlyMap<string, string> {
+  const invalid = (cause?: unknown): Problem =>
+    new Problem('INVALID', 'the settings for sidecars are no JSON object of texts', cause);
+  let raw: unknown;
+  try {
+    raw = json === '' ? {} : JSON.parse(json);
+  } catch (error) {
+    throw invalid(error);
+  }
+  if (!isMap(raw)) throw invalid();
+  const texts = new Map<string, string>();
+  for (const name of Object.keys(CLUSTER_SETTINGS)) {
+    const text = raw[name] ?? '';
+    if (typeof text !== 'string') throw invalid();
+    if (text !== '') texts.set(name, text);
+  }
+  return texts;
+}
+
+/** `--user-claim: …` as `sidecar.userClaim: …`. */
+function toValueName(problem: string): string {
+  const [name, row] = Object.entries(WORDS).find(([, { flag }]) => problem.startsWith(`${flag}:`)) ?? [];
+  return row === undefined ? problem : `sidecar.${name}${problem.slice(row.flag.length)}`;
+}
+
+/**
+ * What calls are priced and verified with: the files of this process, and where it has none what the control plane has sent last.
+ * Throws a Problem (INVALID) about those files.
+ */
+export async function followClusterSettings(
+  own: SidecarSettings,
+  sent: SentSettings | undefined,
+  clock: Clock,
+  log: Log,
+): Promise<{ readonly priceOf: PriceLookup; readonly userTokens: UserTokens }> {
+  const ownPrices = own.prices === undefined ? undefined : await readPrices(own.prices);
+  const ownTokens = await openUserTokens(own, clock);
+  let priceOf = lookUpIn(ownPrices, own.unpricedModels, log);
+  let tokens = ownTokens;
+  sent?.follow((text) => {
+    const cluster = parseClusterSettings(text);
+    const table = ownPrices ?? cluster.prices;
+    priceOf = lookUpIn(table, own.unpricedModels === 'deny' ? 'deny' : cluster.unpricedModels, log);
+    const keys = own.userKeys === undefined ? cluster.userKeys : undefined;
+    tokens = keys === undefined ? ownTokens : createUserTokens(cluster, keys, clock);
+  });
+  return {
+    priceOf: (model, served) => priceOf(model, served),
+    userTokens: {
+      get header() {
+        return tokens.header;
+      },
+      check: (token) => tokens.check(token),
+    },
+  };
+}
+
+/** Without a table in the built-in one, which is read for the first price: it takes a MiB. */
+function lookUpIn(table: PriceTable | undefined, unpriced: UnpricedModels, log: Log): PriceLookup {
+  let priceOf: PriceLookup | undefined;
+  return (model, served) => {
+    priceOf ??= createPriceLookup(table ?? builtInPrices(), unpriced, log);
+    return priceOf(model, served);
+  };
+}

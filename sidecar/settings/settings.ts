@@ -1,0 +1,282 @@
+// The settings of a sidecar: one table from which the reader, `--help` and docs/settings.md come.
+
+import { NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
+import { name, names, pairs, upstreams } from '../../runtime/name-parsers.ts';
+import { OTLP_SETTINGS } from '../../runtime/otlp/otlp-settings.ts';
+import {
+  count,
+  longText,
+  oneOf,
+  port,
+  type SettingParser,
+  secret,
+  string,
+  urls,
+} from '../../runtime/setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
+import { webhookKeys } from '../../runtime/webhook-keys.ts';
+import { CALL_SETTINGS } from '../../wire/call-settings.ts';
+import { NOTICE_SETTINGS } from '../../wire/notices/notice-settings.ts';
+import { CALL_PORT, HEALTH_PORT } from '../../wire/ports.ts';
+import { controlUrls } from './control-addresses.ts';
+import { createHeaderRoles } from '../http-proxy/header-pass.ts';
+import { UNPRICED_MODELS } from '../meter/price-lookup.ts';
+import { OTHER_SERVICE, PROVIDERS } from '../protocol/providers.ts';
+
+/** Where a sidecar is asked that was not told other ports. */
+export const DEFAULT_ORIGIN = `http://127.0.0.1:${CALL_PORT}`;
+
+/** Labels of a namespace; its name is not given here. */
+function namespaceLabels(): SettingParser<ReadonlyMap<string, string>> {
+  const inner = pairs('KEY=VALUE', 'team=payments');
+  return {
+    ...inner,
+    parse: (text) => {
+      const parsed = inner.parse(text);
+      return parsed.kind === 'valid' && parsed.value.has(NAMESPACE_NAME_LABEL)
+        ? { kind: 'invalid', problem: `gives ${NAMESPACE_NAME_LABEL}, which is the name in --namespace` }
+        : parsed;
+    },
+  };
+}
+
+const KNOWN_HEADERS = createHeaderRoles([...PROVIDERS, OTHER_SERVICE]);
+
+/** A header that has no other meaning, in lower case. */
+function headerName(): SettingParser<string> {
+  return {
+    form: 'HEADER',
+    hint: 'a header name of letters, digits and dashes, such as x-user-token',
+    secret: false,
+    parse: (text) => {
+      const header = text.toLowerCase();
+      if (!/^[a-z0-9-]{1,64}$/.test(header))
+        return { kind: 'invalid', problem: 'is not a header name of letters, digits and dashes' };
+      if (KNOWN_HEADERS.has(header))
+        return { kind: 'invalid', problem: 'is a header that has another meaning; choose one of your own' };
+      return { kind: 'valid', value: header };
+    },
+  };
+}
+
+/** Every setting that a sidecar knows, standalone or not. */
+export const SIDECAR_SETTINGS = {
+  policies: {
+    flag: '--policies',
+    env: 'FLYBALL_POLICIES',
+    parser: string('PATH'),
+    doc: 'A policy file, or a directory of .yaml, .yml and .json files; changes are taken over while running.',
+  },
+  control: {
+    flag: '--control',
+    env: 'FLYBALL_CONTROL',
+    parser: controlUrls(),
+    doc: 'Replicas of flyball control, in place of --policies: policies come from there, and limits are shared with every sidecar that follows them.',
+  },
+  controlCa: {
+    flag: '--control-ca',
+    env: 'FLYBALL_CONTROL_CA',
+    parser: string('FILE'),
+    doc: 'PEM certificates to trust for control replicas; by default those of the system.',
+  },
+  controlCert: {
+    flag: '--control-cert',
+    env: 'FLYBALL_CONTROL_CERT',
+    parser: string('FILE'),
+    doc: 'PEM certificate that proves to control replicas who this sidecar is. Read again for each connection, as the others here.',
+  },
+  controlKey: {
+    flag: '--control-key',
+    env: 'FLYBALL_CONTROL_KEY',
+    parser: string('FILE'),
+    doc: 'PEM key of --control-cert.',
+  },
+  controlToken: {
+    flag: '--control-token',
+    env: 'FLYBALL_CONTROL_TOKEN',
+    parser: string('FILE'),
+    doc: 'A file that holds the token which proves the same without a certificate.',
+  },
+  pod: {
+    flag: '--pod',
+    env: 'FLYBALL_POD',
+    parser: string('NAME'),
+    doc: 'What this process is called, unlike every other one and the same after a restart; by default host name and port. The certificate of --control-cert may name it.',
+  },
+  namespace: {
+    flag: '--namespace',
+    env: 'FLYBALL_NAMESPACE',
+    parser: name(),
+    default: 'default',
+    doc: 'The tenant that calls belong to.',
+  },
+  namespaceLabels: {
+    flag: '--namespace-label',
+    env: 'FLYBALL_NAMESPACE_LABELS',
+    parser: namespaceLabels(),
+    doc: `Labels of the namespace beside ${NAMESPACE_NAME_LABEL}, for the namespaceSelector of cluster policies.`,
+  },
+  agent: {
+    flag: '--agent',
+    env: 'FLYBALL_AGENT',
+    parser: name(),
+    doc: 'The agent of calls that name none in their path; by default the name of the command (run), or unknown (serve).',
+  },
+  agents: {
+    flag: '--agents',
+    env: 'FLYBALL_AGENTS',
+    parser: names(),
+    doc: 'run: further agents that the command starts, each with limits of its own. serve: the only agents; by default any.',
+  },
+  user: {
+    flag: '--user',
+    env: 'FLYBALL_USER',
+    parser: string('USER'),
+    doc: 'The user of calls that name none; taken as verified.',
+  },
+  userKeys: {
+    flag: '--user-keys',
+    env: 'FLYBALL_USER_KEYS',
+    parser: string('FILE'),
+    doc: 'Public keys that user tokens (JWT) are verified with: a JSON Web Key Set, or one key or certificate in PEM. Read at start.',
+  },
+  userTokenHeader: {
+    flag: '--user-token-header',
+    env: 'FLYBALL_USER_TOKEN_HEADER',
+    parser: headerName(),
+    default: 'flyball-user-token',
+    doc: 'Header that carries the user token of a call; it is not forwarded.',
+  },
+  userClaim: {
+    flag: '--user-claim',
+    env: 'FLYBALL_USER_CLAIM',
+    parser: string('CLAIM'),
+    default: 'sub',
+    doc: 'Claim of a user token that names the user.',
+  },
+  userIssuer: {
+    flag: '--user-issuer',
+    env: 'FLYBALL_USER_ISSUER',
+    parser: string('ISSUER'),
+    doc: 'Issuer (iss) that user tokens must have; by default any whose key is in --user-keys.',
+  },
+  userAudience: {
+    flag: '--user-audience',
+    env: 'FLYBALL_USER_AUDIENCE',
+    parser: string('AUDIENCE'),
+    doc: 'Audience (aud) that user tokens must have; by default any.',
+  },
+  labels: {
+    flag: '--label',
+    env: 'FLYBALL_LABELS',
+    parser: pairs('KEY=VALUE', 'app=code-review'),
+    doc: 'Labels of the agent, for the selectors of policies.',
+  },
+  upstreams: {
+    flag: '--upstream',
+    env: 'FLYBALL_UPSTREAMS',
+    parser: upstreams(),
+    doc: 'Services reached at /upstream/NAME/; the names openai, anthropic and gemini replace the built-in addresses.',
+  },
+  containers: {
+    env: 'FLYBALL_CONTAINERS',
+    parser: count(0, 1_000),
+    default: '0',
+    doc: 'Set by injection: of how many containers the sidecar knows base URLs and proxies. FLYBALL_1_OPENAI_BASE_URL is that of the first.',
+  },
+  providerKeys: {
+    env: 'FLYBALL_PROVIDER_KEYS',
+    parser: pairs('NAME=FILE', 'openai=/var/run/flyball-keys/llm-keys/OPENAI_API_KEY'),
+    doc: 'Set by injection: for an address of a provider, the file with the key that replaces the placeholder: docs/provider-keys.md.',
+  },
+  podCas: {
+    env: 'FLYBALL_POD_CAS',
+    parser: longText('PATH:...', 'files and folders, separated by colons'),
+    doc: 'Set by injection: files and folders of PEM certificates to trust for upstreams. Read again when they change.',
+  },
+  state: {
+    flag: '--state',
+    env: 'FLYBALL_STATE',
+    parser: string('DIR'),
+    doc: 'A directory on a local disk, of this process alone, in which tasks and the use of budgets and slow limits outlive it; with --control the policies and shares, so that it starts without a replica. By default flyball run keeps budgets for all runs of the user together; none = nowhere.',
+  },
+  podState: {
+    env: 'FLYBALL_POD_STATE',
+    parser: string('DIR'),
+    doc: 'Set by injection: the --state of a sidecar in a pod.',
+  },
+  taskWebhooks: {
+    flag: '--task-webhook',
+    env: 'FLYBALL_TASK_WEBHOOKS',
+    parser: urls('https://agent.example.com/hooks/tasks'),
+    doc: 'The only URLs that a caller may have notified of the end of its task: docs/tasks.md.',
+  },
+  taskWebhookKeys: {
+    env: 'FLYBALL_TASK_WEBHOOK_KEYS',
+    parser: secret(webhookKeys()),
+    doc: 'The keys that these notifications are signed with.',
+  },
+  ...NOTICE_SETTINGS,
+  prices: {
+    flag: '--prices',
+    env: 'FLYBALL_PRICES',
+    parser: string('FILE'),
+    doc: 'A JSON price table that replaces the built-in prices, or adds to them: docs/prices.md. `flyball prices` prints the one in use.',
+  },
+  unpricedModels: {
+    flag: '--unpriced-models',
+    env: 'FLYBALL_UNPRICED_MODELS',
+    parser: oneOf(UNPRICED_MODELS),
+    default: 'family',
+    doc: 'What limits in dollars make of a model that is not in the price table: it costs as much as the dearest of its family (family), or is denied (deny).',
+  },
+  port: {
+    flag: '--port',
+    env: 'FLYBALL_PORT',
+    parser: port(),
+    default: String(CALL_PORT),
+    doc: 'Port for calls, on 127.0.0.1; 0 = any. Where the usual one is taken, run takes a free one.',
+  },
+  healthPort: {
+    flag: '--health-port',
+    env: 'FLYBALL_HEALTH_PORT',
+    parser: port(),
+    default: String(HEALTH_PORT),
+    doc: 'Port for /healthz, /readyz and /metrics; chosen in the same way.',
+  },
+  healthHost: {
+    flag: '--health-host',
+    env: 'FLYBALL_HEALTH_HOST',
+    parser: oneOf(['127.0.0.1', '*']),
+    default: '127.0.0.1',
+    doc: 'Who reaches that port: this machine alone, or with * everybody, as kubelet and Prometheus must.',
+  },
+  grpcPort: {
+    flag: '--grpc-port',
+    env: 'FLYBALL_GRPC_PORT',
+    parser: port(),
+    doc: 'Serve the gRPC API on this port of 127.0.0.1 (usually 15581; 0 = any). Without this and --grpc-socket it is off.',
+  },
+  grpcSocket: {
+    flag: '--grpc-socket',
+    env: 'FLYBALL_GRPC_SOCKET',
+    parser: string('PATH'),
+    doc: 'Serve the gRPC API on a Unix socket that only this user may open.',
+  },
+  decisionLog: {
+    flag: '--decision-log',
+    env: 'FLYBALL_DECISION_LOG',
+    parser: string('FILE'),
+    doc: 'Append every decision as a JSON line to this file; `flyball explain --from` reads it.',
+  },
+  ...OTLP_SETTINGS,
+  ...CALL_SETTINGS,
+  upstreamCa: {
+    flag: '--upstream-ca',
+    env: 'FLYBALL_UPSTREAM_CA',
+    parser: string('FILE'),
+    doc: 'PEM certificates to trust for upstreams.',
+  },
+} as const satisfies SettingsTable;
+
+export type SidecarSettings = SettingsOf<typeof SIDECAR_SETTINGS>;

@@ -1,0 +1,178 @@
+// Which upstream a request path names. The path is read strictly: whatever two parties could read in two ways is
+// refused, because a limit or a restriction that is matched on one reading would be passed by the other.
+
+import { MAX_PATH_LENGTH } from '../../core/call/call.ts';
+import { NAME } from '../../runtime/name-parsers.ts';
+import { type ProviderAddress, providerOf, RUN_ID, RUN_PREFIX } from '../../wire/base-urls.ts';
+import { FREE_METHODS } from '../protocol/route.ts';
+import type { UpstreamPaths } from './upstream.ts';
+
+/** Where a request wants to go. */
+export type Target =
+  /** `path` is the path at the provider without query (`/v1/chat/completions`), `pathAndQuery` what stands below one of the upstream's paths. */
+  | {
+      readonly kind: 'upstream';
+      readonly agent: string | undefined;
+      /** The id of the run that the base URL names. */
+      readonly run?: string | undefined;
+      readonly upstream: string;
+      /** Which address of the upstream, where a provider has several: `openai.1`. */
+      readonly address: string;
+      readonly path: string;
+      readonly below: keyof UpstreamPaths;
+      readonly pathAndQuery: string;
+    }
+  /** One of our own endpoints: `path` is what follows the run and the agent, for example `/v1/limits`. */
+  | {
+      readonly kind: 'own';
+      readonly agent: string | undefined;
+      readonly run?: string | undefined;
+      readonly path: string;
+    }
+  /** One sentence for the caller. */
+  | { readonly kind: 'invalid'; readonly problem: string };
+
+/** A request to an upstream. */
+export type UpstreamTarget = Extract<Target, { kind: 'upstream' }>;
+
+/** A request to one of our own endpoints. */
+export type OwnTarget = Extract<Target, { kind: 'own' }>;
+
+/** Whatever the path: they cost nothing, and are sent under the path that the client wrote. */
+const READS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
+
+/**
+ * Slashes, backslashes, percent signs, controls and whatever never needs to be encoded (letters, digits, `-._~`), in an
+ * encoded form: no honest client sends them, and servers disagree.
+ */
+const DISGUISED = /%(?:2[5def]|3\d|[46][1-9a-f]|5[0-9acf]|7[0-9aef]|[01][0-9a-f])/i;
+/** The same where an id stands in the path, such as `qwen%2Fqwen3-8b`: it may hold slashes, and percent signs that encode nothing. */
+const DISGUISED_ID = /%(?:2[de]|25[0-9a-f]{2}|3\d|[46][1-9a-f]|5[0-9acf]|7[0-9aef]|[01][0-9a-f])/i;
+const PLAIN_PATH = /^\/[\x21-\x7e]*$/;
+
+/** Longest request target read, in bytes; a path is part of it. */
+const MAX_TARGET_BYTES = MAX_PATH_LENGTH;
+
+type Providers = readonly ProviderAddress[];
+
+/** Reads a request's target: behind `[/run/ID][/@agent]` come `/PROVIDER/…`, `/upstream/NAME/…`, or our own paths below `/v1/`. */
+export function parseTarget(providers: Providers, method: string, url: string): Target {
+  if (url.length > MAX_TARGET_BYTES) return invalid(`The path is longer than ${MAX_TARGET_BYTES} bytes.`);
+  const queryAt = url.indexOf('?');
+  const path = queryAt < 0 ? url : url.slice(0, queryAt);
+  const query = queryAt < 0 ? '' : url.slice(queryAt);
+  const problem = problemOf(path);
+  if (problem !== undefined) return invalid(problem);
+  const caller = callerOf(path);
+  if (typeof caller === 'string') return invalid(caller);
+  const { agent, run, rest } = caller;
+  const place = placeOf(providers, method, rest);
+  if (typeof place === 'string') return invalid(place);
+  if (isDisguised(path, place !== undefined && hasId(providers, method, place))) return invalid(DISGUISE);
+  if (place === undefined) return { kind: 'own', agent, run, path: rest };
+  const { upstream, address, path: pathThere, below, sent } = place;
+  return {
+    kind: 'upstream',
+    agent,
+    run,
+    upstream,
+    address,
+    path: pathThere,
+    below,
+    pathAndQuery: sent + query,
+  };
+}
+
+/** Who a path says is calling, and what follows that; or one sentence about what is wrong. */
+function callerOf(path: string): (Pick<OwnTarget, 'agent' | 'run'> & { readonly rest: string }) | string {
+  const at = path.startsWith(RUN_PREFIX) ? endOfSegment(path, RUN_PREFIX.length) : 0;
+  const run = at === 0 ? undefined : path.slice(RUN_PREFIX.length, at);
+  if (run !== undefined && !RUN_ID.test(run))
+    return 'The id behind /run/ in the path is not an id: use letters, digits, ".", "_", ":" and "-", at most 256.';
+  const end = path.startsWith('/@', at) ? endOfSegment(path, at + 2) : at;
+  const agent = end === at ? undefined : path.slice(at + 2, end);
+  if (agent !== undefined && !NAME.test(agent))
+    return 'The agent name in the path is not a name: use letters, digits, ".", "_" and "-", at most 63.';
+  return { agent, run, rest: path.slice(end) };
+}
+
+/** `sent` is the part of the path that stands below the one which `below` names. */
+type Place = Pick<UpstreamTarget, 'upstream' | 'address' | 'path' | 'below'> & { readonly sent: string };
+
+/** Or one sentence about what is wrong. Undefined where the path names no upstream. */
+function placeOf(providers: Providers, method: string, path: string): Place | string | undefined {
+  const address = path.slice(1, endOfSegment(path, 1));
+  const below = path.slice(address.length + 1);
+  if (address === 'upstream') return namedPlace(providers, below);
+  const provider = providerOf(providers, address);
+  return provider && providerPlace(provider, { address, below, isRead: READS.has(method) });
+}
+
+/** Tools and model calls are limited by their paths; in one that is read or deleted at a provider there may be an id. */
+function hasId(providers: Providers, method: string, { address }: Place): boolean {
+  return FREE_METHODS.has(method) && providerOf(providers, address) !== undefined;
+}
+
+/** What follows the address of a provider in a path. */
+type Below = { readonly address: string; readonly below: string; readonly isRead: boolean };
+
+/** Undefined where the path is none of the provider's. */
+function providerPlace(provider: ProviderAddress, { address, below, isRead }: Below): Place | undefined {
+  const { name: upstream, version, isVersionInBaseUrl } = provider;
+  const hasVersion = below === version || below.startsWith(`${version}/`);
+  if (isVersionInBaseUrl && hasVersion)
+    return { upstream, address, path: below, below: 'base', sent: below.slice(version.length) };
+  // Such as `HEAD /api/hello`, or `GET /health` of a local server.
+  if (hasVersion || isRead)
+    return {
+      upstream,
+      address,
+      path: below || '/',
+      below: isVersionInBaseUrl ? 'root' : 'base',
+      sent: below,
+    };
+  if (isVersionInBaseUrl || below === '') return undefined;
+  // Older clients leave the version out; the provider wants it.
+  const path = version + below;
+  return { upstream, address, path, below: 'base', sent: path };
+}
+
+/** Or one sentence about what is wrong. Undefined where nothing is named. */
+function namedPlace(providers: Providers, below: string): Place | string | undefined {
+  if (below === '') return undefined;
+  const address = below.slice(1, endOfSegment(below, 1));
+  if (!NAME.test(address)) return 'The upstream name in the path is missing or not a name.';
+  const path = below.slice(address.length + 1) || '/';
+  return {
+    upstream: providerOf(providers, address)?.name ?? address,
+    address,
+    path,
+    below: 'base',
+    sent: path,
+  };
+}
+
+function problemOf(path: string): string | undefined {
+  if (!PLAIN_PATH.test(path)) return 'The path must begin with "/" and hold printable ASCII only.';
+  if (path.includes('\\') || path.includes('#')) return 'The path must not hold "\\" or "#".';
+  if (path.includes('//')) return 'The path must not hold empty segments ("//").';
+  return DOTS.test(path) ? 'The path must not hold "." or ".." segments.' : undefined;
+}
+
+const DOTS = /\/\.\.?(?:[;/]|$)/;
+const DISGUISE =
+  'The path must not hold encoded letters, digits, "-._~", slashes, percent signs or control characters.';
+
+function isDisguised(path: string, hasId: boolean): boolean {
+  if (!path.includes('%')) return false;
+  return hasId ? DISGUISED_ID.test(path) || DOTS.test(path.replaceAll(/%2f/gi, '/')) : DISGUISED.test(path);
+}
+
+function endOfSegment(path: string, from: number): number {
+  const slash = path.indexOf('/', from);
+  return slash < 0 ? path.length : slash;
+}
+
+function invalid(problem: string): Target {
+  return { kind: 'invalid', problem };
+}

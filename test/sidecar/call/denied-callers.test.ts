@@ -1,0 +1,161 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { RefusedCallers } from '../../../sidecar/call/denied-callers.ts';
+
+const OPEN = { id: 1, isOpen: true };
+const OTHER = { id: 2, isOpen: true };
+const CLOSED = { id: 1, isOpen: false };
+const FIRST = { digest: 1, connection: OPEN, repeats: 0 };
+const REPEAT = { digest: 1, connection: OTHER, repeats: 1 };
+
+/** A caller that was refused at 0 and told to come back at 20 s. */
+function refused(call: Parameters<RefusedCallers['numberOf']>[0]): {
+  callers: RefusedCallers;
+  number: number;
+} {
+  const callers = new RefusedCallers();
+  const number = callers.numberOf(call, 0);
+  callers.expect(call, number, { nowMs: 0, dueMs: 20_000 });
+  return { callers, number };
+}
+
+describe('a caller that counts its repeats', () => {
+  it('is known again on another connection', () => {
+    const { callers, number } = refused(FIRST);
+    expect(callers.numberOf(REPEAT, 1)).toBe(number);
+    expect(callers.size).toBe(0);
+  });
+
+  it('is another one with a first call at the same time, on the same connection too', () => {
+    const { callers, number } = refused(FIRST);
+    expect(callers.numberOf(FIRST, 999)).not.toBe(number);
+    expect(callers.size).toBe(1);
+  });
+
+  it('is the same caller with an equal first call later: some never count on', () => {
+    const { callers, number } = refused(FIRST);
+    expect(callers.numberOf(FIRST, 1_000)).toBe(number);
+  });
+
+  it('is whoever is due first where several make the same call', () => {
+    const callers = new RefusedCallers();
+    callers.expect(FIRST, 10, { nowMs: 0, dueMs: 900 });
+    callers.expect(FIRST, 20, { nowMs: 0, dueMs: 500 });
+    callers.expect(FIRST, 30, { nowMs: 0, dueMs: 700 });
+    expect([1, 2, 3].map(() => callers.numberOf(REPEAT, 600))).toEqual([20, 30, 10]);
+  });
+
+  it('is nobody known when it makes another call', () => {
+    const { callers, number } = refused(FIRST);
+    expect(callers.numberOf({ ...REPEAT, digest: 2 }, 500)).not.toBe(number);
+    expect(callers.size).toBe(1);
+  });
+
+  it('is a newcomer when it comes more than 5 s late', () => {
+    const callers = new RefusedCallers();
+    callers.expect(FIRST, 10, { nowMs: 0, dueMs: 500 });
+    callers.expect(FIRST, 20, { nowMs: 0, dueMs: 501 });
+    expect(callers.numberOf(REPEAT, 5_501)).toBe(20);
+    expect(callers.numberOf(REPEAT, 5_501)).not.toBe(10);
+    expect(callers.size).toBe(0);
+  });
+});
+
+describe('a caller that does not count', () => {
+  const uncounted = { digest: 1, connection: OPEN, repeats: undefined };
+
+  it('is known again on its connection', () => {
+    const { callers, number } = refused(uncounted);
+    expect(callers.numberOf(uncounted, 1)).toBe(number);
+  });
+
+  it('is known again on a new connection, at once where the old one is closed', () => {
+    const { callers, number } = refused({ ...uncounted, connection: CLOSED });
+    expect(callers.numberOf({ ...uncounted, connection: OTHER }, 1)).toBe(number);
+  });
+
+  it('is known again on a new connection beside the old one, later', () => {
+    const { callers, number } = refused(uncounted);
+    expect(callers.numberOf({ ...uncounted, connection: OTHER }, 1_000)).toBe(number);
+  });
+
+  it('is a caller of its own beside equal ones that were refused together with it', () => {
+    const { callers, number } = refused(uncounted);
+    expect(callers.numberOf({ ...uncounted, connection: OTHER }, 999)).not.toBe(number);
+  });
+
+  it('is previewed as the same, and still expected', () => {
+    const { callers, number } = refused(uncounted);
+    expect(callers.preview(uncounted, 1)).toBe(number);
+    expect(callers.preview({ ...uncounted, digest: 2 }, 1)).toBeUndefined();
+    expect(callers.preview(uncounted, 25_001)).toBeUndefined();
+    expect(callers.size).toBe(1);
+  });
+});
+
+describe('the memory of refused callers', () => {
+  it('is bounded', () => {
+    const callers = new RefusedCallers();
+    for (let digest = 0; digest < 10_000; digest += 1) {
+      callers.expect({ ...FIRST, digest }, digest, { nowMs: 0, dueMs: 500 });
+      expect(callers.size).toBeLessThanOrEqual(4_096);
+    }
+  });
+
+  it('gives what a plain list gives, in any order of refusals and repeats', () => {
+    const step = fc.record({
+      digest: fc.nat(2),
+      repeats: fc.constantFrom(0, 1),
+      waitMs: fc.nat(8_000),
+      passedMs: fc.nat(3_000),
+    });
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
+        const callers = new RefusedCallers();
+        const list = new PlainList();
+        let nowMs = 0;
+        for (const { digest, repeats, waitMs, passedMs } of steps) {
+          nowMs += passedMs;
+          const call = { digest, connection: OPEN, repeats };
+          const known = list.take(digest, nowMs, repeats > 0);
+          const number = callers.numberOf(call, nowMs);
+          if (known === undefined) expect(list.callers()).not.toContain(number);
+          else expect(number).toBe(known);
+          callers.expect(call, number, { nowMs, dueMs: nowMs + waitMs });
+          list.add({ digest, caller: number, refusedMs: nowMs, dueMs: nowMs + waitMs });
+          expect(callers.size).toBe(list.callers().length);
+        }
+      }),
+    );
+  });
+});
+
+type Refused = {
+  readonly digest: number;
+  readonly caller: number;
+  readonly refusedMs: number;
+  readonly dueMs: number;
+};
+
+/** The dumb twin. */
+class PlainList {
+  #list: Refused[] = [];
+
+  add(refused: Refused): void {
+    this.#list.push(refused);
+  }
+
+  callers(): number[] {
+    return this.#list.map(({ caller }) => caller);
+  }
+
+  take(digest: number, nowMs: number, isRepeat: boolean): number | undefined {
+    this.#list = this.#list.filter((one) => one.digest !== digest || one.dueMs + 5_000 >= nowMs);
+    const sameCall = this.#list.filter((one) => one.digest === digest);
+    const byDue = sameCall.sort((a, b) => a.dueMs - b.dueMs);
+    const isLater = (one: Refused): boolean => nowMs - one.refusedMs >= 1_000;
+    const due = isRepeat ? byDue[0] : byDue.find(isLater);
+    this.#list = this.#list.filter((one) => one !== due);
+    return due?.caller;
+  }
+}

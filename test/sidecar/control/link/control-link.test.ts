@@ -1,0 +1,100 @@
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { createChoices } from '../../../../scripts/corpus/random.ts';
+import { backoffMs } from '../../../../sidecar/control/link/backoff.ts';
+import { controlUrls } from '../../../../sidecar/settings/control-addresses.ts';
+import { ControlWorld } from '../../../operator/control-world.ts';
+import { policyOf } from '../../governed.ts';
+import { until } from '../../until.ts';
+import { readiness, startControlled, startScripted } from '../controlled.ts';
+
+const POLICY = policyOf(['{name: l, unit: Requests, rates: [{limit: 9, window: 1s}]}']);
+
+describe('a sidecar', () => {
+  it('finds every replica through the one that it was told of', async () => {
+    const world = new ControlWorld();
+    onTestFinished(() => world.close());
+    const { address } = await world.start(POLICY);
+    const sidecar = await startControlled([address]);
+    await world.start(POLICY);
+    await until(
+      () => readiness(sidecar),
+      ({ details }) => details.control === '2 of 2 control replicas are connected.',
+    );
+  });
+
+  it('keeps one stream to a replica that has two addresses', async () => {
+    const control = await startScripted(POLICY);
+    const alias = control.address.replace('127.0.0.1', 'localhost');
+    const sidecar = await startControlled([alias, control.address]);
+    await until(
+      () => [control.hellos.length, control.streams],
+      ([hellos, streams]) => hellos === 2 && streams === 1,
+    );
+    const { details } = await readiness(sidecar);
+    expect(details.control).toBe('1 of 1 control replicas are connected.');
+  });
+});
+
+it('a sidecar that has met no replica claims nothing of shared limits', async () => {
+  const sidecar = await startControlled(['127.0.0.1:1']);
+  expect(await readiness(sidecar)).toMatchObject({
+    status: 503,
+    details: {
+      control: 'No control replica is connected: the log says why.',
+      'shared limits': 'They are not known before a control replica has sent policies.',
+    },
+  });
+});
+
+describe('the wait before the next attempt', () => {
+  it('is any up to a bound that doubles with each failure, and then the longest', () => {
+    const most = (replica: 'known' | 'unknown') =>
+      [1, 2, 3, 4, 5, 50].map((failures) => backoffMs(failures, 1 - 1e-9, replica));
+    expect(most('known')).toEqual([999, 1_999, 3_999, 5_000, 5_000, 5_000]);
+    expect(most('unknown')).toEqual([999, 1_999, 3_999, 7_999, 15_000, 15_000]);
+    expect(backoffMs(3, 0.5, 'known')).toBe(2_000);
+  });
+
+  it.each([
+    10_000, 60_000, 600_000,
+  ])('brings 2,000 sidecars back within 5 s after %i ms without a replica, and not all at once', (outageMs) => {
+    const { between } = createChoices(1);
+    const bySecond = [0, 0, 0, 0, 0];
+    for (let i = 0; i < 2_000; i++) {
+      let atMs = 0;
+      for (let failures = 1; atMs < outageMs; failures++)
+        atMs += backoffMs(failures, between(0, 999) / 1_000, 'known');
+      const second = Math.floor((atMs - outageMs) / 1_000);
+      bySecond[second] = (bySecond[second] ?? 0) + 1;
+    }
+    expect(bySecond).toHaveLength(5);
+    // An even pace is 400 a second.
+    expect(Math.max(...bySecond)).toBeLessThan(600);
+  });
+});
+
+describe('--control', () => {
+  const { parse } = controlUrls();
+
+  it.each([
+    ['https://a.example:15590', ['a.example:15590'], true],
+    ['https://a.example,https://[fd00::1]:15590', ['a.example:443', '[fd00::1]:15590'], true],
+    [
+      'http://127.0.0.1:15590, http://localhost:1,http://[::1]:2',
+      ['127.0.0.1:15590', 'localhost:1', '[::1]:2'],
+      false,
+    ],
+  ])('takes %s', (text, addresses, isEncrypted) => {
+    expect(parse(text)).toEqual({ kind: 'valid', value: { addresses, isEncrypted } });
+  });
+
+  it.each([
+    ['a.example:15590', 'is not a URL'],
+    ['https://a.example:15590/v1', 'has a path'],
+    ['http://10.0.0.1:15590', 'is not on this machine; write https://'],
+    ['http://127.0.0.1.example:15590', 'is not on this machine'],
+    ['http://127.0.0.1:15590,https://a.example:15590', 'mixes http:// and https://'],
+  ])('refuses %s: %s', (text, problem) => {
+    expect(parse(text)).toMatchObject({ kind: 'invalid', problem: expect.stringContaining(problem) });
+  });
+});

@@ -1,0 +1,41 @@
+import { randomUUID } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { takePlace } from '../../../../sidecar/control/link/instance-lock.ts';
+import { createFolder, type Folder } from '../../../folder.ts';
+import { until } from '../../until.ts';
+
+it.runIf(process.platform === 'linux')('one process has a name at a time, until it ends', async () => {
+  const name = `default/${process.pid}`;
+  const first = await takePlace(name);
+  expect(first.id).not.toBe('');
+  expect((await takePlace(name)).id).toBe('');
+  const other = await takePlace(`${name}-other`);
+  expect(other.id).toBe(first.id);
+  first.close();
+  const next = await until(
+    () => takePlace(name),
+    ({ id }) => id !== '',
+  );
+  expect(next.id).toBe(first.id);
+  other.close();
+  next.close();
+});
+
+it('a state folder keeps its place when the machine starts again, and a copy of it does not', async () => {
+  const [folder, copy] = [createFolder(), createFolder()];
+  onTestFinished(() => folder.remove());
+  onTestFinished(() => copy.remove());
+  const placeOf = async ({ path }: Folder): Promise<string> => {
+    const place = await takePlace(randomUUID(), path);
+    place.close();
+    return place.id;
+  };
+  const here = await placeOf(folder);
+  const file = join(folder.path, 'control-place');
+  const text = readFileSync(file, 'utf8').replace(here, 'an earlier boot');
+  writeFileSync(file, text);
+  copy.write('control-place', text);
+  expect([await placeOf(folder), await placeOf(copy)]).toEqual(['an earlier boot', here]);
+});

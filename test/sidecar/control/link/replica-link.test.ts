@@ -1,0 +1,28 @@
+import { it, onTestFinished } from 'vitest';
+import { createClock } from '../../../../runtime/clock.ts';
+import { Problem } from '../../../../runtime/problem.ts';
+import { ReplicaLink } from '../../../../sidecar/control/link/replica-link.ts';
+import { until } from '../../until.ts';
+
+it('a link that waits connects sooner when its replica is said to be there, and never later', async () => {
+  let attempts = 0;
+  const link = new ReplicaLink('127.0.0.1:1', {
+    clock: createClock(),
+    access: async () => {
+      attempts += 1;
+      throw new Problem('INVALID', 'no certificate');
+    },
+    hello: () => ({}),
+    welcomed: () => 'taken',
+    received: () => undefined,
+    changed: () => void link.close(),
+  });
+  onTestFinished(() => link.close());
+  link.connect(60_000);
+  link.hurry(1);
+  link.hurry(60_000);
+  await until(
+    () => attempts,
+    (count) => count === 1,
+  );
+});

@@ -1,0 +1,19 @@
+import { credentials, Metadata } from '@grpc/grpc-js';
+import { expect, it, onTestFinished } from 'vitest';
+import type { Problem } from '../../../../runtime/problem.ts';
+import { ReplicaStream } from '../../../../sidecar/control/link/replica-stream.ts';
+import { ControlWorld } from '../../../operator/control-world.ts';
+import { policyOf } from '../../governed.ts';
+
+it('a stream to the health port of a replica ends with the address that it needs', async () => {
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  const { healthPort } = await world.start(policyOf(['{name: l, unit: Concurrency, max: 1}']));
+  const access = { credentials: credentials.createInsecure(), metadata: new Metadata(), options: {} };
+  const ignore = (): void => undefined;
+  const { message } = await new Promise<Problem>((ended) => {
+    const listener = { welcomed: ignore, received: ignore, drained: ignore, ended };
+    new ReplicaStream(`127.0.0.1:${healthPort}`, access, {}, listener);
+  });
+  expect(message).toContain('--listen (port 15590 by default), not that of its --health');
+});

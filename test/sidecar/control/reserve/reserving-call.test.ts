@@ -1,0 +1,72 @@
+import { expect, it } from 'vitest';
+import { UNSENT } from '../../../../core/decide/settlement.ts';
+import type { Answer } from '../../../../core/lease/protocol/reserve-messages.ts';
+import { AskedCall } from '../../../../sidecar/control/reserve/reserving-call.ts';
+import type { ShardDesk } from '../../../../sidecar/control/reserve/shard-client.ts';
+import { costOf, createCall, createRule } from '../../../core/sample-rules.ts';
+import { createFakeClock } from '../../../runtime/fake-clock.ts';
+
+const rule = createRule({
+  shape: { capacity: 1, limit: 1, windowMs: 1_000 },
+  shared: true,
+  maxWaitMs: 30_000,
+});
+
+/** An owner that answers when the test says so. */
+class Owner {
+  readonly asked: number[] = [];
+  readonly ended: unknown[] = [];
+  #answer: (answer: Answer) => void = () => undefined;
+
+  get desk(): ShardDesk {
+    const ask = ({ maxHoldMs }: { readonly maxHoldMs: number }, answer: (answer: Answer) => void): number => {
+      this.#answer = answer;
+      return this.asked.push(maxHoldMs);
+    };
+    const end = (id: number, used: unknown): unknown => this.ended.push([id, used]);
+    return { ask, end, isLost: () => false } as unknown as ShardDesk;
+  }
+
+  grant(): void {
+    this.#answer({ kind: 'granted', id: this.asked.length, heldMs: 0, asOf: 1, limits: [] });
+  }
+}
+
+it('asks an owner once more whose grant has waited for that of another one', () => {
+  const clock = createFakeClock();
+  const [quick, slow] = [new Owner(), new Owner()];
+  const answers: string[] = [];
+  new AskedCall({
+    clock,
+    request: {
+      ...{ call: createCall(), cost: costOf({ Requests: 1 }), metering: 'complete', maxHoldMs: 30_000 },
+      callerHash: () => 1,
+    },
+    parts: [quick, slow].map(({ desk }) => ({ desk, rules: [rule] })),
+    answered: ({ kind }) => answers.push(kind),
+    ended: () => undefined,
+  });
+  quick.grant();
+  clock.advance(10_000);
+  slow.grant();
+  expect([answers, quick.ended, quick.asked]).toEqual([[], [[1, UNSENT]], [30_000, 20_000]]);
+  quick.grant();
+  expect([answers, slow.asked]).toEqual([['granted'], [30_000]]);
+});
+
+it('tells the owner that a denied call of its client is lost', () => {
+  const wanted: unknown[] = [];
+  const desk = { ask: (ask: unknown) => wanted.push(ask), isLost: () => false } as unknown as ShardDesk;
+  new AskedCall({
+    clock: createFakeClock(),
+    request: {
+      ...{ call: createCall(), cost: costOf({ Requests: 1 }), metering: 'complete', maxHoldMs: 30_000 },
+      isHeldFirst: true,
+      callerHash: () => 1,
+    },
+    parts: [{ desk, rules: [rule] }],
+    answered: () => undefined,
+    ended: () => undefined,
+  });
+  expect(wanted).toMatchObject([{ isHeldFirst: true }]);
+});

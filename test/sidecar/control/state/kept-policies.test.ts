@@ -1,0 +1,206 @@
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import type { Log } from '../../../../runtime/log.ts';
+import { digestOf } from '../../../../wire/digest.ts';
+import { createFolder, type Folder } from '../../../folder.ts';
+import { SILENT } from '../../../silent-log.ts';
+import { policyOf } from '../../governed.ts';
+import { startSidecarProcess } from '../../sidecar-process.ts';
+import { until } from '../../until.ts';
+import { call, readiness, startControlled, startScripted } from '../controlled.ts';
+
+const FILE = 'control-policies.jsonl';
+
+/** One call, and no owner is asked: a pod is limited by its own sidecar. */
+const ONE = policyOf([
+  '{name: l, unit: Requests, per: [pod], rates: [{limit: 1, window: 744h}], onLimit: {action: Deny}}',
+]);
+const NONE = policyOf(['{name: l, unit: Requests, per: [pod], rates: [{limit: 0, window: 744h}]}']);
+
+const LARGE = JSON.stringify({
+  apiVersion: 'flyball.dev/v1alpha1',
+  kind: 'RateLimitPolicy',
+  metadata: { name: 'p', annotations: { note: 'x'.repeat(100_000) } },
+  spec: { restrictedTools: ['rm'] },
+});
+
+function stateFolder(files: Readonly<Record<string, string>> = {}): Folder {
+  const folder = createFolder(files);
+  onTestFinished(() => folder.remove());
+  return folder;
+}
+
+/** The revision in the file; 0 while there is none. */
+function keptRevision(path: string): number {
+  try {
+    return JSON.parse(readFileSync(path, 'utf8').split('\n')[0] ?? '').revision;
+  } catch {
+    return 0;
+  }
+}
+
+/** A log, and the messages of its warnings so far. */
+function listen(): { readonly log: Log; readonly warnings: string[] } {
+  const warnings: string[] = [];
+  return { log: { ...SILENT, warn: (message) => warnings.push(message) }, warnings };
+}
+
+/** The folder of a sidecar that followed this control plane until it was stopped. */
+async function followed(address: string): Promise<Folder> {
+  const folder = stateFolder();
+  const sidecar = await startControlled([address], { settings: { state: folder.path } });
+  await sidecar.close();
+  return folder;
+}
+
+describe('a sidecar that is started again', () => {
+  it('has its policies while no control replica can be reached, and says that they were kept', async () => {
+    const control = await startScripted(ONE);
+    const { address } = control;
+    const folder = await followed(address);
+    await control.close();
+    const { log, warnings } = listen();
+    const sidecar = await startControlled([address], { settings: { state: folder.path }, log });
+    expect([(await call(sidecar)).status, (await call(sidecar)).status]).toEqual([200, 429]);
+    expect(await readiness(sidecar)).toMatchObject({
+      status: 200,
+      details: {
+        policies: 'Revision 1 is in force.',
+        control:
+          'No control replica is connected: the policies that were kept from an earlier start are in force.',
+      },
+    });
+    await until(
+      () => warnings,
+      (said) => said.includes('no control replica can be reached: kept policies are in force'),
+    );
+  });
+
+  it('says which policies it has, and takes newer ones', async () => {
+    const control = await startScripted(ONE);
+    const folder = await followed(control.address);
+    await control.publish(NONE);
+    const sidecar = await startControlled([control.address], { settings: { podState: folder.path } });
+    await until(
+      () => call(sidecar),
+      ({ status }) => status !== 200,
+    );
+    expect(control.hellos.map(({ revision, lineage }) => [Number(revision), lineage])).toEqual([
+      [0, ''],
+      [1, 'registry'],
+    ]);
+    await until(
+      () => keptRevision(folder.pathOf(FILE)),
+      (revision) => revision === 2,
+    );
+  });
+
+  it('goes on without a registry that took the place of its own, and says how to follow that', async () => {
+    const control = await startScripted(ONE);
+    const folder = await followed(control.address);
+    control.lineage = 'restored';
+    await control.publish(NONE);
+    const sidecar = await startControlled([control.address], { settings: { state: folder.path } });
+    const { details } = await until(
+      () => readiness(sidecar),
+      (ready) => ready.details.control?.includes('another registry') === true,
+    );
+    expect(details.control).toContain(`to follow it, delete ${folder.pathOf(FILE)} and restart the sidecar`);
+    expect((await call(sidecar)).status).toBe(200);
+  });
+});
+
+it.each([
+  ['Open', 200],
+  ['Share', 503],
+])('shared limits of kept policies follow failureMode (%s) while no owner can be reached', async (mode, status) => {
+  const shared = '{name: l, unit: Requests, rates: [{limit: 9, window: 744h}]}';
+  const control = await startScripted(policyOf([shared], `  failureMode: ${mode}\n`));
+  const folder = await followed(control.address);
+  await control.close();
+  const sidecar = await startControlled([control.address], { settings: { state: folder.path } });
+  expect((await call(sidecar)).status).toBe(status);
+});
+
+it('a sidecar that is killed has kept its policies', async () => {
+  const control = await startScripted(ONE);
+  const folder = stateFolder();
+  const settings = { state: folder.path, control: { addresses: [control.address], isEncrypted: false } };
+  const killed = await startSidecarProcess('', {}, settings);
+  await until(
+    () => keptRevision(folder.pathOf(FILE)),
+    (revision) => revision === 1,
+  );
+  killed.kill();
+  await killed.exited;
+  await control.close();
+  const sidecar = await startControlled([control.address], { settings: { state: folder.path } });
+  expect((await call(sidecar)).status).toBe(200);
+});
+
+it('policies for which a disk has no room are in force, and those before stay kept', async () => {
+  const control = await startScripted(ONE);
+  const folder = stateFolder();
+  const settings = {
+    state: `${folder.path}/state`,
+    control: { addresses: [control.address], isEncrypted: false },
+  };
+  const sidecar = await startSidecarProcess('', {}, settings, { disk: { path: folder.path, bytes: 65_536 } });
+  onTestFinished(async () => void (await sidecar.close()));
+  // The disk as the process sees it.
+  const state = `/proc/${sidecar.pid}/root${folder.path}/state`;
+  const revisionThere = (): number => keptRevision(`${state}/${FILE}`);
+  await until(revisionThere, (revision) => revision === 1);
+  control.send([LARGE]);
+  await until(sidecar.readiness, (said) => said.includes('Revision 2 is in force.'));
+  control.send([]);
+  await until(revisionThere, (revision) => revision === 3);
+  expect(readdirSync(state)).toEqual(['control-place', FILE, 'control.lock']);
+});
+
+it('what is kept can be read by its owner alone', async () => {
+  const folder = await followed((await startScripted(ONE)).address);
+  expect(statSync(folder.pathOf(FILE)).mode & 0o777).toBe(0o600);
+});
+
+describe('a file that cannot be used is ignored with one line in the log, and replaced', () => {
+  const HEAD = '{"format":1,"lineage":"registry","revision":7,"digest":';
+  it.each([
+    ['an empty one', ''],
+    ['a foreign one', 'hello\n'],
+    ['a later format', '{"format":2}\n'],
+    ['one that is cut off', `${HEAD}"0"}\n{"kind":`],
+    ['one of no registry', HEAD.replace('"registry"', '7')],
+    [
+      'policies that this version does not know',
+      `${HEAD}"${digestOf(['{"kind":"FromTheFuture"}'])}"}\n{"kind":"FromTheFuture"}\n`,
+    ],
+  ])('%s', async (_, text) => {
+    const folder = stateFolder({ [FILE]: text });
+    const control = await startScripted(ONE);
+    const { log, warnings } = listen();
+    const sidecar = await startControlled([control.address], { settings: { state: folder.path }, log });
+    expect((await call(sidecar)).status).toBe(200);
+    expect(warnings).toEqual(['kept policies cannot be used and are ignored']);
+    expect(control.hellos.map(({ revision }) => Number(revision))).toEqual([0]);
+    await until(
+      () => keptRevision(folder.pathOf(FILE)),
+      (revision) => revision === 1,
+    );
+  });
+});
+
+it('a folder that cannot be written is said once, and nothing else changes', async () => {
+  const folder = stateFolder({ file: '' });
+  const control = await startScripted(ONE);
+  const { log, warnings } = listen();
+  const settings = { state: `${folder.pathOf('file')}/state` };
+  const sidecar = await startControlled([control.address], { settings, log });
+  await control.publish(NONE);
+  await until(
+    () => call(sidecar),
+    ({ status }) => status !== 200,
+  );
+  await sidecar.close();
+  expect(warnings).toEqual(['policies cannot be kept for the next start']);
+});

@@ -1,0 +1,21 @@
+import { expect, it, onTestFinished } from 'vitest';
+import { flyball, startServe } from '../../../cli/flyball.ts';
+import { createFolder } from '../../../folder.ts';
+import { policyOf } from '../../governed.ts';
+import { call, startControlled, startScripted } from '../controlled.ts';
+
+it('a second sidecar with one --state folder is told to take its own, and may have it once the first was killed', async () => {
+  const { address } = await startScripted(policyOf(['{name: l, unit: Concurrency, per: [pod], max: 1}']));
+  const folder = createFolder({});
+  onTestFinished(() => folder.remove());
+  const words = ['--control', `http://${address}`, '--state', folder.path];
+  const first = await startServe(words, {});
+  onTestFinished(() => void first.process.kill('SIGKILL'));
+  const second = await flyball(['run', ...words, '--port', '0', '--health-port', '0', '--', 'true']);
+  expect(second.err).toContain(`${folder.path} is in use by another flyball; give each its own --state DIR`);
+  expect(second.code).toBe(125);
+  first.process.kill('SIGKILL');
+  await first.finished;
+  const third = await startControlled([address], { settings: { state: folder.path } });
+  expect((await call(third)).status).toBe(200);
+});

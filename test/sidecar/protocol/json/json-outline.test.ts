@@ -1,0 +1,100 @@
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { atOnce, type Steps } from '../../../../runtime/slices.ts';
+import { readJsonInSteps } from '../../../../sidecar/protocol/http/json-body.ts';
+import { outlineOf, STEP_BYTES } from '../../../../sidecar/protocol/json/json-outline.ts';
+import { takeValue } from '../../../../sidecar/protocol/json/json-value.ts';
+import { findToolCall } from '../../../../sidecar/protocol/mcp/message.ts';
+import { ENDPOINTS, outlined, parseOutlined } from '../outlined.ts';
+
+const STEPS = 12;
+const many = (element: string): string => element.repeat(Math.ceil((STEPS * STEP_BYTES) / element.length));
+const pausesOf = (steps: Steps<unknown>): number => Array.from(steps).length;
+
+describe('a large body is read with pauses', () => {
+  it.each([
+    ['a text', `"${many('word ')}"`],
+    ['escapes', `"${many('\\"\\\\')}"`],
+    ['a key', `{"${many('k')}":1}`],
+    ['white space', `[${many(' ')}]`],
+    ['a number', `0.${many('1')}`],
+    ['small values', `[${many('{"a":[1]},')}0]`],
+  ])('where its outline passes %s', (_, document) => {
+    expect(pausesOf(outlineOf(Buffer.from(document)))).toBeGreaterThanOrEqual(STEPS - 1);
+  });
+
+  it.each([
+    ['chat', 'messages', `{"messages":[${many('{"role":"user","content":"a"},')}{}]}`],
+    ['chat', 'parts', `{"messages":[{"content":[${many('{"text":"a"},')}{}]}]}`],
+    ['chat', 'unknown fields', `{${many('"a":1,')}"b":1}`],
+    ['chat', 'options', `{"stream_options":{${many('"a":1,')}"b":1}}`],
+    ['chat', 'tools', `{"tools":[${many('{},')}{}]}`],
+    ['embeddings', 'tokens', `{"input":[${many('1234,')}1]}`],
+    ['embeddings', 'lists of tokens', `{"input":[${many('[1,2],')}[]]}`],
+    ['messages', 'edits', `{"context_management":{"edits":[${many('1,')}1]}}`],
+    ['responses', 'fields of a tool', `{"tools":[{${many('"a":1,')}"b":1}]}`],
+    ['generate', 'functions', `{"tools":[{"functionDeclarations":[${many('{},')}{}]}]}`],
+    ['generate', 'tools of the provider', `{"tools":[{${many('"a":1,')}"b":1}]}`],
+    ['batch', 'requests', `{"requests":[${many('{},')}{}]}`],
+  ] as const)('where %s has many %s', (name, _, request) => {
+    const steps = parseOutlined(ENDPOINTS[name], Buffer.from(request), STEP_BYTES);
+    expect(pausesOf(steps)).toBeGreaterThanOrEqual(STEPS - 1);
+  });
+
+  it.each([
+    ['a text', `"${many('word ')}"`, 1],
+    ['items', `[${many('[1],')}1]`, 2],
+    ['fields', `{${many('"name":1,')}"b":1}`, 2],
+  ])('where a tool call has %s', (_, document, passes) => {
+    const steps = readJsonInSteps(outlined(Buffer.from(document), STEP_BYTES));
+    expect(pausesOf(steps)).toBeGreaterThanOrEqual(passes * (STEPS - 1));
+  });
+});
+
+it.each([
+  ['items', `[${many('{},')}1]`],
+  ['fields', `{${many('"a":1,')}"b":1}`],
+])('short %s of a long container are parsed together', (_, document) => {
+  const parse = vi.spyOn(JSON, 'parse');
+  onTestFinished(() => parse.mockRestore());
+  atOnce(takeValue(outlined(Buffer.from(document), STEP_BYTES)));
+  expect(parse.mock.calls.length).toBeLessThan(2 * STEPS);
+});
+
+it('the search for a hidden tool call pauses, and finds one wherever a pause parts it', () => {
+  expect(pausesOf(findToolCall(Buffer.from(many('x'))))).toBe(STEPS);
+  const method = Array.from('"tools/call"', (letter) => `\\u00${letter.charCodeAt(0).toString(16)}`).join('');
+  for (let before = 1; before < method.length; before += 1)
+    expect(atOnce(findToolCall(Buffer.from('x'.repeat(STEP_BYTES - before) + method)))).toBe(true);
+});
+
+describe('with an outline the bounds of a scan are where they are without', () => {
+  const values = (count: number): string => '1,'.repeat(count);
+  it.each([
+    ['the last value allowed', `{"messages":[${values(249_998)}1]}`, undefined],
+    ['one value more', `{"messages":[${values(249_999)}1]}`, /250000 values/],
+    [
+      'too many values in two fields',
+      `{"a":[${values(150_000)}1],"messages":[${values(150_000)}1]}`,
+      /250000 values/,
+    ],
+    ['a fault before too many values', `{"a":[${values(249_998)}x,1,1]}`, /well-formed/],
+    ['a fault in place of one value too many', `{"a":[${values(249_999)}x]}`, /250000 values/],
+    ['too many numbers', `{"prompt":[${values(2_000_000)}1]}`, /2000000 numbers/],
+    [
+      'the deepest level allowed',
+      `{"messages":${'['.repeat(63)}${values(9_000)}1${']'.repeat(63)}}`,
+      undefined,
+    ],
+    ['one level more', `{"messages":${'['.repeat(64)}${values(9_000)}1${']'.repeat(64)}}`, /64 levels/],
+  ])('%s', (_, request, problem) => {
+    const body = Buffer.from(request);
+    const expected = problem ? { problem: expect.stringMatching(problem) } : { kind: 'parsed' };
+    for (const parsed of [
+      ENDPOINTS.chat.parseRequest(body),
+      atOnce(parseOutlined(ENDPOINTS.chat, body, STEP_BYTES)),
+    ])
+      expect(parsed.kind === 'invalid' ? { problem: parsed.problem } : { kind: parsed.kind }).toEqual(
+        expected,
+      );
+  });
+});

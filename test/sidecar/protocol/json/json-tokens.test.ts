@@ -1,0 +1,37 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { decodeString, MALFORMED, stringEnd } from '../../../../sidecar/protocol/json/json-tokens.ts';
+
+/** The reference model: byte by byte. */
+function plainStringEnd(text: string, start: number, end: number): number {
+  for (let pos = start; pos < end; pos += text[pos] === '\\' ? 2 : 1) if (text[pos] === '"') return pos;
+  return MALFORMED;
+}
+
+describe('a string', () => {
+  it('ends at its first quote that is not escaped, however near or far', () => {
+    const piece = fc.oneof(
+      fc.constantFrom('\\"', '\\"', '\\\\', '\\', '"'),
+      fc.nat(40).map((count) => 'a'.repeat(count)),
+    );
+    const property = fc.property(
+      fc.array(piece, { maxLength: 20 }),
+      fc.nat(3),
+      fc.nat(3),
+      (pieces, start, cut) => {
+        const text = pieces.join('');
+        const end = text.length - cut;
+        expect(stringEnd(Buffer.from(text), start, end)).toBe(plainStringEnd(text, start, end));
+      },
+    );
+    fc.assert(property, { numRuns: 20_000 });
+  });
+
+  it('is decoded as itself, whichever of its length came before', () => {
+    const texts = ['gpt-4', 'gpt-4', 'gpt-5', 'xpt-5', 'gpt\\n', 'gpt\\n', 'gpt\u00e9', ''];
+    const decoded = texts.map((text) =>
+      decodeString(Buffer.from(`"${text}"`), 1, 1 + Buffer.byteLength(text)),
+    );
+    expect(decoded).toEqual(texts.map((text) => JSON.parse(`"${text}"`)));
+  });
+});

@@ -1,0 +1,40 @@
+import { describe, expect, it } from 'vitest';
+import { OutputMeter } from '../../../../sidecar/protocol/read-answer/output-meter.ts';
+
+function bytesIn(event: string, ...more: readonly string[]): number {
+  const meter = new OutputMeter();
+  for (const each of [event, ...more]) {
+    const bytes = Buffer.from(`data: ${each}\n\n`);
+    meter.addEvent(bytes, 'data: '.length, bytes.length - 2);
+  }
+  return meter.outputBytes;
+}
+
+describe('the output of a streamed answer', () => {
+  it.each([
+    ['the strings of a delta', '{"choices":[{"delta":{"role":"assistant","content":"four"}}]}', 4],
+    ['a delta that is a string', '{"type":"response.output_text.delta","delta":"four","x":"more"}', 4],
+    ['the text of a choice', '{"choices":[{"index":0,"text":"four","logprobs":null}]}', 4],
+    ['text, without its type', '{"delta":{"type":"text_delta","text":"a\\"}"}}', 4],
+    ['thinking', '{"delta":{"type":"thinking_delta","thinking":"four"}}', 4],
+    ['the arguments of a tool', '{"delta":{"type":"input_json_delta","partial_json":"{\\"a"}}', 4],
+    ['what follows the text in a delta', '{"delta":{"type":"text_delta","text":"four","more":"four"}}', 8],
+    ['an empty delta', '{"delta":""}', 0],
+    ['no other strings', '{"text":"four"}', 0],
+  ])('counts %s', (_rule, event, bytes) => {
+    expect(bytesIn(event)).toBe(bytes);
+    expect(bytesIn(event, event)).toBe(2 * bytes);
+  });
+
+  // A connection that breaks, or a caller that leaves, may cut an event anywhere.
+  it.each([
+    '{"choices":[{"index":0,"delta":{"content":"one two three"}}]}',
+    '{"type":"response.output_text.delta","delta":"one two three"}',
+    '{"type":"content_block_delta","delta":{"type":"text_delta","text":"one two three"}}',
+  ])('of an event that is cut off is at most what came of it: %s', (event) => {
+    for (let end = 0; end <= event.length; end += 1) {
+      expect(bytesIn(event.slice(0, end))).toBeLessThanOrEqual('one two three"}}]}'.length);
+    }
+    expect(bytesIn(event.slice(0, event.indexOf(' three')))).toBe('one two'.length);
+  });
+});

@@ -1,0 +1,118 @@
+// How a lower cap gets into a body: one value changed or added, every other byte the same.
+
+import { describe, expect, it } from 'vitest';
+import { parseRequest as parseMessages } from '../../../../sidecar/protocol/anthropic/messages/request.ts';
+import { applySplices } from '../../../../sidecar/protocol/json/body-splice.ts';
+import { parseRequest as parseGemini } from '../../../../sidecar/protocol/gemini/generate/request.ts';
+import { parseRequest as parseChat } from '../../../../sidecar/protocol/openai/chat/request.ts';
+import { parseRequest as parseResponses } from '../../../../sidecar/protocol/openai/responses/request.ts';
+import type { ParsedRequest, RequestFacts } from '../../../../sidecar/protocol/protocol.ts';
+
+function factsOf(parsed: ParsedRequest): RequestFacts {
+  if (parsed.kind === 'invalid') throw new Error(parsed.problem);
+  return parsed.facts;
+}
+
+function withCap(parse: (body: Buffer) => ParsedRequest, body: string, tokens = 77): string {
+  const { output, usageSplice } = factsOf(parse(Buffer.from(body)));
+  const splices = [...(output?.toSplices(tokens) ?? []), ...(usageSplice === undefined ? [] : [usageSplice])];
+  return applySplices(Buffer.from(body), splices).toString();
+}
+
+describe('a lower cap', () => {
+  it.each([
+    ['{"max_tokens":4000,"model":"m"}', '{"max_tokens":77,"model":"m"}'],
+    ['{"model":"m", "max_tokens" : "4000" }', '{"model":"m", "max_tokens" : 77 }'],
+    ['{"model":"m","max_tokens":-1}', '{"model":"m","max_tokens":77}'],
+    ['{"model":"m","max_tokens":null,"x":"é"}', '{"model":"m","max_tokens":77,"x":"é"}'],
+    [
+      '{"max_tokens":1,"model":"m","max_completion_tokens":4000}',
+      '{"max_tokens":77,"model":"m","max_completion_tokens":77}',
+    ],
+    ['{"model":"gpt-5","max_tokens":null}', '{"model":"gpt-5","max_tokens":null,"max_completion_tokens":77}'],
+    [
+      '{"model":"gpt-5","max_tokens":null,"max_completion_tokens":null}',
+      '{"model":"gpt-5","max_tokens":null,"max_completion_tokens":77}',
+    ],
+    [
+      '{"model":"ft:o4-mini:a","max_completion_tokens":9,"max_tokens":null}',
+      '{"model":"ft:o4-mini:a","max_completion_tokens":77,"max_tokens":null}',
+    ],
+    ['{"model":"llama-4","messages":[]} ', '{"model":"llama-4","messages":[],"max_tokens":77} '],
+    ['{"model":"gpt-oss-20b"}', '{"model":"gpt-oss-20b","max_tokens":77}'],
+    ['{"model":"gpt-5"}', '{"model":"gpt-5","max_completion_tokens":77}'],
+    ['{"model":"o4-mini"}', '{"model":"o4-mini","max_completion_tokens":77}'],
+    [
+      '{"model":"gpt-3.5-turbo-instruct","prompt":"a"}',
+      '{"model":"gpt-3.5-turbo-instruct","prompt":"a","max_tokens":77}',
+    ],
+  ])('of a chat or completion: %s', (body, sent) => {
+    expect(withCap(parseChat, body)).toBe(sent);
+  });
+
+  it.each([
+    ['{"contents":[]}', '{"contents":[],"generationConfig":{"maxOutputTokens":77}}'],
+    ['{"generationConfig":{ }}', '{"generationConfig":{"maxOutputTokens":77 }}'],
+    ['{"generationConfig":{"topK":1}}', '{"generationConfig":{"maxOutputTokens":77,"topK":1}}'],
+    ['{"generation_config":{"max_output_tokens":9}}', '{"generation_config":{"max_output_tokens":77}}'],
+  ])('of generated content: %s', (body, sent) => {
+    expect(withCap((bytes) => parseGemini(bytes, 'gemini-2.5-flash', false), body)).toBe(sent);
+  });
+
+  it('is above what generated content may think', () => {
+    const body = '{"generationConfig":{"thinkingConfig":{"thinkingBudget":512},"candidateCount":2}}';
+    const { output } = factsOf(parseGemini(Buffer.from(body), 'gemini-2.5-flash', false));
+    expect([output?.least, output?.answers]).toEqual([513, 2]);
+  });
+
+  it('stands beside the question for usage, both valid', () => {
+    const sent = withCap(parseChat, '{"model":"gpt-5","stream":true}');
+    expect(JSON.parse(sent)).toEqual({
+      model: 'gpt-5',
+      stream: true,
+      max_completion_tokens: 77,
+      stream_options: { include_usage: true },
+    });
+  });
+
+  it('of a response and of a message', () => {
+    expect(withCap(parseResponses, '{"model":"m"}')).toBe('{"model":"m","max_output_tokens":77}');
+    expect(withCap(parseResponses, '{"max_output_tokens":9,"model":"m"}')).toBe(
+      '{"max_output_tokens":77,"model":"m"}',
+    );
+    expect(withCap(parseMessages, '{"model":"m","max_tokens":32000}')).toBe('{"model":"m","max_tokens":77}');
+  });
+});
+
+describe('the least cap', () => {
+  it.each([
+    [parseChat, '{"model":"m"}', 1],
+    [parseResponses, '{"model":"m"}', 16],
+    [parseMessages, '{"model":"m"}', 1],
+    [parseMessages, '{"model":"m","thinking":{"type":"enabled","budget_tokens":2048}}', 2_049],
+    [parseMessages, '{"model":"m","thinking":{"type":"adaptive"}}', 1],
+  ])('is what the provider takes: %#', (parse, body, least) => {
+    expect(factsOf(parse(Buffer.from(body))).output?.least).toBe(least);
+  });
+});
+
+describe('what the provider does beyond a cap', () => {
+  it.each([
+    [
+      parseMessages,
+      '{"tools":[{"name":"a"},{"type":"custom","name":"b"},{"type":"bash_20250124","name":"bash"}]}',
+      false,
+    ],
+    [parseMessages, '{"tools":[{"name":"a"},{"type":"web_search_20250305","name":"web_search"}]}', true],
+    [parseMessages, '{"mcp_servers":[]}', false],
+    [parseMessages, '{"context_management":{"edits":[{"type":"clear_tool_uses_20250919"}]}}', false],
+    [parseMessages, '{"context_management":{"edits":[{"type":"compact_20260112"}]}}', true],
+    [parseMessages, '{"mcp_servers":[ {"url":"https://example.com"}]}', true],
+    [parseResponses, '{"tools":[{"type":"function","name":"a"}]}', false],
+    [parseResponses, '{"tools":[{"type":"code_interpreter"}]}', true],
+    [parseChat, '{"web_search_options":null}', false],
+    [parseChat, '{"web_search_options":{}}', true],
+  ])('is seen: %# %s', (parse, body, isUnbounded) => {
+    expect(factsOf(parse(Buffer.from(body))).calls[0]?.isUnbounded).toBe(isUnbounded);
+  });
+});

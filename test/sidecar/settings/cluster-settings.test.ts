@@ -1,0 +1,135 @@
+// Prices and user keys that real replicas send to a real sidecar.
+
+import { existsSync } from 'node:fs';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { parseClusterSettings } from '../../../sidecar/settings/cluster-settings.ts';
+import { SentSettings } from '../../../sidecar/control/sent-settings.ts';
+import { createFolder } from '../../folder.ts';
+import { ControlWorld } from '../../operator/control-world.ts';
+import { SILENT } from '../../silent-log.ts';
+import { startControlled } from '../control/controlled.ts';
+import { type Governed, policyOf } from '../governed.ts';
+import { readRecord } from '../http-proxy/books.ts';
+import { askChat, chatBody } from '../http-proxy/chat.ts';
+import { createIssuer } from '../identity/token-issuer.ts';
+import { until } from '../until.ts';
+
+const POLICIES = policyOf([
+  '{name: calls, match: {upstreams: [none]}, unit: Requests, rates: [{limit: 1, window: 1m}]}',
+]);
+const issuer = createIssuer('one');
+
+/** A thousand tokens cost so many dollars. */
+function pricesOf(dollars: number): string {
+  const price = { inputPerMTok: `${dollars}000`, outputPerMTok: `${dollars}000` };
+  return JSON.stringify({ date: '2026-12-24', models: { 'gpt-*': price } });
+}
+
+async function startReplica(sent: object, world = new ControlWorld()) {
+  onTestFinished(() => world.close());
+  return {
+    world,
+    replica: await world.start(POLICIES, { settings: { sidecarSettings: JSON.stringify(sent) } }),
+  };
+}
+
+/** Undefined while the sidecar has no policies. */
+async function dollarsPerThousand(sidecar: Governed): Promise<number | undefined> {
+  const before = sidecar.sidecar.usage()[0] ?? { spendMicros: 0, inputTokens: 0, outputTokens: 0 };
+  const answer = await askChat(sidecar, chatBody({}));
+  if (answer.status !== 200) return undefined;
+  await readRecord(sidecar, answer);
+  const now = sidecar.sidecar.usage()[0] ?? before;
+  const tokens = now.inputTokens + now.outputTokens - before.inputTokens - before.outputTokens;
+  return (now.spendMicros - before.spendMicros) / tokens / 1e3;
+}
+
+const firstPrice = (sidecar: Governed): Promise<number | undefined> =>
+  until(
+    () => dollarsPerThousand(sidecar),
+    (dollars) => dollars !== undefined,
+  );
+
+describe('the prices of the control plane', () => {
+  it('hold from the first call on, and change with its replicas', async () => {
+    const { world, replica } = await startReplica({ prices: pricesOf(1) });
+    const { replica: next } = await startReplica({ prices: pricesOf(1) }, world);
+    const sidecar = await startControlled([replica.address, next.address]);
+    expect(await firstPrice(sidecar)).toBe(1);
+    await replica.close();
+    await startReplica({ prices: pricesOf(2) }, world);
+    await expect
+      .poll(() => sidecar.metrics(), { timeout: 50_000 })
+      .toMatch(/replicas\{state="connected"[^}]*\} 2/);
+    await next.close();
+    await expect.poll(() => dollarsPerThousand(sidecar), { timeout: 50_000 }).toBe(2);
+  });
+
+  it('hold after a restart while no replica can be reached', async () => {
+    const folder = createFolder();
+    onTestFinished(folder.remove);
+    const { replica } = await startReplica({ prices: pricesOf(1) });
+    const options = { settings: { podState: folder.path } };
+    const first = await startControlled([replica.address], options);
+    await firstPrice(first);
+    await first.close();
+    await replica.close();
+    expect(existsSync(folder.pathOf('control-settings.json'))).toBe(true);
+    expect(await dollarsPerThousand(await startControlled([replica.address], options))).toBe(1);
+  });
+
+  it('do not replace those of --prices', async () => {
+    const folder = createFolder({ 'prices.json': pricesOf(3) });
+    onTestFinished(folder.remove);
+    const { replica } = await startReplica({ prices: pricesOf(1) });
+    const sidecar = await startControlled([replica.address], {
+      settings: { prices: folder.pathOf('prices.json') },
+    });
+    expect(await firstPrice(sidecar)).toBe(3);
+  });
+});
+
+it('the user keys of the control plane verify users, with its header, claim and issuer', async () => {
+  const userKeys = JSON.stringify({ keys: [issuer.jwk] });
+  const { replica } = await startReplica({
+    userKeys,
+    userTokenHeader: 'x-who',
+    userClaim: 'email',
+    userIssuer: 'us',
+  });
+  const sidecar = await startControlled([replica.address]);
+  await firstPrice(sidecar);
+  const ask = async (iss: string) =>
+    askChat(sidecar, chatBody({}), { 'x-who': await issuer.sign({ iss, email: 'a@b' }) });
+  expect((await readRecord(sidecar, await ask('us'))).decision).toMatchObject({
+    user: 'a@b',
+    userVerified: true,
+  });
+  expect((await ask('them')).status).toBe(401);
+});
+
+it('settings do not change back and forth while replicas differ, and those that cannot be used are logged once', () => {
+  const seen: string[] = [];
+  const sent = new SentSettings(undefined, { ...SILENT, error: (message) => void seen.push(message) });
+  sent.follow((text) => {
+    if (text === 'newer') throw new Error('unknown');
+    seen.push(text);
+  });
+  for (const offered of [['old'], ['new', 'old'], [], ['new'], ['old', 'new'], ['newer'], ['newer'], ['']])
+    sent.take(offered);
+  expect(seen).toEqual(['old', 'new', expect.stringContaining('upgrade this sidecar'), '']);
+});
+
+it.each([
+  [{ prices: 'prices.json' }, 'the price table in sidecar.prices cannot be read as JSON'],
+  [{ prices: '{"models": 1}' }, 'the price table in sidecar.prices is not valid'],
+  [{ userKeys: '{"keys": []}' }, 'the user keys in sidecar.userKeys must have in "keys" a list'],
+  [{ userIssuer: 'us' }, 'sidecar.userIssuer: users are verified only with sidecar.userKeys'],
+  [
+    { userTokenHeader: 'authorization' },
+    'sidecar.userTokenHeader: the value "authorization" is a header that',
+  ],
+  [{ prices: 1 }, 'no JSON object of texts'],
+])('%j is denied by the name of its value', (given, problem) => {
+  expect(() => parseClusterSettings(JSON.stringify(given))).toThrow(problem);
+});
