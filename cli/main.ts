@@ -1,36 +1,36 @@
 // The `flyball` command, and `kubectl flyball` in a checkout.
 
 import { readFileSync } from 'node:fs';
-import type { Command, Program, Terminal } from './command.ts';
-import { createProcessTerminal } from './process-terminal.ts';
-import { runProgram } from './run-program.ts';
+import type { Command, Program, Terminal } from './command/command.ts';
+import { createProcessTerminal } from './terminal/process-terminal.ts';
+import { runProgram } from './command/run-program.ts';
 
 /** In the order of the help. Each is loaded when it is needed: the others would take memory for as long as a sidecar runs. */
 const COMMANDS = {
-  run: async () => (await import('./run.ts')).run,
-  serve: async () => (await import('./serve.ts')).serve,
+  run: async () => (await import('./run/run.ts')).run,
+  serve: async () => (await import('./serve/serve.ts')).serve,
   mcp: async () => (await import('./mcp/command.ts')).mcp,
-  control: async () => (await import('./control.ts')).control,
-  operator: async () => (await import('./operator.ts')).operator,
-  'etcd-member': async () => (await import('./etcd-member.ts')).etcdMember,
-  inject: async () => (await import('./inject.ts')).inject,
-  check: async () => (await import('./check.ts')).check,
-  explain: async () => (await import('./explain.ts')).explain,
-  top: async () => (await import('./top.ts')).top,
+  control: async () => (await import('./control/control.ts')).control,
+  operator: async () => (await import('./control/operator.ts')).operator,
+  'etcd-member': async () => (await import('./control/etcd-member.ts')).etcdMember,
+  inject: async () => (await import('./inject/inject.ts')).inject,
+  check: async () => (await import('./policy/check.ts')).check,
+  explain: async () => (await import('./explain/explain.ts')).explain,
+  top: async () => (await import('./top/top.ts')).top,
   stop: async () => (await import('./stop/commands.ts')).stop,
   resume: async () => (await import('./stop/commands.ts')).resume,
   stops: async () => (await import('./stop/commands.ts')).stops,
   approvals: async () => (await import('./approvals/commands.ts')).approvals,
   approve: async () => (await import('./approvals/commands.ts')).approve,
   deny: async () => (await import('./approvals/commands.ts')).deny,
-  forget: async () => (await import('./forget.ts')).forget,
-  usage: async () => (await import('./usage.ts')).usage,
+  forget: async () => (await import('./control/forget.ts')).forget,
+  usage: async () => (await import('./history/usage.ts')).usage,
   budget: async () => (await import('./budget/command.ts')).budget,
-  suggest: async () => (await import('./suggest.ts')).suggest,
+  suggest: async () => (await import('./suggest/suggest.ts')).suggest,
   simulate: async () => (await import('./simulate/command.ts')).simulate,
-  prices: async () => (await import('./prices.ts')).prices,
-  backup: async () => (await import('./backup.ts')).backup,
-  audit: async () => (await import('./audit.ts')).audit,
+  prices: async () => (await import('./prices/prices.ts')).prices,
+  backup: async () => (await import('./control/backup.ts')).backup,
+  audit: async () => (await import('./control/audit.ts')).audit,
 };
 
 const FLYBALL: Omit<Program, 'commands'> = {
@@ -49,7 +49,7 @@ async function openTerminal(command: string | undefined): Promise<Terminal> {
   const { FLYBALL_POD_STATE, KUBERNETES_SERVICE_HOST } = process.env;
   const isInPod = command === 'serve' ? FLYBALL_POD_STATE : command === 'operator' && KUBERNETES_SERVICE_HOST;
   if (!isInPod) return createProcessTerminal();
-  const { openPodTerminal } = await import('./pod-terminal.ts');
+  const { openPodTerminal } = await import('./terminal/pod-terminal.ts');
   return openPodTerminal(createProcessTerminal(), command === 'serve' ? 'sidecar' : 'operator');
 }
 

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { ControlPlaneView } from '../cli/control-plane-view.ts';
+import type { ControlPlaneView } from '../cli/top/control-plane-view.ts';
 import type { PodResource } from '../cli/doctor/resources.ts';
 import { createAuthority, issue } from '../operator/kube/certificates/certificate-authority.ts';
 import { writePlugin } from '../scripts/plugin/plugin-file.ts';

@@ -64,7 +64,7 @@ describe('the compiler refuses', () => {
     ['core', 'node:fs', "export { readFileSync } from 'node:fs';\n", /TS2307|TS2591/],
     ['runtime', 'core', "export { hashString } from '../core/common/hash-string.ts';\n", /TS6059|TS6307/],
     ['wire', 'the sidecar', "export type { Sidecar } from '../sidecar/sidecar.ts';\n", /TS6059|TS6307/],
-    ['sidecar', 'cli', "export { check } from '../cli/check.ts';\n", /TS6059|TS6307/],
+    ['sidecar', 'cli', "export { check } from '../cli/policy/check.ts';\n", /TS6059|TS6307/],
     [
       'sidecar',
       'the operator',

@@ -6,7 +6,7 @@ import { mapOf } from '../../core/policy/finding.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
-import { EXIT, type Terminal } from '../command.ts';
+import { EXIT, type Terminal } from '../command/command.ts';
 import { describeAnswer, describeApproval } from './approval-lines.ts';
 import type { ApprovalPlace } from './approval-place.ts';
 

@@ -5,12 +5,12 @@ import { parseApprovals } from '../../core/approval/parse-approval.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { readAnswers } from '../../sidecar/approvals/local-books.ts';
 import { toAnswerPath } from '../../wire/approvals/approval-routes.ts';
-import { ask, askToDo } from '../ask.ts';
-import type { Terminal } from '../command.ts';
+import { ask, askToDo } from '../command/view-client.ts';
+import type { Terminal } from '../command/command.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { findLocalSidecars } from '../confirm/local-sidecars.ts';
-import { replicaBody } from '../replica-answer.ts';
-import { userStateFolder } from '../state-folder.ts';
+import { replicaBody } from '../command/replica-answer.ts';
+import { userStateFolder } from '../command/state-folder.ts';
 import { describeApproval } from './approval-lines.ts';
 
 /** Every method rejects with a Problem that says what to do. */

@@ -1,8 +1,8 @@
 // `flyball approvals`, `approve` and `deny`.
 
 import { url } from '../../runtime/setting-parsers.ts';
-import type { Invocation } from '../command.ts';
-import { sayingProblems } from '../problem-command.ts';
+import type { Invocation } from '../command/command.ts';
+import { sayingProblems } from '../command/problem-command.ts';
 import { systemUser } from '../stop/stop-actions.ts';
 import {
   AMOUNT_FLAG,

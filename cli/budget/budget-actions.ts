@@ -12,8 +12,8 @@ import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
-import { EXIT, type Terminal } from '../command.ts';
-import { tableLines } from '../table.ts';
+import { EXIT, type Terminal } from '../command/command.ts';
+import { tableLines } from '../terminal/table.ts';
 import type { BudgetKeeper, Kept } from './budget-keeper.ts';
 import { describeBucket, describeDone, describeFailure, HISTORY_HEAD, toHistoryRow } from './budget-words.ts';
 

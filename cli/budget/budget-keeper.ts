@@ -11,8 +11,8 @@ import { parseBucketName } from '../../core/extra/budget-name.ts';
 import type { BudgetSearch, FoundBudgets } from '../../core/extra/budget-search.ts';
 import { listOf, mapOf } from '../../core/policy/finding.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { askRaw, askToDo } from '../ask.ts';
-import { replicaBody } from '../replica-answer.ts';
+import { askRaw, askToDo } from '../command/view-client.ts';
+import { replicaBody } from '../command/replica-answer.ts';
 
 /** Budgets that were found, and how to change them. */
 export type Kept = FoundBudgets & {

@@ -3,7 +3,7 @@
 import { quoted } from '../../core/stop/target-words.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { string, url } from '../../runtime/setting-parsers.ts';
-import { sayingProblems } from '../problem-command.ts';
+import { sayingProblems } from '../command/problem-command.ts';
 import { systemUser } from '../stop/stop-actions.ts';
 import { BUDGET_DESCRIPTION, BUDGET_FLAGS, doWish, readWish, toUsage } from './budget-actions.ts';
 import { controlBudgets } from './budget-keeper.ts';

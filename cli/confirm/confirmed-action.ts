@@ -1,8 +1,8 @@
 // Has running sidecars do what only a person may ask for. Codes are read from standard input: an argument would stand in `ps` and in the shell's history.
 
 import { CODE_HEADER } from '../../sidecar/identity/confirmation.ts';
-import { type Asked, askToDo } from '../ask.ts';
-import type { Terminal } from '../command.ts';
+import { type Asked, askToDo } from '../command/view-client.ts';
+import type { Terminal } from '../command/command.ts';
 import type { LocalSidecar } from './local-sidecars.ts';
 
 /** `answers`: of those that did it. `problems`: one sentence for each that did not, with what to do. */

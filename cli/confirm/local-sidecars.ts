@@ -4,8 +4,8 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
-import type { Asked } from '../ask.ts';
-import { userStateFolder } from '../state-folder.ts';
+import type { Asked } from '../command/view-client.ts';
+import { userStateFolder } from '../command/state-folder.ts';
 
 /** `name` is for people: `flyball run of coder (pid 412)`. */
 export type LocalSidecar = { readonly origin: URL; readonly name: string; readonly pid: number };

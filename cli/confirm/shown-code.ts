@@ -2,7 +2,7 @@
 
 import { oneOf } from '../../runtime/setting-parsers.ts';
 import { type Confirmation, createCode } from '../../sidecar/identity/confirmation.ts';
-import type { Terminal } from '../command.ts';
+import type { Terminal } from '../command/command.ts';
 
 export const CONFIRMATION = {
   flag: '--confirmation',

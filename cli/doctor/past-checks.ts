@@ -3,7 +3,7 @@
 import { newestTraffic } from '../../operator/kube/pods/calls-past.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { PodTraffic, Sighting } from '../../wire/pod-traffic.ts';
-import { toDuration } from '../duration.ts';
+import { toDuration } from '../terminal/duration.ts';
 import type { Check, Finding, Snapshot } from './check.ts';
 import { byWorkload, countPods, governedPods } from './parts.ts';
 

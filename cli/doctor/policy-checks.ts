@@ -7,7 +7,7 @@ import { warnAboutPartitions } from '../../core/policy/warnings/partition-warnin
 import { TOOLS_PAGE, warnAboutTools } from '../../core/policy/warnings/tool-warnings.ts';
 import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';
 import type { Resource } from '../../operator/kube/api/api-client.ts';
-import { findIdleFields, findUnknownUpstreams } from '../idle-tool-rules.ts';
+import { findIdleFields, findUnknownUpstreams } from '../run/idle-tool-rules.ts';
 import type { Check, Finding, Snapshot } from './check.ts';
 import { type SelectingPolicy, selectingPolicies } from './policy-pods.ts';
 import { whereOf, wordsOf } from './policy-words.ts';

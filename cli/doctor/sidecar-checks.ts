@@ -2,8 +2,8 @@
 
 import { quoted } from '../../core/stop/target-words.ts';
 import { INJECTION_SETTINGS } from '../../operator/inject/injection-settings.ts';
-import { toDuration } from '../duration.ts';
-import { longMissing } from '../missing-sidecars.ts';
+import { toDuration } from '../terminal/duration.ts';
+import { longMissing } from '../top/missing-sidecars.ts';
 import type { Check, Finding, Snapshot } from './check.ts';
 import {
   byWorkload,

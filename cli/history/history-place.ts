@@ -8,8 +8,8 @@ import { isMap } from '../../core/policy/finding.ts';
 import { toHistoryPath } from '../../history/history-routes.ts';
 import { HISTORY_FILE, openHistory } from '../../history/sqlite-history.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { type Asked, ask } from '../ask.ts';
-import { replicaBody } from '../replica-answer.ts';
+import { type Asked, ask } from '../command/view-client.ts';
+import { replicaBody } from '../command/replica-answer.ts';
 
 /** The sums of a large cluster take longer than any other view. */
 const TIMEOUT_MS = 60_000;

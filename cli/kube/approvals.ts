@@ -10,7 +10,7 @@ import {
   refuseWords,
 } from '../approvals/approval-commands.ts';
 import { controlPlace } from '../approvals/approval-place.ts';
-import type { Invocation } from '../command.ts';
+import type { Invocation } from '../command/command.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
 import { withReadyOperator } from './ready-operator.ts';

@@ -1,8 +1,8 @@
 // `kubectl flyball audit list|verify`: the record of policies, as an operator reads it from etcd.
 
 import { Problem } from '../../runtime/problem.ts';
-import { askRaw } from '../ask.ts';
-import { RECORD_SETTINGS, readExport, showRecord } from '../audit.ts';
+import { askRaw } from '../command/view-client.ts';
+import { RECORD_SETTINGS, readExport, showRecord } from '../control/audit.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
 import { withReadyOperator } from './ready-operator.ts';

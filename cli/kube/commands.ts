@@ -1,6 +1,6 @@
 // `kubectl flyball`: Flyball for people who operate it in a cluster.
 
-import type { Command, Program } from '../command.ts';
+import type { Command, Program } from '../command/command.ts';
 import { clusterApprovals, clusterApprove, clusterDeny } from './approvals.ts';
 import { clusterAudit } from './audit.ts';
 import { clusterBackup } from './backup.ts';

@@ -3,7 +3,7 @@
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, string } from '../../runtime/setting-parsers.ts';
-import { EXIT, type Terminal } from '../command.ts';
+import { EXIT, type Terminal } from '../command/command.ts';
 import { BEFORE_INSTALL_CHECKS } from '../doctor/before-install.ts';
 import { CHECKS, type Diagnosis, diagnose, runChecks } from '../doctor/checks.ts';
 import { clusterCommand } from './cluster-command.ts';

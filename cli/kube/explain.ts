@@ -2,9 +2,9 @@
 
 import { Problem } from '../../runtime/problem.ts';
 import { CALL_PORT } from '../../wire/ports.ts';
-import { EXIT } from '../command.ts';
-import { askFor, describeDecision } from '../explain.ts';
-import { showTop, watchSidecar } from '../top.ts';
+import { EXIT } from '../command/command.ts';
+import { askFor, describeDecision } from '../explain/explain.ts';
+import { showTop, watchSidecar } from '../top/top.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
 import { withPortForward } from './port-forward.ts';

@@ -1,7 +1,7 @@
 // `kubectl flyball forget`.
 
 import { Problem } from '../../runtime/problem.ts';
-import { forget, forgetAt, INSTANCE_SETTING } from '../forget.ts';
+import { forget, forgetAt, INSTANCE_SETTING } from '../control/forget.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
 import { withReadyOperator } from './ready-operator.ts';

@@ -4,7 +4,7 @@ import type { Labels } from '../../core/policy/value/selector.ts';
 import { boundsIn } from '../../operator/inject/namespace-bounds.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { Labelled } from '../doctor/resources.ts';
-import { INJECT_FILE, injectFile } from '../inject.ts';
+import { INJECT_FILE, injectFile } from '../inject/inject.ts';
 import { readBounds } from './bounds.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { findInstallation, injectionOf } from './installation.ts';

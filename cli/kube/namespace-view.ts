@@ -2,8 +2,8 @@
 
 import type { KeyView } from '../../core/view/limit-view.ts';
 import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
-import { topPage } from '../top-page.ts';
-import type { UseRate } from '../use-rates.ts';
+import { topPage } from '../top/top-page.ts';
+import type { UseRate } from '../top/use-rates.ts';
 
 /** What one sidecar says, with the rates of its agents. */
 export type SidecarView = Pick<TopView, 'flyball' | 'revision' | 'limits' | 'omittedKeys'> & {

@@ -4,7 +4,7 @@ import { connect } from 'node:tls';
 import type { ControlView } from '../../operator/control-view.ts';
 import type { Resource } from '../../operator/kube/api/api-client.ts';
 import { createClock } from '../../runtime/clock.ts';
-import { ask } from '../ask.ts';
+import { ask } from '../command/view-client.ts';
 import type { ReplicaAnswer, Snapshot } from '../doctor/check.ts';
 import { OPERATOR_PORTS, operatorPods, operatorsOf } from '../doctor/parts.ts';
 import type {

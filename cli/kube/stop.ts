@@ -3,7 +3,7 @@
 import type { StopTarget } from '../../core/stop/stop.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean } from '../../runtime/setting-parsers.ts';
-import type { Invocation } from '../command.ts';
+import type { Invocation } from '../command/command.ts';
 import { type Actor, LIST_FLAGS, liftStop, listStops, makeStop } from '../stop/stop-actions.ts';
 import { END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from '../stop/stop-flags.ts';
 import { controlKeeper } from '../stop/stop-keeper.ts';

@@ -8,9 +8,9 @@ import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { string } from '../../runtime/setting-parsers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
-import type { Terminal } from '../command.ts';
+import type { Terminal } from '../command/command.ts';
 import type { PodResource } from '../doctor/resources.ts';
-import { SUGGEST_SETTINGS, suggestFrom } from '../suggest.ts';
+import { SUGGEST_SETTINGS, suggestFrom } from '../suggest/suggest.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
 

@@ -1,9 +1,9 @@
 // `kubectl flyball top`: how the limits stand that the pods of a cluster share, or those of one namespace.
 
 import { Problem } from '../../runtime/problem.ts';
-import { EXIT, type Invocation } from '../command.ts';
+import { EXIT, type Invocation } from '../command/command.ts';
 import { OPERATOR_PORTS } from '../doctor/parts.ts';
-import { lookAtCluster, type Seen, SHOWN_SETTINGS, showTop } from '../top.ts';
+import { lookAtCluster, type Seen, SHOWN_SETTINGS, showTop } from '../top/top.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { findInstallation } from './installation.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';

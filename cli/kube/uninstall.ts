@@ -2,7 +2,7 @@
 
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, duration } from '../../runtime/setting-parsers.ts';
-import { EXIT, type Terminal } from '../command.ts';
+import { EXIT, type Terminal } from '../command/command.ts';
 import { countPods } from '../doctor/parts.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';

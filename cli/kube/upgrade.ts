@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, duration } from '../../runtime/setting-parsers.ts';
-import { EXIT } from '../command.ts';
+import { EXIT } from '../command/command.ts';
 import { countPods, type Governed, governedPods } from '../doctor/parts.ts';
 import type { PodResource } from '../doctor/resources.ts';
 import { clusterCommand } from './cluster-command.ts';

@@ -1,8 +1,8 @@
 // `flyball mcp`: governs an MCP server that speaks over stdio, and puts itself before the servers in a client's configuration.
 
 import { withoutNoticeSecrets } from '../../wire/notices/notice-settings.ts';
-import { exitCodeOf, runChild } from '../child.ts';
-import { type Command, EXIT } from '../command.ts';
+import { exitCodeOf, runChild } from '../run/child.ts';
+import { type Command, EXIT } from '../command/command.ts';
 import { findSidecars } from './find-sidecar.ts';
 import { Relay } from './relay.ts';
 import { MCP_SETTINGS, type McpInvocation, OWN_STATE } from './settings.ts';

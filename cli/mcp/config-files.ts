@@ -16,9 +16,9 @@ import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { describeProblems } from '../check.ts';
-import { EXIT } from '../command.ts';
-import { createPolicyDirectory } from '../policy-directory.ts';
+import { describeProblems } from '../policy/check.ts';
+import { EXIT } from '../command/command.ts';
+import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { type EditedConfig, unwrapConfig, type Wrapper, wrapConfig } from './config-wrap.ts';
 import { type McpInvocation, OWN_STATE } from './settings.ts';
 

@@ -2,9 +2,9 @@
 
 import { isMap } from '../../core/policy/finding.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
-import { ask } from '../ask.ts';
-import { loopbackUrl } from '../join.ts';
-import { findRunAddress } from '../run-address.ts';
+import { ask } from '../command/view-client.ts';
+import { loopbackUrl } from '../run/join.ts';
+import { findRunAddress } from '../serve/run-address.ts';
 import type { McpInvocation } from './settings.ts';
 
 export type FoundSidecars =

@@ -8,11 +8,11 @@ import { type LimitView, toView } from '../../core/view/limit-view.ts';
 import { readSettings } from '../../runtime/settings.ts';
 import { agentLabels } from '../../sidecar/identity/agent-labels.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from '../../sidecar/settings/settings.ts';
-import { askRaw } from '../ask.ts';
-import { type CommandGovernor, findGovernor } from '../command-governor.ts';
-import { createPolicyDirectory } from '../policy-directory.ts';
+import { askRaw } from '../command/view-client.ts';
+import { type CommandGovernor, findGovernor } from '../run/command-governor.ts';
+import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { createProcessParser } from '../policy-process/own-process.ts';
-import { NO_STATE } from '../state-folder.ts';
+import { NO_STATE } from '../command/state-folder.ts';
 import type { McpInvocation } from './settings.ts';
 
 /** Where budgets are kept: as `--state` says it. */

@@ -2,8 +2,8 @@
 
 import { name } from '../../runtime/name-parsers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
-import type { Invocation } from '../command.ts';
-import { loopbackUrl } from '../join.ts';
+import type { Invocation } from '../command/command.ts';
+import { loopbackUrl } from '../run/join.ts';
 
 const { policies, agent, user, labels, namespace, state } = SIDECAR_SETTINGS;
 

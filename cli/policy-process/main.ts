@@ -2,7 +2,7 @@
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { serialize } from 'node:v8';
-import { parsePolicyFiles } from '../policy-yaml.ts';
+import { parsePolicyFiles } from '../policy/policy-yaml.ts';
 import type { ParseWish } from './own-process.ts';
 
 const { files, age } = JSON.parse(readFileSync(0, 'utf8')) as ParseWish;

@@ -6,8 +6,8 @@ import { deserialize } from 'node:v8';
 import type { PolicyAge } from '../../core/policy/parse.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import { pinBuild } from '../launcher/build-id.ts';
-import { type PolicyParser, parseInThisProcess } from '../policy-directory.ts';
-import type { PolicyFile } from '../policy-yaml.ts';
+import { type PolicyParser, parseInThisProcess } from '../policy/policy-directory.ts';
+import type { PolicyFile } from '../policy/policy-yaml.ts';
 
 /** What the process is asked. */
 export type ParseWish = { readonly files: readonly PolicyFile[]; readonly age: PolicyAge };

@@ -13,7 +13,7 @@ import { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
 import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
 import type { DecisionLine, SettleLine } from '../../sidecar/records/log-line.ts';
 import { mergeLedgerFiles } from '../../sidecar/records/log-merge.ts';
-import { hasTime } from '../observed-log.ts';
+import { hasTime } from './observed-log.ts';
 import { createClientHolds } from './client-holds.ts';
 import { SimulatedSidecar } from './simulated-sidecar.ts';
 

@@ -8,7 +8,7 @@ import type { Policy } from '../../core/policy/policy.ts';
 import { type AgentName, byHarm, type Figures } from '../../core/simulate/outcome-sums.ts';
 import { holdsIn, NO_LABELS, toJudged } from '../../core/simulate/simulation-plan.ts';
 import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
-import { toDuration } from '../duration.ts';
+import { toDuration } from '../terminal/duration.ts';
 import type { Replay, ReplayOptions } from './log-replay.ts';
 import { shadowNotes, unjudgedBlocks, unusedLimits } from './policy-notes.ts';
 import { type Block, counted, quoted, type Report, toCount, toDollars } from './report.ts';

@@ -1,7 +1,7 @@
 // A report for people, in a terminal or as a comment on a pull request. Text of others stands only in `quoted` and in the words of a table.
 
 import { toPrintable } from '../../runtime/printable.ts';
-import { type TableShape, tableLines } from '../table.ts';
+import { type TableShape, tableLines } from '../terminal/table.ts';
 
 export type Block =
   | { readonly kind: 'text'; readonly text: string }

@@ -4,7 +4,7 @@ import { METERED_UNITS } from '../../core/call/unit.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { toJudged } from '../../core/simulate/simulation-plan.ts';
 import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
-import { toDuration } from '../duration.ts';
+import { toDuration } from '../terminal/duration.ts';
 import { shadowNotes, toName, unjudgedBlocks, unusedLimits } from './policy-notes.ts';
 import { type Block, counted, quoted, type Report, toCount, toDollars } from './report.ts';
 import { type Loop, type Moment, type Runaway, type RunawayCourse, timeZoneOf } from './runaway-agent.ts';

@@ -2,8 +2,8 @@
 
 import { Problem } from '../../runtime/problem.ts';
 import { url } from '../../runtime/setting-parsers.ts';
-import type { Invocation } from '../command.ts';
-import { sayingProblems } from '../problem-command.ts';
+import type { Invocation } from '../command/command.ts';
+import { sayingProblems } from '../command/problem-command.ts';
 import { type Actor, LIST_FLAGS, liftStop, listStops, makeStop, systemUser } from './stop-actions.ts';
 import { END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from './stop-flags.ts';
 import { controlKeeper, machineKeeper } from './stop-keeper.ts';

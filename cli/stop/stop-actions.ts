@@ -5,8 +5,8 @@ import { type Stop, type StopTarget, toTimestamp } from '../../core/stop/stop.ts
 import { activeAt, type StopAct, toActData } from '../../core/stop/stop-act.ts';
 import { boolean } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
-import { EXIT, type Terminal } from '../command.ts';
-import { tableLines } from '../table.ts';
+import { EXIT, type Terminal } from '../command/command.ts';
+import { tableLines } from '../terminal/table.ts';
 import type { StopKeeper } from './stop-keeper.ts';
 import { describeStop, describeTarget } from './stop-words.ts';
 

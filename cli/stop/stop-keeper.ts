@@ -5,12 +5,12 @@ import { hasEffect, isSameTarget, parseActs, type StopAct, toActData } from '../
 import { type ActOutcome, MAX_STOPS } from '../../operator/stops/stop-register.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { replay, StopFile } from '../../sidecar/stops/stop-file.ts';
-import { ask, askToDo } from '../ask.ts';
-import type { Terminal } from '../command.ts';
+import { ask, askToDo } from '../command/view-client.ts';
+import type { Terminal } from '../command/command.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
-import { replicaBody } from '../replica-answer.ts';
-import { userStateFolder } from '../state-folder.ts';
+import { replicaBody } from '../command/replica-answer.ts';
+import { userStateFolder } from '../command/state-folder.ts';
 
 /** Every method rejects with a Problem that says what to do. */
 export interface StopKeeper {

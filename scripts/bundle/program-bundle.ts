@@ -70,7 +70,7 @@ function sidecarFiles(): CodeSplittingGroup {
   const nameAll = (context: ChunkingContext): ReadonlyMap<string, string> => {
     const ofMain = loadedWith([ENTRIES.main], context);
     const ofParser = loadedWith([ENTRIES['policy-process']], context);
-    const ofSidecar = loadedWith([join(ROOT, 'cli/run.ts'), join(ROOT, 'cli/serve.ts')], context);
+    const ofSidecar = loadedWith([join(ROOT, 'cli/run/run.ts'), join(ROOT, 'cli/serve/serve.ts')], context);
     const named = (ids: Iterable<string>, name: string) => [...ids].map((id) => [id, name] as const);
     const all = new Map([
       ...named(ofSidecar, 'sidecar'),

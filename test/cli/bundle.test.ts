@@ -36,7 +36,7 @@ describe('the bundle', () => {
     const env = preloading(`process.stdout.write = () => { throw new Error('broken'); };`);
     const { code, err } = await flyball(['--version'], { env });
     const [, line = ''] = /runProgram \(cli\/run-program\.ts:(\d+):\d+\)/.exec(err) ?? [];
-    const source = readFileSync(new URL('../../cli/run-program.ts', import.meta.url), 'utf8').split('\n');
+    const source = readFileSync(new URL('../../cli/command/run-program.ts', import.meta.url), 'utf8').split('\n');
     expect([code, source[Number(line) - 1]], err).toEqual([1, expect.stringContaining('terminal.out(')]);
   });
 

@@ -3,7 +3,7 @@
 import { readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { ControlPlaneView } from '../../cli/control-plane-view.ts';
+import type { ControlPlaneView } from '../../cli/top/control-plane-view.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { ControlWorld, type WorldReplica } from '../operator/control-world.ts';
 import { EVER } from '../operator/history/sample-sums.ts';

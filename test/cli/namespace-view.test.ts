@@ -2,7 +2,7 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { namespacePage, type SidecarView, toNamespaceView } from '../../cli/kube/namespace-view.ts';
-import { askSidecar } from '../../cli/top.ts';
+import { askSidecar } from '../../cli/top/top.ts';
 import { call } from '../sidecar/control/controlled.ts';
 import { policyOf, startGoverned } from '../sidecar/governed.ts';
 

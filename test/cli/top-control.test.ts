@@ -1,7 +1,7 @@
 // `flyball top --control` asks real replicas, of which it is told one.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { ControlPlaneView } from '../../cli/control-plane-view.ts';
+import type { ControlPlaneView } from '../../cli/top/control-plane-view.ts';
 import { ControlWorld, type WorldReplica } from '../operator/control-world.ts';
 import { callMany, startControlled } from '../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../sidecar/governed.ts';

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { injectYaml } from '../../cli/inject-yaml.ts';
+import { injectYaml } from '../../cli/inject/inject-yaml.ts';
 import { injectSidecar } from '../../operator/inject/injection.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { injectionSettings, PLACE } from '../operator/inject/settings.ts';

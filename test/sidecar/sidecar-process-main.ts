@@ -1,6 +1,6 @@
 // The process behind sidecar-process.ts.
 
-import { createPolicyDirectory } from '../../cli/policy-directory.ts';
+import { createPolicyDirectory } from '../../cli/policy/policy-directory.ts';
 import { createLineWriter } from '../../runtime/line-writer.ts';
 import { createLog } from '../../runtime/log.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';

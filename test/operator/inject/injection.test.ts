@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { type InjectedYaml, injectYaml } from '../../../cli/inject-yaml.ts';
+import { type InjectedYaml, injectYaml } from '../../../cli/inject/inject-yaml.ts';
 import { injectSidecar } from '../../../operator/inject/injection.ts';
 import type { Pod } from '../../../operator/inject/pod.ts';
 import { expectGolden } from '../../golden-file.ts';

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
-import { injectYaml } from '../../../cli/inject-yaml.ts';
+import { injectYaml } from '../../../cli/inject/inject-yaml.ts';
 import { injectSidecar } from '../../../operator/inject/injection.ts';
 import type { Container, Pod, Volume } from '../../../operator/inject/pod.ts';
 import { KEY_PLACEHOLDER } from '../../../wire/key-placeholder.ts';

@@ -1,7 +1,7 @@
 // A real sidecar with an adaptive limit in front of the mock provider.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { describeDecision } from '../../../cli/explain.ts';
+import { describeDecision } from '../../../cli/explain/explain.ts';
 import type { Behaviour } from '../../../examples/provider/behaviour.ts';
 import { Outcome } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import type { LogFields } from '../../../runtime/log.ts';

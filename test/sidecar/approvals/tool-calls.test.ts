@@ -2,7 +2,7 @@
 
 import Anthropic from '@anthropic-ai/sdk';
 import { describe, expect, it } from 'vitest';
-import { describeDecision } from '../../../cli/explain.ts';
+import { describeDecision } from '../../../cli/explain/explain.ts';
 import { Verdict } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { policyOf } from '../governed.ts';
 import { LimitsClient, refused } from '../grpc-api/limits-client.ts';

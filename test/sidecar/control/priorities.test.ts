@@ -1,7 +1,7 @@
 // Sidecars with priorities, and a real owner.
 
 import { expect, it } from 'vitest';
-import { describeDecision } from '../../../cli/explain.ts';
+import { describeDecision } from '../../../cli/explain/explain.ts';
 import { SILENT } from '../../silent-log.ts';
 import { type GovernedOptions, policyOf } from '../governed.ts';
 import { until } from '../until.ts';

@@ -1,7 +1,7 @@
 // Near the end of a strict limit: the cap of a call is lowered in its body, and the provider's books show that it holds.
 
 import { afterEach, describe, expect, it } from 'vitest';
-import { describeDecision } from '../../../cli/explain.ts';
+import { describeDecision } from '../../../cli/explain/explain.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../governed.ts';
 import { readMetric, readRecord, readUsed, untilClear } from './books.ts';
 import { askChat, chatBody } from './chat.ts';

@@ -4,7 +4,7 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createPolicyDirectory } from '../../../cli/policy-directory.ts';
+import { createPolicyDirectory } from '../../../cli/policy/policy-directory.ts';
 import type { PolicyLoad } from '../../../core/policy/policy-source.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';

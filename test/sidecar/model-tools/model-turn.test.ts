@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { describeDecision } from '../../../cli/explain.ts';
+import { describeDecision } from '../../../cli/explain/explain.ts';
 import { call, inTurn, say, think } from '../../../examples/provider/script/script.ts';
 import { readLedgerFile } from '../../../sidecar/records/log-file.ts';
 import { sumUsage } from '../../../sidecar/records/usage-totals.ts';

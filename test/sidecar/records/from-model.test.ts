@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
-import { describeDecision } from '../../../cli/explain.ts';
-import { observeLog } from '../../../cli/observed-log.ts';
-import { renderUsageTable } from '../../../cli/usage-table.ts';
+import { describeDecision } from '../../../cli/explain/explain.ts';
+import { observeLog } from '../../../cli/simulate/observed-log.ts';
+import { renderUsageTable } from '../../../cli/terminal/usage-table.ts';
 import { LedgerFormat } from '../../../sidecar/records/log-format.ts';
 import { type DecisionLine, parseLedgerLine } from '../../../sidecar/records/log-line.ts';
 import { UsageTotals } from '../../../sidecar/records/usage-totals.ts';

@@ -1,7 +1,7 @@
 // Runaways through a real sidecar.
 
 import { describe, expect, it } from 'vitest';
-import { describeDecision } from '../../../cli/explain.ts';
+import { describeDecision } from '../../../cli/explain/explain.ts';
 import type { Governed } from '../governed.ts';
 import { everyUpstream } from '../http-proxy/scripted-upstream.ts';
 import { PLAIN, post, start } from '../model-tools/forms.ts';

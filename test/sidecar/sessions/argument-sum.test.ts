@@ -1,7 +1,7 @@
 // The sum of an argument, in every protocol that carries one.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { describeDecision } from '../../../cli/explain.ts';
+import { describeDecision } from '../../../cli/explain/explain.ts';
 import type { LedgerEntry } from '../../../sidecar/records/decision-log.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { startControlled } from '../control/controlled.ts';

@@ -1,7 +1,7 @@
 // An agent and its subagents are one session.
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { describeDecision } from '../../../cli/explain.ts';
+import { describeDecision } from '../../../cli/explain/explain.ts';
 import { Families, REMEMBERED_SUBAGENTS } from '../../../sidecar/identity/families.ts';
 import type { LedgerEntry } from '../../../sidecar/records/decision-log.ts';
 import { call } from '../control/controlled.ts';

@@ -5,7 +5,7 @@ import Anthropic from '@anthropic-ai/sdk';
 import { GoogleGenAI } from '@google/genai';
 import OpenAI from 'openai';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { describeDecision } from '../../../../cli/explain.ts';
+import { describeDecision } from '../../../../cli/explain/explain.ts';
 import { call, inTurn, say } from '../../../../examples/provider/script/script.ts';
 import { parseLedgerLine } from '../../../../sidecar/records/log-line.ts';
 import { sumUsage } from '../../../../sidecar/records/usage-totals.ts';

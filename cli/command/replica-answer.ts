@@ -1,0 +1,18 @@
+// What the health address of a control replica has answered a command.
+
+import { Problem } from '../../runtime/problem.ts';
+import type { Asked } from './view-client.ts';
+
+const SILENT = 'gives no answer: do the replica and its etcd run, and is this the address of its --health?';
+
+/** Throws a Problem that says what to do where there is no body. `topic`: what was asked for, such as `stops`. */
+export function replicaBody(asked: Asked, { origin }: URL, topic: string): unknown {
+  if (asked.kind === 'answered') return asked.body;
+  const causes: Readonly<Record<number, string>> = {
+    403: 'answers only programs on its machine: run this there, with 127.0.0.1 in the URL',
+    404: `knows no ${topic}: give the --health address of a control replica, or upgrade it`,
+    500: `cannot read or write the ${topic}: does etcd answer? Try again`,
+  };
+  const cause = asked.kind === 'refused' ? causes[asked.status] : undefined;
+  throw new Problem('UNAVAILABLE', `${origin} ${cause ?? SILENT}`);
+}

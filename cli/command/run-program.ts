@@ -1,0 +1,52 @@
+// A command line: finds the command, reads its settings, runs it.
+
+import { isGiven, readSettings } from '../../runtime/settings.ts';
+import { parseArguments, suggestion } from './arguments.ts';
+import { EXIT, type Invocation, type Program, type Terminal } from './command.ts';
+import { renderHelp, renderOverview } from './help.ts';
+
+/** What every command gets from the process that runs it. */
+type Host = Pick<Invocation<never>, 'terminal' | 'version'>;
+
+/** Runs the command that `args` name. Resolves to the exit code. */
+export async function runProgram(program: Program, args: readonly string[], host: Host): Promise<number> {
+  const { terminal, version } = host;
+  const [name, ...rest] = args;
+  if (name === undefined || name === '--help' || name === '-h' || name === 'help')
+    return help(program, rest[0], host);
+  if (name === '--version' || name === 'version') {
+    terminal.out(`${version}\n`);
+    return EXIT.ok;
+  }
+  const command = program.commands.find((candidate) => candidate.name === name);
+  if (command === undefined) {
+    const hint = suggestion(
+      name,
+      program.commands.map((candidate) => candidate.name),
+    );
+    terminal.err(`${program.name}: there is no command ${name}${hint}; see ${program.name} --help\n`);
+    return EXIT.usage;
+  }
+  const called = `${program.name} ${name}`;
+  const parsed = parseArguments(command.table, rest);
+  if (parsed.kind === 'invalid') return refuse(called, parsed.problems, terminal);
+  if (parsed.wantsHelp) return help(program, name, host);
+  const env = { get: (variable: string) => process.env[variable] };
+  const read = readSettings(command.table, { flag: parsed.flag, env });
+  if (read.kind === 'invalid') return refuse(called, read.problems, terminal);
+  const given = new Map(read.inUse.filter(isGiven).map((setting) => [setting.name, setting.origin]));
+  const { words, rest: behind } = parsed;
+  return command.run({ settings: read.settings, given, words, rest: behind, terminal, version });
+}
+
+function help(program: Program, name: string | undefined, { terminal, version }: Host): number {
+  const command = program.commands.find((candidate) => candidate.name === name);
+  terminal.out(command === undefined ? renderOverview(program, version) : renderHelp(program, command));
+  return EXIT.ok;
+}
+
+function refuse(called: string, problems: readonly string[], terminal: Terminal): number {
+  for (const problem of problems) terminal.err(`${called}: ${problem}\n`, 'error');
+  terminal.err(`See ${called} --help\n`);
+  return EXIT.usage;
+}

@@ -1,0 +1,146 @@
+// `flyball audit list|verify`: who changed which policy when, and whether the record is whole.
+
+import { readFile } from 'node:fs/promises';
+import { entriesOf, readAuditLog, verifyAuditLog } from '../../operator/registry/audit-log.ts';
+import type { AuditEntry, PolicyChange } from '../../operator/registry/registry-layout.ts';
+import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings.ts';
+import { createClock } from '../../runtime/clock.ts';
+import { toPrintable } from '../../runtime/printable.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { boolean, string } from '../../runtime/setting-parsers.ts';
+import { type Command, EXIT, type Invocation } from '../command/command.ts';
+import { tableLines } from '../terminal/table.ts';
+
+const TABLE = {
+  ...ETCD_SETTINGS,
+  from: {
+    flag: '--from',
+    parser: string('FILE'),
+    doc: 'Read an export instead of etcd: what `flyball audit list --json` printed.',
+  },
+  json: {
+    flag: '--json',
+    parser: boolean(),
+    default: 'false',
+    doc: 'list: every line of the record as it is stored, which is an export.',
+  },
+} as const;
+
+/** Reads the record of the registry. */
+export const audit: Command<typeof TABLE> = {
+  name: 'audit',
+  summary: 'who changed which policy when, and proof that the record is whole',
+  usage: ['audit list (--etcd URL | --from FILE) [--json]', 'audit verify (--etcd URL | --from FILE)'],
+  description:
+    'Every change of the policies in etcd is an entry: who, when, and which policies were added, changed or deleted. Each entry\n' +
+    'bears the digest of the one before. `verify` walks this chain and names the first link that does not hold: an entry or a\n' +
+    'policy that was edited, taken out or moved. Its exit code is 1 then. What that proves and what not: docs/audit.md.',
+  examples: [
+    ['flyball audit list --etcd http://127.0.0.1:2379', 'the changes, newest last'],
+    ['flyball audit list --etcd http://127.0.0.1:2379 --json > audit.jsonl', 'an export to keep elsewhere'],
+    ['flyball audit verify --from audit.jsonl', 'needs no etcd'],
+  ],
+  table: TABLE,
+  run: async (invocation) => {
+    const { words, terminal } = invocation;
+    const [verb] = words;
+    if ((verb !== 'list' && verb !== 'verify') || words.length > 1) {
+      terminal.err('flyball audit: what to do? `flyball audit list` or `flyball audit verify`\n');
+      return EXIT.usage;
+    }
+    try {
+      return showRecord(verb, invocation, await readLines(invocation.settings));
+    } catch (error) {
+      if (!(error instanceof Problem)) throw error;
+      terminal.err(`flyball audit: ${error.message}\n`);
+      return error.code === 'INVALID' ? EXIT.usage : EXIT.failed;
+    }
+  },
+};
+
+/** Settings of a record, wherever it comes from. */
+export const RECORD_SETTINGS = { from: TABLE.from, json: TABLE.json } as const;
+
+type Audit = Pick<Invocation<typeof RECORD_SETTINGS>, 'settings' | 'terminal'>;
+
+/** Prints the record, or what it proves. Returns the exit code. */
+export function showRecord(verb: 'list' | 'verify', audit: Audit, lines: readonly string[]): number {
+  return verb === 'list' ? list(audit, lines) : verify(audit, lines);
+}
+
+async function readLines(settings: Invocation<typeof TABLE>['settings']): Promise<readonly string[]> {
+  const address = toEtcdAddress(settings);
+  if (settings.from !== undefined) return readExport(settings.from);
+  if (address === undefined) {
+    throw new Problem('INVALID', 'where is the record? Give --etcd URL, or --from FILE for an export');
+  }
+  // A client of etcd takes more memory than a sidecar, which is started by the same program.
+  const { createEtcdStore } = await import('../../operator/store/etcd-store.ts');
+  const store = createEtcdStore({ address, clock: createClock() });
+  try {
+    return await readAuditLog(store);
+  } finally {
+    await store.close();
+  }
+}
+
+/** Rejects with a Problem (INVALID) when the file cannot be read. */
+export async function readExport(file: string): Promise<readonly string[]> {
+  try {
+    return (await readFile(file, 'utf8')).split('\n').filter((line) => line !== '');
+  } catch (error) {
+    throw new Problem('INVALID', `cannot read ${file}: give a file that \`audit list --json\` wrote`, error);
+  }
+}
+
+function list({ settings, terminal }: Audit, lines: readonly string[]): number {
+  const shown = settings.json
+    ? lines
+    : tableLines(
+        { head: ['revision', 'at', 'by', 'what', 'policy'], words: 5 },
+        entriesOf(lines).flatMap(rowsOf),
+      );
+  terminal.out(shown.map((line) => `${line}\n`).join(''));
+  return EXIT.ok;
+}
+
+function rowsOf({ revision, at, by, changes, gap }: AuditEntry): string[][] {
+  if (gap !== undefined) return [[String(revision), at, by, 'restored', `gap since ${gap.since}`]];
+  const what = changes.map((change) => [change.by ?? by, verbOf(change), change.policy]);
+  const rows = what.length === 0 ? [[by, revision === 1 ? 'no policies' : 'no change', '']] : what;
+  return rows.map((cells) => [String(revision), at, ...cells]);
+}
+
+function verbOf({ from, to }: PolicyChange): string {
+  if (from === undefined) return 'added';
+  return to === undefined ? 'deleted' : 'changed';
+}
+
+function verify({ terminal }: Audit, lines: readonly string[]): number {
+  const verdict = verifyAuditLog(lines);
+  switch (verdict.kind) {
+    case 'empty':
+      terminal.out('there is no entry: nothing was published yet, or everything was deleted\n');
+      return EXIT.problems;
+    case 'broken':
+      terminal.out(`broken: ${verdict.problem}\n`);
+      return EXIT.problems;
+    case 'unbroken': {
+      const gaps = entriesOf(lines).flatMap(describeGap);
+      const whole =
+        gaps.length === 0
+          ? 'unbroken'
+          : `with ${gaps.length} ${gaps.length === 1 ? 'gap' : 'gaps'}, otherwise intact`;
+      terminal.out(
+        `${whole}: ${verdict.entries} ${verdict.entries === 1 ? 'entry' : 'entries'}; the digest of the newest is ${verdict.newest}\n${gaps.join('')}`,
+      );
+      return EXIT.ok;
+    }
+  }
+}
+
+function describeGap({ revision, at, by, gap }: AuditEntry): string[] {
+  if (gap === undefined) return [];
+  const line = `gap at entry ${revision}: ${by} restored a backup, and changes from ${gap.since} to ${at} are not recorded; ${gap.spentPercent}% of each budget was counted as spent`;
+  return [`${toPrintable(line, 1_024)}\n`];
+}

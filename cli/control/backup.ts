@@ -1,0 +1,153 @@
+// `flyball backup save|restore`: a copy of what the control plane keeps in etcd, and how to go on from one.
+
+import { readFile } from 'node:fs/promises';
+import type { Backup } from '../../operator/backup/backup.ts';
+import type { EtcdAddress } from '../../operator/store/etcd-client.ts';
+import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings.ts';
+import type { Store } from '../../operator/store/store.ts';
+import { createClock } from '../../runtime/clock.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { count, type SettingParser } from '../../runtime/setting-parsers.ts';
+import { replaceFile } from '../../sidecar/control/state/replace-file.ts';
+import { type Command, EXIT, type Invocation, type Terminal } from '../command/command.ts';
+import { sayingProblems } from '../command/problem-command.ts';
+import { systemUser } from '../stop/stop-actions.ts';
+
+const TIME_HINT = 'a time with its zone, such as 2026-03-01T04:00:00Z';
+
+const TIME: SettingParser<number> = {
+  ...{ form: 'TIME', hint: TIME_HINT, secret: false },
+  parse: (text) => {
+    const value = /^\d{4}-.*T.*(Z|[+-]\d\d:\d\d)$/.test(text) ? Date.parse(text) : Number.NaN;
+    return Number.isNaN(value)
+      ? { kind: 'invalid', problem: `is no time; write ${TIME_HINT}` }
+      : { kind: 'valid', value };
+  },
+};
+
+/** Settings of a restore, whichever way leads to etcd. */
+export const BACKUP_SETTINGS = {
+  spentPercent: {
+    flag: '--spent-percent',
+    parser: count(0, 100),
+    doc: 'restore: so much of each budget counts as spent since the backup, beside what sidecars may hold. With 100 they are used up.',
+  },
+  snapshotTime: {
+    flag: '--snapshot-time',
+    parser: TIME,
+    doc: 'restore, in place of FILE: etcd was restored from a snapshot of its own, which was taken at this time.',
+  },
+} as const;
+
+/** What both commands say of themselves. */
+export const BACKUP_HELP = {
+  name: 'backup',
+  summary: 'save budgets, audit record and usage from etcd, and restore them',
+  description:
+    '`save` writes all that the control plane keeps in etcd into a file, while it runs. `restore` replaces what etcd has with that;\n' +
+    'stop the control plane first. Sidecars go on without a restart, and the audit record shows the gap. What budgets spent since\n' +
+    'the backup is not in it: say how much to count. The steps are in docs/backup.md.',
+} as const;
+
+/** What is to be done with etcd; `by` names the user. Resolves to what to print. */
+type Task = (store: Store, by: string) => Promise<string>;
+
+const TABLE = { ...BACKUP_SETTINGS, ...ETCD_SETTINGS } as const;
+
+export const backup: Command<typeof TABLE> = sayingProblems('flyball', {
+  ...BACKUP_HELP,
+  usage: [
+    'backup save FILE --etcd URL',
+    'backup restore (FILE | --snapshot-time TIME) --spent-percent COUNT --etcd URL',
+  ],
+  examples: [
+    ['flyball backup save flyball.backup --etcd http://127.0.0.1:2379', 'while replicas run'],
+    [
+      'flyball backup restore flyball.backup --spent-percent 5 --etcd http://127.0.0.1:2379',
+      'while none does',
+    ],
+  ],
+  table: TABLE,
+  run: async (invocation) => {
+    const task = await toBackupTask(invocation);
+    const address = toEtcdAddress(invocation.settings);
+    if (address === undefined) throw new Problem('INVALID', 'where is etcd? Give --etcd URL');
+    return runBackupTask(task, address, systemUser(), invocation.terminal);
+  },
+});
+
+/** What a command line asks for. Rejects with a Problem (INVALID) when it, or the file to restore, is wrong. */
+export async function toBackupTask({
+  words: [verb, file, more],
+  settings: { spentPercent, snapshotTime },
+}: Pick<Invocation<typeof BACKUP_SETTINGS>, 'words' | 'settings'>): Promise<Task> {
+  if (verb === 'save' && file !== undefined && more === undefined) return (store) => save(store, file);
+  if (verb !== 'restore' || more !== undefined || (file === undefined) === (snapshotTime === undefined))
+    throw new Problem(
+      'INVALID',
+      'write `backup save FILE`, `backup restore FILE` or `backup restore --snapshot-time TIME`',
+    );
+  if (spentPercent === undefined) {
+    throw new Problem(
+      'INVALID',
+      'missing --spent-percent: give the most that any budget can have spent since the backup, from 0 to 100 (docs/backup.md)',
+    );
+  }
+  const from = file === undefined ? { takenMs: snapshotTime ?? 0 } : await readBackup(file);
+  const { restore } = await import('../../operator/backup/restore.ts');
+  return async (store, by) => {
+    const { entry, budgetKeys } = await restore({ store, clock: createClock(), from, spentPercent, by });
+    return (
+      `restored the state of ${entry.gap?.since}; entry ${entry.revision} of the audit record shows the gap\n` +
+      `budget keys with ${spentPercent}% or more counted as spent: ${budgetKeys}\nstart the control plane now\n`
+    );
+  };
+}
+
+/** Resolves to the exit code. Rejects with the Problems of the task. */
+export async function runBackupTask(
+  task: Task,
+  address: EtcdAddress,
+  by: string,
+  terminal: Terminal,
+): Promise<number> {
+  // A client of etcd takes memory that other commands do not need.
+  const { createEtcdStore } = await import('../../operator/store/etcd-store.ts');
+  const store = createEtcdStore({ address, clock: createClock() });
+  try {
+    terminal.out(await task(store, by));
+    return EXIT.ok;
+  } finally {
+    await store.close();
+  }
+}
+
+async function save(store: Store, file: string): Promise<string> {
+  const { formatBackup, lineageOf, takeBackup } = await import('../../operator/backup/backup.ts');
+  const taken = await takeBackup(store, createClock().wallMs());
+  // A schedule goes on after etcd has lost its volume, and would replace the only good copy.
+  const before = await readBackup(file).catch(() => undefined);
+  if (before !== undefined && lineageOf(before) !== lineageOf(taken))
+    throw new Problem(
+      'CONFLICT',
+      `${file} is the backup of another etcd, or of this one before it was emptied: restore it, or give another file`,
+    );
+  await replaceFile(file, formatBackup(taken)).catch((error: NodeJS.ErrnoException) => {
+    throw new Problem(
+      'INVALID',
+      `cannot write ${file} (${error.code}): give a file that this user may write`,
+    );
+  });
+  return `saved ${taken.entries.length} keys in ${file}\n`;
+}
+
+async function readBackup(file: string): Promise<Backup> {
+  const { parseBackup } = await import('../../operator/backup/backup.ts');
+  const text = await readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
+    throw new Problem(
+      'INVALID',
+      `cannot read ${file} (${error.code}): give a file that \`backup save\` wrote`,
+    );
+  });
+  return parseBackup(text, file);
+}

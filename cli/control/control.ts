@@ -1,0 +1,130 @@
+// `flyball control --policies PATH --etcd URL`: one replica of the control plane.
+
+import { access, constants } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import type { PolicyLoad } from '../../core/policy/policy-source.ts';
+import { CONTROL_SETTINGS } from '../../operator/control-settings.ts';
+import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings.ts';
+import { createClock } from '../../runtime/clock.ts';
+import { createLineWriter } from '../../runtime/line-writer.ts';
+import { createLog } from '../../runtime/log.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { writeHostPort } from '../../runtime/setting-parsers.ts';
+import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
+import { describeProblems } from '../policy/check.ts';
+import { type Command, EXIT, type Invocation } from '../command/command.ts';
+import { chooseConfirmation } from '../confirm/shown-code.ts';
+import { CONTROL_PAGE_SETTINGS, describePage, toControlPage } from './control-page.ts';
+import { createPolicyDirectory } from '../policy/policy-directory.ts';
+import { systemUser } from '../stop/stop-actions.ts';
+import { untilStopped } from '../command/stop-signal.ts';
+
+const TABLE = { ...CONTROL_SETTINGS, ...CONTROL_PAGE_SETTINGS, ...ETCD_SETTINGS } as const;
+
+/** Publishes policies, and keeps the limits that sidecars share. */
+export const control: Command<typeof TABLE> = {
+  name: 'control',
+  summary: 'a replica of the control plane: one set of limits for many sidecars',
+  usage: ['control --policies PATH --etcd URL[,URL] [settings]'],
+  description:
+    'Starts a replica of the control plane in the foreground. Any number of them divide the work among themselves, and each takes\n' +
+    'over from one that stops. One of them publishes the policies of its directory; the directories of all should be alike, and\n' +
+    '/readyz says where they are not. Sidecars follow with `flyball serve --control`.\n' +
+    'SIGTERM and SIGINT end it in order: the others own at once what it owned.',
+  examples: [
+    ['flyball control --policies policies/ --etcd http://127.0.0.1:2379', 'for sidecars on this machine'],
+    [
+      'flyball control --policies policies/ --etcd https://etcd:2379 --listen 0.0.0.0:15590 --tls-cert tls.crt --tls-key tls.key --tls-ca ca.crt',
+      'for sidecars on others',
+    ],
+  ],
+  table: TABLE,
+  run: async (invocation) => {
+    const { settings, words, rest, terminal } = invocation;
+    const missing = missingOf(settings, [...words, ...rest]);
+    if (missing !== undefined) {
+      terminal.err(`flyball control: ${missing}\n`);
+      return EXIT.usage;
+    }
+    try {
+      const confirmation = chooseConfirmation(settings.confirmation, terminal);
+      const replica = await start(invocation, confirmation);
+      const stopped = untilStopped();
+      const host = settings.health.host === '*' ? '127.0.0.1' : settings.health.host;
+      const health = writeHostPort({ host, port: replica.healthPort });
+      terminal.err(
+        `flyball control: listening for sidecars on ${replica.address}, metrics on http://${health}/metrics\n`,
+      );
+      terminal.err(describePage(replica.pagePort, confirmation));
+      await stopped;
+      await replica.close();
+      return EXIT.ok;
+    } catch (error) {
+      terminal.err(`flyball control: ${describe(error)}\n`);
+      return error instanceof Problem && error.code === 'INVALID' ? EXIT.usage : EXIT.failed;
+    }
+  },
+};
+
+type Control = Invocation<typeof TABLE>;
+
+function missingOf({ policies, etcd }: Control['settings'], words: readonly string[]): string | undefined {
+  if (words.length > 0) return `what is "${words[0]}"? It takes settings alone; see flyball control --help`;
+  if (policies === undefined) return 'which policies? Give --policies PATH, a file or a directory';
+  if (etcd === undefined) return 'where is etcd? Give --etcd URL, such as http://127.0.0.1:2379';
+  return undefined;
+}
+
+async function start({ settings, terminal }: Control, confirmation: Confirmation) {
+  const { policies = '' } = settings;
+  const address = toEtcdAddress(settings);
+  if (address === undefined) throw new Problem('INVALID', 'where is etcd? Give --etcd URL');
+  // One that vanishes later changes nothing, so a wrong name must show now.
+  await access(policies, constants.R_OK).catch((error: NodeJS.ErrnoException) => {
+    throw new Problem(
+      'INVALID',
+      `--policies ${policies} cannot be read (${error.code}): name a file or a directory`,
+    );
+  });
+  // Other commands need none of this, and it takes memory.
+  const { createEtcdStore } = await import('../../operator/store/etcd-store.ts');
+  const { startReplica } = await import('../../operator/start-replica.ts');
+  const { ControlAccess } = await import('../../operator/sidecars/control-access.ts');
+  const log = createLog({
+    process: 'control',
+    level: 'info',
+    writer: createLineWriter({ to: 2, bufferBytes: 0, flushMs: 0 }),
+  });
+  const { port } = settings.listen;
+  return startReplica(
+    {
+      ...settings,
+      name: settings.name ?? `${hostname()}:${port === 0 ? process.pid : port}`,
+      actor: settings.actor ?? systemUser(),
+    },
+    {
+      access: await ControlAccess.open(settings, log),
+      store: createEtcdStore({ address, clock: createClock() }),
+      source: createPolicyDirectory(policies),
+      log,
+      page: toControlPage(settings.pagePort, confirmation),
+      policiesRead: (load) => terminal.err(describeLoad(load)),
+    },
+  );
+}
+
+function describeLoad(load: PolicyLoad): string {
+  return load.kind === 'broken'
+    ? `flyball: the policies are not valid; those in force stay so:\n${describeProblems(load.problems)}`
+    : load.warnings.map((warning) => `flyball: warning: ${warning}\n`).join('');
+}
+
+function describe(error: unknown): string {
+  const { code, port } = ((error as Error).cause ?? error) as NodeJS.ErrnoException & {
+    readonly port?: number;
+  };
+  if (code === 'EADDRINUSE')
+    return `port ${port} is taken; choose others with --listen, --health and --page-port`;
+  if (error instanceof Problem) return error.message;
+  return error instanceof Error ? error.message : 'could not start';
+}

@@ -1,0 +1,39 @@
+// `flyball etcd-member`: the init container of an etcd of several members.
+
+import { writeFile } from 'node:fs/promises';
+import { readMemberFlags, toConfigFile } from '../../operator/etcd-member/member-flags.ts';
+import { createLineWriter } from '../../runtime/line-writer.ts';
+import { createLog } from '../../runtime/log.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { type Command, EXIT } from '../command/command.ts';
+import { sayingProblems } from '../command/problem-command.ts';
+import { untilStopped } from '../command/stop-signal.ts';
+
+/** Runs in a pod that the chart makes. */
+export const etcdMember: Command<Record<never, never>> = sayingProblems('flyball', {
+  name: 'etcd-member',
+  summary: "prepares a member of the chart's etcd for its start: `helm install` runs it",
+  usage: ['etcd-member FILE -- FLAGS'],
+  description:
+    'Writes the flags of etcd into FILE, for `etcd --config-file`. A member that has lost its data is first replaced in its\n' +
+    'cluster, and then copies the data from the others. See docs/backup.md.',
+  examples: [['helm install flyball helm/flyball --set etcd.replicas=3', 'the way to run it']],
+  table: {},
+  run: async ({ words: [file], rest }) => {
+    if (file === undefined) throw new Problem('INVALID', 'missing argument FILE');
+    const flags = readMemberFlags(rest);
+    // Other commands need none of this, and it takes memory.
+    const { prepareMember } = await import('../../operator/etcd-member/prepare-member.ts');
+    const writer = createLineWriter({ to: 2, bufferBytes: 0, flushMs: 0 });
+    // Process 1 of a container ignores the signals that it does not handle.
+    void untilStopped().then(() => process.exit(EXIT.failed));
+    try {
+      const state = await prepareMember(flags, createLog({ process: 'operator', level: 'info', writer }));
+      await writeFile(file, toConfigFile(flags, state));
+      return EXIT.ok;
+    } catch (error) {
+      if (error instanceof Problem || !(error instanceof Error)) throw error;
+      throw new Problem('UNAVAILABLE', error.message, error);
+    }
+  },
+});

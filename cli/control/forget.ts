@@ -1,0 +1,136 @@
+// `flyball forget NAMESPACE/NAME --control URL`: a sidecar is dead, so what it held of shared limits is free at once.
+
+import { isMap } from '../../core/policy/finding.ts';
+import type { ForgetReply, SidecarRun } from '../../operator/sidecars/forget-sidecar.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { string, url } from '../../runtime/setting-parsers.ts';
+import { askToDo } from '../command/view-client.ts';
+import { type Command, EXIT, type Terminal } from '../command/command.ts';
+import { toDuration } from '../terminal/duration.ts';
+import { tableLines } from '../terminal/table.ts';
+
+/** Of `flyball forget` and `kubectl flyball forget`. */
+export const INSTANCE_SETTING = {
+  flag: '--instance',
+  parser: string('ID'),
+  doc: 'Which one, where several sidecars have the name: the command lists them.',
+} as const;
+
+const TABLE = {
+  control: {
+    flag: '--control',
+    parser: url('http://127.0.0.1:15592'),
+    doc: 'The health address of any control replica; it takes this from programs of its own machine alone.',
+  },
+  instance: INSTANCE_SETTING,
+} as const;
+
+/** Tells the control plane that a sidecar is dead. */
+export const forget: Command<typeof TABLE> = {
+  name: 'forget',
+  summary: 'a sidecar is dead: free what it held of shared limits',
+  usage: ['forget NAMESPACE/NAME --control URL [--instance ID]'],
+  description:
+    'What a sidecar holds of shared limits stays set aside when it is gone without a word, because it may only be cut off. When\n' +
+    'you know that it is dead, this frees it at once, at all replicas. One that is connected is not forgotten.\n' +
+    'Be sure: a sidecar that still runs can go on with what it held, and limits can be exceeded by as much. When it connects again, it\n' +
+    'counts as before.',
+  examples: [
+    ['flyball top --control http://127.0.0.1:15592', 'who is cut off, and for how long'],
+    ['flyball forget default/worker-7 --control http://127.0.0.1:15592', 'its machine is gone for good'],
+  ],
+  table: TABLE,
+  run: async ({ settings: { control, instance }, words, terminal }) => {
+    const [sidecar = ''] = words;
+    const problem = problemOf(words, control);
+    if (control === undefined || problem !== undefined) {
+      terminal.err(`flyball forget: ${problem}\n`);
+      return EXIT.usage;
+    }
+    try {
+      return await forgetAt(control, { sidecar, instance }, terminal);
+    } catch (error) {
+      if (!(error instanceof Problem)) throw error;
+      terminal.err(`flyball forget: ${error.message}\n`);
+      return EXIT.failed;
+    }
+  },
+};
+
+/** Asks the replica with this health address, and prints its answer. Resolves to the exit code; rejects with a Problem (UNAVAILABLE). */
+export async function forgetAt(control: URL, asked: Asked, terminal: Terminal): Promise<number> {
+  return show(await tell(control, asked.sidecar, asked.instance), asked, terminal);
+}
+
+function problemOf(words: readonly string[], control: URL | undefined): string | undefined {
+  const [sidecar = '', more] = words;
+  if (!/^[^/]+\/./.test(sidecar))
+    return 'which sidecar? Write NAMESPACE/NAME, as flyball top --control URL shows it';
+  if (more !== undefined) return `what is "${more}"? One sidecar at a time`;
+  if (control === undefined)
+    return 'where is the control plane? Give --control URL, such as http://127.0.0.1:15592';
+  return undefined;
+}
+
+async function tell(control: URL, sidecar: string, instance: string | undefined): Promise<ForgetReply> {
+  const query = new URLSearchParams({ sidecar, ...(instance === undefined ? {} : { instance }) });
+  const asked = await askToDo(control, `/v1/forget?${query}`);
+  if (asked.kind === 'answered' && isForgetReply(asked.body)) return asked.body;
+  if (asked.kind === 'refused' && asked.status === 500)
+    throw new Problem('UNAVAILABLE', 'the replica could not tell the others: does etcd answer? Try again');
+  throw new Problem(
+    'UNAVAILABLE',
+    `no control replica that knows this command answers at ${control.origin}; is it running? Give the address of its --health, not that for sidecars`,
+  );
+}
+
+/** Only a replica answers so; of its version the rest follows. */
+function isForgetReply(body: unknown): body is ForgetReply {
+  return isMap(body) && typeof body.outcome === 'string' && Array.isArray(body.sidecars);
+}
+
+type Asked = { readonly sidecar: string; readonly instance: string | undefined };
+
+/** Returns the exit code. */
+function show({ outcome, sidecars }: ForgetReply, { sidecar, instance }: Asked, terminal: Terminal): number {
+  switch (outcome) {
+    case 'forgotten':
+      terminal.out(`${sidecar} is forgotten: what it held of shared limits is free.\n`);
+      terminal.err(
+        'flyball forget: warning: if it still runs and is only cut off, it can go on with what it held, and limits can be exceeded by as much: stop it\n',
+      );
+      return EXIT.ok;
+    case 'connected':
+      terminal.err(
+        `flyball forget: ${sidecar} is connected to ${sidecars[0]?.connectedTo.join(', ')}, so it lives and keeps what it holds. One that died just now counts as connected for up to 15 s: try again then\n`,
+      );
+      return EXIT.problems;
+    case 'several':
+      terminal.err(
+        `flyball forget: ${sidecars.length} sidecars have the name ${sidecar}. Which one? Give --instance ID\n`,
+      );
+      terminal.out(listOf(sidecars));
+      return EXIT.problems;
+    case 'unknown':
+      terminal.err(
+        sidecars.length === 0
+          ? `flyball forget: nobody knows a sidecar ${sidecar}: it holds nothing, or the name is another one; flyball top --control URL shows who is cut off\n`
+          : `flyball forget: no sidecar ${sidecar} has the instance ${instance}; these are known\n`,
+      );
+      terminal.out(sidecars.length === 0 ? '' : listOf(sidecars));
+      return EXIT.problems;
+  }
+}
+
+function listOf(sidecars: readonly SidecarRun[]): string {
+  const rows = sidecars.map(({ instance, agent, connectedTo, silentMs, place }) => [
+    ...[instance, agent],
+    connectedTo.length > 0 ? 'now' : silentMs === undefined ? 'unknown' : `${toDuration(silentMs)} ago`,
+    place === '' ? 'unknown' : place,
+  ]);
+  const lines = tableLines(
+    { head: ['instance', 'agent', 'last seen', 'boot id and network'], words: 4 },
+    rows,
+  );
+  return `${lines.join('\n')}\n`;
+}

@@ -1,0 +1,68 @@
+// `flyball operator`: the control plane of a Kubernetes cluster.
+
+import { hostname } from 'node:os';
+import { INJECTION_SETTINGS, toInjectionSettings } from '../../operator/inject/injection-settings.ts';
+import { API_SETTINGS, toApiAddress } from '../../operator/kube/api/api-address.ts';
+import { OPERATOR_SETTINGS } from '../../operator/kube/operator-settings.ts';
+import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings.ts';
+import { createLineWriter } from '../../runtime/line-writer.ts';
+import { createLog } from '../../runtime/log.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { parseClusterSettings } from '../../sidecar/settings/cluster-settings.ts';
+import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import { type Command, EXIT, type Invocation } from '../command/command.ts';
+import { untilStopped } from '../command/stop-signal.ts';
+
+const TABLE = { ...OPERATOR_SETTINGS, ...INJECTION_SETTINGS, ...API_SETTINGS, ...ETCD_SETTINGS } as const;
+
+/** Runs in a pod that the chart makes. */
+export const operator: Command<typeof TABLE> = {
+  name: 'operator',
+  summary: 'the control plane of a Kubernetes cluster: `helm install` runs it',
+  usage: ['operator --etcd URL[,URL] --sidecar-image IMAGE --sidecar-control URL [settings]'],
+  description:
+    'Starts a replica of the control plane in a pod. As flyball control, with the policies that `kubectl apply` brings, and the\n' +
+    'pods of the cluster as its sidecars: it puts them in, knows them by their service accounts, and says in the status of each\n' +
+    'policy whether it is enforced. The chart in helm/flyball gives it all of its settings. With --kubeconfig it runs outside the\n' +
+    'cluster: docs/outside-cluster.md.',
+  examples: [
+    ['helm install flyball helm/flyball --namespace flyball --create-namespace --wait', 'the way to run it'],
+  ],
+  table: TABLE,
+  run: async (invocation) => {
+    const { terminal } = invocation;
+    try {
+      const running = await start(invocation);
+      const stopped = untilStopped();
+      terminal.err(`flyball operator: listening for sidecars on ${running.address}\n`);
+      await stopped;
+      await running.close();
+      return EXIT.ok;
+    } catch (error) {
+      const message = error instanceof Error ? error.message : 'could not start';
+      terminal.err(`flyball operator: ${message}\n`, 'error');
+      return error instanceof Problem && error.code === 'INVALID' ? EXIT.usage : EXIT.failed;
+    }
+  },
+};
+
+async function start({ settings, given }: Invocation<typeof TABLE>) {
+  const address = toEtcdAddress(settings);
+  if (address === undefined) throw new Problem('INVALID', 'where is etcd? Give --etcd URL');
+  // A replica with prices that no sidecar could use must not replace one that runs.
+  parseClusterSettings(settings.sidecarSettings ?? '');
+  const injection = toInjectionSettings(settings, PROVIDERS);
+  const api = toApiAddress(settings, given);
+  // Other commands need none of this, and it takes memory.
+  const { startOperator } = await import('../../operator/kube/start-operator.ts');
+  return startOperator({
+    settings: { ...settings, ...api, name: settings.name ?? hostname() },
+    injection,
+    etcd: address,
+    log: createLog({
+      process: 'operator',
+      level: 'info',
+      writer: createLineWriter({ to: 2, bufferBytes: 0, flushMs: 0 }),
+    }),
+  });
+}

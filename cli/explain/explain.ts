@@ -1,0 +1,209 @@
+// `flyball explain ID`: why was this call decided as it was?
+
+import { isAdded } from '../../core/adaptive/added-rules.ts';
+import { UNKNOWN } from '../../core/call/call.ts';
+import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
+import { UNITS } from '../../core/call/unit.ts';
+import { PERIODS, periodWords } from '../../core/common/calendar.ts';
+import { policyLabel } from '../../core/denial/denial.ts';
+import { WEIGHTS } from '../../core/policy/priority.ts';
+import { toAmountOf } from '../../core/policy/value/amount.ts';
+import { toUsd } from '../../core/policy/value/usd.ts';
+import { Problem, toProblem } from '../../runtime/problem.ts';
+import { string, url } from '../../runtime/setting-parsers.ts';
+import type { LedgerEntry } from '../../sidecar/records/decision-log.ts';
+import { readLedgerFile } from '../../sidecar/records/log-file.ts';
+import type { DecisionLine, LimitLine, SettleLine } from '../../sidecar/records/log-line.ts';
+import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
+import { ask } from '../command/view-client.ts';
+import { type Command, EXIT } from '../command/command.ts';
+import { toDuration } from '../terminal/duration.ts';
+import { findKeptDecision } from '../serve/kept-decisions.ts';
+import { describeModelChange } from '../terminal/model-change-words.ts';
+import { userStateFolder } from '../command/state-folder.ts';
+
+const TABLE = {
+  from: { flag: '--from', parser: string('FILE'), doc: 'A decision log, written by --decision-log.' },
+  url: {
+    flag: '--url',
+    env: 'FLYBALL_URL',
+    parser: url(DEFAULT_ORIGIN),
+    default: DEFAULT_ORIGIN,
+    doc: 'The running sidecar to ask; it remembers its last 10,000 decisions.',
+  },
+} as const;
+
+/** Resolves a decision id to policy, limit, revision, key and numbers. */
+export const explain: Command<typeof TABLE> = {
+  name: 'explain',
+  summary: 'why was a call admitted, held or refused',
+  usage: ['explain ID [--from FILE | --url URL]'],
+  description:
+    'Every answer carries the header flyball-decision. Its value is the id of one decision: this command says which policy,\n' +
+    'limit and revision decided it, for which key, with which numbers, and what the call used in the end.',
+  examples: [
+    ['flyball explain 01JD8ZK3Q6V7N2M5R8T0W4X1Y3', 'ask the sidecar that is running now'],
+    ['flyball explain 01JD8ZK3Q6V7N2M5R8T0W4X1Y3 --from decisions.jsonl', 'look in a decision log'],
+  ],
+  table: TABLE,
+  run: async ({ settings, given, words, terminal }) => {
+    const [id] = words;
+    if (id === undefined || words.length > 1) {
+      terminal.err('flyball explain: which ID? It is the value of the header flyball-decision\n');
+      return EXIT.usage;
+    }
+    try {
+      const find = (): Promise<LedgerEntry | undefined> => {
+        if (settings.from !== undefined) return readLedgerFile(settings.from, id);
+        return given.has('url') ? askFor(settings.url, id) : findAnywhere(settings.url, id, terminal.env);
+      };
+      const entry = await find();
+      if (entry !== undefined) {
+        terminal.out(describeDecision(entry));
+        return EXIT.ok;
+      }
+      terminal.err(
+        `flyball explain: no decision ${id} ${settings.from === undefined ? 'is remembered; older ones are in the decision log (--from FILE)' : `in ${settings.from}`}\n`,
+      );
+      return EXIT.problems;
+    } catch (error) {
+      if (!(error instanceof Problem)) throw error;
+      terminal.err(`flyball explain: ${error.message}\n`);
+      return EXIT.failed;
+    }
+  },
+};
+
+/** Of the sidecar that is running, or of a run that has ended. Rejects with a Problem when neither is there. */
+async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Promise<LedgerEntry | undefined> {
+  const kept = await findKeptDecision(userStateFolder(env), id);
+  const isOver = kept?.decision.outcome === 'deny' || kept?.settle !== undefined;
+  if (isOver) return kept;
+  try {
+    return (await askFor(base, id)) ?? kept;
+  } catch (error) {
+    if (kept !== undefined) return kept;
+    const { code, message } = toProblem(error);
+    throw new Problem(
+      code,
+      `${message}; of calls of a run that has ended only those are kept that a limit held or denied, all with run --decision-log FILE`,
+    );
+  }
+}
+
+/** What a sidecar remembers of a decision; undefined when it does not. Rejects with a Problem when none answers. */
+export async function askFor(base: URL, id: string): Promise<LedgerEntry | undefined> {
+  const asked = await ask(base, `/v1/decisions/${encodeURIComponent(id)}`);
+  if (asked.kind === 'silent') {
+    throw new Problem('UNAVAILABLE', `no sidecar answers at ${base.origin}; give --url or --from`);
+  }
+  return asked.kind === 'answered' ? (asked.body as LedgerEntry) : undefined; // Written by a sidecar of the same version.
+}
+
+const VERBS = {
+  allow: 'admitted at once',
+  hold: 'held, then admitted',
+  deny: 'refused',
+  shadow: 'admitted, but a Shadow policy would have refused it',
+  aborted: 'held until its caller left',
+} as const;
+
+/** A decision in lines for people. */
+export function describeDecision(entry: LedgerEntry): string {
+  const { decision } = entry;
+  const lines = [
+    `${decision.id}  ${new Date(decision.ts).toISOString()}`,
+    `${describeCall(decision)}: ${VERBS[decision.outcome]}${decision.class === '' ? '' : ` (${decision.class}, ${decision.reason})`}`,
+    `by revision ${decision.revision}, for agent ${decision.agent} in ${decision.tenant}, ${decision.userVerified ? 'verified user' : 'user'} ${decision.user}, session ${decision.session}`,
+  ];
+  lines.push(...describeLasting(decision));
+  if (decision.heldMs > 0) lines.push(`held for ${decision.heldMs} ms`);
+  lines.push(...describePriorities(decision));
+  if (decision.askedMs > 0)
+    lines.push(`waited ${decision.askedMs} ms for the control plane to answer about shared limits`);
+  if (decision.outputCap > 0)
+    lines.push(
+      `at most ${decision.outputCap} output tokens were free under a limit with reserve: Strict, and sent as its cap`,
+    );
+  if (decision.waitMs > 0) lines.push(`told to wait ${toDuration(decision.waitMs)}`);
+  if (decision.reason === 'STOPPED')
+    lines.push(
+      decision.policy === ''
+        ? 'stopped by a command or a quarantine: flyball stops --history says by whom and why'
+        : `stopped by policy ${decision.policy}, in its field stops`,
+    );
+  else if (decision.policy !== '')
+    lines.push(
+      decision.detail ??
+        `policy ${decision.policy} does not allow this call: it restricts the tool, or some calls of it`,
+    );
+  for (const limit of decision.limits) lines.push(describeLimit(limit));
+  lines.push(...describeTrouble(decision), describeEnd(entry));
+  return `${lines.join('\n')}\n`;
+}
+
+function describeLasting({ modelChange, reason }: DecisionLine): string[] {
+  const pace = 'the budget is not used up: "left" is what its pace allowed at that time';
+  return [
+    ...(modelChange === undefined ? [] : [`the call ${describeModelChange(modelChange)}`]),
+    ...(reason === 'PACE_EXCEEDED' ? [pace] : []),
+  ];
+}
+
+function describePriorities({ priorities }: DecisionLine): string[] {
+  if (priorities === undefined) return [];
+  const { namespace, cluster } = priorities;
+  const inCluster =
+    cluster === namespace ? '' : `; under limits of the cluster ${cluster}, weight ${WEIGHTS[cluster]}`;
+  return [
+    `priority ${namespace}: weight ${WEIGHTS[namespace]} where a shared limit is full, against ${WEIGHTS.Normal} of Normal${inCluster}`,
+  ];
+}
+
+function describeCall({ kind, upstream, model, tool, fromModel }: DecisionLine): string {
+  if (fromModel) return `call of the tool ${tool}, asked for by ${upstream} ${model}`;
+  const target = [upstream, model, tool].filter((part) => part !== '' && part !== UNKNOWN);
+  return `${kind} call to ${target.join(' ')}`;
+}
+
+function describeTrouble({ limits, upstream }: DecisionLine): string[] {
+  const line = `${upstream} was in trouble, so adaptive had shrunk or paused a limit: the log of the sidecar says why`;
+  return limits.some(({ limit }) => isAdded(limit)) ? [line] : [];
+}
+
+function describeEnd({ decision, settle }: LedgerEntry): string {
+  if (settle === undefined) return notSettled(decision.outcome);
+  return decision.fromModel ? 'left to the agent or the provider to run' : describeSettle(settle);
+}
+
+function describeLimit(limit: LimitLine): string {
+  const unit = UNITS.find((known) => known === limit.unit);
+  const amount = (steps: number): string =>
+    `${unit === undefined ? steps : toAmountOf(unit, steps)} ${limit.unit}`;
+  const key = limit.per === '' ? 'one bucket for all' : `per ${limit.per}`;
+  const policy = policyLabel({ namespace: limit.namespace, name: limit.policy });
+  const bound = `limit ${policy} ${limit.limit}: ${amount(limit.quota)} ${windowWords(limit)} (${key})`;
+  if (unit === 'ArgumentSum') return `${bound}; arguments and their sums are not recorded`;
+  // It counts something that is not known of the call: then nobody looked at what is left.
+  return limit.requested === 0 && limit.remaining === 0
+    ? bound
+    : `${bound}, left ${amount(limit.remaining)}, asked ${amount(limit.requested)}`;
+}
+
+function windowWords({ windowSeconds, period }: LimitLine): string {
+  const known = PERIODS.find((name) => name === period);
+  if (known !== undefined) return periodWords(known);
+  return windowSeconds === 0 ? 'at once' : `per ${windowSeconds} s`;
+}
+
+function describeSettle(settle: SettleLine): string {
+  const tokens = `${wholeInputTokens(settle)} input and ${settle.outputTokens} output tokens`;
+  const source = settle.estimated ? ' (estimated: the answer reported no usage)' : '';
+  const reason = settle.reason === '' ? '' : ` (${settle.reason})`;
+  const cut = settle.cut ? '; the answer was cut at that cap' : '';
+  return `ended ${settle.outcome} with status ${settle.status}${reason} after ${settle.durationMs} ms: ${tokens}, ${toUsd(settle.costMicros)} USD${source}${cut}`;
+}
+
+function notSettled(outcome: keyof typeof VERBS): string {
+  return outcome === 'deny' || outcome === 'aborted' ? 'not executed, charged nowhere' : 'not ended yet';
+}

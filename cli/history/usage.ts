@@ -1,0 +1,177 @@
+// `flyball usage`: who spent what, and what is used of budgets. Both persist across restarts.
+
+import { existsSync } from 'node:fs';
+import { isDone } from '../../core/extra/budget-act.ts';
+import { partsOfRule } from '../../core/extra/budget-name.ts';
+import { isNamed } from '../../core/extra/budget-search.ts';
+import type { UseRecord } from '../../core/key/durable-use.ts';
+import { toAmountOf } from '../../core/policy/value/amount.ts';
+import { Problem, toProblem } from '../../runtime/problem.ts';
+import { string, url } from '../../runtime/setting-parsers.ts';
+import type { SettingsOf } from '../../runtime/settings.ts';
+import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
+import { isRunning, listUse } from '../../sidecar/usage-store/use-list.ts';
+import { createActId } from '../budget/budget-actions.ts';
+import { describeFailure } from '../budget/budget-words.ts';
+import { actOnFolder } from '../budget/machine-budgets.ts';
+import { type Command, EXIT, type Terminal } from '../command/command.ts';
+import { HISTORY_FLAGS, type HistoryFlags, readHistoryFlags } from './history-flags.ts';
+import { controlHistory, folderHistory, type HistoryPlace, sidecarHistory } from './history-place.ts';
+import { readNow, showHistory } from './show-history.ts';
+import { userStateFolder } from '../command/state-folder.ts';
+import { systemUser } from '../stop/stop-actions.ts';
+import { tableLines } from '../terminal/table.ts';
+
+const TABLE = {
+  ...HISTORY_FLAGS,
+  state: {
+    flag: '--state',
+    env: 'FLYBALL_STATE',
+    parser: string('DIR'),
+    doc: 'The directory that run or serve was given; by default that of the user.',
+  },
+  url: {
+    flag: '--url',
+    parser: url(DEFAULT_ORIGIN),
+    doc: 'Or ask this flyball serve who spent what; without --state it knows that only while it runs.',
+  },
+  control: {
+    flag: '--control',
+    parser: url('http://127.0.0.1:15592'),
+    doc: 'Or ask a control plane, at the health address of a replica.',
+  },
+  reset: {
+    flag: '--reset',
+    parser: string('LIMIT'),
+    doc: 'Reset every key of this limit, as the first column names it, or of all of them (all).',
+  },
+} as const;
+
+type Settings = SettingsOf<typeof TABLE>;
+
+/** Shows the usage history; without any of its flags it lists the budgets of one state folder, and resets them. */
+export const usage: Command<typeof TABLE> = {
+  name: 'usage',
+  summary: 'who spent what, and what is used of budgets',
+  usage: [
+    'usage --since TIME [--by NAME,...] [--json | --csv | --focus] [--state DIR | --url URL | --control URL]',
+    'usage [--state DIR] [--reset LIMIT|all]',
+  ],
+  description:
+    'With --since, --period or --by it shows who spent what, by the days of this machine (TZ). Without them it lists budgets.\n' +
+    'What flyball run uses of a budget is kept in $XDG_STATE_HOME/flyball, or ~/.local/state/flyball, and counts for every\n' +
+    'later run of this user; flyball serve keeps it only with --state DIR. A reset holds at once, also for runs that go on:\n' +
+    'they need the code that their terminal showed. For one key, or an extra amount, see flyball budget.',
+  examples: [
+    ['flyball usage --since 7d --by agent,model,user', 'who spent what, today and in the six days before'],
+    ['flyball usage --period last-quarter --focus', 'cost data for a FinOps tool'],
+    ['flyball usage', 'how much is used of each budget, and until when'],
+    ['flyball usage --reset default/budget/day', 'this budget begins anew'],
+  ],
+  table: TABLE,
+  run: async ({ settings, words, terminal }) => {
+    const folder = settings.state ?? userStateFolder(terminal.env) ?? '';
+    const problem = words.length > 0 ? `what is "${words[0]}"?` : settingsProblem(settings, folder);
+    if (problem !== undefined) {
+      terminal.err(`flyball usage: ${problem}\n`);
+      return EXIT.usage;
+    }
+    try {
+      if (!asksHistory(settings)) return await showBudgets(folder, settings, terminal);
+      return await showHistory(placeOf(settings, folder), settings, terminal);
+    } catch (error) {
+      if (!(error instanceof Problem)) throw error;
+      const inUse = `a running flyball has ${folder} to itself: flyball top shows its budgets, and flyball budget changes them`;
+      terminal.err(`flyball usage: ${error.code === 'CONFLICT' ? inUse : error.message}\n`);
+      return EXIT.failed;
+    }
+  },
+};
+
+function asksHistory({ since, period, by, json, csv, focus, url, control }: Settings): boolean {
+  return json || csv || focus || (since ?? period ?? by ?? url ?? control) !== undefined;
+}
+
+function placeOf({ control, url }: Settings, folder: string): HistoryPlace {
+  if (control !== undefined) return controlHistory(control);
+  return url === undefined ? folderHistory(folder) : sidecarHistory(url);
+}
+
+function settingsProblem(settings: Settings, folder: string): string | undefined {
+  if (!asksHistory(settings)) return folderProblem(folder, settings.state);
+  if (settings.reset !== undefined) return '--reset is for budgets, and goes with --state alone';
+  if (settings.url && settings.control) return '--url does not go with --control: give one of them';
+  const isAsked = (settings.url ?? settings.control) !== undefined;
+  return flagsProblem(settings) ?? (isAsked ? undefined : folderProblem(folder, settings.state));
+}
+
+function flagsProblem(flags: HistoryFlags): string | undefined {
+  try {
+    readHistoryFlags(flags, readNow());
+    return undefined;
+  } catch (error) {
+    return toProblem(error).message;
+  }
+}
+
+async function showBudgets(folder: string, settings: Settings, terminal: Terminal): Promise<number> {
+  if (settings.reset !== undefined && !(await reset(folder, settings.reset, terminal))) return EXIT.problems;
+  const budgets = budgetsIn(folder);
+  terminal.out(budgets.length === 0 ? `Nothing is used of any budget in ${folder}.\n` : render(budgets));
+  if (terminal.isErrOnScreen()) terminal.err('Who spent what: flyball usage --since 7d\n');
+  return EXIT.ok;
+}
+
+/** Those that are not as new. */
+function budgetsIn(folder: string): UseRecord[] {
+  return listUse(folder).filter((record) => {
+    const { units = 0, resetUnits = 0 } = record.extras ?? {};
+    return isRunning(record, Date.now()) && (record.used > resetUnits || units > resetUnits);
+  });
+}
+
+/** Resets every key of this limit, as `flyball budget reset` does one. False where it has said why not. */
+async function reset(folder: string, limit: string, terminal: Terminal): Promise<boolean> {
+  const chosen = budgetsIn(folder).filter(({ ruleId }) => limit === 'all' || isNamed(ruleId, limit));
+  if (chosen.length === 0) {
+    terminal.err(`flyball usage: nothing is used of ${JSON.stringify(limit)} in ${folder}\n`);
+    return false;
+  }
+  const given = { kind: 'reset', by: systemUser(), reason: '', atMs: Date.now() } as const;
+  const acts = chosen.map(({ ruleId, kind, key, payer }) => ({
+    ...given,
+    id: createActId(),
+    bucket: { ruleId, kind, key, payer },
+  }));
+  const records = await actOnFolder(folder, acts, terminal);
+  for (const { act, result } of records)
+    if (!isDone(result)) terminal.err(`flyball usage: ${describeFailure(act, result.outcome)}\n`);
+  return records.every(({ result }) => isDone(result));
+}
+
+/** The folder of the user may not be there yet, one that was `given` must. */
+function folderProblem(folder: string, given: string | undefined): string | undefined {
+  if (folder === '') return 'neither HOME nor XDG_STATE_HOME is set: give --state DIR';
+  return given === undefined || existsSync(given) ? undefined : `${given} does not exist`;
+}
+
+/** What was really used stays visible beside what people have given. */
+function render(budgets: readonly UseRecord[]): string {
+  const hasExtras = budgets.some(({ extras }) => extras !== undefined);
+  const head = ['limit', 'key', 'used', 'of', ...(hasExtras ? ['extra'] : []), 'unit', 'until'];
+  const rows = budgets.map((record) => {
+    const { name, unit } = partsOfRule(record.ruleId);
+    const amountOf = (steps: number): string => String(unit === undefined ? steps : toAmountOf(unit, steps));
+    const { used, mostAllowed, periodEndMs, extras, idleEnd } = record;
+    const endMs = idleEnd?.atMs ?? periodEndMs;
+    const until = Number.isFinite(endMs) ? new Date(endMs).toISOString() : 'for good';
+    const amounts = [used, mostAllowed, ...(hasExtras ? [extras?.units ?? 0] : [])];
+    return [name, keyOf(record), ...amounts.map(amountOf), unit ?? '', until];
+  });
+  return `${tableLines({ head, words: 2, lastWords: 2 }, rows).join('\n')}\n`;
+}
+
+/** The first two values say who vouches for the others. */
+function keyOf({ kind, key }: UseRecord): string {
+  return kind === 'key' ? key.slice(2).join(', ') || 'all' : 'others';
+}

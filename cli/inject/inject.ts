@@ -1,0 +1,133 @@
+// `flyball inject -f FILE`: the sidecar put into workloads before they are applied, by the code of the webhook.
+
+import { readFile } from 'node:fs/promises';
+import { text } from 'node:stream/consumers';
+import { type InjectionPlace, injectSidecar } from '../../operator/inject/injection.ts';
+import {
+  INJECTION_SETTINGS,
+  type InjectionSettings,
+  toInjectionSettings,
+} from '../../operator/inject/injection-settings.ts';
+import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
+import { name } from '../../runtime/name-parsers.ts';
+import { toPrintable } from '../../runtime/printable.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { string } from '../../runtime/setting-parsers.ts';
+import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
+import { type Command, EXIT, type Terminal } from '../command/command.ts';
+import { type InjectedPod, injectYaml } from './inject-yaml.ts';
+
+/** Where workloads are read from. */
+export const INJECT_FILE = {
+  flag: '-f',
+  parser: string('FILE'),
+  doc: 'Workloads as YAML or JSON; - is standard input.',
+} as const;
+
+const TABLE = {
+  file: INJECT_FILE,
+  ...INJECTION_SETTINGS,
+  namespace: {
+    flag: '--namespace',
+    parser: name(),
+    default: 'default',
+    doc: 'Namespace of workloads that name none.',
+  },
+  namespaceLabels: SIDECAR_SETTINGS.namespaceLabels,
+} as const;
+
+/** Longest line that is said. */
+const MAX_LINE = 4_096;
+
+/** Writes the same workloads with sidecars. */
+export const inject: Command<typeof TABLE> = {
+  name: 'inject',
+  summary: 'put the sidecar into workloads of Kubernetes',
+  usage: ['inject -f FILE|- --sidecar-image IMAGE --sidecar-control URL [settings]'],
+  description:
+    'Reads workloads and writes them with the sidecar in their pods, as the webhook does it in a namespace with the label\n' +
+    `${POD_KEYS.injectLabel.key}=enabled. Everything else is written as it was read. What was done is said on standard error.\n` +
+    '`kubectl flyball inject` does the same with the settings of the cluster.\n' +
+    'A pod says more in labels and annotations:\n' +
+    Object.values(POD_KEYS)
+      .map(({ key, kind, parser, doc }) => `  ${kind} ${key}: ${parser.form}\n    ${doc}`)
+      .join('\n'),
+  examples: [
+    ['flyball inject -f agent.yaml | kubectl apply -f -', 'image and control plane from the environment'],
+    ['kubectl get deploy coder -o yaml | flyball inject -f - | kubectl apply -f -', 'what runs already'],
+  ],
+  table: TABLE,
+  run: async ({ settings, words, terminal }) => {
+    const { file } = settings;
+    if (file === undefined || words.length > 0) {
+      terminal.err('flyball inject: which workloads? For example: flyball inject -f agent.yaml\n');
+      return EXIT.usage;
+    }
+    if (settings.image === undefined || settings.control === undefined) {
+      terminal.err(
+        'flyball inject: give --sidecar-image and --sidecar-control, or use `kubectl flyball inject`: it takes them from the cluster\n',
+      );
+      return EXIT.usage;
+    }
+    try {
+      const namespaceLabels = Object.fromEntries(settings.namespaceLabels ?? []);
+      return await injectFile(file, terminal, {
+        settings: toInjectionSettings(settings, PROVIDERS),
+        placeOf: (namespace = settings.namespace) => ({ namespace, namespaceLabels }),
+      });
+    } catch (error) {
+      if (!(error instanceof Problem)) throw error;
+      terminal.err(`flyball inject: ${error.message}\n`);
+      return EXIT.usage;
+    }
+  },
+};
+
+/** What is known where the workloads will run. */
+export type InjectionTarget = {
+  readonly settings: InjectionSettings;
+  /** Of a workload that may name no namespace. */
+  placeOf(namespace: string | undefined): InjectionPlace;
+};
+
+/** Writes the workloads of a file with sidecars, as in a labelled namespace. Returns the exit code; rejects with a Problem (INVALID) when it cannot be read. */
+export async function injectFile(
+  file: string,
+  terminal: Terminal,
+  { settings, placeOf }: InjectionTarget,
+): Promise<number> {
+  const injected = injectYaml(await read(file), ({ pod, namespace: named }) => {
+    const { namespaceLabels, ...place } = placeOf(named);
+    const labels = { [POD_KEYS.injectLabel.key]: 'enabled', ...namespaceLabels };
+    return injectSidecar(pod, { ...place, namespaceLabels: labels }, settings);
+  });
+  const said = injected.kind === 'invalid' ? injected.problems : injected.pods.flatMap(describe);
+  for (const line of said) terminal.err(`flyball inject: ${toPrintable(line, MAX_LINE)}\n`);
+  if (injected.kind === 'invalid' || injected.pods.some(isRefused)) return EXIT.problems;
+  terminal.out(injected.text);
+  return EXIT.ok;
+}
+
+async function read(file: string): Promise<string> {
+  try {
+    return await (file === '-' ? text(process.stdin) : readFile(file, 'utf8'));
+  } catch (error) {
+    throw new Problem('INVALID', `the file ${file} cannot be read`, error);
+  }
+}
+
+function isRefused({ injection }: InjectedPod): boolean {
+  return injection.kind === 'refused';
+}
+
+function describe({ found: { resource }, injection }: InjectedPod): string[] {
+  switch (injection.kind) {
+    case 'injected':
+      return [`${resource}: injected`, ...injection.warnings.map((each) => `${resource}: warning: ${each}`)];
+    case 'skipped':
+      return [`${resource}: left as it is: ${injection.reason}`];
+    case 'refused':
+      return [`${resource}: refused: ${injection.problem}`];
+  }
+}

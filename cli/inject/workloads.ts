@@ -1,0 +1,49 @@
+// Finds the pods in resources of Kubernetes: those that are there, and those that controllers will make.
+
+import { isMap } from '../../core/policy/finding.ts';
+import type { Pod } from '../../operator/inject/pod.ts';
+
+/** A pod, or the template of pods, and where it stands. */
+export type FoundPod = {
+  readonly path: readonly (string | number)[];
+  /** With the owner that its pods will have. */
+  readonly pod: Pod;
+  /** `Deployment coder`. */
+  readonly resource: string;
+  readonly namespace: string | undefined;
+};
+
+/** Where each kind has its pod. */
+const POD_PATHS: Readonly<Record<string, readonly string[]>> = {
+  'v1 Pod': [],
+  'v1 ReplicationController': ['spec', 'template'],
+  'apps/v1 Deployment': ['spec', 'template'],
+  'apps/v1 StatefulSet': ['spec', 'template'],
+  'apps/v1 DaemonSet': ['spec', 'template'],
+  'apps/v1 ReplicaSet': ['spec', 'template'],
+  'batch/v1 Job': ['spec', 'template'],
+  'batch/v1 CronJob': ['spec', 'jobTemplate', 'spec', 'template'],
+};
+
+/** Every pod of a resource, or of a list of them. What has no pod, or no containers in it, is passed over. */
+export function findPods(resource: unknown): FoundPod[] {
+  if (!isMap(resource)) return [];
+  const { apiVersion, kind, items } = resource;
+  if (apiVersion === 'v1' && kind === 'List' && Array.isArray(items))
+    return items.flatMap((item, position) =>
+      findPods(item).map((found) => ({ ...found, path: ['items', position, ...found.path] })),
+    );
+  const path = POD_PATHS[`${apiVersion} ${kind}`];
+  const template = path?.reduce<unknown>((value, key) => (isMap(value) ? value[key] : undefined), resource);
+  if (path === undefined || !isPod(template)) return [];
+  const { name, namespace } = (isMap(resource.metadata) ? resource.metadata : {}) as Record<string, string>;
+  const ownerReferences = [{ kind: String(kind), name: name ?? '', controller: true }];
+  const pod =
+    path.length === 0 ? template : { ...template, metadata: { ...template.metadata, ownerReferences } };
+  return [{ path, pod, resource: `${kind} ${name}`, namespace }];
+}
+
+/** The rest is the API server's to judge. */
+function isPod(value: unknown): value is Pod {
+  return isMap(value) && isMap(value.spec) && Array.isArray(value.spec.containers);
+}

@@ -1,0 +1,22 @@
+// `flyball run --client-limits`: Claude Code shows the limits by itself. It is the user's choice, because it changes how Claude Code works.
+
+import { CLIENT_LIMITS } from '../../sidecar/http-proxy/client-limits.ts';
+
+/** What the mode needs and nobody gave; undefined where it can be. */
+export function clientLimitsProblem(env: NodeJS.ProcessEnv): string | undefined {
+  return env.ANTHROPIC_API_KEY || env.ANTHROPIC_AUTH_TOKEN
+    ? undefined
+    : '--client-limits: Claude Code shows limits only with a key: set ANTHROPIC_API_KEY';
+}
+
+/** The environment in which Claude Code takes the sidecar for a gateway. */
+export function clientLimitsEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const place = env.ANTHROPIC_AUTH_TOKEN ? 'authorization' : 'x-api-key';
+  const headers = [env.ANTHROPIC_CUSTOM_HEADERS, `${CLIENT_LIMITS}: ${place}`];
+  return {
+    ...env,
+    CLAUDE_CODE_USE_GATEWAY: '1',
+    ANTHROPIC_AUTH_TOKEN: env.ANTHROPIC_AUTH_TOKEN || env.ANTHROPIC_API_KEY,
+    ANTHROPIC_CUSTOM_HEADERS: headers.filter(Boolean).join('\n'),
+  };
+}

@@ -1,0 +1,142 @@
+// Who governs the command of `flyball run`: a sidecar of its own, or that of a `flyball serve`.
+
+import { randomBytes } from 'node:crypto';
+import type { Policy } from '../../core/policy/policy.ts';
+import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
+import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
+import type { Sidecar } from '../../sidecar/sidecar.ts';
+import type { BudgetFolder } from '../../sidecar/usage-store/kept-use.ts';
+import { agentUrl, RUN_ID } from '../../wire/base-urls.ts';
+import { CALL_PORT, HEALTH_PORT } from '../../wire/ports.ts';
+import type { Terminal } from '../command/command.ts';
+import { join } from './join.ts';
+import { KeptDecisions } from '../serve/kept-decisions.ts';
+import { LimitNotes } from '../serve/limit-notes.ts';
+import { publishRunAddress } from '../serve/run-address.ts';
+import { podName, type Standalone, startStandalone } from '../serve/standalone.ts';
+import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
+import type { SummaryForm } from '../serve/summary.ts';
+
+/** Who governs the command. */
+export type CommandGovernor =
+  | {
+      readonly kind: 'found';
+      readonly origin: string;
+      /** FLYBALL_URL of the command: it names the agent and this run. */
+      readonly url: string;
+      /** Where its gRPC API is; undefined where it serves none. */
+      readonly grpcTarget: string | undefined;
+      readonly heading: string;
+      /** What this process has read from policy files at its start. */
+      readonly policies: readonly Policy[];
+      /** Where it is this process's own. */
+      readonly sidecar?: Sidecar;
+      /** After the command: lets go of it, and says who used what; undefined when that cannot be known. */
+      leave(): Promise<readonly UsageRow[] | undefined>;
+    }
+  | { readonly kind: 'none'; readonly problems: readonly string[] };
+
+/** What the governor of a command depends on. */
+export type GovernorWish = {
+  readonly settings: Standalone['settings'] & {
+    readonly join: URL | undefined;
+    readonly summary: SummaryForm;
+  };
+  readonly terminal: Terminal;
+  readonly version: string;
+};
+
+/** Joins the sidecar that the settings name, or starts one for this command. Until it is left, `flyball mcp` below finds it. */
+export async function findGovernor(wish: GovernorWish, agent: string): Promise<CommandGovernor> {
+  const governor = await joinOrStart(wish, agent);
+  if (governor.kind === 'none') return governor;
+  const removeAddress = publishRunAddress(governor.url);
+  return { ...governor, leave: () => governor.leave().finally(removeAddress) };
+}
+
+async function joinOrStart(
+  { settings, terminal, version }: GovernorWish,
+  agent: string,
+): Promise<CommandGovernor> {
+  if (settings.join !== undefined) {
+    const result = await join(settings.join, agent, { env: terminal.env, version });
+    if (result.kind === 'refused') return { kind: 'none', problems: result.problems };
+    const { usage } = result.joined;
+    return {
+      kind: 'found',
+      origin: settings.join.origin,
+      url: agentUrl(settings.join.origin, agent, `run-${randomBytes(8).toString('hex')}`),
+      grpcTarget: undefined,
+      heading: `what ${agent} spent`,
+      policies: [],
+      leave: usage,
+    };
+  }
+  const folder = settings.state === NO_STATE ? undefined : userStateFolder(terminal.env);
+  let sidecar: Sidecar | undefined;
+  const kept = new KeptDecisions(folder, (id) => sidecar?.decision(id));
+  // Whoever asks for JSON reads it by a program.
+  const say = settings.summary === 'text' ? terminal.err : () => undefined;
+  const notes = new LimitNotes(say, kept);
+  const pod = podName({ pod: settings.pod, port: 0 });
+  const started = await startStandalone({
+    name: `flyball run of ${agent}`,
+    settings,
+    workload: {
+      tenant: settings.namespace,
+      agent,
+      agents: new Set([agent, ...(settings.agents ?? [])]),
+      user: settings.user,
+      pod,
+    },
+    ports: portChoices(settings),
+    version,
+    terminal,
+    budgets: budgetFolder({ settings, terminal, version }),
+    callLimited: (decision) => notes.limited(decision),
+  });
+  if (started.kind === 'failed') return { kind: 'none', problems: started.problems };
+  const own = started.sidecar;
+  sidecar = own;
+  const origin = `http://127.0.0.1:${own.port}`;
+  return {
+    kind: 'found',
+    origin,
+    // The name of the pod, so that calls over gRPC are of the same session.
+    url: agentUrl(origin, agent, RUN_ID.test(pod) ? pod : undefined),
+    grpcTarget: own.grpcTarget,
+    heading: 'who spent what',
+    ...{ sidecar: own, policies: started.policies },
+    leave: async () => {
+      await own.close();
+      kept.end();
+      return own.usage();
+    },
+  };
+}
+
+/** Where budgets are kept that nobody gave a place; undefined where they are kept elsewhere, or not at all. */
+function budgetFolder({ settings, terminal }: GovernorWish): BudgetFolder | undefined {
+  if (settings.state !== undefined || settings.control !== undefined) return undefined;
+  let isTold = false;
+  return {
+    path: userStateFolder(terminal.env),
+    forgotten: ({ message }) => {
+      // A second start on other ports meets the same.
+      if (!isTold) terminal.err(`flyball: warning: budgets begin anew with each run: ${message}\n`);
+      isTold = true;
+    },
+  };
+}
+
+/** The ports asked for; as a second choice any free ones in place of the usual ones, since others may run too. */
+function portChoices({
+  port,
+  healthPort,
+}: SidecarSettings): readonly Pick<SidecarSettings, 'port' | 'healthPort'>[] {
+  const second = {
+    port: port === CALL_PORT ? 0 : port,
+    healthPort: healthPort === HEALTH_PORT ? 0 : healthPort,
+  };
+  return [{ port, healthPort }, second];
+}

@@ -1,0 +1,163 @@
+// `flyball run --join URL`: the sidecar of `flyball serve` instead of one of our own. Prompts and keys of the command
+// will go to it, so it must be on this machine, be flyball, and forward to where they went before.
+
+import { setTimeout as pause } from 'node:timers/promises';
+import { isMap } from '../../core/policy/finding.ts';
+import { type SettingParser, url } from '../../runtime/setting-parsers.ts';
+import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
+import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
+import type { AboutView, UsageView } from '../../sidecar/views/own-views.ts';
+import { agentUrl, type ProviderAddress, RUN_ID, RUN_PREFIX } from '../../wire/base-urls.ts';
+import { ask } from '../command/view-client.ts';
+import { ownUpstreams } from '../serve/environment.ts';
+
+/** The only address that a sidecar takes calls at: another one of this machine could be somebody else's. */
+const LOOPBACK = '127.0.0.1';
+
+/** How often the sidecar is asked until a call that the command left open is written down: for 2 s, longer where it is slow. */
+const MAX_POLLS = 100;
+const POLL_MS = 20;
+
+/** The address of a `flyball serve` on this machine. */
+export function loopbackUrl(): SettingParser<URL> {
+  const inner = url(DEFAULT_ORIGIN);
+  const hint = `the address that flyball serve prints, such as ${DEFAULT_ORIGIN}`;
+  const parse: SettingParser<URL>['parse'] = (text) => {
+    const parsed = inner.parse(text);
+    if (parsed.kind === 'invalid') return parsed;
+    const { protocol, hostname, pathname, search, hash } = parsed.value;
+    if (protocol !== 'http:' || ![LOOPBACK, 'localhost'].includes(hostname)) {
+      const problem = `is not on this machine; prompts and keys go to no other: write ${hint}`;
+      return { kind: 'invalid', problem };
+    }
+    // What is left of FLYBALL_URL without the agent.
+    const isOfRun =
+      pathname.startsWith(RUN_PREFIX) && RUN_ID.test(pathname.slice(RUN_PREFIX.length).replace(/\/$/, ''));
+    const isBare = (pathname === '/' || isOfRun) && search === '' && hash === '';
+    parsed.value.pathname = '/';
+    parsed.value.hostname = LOOPBACK;
+    return isBare
+      ? parsed
+      : { kind: 'invalid', problem: `has a path; write ${hint}, and the name as --agent` };
+  };
+  return { ...inner, hint, parse };
+}
+
+/** A sidecar that was joined as one agent. */
+export type Joined = {
+  /** What the agent has used since it joined, with other processes of that name; undefined when nobody answers. */
+  usage(): Promise<readonly UsageRow[] | undefined>;
+};
+
+export type JoinResult =
+  | { readonly kind: 'joined'; readonly joined: Joined }
+  /** Each one sentence. */
+  | { readonly kind: 'refused'; readonly problems: readonly string[] };
+
+/** Joins the sidecar at `base` as this agent, with the upstreams that the environment names. */
+export async function join(
+  base: URL,
+  agent: string,
+  { env, version }: { readonly env: NodeJS.ProcessEnv; readonly version: string },
+): Promise<JoinResult> {
+  const own = ownUpstreams(env);
+  if (own.kind === 'invalid') return refused(...own.problems);
+  const asAgent = new URL(`/@${agent}`, base);
+  const asked = await ask(asAgent, '/v1/about');
+  if (asked.kind === 'refused' && asked.status === 401) {
+    return refused(`the sidecar at ${base.origin} does not serve the agent ${agent}: add it to its --agents`);
+  }
+  const about = asked.kind === 'answered' ? toAbout(asked.body) : undefined;
+  if (about === undefined) {
+    return refused(`no flyball answers at ${base.origin}; start one with flyball serve --policies PATH`);
+  }
+  if (about.flyball !== version) {
+    return refused(
+      `the sidecar at ${base.origin} is flyball ${about.flyball}, this is ${version}: start it anew with this version`,
+    );
+  }
+  // Builds between two releases have one version.
+  if ((await ask(new URL(agentUrl(base.origin, agent, 'any')), '/v1/about')).kind === 'refused')
+    return refused(
+      `the sidecar at ${base.origin} is an earlier build of flyball: start it anew with this one`,
+    );
+  const problems = PROVIDERS.flatMap((provider) =>
+    divertedTo(about.upstreams[provider.name], provider, own.urls.get(provider.name) ?? provider.url),
+  );
+  if (problems.length > 0) return refused(...problems);
+  const before = await readUsage(asAgent);
+  return { kind: 'joined', joined: { usage: () => usageSince(asAgent, before) } };
+}
+
+function refused(...problems: readonly string[]): JoinResult {
+  return { kind: 'refused', problems };
+}
+
+/** Only a sidecar says its version under this name. */
+function toAbout(body: unknown): AboutView | undefined {
+  if (!isMap(body) || typeof body.flyball !== 'string' || !isMap(body.upstreams)) return undefined;
+  return body as AboutView; // The rest is read only from a sidecar of the same version.
+}
+
+/** The problem when calls of this provider would go elsewhere than before. */
+function divertedTo(
+  there: string | undefined,
+  { name, baseUrlVariables: [variable = ''] }: ProviderAddress,
+  url: URL,
+): string[] {
+  const here = url.href.replace(/\/+$/, '');
+  if (there === here) return [];
+  return [
+    `calls to ${name} went to ${here} and would go to ${there}: set ${variable}=${there} to agree, ` +
+      `or start flyball serve with --upstream ${name}=${here}`,
+  ];
+}
+
+async function readUsage(asAgent: URL): Promise<UsageView | undefined> {
+  const asked = await ask(asAgent, '/v1/usage');
+  return asked.kind === 'answered' ? (asked.body as UsageView) : undefined; // Of the same version.
+}
+
+async function usageSince(
+  asAgent: URL,
+  before: UsageView | undefined,
+): Promise<readonly UsageRow[] | undefined> {
+  let now = await readUsage(asAgent);
+  // What the command left open is cut and settled once the sidecar sees the connection close.
+  for (let polls = 0; now !== undefined && now.openCalls > 0 && polls < MAX_POLLS; polls++) {
+    await pause(POLL_MS);
+    now = await readUsage(asAgent);
+  }
+  if (now === undefined || before === undefined || now.pod !== before.pod) return now?.usage;
+  return subtract(now.usage, before.usage);
+}
+
+/** Rows of a total, less those of an earlier one. */
+function subtract(rows: readonly UsageRow[], earlier: readonly UsageRow[]): UsageRow[] {
+  return rows.flatMap((row) => {
+    const past = earlier.find(
+      ({ upstream, subject }) => upstream === row.upstream && subject === row.subject,
+    );
+    if (past === undefined) return [row];
+    const left = {
+      ...row,
+      admitted: row.admitted - past.admitted,
+      held: row.held - past.held,
+      heldMs: row.heldMs - past.heldMs,
+      refused: row.refused - past.refused,
+      refusals: Object.fromEntries(
+        Object.entries(row.refusals).flatMap(([name, count]) => {
+          const more = count - (past.refusals[name as keyof typeof past.refusals] ?? 0); // Names of the same table.
+          return more > 0 ? [[name, more]] : [];
+        }),
+      ),
+      wouldRefuse: row.wouldRefuse - past.wouldRefuse,
+      ...(row.lastRefusal?.id === past.lastRefusal?.id && { lastRefusal: undefined }),
+      inputTokens: row.inputTokens - past.inputTokens,
+      outputTokens: row.outputTokens - past.outputTokens,
+      spendMicros: row.spendMicros - past.spendMicros,
+    };
+    return left.admitted + left.refused + left.inputTokens + left.outputTokens > 0 ? [left] : [];
+  });
+}

@@ -1,0 +1,159 @@
+// `flyball run -- COMMAND...`: one command, governed by a sidecar of its own or by one that others share.
+
+import { basename } from 'node:path';
+import { boolean } from '../../runtime/setting-parsers.ts';
+import type { SettingsOf } from '../../runtime/settings.ts';
+import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
+import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
+import { type ChildEnd, exitCodeOf, runChild } from './child.ts';
+import { leadClients } from './client-command.ts';
+import { clientLimitsEnvironment, clientLimitsProblem } from './client-limits.ts';
+import { type Command, EXIT, type Invocation } from '../command/command.ts';
+import { findGovernor } from './command-governor.ts';
+import { CONFIRMATION } from '../confirm/shown-code.ts';
+import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
+import { governedEnvironment, grpcEnvironment } from '../serve/environment.ts';
+import { geminiEnvironment } from './gemini-cli.ts';
+import { describeIdleToolRules } from './idle-tool-rules.ts';
+import { loopbackUrl } from './join.ts';
+import { OPEN, openPage, pageProblem } from '../serve/local-page.ts';
+import { settingsProblem } from '../serve/settings-problem.ts';
+import { renderSummary, SUMMARY } from '../serve/summary.ts';
+import { describeUngoverned } from './ungoverned.ts';
+
+const TABLE = {
+  ...SIDECAR_SETTINGS,
+  join: {
+    flag: '--join',
+    env: 'FLYBALL_JOIN',
+    parser: loopbackUrl(),
+    doc: 'Use the sidecar of this flyball serve, with its policies and settings, instead of one of its own.',
+  },
+  clientLimits: {
+    flag: '--client-limits',
+    env: 'FLYBALL_CLIENT_LIMITS',
+    parser: boolean(),
+    default: 'false',
+    doc: 'Claude Code shows how the limits stand. It then works as behind a gateway: docs/signals.md#clients.',
+  },
+  open: OPEN,
+  confirmation: CONFIRMATION,
+  summary: SUMMARY,
+} as const;
+
+type RunInvocation = Invocation<typeof TABLE>;
+
+/** Settings that mean something to a command that joins: all others are the business of the sidecar. */
+const JOIN_SETTINGS: ReadonlySet<keyof SettingsOf<typeof TABLE>> = new Set([
+  'join',
+  'agent',
+  'summary',
+  'clientLimits',
+]);
+
+/** Governs one command. */
+export const run: Command<typeof TABLE> = {
+  name: 'run',
+  summary: 'govern a command: limits for its model and tool calls',
+  usage: [
+    'run --policies PATH [settings] -- COMMAND [ARGUMENT...]',
+    'run --control URL[,URL] [settings] -- COMMAND [ARGUMENT...]',
+    'run --join URL [--agent NAME] -- COMMAND [ARGUMENT...]',
+  ],
+  description:
+    'Starts a sidecar on this machine, points the SDKs of COMMAND at it (OPENAI_BASE_URL, ANTHROPIC_BASE_URL,\n' +
+    'GOOGLE_GEMINI_BASE_URL), runs COMMAND, says which limit holds or denies a call, and prints at the end who spent what.\n' +
+    'COMMAND needs no change; its exit code and its signals pass through. A base URL that is already set stays the\n' +
+    'upstream. Tools that are called over HTTP are reached at $FLYBALL_URL/upstream/NAME/... once --upstream NAME=URL is\n' +
+    'given; programs that are not HTTP ask by gRPC at $FLYBALL_GRPC once --grpc-port or --grpc-socket is given. Policies\n' +
+    'are read again when their files change.\n' +
+    'With --join no sidecar is started: the one of a flyball serve on this machine is used, so that several commands share\n' +
+    'its limits. It must forward to where the calls of COMMAND went before.\n' +
+    'What is used of budgets counts for later runs too: flyball usage.',
+  examples: [
+    [
+      'flyball run --policies policies/ -- python agent.py',
+      'an agent on the SDK of OpenAI, Anthropic or Google',
+    ],
+    ['flyball run --policies p.yaml --label app=review -- npm start', 'labels choose the policies'],
+    [
+      'flyball run --policies p.yaml --upstream mail=http://127.0.0.1:9000 -- ./agent',
+      'a tool server with limits',
+    ],
+    ['flyball run --join http://127.0.0.1:15580 -- python agent.py', 'the limits of a flyball serve'],
+  ],
+  table: TABLE,
+  run: async (invocation) => {
+    const { terminal } = invocation;
+    const problem =
+      usageProblem(invocation) ??
+      (invocation.settings.clientLimits ? clientLimitsProblem(terminal.env) : undefined);
+    if (problem !== undefined) {
+      terminal.err(`flyball run: ${problem}\n`);
+      return EXIT.usage;
+    }
+    const agent = invocation.settings.agent ?? agentName(invocation.rest[0] ?? '');
+    const isShared = invocation.settings.join !== undefined;
+    const client = leadClients(invocation.rest, terminal, { ...invocation.settings, isShared });
+    const settings = { ...invocation.settings, ...client.settings };
+    const screen = new DrawnTerminal(terminal.err);
+    const beside = {
+      ...terminal,
+      err: (text: string) => screen.say(text),
+      alert: (text: string) => screen.alert(text),
+    };
+    const governor = await findGovernor({ ...invocation, settings, terminal: beside }, agent);
+    if (governor.kind === 'none') {
+      screen.end();
+      for (const each of governor.problems) terminal.err(`flyball run: ${each}\n`);
+      return EXIT.failed;
+    }
+    if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
+    terminal.err(describeIdleToolRules(governor.policies, settings));
+    const environment = geminiEnvironment(invocation.rest, terminal, {
+      ...governedEnvironment(terminal.env, governor.url),
+      ...grpcEnvironment(governor.grpcTarget),
+    });
+    const env = invocation.settings.clientLimits ? clientLimitsEnvironment(environment) : environment;
+    const led = client.lead({ words: invocation.rest, env }, governor.url);
+    const end = await runChild(led.words, led.env);
+    const usage = await governor.leave();
+    screen.end();
+    terminal.err(describeEnd(invocation, end, { heading: governor.heading, usage }));
+    return exitCodeOf(end);
+  },
+};
+
+function usageProblem({ settings, given, words, rest }: RunInvocation): string | undefined {
+  if (words.length > 0) return `what is "${words[0]}"? The command to run stands behind --`;
+  if (rest.length === 0)
+    return 'which command? For example: flyball run --policies policies/ -- python agent.py';
+  if (settings.join === undefined)
+    return settingsProblem(given) ?? pageProblem(settings.open ? '--open' : undefined, given);
+  const foreign = [...given].filter(([name]) => !(JOIN_SETTINGS as ReadonlySet<string>).has(name));
+  if (foreign.length === 0) return undefined;
+  const names = foreign.map(([, origin]) => origin).join(', ');
+  return `${names}: with --join only the sidecar can obey; give it to flyball serve, and unset it here`;
+}
+
+/** The command's name without path and ending, made fit for a path segment. */
+function agentName(command: string): string {
+  const name = basename(command)
+    .replace(/\.[A-Za-z0-9]+$/, '')
+    .replace(/[^A-Za-z0-9._-]/g, '-')
+    .slice(0, 63);
+  return /^[A-Za-z0-9]/.test(name) ? name : 'agent';
+}
+
+function describeEnd(
+  { settings, rest }: RunInvocation,
+  end: ChildEnd,
+  { heading, usage }: { readonly heading: string; readonly usage: readonly UsageRow[] | undefined },
+): string {
+  if (end.kind === 'not-started') return `flyball run: ${end.problem}\n`;
+  if (usage === undefined) {
+    return 'flyball run: the sidecar does not answer any more; its own summary says who spent what\n';
+  }
+  const summary = renderSummary(settings.summary, usage, { heading, exitCode: exitCodeOf(end) });
+  return settings.summary === 'text' ? summary + describeUngoverned(rest, usage) : summary;
+}

@@ -1,0 +1,81 @@
+// Decisions of `flyball run` that a person may ask about when it has ended: calls that were held or denied. Two files of bounded
+// size in the state folder of the user, with the lines of a decision log: no prompts, no arguments, no keys.
+
+import { appendFileSync, existsSync, mkdirSync, renameSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import type { LedgerEntry } from '../../sidecar/records/decision-log.ts';
+import { readLedgerFile } from '../../sidecar/records/log-file.ts';
+import type { LedgerLine } from '../../sidecar/records/log-line.ts';
+
+/** The newer file first. */
+const FILES = ['decisions.jsonl', 'decisions.1.jsonl'] as const;
+const MAX_FILE_BYTES = 4 * 2 ** 20;
+
+/** Decisions that are written at once, the newest: a flood of denials is not all kept. */
+const MAX_PENDING = 100;
+const WRITE_MS = 500;
+
+/** Calls whose end is written when the command has ended, the newest. */
+const MAX_OPEN = 1_000;
+
+/** Keeps the decisions of one run. Where nothing can be written, nothing is kept. */
+export class KeptDecisions {
+  readonly #folder: string | undefined;
+  /** A decision that was made lately. */
+  readonly #find: (id: string) => LedgerEntry | undefined;
+  #pending: string[] = [];
+  #open: string[] = [];
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(folder: string | undefined, find: (id: string) => LedgerEntry | undefined) {
+    this.#folder = folder;
+    this.#find = find;
+  }
+
+  keep(id: string): void {
+    this.#pending.push(id);
+    if (this.#pending.length > MAX_PENDING) this.#pending.shift();
+    this.#timer ??= setTimeout(() => this.#writePending(), WRITE_MS).unref();
+  }
+
+  /** The command has ended: adds how its calls ended. */
+  end(): void {
+    this.#writePending();
+    this.#write(this.#open.flatMap((id) => this.#find(id)?.settle ?? []));
+  }
+
+  #writePending(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    const decisions = this.#pending.flatMap((id) => this.#find(id)?.decision ?? []);
+    this.#pending = [];
+    const admitted = decisions.filter(({ outcome }) => outcome !== 'deny').map(({ id }) => id);
+    this.#open = [...this.#open, ...admitted].slice(-MAX_OPEN);
+    this.#write(decisions);
+  }
+
+  #write(lines: readonly LedgerLine[]): void {
+    if (this.#folder === undefined || lines.length === 0) return;
+    const [newer, older] = FILES.map((name) => join(this.#folder ?? '', name)) as [string, string];
+    try {
+      mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+      if ((statSync(newer, { throwIfNoEntry: false })?.size ?? 0) > MAX_FILE_BYTES) renameSync(newer, older);
+      appendFileSync(newer, lines.map((line) => `${JSON.stringify(line)}\n`).join(''), { mode: 0o600 });
+    } catch {
+      // Only `flyball explain` misses them, and says so.
+    }
+  }
+}
+
+/** A decision that an earlier run kept. */
+export async function findKeptDecision(
+  folder: string | undefined,
+  id: string,
+): Promise<LedgerEntry | undefined> {
+  for (const name of FILES) {
+    const file = join(folder ?? '', name);
+    const entry = folder !== undefined && existsSync(file) ? await readLedgerFile(file, id) : undefined;
+    if (entry !== undefined) return entry;
+  }
+  return undefined;
+}

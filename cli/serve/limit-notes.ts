@@ -1,0 +1,89 @@
+// What is said on the terminal when a limit holds or denies a call: one line a minute for each limit and restricted tool.
+
+import { limitName } from '../../core/denial/violation.ts';
+import { toPlainName } from '../../sidecar/protocol/tool-calls/notice.ts';
+import type { LimitedCall } from '../../sidecar/records/call-recorder.ts';
+import { toDuration } from '../terminal/duration.ts';
+import type { KeptDecisions } from './kept-decisions.ts';
+import { describeModelChange } from '../terminal/model-change-words.ts';
+
+const EVERY_MS = 60_000;
+
+/** Named within a minute: callers choose the names. */
+const MAX_TOOLS = 10;
+
+/** Clients are told not to wait longer. */
+const MOST_WAITED_MS = 60_000;
+
+/** Nobody notices a shorter hold. */
+const LEAST_HOLD_MS = 1_000;
+
+/** Tells people of the calls of one run that limits held or denied, and keeps them for `flyball explain`. */
+export class LimitNotes {
+  readonly #say: (text: string) => void;
+  readonly #kept: KeptDecisions;
+  /** When each limit was named last. */
+  readonly #namedAtMs = new Map<string, number>();
+  /** The same of restricted tools, for a minute. */
+  readonly #toolNamedAtMs = new Map<string, number>();
+  /** Each cheaper model of a budget is named once. */
+  readonly #namedModels = new Set<string>();
+
+  constructor(say: (text: string) => void, kept: KeptDecisions) {
+    this.#say = say;
+    this.#kept = kept;
+  }
+
+  limited(call: LimitedCall): void {
+    this.#kept.keep(call.id);
+    // The request was announced when it was opened.
+    if (call.reason === 'APPROVAL_PENDING' && call.outcome === 'deny') return;
+    const what = call.reason === 'TOOL_RESTRICTED' ? this.#nameTool(call) : this.#nameLimit(call);
+    for (const each of [this.#nameModel(call), what])
+      if (each !== undefined) this.#say(`flyball: ${call.agent} ${each}; flyball explain ${call.id}\n`);
+  }
+
+  #nameModel({ modelChange: change, outcome }: LimitedCall): string | undefined {
+    if (change === undefined || outcome === 'deny') return undefined;
+    const name = `${change.policy} ${change.limit} ${change.to} ${change.isShadow}`;
+    if (this.#namedModels.has(name)) return undefined;
+    this.#namedModels.add(name);
+    return describeModelChange(change);
+  }
+
+  #nameLimit(call: LimitedCall): string | undefined {
+    const cause = causeOf(call);
+    if (call.wallMs - (this.#namedAtMs.get(cause) ?? 0) < EVERY_MS) return undefined;
+    const what = describe(call, cause);
+    if (what !== undefined) this.#namedAtMs.set(cause, call.wallMs);
+    return what;
+  }
+
+  #nameTool(call: LimitedCall): string | undefined {
+    const named = this.#toolNamedAtMs;
+    for (const [tool, atMs] of named) if (call.wallMs - atMs >= EVERY_MS) named.delete(tool);
+    if (named.has(call.tool) || named.size >= MAX_TOOLS) return undefined;
+    named.set(call.tool, call.wallMs);
+    return `was denied the tool ${toPlainName(call.tool)} by ${causeOf(call)} (${call.reason})`;
+  }
+}
+
+/** Undefined where it is not worth a line. */
+function describe({ outcome, waitMs, heldMs, reason }: LimitedCall, cause: string): string | undefined {
+  if (outcome === 'deny') {
+    if (waitMs === 0) return `was denied by ${cause} (${reason})`;
+    return waitMs < MOST_WAITED_MS
+      ? `waits ${toDuration(waitMs)} for ${cause}`
+      : `was denied by ${cause} for ${toDuration(waitMs)}`;
+  }
+  return outcome === 'hold' && heldMs >= LEAST_HOLD_MS
+    ? `waited ${toDuration(heldMs)} for ${cause}`
+    : undefined;
+}
+
+/** The limit, or the policy that forbids a tool, or flyball itself. */
+function causeOf({ binding }: LimitedCall): string {
+  if (binding === undefined) return 'flyball';
+  const { policy, limit } = binding;
+  return limit === undefined ? policy.name : limitName(policy.name, limit);
+}

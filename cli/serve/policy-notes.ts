@@ -1,0 +1,92 @@
+// What is said of policies on the terminal, at the start and when they change.
+
+import { policyLabel } from '../../core/denial/denial.ts';
+import { type Selectable, selects } from '../../core/policy/plan.ts';
+import type { Policy } from '../../core/policy/policy.ts';
+import type { PolicyLoad } from '../../core/policy/policy-source.ts';
+import { holdsFor, type Labels, type Selector, toSelectorText } from '../../core/policy/value/selector.ts';
+import { agentLabels } from '../../sidecar/identity/agent-labels.ts';
+import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
+import type { SidecarParts } from '../../sidecar/sidecar-parts.ts';
+import { describeProblems } from '../policy/check.ts';
+import type { Standalone } from './standalone.ts';
+
+/** Says what is to be said of policies. A second start reads the same first revision again, and says nothing of it. */
+export function announcePolicies({
+  settings,
+  terminal,
+  budgets,
+}: Pick<Standalone, 'settings' | 'terminal' | 'budgets'>): SidecarParts['policiesChanged'] {
+  let isFirstTold = false;
+  let followed = 0;
+  return (load, revision) => {
+    if (load.kind === 'broken') {
+      terminal.err(describeBroken(load, revision), 'error');
+      return;
+    }
+    if (settings.control !== undefined) {
+      if (revision !== followed) terminal.err(describeFollowed(load, revision, settings));
+      followed = revision;
+      return;
+    }
+    if (revision === 1 && isFirstTold) return;
+    isFirstTold = true;
+    terminal.err(describeLoaded(load, { settings, budgets }));
+    if (revision > 1) terminal.err(`flyball: policies changed, revision ${revision} is in force\n`);
+  };
+}
+
+function describeBroken(load: Extract<PolicyLoad, { kind: 'broken' }>, revision: number): string {
+  const what =
+    revision === 0
+      ? 'the policies are not valid'
+      : `the changed policies are not valid; revision ${revision} stays in force`;
+  return `flyball: ${what}:\n${describeProblems(load.problems)}`;
+}
+
+const FORGETFUL =
+  'flyball: warning: budgets begin anew with each start: give --state DIR, and they outlive it\n';
+
+function hasBudget({ limits }: Policy): boolean {
+  return limits.some(({ bound }) => bound.kind === 'budget');
+}
+
+/** Most policies of a control plane are for others. */
+function describeFollowed(
+  { policies }: Extract<PolicyLoad, { kind: 'loaded' }>,
+  revision: number,
+  settings: SidecarSettings,
+): string {
+  const agent = agentLabels(settings);
+  const own = policies.filter((policy) => selects(policy, agent, 'cluster')).length;
+  return `flyball: revision ${revision} is in force: ${own} of ${policies.length} policies are for this sidecar\n`;
+}
+
+function describeLoaded(
+  { policies, warnings }: Extract<PolicyLoad, { kind: 'loaded' }>,
+  { settings, budgets }: Pick<Standalone, 'settings' | 'budgets'>,
+): string {
+  const agent = agentLabels(settings);
+  const isForgetful = settings.state === undefined && budgets === undefined;
+  const idle = policies.filter((policy) => !selects(policy, agent, 'process'));
+  return [
+    ...warnings.map((warning) => `flyball: warning: ${warning}\n`),
+    ...(isForgetful && policies.some(hasBudget) ? [FORGETFUL] : []),
+    ...idle.map(
+      (policy) =>
+        `flyball: the policy ${policyLabel(policy)} selects nothing here: ${missing(policy, agent).join('; ')}\n`,
+    ),
+  ].join('');
+}
+
+/** What is wanted of the labels that a policy does not hold for, and how to give them. */
+function missing(policy: Policy, { labels, namespaceLabels }: Selectable): string[] {
+  const wanted = (selector: Selector, given: Labels): string =>
+    toSelectorText(selector.filter((requirement) => !holdsFor([requirement], given)));
+  const agent = wanted(policy.selector, labels);
+  const namespace = wanted(policy.namespaceSelector, namespaceLabels);
+  return [
+    ...(agent === '' ? [] : [`it is for agents with ${agent} (--label)`]),
+    ...(namespace === '' ? [] : [`it is for namespaces with ${namespace} (--namespace, --namespace-label)`]),
+  ];
+}

@@ -1,0 +1,118 @@
+// `flyball serve --policies PATH`: a sidecar alone, for as many agents as come.
+
+import { UNKNOWN } from '../../core/call/call.ts';
+import { Problem } from '../../runtime/problem.ts';
+import type { SettingsOf } from '../../runtime/settings.ts';
+import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
+import type { Sidecar } from '../../sidecar/sidecar.ts';
+import { agentUrl, baseUrls } from '../../wire/base-urls.ts';
+import { type Command, EXIT, type Terminal } from '../command/command.ts';
+import { CONFIRMATION } from '../confirm/shown-code.ts';
+import { grpcEnvironment } from './environment.ts';
+import { PAGE_PORT, pageProblem, servePage } from './local-page.ts';
+import { settingsProblem } from './settings-problem.ts';
+import { podName, startStandalone } from './standalone.ts';
+import { untilStopped } from '../command/stop-signal.ts';
+import { renderSummary, SUMMARY } from './summary.ts';
+
+const TABLE = {
+  ...SIDECAR_SETTINGS,
+  pagePort: PAGE_PORT,
+  confirmation: CONFIRMATION,
+  summary: SUMMARY,
+} as const;
+
+/** Governs every agent that calls. */
+export const serve: Command<typeof TABLE> = {
+  name: 'serve',
+  summary: 'a sidecar alone: one set of limits for many agents',
+  usage: ['serve --policies PATH [settings]', 'serve --control URL[,URL] [settings]'],
+  description:
+    'Starts a sidecar on this machine, in the foreground, for every agent that calls it: each has its name in the path of\n' +
+    'its base URL, /@NAME/openai/v1, and limits that are not per agent are shared by all. `flyball run --join URL` points a\n' +
+    'command at it. SIGTERM and SIGINT end it: open calls may finish, and who spent what is printed.\n' +
+    'Labels and the namespace are those of the whole process. A name that comes without being listed in --agents is\n' +
+    'served too, up to 256 of them. Calls without a name in their path belong to the agent of --agent.\n' +
+    'With --control the policies are those of a control plane (flyball control), and so are the limits: every sidecar that\n' +
+    'follows it shares them.',
+  examples: [
+    [
+      'flyball serve --policies policies/',
+      'then: flyball run --join http://127.0.0.1:15580 -- python agent.py',
+    ],
+    ['flyball serve --policies p.yaml --agents coder,reviewer', 'other names are refused'],
+  ],
+  table: TABLE,
+  run: async ({ settings, given, words, rest, version, terminal }) => {
+    if (words.length + rest.length > 0) {
+      const word = words[0] ?? rest[0];
+      terminal.err(`flyball serve: what is "${word}"? To govern one command: flyball run -- ${word}\n`);
+      return EXIT.usage;
+    }
+    const problem =
+      settingsProblem(given) ??
+      pageProblem(settings.pagePort === 'off' ? undefined : given.get('pagePort'), given);
+    if (problem !== undefined) {
+      terminal.err(`flyball serve: ${problem}\n`, 'error');
+      return EXIT.usage;
+    }
+    const agent = settings.agent ?? UNKNOWN;
+    const started = await startStandalone({
+      name: 'flyball serve',
+      settings,
+      workload: {
+        tenant: settings.namespace,
+        agent,
+        agents: settings.agents && new Set([agent, ...settings.agents]),
+        user: settings.user,
+        pod: podName(settings),
+      },
+      ports: [settings],
+      version,
+      terminal,
+    });
+    if (started.kind === 'failed') {
+      for (const problem of started.problems) terminal.err(`flyball serve: ${problem}\n`, 'error');
+      return EXIT.failed;
+    }
+    return serveUntilStopped(started.sidecar, settings, terminal);
+  },
+};
+
+/** Resolves to the exit code. */
+async function serveUntilStopped(
+  sidecar: Sidecar,
+  { pagePort, control, summary, podState }: SettingsOf<typeof TABLE>,
+  terminal: Terminal,
+): Promise<number> {
+  const page = pagePort === 'off' || control !== undefined ? undefined : await servePage(sidecar, pagePort);
+  if (page instanceof Problem) {
+    await sidecar.close();
+    terminal.err(`flyball serve: ${page.message}; choose another --page-port (0 = any, off = no page)\n`);
+    return EXIT.failed;
+  }
+  const stopped = untilStopped();
+  // In a pod, injection has led the agents here, and the control plane knows who spent what.
+  const isInPod = podState !== undefined;
+  terminal.err(isInPod ? `listening on http://127.0.0.1:${sidecar.port}` : describeServing(sidecar, page));
+  await stopped;
+  await sidecar.close();
+  const ending = { heading: 'who spent what', exitCode: EXIT.ok };
+  terminal.err(isInPod ? 'stopped' : renderSummary(summary, sidecar.usage(), ending));
+  return EXIT.ok;
+}
+
+function describeServing({ port, healthPort, grpcTarget }: Sidecar, page: string | undefined): string {
+  const origin = `http://127.0.0.1:${port}`;
+  const urls = baseUrls(PROVIDERS, agentUrl(origin, 'NAME'));
+  return [
+    `flyball serve: listening on ${origin}, metrics on http://127.0.0.1:${healthPort}/metrics`,
+    ...(page === undefined ? [] : [`The page is at ${page}`]),
+    'Point an agent at it, NAME being its own:',
+    `  flyball run --join ${origin} --agent NAME -- COMMAND`,
+    ...PROVIDERS.map(({ baseUrlVariables: [name = ''] }) => `  ${name}=${urls[name]}`),
+    ...Object.entries(grpcEnvironment(grpcTarget)).map(([name, value]) => `  ${name}=${value}`),
+    '',
+  ].join('\n');
+}

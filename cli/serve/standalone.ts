@@ -1,0 +1,163 @@
+// A sidecar of our own, beside one command or alone: started from settings, its policies announced to a person.
+
+import { hostname } from 'node:os';
+import { policyLabel } from '../../core/denial/denial.ts';
+import { policyOf } from '../../core/policy/plan.ts';
+import type { Policy } from '../../core/policy/policy.ts';
+import { createLog } from '../../runtime/log.ts';
+import { Problem } from '../../runtime/problem.ts';
+import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
+import type { Workload } from '../../sidecar/identity/identity.ts';
+import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import type { LimitedCall } from '../../sidecar/records/call-recorder.ts';
+import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
+import { type Sidecar, startSidecar } from '../../sidecar/sidecar.ts';
+import type { SidecarParts } from '../../sidecar/sidecar-parts.ts';
+import type { BudgetFolder } from '../../sidecar/usage-store/kept-use.ts';
+import { describeAnswer, describeWaiting } from '../approvals/approval-lines.ts';
+import { describeChange } from '../budget/budget-words.ts';
+import type { Terminal } from '../command/command.ts';
+import { listThisProcess } from '../confirm/local-sidecars.ts';
+import { type ConfirmationSetting, chooseConfirmation, describeCode } from '../confirm/shown-code.ts';
+import { allUpstreams } from './environment.ts';
+import { createPolicyDirectory } from '../policy/policy-directory.ts';
+import { announcePolicies } from './policy-notes.ts';
+import { createProcessParser } from '../policy-process/own-process.ts';
+import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
+import { describeStop, describeTarget } from '../stop/stop-words.ts';
+import { writerOf } from '../terminal/terminal-writer.ts';
+
+/** What a sidecar of our own is started with. */
+export type Standalone = {
+  /** Without `confirmation` no person can act on it: `flyball mcp` has no terminal of its own. */
+  readonly settings: SidecarSettings & { readonly confirmation?: ConfirmationSetting };
+  /** What people call the process: `flyball serve`. */
+  readonly name: string;
+  readonly workload: Workload;
+  /** Tried one after the other while ports are taken. */
+  readonly ports: readonly Pick<SidecarSettings, 'port' | 'healthPort'>[];
+  readonly version: string;
+  readonly terminal: Terminal;
+  /** See SidecarParts. */
+  readonly budgets?: BudgetFolder | undefined;
+  /** The same. */
+  callLimited?(call: LimitedCall): void;
+};
+
+export type Started =
+  /** `policies`: those of its files; none under a control plane. */
+  | { readonly kind: 'started'; readonly sidecar: Sidecar; readonly policies: readonly Policy[] }
+  /** One sentence, or several lines, each a problem. */
+  | { readonly kind: 'failed'; readonly problems: readonly string[] };
+
+/** What a process is called when nobody says. Only where its port is fixed it is the same after a restart. */
+export function podName({ pod, port }: Pick<SidecarSettings, 'pod' | 'port'>): string {
+  return pod ?? `${hostname()}:${port === 0 ? `pid-${process.pid}` : port}`;
+}
+
+/** Starts it. What is to be said of its policies, then and later, is said on the terminal. */
+export async function startStandalone(standalone: Standalone): Promise<Started> {
+  const upstreams = allUpstreams(standalone.terminal.env, standalone.settings.containers);
+  if (upstreams.kind === 'invalid') return { kind: 'failed', problems: upstreams.problems };
+  const announce = announcePolicies(standalone);
+  let policies: readonly Policy[] = [];
+  const policiesChanged: typeof announce = (load, revision) => {
+    if (load.kind === 'loaded' && standalone.settings.control === undefined) policies = load.policies;
+    announce(load, revision);
+  };
+  const state = standalone.settings.state === NO_STATE ? undefined : standalone.settings.state;
+  const confirmation = confirmationOf(standalone);
+  const alert = standalone.terminal.alert ?? standalone.terminal.err;
+  let failure: unknown;
+  for (const ports of standalone.ports) {
+    try {
+      const parts: SidecarParts = {
+        ...toParts(standalone, upstreams.urls, policiesChanged),
+        budgets: standalone.budgets,
+        confirmation,
+        approvalAsked: (asked) =>
+          alert(`flyball: ${describeWaiting(asked, standalone.settings, confirmation)}\n`, 'warn'),
+      };
+      const sidecar = await startSidecar({ ...standalone.settings, state, ...ports }, parts);
+      const offered = confirmation ? offer(sidecar, confirmation, standalone) : sidecar;
+      return { kind: 'started', sidecar: offered, policies };
+    } catch (error) {
+      failure = error;
+      if (takenPortOf(error) === undefined) break;
+    }
+  }
+  return { kind: 'failed', problems: [startProblem(failure, standalone.settings)] };
+}
+
+function confirmationOf({
+  settings: { confirmation, podState },
+  terminal,
+}: Standalone): Confirmation | undefined {
+  // Nobody types commands in the container of a sidecar.
+  return confirmation === undefined || podState !== undefined
+    ? undefined
+    : chooseConfirmation(confirmation, terminal);
+}
+
+/** Shows the code, and lets the commands of this user find the sidecar until it is closed. */
+function offer(sidecar: Sidecar, confirmation: Confirmation, { terminal, name }: Standalone): Sidecar {
+  terminal.err(describeCode(confirmation));
+  const unlist = listThisProcess(terminal.env, sidecar.port, name);
+  const { close } = sidecar;
+  return Object.assign(sidecar, { close: () => close().finally(unlist) });
+}
+
+function toParts(
+  { settings, workload, version, terminal, callLimited }: Standalone,
+  upstreams: SidecarParts['upstreams'],
+  policiesChanged: SidecarParts['policiesChanged'],
+): SidecarParts {
+  return {
+    version,
+    source:
+      settings.control === undefined
+        ? createPolicyDirectory(settings.policies ?? '', createProcessParser())
+        : undefined,
+    workload,
+    log: createLog({
+      process: 'sidecar',
+      level: 'warn',
+      writer: writerOf(terminal),
+    }),
+    providers: PROVIDERS,
+    upstreams,
+    limitWarned: ({ standing: { rule, usedPercent } }) => {
+      if (rule.shadow) return;
+      const name = `${policyLabel(policyOf(rule))} ${rule.limit}`;
+      terminal.err(`flyball: ${usedPercent} % of the limit ${name} is used\n`, 'warn');
+    },
+    ...(callLimited && { callLimited }),
+    stopFolder: settings.podState === undefined ? userStateFolder(terminal.env) : undefined,
+    stopChanged: (stop, isLifted) =>
+      terminal.err(
+        `flyball: ${isLifted ? `the stop of ${describeTarget(stop.target)} is lifted` : describeStop(stop)}\n`,
+        'warn',
+      ),
+    approvalAnswered: (approval) => terminal.err(`flyball: ${describeAnswer(approval)}\n`),
+    budgetChanged: (act, done) => terminal.err(`flyball: ${describeChange(act, done)}\n`),
+    runawayNoticed: (sentences) => terminal.err(`flyball: ${sentences}\n`, 'warn'),
+    policiesChanged,
+  };
+}
+
+/** The port that somebody else has; undefined where that is not what went wrong. */
+function takenPortOf(error: unknown): number | undefined {
+  if (!(error instanceof Error)) return undefined;
+  const { code, port } = error as NodeJS.ErrnoException & { readonly port?: number };
+  return code === 'EADDRINUSE' ? (port ?? 0) : takenPortOf(error.cause);
+}
+
+function startProblem(error: unknown, { podState }: SidecarSettings): string {
+  const port = takenPortOf(error);
+  if (port !== undefined && podState !== undefined)
+    return `port ${port} is taken by another container of the pod; give that one another port`;
+  if (port !== undefined)
+    return `port ${port} is taken; choose others with --port and --health-port (0 = any)`;
+  if (error instanceof Problem) return error.message;
+  return error instanceof Error ? error.message : 'could not start';
+}

@@ -1,0 +1,32 @@
+// What is said at the end: who spent what, in the form that was asked for.
+
+import { oneOf } from '../../runtime/setting-parsers.ts';
+import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
+import { renderUsageTable } from '../terminal/usage-table.ts';
+
+/** The setting that chooses the form. */
+export const SUMMARY = {
+  flag: '--summary',
+  parser: oneOf(['text', 'json', 'none']),
+  default: 'text',
+  doc: 'What to print to standard error at the end: a table, one line of JSON, or nothing.',
+} as const;
+
+/** In which form it is said. */
+export type SummaryForm = 'text' | 'json' | 'none';
+
+/** `heading` stands over the table, `exitCode` in the JSON. */
+export function renderSummary(
+  form: SummaryForm,
+  usage: readonly UsageRow[],
+  { heading, exitCode }: { readonly heading: string; readonly exitCode: number },
+): string {
+  switch (form) {
+    case 'none':
+      return '';
+    case 'json':
+      return `${JSON.stringify({ exitCode, usage })}\n`;
+    case 'text':
+      return `\nflyball: ${heading}\n${renderUsageTable(usage)}`;
+  }
+}

@@ -1,0 +1,74 @@
+// What a decision log tells of calls: from its lines to one profile of use for each tenant.
+
+import { countedTokens } from '../../core/call/counted-tokens.ts';
+import { CallJoin } from '../../core/suggest/call-join.ts';
+import type { ObservedCall, ObservedUse } from '../../core/suggest/observed-call.ts';
+import { UseProfile } from '../../core/suggest/use-profile.ts';
+import type { DecisionLine, LedgerLine, SettleLine } from '../../sidecar/records/log-line.ts';
+
+/** A log, read to its end. */
+export type ObservedLog = {
+  readonly profiles: ReadonlyMap<string, UseProfile>;
+  /** Wall clock of the first and the last line; 0 without lines. */
+  readonly firstMs: number;
+  readonly lastMs: number;
+  /** Calls that were refused: they used nothing, and are not in the profiles. */
+  readonly refused: number;
+  /** Calls of tenants beyond MAX_TENANTS. */
+  readonly tenantsLeftOut: number;
+};
+
+/** Longer than a call may take by default; and calls in progress that are waited for, at about 1 KiB each. */
+const JOIN_BOUNDS = { maxCalls: 65_536, maxMs: 30 * 60_000 };
+
+const MAX_TENANTS = 16;
+
+/** False for a damaged line whose time no calendar has. */
+export function hasTime({ ts }: LedgerLine): boolean {
+  return ts >= 0 && ts < Date.UTC(9000, 0);
+}
+
+/** Reads every line. Memory stays bounded whatever their number. */
+export async function observeLog(lines: AsyncIterable<LedgerLine>): Promise<ObservedLog> {
+  const profiles = new Map<string, UseProfile>();
+  const log = { profiles, firstMs: 0, lastMs: 0, refused: 0, tenantsLeftOut: 0 };
+  const join = new CallJoin(JOIN_BOUNDS, (joined) => {
+    const { tenant } = joined.call;
+    const profile = profiles.get(tenant) ?? (profiles.size < MAX_TENANTS ? new UseProfile() : undefined);
+    if (profile === undefined) {
+      log.tenantsLeftOut += 1;
+      return;
+    }
+    profiles.set(tenant, profile);
+    profile.add(joined);
+  });
+  for await (const line of lines) {
+    if (!hasTime(line)) continue;
+    if (log.firstMs === 0) log.firstMs = line.ts;
+    log.lastMs = Math.max(log.lastMs, line.ts);
+    if (line.event === 'settle') join.ended(line.id, toUse(line));
+    else if (isAdmitted(line)) join.started(line.id, toCall(line));
+    else if (isDenied(line)) log.refused += 1;
+  }
+  join.finish();
+  for (const profile of profiles.values()) profile.finish();
+  return log;
+}
+
+/** Not a tool call in the answer of a model: it is no request, and the limits that are suggested would not count it. */
+function isAdmitted({ outcome, fromModel }: DecisionLine): boolean {
+  return !fromModel && (outcome === 'allow' || outcome === 'hold' || outcome === 'shadow');
+}
+
+function isDenied({ outcome, fromModel }: DecisionLine): boolean {
+  return !fromModel && outcome === 'deny';
+}
+
+function toCall({ ts, kind, tenant, agent, user, tool, model }: DecisionLine): ObservedCall {
+  return { atMs: ts, kind, tenant, agent, user, tool, model };
+}
+
+function toUse(line: SettleLine): ObservedUse {
+  const { input, output } = countedTokens(line);
+  return { inputTokens: input, outputTokens: output, costMicros: line.costMicros };
+}

@@ -1,0 +1,214 @@
+// `flyball suggest FILE...`: limits to start with, from the decision log of a run.
+
+import type { Unit } from '../../core/call/unit.ts';
+import { type SuggestedLimit, suggestLimits, unitsLeftOut } from '../../core/suggest/suggestion.ts';
+import type { ProfileCounts, UseProfile, UseSeen } from '../../core/suggest/use-profile.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { boolean, type SettingParser } from '../../runtime/setting-parsers.ts';
+import type { SettingsOf } from '../../runtime/settings.ts';
+import { mergeLedgerFiles } from '../../sidecar/records/log-merge.ts';
+import { type Command, EXIT, type Terminal } from '../command/command.ts';
+import { type ObservedLog, observeLog } from '../simulate/observed-log.ts';
+import { predictSuggested, suggestionMarkdown, withPrediction } from './suggestion-prediction.ts';
+import { isThin, suggestionYaml } from './suggestion-yaml.ts';
+
+/** Units that a log tells the use of. */
+const UNITS_TOLD: readonly Unit[] = [
+  'Requests',
+  'InputTokens',
+  'OutputTokens',
+  'TotalTokens',
+  'Concurrency',
+  'USD',
+];
+
+/** How limits are made of a log. */
+export const SUGGEST_SETTINGS = {
+  headroom: {
+    flag: '--headroom',
+    parser: factor(),
+    default: '1.5',
+    doc: 'Factor on what was seen.',
+  },
+  units: {
+    flag: '--units',
+    parser: units(),
+    default: 'Requests,TotalTokens,USD,Concurrency',
+    doc: 'What to limit: some of these, InputTokens and OutputTokens.',
+  },
+  markdown: {
+    flag: '--markdown',
+    parser: boolean(),
+    default: 'false',
+    doc: 'Print the policy and its predicted denials as Markdown, for a comment on a pull request.',
+  },
+} as const;
+
+/** Prints one policy for each namespace of the log. */
+export const suggest: Command<typeof SUGGEST_SETTINGS> = {
+  name: 'suggest',
+  summary: 'limits to start with, from a decision log',
+  usage: ['suggest FILE... [--headroom FACTOR] [--units UNIT,...] [--markdown]'],
+  description:
+    'Reads decision logs (--decision-log of run and serve; parts of one log, or several, in any order) and prints a\n' +
+    'policy that would have refused about one window in a hundred: for each agent, and each user, tool and model of an agent\n' +
+    'where there are several, the 99th percentile of what was used in a minute, an hour and a day, times --headroom. Begin\n' +
+    'with a policy of mode Shadow, which refuses nothing; a log of enforced limits shows no more than they let through.\n' +
+    'Comments at the end say what the policy would have held and denied of the log, as flyball simulate finds it.',
+  examples: [
+    [
+      'flyball suggest decisions.jsonl > policies/suggested.yaml',
+      'then read it, and flyball check policies/',
+    ],
+    ['flyball suggest decisions.jsonl* --headroom 2', 'rotated parts, more room'],
+  ],
+  table: SUGGEST_SETTINGS,
+  run: async ({ settings, words, terminal }) => {
+    if (words.length === 0) {
+      terminal.err('flyball suggest: which FILE? One that run or serve wrote with --decision-log\n');
+      return EXIT.usage;
+    }
+    try {
+      const empty = `there is no admitted call in ${words.join(', ')}; give a file that --decision-log wrote while an agent worked`;
+      return await suggestFrom({ paths: words, command: 'flyball suggest', empty }, settings, terminal);
+    } catch (error) {
+      if (!(error instanceof Problem)) throw error;
+      terminal.err(`flyball suggest: ${error.message}\n`);
+      return EXIT.failed;
+    }
+  },
+};
+
+/** Decision logs, the command that reads them, and what it says when they hold no allowed call. */
+type SuggestionSource = {
+  readonly paths: readonly string[];
+  readonly command: string;
+  readonly empty: string;
+};
+
+/** Prints the suggestion, and resolves to the exit code. Throws a Problem for a file that cannot be read. */
+export async function suggestFrom(
+  { paths, command, empty }: SuggestionSource,
+  settings: SettingsOf<typeof SUGGEST_SETTINGS>,
+  terminal: Terminal,
+): Promise<number> {
+  const log = await observeLog(mergeLedgerFiles(paths));
+  const options = { ...settings, spanMs: log.lastMs - log.firstMs };
+  const documents = new Map<string, string>();
+  const warnings: string[] = [];
+  for (const [tenant, profile] of log.profiles) {
+    const limits = suggestLimits(profile, options);
+    if (limits.length > 0) documents.set(tenant, suggestionYaml(tenant, limits, originOf(log, profile)));
+    warnings.push(...doubtsOf(profile, limits));
+  }
+  if (documents.size > 0) warnings.push(...logDoubts(log));
+  for (const warning of warnings) terminal.err(`${command}: warning: ${warning}\n`);
+  if (documents.size === 0) {
+    terminal.err(`${command}: ${empty}\n`);
+    return EXIT.problems;
+  }
+  const yaml = [...documents.values()].join('---\n');
+  const prediction = await predictSuggested(documents, paths);
+  terminal.out(
+    settings.markdown ? suggestionMarkdown(yaml, prediction, warnings) : withPrediction(yaml, prediction),
+  );
+  return EXIT.ok;
+}
+
+function originOf({ firstMs, lastMs }: ObservedLog, { counts }: UseProfile): string {
+  const at = (ms: number): string => new Date(ms).toISOString().slice(0, 19);
+  return `Suggested by flyball from ${counts.calls} calls between ${at(firstMs)} and ${at(lastMs)} UTC.`;
+}
+
+/** What is to be doubted about the limits of one namespace. */
+function doubtsOf(profile: UseProfile, limits: readonly SuggestedLimit[]): string[] {
+  const { counts } = profile;
+  const seen = limits.flatMap(({ bound }) =>
+    bound.kind === 'max' ? [bound.seen] : bound.rates.map((rate) => rate.seen),
+  );
+  return [...thinDoubts(seen), ...metersDoubts(counts, unitsLeftOut(profile)), ...lossDoubts(counts)];
+}
+
+function thinDoubts(seen: readonly UseSeen[]): string[] {
+  const thin = seen.filter(isThin);
+  if (thin.length === 0) return [];
+  const least = Math.min(...thin.map(({ windows }) => windows));
+  return [
+    `${thin.length} of ${seen.length} numbers rest on fewer than 100 windows, one on ${least}: they are the largest use seen; log for longer`,
+  ];
+}
+
+function metersDoubts({ unreadable, unpriced }: ProfileCounts, leftOut: ReadonlySet<Unit>): string[] {
+  const fate = (unit: Unit): string => (leftOut.has(unit) ? 'left out' : 'suggested all the same');
+  const doubts: string[] = [];
+  if (unreadable > 0) {
+    doubts.push(
+      `limits in tokens and dollars are ${fate('TotalTokens')}: they refuse calls to paid routes that cannot be read, of which there were ${unreadable}`,
+    );
+  }
+  if (unpriced > 0) {
+    doubts.push(
+      `limits in dollars are ${fate('USD')}: they refuse models without a price, to which there were ${unpriced} calls; give prices with --prices`,
+    );
+  }
+  return doubts;
+}
+
+function lossDoubts({ unsettled, keysLeftOut }: ProfileCounts): string[] {
+  return [
+    ...(unsettled === 0
+      ? []
+      : [`the log does not tell what ${unsettled} calls used; they count as requests only`]),
+    ...(keysLeftOut === 0
+      ? []
+      : [`windows had more than 10000 keys; ${keysLeftOut} times a call was left out of one`]),
+  ];
+}
+
+/** What is to be doubted about the log as a whole. */
+function logDoubts({ refused, profiles, tenantsLeftOut }: ObservedLog): string[] {
+  const calls = [...profiles.values()].reduce((sum, { counts }) => sum + counts.calls, 0);
+  const share = Math.ceil((100 * refused) / (refused + calls));
+  return [
+    ...(refused === 0
+      ? []
+      : [`${refused} calls (${share} %) were refused; the numbers are no larger than what was let through`]),
+    ...(tenantsLeftOut === 0
+      ? []
+      : [`there are more than 16 namespaces; ${tenantsLeftOut} calls were left out`]),
+  ];
+}
+
+/** A decimal factor from 1 to 10. */
+function factor(): SettingParser<number> {
+  const hint = 'a number from 1 to 10, such as 1.5';
+  return {
+    form: 'FACTOR',
+    hint,
+    secret: false,
+    parse: (text) => {
+      const value = /^\d{1,2}(?:\.\d{1,3})?$/.test(text) ? Number(text) : 0;
+      return value >= 1 && value <= 10
+        ? { kind: 'valid', value }
+        : { kind: 'invalid', problem: `is not a factor; write ${hint}` };
+    },
+  };
+}
+
+/** Units, separated by commas. */
+function units(): SettingParser<readonly Unit[]> {
+  const hint = `one or more of ${UNITS_TOLD.join(', ')}, separated by commas`;
+  return {
+    form: 'UNIT,...',
+    hint,
+    secret: false,
+    parse: (text) => {
+      const words = text.split(',').map((word) => word.trim());
+      const known = UNITS_TOLD.filter((unit) => words.includes(unit));
+      const wrong = words.find((word) => !UNITS_TOLD.some((unit) => unit === word));
+      return wrong === undefined
+        ? { kind: 'valid', value: known }
+        : { kind: 'invalid', problem: `holds "${wrong}"; write ${hint}` };
+    },
+  };
+}

@@ -1,0 +1,66 @@
+// What suggested policies would have done to the log that they come from.
+
+import { stat } from 'node:fs/promises';
+import { parse } from 'yaml';
+import { parsePolicies } from '../../core/policy/parse.ts';
+import type { Policy } from '../../core/policy/policy.ts';
+import { SDK_TIMEOUT_MS } from '../simulate/client-holds.ts';
+import { replayLogs } from '../simulate/log-replay.ts';
+import { toReplayReport } from '../simulate/replay-report.ts';
+import { type Report, toMarkdown, toText } from '../simulate/report.ts';
+import { readSimulationPrices } from '../simulate/simulation-prices.ts';
+
+/** With a report, a comment stays below the 65,536 characters of GitHub. */
+const MAX_YAML = 30_000;
+
+const READ_ONCE = unpredicted('The log could not be read a second time. Give it as a file, not as a pipe.');
+const NOT_VALID = unpredicted('The log has amounts that no policy can have. `flyball check` names them.');
+
+/** `documents`: the YAML of one policy for each namespace. Throws a Problem for a file that cannot be read. */
+export async function predictSuggested(
+  documents: ReadonlyMap<string, string>,
+  paths: readonly string[],
+): Promise<Report> {
+  // To open a named pipe again would wait for ever.
+  const files = await Promise.all(paths.map((path) => stat(path).catch(() => undefined)));
+  if (!files.every((file) => file?.isFile())) return READ_ONCE;
+  const policies = [...documents].map(([tenant, yaml]) => toPolicy(tenant, yaml));
+  if (!policies.every((policy) => policy !== undefined)) return NOT_VALID;
+  const options = {
+    policies,
+    priceOf: await readSimulationPrices(undefined),
+    clientTimeoutMs: SDK_TIMEOUT_MS,
+  };
+  const replay = await replayLogs(paths, options);
+  return replay === undefined ? READ_ONCE : toReplayReport(replay, options);
+}
+
+/** The policies with the prediction in comments behind them. */
+export function withPrediction(yaml: string, prediction: Report): string {
+  const lines = toText(prediction).trimEnd().split('\n');
+  return `${yaml}\n${lines.map((line) => `${`# ${line}`.trimEnd()}\n`).join('')}`;
+}
+
+/** `warnings` have no text of others. */
+export function suggestionMarkdown(
+  yaml: string,
+  { headline, blocks }: Report,
+  warnings: readonly string[],
+): string {
+  const doubts = warnings.length === 0 ? [] : [{ kind: 'list', title: 'Warnings', items: warnings } as const];
+  const report = toMarkdown({ headline: `Suggested limits. ${headline}`, blocks: [...blocks, ...doubts] });
+  if (yaml.length > MAX_YAML)
+    return `${report}\nThe policies are too long for a comment: \`flyball suggest\` prints them.\n`;
+  // Names of agents stand only behind a #, where they cannot end the fence.
+  return `${report}\n\`\`\`yaml\n${yaml}\`\`\`\n`;
+}
+
+function toPolicy(tenant: string, yaml: string): Policy | undefined {
+  const [parsed] = parsePolicies([parse(yaml)]);
+  // Its namespace is that of the log, also where that name cannot stand in a policy.
+  return parsed?.kind === 'valid' ? { ...parsed.policy, namespace: tenant } : undefined;
+}
+
+function unpredicted(why: string): Report {
+  return { headline: 'Denials could not be predicted', blocks: [{ kind: 'text', text: why }] };
+}

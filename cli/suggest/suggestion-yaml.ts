@@ -1,0 +1,76 @@
+// A suggestion as a policy to keep in a file: YAML, with what each number comes from beside it.
+
+import type { Unit } from '../../core/call/unit.ts';
+import type { KeyKind } from '../../core/suggest/observed-call.ts';
+import { roundUp, writeAmount } from '../../core/suggest/readable-amount.ts';
+import type { SuggestedLimit, SuggestedRate } from '../../core/suggest/suggestion.ts';
+import type { UseSeen } from '../../core/suggest/use-profile.ts';
+
+/** Of fewer windows than this the 99th percentile is simply the largest. */
+const THIN_WINDOWS = 100;
+
+const WINDOW_NAMES: Readonly<Record<number, string>> = {
+  60000: '1m',
+  3600000: '1h',
+  86400000: '24h',
+};
+
+const PER: Readonly<Record<KeyKind, string>> = {
+  agent: '[agent]',
+  user: '[agent, user]',
+  tool: '[agent, tool]',
+  model: '[agent, model]',
+};
+
+/** Where a namespace cannot stand in a policy, the policy goes without. */
+const NAMESPACE = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
+
+/** One policy. `origin` is what its first comment says of where it comes from. */
+export function suggestionYaml(tenant: string, limits: readonly SuggestedLimit[], origin: string): string {
+  const namespace = NAMESPACE.test(tenant) ? `, namespace: ${tenant}` : '';
+  return [
+    `# ${origin}`,
+    '# A number is the 99th percentile of what one key used in a window, over the windows in which it was active, of the',
+    '# agent that used most, with headroom and rounded up. A burst comes from windows of 10 s and from the largest call.',
+    'apiVersion: flyball.dev/v1alpha1',
+    'kind: RateLimitPolicy',
+    `metadata: {name: suggested${namespace}}`,
+    'spec:',
+    '  limits:',
+    ...limits.flatMap(limitLines),
+    '',
+  ].join('\n');
+}
+
+/** Does this rest on so little that the percentile means nothing? */
+export function isThin({ windows }: UseSeen): boolean {
+  return windows < THIN_WINDOWS;
+}
+
+function limitLines({ name, kind, kinds, unit, bound }: SuggestedLimit): string[] {
+  const lines = [`  - name: ${name}`, `    per: ${PER[kind]}`, `    unit: ${unit}`];
+  if (kinds.length > 0) lines.push(`    match: {kinds: [${kinds.join(', ')}]}`);
+  // The log has what calls used, not what their caps would have allowed, which is what Strict sets aside.
+  if (unit === 'USD') lines.push('    reserve: Learned');
+  if (bound.kind === 'max')
+    return [...lines, `    # at once: ${seenText(unit, bound.seen)}`, `    max: ${bound.max}`];
+  return [...lines, '    rates:', ...bound.rates.flatMap((rate) => rateLines(unit, rate))];
+}
+
+function rateLines(unit: Unit, { windowMs, limit, burst, seen }: SuggestedRate): string[] {
+  const window = WINDOW_NAMES[windowMs];
+  const burstField = burst === undefined ? '' : `, burst: ${writeAmount(unit, burst)}`;
+  return [
+    `    # ${window}: ${seenText(unit, seen)}`,
+    `    - {limit: ${writeAmount(unit, limit)}, window: ${window}${burstField}}`,
+  ];
+}
+
+function seenText(unit: Unit, seen: UseSeen): string {
+  const write = (steps: number): string => writeAmount(unit, steps).replaceAll('"', '');
+  // A percentile is known to 4 %: more digits would say more than is so.
+  const amount = (steps: number): string => write(Math.min(roundUp(steps), seen.max));
+  const keys = `${seen.keys}${seen.keys >= 100 ? ' or more' : ''} ${seen.keys === 1 ? 'key' : 'keys'}`;
+  const thin = isThin(seen) ? ' (thin)' : '';
+  return `p50 ${amount(seen.p50)}, p99 ${amount(seen.p99)}, max ${write(seen.max)} in ${seen.windows} windows of ${keys}, agent ${seen.agent}${thin}`;
+}

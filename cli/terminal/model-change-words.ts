@@ -1,0 +1,14 @@
+// What people are told of a call that got a cheaper model.
+
+import type { ModelChange } from '../../core/decide/cheaper-models.ts';
+
+/** A part of a sentence about the caller: `gets B in place of A: why`. */
+export function describeModelChange(change: ModelChange): string {
+  const { from, to, policy, limit, fromSpentPercent, spentPercent = 0, isShadow } = change;
+  const budget = `the budget ${policy} ${limit}`;
+  const why =
+    spentPercent >= fromSpentPercent
+      ? `${spentPercent} % of ${budget} is spent (cheaperModels, from ${fromSpentPercent} %)`
+      : `${budget} has no room for a dearer model (cheaperModels)`;
+  return `${isShadow ? 'without Shadow would get' : 'gets'} ${to} in place of ${from}: ${why}`;
+}

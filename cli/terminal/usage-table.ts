@@ -1,0 +1,46 @@
+// Who spent what, as a table for people.
+
+import { toUsd } from '../../core/policy/value/usd.ts';
+import { sumUsage, type UsageRow, type UsageSum } from '../../sidecar/records/usage-totals.ts';
+import { tableLines } from './table.ts';
+
+type Column = { readonly title: string; textOf(row: UsageSum): string };
+
+const NUMBERS: readonly Column[] = [
+  { title: 'calls', textOf: (row) => String(row.admitted) },
+  { title: 'held', textOf: (row) => String(row.held) },
+  { title: 'refused', textOf: (row) => String(row.refused) },
+  { title: 'would deny', textOf: (row) => String(row.wouldRefuse) },
+  { title: 'input tokens', textOf: (row) => String(row.inputTokens) },
+  { title: 'output tokens', textOf: (row) => String(row.outputTokens) },
+  { title: 'USD', textOf: (row) => toUsd(row.spendMicros) },
+];
+
+const WORDS = ['agent', 'upstream', 'model or tool'];
+/** Of the last call that was refused, or would have been. */
+const LAST_WORDS = ['last reason', 'flyball explain'];
+
+const TOTAL_NOTE = 'The total of calls leaves out tools "asked by model"; the other totals include them.\n';
+
+/**
+ * The table, with a line of totals when there is more than one row. What Shadow policies would deny, and why the last call was denied,
+ * have columns where there is any. Ends with a line break.
+ */
+export function renderUsageTable(rows: readonly UsageRow[]): string {
+  if (rows.length === 0) return 'No calls were made through flyball.\n';
+  const hasShadow = rows.some(({ wouldRefuse }) => wouldRefuse > 0);
+  const hasRefusal = rows.some(({ lastRefusal }) => lastRefusal !== undefined);
+  const numbers = NUMBERS.filter(({ title }) => hasShadow || title !== 'would deny');
+  const lastWords = hasRefusal ? LAST_WORDS : [];
+  const numbersOf = (row: UsageSum): string[] => numbers.map(({ textOf }) => textOf(row));
+  const cells = rows.map((row) => [
+    ...[row.agent, row.upstream, row.fromModel ? `${row.subject} (asked by model)` : row.subject],
+    ...numbersOf(row),
+    ...(hasRefusal ? [row.lastRefusal?.reason ?? '', row.lastRefusal?.id ?? ''] : []),
+  ]);
+  if (rows.length > 1)
+    cells.push(['total', '', '', ...numbersOf(sumUsage(rows)), ...lastWords.map(() => '')]);
+  const head = [...WORDS, ...numbers.map(({ title }) => title), ...lastWords];
+  const note = rows.length > 1 && rows.some(({ fromModel }) => fromModel) ? TOTAL_NOTE : '';
+  return `${tableLines({ head, words: WORDS.length, lastWords: lastWords.length }, cells).join('\n')}\n${note}`;
+}

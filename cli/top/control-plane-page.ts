@@ -1,0 +1,145 @@
+// The control plane as lines of text: what is missing, how the shared limits stand, and who has what of them.
+
+import { SHARDS } from '../../core/lease/protocol/shard.ts';
+import type { KeyView } from '../../core/view/limit-view.ts';
+import type { ControlPlaneView, ReplicaRow } from './control-plane-view.ts';
+import { forgetCommand } from './missing-sidecars.ts';
+import { type TableShape, tableLines } from '../terminal/table.ts';
+import { boundOf, keyOf, limitCells } from './top-page.ts';
+
+const REPLICAS: TableShape = { head: ['replica', 'address', 'shards', 'sidecars'], words: 2 };
+const LIMITS: TableShape = {
+  head: ['policy', 'limit', 'unit', 'key', 'owner', 'used', 'left', 'resets', 'used/s'],
+  words: 5,
+};
+const HOLDERS: TableShape = {
+  head: [
+    'sidecar',
+    'policy',
+    'limit',
+    'unit',
+    'key',
+    'open',
+    'waiting',
+    'lent/s',
+    'burst',
+    'wanted/s',
+    'silent',
+  ],
+  words: 5,
+};
+
+/** Rows of a table: each is to be seen on one screen. */
+const MAX_ROWS = 15;
+
+/** A sidecar with open calls reports each second, one with a share every 10 s. One that is silent for so long is cut off. */
+const CUT_OFF_MS = { calls: 3_000, share: 12_000 };
+
+/** The page. `control`: where `flyball forget` can be told who is dead; undefined in Kubernetes. */
+export function controlPlanePage(view: ControlPlaneView, control?: URL): string[] {
+  const { revision, replicas, ownerless } = view;
+  return [
+    ...etcdLines(view),
+    `flyball control plane, revision ${revision}`,
+    ...troublesOf(view, control),
+    '',
+    ...table(REPLICAS, replicas.map(replicaCells), 0, 'replicas'),
+    ...(ownerless === SHARDS ? [] : limitLines(view)),
+  ];
+}
+
+/** One line where etcd does not answer, for that explains all else. */
+function etcdLines({ withoutEtcd, ownerless }: ControlPlaneView): string[] {
+  if (withoutEtcd.length === 0) return [];
+  const silentMs = Math.min(...withoutEtcd.map((each) => each.silentMs ?? 0));
+  const time = silentMs === 0 ? '' : ` for ${toSeconds(silentMs)}`;
+  if (ownerless === SHARDS)
+    return [`etcd has not answered${time}: shared limits have no owner until it does`];
+  const names = withoutEtcd.map(({ replica }) => replica).join(', ');
+  return [`etcd has not answered ${names}${time}: a replica owns no shared limit without it`];
+}
+
+/** What owners say of their limits, and who has what of them. */
+function limitLines(view: ControlPlaneView): string[] {
+  const { limits, omittedKeys } = view;
+  const holders = holderRows(view);
+  const omittedHolders = view.omittedShares + view.omittedLeases;
+  return [
+    '',
+    ...(limits.length === 0
+      ? ['No shared limit is in force here.']
+      : table(LIMITS, limits.map(sharedLimitCells), omittedKeys, 'less used keys')),
+    '',
+    ...(holders.length === 0
+      ? ['No call is open under them now, and nothing of them is lent to sidecars.']
+      : table(HOLDERS, holders, omittedHolders, 'smaller shares')),
+  ];
+}
+
+function table(
+  shape: TableShape,
+  rows: readonly (readonly string[])[],
+  omitted: number,
+  what: string,
+): string[] {
+  const left = omitted + Math.max(0, rows.length - MAX_ROWS);
+  const lines = tableLines(shape, rows.slice(0, MAX_ROWS));
+  return left === 0 ? lines : [...lines, `and ${left} ${what}`];
+}
+
+/** What is missing, a line each. */
+function troublesOf({ replicas, ownerless, missing }: ControlPlaneView, control: URL | undefined): string[] {
+  const silent = replicas.filter(({ answers }) => !answers);
+  return [
+    ...silent.map(
+      ({ name, healthPort }) =>
+        `${name} does not answer: its limits are not shown. If it is on another machine, forward its port ${healthPort} and name that in --control`,
+    ),
+    ...(ownerless === 0
+      ? []
+      : [`${ownerless} of ${SHARDS} shards have no owner: sidecars live on their parts of these limits`]),
+    ...missing.slice(0, MAX_ROWS).map(({ sidecar, replicas: missers, missingMs, isHolding }) => {
+      const line = `${sidecar} is cut off from ${missers.join(', ')} for ${toSeconds(missingMs)}`;
+      const fix =
+        control === undefined
+          ? 'kubectl flyball doctor says how to free that'
+          : forgetCommand(sidecar, control.origin);
+      return isHolding ? `${line}, and holds a part of limits. If it is dead: ${fix}` : line;
+    }),
+  ];
+}
+
+function replicaCells({ name, address, answers, shards, sidecars }: ReplicaRow): string[] {
+  return [name, address, String(shards), answers ? String(sidecars) : '?'];
+}
+
+function sharedLimitCells(limit: ControlPlaneView['limits'][number]): string[] {
+  return [...limitCells(limit).toSpliced(4, 0, limit.owner), rateOf(limit)];
+}
+
+/** Slots are not used up. */
+function rateOf({ windowSeconds, period, usedPerSecond = 0 }: KeyView): string {
+  return windowSeconds === 0 && period === undefined ? '-' : String(usedPerSecond);
+}
+
+/** Leases first: they are what others go without. */
+function holderRows({ shares, leases }: ControlPlaneView): string[][] {
+  return [
+    ...leases.map(({ sidecar, policy, limit, bound, key, perSecond, burst, wantedPerSecond, silentMs }) => [
+      ...[sidecar, policy, limit, bound ? boundOf(bound) : '', keyOf({ key }), '', ''],
+      ...[perSecond.toFixed(1), String(burst), wantedPerSecond.toFixed(1), toSilence(silentMs, 'share')],
+    ]),
+    ...shares.map(({ sidecar, policy, limit, bound, running, waiting, silentMs }) => [
+      ...[sidecar, policy, limit, bound ? boundOf(bound) : '', '', String(running), String(waiting)],
+      ...['', '', '', toSilence(silentMs, 'calls')],
+    ]),
+  ];
+}
+
+function toSilence(silentMs: number, has: keyof typeof CUT_OFF_MS): string {
+  return silentMs < CUT_OFF_MS[has] ? '-' : toSeconds(silentMs);
+}
+
+function toSeconds(ms: number): string {
+  return `${Math.round(ms / 1_000)} s`;
+}

@@ -1,0 +1,100 @@
+// A view of a running sidecar as lines of text.
+
+import { toUsd } from '../../core/policy/value/usd.ts';
+import type { KeyView, LimitView } from '../../core/view/limit-view.ts';
+import type { Bound } from '../../operator/shares-view.ts';
+import { toPrintable } from '../../runtime/printable.ts';
+import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
+import { type TableShape, tableLines } from '../terminal/table.ts';
+import type { UseRate } from './use-rates.ts';
+
+const AGENTS: TableShape = {
+  head: ['agent', 'calls/s', 'open', 'held now', 'refused', 'tokens/min', 'USD'],
+  words: 1,
+};
+const LIMITS: TableShape = {
+  head: ['policy', 'limit', 'unit', 'key', 'used', 'left', 'resets'],
+  words: 4,
+};
+
+/** Longest value of a key shown. */
+const MAX_VALUE = 40;
+
+/** The page: who calls, and how the limits stand. */
+export function topPage(view: TopView, rateOf: (agent: string) => UseRate): string[] {
+  const { agents, limits, omittedKeys } = view;
+  return [
+    `flyball ${view.flyball}, namespace ${view.namespace}, revision ${view.revision}`,
+    '',
+    ...(agents.length === 0
+      ? ['No agent has called yet.']
+      : tableLines(
+          AGENTS,
+          agents.map((agent) => agentCells(agent, rateOf(agent.agent))),
+        )),
+    '',
+    ...(limits.length === 0 ? [nothingOf(view)] : tableLines(LIMITS, limits.map(limitCells))),
+    ...(omittedKeys === 0 ? [] : [`and ${omittedKeys} less used keys`]),
+  ];
+}
+
+/** A sidecar that follows a control plane may wait for its first policies. */
+function nothingOf({ revision }: TopView): string {
+  return revision === 0
+    ? 'No policies have been received yet: every call is refused.'
+    : 'No limit is in force.';
+}
+
+function agentCells(agent: AgentView, rate: UseRate): string[] {
+  return [
+    toPrintable(agent.agent, MAX_VALUE),
+    rate.callsPerSecond.toFixed(1),
+    String(agent.openCalls),
+    String(agent.heldNow),
+    String(agent.refused),
+    rate.tokensPerMinute.toFixed(0),
+    toUsd(agent.spendMicros),
+  ];
+}
+
+/** As in the table of limits. */
+export function limitCells(limit: KeyView): string[] {
+  return [
+    limit.policy,
+    limit.mode === 'Shadow' ? `${limit.limit} (Shadow)` : limit.limit,
+    boundOf(limit),
+    keyOf(limit),
+    `${limit.usedPercent} %`,
+    limit.extra === undefined
+      ? String(limit.remaining)
+      : `${limit.remaining} (${limit.used} used, ${limit.extra} extra)`,
+    resetOf(limit),
+  ];
+}
+
+/** The values of a key, by their parts. */
+export function keyOf({ key, verifiedUser }: Pick<KeyView, 'key' | 'verifiedUser'>): string {
+  const values = Object.entries(key).map(([part, value]) => `${part}=${toPrintable(value, MAX_VALUE)}`);
+  if (verifiedUser !== undefined) values.push(`(verified: ${toPrintable(verifiedUser, MAX_VALUE)})`);
+  return values.length === 0 ? '-' : values.join(' ');
+}
+
+/** What is counted, and in which time: a window, a calendar period, or at once. */
+export function boundOf({ unit, windowSeconds, period }: Bound): string {
+  if (period !== undefined) return `${unit}/${period}`;
+  return windowSeconds === 0 ? unit : `${unit}/${windowOf(windowSeconds)}`;
+}
+
+function resetOf({ resetSeconds }: LimitView): string {
+  if (resetSeconds === null) return 'never';
+  if (resetSeconds === 0) return '-';
+  if (resetSeconds < 600) return `${resetSeconds} s`;
+  return resetSeconds < 7_200
+    ? `${Math.ceil(resetSeconds / 60)} min`
+    : `${Math.ceil(resetSeconds / 3_600)} h`;
+}
+
+function windowOf(seconds: number): string {
+  if (seconds % 3_600 === 0) return `${seconds / 3_600}h`;
+  return seconds % 60 === 0 ? `${seconds / 60}m` : `${seconds}s`;
+}

@@ -1,0 +1,43 @@
+// How fast agents use things: the difference between two views of a sidecar.
+
+import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
+
+/** What one agent does now. */
+export type UseRate = { readonly callsPerSecond: number; readonly tokensPerMinute: number };
+
+/** Rates are taken over this time, or over what has been seen so far. */
+const SPAN_MS = 60_000;
+
+/** The views of the last minute. */
+export class UseRates {
+  readonly #views: TopView[] = [];
+
+  /** The newest view. One of another process, whose clock and totals begin anew, makes the others worthless. */
+  add(view: TopView): void {
+    const newest = this.#views.at(-1);
+    if (newest !== undefined && view.atMs < newest.atMs) this.#views.length = 0;
+    this.#views.push(view);
+    while ((this.#views[0]?.atMs ?? 0) < view.atMs - SPAN_MS) this.#views.shift();
+  }
+
+  /** Of this agent, calls that were refused included; zeros as long as there is one view only. */
+  of(agent: string): UseRate {
+    const [oldest] = this.#views;
+    const newest = this.#views.at(-1);
+    const spanMs = (newest?.atMs ?? 0) - (oldest?.atMs ?? 0);
+    if (spanMs <= 0) return { callsPerSecond: 0, tokensPerMinute: 0 };
+    const then = totalsOf(oldest, agent);
+    const now = totalsOf(newest, agent);
+    return {
+      callsPerSecond: ((now.calls - then.calls) * 1_000) / spanMs,
+      tokensPerMinute: ((now.tokens - then.tokens) * 60_000) / spanMs,
+    };
+  }
+}
+
+/** An agent that a view does not have has done nothing yet. */
+function totalsOf(view: TopView | undefined, agent: string): { calls: number; tokens: number } {
+  const row: AgentView | undefined = view?.agents.find((each) => each.agent === agent);
+  if (row === undefined) return { calls: 0, tokens: 0 };
+  return { calls: row.admitted + row.refused, tokens: row.inputTokens + row.outputTokens };
+}

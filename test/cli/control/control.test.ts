@@ -1,0 +1,178 @@
+// Real processes on a real etcd: what happens when one of them dies.
+
+import { once } from 'node:events';
+import { get } from 'node:http';
+import { type AddressInfo, createServer } from 'node:net';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { shardOf } from '../../../core/lease/protocol/shard.ts';
+import type { ControlView } from '../../../operator/control-view.ts';
+import { createFolder, type Folder } from '../../folder.ts';
+import { AskingSidecar } from '../../operator/sidecars/asking-sidecar.ts';
+import { type Etcd, startEtcd } from '../../operator/store/etcd.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
+import { flyball, type Running, startFlyball, startOnTerminal } from '../flyball.ts';
+
+const SHARD = shardOf({ namespace: 'default', policy: 'test' });
+const LIMIT = 200;
+const RULE = 'RateLimitPolicy/default/test/calls/Requests//2678400000';
+
+type Replica = Running & { readonly name: string; readonly address: string; view(): Promise<ControlView> };
+
+let etcd: Etcd;
+let folder: Folder;
+const running: Running[] = [];
+beforeAll(async () => {
+  etcd = await startEtcd();
+  folder = createFolder({
+    'policy.yaml': policyOf([`{name: calls, unit: Requests, rates: [{limit: ${LIMIT}, window: 744h}]}`]),
+  });
+});
+afterEach(async () => {
+  for (const { process, finished } of running.splice(0)) {
+    process.kill('SIGKILL');
+    await finished;
+  }
+});
+afterAll(async () => {
+  await etcd.stop();
+  folder.remove();
+});
+
+const words = (name: string): string[] => [
+  ...['control', '--policies', folder.path, '--etcd', etcd.url.origin, '--name', name],
+  ...['--listen', '127.0.0.1:0', '--health', '127.0.0.1:0', '--actor', 'ann'],
+];
+
+async function start(name: string): Promise<Replica> {
+  const started = startFlyball(words(name));
+  running.push(started);
+  const said = await started.said('/metrics\n');
+  const [, address = '', health = ''] = /sidecars on (\S+), metrics on (\S+)\/metrics/.exec(said) ?? [];
+  const view = async (): Promise<ControlView> =>
+    (await fetch(`${health}/v1/control`)).json() as Promise<ControlView>;
+  return { ...started, name, address, view };
+}
+
+/** How many shards each replica serves, as one of them sees it. */
+async function shares(replica: Replica): Promise<Record<string, number>> {
+  const owners = (await replica.view()).shards.map(({ owner }) => owner);
+  return Object.fromEntries(
+    [...new Set(owners)].map((name) => [name, owners.filter((each) => each === name).length]),
+  );
+}
+
+describe('replicas of the control plane', () => {
+  it('go on when the owner of a limit is killed and when one comes, and never grant more than the limit', {
+    timeout: 240_000,
+  }, async () => {
+    const [a, b] = await Promise.all([start('a'), start('b')]);
+    await until(
+      () => shares(a),
+      (owned) => (owned.a ?? 0) + (owned.b ?? 0) === 64 && Object.keys(owned).length === 2,
+    );
+    const sidecar = new AskingSidecar('asker', SHARD);
+    for (const { address } of [a, b]) sidecar.connect(address);
+    let granted = 0;
+    const ask = async (calls: number): Promise<void> => {
+      const answers = await Promise.all(Array.from({ length: calls }, () => sidecar.ask([RULE])));
+      granted += answers.filter(({ kind }) => kind === 'granted').length;
+    };
+    await ask(50);
+    expect(granted).toBe(50);
+    const [owner, other] = sidecar.owner === 'a' ? [a, b] : [b, a];
+    owner.process.kill('SIGKILL');
+    await once(owner.process, 'exit');
+    await ask(50);
+    expect(granted).toBe(100);
+    expect(sidecar.owner).toBe(other.name);
+    const third = await start('third');
+    sidecar.connect(third.address);
+    await until(
+      () => shares(other),
+      (owned) => (owned.third ?? 0) > 10,
+    );
+    await ask(150);
+    sidecar.close();
+    // The owner that was killed had saved a chunk ahead, of which there are 64.
+    expect(granted).toBeLessThanOrEqual(LIMIT);
+    expect(granted).toBeGreaterThanOrEqual(LIMIT - Math.ceil(LIMIT / 64) - 1);
+    expect((await flyball(['audit', 'list', '--etcd', etcd.url.origin])).out).toContain('ann');
+  });
+
+  it('stop in order when they are told to', async () => {
+    const replica = await start('only');
+    await until(
+      () => shares(replica),
+      (owned) => owned.only === 64,
+    );
+    replica.process.kill('SIGTERM');
+    expect((await replica.finished).code).toBe(0);
+  });
+});
+
+describe('the page of flyball control', () => {
+  const addressIn = (said: string): string => /the page is at (\S+)/.exec(said)?.[1] ?? '';
+
+  const stop = async (page: string, code: string): Promise<number> => {
+    const body = JSON.stringify({ on: { namespace: 'default', agent: 'looper' }, until: null, reason: '' });
+    const headers = { 'content-type': 'application/json', 'flyball-code': code };
+    return (await fetch(`${page}v1/page/stops`, { method: 'POST', headers, body })).status;
+  };
+
+  it('is served by replicas side by side, to this machine alone, and acts with the code of the terminal', async () => {
+    const [seen, unseen] = [startOnTerminal(words('seen'), {}), startFlyball(words('unseen'))];
+    running.push(unseen);
+    try {
+      const screen = await until(
+        () => seen.printed('the code '),
+        (text) => /the code \S+\s/.test(text),
+      );
+      const [page, other] = [addressIn(screen), addressIn(await unseen.said('the page is at'))];
+      expect(page).not.toBe(other);
+      expect((await fetch(`${other}v1/page/overview`)).status).toBe(200);
+      const rebound = get(`${page}v1/page/overview`, { headers: { host: 'other.example' }, agent: false });
+      expect((await once(rebound, 'response'))[0].resume().statusCode).toBe(403);
+      const [, code = ''] = /the code (\S+)/.exec(screen) ?? [];
+      expect([await stop(other, code), await stop(page, ''), await stop(page, code)]).toEqual([
+        403, 401, 200,
+      ]);
+    } finally {
+      seen.process.kill();
+      await seen.finished;
+    }
+  });
+});
+
+it.each([
+  '--listen',
+  '--health',
+  '--page-port',
+])('flyball control ends when the port of %s is taken', async (flag) => {
+  const taken = createServer().listen(0, '127.0.0.1');
+  await once(taken, 'listening');
+  const { port } = taken.address() as AddressInfo;
+  const given = [...words('late'), '--page-port', '0'];
+  const address = flag === '--page-port' ? `${port}` : `127.0.0.1:${port}`;
+  const { code, err } = await flyball(given.with(given.indexOf(flag) + 1, address));
+  taken.close();
+  // The page listens last: by then the replica may have logged whom it has met.
+  expect([code, err.replace(/^\{.*\n/gm, '')]).toEqual([
+    125,
+    `flyball control: port ${port} is taken; choose others with --listen, --health and --page-port\n`,
+  ]);
+});
+
+it.each([
+  [['control'], 'which policies?'],
+  [['control', '--policies', 'x'], 'where is etcd?'],
+  [['control', 'policies/'], 'what is "policies/"?'],
+  [['control', '--policies', '.', '--etcd', 'http://127.0.0.1:1', '--listen', '0.0.0.0:0'], '--tls-cert'],
+  [
+    ['control', '--policies', 'no-folder', '--etcd', 'http://127.0.0.1:1'],
+    '--policies no-folder cannot be read',
+  ],
+])('flyball %j says what is missing', async (given, text) => {
+  const { code, err } = await flyball(given);
+  expect([code, err]).toEqual([2, expect.stringContaining(text)]);
+});

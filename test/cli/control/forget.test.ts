@@ -1,0 +1,95 @@
+// `flyball forget` tells real replicas.
+
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { ControlWorld, type WorldReplica } from '../../operator/control-world.ts';
+import { ControlClient } from '../../operator/sidecars/control-client.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
+import { flyball } from '../flyball.ts';
+
+const world = new ControlWorld();
+let replica: WorldReplica;
+beforeAll(async () => {
+  replica = await world.start(policyOf(['{name: slots, unit: Concurrency, max: 1}']));
+});
+afterAll(() => world.close());
+
+const forget = (...words: readonly string[]) =>
+  flyball(['forget', ...words, '--control', `http://127.0.0.1:${replica.healthPort}`]);
+
+/** Resolves once the replica knows it. */
+async function connect(name: string, instance: string, place = ''): Promise<ControlClient> {
+  const client = new ControlClient(replica.address);
+  onTestFinished(() => client.close());
+  client.hello({ name, instance, place });
+  await client.hear('owners');
+  return client;
+}
+
+/** Resolves once the replica misses it. */
+async function disconnect(client: ControlClient, name: string): Promise<void> {
+  client.close();
+  await until(replica.view, ({ missing }) => missing.some((each) => each.name === name));
+}
+
+describe('flyball forget', () => {
+  it('denies a sidecar that is connected, and forgets it once it is not, with a warning', async () => {
+    const client = await connect('worker', 'run-1');
+    const refused = await until(
+      () => forget('default/worker'),
+      ({ err }) => !err.includes('nobody knows'),
+    );
+    expect([refused.code, refused.out]).toEqual([1, '']);
+    expect(refused.err).toContain('default/worker is connected to replica-1, so it lives');
+    await disconnect(client, 'worker');
+    const { code, out, err } = await until(
+      () => forget('default/worker'),
+      (end) => end.code === 0,
+    );
+    expect([code, out]).toEqual([0, 'default/worker is forgotten: what it held of shared limits is free.\n']);
+    expect(err).toContain('if it still runs and is only cut off, it can go on with what it held');
+    expect((await replica.view()).missing).toEqual([]);
+  });
+
+  it('lists the instances of a name that several have, and takes the one that is named', async () => {
+    await disconnect(await connect('twin', 'run-2', 'boot-7 net:[1]'), 'twin');
+    await connect('twin', 'run-3');
+    const { code, out, err } = await until(
+      () => forget('default/twin'),
+      (end) => end.out.includes(' ago') && end.out.includes('run-3'),
+    );
+    expect([code, err]).toEqual([
+      1,
+      'flyball forget: 2 sidecars have the name default/twin. Which one? Give --instance ID\n',
+    ]);
+    expect(out).toMatch(/^instance +agent +last seen +boot id and network\n/);
+    expect(out).toMatch(/^run-2 +coder +\d+ s ago +boot-7 net:\[1\]$/m);
+    expect(out).toMatch(/^run-3 +coder +now +unknown$/m);
+    expect((await forget('default/twin', '--instance', 'run-4')).err).toContain('has the instance run-4');
+    expect((await forget('default/twin', '--instance', 'run-2')).code).toBe(0);
+  });
+
+  it('says so when nobody knows the sidecar', async () => {
+    const { code, out, err } = await forget('default/nobody');
+    expect([code, out]).toEqual([1, '']);
+    expect(err).toContain('nobody knows a sidecar default/nobody');
+  });
+
+  it.each([
+    [['worker', '--control', 'http://127.0.0.1:1'], 2, 'which sidecar? Write NAMESPACE/NAME'],
+    [['default/a', 'default/b', '--control', 'http://127.0.0.1:1'], 2, 'what is "default/b"?'],
+    [['default/a'], 2, 'Give --control URL, such as http://127.0.0.1:15592'],
+  ])('says what is wrong with %j', async (words, code, sentence) => {
+    const end = await flyball(['forget', ...words]);
+    expect([end.code, end.out]).toEqual([code, '']);
+    expect(end.err).toContain(sentence);
+  });
+
+  it('says which address it needs when no replica answers there', async () => {
+    const { code, err } = await flyball(['forget', 'default/a', '--control', `http://${replica.address}`]);
+    expect(code).toBe(125);
+    expect(err).toContain(
+      `answers at http://${replica.address}; is it running? Give the address of its --health`,
+    );
+  });
+});

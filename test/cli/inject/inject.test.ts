@@ -1,0 +1,47 @@
+import { execFile } from 'node:child_process';
+import { describe, expect, it } from 'vitest';
+import { type Finished, FLYBALL } from '../flyball.ts';
+
+const IMAGE = ['--sidecar-image', 'example.com/flyball:1'];
+const CONTROL = ['--sidecar-control', 'https://flyball.flyball.svc:15590'];
+
+function inject(words: readonly string[], input: string): Promise<Finished> {
+  return new Promise((resolve) => {
+    const child = execFile(FLYBALL, ['inject', ...words], (error, out, err) =>
+      resolve({ code: error === null ? 0 : Number(error.code), out, err }),
+    );
+    child.stdin?.end(input);
+  });
+}
+
+const pod = (annotations: string): string =>
+  `apiVersion: v1\nkind: Pod\nmetadata: {name: coder, annotations: {${annotations}}}\nspec: {containers: [{name: agent}]}\n`;
+
+describe('flyball inject', () => {
+  it('writes the workload with its sidecar, and says so beside it', async () => {
+    const { code, out, err } = await inject(['-f', '-', ...IMAGE, ...CONTROL], pod(''));
+    expect([code, err]).toEqual([0, 'flyball inject: Pod coder: injected\n']);
+    expect(out).toContain('image: example.com/flyball:1');
+  });
+
+  it.each([
+    {
+      what: 'an annotation that is not valid',
+      ends: [1, 'Pod coder: refused'],
+      words: [...IMAGE, ...CONTROL],
+      input: pod('flyball.dev/agent: "a b"'),
+    },
+    { what: 'what is no YAML', ends: [1, 'at line 1'], words: [...IMAGE, ...CONTROL], input: '{' },
+    { what: 'no image', ends: [2, '`kubectl flyball inject`'], words: CONTROL, input: pod('') },
+    {
+      what: 'a control plane that is not encrypted',
+      ends: [2, 'https://'],
+      words: [...IMAGE, '--sidecar-control', 'http://flyball:1'],
+      input: pod(''),
+    },
+  ])('writes nothing for $what', async ({ ends: [code, text], words, input }) => {
+    const finished = await inject(['-f', '-', ...words], input);
+    expect([finished.code, finished.out]).toEqual([code, '']);
+    expect(finished.err).toContain(text);
+  });
+});

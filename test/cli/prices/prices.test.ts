@@ -1,0 +1,63 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { flyball } from '../flyball.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'flyball-prices-'));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+function fileOf(name: string, text: string): string {
+  const file = join(directory, name);
+  writeFileSync(file, text);
+  return file;
+}
+
+const MINE = { 'my-model': { inputPerMTok: '1.50', outputPerMTok: '3' }, 'gpt-5': 'my-model' };
+
+describe('flyball prices', () => {
+  it('prints the built-in table with its date', async () => {
+    const { code, out } = await flyball(['prices']);
+    expect(code).toBe(0);
+    expect(out).toMatch(/^USD per million tokens on \d{4}-\d{2}-\d{2}\n/);
+    expect(out).toMatch(/^claude-sonnet-4-5 +3\.00 +0\.30 +3\.75 +6\.00 +15\.00$/m);
+  });
+
+  it('of a file that extends it prints both, and the own price where there are two', async () => {
+    const text = JSON.stringify({ extends: 'built-in', date: '2026-12-01', models: MINE });
+    // An editor on Windows writes a mark in front.
+    const { out } = await flyball(['prices', '--prices', fileOf('more.json', `\uFEFF${text}`)]);
+    expect(out).toMatch(/^my-model +1\.50 /m);
+    expect(out.match(/^gpt-5 .*$/gm)).toEqual([expect.stringMatching(/^gpt-5 +1\.50 /)]);
+    expect(out).toMatch(/^claude-sonnet-4-5 /m);
+  });
+
+  it('of any other file prints that alone', async () => {
+    const file = fileOf('all.json', JSON.stringify({ date: '2026-12-01', models: MINE }));
+    const { out } = await flyball(['prices', '--prices', file]);
+    expect(out.trimEnd().split('\n')).toHaveLength(6);
+  });
+
+  it('says of a model what else changes its price, and from which one an unknown one has its own', async () => {
+    const { code, out } = await flyball(['prices', 'gpt-99-sol']);
+    expect(code).toBe(0);
+    expect(out).toMatch(/^not in the table: counts as gpt-[\d.]+-sol, the dearest of its family\n/);
+    expect(out).toMatch(/^input of calls with more than 272000 +\d/m);
+    expect(out).toMatch(/^a web search +0\.01$/m);
+    expect(out).toMatch(/^a file search +0\.0025$/m);
+  });
+
+  it('ends with 1 for a model without a price, and for a file that is no table, with what is wrong', async () => {
+    const unknown = await flyball(['prices', 'gpt-99-sol', '--unpriced-models', 'deny']);
+    expect([unknown.code, unknown.err]).toEqual([1, expect.stringContaining('add it with --prices')]);
+    const file = fileOf(
+      'bad.json',
+      JSON.stringify({ date: '2026-12-01', models: { m: { inputPerMTok: 1 } } }),
+    );
+    const bad = await flyball(['prices', '--prices', file]);
+    expect([bad.code, bad.err]).toEqual([
+      1,
+      expect.stringContaining('models["m"].inputPerMTok: must be USD'),
+    ]);
+  });
+});

@@ -1,0 +1,25 @@
+import { expect, it } from 'vitest';
+import { clientLimitsEnvironment } from '../../../cli/run/client-limits.ts';
+import { flyball } from '../flyball.ts';
+
+it('the mode in which Claude Code shows limits moves its key, and keeps headers of the user', () => {
+  const env = { ANTHROPIC_API_KEY: 'key', ANTHROPIC_CUSTOM_HEADERS: 'x-team: a' };
+  expect(clientLimitsEnvironment(env)).toEqual({
+    ...{ ANTHROPIC_API_KEY: 'key', ANTHROPIC_AUTH_TOKEN: 'key', CLAUDE_CODE_USE_GATEWAY: '1' },
+    ANTHROPIC_CUSTOM_HEADERS: 'x-team: a\nflyball-client-limits: x-api-key',
+  });
+});
+
+it('a token of the user stays where it is', () => {
+  const env = { ANTHROPIC_API_KEY: 'key', ANTHROPIC_AUTH_TOKEN: 'token' };
+  expect(clientLimitsEnvironment(env)).toMatchObject({
+    ANTHROPIC_AUTH_TOKEN: 'token',
+    ANTHROPIC_CUSTOM_HEADERS: 'flyball-client-limits: authorization',
+  });
+});
+
+it('without a key the user is told that the mode needs one', async () => {
+  const env = { ANTHROPIC_API_KEY: '', ANTHROPIC_AUTH_TOKEN: '' };
+  const end = await flyball(['run', '--policies', '.', '--client-limits', '--', 'true'], { env });
+  expect([end.code, end.err]).toEqual([2, expect.stringContaining('set ANTHROPIC_API_KEY')]);
+});

@@ -1,0 +1,32 @@
+import { expect, it, onTestFinished } from 'vitest';
+import { describeIdleToolRules } from '../../../cli/run/idle-tool-rules.ts';
+import { readPolicyFiles } from '../../../cli/policy/policy-directory.ts';
+import { createFolder } from '../../folder.ts';
+import { defaultSettings } from '../../sidecar/defaults.ts';
+import { DEAD_UPSTREAM, policyOf } from '../../sidecar/governed.ts';
+
+function limitAt(upstreams: string): string {
+  return `{name: a, match: {upstreams: [${upstreams}]}, unit: Requests, rates: [{limit: 1, window: 1h}]}`;
+}
+
+async function warningsOf(policy: string, more: object = {}): Promise<string> {
+  const folder = createFolder({ 'policy.yaml': policy });
+  onTestFinished(() => folder.remove());
+  const load = await readPolicyFiles(folder.path);
+  return describeIdleToolRules(load.kind === 'loaded' ? load.policies : [], {
+    ...defaultSettings(),
+    ...more,
+  });
+}
+
+it('warns of an upstream that a limit names and the run has not, and of no other', async () => {
+  const upstreams = new Map([['mail', DEAD_UPSTREAM]]);
+  expect(await warningsOf(policyOf([limitAt('mial, mail, "m*", gemini')]), { upstreams })).toMatch(
+    /^[^\n]*limits\[0\]\.match\.upstreams has "mial".*flyball mcp.*did you mean "mail"\?.*\n$/,
+  );
+});
+
+it.each([{}, { grpcPort: 0 }])('promises no tasks to stdio servers or gRPC callers: %j', async (settings) => {
+  const warnings = await warningsOf(policyOf([limitAt('openai')], '  longRunning: [{tools: [a]}]'), settings);
+  expect(warnings).toContain('spec.longRunning applies to nothing here: no --upstream');
+});

@@ -1,0 +1,137 @@
+// Joining a sidecar, without a process: what is asked of it before a command may trust it with prompts and keys.
+
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { type JoinResult, join, loopbackUrl } from '../../../cli/run/join.ts';
+import { type Governed, policyOf, startGoverned } from '../../sidecar/governed.ts';
+import { askChat, chatBody } from '../../sidecar/http-proxy/chat.ts';
+
+const VERSION = '0.0.0';
+
+let governed: Governed;
+beforeEach(async () => {
+  governed = await startGoverned({
+    policies: policyOf([
+      '{name: r, per: [agent], unit: Requests, rates: [{limit: 3, window: 744h}], onLimit: {action: Deny}}',
+    ]),
+  });
+});
+afterEach(() => governed.close());
+
+function joinAs(
+  agent: string,
+  given: { env?: NodeJS.ProcessEnv; version?: string } = {},
+): Promise<JoinResult> {
+  const { openaiBaseUrl, anthropicBaseUrl, geminiBaseUrl } = governed.provider;
+  const env = {
+    OPENAI_BASE_URL: openaiBaseUrl,
+    ANTHROPIC_BASE_URL: anthropicBaseUrl,
+    GOOGLE_GEMINI_BASE_URL: geminiBaseUrl,
+    ...given.env,
+  };
+  return join(new URL(governed.url), agent, { env, version: given.version ?? VERSION });
+}
+
+async function spend(agent: string): Promise<void> {
+  await askChat({ openaiBaseUrl: `${governed.url}/@${agent}/openai/v1` }, chatBody({}));
+}
+
+describe('joining', () => {
+  it('is refused where calls of any provider would go elsewhere than before', async () => {
+    const elsewhere = 'https://gateway.example/v1';
+    const results = await Promise.all([
+      joinAs('coder', { env: { OPENAI_BASE_URL: elsewhere } }),
+      joinAs('coder', { env: { ANTHROPIC_BASE_URL: elsewhere } }),
+      joinAs('coder', { env: { ANTHROPIC_BASE_URL: undefined } }),
+      joinAs('coder', { env: { GOOGLE_GEMINI_BASE_URL: elsewhere } }),
+      joinAs('coder', { env: { OPENAI_BASE_URL: `${governed.provider.openaiBaseUrl}/other` } }),
+    ]);
+    for (const result of results) {
+      expect(result).toMatchObject({ kind: 'refused', problems: [expect.stringContaining('would go to')] });
+    }
+  });
+
+  it('reads two ways of writing the same upstream as the same', async () => {
+    const env = {
+      OPENAI_BASE_URL: `${governed.provider.openaiBaseUrl}/`,
+      ANTHROPIC_BASE_URL: `${governed.provider.anthropicBaseUrl}/v1/`,
+    };
+    expect((await joinAs('coder', { env })).kind).toBe('joined');
+  });
+
+  it('is refused by a sidecar of another version', async () => {
+    expect(await joinAs('coder', { version: '0.0.1' })).toMatchObject({
+      kind: 'refused',
+      problems: [expect.stringContaining('is flyball 0.0.0, this is 0.0.1')],
+    });
+  });
+
+  it('is refused by an earlier build of this version, to which a base URL with a run leads nowhere', async () => {
+    const earlier = createServer(({ url }, response) =>
+      response
+        .writeHead(url === '/@coder/v1/about' ? 200 : 404)
+        .end(`{"flyball":"${VERSION}","upstreams":{}}`),
+    );
+    onTestFinished(() => void earlier.close());
+    await once(earlier.listen(0, '127.0.0.1'), 'listening');
+    const { port } = earlier.address() as AddressInfo; // It listens on a port.
+    expect(await join(new URL(`http://127.0.0.1:${port}`), 'coder', { env: {}, version: VERSION })).toEqual({
+      kind: 'refused',
+      problems: [expect.stringMatching(/is an earlier build .* start it anew/)],
+    });
+  });
+
+  it('takes no place among the agents that nobody listed: only a call does', async () => {
+    for (let i = 0; i < 300; i++) await joinAs(`agent-${i}`);
+    expect((await joinAs('one-more')).kind).toBe('joined');
+  });
+});
+
+describe('the use of who joined', () => {
+  it('is what came after, refusals by class included, and only of its own', async () => {
+    await spend('coder');
+    const result = await joinAs('coder');
+    await spend('other');
+    for (let i = 0; i < 4; i++) await spend('coder');
+    const usage = result.kind === 'joined' ? await result.joined.usage() : undefined;
+    expect(usage).toMatchObject([
+      { agent: 'coder', subject: 'gpt-5-mini', admitted: 2, refused: 2, refusals: { DEFERRED: 2 } },
+    ]);
+    const whole = governed.provider.meter.total();
+    expect(usage?.[0]?.outputTokens).toBe(whole.outputTokens / 2);
+  });
+
+  it('is nothing where nothing came', async () => {
+    await spend('coder');
+    const result = await joinAs('coder');
+    expect(result.kind === 'joined' && (await result.joined.usage())).toEqual([]);
+  });
+});
+
+describe('the address to join', () => {
+  it.each([
+    ['http://127.0.0.1:15580', 'http://127.0.0.1:15580'],
+    ['http://localhost:15580/', 'http://127.0.0.1:15580'],
+  ])('%s is %s, which nobody else of this machine listens at', (text, origin) => {
+    const parsed = loopbackUrl().parse(text);
+    expect(parsed.kind === 'valid' && parsed.value.origin).toBe(origin);
+  });
+
+  it.each([
+    'http://example.com:15580',
+    'https://127.0.0.1:15580',
+    'http://[::1]:15580',
+    'http://127.0.0.1.example.com',
+    'http://localhost.example.com',
+    'http://127.0.0.1:15580/@coder',
+    'http://127.0.0.1:15580/?x=1',
+    'http://127.0.0.1:15580/#x',
+    'http://user:word@127.0.0.1',
+    'ftp://127.0.0.1',
+    '127.0.0.1:15580',
+  ])('is not %s', (text) => {
+    expect(loopbackUrl().parse(text).kind).toBe('invalid');
+  });
+});

@@ -1,0 +1,58 @@
+import { expect, it } from 'vitest';
+import { KeptDecisions } from '../../../cli/serve/kept-decisions.ts';
+import { LimitNotes } from '../../../cli/serve/limit-notes.ts';
+
+const DENIED = {
+  id: 'ID',
+  agent: 'node',
+  outcome: 'deny',
+  reason: 'TOOL_RESTRICTED',
+  binding: { policy: { namespace: 'default', name: 'mail', revision: 1 } },
+  waitMs: 0,
+  heldMs: 0,
+} as const;
+
+/** The lines for the tools that are denied in each minute. */
+function linesOf(...minutes: readonly string[][]): string[] {
+  const lines: string[] = [];
+  const notes = new LimitNotes((line) => lines.push(line), new KeptDecisions(undefined, () => undefined));
+  for (const [minute, tools] of minutes.entries())
+    for (const tool of tools) notes.limited({ ...DENIED, tool, wallMs: (minute + 1) * 60_000 });
+  return lines;
+}
+
+it('each restricted tool is named once a minute', () => {
+  expect(linesOf(['a', 'b', 'a'], ['a'])).toEqual(
+    ['a', 'b', 'a'].map(
+      (tool) => `flyball: node was denied the tool ${tool} by mail (TOOL_RESTRICTED); flyball explain ID\n`,
+    ),
+  );
+});
+
+it('each cheaper model of a budget is named once', () => {
+  const lines: string[] = [];
+  const notes = new LimitNotes((line) => lines.push(line), new KeptDecisions(undefined, () => undefined));
+  const allowed = { ...DENIED, outcome: 'allow', reason: undefined, tool: '' } as const;
+  const change = {
+    from: 'opus',
+    policy: 'default/cost',
+    limit: 'day',
+    fromSpentPercent: 70,
+    isShadow: false,
+  };
+  for (const [hour, to] of ['sonnet', 'sonnet', 'haiku'].entries())
+    notes.limited({
+      ...allowed,
+      wallMs: hour * 3_600_000,
+      modelChange: { ...change, to, spentPercent: 71 - hour },
+    });
+  expect(lines).toEqual([
+    'flyball: node gets sonnet in place of opus: 71 % of the budget default/cost day is spent (cheaperModels, from 70 %); flyball explain ID\n',
+    'flyball: node gets haiku in place of opus: the budget default/cost day has no room for a dearer model (cheaperModels); flyball explain ID\n',
+  ]);
+});
+
+it('ever new names of tools do not flood the terminal', () => {
+  const tools = Array.from({ length: 100 }, (_, n) => `delete_${n}`);
+  expect(linesOf(tools, ['later'])).toHaveLength(11);
+});

@@ -1,0 +1,323 @@
+// One sidecar for many agents: `flyball serve` and `flyball run --join`, as processes.
+
+import { createServer, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
+import { createFolder, type Folder } from '../../folder.ts';
+import { toolCall } from '../../mcp/messages.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
+import {
+  type Finished,
+  FLYBALL,
+  flyball,
+  nodeCommand,
+  type Running,
+  startFlyball,
+  startServe,
+} from '../flyball.ts';
+
+const LIMITS = policyOf([
+  '{name: own, per: [agent], unit: Requests, rates: [{limit: 3, window: 744h}], onLimit: {action: Deny}}',
+  '{name: all, unit: Requests, rates: [{limit: 5, window: 744h}], onLimit: {action: Deny}}',
+]);
+
+const CALL = `fetch(process.env.OPENAI_BASE_URL + '/chat/completions', {
+  method: 'POST', headers: {'content-type': 'application/json'},
+  body: JSON.stringify({model: 'gpt-5-mini', max_completion_tokens: 8, messages: [{role: 'user', content: 'hello'}]}) })`;
+
+/** As many chat calls one after the other; prints their statuses. */
+function calls(count: number): readonly string[] {
+  return nodeCommand(
+    `for (let i = 0; i < ${count}; i++) { const r = await ${CALL}; await r.text(); console.log(r.status); }`,
+  );
+}
+
+let folder: Folder;
+let provider: Provider;
+let env: NodeJS.ProcessEnv;
+const running: Running[] = [];
+beforeAll(async () => {
+  provider = await createProvider({
+    behaviour: ({ body }) => (body.includes('slow') ? { thinkMs: 700 } : {}),
+  });
+  env = { OPENAI_BASE_URL: provider.openaiBaseUrl, ANTHROPIC_BASE_URL: provider.anthropicBaseUrl };
+  folder = createFolder({ 'policy.yaml': LIMITS });
+});
+afterEach(async () => {
+  for (const each of running.splice(0)) {
+    each.process.kill('SIGKILL');
+    await each.finished;
+  }
+  provider.meter.reset();
+});
+afterAll(async () => {
+  folder.remove();
+  await provider.close();
+});
+
+async function serve(
+  words: readonly string[] = [],
+): Promise<Running & { readonly url: string; stop(signal?: NodeJS.Signals): Promise<Finished> }> {
+  const started = await startServe(['--policies', folder.pathOf('policy.yaml'), ...words], env);
+  running.push(started);
+  const stop = (signal: NodeJS.Signals = 'SIGTERM'): Promise<Finished> => {
+    started.process.kill(signal);
+    return started.finished;
+  };
+  return { ...started, stop };
+}
+
+function joinedRun(
+  url: string,
+  agent: string,
+  command: readonly string[],
+  { flags = [], more = {} }: { readonly flags?: readonly string[]; readonly more?: NodeJS.ProcessEnv } = {},
+): Running {
+  const words = ['run', '--join', url, '--agent', agent, ...flags, '--', ...command];
+  return startFlyball(words, { env: { ...env, ...more } });
+}
+
+function rowsOf(table: string): string[][] {
+  return table
+    .split('\n')
+    .filter((line) => line.includes('gpt-5-mini'))
+    .map((line) => line.split(/\s{2,}/).slice(0, 6));
+}
+
+describe('flyball serve', () => {
+  it('governs many agents: what is per agent is each one’s own, what is not is shared', async () => {
+    const { url, stop } = await serve();
+    const first = await joinedRun(url, 'first', calls(4)).finished;
+    const second = await joinedRun(url, 'second', calls(4)).finished;
+    expect([first.out, second.out]).toEqual(['200\n200\n200\n429\n', '200\n200\n429\n429\n']);
+    expect(provider.meter.total().calls).toBe(5);
+    const { err } = await stop();
+    expect(rowsOf(err)).toEqual([
+      ['first', 'openai', 'gpt-5-mini', '3', '0', '1'],
+      ['second', 'openai', 'gpt-5-mini', '2', '0', '2'],
+    ]);
+  });
+
+  it('says where it listens and how an agent is pointed at it', async () => {
+    const { url, stop } = await serve(['--grpc-port', '0']);
+    const port = new URL(url).port;
+    const { err } = await stop();
+    expect(err).toMatch(/\n {2}FLYBALL_GRPC=\S*127\.0\.0\.1:\d+\n/);
+    expect(err).toContain(`flyball run --join http://127.0.0.1:${port} --agent NAME -- COMMAND\n`);
+    expect(err).toContain(`OPENAI_BASE_URL=http://127.0.0.1:${port}/@NAME/openai/v1\n`);
+    expect(err).toContain(`ANTHROPIC_BASE_URL=http://127.0.0.1:${port}/@NAME/anthropic\n`);
+    expect(err).toContain(`GOOGLE_GEMINI_BASE_URL=http://127.0.0.1:${port}/@NAME/gemini\n`);
+  });
+
+  it.each([
+    'SIGTERM',
+    'SIGINT',
+  ] as const)('ends with code 0 on %s once open calls have ended', async (signal) => {
+    const { url, stop } = await serve();
+    const script = `const open = ${CALL.replace('hello', 'slow')}; console.log('sent'); const r = await open; console.log(r.status, (await r.text()).length > 0);`;
+    const run = joinedRun(url, 'slow', nodeCommand(script));
+    await until(
+      () => provider.meter.total().calls,
+      (arrived) => arrived === 1,
+    );
+    const [served, ran] = await Promise.all([stop(signal), run.finished]);
+    expect([served.code, ran.code, ran.out]).toEqual([0, 0, 'sent\n200 true\n']);
+    expect(rowsOf(served.err)).toEqual([['slow', 'openai', 'gpt-5-mini', '1', '0', '0']]);
+  });
+
+  it('gives calls without a name in their path to one agent, unknown unless it is named', async () => {
+    const { url, stop } = await serve(['--summary', 'json']);
+    await (await fetch(`${url}/openai/v1/models`)).text();
+    const { err } = await stop();
+    const summary: unknown = JSON.parse(err.trimEnd().split('\n').at(-1) ?? '');
+    expect(summary).toMatchObject({ exitCode: 0, usage: [{ agent: 'unknown', admitted: 1 }] });
+  });
+
+  it('serves only the agents of --agents, where they are listed', async () => {
+    const { url } = await serve(['--agents', 'coder,reviewer']);
+    const good = await joinedRun(url, 'reviewer', calls(1)).finished;
+    const bad = await joinedRun(url, 'stranger', calls(1)).finished;
+    expect([good.out, bad.code, bad.out]).toEqual(['200\n', 125, '']);
+    expect(bad.err).toContain('does not serve the agent stranger: add it to its --agents');
+  });
+
+  it('takes over changed policies, and says so', async () => {
+    const changing = createFolder({ 'p.yaml': LIMITS });
+    const started = await startServe(['--policies', changing.path], env);
+    running.push(started);
+    changing.write('p.yaml', LIMITS.replace('limit: 3', 'limit: 2'));
+    await started.said('policies changed, revision 2 is in force');
+    changing.write('p.yaml', 'kind: [broken');
+    await started.said('the changed policies are not valid; revision 2 stays in force');
+    changing.remove();
+  });
+
+  it('says which port is taken, and how another is chosen', async () => {
+    const { url } = await serve();
+    const { port } = new URL(url);
+    const words = ['serve', '--policies', folder.pathOf('policy.yaml'), '--health-port', '0', '--port', port];
+    const end = await flyball(words, { env });
+    expect([end.code, end.err]).toEqual([
+      125,
+      `flyball serve: port ${port} is taken; choose others with --port and --health-port (0 = any)\n`,
+    ]);
+  });
+
+  it.each([
+    [['serve'], 2, 'which policies?'],
+    [
+      ['serve', '--policies', 'x', '--user-audience', 'y'],
+      2,
+      '--user-audience: users are verified only with',
+    ],
+    [['serve', '--policies', 'x', '--', 'python'], 2, 'To govern one command: flyball run -- python'],
+    [['serve', '--policies', '/does/not/exist'], 125, 'cannot be read'],
+  ])('%j gives code %d and says how it is done', async (words, code, text) => {
+    const end = await flyball(words);
+    expect([end.code, end.out, end.err.includes(text)]).toEqual([code, '', true]);
+  });
+});
+
+describe('flyball run --join', () => {
+  it('tells the command who it is, and passes its exit code and its signals', async () => {
+    const { url } = await serve();
+    const script = `process.on('SIGTERM', () => process.exit(7)); setInterval(() => {}, 1000); console.log(process.env.FLYBALL_URL, process.env.NO_PROXY);`;
+    const run = joinedRun(url, 'coder', nodeCommand(script));
+    const printed = (await run.printed('\n')).replace(/run-[0-9a-f]{16}/, 'ID');
+    expect(printed).toBe(`${url}/run/ID/@coder 127.0.0.1,localhost,::1\n`);
+    run.process.kill('SIGTERM');
+    expect((await run.finished).code).toBe(7);
+  });
+
+  it('gives each command a session of its own, which `flyball mcp` finds without variables', async () => {
+    folder.write(
+      'sessions.yaml',
+      policyOf(['{name: two, per: [session], unit: Requests, budget: {limit: 2, period: Total}}']),
+    );
+    const serving = await startServe(['--policies', folder.pathOf('sessions.yaml')], env);
+    running.push(serving);
+    expect((await joinedRun(serving.url, 'coder', calls(3)).finished).out).toBe('200\n200\n429\n');
+    const script = `await (await ${CALL}).text(); await (await ${CALL}).text();
+      const { execFileSync } = await import('node:child_process');
+      const options = { input: ${JSON.stringify(`${toolCall('search')}\n`)}, env: { PATH: process.env.PATH } };
+      console.log(String(execFileSync(${JSON.stringify(FLYBALL)}, ['mcp', '--name', 'a', '--', 'cat'], options)));`;
+    const second = await joinedRun(serving.url, 'coder', nodeCommand(script)).finished;
+    expect(second.out).toContain('Budget used up');
+    expect(provider.meter.total().calls).toBe(4);
+  });
+
+  it('prints what its agent spent since it began, and nothing of others', async () => {
+    const { url } = await serve();
+    await joinedRun(url, 'coder', calls(1)).finished;
+    await joinedRun(url, 'other', calls(1)).finished;
+    const again = await joinedRun(url, 'coder', calls(3)).finished;
+    expect(again.err).toContain('flyball: what coder spent\n');
+    expect(rowsOf(again.err)).toEqual([['coder', 'openai', 'gpt-5-mini', '2', '0', '1']]);
+    const idle = await joinedRun(url, 'coder', ['true'], { flags: ['--summary', 'json'] }).finished;
+    expect(idle.err).toBe('{"exitCode":0,"usage":[]}\n');
+  });
+
+  it('counts a call that its command left open when it ended', async () => {
+    const { url } = await serve();
+    const script = `process.on('SIGTERM', () => process.exit(0)); ${CALL.replace('hello', 'slow')}.catch(() => {});`;
+    const run = joinedRun(url, 'coder', nodeCommand(script));
+    await until(
+      () => provider.meter.total().calls,
+      (arrived) => arrived === 1,
+    );
+    run.process.kill('SIGTERM');
+    const { err } = await run.finished;
+    const [row] = rowsOf(err);
+    expect(row?.slice(3)).toEqual(['1', '0', '0']);
+    const tokens = err
+      .split('\n')
+      .find((line) => line.startsWith('coder'))
+      ?.split(/\s{2,}/)[6];
+    expect(Number(tokens)).toBeGreaterThan(0);
+  });
+
+  it('passes the exit code on when the sidecar is gone, and says that it is', async () => {
+    const { url, stop } = await serve();
+    const script = `process.on('SIGTERM', () => process.exit(4)); setInterval(() => {}, 1000); console.log('ready');`;
+    const run = joinedRun(url, 'coder', nodeCommand(script));
+    await run.printed('ready');
+    await stop();
+    run.process.kill('SIGTERM');
+    const { code, err } = await run.finished;
+    expect([code, err]).toEqual([
+      4,
+      'flyball run: the sidecar does not answer any more; its own summary says who spent what\n',
+    ]);
+  });
+
+  it.each([
+    'http://example.com:15580',
+    'https://127.0.0.1:15580',
+    'http://192.168.0.7:15580',
+    'http://0.0.0.0:15580',
+    'http://127.0.0.1.example.com',
+    'http://127.0.0.1:15580/@coder',
+    'http://user:word@127.0.0.1:15580',
+  ])('does not take %s: prompts and keys stay on this machine', async (url) => {
+    const { code, out, err } = await joinedRun(url, 'coder', ['echo', 'ran']).finished;
+    expect([code, out]).toEqual([2, '']);
+    expect(err).toContain('--join: the value');
+  });
+
+  it('refuses what only the sidecar can obey, whether it was given as flag or as variable', async () => {
+    const flags = ['--policies', 'p.yaml', '--user', 'ann'];
+    const more = { FLYBALL_NAMESPACE: 'team' };
+    const { code, err } = await joinedRun('http://127.0.0.1:1', 'coder', ['true'], { flags, more }).finished;
+    expect(code).toBe(2);
+    expect(err).toBe(
+      'flyball run: --policies, FLYBALL_NAMESPACE, --user: with --join only the sidecar can obey; give it to flyball serve, and unset it here\n',
+    );
+  });
+
+  it('does not start its command where nobody listens', async () => {
+    const { code, out, err } = await joinedRun('http://127.0.0.1:1', 'coder', ['echo', 'ran']).finished;
+    expect([code, out]).toEqual([125, '']);
+    expect(err).toContain('no flyball answers at http://127.0.0.1:1; start one with flyball serve');
+  });
+
+  it('does not send prompts elsewhere than before: the sidecar must have the same upstreams', async () => {
+    const { url } = await serve();
+    const more = { OPENAI_BASE_URL: 'http://127.0.0.1:9/v1' };
+    const { code, out, err } = await joinedRun(url, 'coder', ['echo', 'ran'], { more }).finished;
+    expect([code, out]).toEqual([125, '']);
+    expect(err).toBe(
+      `flyball run: calls to openai went to http://127.0.0.1:9/v1 and would go to ${provider.openaiBaseUrl}: ` +
+        `set OPENAI_BASE_URL=${provider.openaiBaseUrl} to agree, or start flyball serve with --upstream openai=http://127.0.0.1:9/v1\n`,
+    );
+  });
+
+  it('does so too where the environment names no base URL: the provider’s own is what it would be', async () => {
+    const { url } = await serve();
+    const more = { OPENAI_BASE_URL: '', ANTHROPIC_BASE_URL: '' };
+    const { code, err } = await joinedRun(url, 'coder', ['true'], { more }).finished;
+    expect(code).toBe(125);
+    expect(err).toContain('calls to openai went to https://api.openai.com/v1 and would go to');
+    expect(err).toContain('calls to anthropic went to https://api.anthropic.com and would go to');
+  });
+
+  describe('somebody else at the address', () => {
+    let server: Server | undefined;
+    afterEach(() => server?.close());
+
+    it.each([
+      ['a web server', 200, '{"hello":"world"}', 'no flyball answers at'],
+      ['one that answers no JSON', 200, 'hello', 'no flyball answers at'],
+      ['one that knows no such path', 404, '', 'no flyball answers at'],
+      ['another version', 200, '{"flyball":"9.9.9","upstreams":{}}', 'is flyball 9.9.9, this is'],
+    ])('(%s) is told apart, and the command is not started', async (_name, status, body, text) => {
+      const stranger = createServer((_request, response) => response.writeHead(status).end(body));
+      server = stranger;
+      await new Promise<void>((resolve) => stranger.listen(0, '127.0.0.1', resolve));
+      const { port } = stranger.address() as AddressInfo; // It listens on a port.
+      const end = await joinedRun(`http://127.0.0.1:${port}`, 'coder', ['echo', 'ran']).finished;
+      expect([end.code, end.out, end.err.includes(text)]).toEqual([125, '', true]);
+    });
+  });
+});

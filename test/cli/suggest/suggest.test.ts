@@ -1,0 +1,255 @@
+// From a log to limits, and the same traffic against them.
+
+import { readFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { parseAllDocuments } from 'yaml';
+import { parsePolicies } from '../../../core/policy/parse.ts';
+import { planPolicySet } from '../../../core/policy/plan.ts';
+import type { Policy } from '../../../core/policy/policy.ts';
+import { createProvider } from '../../../examples/provider/provider.ts';
+import { createDecider } from '../../core/decide/obedient-callers.ts';
+import { amounts, costOf } from '../../core/sample-rules.ts';
+import { createFolder, type Folder } from '../../folder.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { type Finished, flyball, nodeCommand, runWords } from '../flyball.ts';
+import { createTraffic, logOf, type PlayedCall, TRAFFIC_START_MS } from '../traffic.ts';
+
+let folder: Folder;
+let logs = 0;
+beforeAll(() => {
+  folder = createFolder();
+});
+afterAll(() => folder.remove());
+
+async function suggest(log: string, flags: readonly string[] = []): Promise<Finished> {
+  const name = `log-${++logs}.jsonl`;
+  folder.write(name, log);
+  return flyball(['suggest', folder.pathOf(name), ...flags]);
+}
+
+function policiesOf(yaml: string): Policy[] {
+  const documents = parseAllDocuments(yaml);
+  const raw = (Array.isArray(documents) ? documents : []).map((document): unknown => document.toJS());
+  return parsePolicies(raw).map((parsed) => {
+    if (parsed.kind === 'invalid') throw new Error(JSON.stringify(parsed.problems));
+    return parsed.policy;
+  });
+}
+
+/** Plays the calls at their times. Of each agent: how many minutes it was active in, and in how many a call was refused. */
+function replay(
+  yaml: string,
+  calls: readonly PlayedCall[],
+): Map<string, { active: number; refused: number }> {
+  const { rules, tools } = planPolicySet(policiesOf(yaml), { labels: {}, namespaceLabels: {} }, 1);
+  const decider = createDecider(rules, tools);
+  const ends: { atMs: number; end(): void }[] = [];
+  const minutes = new Map<string, boolean>();
+  for (const { atMs, durationMs, call, input, output, costMicros } of calls) {
+    const now = atMs - TRAFFIC_START_MS;
+    for (const due of ends.filter((each) => each.atMs <= now)) {
+      due.end();
+      ends.splice(ends.indexOf(due), 1);
+    }
+    const use = {
+      Requests: 1,
+      InputTokens: input,
+      OutputTokens: output,
+      TotalTokens: input + output,
+      USD: costMicros,
+    };
+    const decision = decider.decide(
+      {
+        call,
+        cost: costOf({ ...use, Concurrency: 1 }),
+        metering: 'complete',
+        maxHoldMs: 0,
+        callerHash: () => now,
+      },
+      now,
+    );
+    const minute = `${call.agent} ${Math.floor(atMs / 60_000)}`;
+    minutes.set(minute, (minutes.get(minute) ?? false) || decision.kind === 'refuse');
+    if (decision.kind !== 'admit') continue;
+    const { reservation } = decision;
+    const endMs = now + durationMs;
+    ends.push({ atMs: endMs, end: () => decider.settle(reservation, amounts(use), endMs) });
+  }
+  const byAgent = new Map<string, { active: number; refused: number }>();
+  for (const [minute, isRefused] of minutes) {
+    const [agent = ''] = minute.split(' ');
+    const count = byAgent.get(agent) ?? { active: 0, refused: 0 };
+    byAgent.set(agent, { active: count.active + 1, refused: count.refused + (isRefused ? 1 : 0) });
+  }
+  return byAgent;
+}
+
+describe('the suggested policy', () => {
+  it.each([
+    1, 2, 3,
+  ])('passes `check` as it is, and refuses of the same traffic at most one minute in a hundred (seed %d)', async (seed) => {
+    const traffic = createTraffic(seed, 9);
+    const { code, out } = await suggest(logOf(traffic));
+    expect(code).toBe(0);
+    folder.write('suggested.yaml', out);
+    const checked = await flyball(['check', folder.pathOf('suggested.yaml')]);
+    expect([checked.code, checked.out]).toEqual([
+      0,
+      expect.stringMatching(/^[^\n]*: 1 policy with 14 limits, valid\n$/),
+    ]);
+    for (const { active, refused } of replay(out, traffic).values()) {
+      expect(active).toBeGreaterThan(10);
+      expect(refused / active).toBeLessThanOrEqual(0.01);
+    }
+  });
+
+  it('bounds what is more: of three times the traffic it refuses the busy minutes of every busy agent', async () => {
+    const traffic = createTraffic(4, 9);
+    const { out } = await suggest(logOf(traffic));
+    const thrice = traffic.flatMap((call) => [call, call, call]);
+    const counts = replay(out, thrice);
+    for (const agent of ['coder', 'crawler']) {
+      const { active, refused } = counts.get(agent) ?? { active: 1, refused: 0 };
+      expect(refused / active).toBeGreaterThan(0.1);
+    }
+  });
+
+  it('says where each number comes from', async () => {
+    const { out, err } = await suggest(logOf(createTraffic(1, 9)));
+    expect(out).toMatch(
+      /^# Suggested by flyball from \d+ calls between 2026-11-02T07:30:\d\d and 2026-11-02T16:\d\d:\d\d UTC\.\n/,
+    );
+    expect(out).toMatch(
+      /\n {4}# 1m: p50 \d+k, p99 \d+k, max \d+ in \d+ windows of 5 keys, agent coder\n {4}- \{limit: \d+k, window: 1m, burst: \d+k\}\n/,
+    );
+    // Nine hours are few.
+    expect(out).toMatch(/# 1h: .* in 10 windows of 1 key, agent coder \(thin\)/);
+    expect(out).not.toContain('window: 24h');
+    expect(err).toMatch(
+      /^flyball suggest: warning: \d+ of \d+ numbers rest on fewer than 100 windows, one on 10: .*\n$/,
+    );
+  });
+
+  it('has one document for each namespace, without a namespace that no policy can have', async () => {
+    const traffic = createTraffic(1, 1);
+    const log = logOf(traffic).split('\n');
+    const moved = log.map((line, i) =>
+      i % 2 === 0 ? line.replace('"tenant":"agents"', '"tenant":"Team_A"') : line,
+    );
+    const { out } = await suggest(moved.join('\n'));
+    const policies = policiesOf(out);
+    expect(policies.map(({ namespace }) => namespace).sort()).toEqual(['agents', 'default']);
+  });
+
+  it('is the same for the parts of a log in any order, with other output and broken lines between', async () => {
+    const lines = logOf(createTraffic(1, 2)).trimEnd().split('\n');
+    const whole = await suggest(`${lines.join('\n')}\n`);
+    const third = Math.floor(lines.length / 3);
+    const parts = [lines.slice(0, third), lines.slice(third, 2 * third), lines.slice(2 * third)];
+    const paths = parts.map((part, i) => {
+      const noisy = part.flatMap((line, at) =>
+        at % 40 === 0 ? ['starting up {', line, line.slice(0, 90), '{"event":"x"}'] : [line],
+      );
+      folder.write(`part-${i}`, `${noisy.join('\n')}\n`);
+      return folder.pathOf(`part-${i}`);
+    });
+    const [first, second, third_] = paths as [string, string, string];
+    const merged = await flyball(['suggest', third_, first, second, first]);
+    const damaged = /# - \d+ lines left out: cut off or damaged\.\n/;
+    expect(merged.out).toMatch(damaged);
+    expect([merged.code, merged.out.replace(damaged, ''), merged.err]).toEqual([0, whole.out, whole.err]);
+  });
+
+  it('can be had from a run under a Shadow policy', async () => {
+    const provider = await createProvider();
+    const shadow = policyOf(['{name: r, unit: Requests, rates: [{limit: 1, window: 1h}], mode: Shadow}']);
+    folder.write('shadow.yaml', shadow);
+    const script = `for (let i = 0; i < 4; i++) { const r = await fetch(process.env.OPENAI_BASE_URL + '/chat/completions', { method: 'POST', headers: {'content-type': 'application/json'}, body: JSON.stringify({model: 'gpt-5-mini', max_completion_tokens: 8, messages: [{role: 'user', content: 'hello'}]}) }); await r.text(); }`;
+    const log = folder.pathOf('run.jsonl');
+    const run = runWords(
+      folder.pathOf('shadow.yaml'),
+      ['--agent', 'tester', '--decision-log', log],
+      nodeCommand(script),
+    );
+    await flyball(run, { env: { OPENAI_BASE_URL: provider.openaiBaseUrl } });
+    const { inputTokens, outputTokens } = provider.meter.total();
+    await provider.close();
+    // All in one minute, whenever they were made.
+    folder.write('run.jsonl', readFileSync(log, 'utf8').replaceAll(/"ts":\d+/g, '"ts":60000'));
+    const { code, out, err } = await flyball(['suggest', log, '--headroom', '1']);
+    expect([code, err]).toEqual([0, expect.stringContaining('log for longer')]);
+    const [policy] = policiesOf(out);
+    const rates = (name: string) => {
+      const bound = policy?.limits.find((limit) => limit.name === name)?.bound;
+      return bound?.kind === 'rates' ? bound.rates.map(({ limit }) => limit) : [];
+    };
+    expect(rates('requests-per-agent')).toEqual([4]);
+    const [tokens = 0] = rates('total-tokens-per-agent');
+    expect(tokens).toBeGreaterThanOrEqual(inputTokens + outputTokens);
+    expect(tokens).toBeLessThanOrEqual(1.1 * (inputTokens + outputTokens));
+  });
+});
+
+describe('a log that tells too little', () => {
+  it('gives a warning for calls whose end it does not have; they count as requests', async () => {
+    const lines = logOf(createTraffic(1, 1)).split('\n');
+    const { code, out, err } = await suggest(lines.filter((line) => !line.includes('"settle"')).join('\n'));
+    expect([code, out.includes('unit: Requests'), out.includes('unit: TotalTokens')]).toEqual([
+      0,
+      true,
+      false,
+    ]);
+    expect(err).toMatch(/the log does not tell what \d+ calls used; they count as requests only\n/);
+  });
+
+  it('gives a warning where limits have refused calls', async () => {
+    const log = logOf(createTraffic(1, 1));
+    let at = 0;
+    const enforced = log.replaceAll('"outcome":"allow"', (outcome) =>
+      at++ % 4 === 0 ? '"outcome":"deny"' : outcome,
+    );
+    const { err } = await suggest(enforced);
+    expect(err).toMatch(
+      /warning: \d+ calls \(2\d %\) were refused; the numbers are no larger than what was let through\n/,
+    );
+  });
+
+  it('gives a warning, and no limit in dollars, where models had no price', async () => {
+    const { out, err } = await suggest(
+      logOf(createTraffic(1, 1)).replaceAll(/"costMicros":\d+/g, '"costMicros":0'),
+    );
+    expect(out).not.toContain('unit: USD');
+    expect(err).toContain('limits in dollars are left out: they refuse models without a price');
+  });
+
+  it('gives a warning, and no limit in tokens or dollars, where paid routes cannot be read', async () => {
+    const unreadable = logOf(createTraffic(1, 1)).replaceAll(
+      '"kind":"HTTP"',
+      '"kind":"HTTP","model":"unreadable"',
+    );
+    const { out, err } = await suggest(unreadable.replaceAll('"model":"unknown"', '"model":"unreadable"'));
+    expect(out).not.toMatch(/unit: (?:USD|TotalTokens)/);
+    expect(err).toContain('limits in tokens and dollars are left out: they refuse calls to paid routes');
+  });
+
+  it('says that it holds no admitted call', async () => {
+    const end = await suggest('no log at all\n');
+    expect([end.code, end.out]).toEqual([1, '']);
+    expect(end.err).toContain('there is no admitted call in');
+  });
+
+  it.each([
+    [['suggest'], 2, 'which FILE?'],
+    [['suggest', '/does/not/exist'], 125, 'cannot read the decision log /does/not/exist'],
+    [['suggest', 'x', '--headroom', '0.5'], 2, '--headroom'],
+    [
+      ['suggest', 'x', '--units', 'ToolCalls'],
+      2,
+      '--units: the value "ToolCalls" holds "ToolCalls"; write one or more of Requests',
+    ],
+  ])('%j gives code %d and says how it is done', async (words, code, text) => {
+    const end = await flyball(words);
+    expect([end.code, end.out]).toEqual([code, '']);
+    expect(end.err).toContain(text);
+  });
+});

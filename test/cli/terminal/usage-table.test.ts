@@ -1,0 +1,58 @@
+import { describe, expect, it } from 'vitest';
+import { renderUsageTable } from '../../../cli/terminal/usage-table.ts';
+
+const ROW = {
+  agent: 'coder',
+  upstream: 'openai',
+  subject: 'gpt-5-mini',
+  admitted: 12,
+  held: 3,
+  heldMs: 900,
+  refused: 7,
+  refusals: { THROTTLED: 7 },
+  wouldRefuse: 0,
+  inputTokens: 1234,
+  outputTokens: 56,
+  spendMicros: 421_000,
+} as const;
+
+describe('the usage table', () => {
+  it('has a column for every figure, words to the left and numbers to the right', () => {
+    expect(renderUsageTable([ROW])).toBe(
+      [
+        'agent  upstream  model or tool  calls  held  refused  input tokens  output tokens   USD',
+        '-----  --------  -------------  -----  ----  -------  ------------  -------------  ----',
+        'coder  openai    gpt-5-mini        12     3        7          1234             56  0.421',
+        '',
+      ]
+        .join('\n')
+        .replace('  ----\n', '  -----\n')
+        .replace('   USD', '    USD'),
+    );
+  });
+
+  it('adds a line of totals when there is more than one row', () => {
+    const lines = renderUsageTable([ROW, { ...ROW, agent: 'tester', spendMicros: 79_000 }])
+      .trimEnd()
+      .split('\n');
+    expect(lines.at(-1)?.split(/\s+/)).toEqual(['total', '24', '6', '14', '2468', '112', '0.50']);
+  });
+
+  it('says what a Shadow policy would have denied, and how the last denial is explained', () => {
+    const lastRefusal = { reason: 'TOKEN_RATE_EXCEEDED', id: '01JD8ZK3Q6V7N2M5R8T0W4X1Y3' } as const;
+    const [head, , row, other] = renderUsageTable([{ ...ROW, wouldRefuse: 4, lastRefusal }, ROW]).split('\n');
+    expect(head).toContain('  refused  would deny  input tokens  ');
+    expect(head).toMatch(/USD {2}last reason {10}flyball explain$/);
+    expect(row).toMatch(/ 7 {11}4 .* 0\.421 {2}TOKEN_RATE_EXCEEDED {2}01JD8ZK3Q6V7N2M5R8T0W4X1Y3$/);
+    expect(other).toMatch(/ 7 {11}0 .* 0\.421$/);
+  });
+
+  it('has no character of a made-up name that a terminal obeys, nor one that turns a line around', () => {
+    const hostile = { ...ROW, upstream: '\u009b31m\u202eup', subject: '\u009b2J\u202ex' };
+    expect(renderUsageTable([hostile]).split('\n')[2]).toMatch(/^coder {2}31mup {5}2Jx /);
+  });
+
+  it('says so when there were no calls', () => {
+    expect(renderUsageTable([])).toBe('No calls were made through flyball.\n');
+  });
+});

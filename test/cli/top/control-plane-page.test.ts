@@ -1,0 +1,188 @@
+import { describe, expect, it } from 'vitest';
+import { controlPlanePage } from '../../../cli/top/control-plane-page.ts';
+import { toControlPlaneView } from '../../../cli/top/control-plane-view.ts';
+import type { KeyView } from '../../../core/view/limit-view.ts';
+import type { ControlView } from '../../../operator/control-view.ts';
+import type { SharesView } from '../../../operator/shares-view.ts';
+
+const LIMIT: KeyView = {
+  ...{ policy: 'default/p', limit: 'calls', unit: 'Requests', mode: 'Enforce', match: {} },
+  ...{ key: { user: 'ann' }, quota: 100, windowSeconds: 1, burst: 100 },
+  ...{ remaining: 40, usedPercent: 60, resetSeconds: 1, usedPerSecond: 87.5 },
+};
+const NAMED = { policy: 'default/p', limit: 'calls' };
+const NOTHING: SharesView = {
+  ...{ limits: [], omittedKeys: 0, shares: [], omittedShares: 0, leases: [], omittedLeases: 0 },
+};
+
+/** What a replica of two answers: `a` serves the even shards and `b` the odd ones. */
+function answer(replica: string, given: Partial<ControlView>, shares: Partial<SharesView> = {}) {
+  const control: ControlView = {
+    ...{ replica, policies: { revision: 4, digest: '', lineage: '' }, directory: 'in-force', publisher: 'a' },
+    ...{ store: 'well', storeSilentMs: undefined },
+    replicas: ['a', 'b'].map((name, at) => ({ name, address: `${name}:15590`, healthPort: 15_592 + at })),
+    shards: Array.from({ length: 64 }, (_, shard) => {
+      const owner = shard % 2 === 0 ? 'a' : 'b';
+      return { shard, owner, epoch: 1, state: owner === replica ? 'serving' : undefined };
+    }),
+    ...{ sidecars: [], missing: [], namesakes: [] },
+    ...given,
+  };
+  return { control, shares: { ...NOTHING, ...shares } };
+}
+
+const IDENTITY = {
+  ...{ namespace: 'default', agent: 'coder', version: '', lineage: '', revision: 4, problem: '' },
+};
+
+describe('the page of the control plane', () => {
+  it('puts together what all replicas say', () => {
+    const view = toControlPlaneView([
+      answer('a', {}, { limits: [{ ...LIMIT, limit: 'slow', usedPercent: 1, key: {} }], omittedKeys: 2 }),
+      answer(
+        'b',
+        { sidecars: [{ ...IDENTITY, name: 'one' }] },
+        {
+          limits: [LIMIT],
+          shares: [{ sidecar: 'default/one', ...NAMED, running: 3, waiting: 1, silentMs: 100 }],
+          leases: [
+            {
+              ...{ sidecar: 'default/two', ...NAMED, key: { user: 'ann' } },
+              ...{ perSecond: 50, burst: 40, wantedPerSecond: 80.25, silentMs: 12_300 },
+            },
+          ],
+        },
+      ),
+    ]);
+    expect(controlPlanePage(view)).toEqual([
+      'flyball control plane, revision 4',
+      '',
+      'replica  address  shards  sidecars',
+      '-------  -------  ------  --------',
+      'a        a:15590      32         0',
+      'b        b:15590      32         1',
+      '',
+      'policy     limit  unit         key       owner  used  left  resets  used/s',
+      '---------  -----  -----------  --------  -----  ----  ----  ------  ------',
+      'default/p  calls  Requests/1s  user=ann  b      60 %    40     1 s    87.5',
+      'default/p  slow   Requests/1s  -         a       1 %    40     1 s    87.5',
+      'and 2 less used keys',
+      '',
+      'sidecar      policy     limit  unit  key       open  waiting  lent/s  burst  wanted/s  silent',
+      '-----------  ---------  -----  ----  --------  ----  -------  ------  -----  --------  ------',
+      'default/two  default/p  calls        user=ann                   50.0     40      80.3    12 s',
+      'default/one  default/p  calls                     3        1                                -',
+    ]);
+  });
+
+  it('tells the rates of one limit apart by their windows', () => {
+    const of = (windowSeconds: number) =>
+      ({
+        sidecar: 'default/one',
+        ...NAMED,
+        bound: { unit: 'Requests', windowSeconds },
+        silentMs: 0,
+      }) as const;
+    const leases = [60, 86_400].map((seconds) => ({
+      ...of(seconds),
+      key: {},
+      perSecond: 1,
+      burst: 1,
+      wantedPerSecond: 1,
+    }));
+    const shares = [{ ...of(60), running: 1, waiting: 0 }];
+    const rows = controlPlanePage(toControlPlaneView([answer('a', {}, { leases, shares })])).slice(-3);
+    expect(rows.map((row) => row.split(/ {2,}/)[3])).toEqual(['Requests/1m', 'Requests/24h', 'Requests/1m']);
+  });
+
+  it('says what is missing: replicas, owners, sidecars', () => {
+    const missing = [{ ...IDENTITY, name: 'three', missingMs: 9_000 }];
+    const shards = answer('a', {}).control.shards.filter(({ shard }) => shard !== 0 && shard !== 1);
+    const cutOff = controlPlanePage(toControlPlaneView([answer('a', { missing }), answer('b', { missing })]));
+    expect(cutOff.slice(1, 3)).toEqual(['default/three is cut off from a, b for 9 s', '']);
+    const lines = controlPlanePage(toControlPlaneView([answer('a', { missing, shards })]));
+    expect(lines.slice(1, 4)).toEqual([
+      'b does not answer: its limits are not shown. If it is on another machine, forward its port 15593 and name that in --control',
+      '2 of 64 shards have no owner: sidecars live on their parts of these limits',
+      'default/three is cut off from a for 9 s',
+    ]);
+    expect(lines).toContain('b        b:15590      31         ?');
+  });
+
+  describe('of replicas without etcd', () => {
+    const STALE = {
+      limits: [LIMIT],
+      shares: [{ sidecar: 'default/one', ...NAMED, running: 1, waiting: 0, silentMs: 36_000 }],
+    };
+    const withoutEtcd = (replica: string, storeSilentMs: number | undefined) => {
+      const shards = answer(replica, {}).control.shards.map((shard) => ({ ...shard, state: undefined }));
+      return answer(replica, { store: 'silent', storeSilentMs, shards }, STALE);
+    };
+
+    it('says that first, and shows no owner and no silent sidecar', () => {
+      const view = toControlPlaneView([withoutEtcd('a', 41_000), withoutEtcd('b', 40_000)]);
+      expect(controlPlanePage(view)).toEqual([
+        'etcd has not answered for 40 s: shared limits have no owner until it does',
+        'flyball control plane, revision 4',
+        '64 of 64 shards have no owner: sidecars live on their parts of these limits',
+        '',
+        'replica  address  shards  sidecars',
+        '-------  -------  ------  --------',
+        'a        a:15590       0         0',
+        'b        b:15590       0         0',
+      ]);
+    });
+
+    it('names them where others own the limits', () => {
+      const shards = answer('b', {}).control.shards.map(
+        (shard) => ({ ...shard, owner: 'b', state: 'serving' }) as const,
+      );
+      const view = toControlPlaneView([
+        withoutEtcd('a', 40_000),
+        answer('b', { shards }, { limits: [LIMIT] }),
+      ]);
+      expect(controlPlanePage(view)[0]).toBe(
+        'etcd has not answered a for 40 s: a replica owns no shared limit without it',
+      );
+      expect([view.ownerless, view.limits.map(({ owner }) => owner), view.shares]).toEqual([0, ['b'], []]);
+    });
+
+    it('leaves out for how long where an earlier version does not tell', () => {
+      const view = toControlPlaneView([withoutEtcd('a', undefined), withoutEtcd('b', 40_000)]);
+      expect(controlPlanePage(view)[0]).toMatch(/^etcd has not answered: /);
+    });
+  });
+
+  it('says how to free what a sidecar holds that is silent for a minute', () => {
+    const linesOf = (name: string, silentMs: number, running = 1) => {
+      const missing = [{ ...IDENTITY, name, missingMs: silentMs }];
+      const shares = [{ sidecar: `default/${name}`, ...NAMED, running, waiting: 1, silentMs }];
+      const view = toControlPlaneView([answer('a', { missing }, { shares }), answer('b', {})]);
+      return controlPlanePage(view, new URL('http://127.0.0.1:15592/')).slice(1, -1);
+    };
+    expect(linesOf('three', 60_000)).toContain(
+      'default/three is cut off from a for 60 s, and holds a part of limits. If it is dead: flyball forget default/three --control http://127.0.0.1:15592',
+    );
+    expect(linesOf('three', 59_999)).toContain('default/three is cut off from a for 60 s');
+    expect(linesOf('three', 60_000, 0)).toContain('default/three is cut off from a for 60 s');
+    expect(linesOf("$(x)'", 60_000)[0]).toContain("flyball forget 'default/$(x)'\\''' --control");
+  });
+
+  it('says it first, and also where the owner is new and has never seen the sidecar', () => {
+    const missing = [1_000, 60_000].map((missingMs) => ({ ...IDENTITY, name: `s${missingMs}`, missingMs }));
+    const view = toControlPlaneView([answer('a', { missing }), answer('b', { missing })]);
+    expect(controlPlanePage(view, new URL('http://127.0.0.1:15592/'))[1]).toContain(
+      'flyball forget default/s60000',
+    );
+    expect(controlPlanePage(view)[1]).toBe(
+      'default/s60000 is cut off from a, b for 60 s, and holds a part of limits. If it is dead: kubectl flyball doctor says how to free that',
+    );
+  });
+
+  it('shows the first 15 of a long table, and how many there are more', () => {
+    const limits = Array.from({ length: 20 }, () => LIMIT);
+    expect(controlPlanePage(toControlPlaneView([answer('a', {}, { limits, omittedKeys: 2 })]))).toContain(
+      'and 7 less used keys',
+    );
+  });
+});

@@ -1,0 +1,130 @@
+import { spawn } from 'node:child_process';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { middayZone } from '../../midday-zone.ts';
+import { type Governed, policyOf, startGoverned } from '../../sidecar/governed.ts';
+import { untilHeld } from '../../sidecar/http-proxy/books.ts';
+import { askChat, chatBody } from '../../sidecar/http-proxy/chat.ts';
+import { until } from '../../sidecar/until.ts';
+import { FLYBALL, flyball } from '../flyball.ts';
+
+/** Runs a command on a terminal of its own; what is typed goes through it. */
+const ON_A_TERMINAL = 'import pty, sys; sys.exit(pty.spawn(sys.argv[1:]) >> 8)';
+
+let governed: Governed;
+beforeAll(async () => {
+  governed = await startGoverned({
+    policies: policyOf([
+      '{name: calls, per: [agent, user], unit: Requests, rates: [{limit: 4, window: 744h}], onLimit: {action: Deny}}',
+      '{name: spend, unit: USD, budget: {limit: "2.50", period: Total}}',
+      `{name: daily, unit: USD, budget: {limit: "100.00", period: Day, timeZone: ${middayZone()}}}`,
+      '{name: slots, per: [session], unit: Concurrency, max: 1, onLimit: {action: Hold, maxWait: 30s}}',
+    ]),
+  });
+  const as = (agent: string) => ({ openaiBaseUrl: `${governed.url}/@${agent}/openai/v1` });
+  for (let i = 0; i < 5; i++) await askChat(as('coder'), chatBody({ user: 'ann' }));
+  await askChat(as('mailer'), chatBody({ user: 'bob\u009b2J\u202e' }));
+});
+afterAll(() => governed.close());
+
+describe('flyball top --once', () => {
+  it('prints agents, and limits by how full they are', async () => {
+    const { code, out, err } = await flyball(['top', '--url', governed.url, '--once']);
+    expect([code, err]).toEqual([0, '']);
+    const cells = out.split('\n').map((line) => line.split(/\s{2,}/));
+    expect(cells.find(([first]) => first === 'coder')?.slice(0, 6)).toEqual([
+      'coder',
+      '0.0',
+      '0',
+      '0',
+      '1',
+      '0',
+    ]);
+    const limits = cells.filter(([first]) => first === 'default/test');
+    expect(limits[0]?.slice(1, 6)).toEqual(['calls', 'Requests/744h', 'agent=coder user=ann', '100 %', '0']);
+    const spend = limits.find(([, name]) => name === 'spend');
+    expect([spend?.[2], spend?.[3], spend?.at(-1)]).toEqual(['USD/Total', '-', 'never']);
+    expect(limits.find(([, name]) => name === 'daily')?.slice(2)).toEqual([
+      'USD/Day',
+      '-',
+      '0 %',
+      expect.any(String),
+      expect.stringMatching(/^\d+ (s|min|h)$/),
+    ]);
+    expect(limits[1]?.slice(1, 6)).toEqual([
+      'calls',
+      'Requests/744h',
+      'agent=mailer user=bob2J',
+      '25 %',
+      '3',
+    ]);
+  });
+
+  it('shows no character of a name that would move the screen', async () => {
+    const { out } = await flyball(['top', '--url', governed.url]);
+    expect(out.replaceAll('\n', '')).not.toMatch(/\p{C}/u);
+  });
+
+  it('as JSON says the same, with rates, on one line', async () => {
+    const { out } = await flyball(['top', '--url', `${governed.url}/@coder`, '--json']);
+    expect(out.trimEnd().split('\n')).toHaveLength(1);
+    expect(JSON.parse(out)).toMatchObject({
+      flyball: '0.0.0',
+      namespace: 'default',
+      agents: [
+        { agent: 'coder', admitted: 4, refused: 1, heldNow: 0, callsPerSecond: 0, tokensPerMinute: 0 },
+        { agent: 'mailer', admitted: 1 },
+      ],
+    });
+  });
+
+  it.each([
+    [['top', '--url', 'http://127.0.0.1:1'], 125, 'no sidecar answers at http://127.0.0.1:1'],
+    [['top', 'http://127.0.0.1:1'], 2, 'An address is given with --url'],
+  ])('%j gives code %d and says how it is done', async (words, code, text) => {
+    const end = await flyball(words);
+    expect([end.code, end.out, end.err.includes(text)]).toEqual([code, '', true]);
+  });
+});
+
+describe('flyball top on a terminal', () => {
+  it('shows what happens as it happens, and gives the screen back at Ctrl-C', async () => {
+    const child = spawn('python3', ['-c', ON_A_TERMINAL, FLYBALL, 'top', '--url', governed.url], {
+      stdio: ['pipe', 'pipe', 'inherit'],
+    });
+    const ended = new Promise<number | null>((resolve) => child.once('close', resolve));
+    let text = '';
+    child.stdout.setEncoding('utf8').on('data', (chunk: string) => {
+      text += chunk;
+    });
+    await until(
+      () => text,
+      (shown) => shown.includes('coder'),
+    );
+    const leave = new AbortController();
+    const held = openTwo(leave.signal);
+    await untilHeld(governed, 1);
+    // One call is open and one is held, both of `busy`.
+    await until(
+      () => text,
+      (shown) => /busy +\d+\.\d +2 +1 /.test(shown),
+    );
+    child.stdin.write('\u0003');
+    expect(await ended).toBe(0);
+    expect(text.startsWith('\u001b[?1049h\u001b[?25l')).toBe(true);
+    expect(text.trimEnd().endsWith('\u001b[?25h\u001b[?1049l')).toBe(true);
+    leave.abort();
+    await held;
+  });
+});
+
+/** Two calls of one session, of which the second is held, until both leave. */
+async function openTwo(signal: AbortSignal): Promise<void> {
+  const send = (): Promise<unknown> =>
+    fetch(`${governed.url}/@busy/openai/v1/chat/completions`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', 'x-provider-think-ms': '600000' },
+      body: JSON.stringify(chatBody({ user: 'cid', prompt_cache_key: 'one' })),
+      signal,
+    });
+  await Promise.allSettled([send(), send()]);
+}

@@ -1,0 +1,44 @@
+import { describe, expect, it } from 'vitest';
+import { UseRates } from '../../../cli/top/use-rates.ts';
+import type { TopView } from '../../../sidecar/views/top-view.ts';
+
+/** A view at this time in which agent `a` has made so many calls of 10 tokens, a third of them refused. */
+function view(atMs: number, calls: number): TopView {
+  const agent = { agent: 'a', openCalls: 0, heldNow: 0, held: 0, wouldRefuse: 0, spendMicros: 0 };
+  const third = Math.floor(calls / 3);
+  const use = { admitted: calls - third, refused: third, inputTokens: 6 * calls, outputTokens: 4 * calls };
+  const agents = calls === 0 ? [] : [{ ...agent, ...use }];
+  return { flyball: '0.0.0', namespace: 'default', revision: 1, atMs, limits: [], omittedKeys: 0, agents };
+}
+
+function ratesAfter(...views: readonly TopView[]): ReturnType<UseRates['of']> {
+  const rates = new UseRates();
+  for (const each of views) rates.add(each);
+  return rates.of('a');
+}
+
+describe('rates', () => {
+  it('are what changed between two views, refused calls included', () => {
+    expect(ratesAfter(view(1_000, 3), view(3_000, 9))).toEqual({ callsPerSecond: 3, tokensPerMinute: 1_800 });
+  });
+
+  it('are zero after one view, however much was used before it', () => {
+    expect(ratesAfter(view(1_000, 900))).toEqual({ callsPerSecond: 0, tokensPerMinute: 0 });
+  });
+
+  it('count an agent that was not there from zero', () => {
+    expect(ratesAfter(view(0, 0), view(1_000, 2)).callsPerSecond).toBe(2);
+  });
+
+  it('look back a minute and no further', () => {
+    const views = [
+      view(0, 600),
+      ...Array.from({ length: 70 }, (_, i) => view((i + 1) * 1_000, 600 + (i < 5 ? 100 * i : 400))),
+    ];
+    expect(ratesAfter(...views).callsPerSecond).toBe(0);
+  });
+
+  it('begin anew when another process answers', () => {
+    expect(ratesAfter(view(90_000, 900), view(500, 1), view(1_500, 2)).callsPerSecond).toBe(1);
+  });
+});
