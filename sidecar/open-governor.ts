@@ -16,7 +16,7 @@ import { observeGovernor } from './call/governor-metrics.ts';
 import { logPriorities } from './call/log-priorities.ts';
 import type { ControlPlane, ControlPlaneOptions } from './control/control-plane.ts';
 import { lockState } from './control/state/state-lock.ts';
-import { agentLabels } from './identity/agent-labels.ts';
+import { agentLabels } from './settings/agent-labels.ts';
 import type { Metrics } from './metrics.ts';
 import { openNotices } from './notices/open-notices.ts';
 import { RunawayWatch } from './runaways/runaway-watch.ts';

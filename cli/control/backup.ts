@@ -8,7 +8,7 @@ import type { Store } from '../../operator/store/store.ts';
 import { createClock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { count, type SettingParser } from '../../runtime/setting-parsers.ts';
-import { replaceFile } from '../../sidecar/control/state/replace-file.ts';
+import { replaceFile } from '../../sidecar/state-file/replace-file.ts';
 import { type Command, EXIT, type Invocation, type Terminal } from '../command/command.ts';
 import { sayingProblems } from '../command/problem-command.ts';
 import { systemUser } from '../stop/stop-actions.ts';

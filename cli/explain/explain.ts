@@ -8,7 +8,7 @@ import { PERIODS, periodWords } from '../../core/common/calendar.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { WEIGHTS } from '../../core/policy/priority.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
-import { toUsd } from '../../core/policy/value/usd.ts';
+import { toUsd } from '../../core/call/usd.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import { string, url } from '../../runtime/setting-parsers.ts';
 import type { LedgerEntry } from '../../sidecar/records/decision-log.ts';

@@ -3,7 +3,7 @@
 import { UNKNOWN } from '../../core/call/call.ts';
 import { type Now, parseSpan } from '../../core/history/time-span.ts';
 import type { Group, ReportRow } from '../../core/history/usage-report.ts';
-import { toUsd } from '../../core/policy/value/usd.ts';
+import { toUsd } from '../../core/call/usd.ts';
 import { toTimestamp } from '../../core/stop/stop.ts';
 import { toCsv } from './csv.ts';
 

@@ -3,7 +3,7 @@
 import { sumAmounts } from '../../core/history/hour-sum.ts';
 import { spanAt } from '../../core/history/time-span.ts';
 import { toReport } from '../../core/history/usage-report.ts';
-import { toUsd } from '../../core/policy/value/usd.ts';
+import { toUsd } from '../../core/call/usd.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { HistoryPlace } from './history-place.ts';
 import { readNow } from './show-history.ts';

@@ -6,7 +6,7 @@ import { isMap } from '../../core/policy/finding.ts';
 import { type LimitRule, type PolicySet, planPolicySet, policyOf } from '../../core/policy/plan.ts';
 import { type LimitView, toView } from '../../core/view/limit-view.ts';
 import { readSettings } from '../../runtime/settings.ts';
-import { agentLabels } from '../../sidecar/identity/agent-labels.ts';
+import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { askRaw } from '../command/view-client.ts';
 import { type CommandGovernor, findGovernor } from '../run/command-governor.ts';

@@ -1,6 +1,6 @@
 // `flyball prices [MODEL]`: what do calls cost?
 
-import { toUsd } from '../../core/policy/value/usd.ts';
+import { toUsd } from '../../core/call/usd.ts';
 import { type Price, type PriceTable, priceOf } from '../../core/price/price-table.ts';
 import { createSimilarPrices, pricesOf } from '../../core/price/similar-price.ts';
 import { Problem } from '../../runtime/problem.ts';

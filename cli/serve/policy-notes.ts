@@ -5,7 +5,7 @@ import { type Selectable, selects } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import { holdsFor, type Labels, type Selector, toSelectorText } from '../../core/policy/value/selector.ts';
-import { agentLabels } from '../../sidecar/identity/agent-labels.ts';
+import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { SidecarParts } from '../../sidecar/sidecar-parts.ts';
 import { describeProblems } from '../policy/check.ts';

@@ -1,6 +1,6 @@
 // Who spent what, as a table for people.
 
-import { toUsd } from '../../core/policy/value/usd.ts';
+import { toUsd } from '../../core/call/usd.ts';
 import { sumUsage, type UsageRow, type UsageSum } from '../../sidecar/records/usage-totals.ts';
 import { tableLines } from './table.ts';
 

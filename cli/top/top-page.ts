@@ -1,6 +1,6 @@
 // A view of a running sidecar as lines of text.
 
-import { toUsd } from '../../core/policy/value/usd.ts';
+import { toUsd } from '../../core/call/usd.ts';
 import type { KeyView, LimitView } from '../../core/view/limit-view.ts';
 import type { Bound } from '../../operator/shares-view.ts';
 import { toPrintable } from '../../runtime/printable.ts';

@@ -14,7 +14,7 @@ import { BudgetDesk } from '../extra/budget-editor.ts';
 import { type DueUse, DurableUse, type FindUse, type UseRecord } from '../key/durable-use.ts';
 import type { Trust } from '../key/key.ts';
 import { type KeyBounds, KeyTable, type Past, type SlotUse } from '../key/key-table.ts';
-import { OwnerBuckets } from '../lease/owner/owner-buckets.ts';
+import { OwnerBuckets } from './owner-buckets.ts';
 import { type ShareHolder, unitsOf } from '../lease/sidecar/share-holder.ts';
 import { SidecarShares } from '../lease/sidecar/sidecar-shares.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';

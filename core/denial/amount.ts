@@ -1,7 +1,7 @@
 // Amounts on the wire: whole numbers that every encoding can carry, and the same amounts as people read them.
 
 import type { Unit } from '../call/unit.ts';
-import { toUsd } from '../policy/value/usd.ts';
+import { toUsd } from '../call/usd.ts';
 
 /** RFC 9651 integers have at most 15 digits. */
 const MAX_WHOLE = 999_999_999_999_999;

@@ -1,7 +1,7 @@
 // Amounts as a person would choose them: two digits, then zeros.
 
 import type { Unit } from '../call/unit.ts';
-import { toUsd } from '../policy/value/usd.ts';
+import { toUsd } from '../call/usd.ts';
 
 /** The next amount of at most two digits and zeros, never below `amount`: 3.2 is 4, 1234 is 1300. At least 1. */
 export function roundUp(amount: number): number {

@@ -10,7 +10,7 @@ import { setClock } from './data/clock.ts';
 import { FAST_MS, type Polled, usePolled } from './data/polled.ts';
 import { session, sessionProblem } from './data/session.ts';
 import { OverviewView } from './overview/overview-view.tsx';
-import { Header } from './parts/header.tsx';
+import { Header } from './views/header.tsx';
 import { Note } from './parts/note.tsx';
 import { ActivityView } from './views/activity-view.tsx';
 import { AgentPanel } from './views/agent-panel.tsx';

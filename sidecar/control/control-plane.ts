@@ -35,7 +35,7 @@ import { KeptParts } from './state/kept-shares.ts';
 import { KeptPolicies, type KeptRevision } from './state/kept-policies.ts';
 import { type Place, takePlace } from './link/instance-lock.ts';
 import type { Hello } from './link/replica-stream.ts';
-import { SentSettings } from './sent-settings.ts';
+import { SentSettings } from '../settings/sent-settings.ts';
 import { SharedAsks } from './reserve/owner-client.ts';
 import { TrafficReporter } from './traffic-reporter.ts';
 import { UsageReporter } from './usage-reporter.ts';

@@ -5,7 +5,7 @@ import type { StopAct } from '../../core/stop/stop-act.ts';
 import { parseStopList } from '../../core/stop/stop-list.ts';
 import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { KeptFile } from './state/kept-file.ts';
+import { KeptFile } from '../state-file/kept-file.ts';
 
 export class ControlStops {
   readonly #changed: (stops: readonly StopAct[]) => void;

@@ -3,7 +3,7 @@
 import { createReadStream } from 'node:fs';
 import { endianness } from 'node:os';
 import { join } from 'node:path';
-import { isMissing } from '../control/state/replace-file.ts';
+import { isMissing } from '../state-file/replace-file.ts';
 import { type Endpoint, toPlainAddress } from './endpoint.ts';
 
 export type TcpSocket = {

@@ -6,7 +6,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { readSettings, type SettingsOf } from '../../runtime/settings.ts';
-import type { SentSettings } from '../control/sent-settings.ts';
+import type { SentSettings } from './sent-settings.ts';
 import { parseUserKeys, type UserKeys } from '../identity/user-keys.ts';
 import { createUserTokens, openUserTokens, type UserTokens } from '../identity/user-tokens.ts';
 import { builtInPrices, parsePrices, readPrices } from '../meter/price-file.ts';

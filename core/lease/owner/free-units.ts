@@ -7,7 +7,7 @@ import type { BucketPart } from '../protocol/reserve-messages.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
 import type { SilentParts } from './fallback-parts.ts';
 import type { LimitBook } from './limit-shares.ts';
-import type { DeciderTables } from './owner-buckets.ts';
+import type { DeciderTables } from '../../decide/owner-buckets.ts';
 import { ROUNDING } from './rate-parts.ts';
 
 /** What is out of the bucket. */

@@ -18,7 +18,7 @@ import { IDLE_GOOD_MS, isSpreadable } from '../protocol/shared-limit.ts';
 import { type Death, type Holding, ShareBook } from './bucket-shares.ts';
 import { FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import { LimitBook } from './limit-shares.ts';
-import type { OwnerBuckets } from './owner-buckets.ts';
+import type { OwnerBuckets } from '../../decide/owner-buckets.ts';
 import { HALF } from './rate-parts.ts';
 import { SLOW_RECALL_MS } from './recall.ts';
 import type { Takeover } from './takeover.ts';

@@ -2,7 +2,7 @@
 
 import { MICROS_PER_USD, type Unit } from '../../call/unit.ts';
 import { parseQuantity } from './quantity.ts';
-import { parseUsd, toUsd } from './usd.ts';
+import { parseUsd, toUsd } from '../../call/usd.ts';
 
 /** The largest limit or burst, in smallest steps: sums of several stay exact in a double (2^53 is about 9e15). */
 export const MAX_STEPS = 1e15;

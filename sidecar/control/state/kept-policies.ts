@@ -9,8 +9,8 @@ import { Problem } from '../../../runtime/problem.ts';
 import { digestOf } from '../../../wire/digest.ts';
 import { readWhole } from '../../../wire/field.ts';
 import type { PolicyRevision } from '../../../wire/policies-message.ts';
-import { KeptFile } from './kept-file.ts';
-import { isMissing } from './replace-file.ts';
+import { KeptFile } from '../../state-file/kept-file.ts';
+import { isMissing } from '../../state-file/replace-file.ts';
 
 /** Policies that were in force, and the registry that they are of. */
 export type KeptRevision = PolicyRevision & { readonly lineage: string };

@@ -16,7 +16,7 @@ import type { KeptShare } from '../../../core/lease/sidecar/kept-share.ts';
 import type { KeptShares } from '../../../core/lease/sidecar/share-holder.ts';
 import { isMap } from '../../../core/policy/finding.ts';
 import type { Log } from '../../../runtime/log.ts';
-import { isMissing } from './replace-file.ts';
+import { isMissing } from '../../state-file/replace-file.ts';
 
 const FILE = 'control-parts.json';
 const FORMAT = 2;

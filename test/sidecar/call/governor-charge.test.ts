@@ -7,7 +7,7 @@ import { createClock } from '../../../runtime/clock.ts';
 import { createTelemetry } from '../../../runtime/telemetry.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { ControlPlane } from '../../../sidecar/control/control-plane.ts';
-import { agentLabels } from '../../../sidecar/identity/agent-labels.ts';
+import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
 import { createMetrics } from '../../../sidecar/metrics.ts';
 import { BOUNDS, fromModel, planOf, requestOf } from '../../core/action/tool-calls.ts';
 import { ControlWorld } from '../../operator/control-world.ts';

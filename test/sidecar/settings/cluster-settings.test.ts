@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parseClusterSettings } from '../../../sidecar/settings/cluster-settings.ts';
-import { SentSettings } from '../../../sidecar/control/sent-settings.ts';
+import { SentSettings } from '../../../sidecar/settings/sent-settings.ts';
 import { createFolder } from '../../folder.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { SILENT } from '../../silent-log.ts';

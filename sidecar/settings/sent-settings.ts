@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import type { Log } from '../../runtime/log.ts';
-import { KeptFile } from './state/kept-file.ts';
+import { KeptFile } from '../state-file/kept-file.ts';
 
 export class SentSettings {
   readonly #log: Log;

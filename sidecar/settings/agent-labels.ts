@@ -2,7 +2,7 @@
 
 import type { Selectable } from '../../core/policy/plan.ts';
 import { NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
-import type { SidecarSettings } from '../settings/settings.ts';
+import type { SidecarSettings } from './settings.ts';
 
 /** The labels of the agents of this process, and those of their namespace. */
 export function agentLabels(

@@ -7,8 +7,8 @@ import { browserMs } from '../data/clock.ts';
 import type { Polled } from '../data/polled.ts';
 import { session, signOut } from '../data/session.ts';
 import { duration } from '../words/times.ts';
-import { Link, Name } from './link.tsx';
-import { ThemeButton } from './theme-button.tsx';
+import { Link, Name } from '../parts/link.tsx';
+import { ThemeButton } from '../parts/theme-button.tsx';
 
 const VIEWS = [
   ['', 'Overview'],

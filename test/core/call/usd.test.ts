@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { parseUsd, toUsd } from '../../../../core/policy/value/usd.ts';
+import { parseUsd, toUsd } from '../../../core/call/usd.ts';
 
 describe('parseUsd', () => {
   it.each([

@@ -1,9 +1,9 @@
 // The buckets of an owner, as far as sidecars hold parts of them.
 
-import type { BucketTable, Slot } from '../../bucket/bucket-table.ts';
-import type { KeyTable } from '../../key/key-table.ts';
-import type { LimitRule } from '../../policy/plan.ts';
-import type { Standings } from '../../view/standing.ts';
+import type { BucketTable, Slot } from '../bucket/bucket-table.ts';
+import type { KeyTable } from '../key/key-table.ts';
+import type { LimitRule } from '../policy/plan.ts';
+import type { Standings } from '../view/standing.ts';
 
 /** What a decider keeps its limits in. */
 export type DeciderTables = {

@@ -1,6 +1,6 @@
 // Dollars as decimal strings, read digit by digit: 0.1 has no exact binary fraction, "0.1" is exactly 100,000 micros.
 
-import { MICROS_PER_USD } from '../../call/unit.ts';
+import { MICROS_PER_USD } from './unit.ts';
 
 const USD_PATTERN = /^([0-9]{1,12})(?:\.([0-9]{1,6}))?$/;
 

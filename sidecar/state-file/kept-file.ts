@@ -1,7 +1,7 @@
 // A file of the state folder that always gets the newest of what it is given.
 
 import { readFile } from 'node:fs/promises';
-import type { Log } from '../../../runtime/log.ts';
+import type { Log } from '../../runtime/log.ts';
 import { isMissing, replaceFile } from './replace-file.ts';
 
 /** In a folder that one process has to itself. */
