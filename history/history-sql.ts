@@ -50,15 +50,26 @@ export function toAdding(sums: readonly HourSum[]): SqlStep[] {
   ];
 }
 
-export function toQuerying({ fromMs, toMs, by, where = {} }: HistoryQuery): SqlStep {
+/** The last step gives the rows. The transaction must be rolled back. */
+export function toQuerying({ fromMs, toMs, by, where = {} }: HistoryQuery): SqlStep[] {
   const groups = KEY.filter((name) => by.includes(name));
   const named = DIMENSIONS.filter((name) => where[name] !== undefined);
   const conditions = [IN_SPAN, ...named.map((name) => `${name} IN (SELECT value FROM json_each(?))`)];
-  const grouping = groups.length === 0 ? 'HAVING count(*) > 0' : `GROUP BY ${groups}`;
-  return {
-    sql: `SELECT ${[...groups, ...SUMS]} FROM hour_sum WHERE ${conditions.join(' AND ')} ${grouping}`,
-    values: [[fromMs, toMs, ...named.map((name) => JSON.stringify(where[name]))]],
-  };
+  const rows = `FROM hour_sum WHERE ${conditions.join(' AND ')}`;
+  const values = [[fromMs, toMs, ...named.map((name) => JSON.stringify(where[name]))]];
+  if (groups.length === 0) return [{ sql: `SELECT ${SUMS} ${rows} HAVING count(*) > 0`, values }];
+  return [
+    ...toGrouping('temp.grouped', groups, { sql: `SELECT ${[...groups, ...AMOUNTS]} ${rows}`, values }),
+    { sql: 'SELECT * FROM temp.grouped' },
+  ];
+}
+
+/** Adds the selected rows up in a new table. GROUP BY would first sort a copy of all of them in memory. */
+function toGrouping(table: string, key: readonly string[], select: SqlStep): SqlStep[] {
+  return [
+    { sql: `CREATE TABLE ${table} (${[...key, ...AMOUNTS]}, PRIMARY KEY (${key})) WITHOUT ROWID` },
+    { ...select, sql: `INSERT OR FAIL INTO ${table} ${select.sql} ${ADD_UP}` },
+  ];
 }
 
 /** One row for each span. */
@@ -92,14 +103,12 @@ export function toCoarsening(dayMs: number, grain: number): SqlStep[] {
     return name === 'hourMs' ? String(noonMs) : `'${OTHERS}'`;
   });
   const values = [[dayMs, dayMs + DAY_MS]];
-  const grouping = KEY.map((_, at) => at + 1);
+  const select = { sql: `SELECT ${[...key, ...AMOUNTS]} FROM hour_sum WHERE ${IN_SPAN}`, values };
   return [
-    {
-      sql: `CREATE TEMP TABLE coarse AS SELECT ${[...key, ...SUMS]} FROM hour_sum WHERE ${IN_SPAN} GROUP BY ${grouping}`,
-      values,
-    },
+    // In the file: a temporary table is in memory, and may be nearly as large as the day.
+    ...toGrouping('coarse', KEY, select),
     { sql: `DELETE FROM hour_sum WHERE ${IN_SPAN}`, values },
-    { sql: 'INSERT INTO hour_sum SELECT * FROM coarse' },
+    { sql: 'INSERT OR FAIL INTO hour_sum SELECT * FROM coarse' },
     { sql: 'DROP TABLE coarse' },
     ...(joined.includes('hourMs') ? [{ sql: TOUCH, values: [[noonMs]] }] : []),
     { sql: `UPDATE hour SET revision = revision + 1, grain = ${grain} WHERE ${IN_SPAN}`, values },

@@ -29,6 +29,7 @@ export type SqlFailure =
 /** The rows of the last step. */
 export type SqlResult = { readonly kind: 'done'; readonly rows: SqlRow[] } | SqlFailure;
 
+/** One that is no write is rolled back, with the temporary tables that it has made. */
 type Transaction = { readonly isWrite: boolean; readonly steps: readonly SqlStep[] };
 
 /** It starts with the first transaction, and keeps the process alive only while one is open. */
@@ -141,7 +142,7 @@ function transact(database: DatabaseSync, { isWrite, steps }: Transaction): SqlR
       const statement = database.prepare(sql);
       rows = values.flatMap((each) => statement.all(...each));
     }
-    database.exec('COMMIT');
+    if (isWrite) database.exec('COMMIT');
     return rows;
   } finally {
     if (database.isTransaction) database.exec('ROLLBACK');

@@ -70,7 +70,7 @@ class SqliteHistory implements OpenHistory {
   }
 
   async query(query: HistoryQuery): Promise<HistoryRow[]> {
-    return (await this.#run(false, [toQuerying(query)])) as HistoryRow[];
+    return (await this.#run(false, toQuerying(query))) as HistoryRow[];
   }
 
   async revisions(spans: readonly Span[]): Promise<number[]> {

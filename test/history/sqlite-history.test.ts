@@ -1,10 +1,11 @@
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
-import { DIMENSIONS, HOUR_MS, type HourSum, OTHERS, sumAmounts } from '../../core/history/hour-sum.ts';
+import { DIMENSIONS, HOUR_MS, type HourSum, OTHERS, sumAmounts, AMOUNTS } from '../../core/history/hour-sum.ts';
 import { FORMAT } from '../../history/history-sql.ts';
 import { SqlThread } from '../../history/sql-thread.ts';
 import { type OpenHistory, openHistory } from '../../history/sqlite-history.ts';
@@ -172,3 +173,30 @@ function run(file: string, sql: string): void {
   database.exec(sql);
   database.close();
 }
+
+it.each([
+  ['a query', "await history.query({ fromMs: 0, toMs: Infinity, by: ['model'] })"],
+  ['taking detail from a day', 'await history.add([sumOf()])'],
+])('%s takes no memory for each row that it reads', async (_name, statement) => {
+  const file = newFile();
+  const writer = open(file);
+  await writer.add([sumOf()]);
+  const database = new DatabaseSync(file);
+  // 200,000 rows of 200 bytes: a copy of them would take 40 MB.
+  database.exec(`
+    WITH RECURSIVE counted(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM counted WHERE n < 200000)
+    INSERT INTO hour_sum
+      SELECT hourMs, ${DIMENSIONS.map((name) => (name === 'session' ? 'n' : `printf('%20s', ${name})`))}, ${AMOUNTS}
+      FROM counted, hour_sum`);
+  database.close();
+  const program = `
+    import { openHistory } from '${new URL('../../history/sqlite-history.ts', import.meta.url)}';
+    import { sumOf } from '${new URL('./sums.ts', import.meta.url)}';
+    const history = openHistory(${JSON.stringify(file)}, 1000);
+    await history.revisions([]);
+    const before = process.memoryUsage.rss();
+    ${statement};
+    console.log(process.memoryUsage.rss() - before);`;
+  const grownBytes = execFileSync(process.execPath, ['--input-type=module', '--eval', program]);
+  expect(Number(grownBytes)).toBeLessThan(10_000_000);
+});
