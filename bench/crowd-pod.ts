@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { mapOf } from '../core/policy/finding.ts';
+import { mapOf } from '../core/common/plain-value.ts';
 import { CA_CONFIG_MAP, TOKEN_AUDIENCE } from '../operator/inject/sidecar-container.ts';
 import { API_SETTINGS } from '../operator/kube/api/api-address.ts';
 import { ApiClient } from '../operator/kube/api/api-client.ts';

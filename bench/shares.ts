@@ -5,6 +5,7 @@ import { createRequestCost } from '../core/call/cost.ts';
 import type { DecideRequest } from '../core/chain/decide-request.ts';
 import { Decider } from '../core/decide/decider.ts';
 import { shardOf } from '../core/lease/protocol/shard.ts';
+import { SidecarShares } from '../core/lease/sidecar/sidecar-shares.ts';
 import { planPolicySet, type Reach } from '../core/policy/plan.ts';
 import type { Policy } from '../core/policy/policy.ts';
 import { median } from './percentile.ts';
@@ -69,16 +70,16 @@ const REQUEST: DecideRequest = {
   callerHash: () => 1,
 };
 
-function createDecider(reach: Reach): Decider {
-  const decider = new Decider({ maxBuckets: 100, maxKeysPerAgent: 100, maxChains: 100, spreads: true });
+function createDecider(reach: Reach): Decider<SidecarShares> {
+  const decider = new Decider({ maxBuckets: 100, maxKeysPerAgent: 100, maxChains: 100 }, {}, SidecarShares);
   decider.apply(planPolicySet([POLICY], { labels: {}, namespaceLabels: {} }, 1, reach), 0);
   return decider;
 }
 
 /** Its owner has given it more than it will ever use. */
-function createSharing(): Decider {
+function createSharing(): Decider<SidecarShares> {
   const decider = createDecider('cluster');
-  const shares = decider.sharesOf(shardOf({ namespace: POLICY.namespace, policy: POLICY.name }));
+  const shares = decider.shared?.of(shardOf({ namespace: POLICY.namespace, policy: POLICY.name }));
   shares?.follow(true, 0);
   decider.decide(REQUEST, 0);
   const answers = (shares?.takeReports(0).shares ?? []).map(({ bucket, session, seq }) => ({
@@ -90,7 +91,7 @@ function createSharing(): Decider {
 }
 
 /** Nanoseconds of a decision and its settlement. */
-function timeSlice(decider: Decider, nowMs: number): number {
+function timeSlice(decider: Decider<SidecarShares>, nowMs: number): number {
   const startedNs = process.hrtime.bigint();
   for (let i = 0; i < CALLS; i++) {
     const decision = decider.decide(REQUEST, nowMs);

@@ -2,21 +2,20 @@
 
 import type { PageSource } from '../core/page/page-source.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
-import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
-import { type Clock, readClock } from '../runtime/clock.ts';
-import type { Log } from '../runtime/log.ts';
+import type { PolicyLoad } from '../core/policy/policy-source.ts';
+import { readClock } from '../runtime/clock.ts';
 import { ReplicaApprovals } from './approvals/replica-approvals.ts';
 import { BudgetClerk } from './budgets/budget-clerk.ts';
 import { BudgetRegister } from './budgets/budget-register.ts';
 import { PRUNE_MS, pruneHistories } from './histories.ts';
-import type { ControlMetrics } from './metrics.ts';
+import type { Claim, Cluster, Member } from './membership/cluster-layout.ts';
+import { type ClaimUser, Membership } from './membership/membership.ts';
 import { ReplicaNotices } from './notices/replica-notices.ts';
 import { PageData } from './page/page-data.ts';
 import { Publisher } from './registry/publisher.ts';
-import type { Registry, RegistryState } from './registry/registry.ts';
+import type { RegistryState } from './registry/registry.ts';
+import type { ControlReplicaOptions } from './replica-options.ts';
 import type { ReplicaState } from './replica-state.ts';
-import type { Claim, Cluster, Member } from './membership/cluster-layout.ts';
-import { type ClaimUser, Membership } from './membership/membership.ts';
 import { OwnedShards } from './shards/owned-shards.ts';
 import { type SharesView, toSharesView } from './shares-view.ts';
 import { type ForgetReply, type ForgetRequest, forgetSidecar } from './sidecars/forget-sidecar.ts';
@@ -26,22 +25,8 @@ import { SidecarHub } from './sidecars/sidecar-hub.ts';
 import { SidecarRegister } from './sidecars/sidecar-register.ts';
 import { QuarantineDesk } from './stops/quarantine-desk.ts';
 import { StopRegister } from './stops/stop-register.ts';
-import type { Store, StoreHealth } from './store/store.ts';
+import type { StoreHealth } from './store/store.ts';
 import { SharedTasks } from './tasks/shared-tasks.ts';
-
-export type ControlReplicaOptions = {
-  /** Unlike that of every other replica. */
-  readonly name: string;
-  /** Who changes policies, for the record. */
-  readonly actor: string;
-  readonly store: Store;
-  readonly registry: Registry;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly metrics: ControlMetrics;
-  /** Says who changed policies. */
-  readonly source: Pick<PolicySource, 'authors'>;
-};
 
 /** Sidecars that went long ago, and expired tasks, are forgotten this often. */
 const SWEEP_MS = 10_000;

@@ -8,7 +8,7 @@ import {
   type Histogram,
   type MetricData,
 } from '@opentelemetry/sdk-metrics';
-import type { HistogramSeries, MetricSnapshot } from './telemetry.ts';
+import type { HistogramSeries, MetricSnapshot } from './metric-snapshot.ts';
 
 type Moment = [seconds: number, nanos: number];
 

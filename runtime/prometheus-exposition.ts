@@ -7,7 +7,7 @@ import { PrometheusSerializer } from '@opentelemetry/exporter-prometheus';
 import { type CollectionResult, MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics';
 import type { Clock } from './clock.ts';
 import { toMetricData, toMoment } from './metric-data.ts';
-import type { MetricSnapshot } from './telemetry.ts';
+import type { MetricSnapshot } from './metric-snapshot.ts';
 
 const SCOPE = { name: 'flyball' };
 

@@ -12,6 +12,7 @@ import {
   MAX_SERIES,
   type MetricDefinition,
 } from './metric-definition.ts';
+import { HistogramSeries, type MetricSnapshot } from './metric-snapshot.ts';
 import { SeriesTable } from './series-table.ts';
 
 /** One counter with its labels fixed. */
@@ -21,29 +22,6 @@ export class CounterSeries {
   /** Adds a finite amount above zero; anything else is ignored, because it would spoil the sum for ever. */
   add(amount: number): void {
     if (amount > 0 && amount < Number.POSITIVE_INFINITY) this.value += amount;
-  }
-}
-
-/** One histogram with its labels fixed. */
-export class HistogramSeries {
-  readonly bounds: Float64Array;
-  /** Observations per bucket, not cumulative; one more than bounds. */
-  readonly counts: Float64Array;
-  sum = 0;
-
-  constructor(bounds: readonly number[]) {
-    this.bounds = Float64Array.from(bounds);
-    this.counts = new Float64Array(bounds.length + 1);
-  }
-
-  /** Counts one observation; what is not a finite number is ignored. A bound belongs to the bucket below it. */
-  record(value: number): void {
-    if (!Number.isFinite(value)) return;
-    const bounds = this.bounds;
-    let bucket = 0;
-    while (bucket < bounds.length && value > (bounds[bucket] ?? 0)) bucket += 1;
-    this.counts[bucket] = (this.counts[bucket] ?? 0) + 1;
-    this.sum += value;
   }
 }
 
@@ -66,15 +44,6 @@ export interface Gauge<L extends Labels> {
   /** Says how to read the gauge; called at each scrape and must not throw. One reader per gauge, or it throws. */
   observe(read: (set: SetGauge<L>) => void): void;
 }
-
-/** One metric as it stands now. */
-export type MetricSnapshot = {
-  readonly definition: MetricDefinition;
-  readonly points: readonly {
-    readonly labels: Readonly<Record<string, string>>;
-    readonly value: number | HistogramSeries;
-  }[];
-};
 
 export interface Telemetry {
   /** Each name may be defined once; a second time throws. A metric without labels exists from the start with 0. */

@@ -15,8 +15,7 @@ import {
 } from '../runtime/instruments.ts';
 import type { Telemetry } from '../runtime/telemetry.ts';
 import { NOTICE_METRICS } from '../wire/notices/notice-metrics.ts';
-import { ASK_OUTCOMES } from './control/reserve/reserve-outcome.ts';
-import { DECISION_OUTCOMES, SETTLE_OUTCOMES } from './records/log-line.ts';
+import { ASK_OUTCOMES, DECISION_OUTCOMES, SETTLE_OUTCOMES } from './outcomes.ts';
 
 /** `none`: no answer was sent, because the caller had gone. */
 const STATUS_CLASSES = ['2xx', '3xx', '4xx', '5xx', 'none'] as const;

@@ -1,6 +1,6 @@
 // Which limits of which call are meant, on the wire.
 
-import type { SharedCall } from '../core/lease/protocol/reserve-messages.ts';
+import type { SharedCall } from '../core/lease/protocol/shared-call.ts';
 import type { Ask as AskMessage } from '../proto/gen/flyball/v1/control_service_pb.ts';
 import { Problem } from '../runtime/problem.ts';
 import { readId, readList } from './field.ts';

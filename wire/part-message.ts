@@ -1,7 +1,7 @@
 // Parts of buckets on the wire.
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
-import type { BucketPart } from '../core/lease/protocol/reserve-messages.ts';
+import type { BucketPart } from '../core/lease/protocol/old-lease-messages.ts';
 import type {
   BucketPartSchema,
   BucketPart as PartMessage,

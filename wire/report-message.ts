@@ -3,7 +3,15 @@
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
-import { type CallCost, LEARNED, type Metering, NOTHING, STRENGTHS, TYPICAL } from '../core/call/cost.ts';
+import {
+  type CallCost,
+  LEARNED,
+  type Metering,
+  NOTHING,
+  type OutputCap,
+  STRENGTHS,
+  TYPICAL,
+} from '../core/call/cost.ts';
 import {
   type CostVector,
   createCostVector,
@@ -11,13 +19,11 @@ import {
   VECTOR_LENGTH,
   WITH_CACHE_READS,
 } from '../core/call/unit.ts';
-import type { Sums } from '../core/decide/argument-sum.ts';
-import type { OutputCap } from '../core/decide/output-cap.ts';
+import type { Sums } from '../core/chain/decide-request.ts';
+import type { HeldLease, LeaseReport } from '../core/lease/protocol/old-lease-messages.ts';
 import {
   type Ask,
   type End,
-  type HeldLease,
-  type LeaseReport,
   REPORT_BOUNDS,
   type Report,
   type TopUp,

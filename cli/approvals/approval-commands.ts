@@ -2,7 +2,7 @@
 
 import type { PersonAnswer } from '../../core/approval/approval.ts';
 import { parseApprovals } from '../../core/approval/parse-approval.ts';
-import { mapOf } from '../../core/policy/finding.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';

@@ -1,8 +1,8 @@
 // Requests for approval in words, for the terminal of a sidecar and for the commands.
 
 import type { Approval, Question } from '../../core/approval/approval.ts';
+import { toTimestamp } from '../../core/common/timestamp.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
-import { toTimestamp } from '../../core/stop/stop.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';

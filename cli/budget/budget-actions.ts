@@ -6,8 +6,8 @@ import { ACT_ID, type BudgetChange, isDone } from '../../core/extra/budget-act.t
 import { partsOfRule } from '../../core/extra/budget-name.ts';
 import { type BudgetSearch, isNamed } from '../../core/extra/budget-search.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
+import { MAX_REASON_LENGTH } from '../../core/policy/stop-rule.ts';
 import { parseAmount } from '../../core/policy/value/amount.ts';
-import { MAX_REASON_LENGTH } from '../../core/stop/stop.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, string } from '../../runtime/setting-parsers.ts';

@@ -1,5 +1,6 @@
 // Who keeps the budgets that `flyball budget` changes: the port, and a control plane.
 
+import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import {
   type BudgetAct,
   type BudgetRecord,
@@ -9,10 +10,9 @@ import {
 } from '../../core/extra/budget-act.ts';
 import { parseBucketName } from '../../core/extra/budget-name.ts';
 import type { BudgetSearch, FoundBudgets } from '../../core/extra/budget-search.ts';
-import { listOf, mapOf } from '../../core/policy/finding.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { askRaw, askToDo } from '../command/view-client.ts';
 import { replicaBody } from '../command/replica-answer.ts';
+import { askRaw, askToDo } from '../command/view-client.ts';
 
 /** Budgets that were found, and how to change them. */
 export type Kept = FoundBudgets & {

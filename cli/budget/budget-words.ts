@@ -1,5 +1,6 @@
 // Extra amounts and resets in words for people.
 
+import { toTimestamp } from '../../core/common/timestamp.ts';
 import {
   type BudgetAct,
   type BudgetDone,
@@ -11,7 +12,6 @@ import { partsOfRule } from '../../core/extra/budget-name.ts';
 import { valuesOf } from '../../core/extra/budget-search.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
-import { toTimestamp } from '../../core/stop/stop.ts';
 import { quoted } from '../../core/stop/target-words.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 

@@ -2,6 +2,7 @@
 // changed in their state folder.
 
 import { realpathSync } from 'node:fs';
+import { mapOf } from '../../core/common/plain-value.ts';
 import type { BudgetAct, BudgetRecord } from '../../core/extra/budget-act.ts';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
 import {
@@ -10,15 +11,14 @@ import {
   findBudgets,
   isNamed,
 } from '../../core/extra/budget-search.ts';
-import { mapOf } from '../../core/policy/finding.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { appendBudgetHistory, readBudgetHistory } from '../../sidecar/usage-store/budget-history.ts';
 import { changeSavedUse, isRunning, listUse } from '../../sidecar/usage-store/use-list.ts';
-import { askRaw } from '../command/view-client.ts';
 import type { Terminal } from '../command/command.ts';
+import { userStateFolder } from '../command/state-folder.ts';
+import { askRaw } from '../command/view-client.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
-import { userStateFolder } from '../command/state-folder.ts';
 import { actPath, type BudgetKeeper, type Kept, searchPath, toFound, toResult } from './budget-keeper.ts';
 
 /** Which budgets are meant where several have the same name: those of this directory, or of this process. */

@@ -1,11 +1,11 @@
 // `flyball forget NAMESPACE/NAME --control URL`: a sidecar is dead, so what it held of shared limits is free at once.
 
-import { isMap } from '../../core/policy/finding.ts';
+import { isMap } from '../../core/common/plain-value.ts';
 import type { ForgetReply, SidecarRun } from '../../operator/sidecars/forget-sidecar.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { string, url } from '../../runtime/setting-parsers.ts';
-import { askToDo } from '../command/view-client.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
+import { askToDo } from '../command/view-client.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { tableLines } from '../terminal/table.ts';
 

@@ -1,7 +1,7 @@
 // What a check is: a mistake that people make, and how it is seen in a cluster.
 
 import type { ControlView } from '../../operator/control-view.ts';
-import type { Resource } from '../../operator/kube/api/api-client.ts';
+import type { Resource } from '../../operator/kube/api/resource.ts';
 import type {
   EndpointSlice,
   Labelled,

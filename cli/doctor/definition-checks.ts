@@ -1,9 +1,9 @@
 // Does the API server know our policies, whole?
 
+import { mapOf } from '../../core/common/plain-value.ts';
 import { crdOf } from '../../core/policy/crd/crd.ts';
 import { POLICY_KINDS } from '../../core/policy/description.ts';
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
-import { mapOf } from '../../core/policy/finding.ts';
 import { POLICY_PLURALS } from '../../operator/kube/policies/policy-resource.ts';
 import type { Check, Snapshot } from './check.ts';
 import { INSTALL, operatorsOf } from './parts.ts';

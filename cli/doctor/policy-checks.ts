@@ -1,12 +1,12 @@
 // Do policies do what their authors meant?
 
+import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
-import { listOf, mapOf } from '../../core/policy/finding.ts';
 import { type Labels, type Selector, toSelectorText } from '../../core/policy/value/selector.ts';
 import { warnAboutPartitions } from '../../core/policy/warnings/partition-warnings.ts';
 import { TOOLS_PAGE, warnAboutTools } from '../../core/policy/warnings/tool-warnings.ts';
 import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';
-import type { Resource } from '../../operator/kube/api/api-client.ts';
+import type { Resource } from '../../operator/kube/api/resource.ts';
 import { findIdleFields, findUnknownUpstreams } from '../run/idle-tool-rules.ts';
 import type { Check, Finding, Snapshot } from './check.ts';
 import { type SelectingPolicy, selectingPolicies } from './policy-pods.ts';

@@ -2,10 +2,10 @@
 
 import type { PolicyKind } from '../../core/policy/description.ts';
 import type { Policy } from '../../core/policy/policy.ts';
+import type { Resource } from '../../operator/kube/api/resource.ts';
 import { type AgentPod, byNamespace, readAgentPod } from '../../operator/kube/pods/agent-pod.ts';
-import type { Resource } from '../../operator/kube/api/api-client.ts';
-import { type PodSelection, selectPods } from '../../operator/kube/status/pod-selection.ts';
 import { readPolicyResource } from '../../operator/kube/policies/policy-resource.ts';
+import { type PodSelection, selectPods } from '../../operator/kube/status/pod-selection.ts';
 import type { Snapshot } from './check.ts';
 
 /** A policy that this version understands. */

@@ -1,8 +1,8 @@
 // Policies in the words of kubectl.
 
+import { mapOf } from '../../core/common/plain-value.ts';
 import type { PolicyKind } from '../../core/policy/description.ts';
-import { mapOf } from '../../core/policy/finding.ts';
-import type { Resource } from '../../operator/kube/api/api-client.ts';
+import type { Resource } from '../../operator/kube/api/resource.ts';
 import { POLICY_PLURALS } from '../../operator/kube/policies/policy-resource.ts';
 
 /** `ratelimitpolicy agents/code-review`. */

@@ -1,7 +1,7 @@
 // Fields of policies that the API server does not know: it drops them without a word.
 
+import { isMap, listOf, mapOf } from '../../core/common/plain-value.ts';
 import { API_VERSION } from '../../core/policy/description.ts';
-import { isMap, listOf, mapOf } from '../../core/policy/finding.ts';
 
 /** OpenAPI, as a CustomResourceDefinition has it. */
 export type FieldSchema = Readonly<Record<string, unknown>>;

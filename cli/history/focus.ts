@@ -1,10 +1,10 @@
 // Usage in the columns of FOCUS 1.2, the FinOps Foundation's format for cost data (focus.finops.org).
 
 import { UNKNOWN } from '../../core/call/call.ts';
+import { toUsd } from '../../core/call/usd.ts';
+import { toTimestamp } from '../../core/common/timestamp.ts';
 import { type Now, parseSpan } from '../../core/history/time-span.ts';
 import type { Group, ReportRow } from '../../core/history/usage-report.ts';
-import { toUsd } from '../../core/call/usd.ts';
-import { toTimestamp } from '../../core/stop/stop.ts';
 import { toCsv } from './csv.ts';
 
 /** One charge for each of these. */

@@ -2,14 +2,14 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { isMap } from '../../core/common/plain-value.ts';
 import { AMOUNTS } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryRow } from '../../core/history/usage-history.ts';
-import { isMap } from '../../core/policy/finding.ts';
 import { toHistoryPath } from '../../history/history-routes.ts';
 import { HISTORY_FILE, openHistory } from '../../history/sqlite-history.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { type Asked, ask } from '../command/view-client.ts';
 import { replicaBody } from '../command/replica-answer.ts';
+import { type Asked, ask } from '../command/view-client.ts';
 
 /** The sums of a large cluster take longer than any other view. */
 const TIMEOUT_MS = 60_000;

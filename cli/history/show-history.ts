@@ -1,12 +1,12 @@
 // Prints who spent what: as a table, JSON or CSV.
 
+import { toUsd } from '../../core/call/usd.ts';
 import { isTimeZone } from '../../core/common/calendar.ts';
+import { toTimestamp } from '../../core/common/timestamp.ts';
 import { type Amounts, sumAmounts } from '../../core/history/hour-sum.ts';
 import { type Now, spanAt } from '../../core/history/time-span.ts';
 import type { HistoryQuery } from '../../core/history/usage-history.ts';
 import { type ReportRow, toHistoryGroups, toReport } from '../../core/history/usage-report.ts';
-import { toUsd } from '../../core/call/usd.ts';
-import { toTimestamp } from '../../core/stop/stop.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { tableLines } from '../terminal/table.ts';
 import { toCsv } from './csv.ts';

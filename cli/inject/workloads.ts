@@ -1,6 +1,6 @@
 // Finds the pods in resources of Kubernetes: those that are there, and those that controllers will make.
 
-import { isMap } from '../../core/policy/finding.ts';
+import { isMap } from '../../core/common/plain-value.ts';
 import type { Pod } from '../../operator/inject/pod.ts';
 
 /** A pod, or the template of pods, and where it stands. */

@@ -1,6 +1,6 @@
 // `kubectl flyball page`: a link to the page that expires.
 
-import { mapOf } from '../../core/policy/finding.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
 import {
   LINKS_PATH,
   type Link,
@@ -13,9 +13,9 @@ import { PAGE_PORT } from '../../operator/kube/page/page-settings.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, duration, string } from '../../runtime/setting-parsers.ts';
-import { type Asked, askRawToDo } from '../command/view-client.ts';
 import { EXIT, type Invocation } from '../command/command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
+import { type Asked, askRawToDo } from '../command/view-client.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
 import { withPortForward } from './port-forward.ts';

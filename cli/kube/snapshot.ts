@@ -2,7 +2,7 @@
 
 import { connect } from 'node:tls';
 import type { ControlView } from '../../operator/control-view.ts';
-import type { Resource } from '../../operator/kube/api/api-client.ts';
+import type { Resource } from '../../operator/kube/api/resource.ts';
 import { createClock } from '../../runtime/clock.ts';
 import { ask } from '../command/view-client.ts';
 import type { ReplicaAnswer, Snapshot } from '../doctor/check.ts';

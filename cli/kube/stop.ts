@@ -1,6 +1,6 @@
 // `kubectl flyball stop`, `resume` and `stops`.
 
-import type { StopTarget } from '../../core/stop/stop.ts';
+import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean } from '../../runtime/setting-parsers.ts';
 import type { Invocation } from '../command/command.ts';

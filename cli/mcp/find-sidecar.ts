@@ -1,6 +1,6 @@
 // Which sidecars decide the calls of a stdio server.
 
-import { isMap } from '../../core/policy/finding.ts';
+import { isMap } from '../../core/common/plain-value.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import { ask } from '../command/view-client.ts';
 import { loopbackUrl } from '../run/join.ts';

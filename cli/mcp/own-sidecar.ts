@@ -1,18 +1,18 @@
 // The sidecar that `flyball mcp --policies` starts for one server.
 
 import { isDeepStrictEqual } from 'node:util';
+import { isMap } from '../../core/common/plain-value.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
-import { isMap } from '../../core/policy/finding.ts';
 import { type LimitRule, type PolicySet, planPolicySet, policyOf } from '../../core/policy/plan.ts';
 import { type LimitView, toView } from '../../core/view/limit-view.ts';
 import { readSettings } from '../../runtime/settings.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from '../../sidecar/settings/settings.ts';
+import { NO_STATE } from '../command/state-folder.ts';
 import { askRaw } from '../command/view-client.ts';
-import { type CommandGovernor, findGovernor } from '../run/command-governor.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { createProcessParser } from '../policy-process/own-process.ts';
-import { NO_STATE } from '../command/state-folder.ts';
+import { type CommandGovernor, findGovernor } from '../run/command-governor.ts';
 import type { McpInvocation } from './settings.ts';
 
 /** Where budgets are kept: as `--state` says it. */

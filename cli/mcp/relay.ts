@@ -2,8 +2,9 @@
 
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
-import { isMap } from '../../core/policy/finding.ts';
-import { parseJson, readJson } from '../../sidecar/protocol/http/json-body.ts';
+import { isMap } from '../../core/common/plain-value.ts';
+import { readJson } from '../../sidecar/protocol/http/json-body.ts';
+import { parseJson } from '../../sidecar/protocol/json/json.ts';
 import { DENIED, takesToolResult, toErrorResult } from '../../sidecar/protocol/mcp/answer.ts';
 import { idOf, isFree, readMcp } from '../../sidecar/protocol/mcp/message.ts';
 import { readLines, withoutInnerReturns } from './lines.ts';

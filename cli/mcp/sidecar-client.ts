@@ -2,8 +2,8 @@
 
 import { type IncomingMessage, request } from 'node:http';
 import { buffer } from 'node:stream/consumers';
-import { isMap } from '../../core/policy/finding.ts';
-import { parseJson } from '../../sidecar/protocol/http/json-body.ts';
+import { isMap } from '../../core/common/plain-value.ts';
+import { parseJson } from '../../sidecar/protocol/json/json.ts';
 
 /** A sidecar holds a call for 15 s at most. */
 const TIMEOUT_MS = 45_000;

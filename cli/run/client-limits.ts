@@ -1,6 +1,6 @@
 // `flyball run --client-limits`: Claude Code shows the limits by itself. It is the user's choice, because it changes how Claude Code works.
 
-import { CLIENT_LIMITS } from '../../sidecar/http-proxy/client-limits.ts';
+import { CLIENT_LIMITS } from '../../sidecar/identity/header-roles.ts';
 
 /** What the mode needs and nobody gave; undefined where it can be. */
 export function clientLimitsProblem(env: NodeJS.ProcessEnv): string | undefined {

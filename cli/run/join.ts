@@ -2,7 +2,7 @@
 // will go to it, so it must be on this machine, be flyball, and forward to where they went before.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { isMap } from '../../core/policy/finding.ts';
+import { isMap } from '../../core/common/plain-value.ts';
 import { type SettingParser, url } from '../../runtime/setting-parsers.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';

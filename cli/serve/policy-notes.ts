@@ -8,15 +8,23 @@ import { holdsFor, type Labels, type Selector, toSelectorText } from '../../core
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { SidecarParts } from '../../sidecar/sidecar-parts.ts';
+import type { BudgetFolder } from '../../sidecar/usage-store/kept-use.ts';
+import type { Terminal } from '../command/command.ts';
 import { describeProblems } from '../policy/check.ts';
-import type { Standalone } from './standalone.ts';
+
+/** The sidecar whose policies are announced, and its terminal. */
+type PolicyAudience = {
+  readonly settings: SidecarSettings;
+  readonly terminal: Terminal;
+  readonly budgets?: BudgetFolder | undefined;
+};
 
 /** Says what is to be said of policies. A second start reads the same first revision again, and says nothing of it. */
 export function announcePolicies({
   settings,
   terminal,
   budgets,
-}: Pick<Standalone, 'settings' | 'terminal' | 'budgets'>): SidecarParts['policiesChanged'] {
+}: PolicyAudience): SidecarParts['policiesChanged'] {
   let isFirstTold = false;
   let followed = 0;
   return (load, revision) => {
@@ -64,7 +72,7 @@ function describeFollowed(
 
 function describeLoaded(
   { policies, warnings }: Extract<PolicyLoad, { kind: 'loaded' }>,
-  { settings, budgets }: Pick<Standalone, 'settings' | 'budgets'>,
+  { settings, budgets }: Omit<PolicyAudience, 'terminal'>,
 ): string {
   const agent = agentLabels(settings);
   const isForgetful = settings.state === undefined && budgets === undefined;

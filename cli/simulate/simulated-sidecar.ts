@@ -59,7 +59,7 @@ export class SimulatedSidecar {
   readonly #plan: SimulationPlan;
   readonly #priceOf: PriceLookup;
   readonly #meter: SimulatedMeter;
-  readonly #decider = new Decider({ ...DECIDER_BOUNDS, spreads: false });
+  readonly #decider = new Decider(DECIDER_BOUNDS);
   readonly #agenda = new Agenda<() => void>();
   readonly #held = new Map<HeldCall, Attempt>();
   readonly #running = new Map<ReservationId, { readonly metered: MeteredCall; readonly sinceMs: number }>();

@@ -1,7 +1,8 @@
 // What `stop`, `resume` and `stops` do and print, for a machine, a control plane and a cluster alike.
 
 import { userInfo } from 'node:os';
-import { type Stop, type StopTarget, toTimestamp } from '../../core/stop/stop.ts';
+import { toTimestamp } from '../../core/common/timestamp.ts';
+import type { Stop, StopTarget } from '../../core/policy/stop-rule.ts';
 import { activeAt, type StopAct, toActData } from '../../core/stop/stop-act.ts';
 import { boolean } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';

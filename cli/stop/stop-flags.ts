@@ -1,14 +1,9 @@
 // What is typed to name a stop.
 
 import { MAX_ID_LENGTH } from '../../core/call/call.ts';
+import { parseTimestamp } from '../../core/common/timestamp.ts';
+import { MAX_REASON_LENGTH, type Stop, type StopTarget, TARGET_PARTS } from '../../core/policy/stop-rule.ts';
 import { RUNAWAY_ID } from '../../core/runaway/quarantine.ts';
-import {
-  MAX_REASON_LENGTH,
-  parseTimestamp,
-  type Stop,
-  type StopTarget,
-  TARGET_PARTS,
-} from '../../core/stop/stop.ts';
 import { NAME, name } from '../../runtime/name-parsers.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, duration, string } from '../../runtime/setting-parsers.ts';

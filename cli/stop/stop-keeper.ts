@@ -1,16 +1,16 @@
 // Where `flyball stop`, `resume` and `stops` find the stops: in the state folder of this user, or at a control plane.
 
-import { mapOf } from '../../core/policy/finding.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
 import { hasEffect, isSameTarget, parseActs, type StopAct, toActData } from '../../core/stop/stop-act.ts';
 import { type ActOutcome, MAX_STOPS } from '../../operator/stops/stop-register.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { replay, StopFile } from '../../sidecar/stops/stop-file.ts';
-import { ask, askToDo } from '../command/view-client.ts';
 import type { Terminal } from '../command/command.ts';
-import { postConfirmed } from '../confirm/confirmed-action.ts';
-import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
 import { replicaBody } from '../command/replica-answer.ts';
 import { userStateFolder } from '../command/state-folder.ts';
+import { ask, askToDo } from '../command/view-client.ts';
+import { postConfirmed } from '../confirm/confirmed-action.ts';
+import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
 
 /** Every method rejects with a Problem that says what to do. */
 export interface StopKeeper {

@@ -1,6 +1,7 @@
 // Stops in words for people.
 
-import { type StopTarget, toTimestamp } from '../../core/stop/stop.ts';
+import { toTimestamp } from '../../core/common/timestamp.ts';
+import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import type { StopAct } from '../../core/stop/stop-act.ts';
 import { targetAsFlags, targetInWords } from '../../core/stop/target-words.ts';
 import { toPrintable } from '../../runtime/printable.ts';

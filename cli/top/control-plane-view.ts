@@ -1,7 +1,7 @@
 // The control plane as a whole: what every replica says of itself, and of the limits that it owns.
 
+import { isMap } from '../../core/common/plain-value.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
-import { isMap } from '../../core/policy/finding.ts';
 import type { KeyView } from '../../core/view/limit-view.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 import type { LeaseView, SharesView, ShareView } from '../../operator/shares-view.ts';

@@ -1,19 +1,19 @@
 // `flyball top`: who calls now, and how full the limits are; at one sidecar, or in the whole cluster.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { isMap } from '../../core/policy/finding.ts';
+import { isMap } from '../../core/common/plain-value.ts';
 import { boolean, url, urls } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import type { TopView } from '../../sidecar/views/top-view.ts';
-import { ask } from '../command/view-client.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
-import { controlPlanePage } from './control-plane-page.ts';
-import { askControlPlane } from './control-plane-view.ts';
+import { untilStopped } from '../command/stop-signal.ts';
+import { ask } from '../command/view-client.ts';
 import { controlHistory, sidecarHistory } from '../history/history-place.ts';
 import { askSpentToday, type SpentToday, withSpentToday } from '../history/spent-today.ts';
 import { takeScreen } from '../terminal/screen.ts';
-import { untilStopped } from '../command/stop-signal.ts';
+import { controlPlanePage } from './control-plane-page.ts';
+import { askControlPlane } from './control-plane-view.ts';
 import { topPage } from './top-page.ts';
 import { UseRates } from './use-rates.ts';
 

@@ -1,7 +1,7 @@
 // Questions and requests from JSON that others wrote. Fields that are not known here are dropped.
 
 import { UNITS } from '../call/unit.ts';
-import { listOf, mapOf } from '../policy/finding.ts';
+import { listOf, mapOf } from '../common/plain-value.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
 import { APPROVAL_STATES, type Approval, type AskedBudget, MAX_SHOWN, type Question } from './approval.ts';
 

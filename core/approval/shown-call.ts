@@ -1,6 +1,6 @@
 // A tool call as a person sees it: one line with its arguments as JSON, in which nothing is invisible and every cut is marked.
 
-import { isMap } from '../policy/finding.ts';
+import { isMap } from '../common/plain-value.ts';
 import { MAX_SHOWN } from './approval.ts';
 
 /** Characters that a terminal would hide or obey. */

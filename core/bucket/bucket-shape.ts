@@ -21,6 +21,9 @@ export type BucketShape = {
 /** Time as such brings nothing back to a budget. */
 export const BUDGET_WINDOW_MS = Number.POSITIVE_INFINITY;
 
+/** Index of a bucket in the table. */
+export type Slot = number;
+
 /** Seconds of its window, of a budget the usual length of its period; 0 where it has none. */
 export function windowSecondsOf({ windowMs, calendar }: BucketShape): number {
   return calendar === undefined ? windowMs / 1_000 : NOMINAL_SECONDS[calendar.period];

@@ -4,19 +4,17 @@
 // asks.
 
 import { periodAt } from '../common/calendar.ts';
-import type { Extras } from '../extra/change-extras.ts';
-import { BUDGET_WINDOW_MS, type BucketShape } from './bucket-shape.ts';
+import { BUDGET_WINDOW_MS, type BucketShape, type Slot } from './bucket-shape.ts';
 import { BudgetTable } from './budget-table.ts';
+import type { Extras } from './extras.ts';
 import { ForgivenUse } from './forgiven-use.ts';
 import { EXACT_PRODUCT, msToEarn } from './refill.ts';
 import { RefundHistory } from './refund-history.ts';
 import { type IdleEnd, isOutdated, regained, type SavedUse } from './saved-use.ts';
 import { SessionSet } from './session-set.ts';
-import { createSide, releasesOf, type SideBucket } from './side-bucket.ts';
+import { releasesOf, type SideBucket, type SideKind } from './side-bucket.ts';
+import { WindowLog } from './window-log.ts';
 import { roomAtMs, type WindowRoom } from './window-room.ts';
-
-/** Index of a bucket in the table. */
-export type Slot = number;
 
 /** Which buckets are asked, and where each finds its amount in a cost. */
 export type Asked = { readonly slots: Int32Array; readonly chargeAt: Uint16Array };
@@ -817,5 +815,15 @@ export class BucketTable {
     withheld.set(this.#withheld);
     this.#withheld = withheld;
     this.#history.grow(slots);
+  }
+}
+
+/** The side of a new bucket. */
+export function createSide(kind: SideKind, windowMs: number): SideBucket {
+  switch (kind) {
+    case 'Log':
+      return new WindowLog(windowMs);
+    case 'Sessions':
+      return new SessionSet(windowMs);
   }
 }

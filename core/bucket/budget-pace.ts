@@ -2,8 +2,11 @@
 // is kept for that, so what is saved, shown and warned of is the whole budget, and a restart or another owner finds the same pace.
 
 import { type Calendar, periodAt } from '../common/calendar.ts';
-import type { LimitRule } from '../policy/plan.ts';
-import type { BucketTable, Slot } from './bucket-table.ts';
+import type { BucketShape, Slot } from './bucket-shape.ts';
+import type { BucketTable } from './bucket-table.ts';
+
+/** A budget, and how much of it may be spent as soon as its period begins. Without that it has no pace. */
+type PacedRule = { readonly shape: BucketShape; readonly headStartPercent?: number | undefined };
 
 /** One period of a paced budget. */
 type PacedPeriod = { readonly limit: bigint; readonly headStartPercent: bigint; readonly lengthMs: bigint };
@@ -17,7 +20,7 @@ export class BudgetPace {
   }
 
   /** Units of the running period that may not be spent yet; 0 without a pace. */
-  notDue(rule: LimitRule, slot: Slot, nowMs: number): number {
+  notDue(rule: PacedRule, slot: Slot, nowMs: number): number {
     if (rule.headStartPercent === undefined || !this.#buckets.isBudget(slot)) return 0;
     const { limit, headStartPercent, lengthMs } = periodOf(rule, this.#buckets.periodEndMs(slot) - 1);
     // A clock that was set back, or a change of the time zone, leaves more than a period.
@@ -30,7 +33,7 @@ export class BudgetPace {
    * Least milliseconds after which so many units of a paced budget are left and due, if nothing is used; Infinity for never. Where they
    * are only left once open calls have given back `returnable` units, they are taken to do so.
    */
-  waitMs(rule: LimitRule, slot: Slot, wanted: { amount: number; returnable: number }, nowMs: number): number {
+  waitMs(rule: PacedRule, slot: Slot, wanted: { amount: number; returnable: number }, nowMs: number): number {
     const buckets = this.#buckets;
     const { amount, returnable } = wanted;
     const notDue = this.notDue(rule, slot, nowMs);
@@ -53,7 +56,7 @@ export class BudgetPace {
   }
 }
 
-function periodOf({ shape, headStartPercent = 100 }: LimitRule, wallMs: number): PacedPeriod {
+function periodOf({ shape, headStartPercent = 100 }: PacedRule, wallMs: number): PacedPeriod {
   const { startMs, endMs } = periodAt(shape.calendar as Calendar, wallMs); // Only budgets have a pace.
   return {
     limit: BigInt(shape.capacity),

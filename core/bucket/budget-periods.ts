@@ -5,7 +5,7 @@
 // beyond its reservation changes that period, and the later ones only by the debt that they inherited.
 
 import { type Calendar, leastPeriodsSince, periodAt } from '../common/calendar.ts';
-import type { Extras } from '../extra/change-extras.ts';
+import type { Extras } from './extras.ts';
 import type { IdleEnd, SavedUse } from './saved-use.ts';
 
 /** Closed periods kept. Calls of older ones give nothing back, and what they use beyond is charged now. */

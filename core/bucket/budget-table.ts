@@ -2,7 +2,7 @@
 // monotonic time; here it is compared with the calendar.
 
 import { type Calendar, periodAt } from '../common/calendar.ts';
-import type { Slot } from './bucket-table.ts';
+import type { Slot } from './bucket-shape.ts';
 import { BudgetPeriods } from './budget-periods.ts';
 import type { SavedUse } from './saved-use.ts';
 

@@ -2,7 +2,7 @@
 // forgiven is kept in mind, because a limit that is raised again must not give it back: it gives so much less. A bucket that is
 // full pays it off with what it earns and cannot hold, so in the end lowering and raising have given nothing away.
 
-import type { Slot } from './bucket-table.ts';
+import type { Slot } from './bucket-shape.ts';
 
 /** By bucket, exact: as numerators over its window. */
 export class ForgivenUse {

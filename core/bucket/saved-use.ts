@@ -1,7 +1,7 @@
 // How much of a bucket was used, as it outlives the process, and how much of that is still used later.
 
-import type { Extras } from '../extra/change-extras.ts';
 import type { BucketShape } from './bucket-shape.ts';
+import type { Extras } from './extras.ts';
 import { earnedIn } from './refill.ts';
 
 /** When a budget starts at 0 unless a call comes, by the wall clock, and under which `resetAfterIdle` that was set. */

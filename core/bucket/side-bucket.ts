@@ -4,9 +4,6 @@
 // Decisions read and charge the row alone, as for every bucket. Whatever was charged under its present time is therefore
 // found as the difference between what the row and the side say is used, when time passes for the bucket.
 
-import { SessionSet } from './session-set.ts';
-import { WindowLog } from './window-log.ts';
-
 /** Which side a bucket has. Log: every charge for one window. Sessions: who is active. */
 export type SideKind = 'Log' | 'Sessions';
 
@@ -38,16 +35,6 @@ export interface SideBucket {
   close(mark: number, unused: number): number;
   /** When what it knows of comes back, soonest first. */
   releases(): Iterable<Release>;
-}
-
-/** The side of a new bucket. */
-export function createSide(kind: SideKind, windowMs: number): SideBucket {
-  switch (kind) {
-    case 'Log':
-      return new WindowLog(windowMs);
-    case 'Sessions':
-      return new SessionSet(windowMs);
-  }
 }
 
 /** When `used` units come back: what the side knows of, then what was charged since, which was at `nowMs`. */

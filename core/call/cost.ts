@@ -1,6 +1,5 @@
 // The cost of one call in every unit, in the strengths that a limit may ask for.
 
-import type { ToolTime } from '../estimate/tool-times.ts';
 import type { InputTokens } from './counted-tokens.ts';
 import { knownStrictOutput, type TokenEstimate } from './token-estimate.ts';
 import { UNIT_INDEX, VECTOR_LENGTH, WITH_CACHE_READS } from './unit.ts';
@@ -36,6 +35,30 @@ export type Metering =
 
 /** The largest amount of one call. Sums of several stay exact in a double (2^53 is about 9e15). */
 const MAX_AMOUNT = 1e15;
+
+/** What the call of a tool sets aside, in whole milliseconds. */
+export type ToolTime = {
+  /** p95 of the tool's calls. */
+  readonly learnedMs: number;
+  /** Their p99, and at least a second. */
+  readonly strictMs: number;
+};
+
+/** The cap of a call, which may be lowered. Lengths are whole output tokens, over all of its answers. */
+export type OutputCap = {
+  /** What the call may write. Its cost says the same. */
+  readonly tokens: number;
+  /** The least cap that helps such a call; at most `tokens`. */
+  readonly least: number;
+  /** The least one while open calls may still give more back, so that few answers are cut; from `least` to `tokens`. */
+  readonly leastBeside: number;
+  /** The call keeps to it as it came: its caller wrote it, or its model writes no more. */
+  readonly isKept: boolean;
+  readonly price: OutputPrice;
+};
+
+/** Micro-dollars that the input of a call may cost at most, and a million tokens of its output; 0 where its model has no price. */
+export type OutputPrice = { readonly inputMicros: number; readonly outputMicrosPerMTok: number };
 
 /**
  * A number from outside as an amount: whole (rounded up) and at most 1e15. What is below 0 or not a number is

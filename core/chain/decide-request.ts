@@ -1,9 +1,7 @@
 // One call to decide.
 
 import type { Call } from '../call/call.ts';
-import type { CallCost, Metering } from '../call/cost.ts';
-import type { Sums } from '../decide/argument-sum.ts';
-import type { OutputCap } from '../decide/output-cap.ts';
+import type { CallCost, Metering, OutputCap } from '../call/cost.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
 /**
@@ -46,6 +44,9 @@ export type DecideRequest = {
   /** The weight of its priority under a limit. Only owners say it: all calls of one sidecar have the same priority. */
   readonly weightUnder?: ((rule: LimitRule) => number) | undefined;
 };
+
+/** Millionths by the id of a rule: all that an owner hears of arguments. */
+export type Sums = Readonly<Record<string, number>>;
 
 /** What its party counts for among those who wait under this limit. */
 export function weightOf({ weightUnder }: Pick<DecideRequest, 'weightUnder'>, rule: LimitRule): number {

@@ -1,7 +1,8 @@
 // Admission and settlement over a chain of buckets: every bucket is checked before any is charged, in one synchronous
 // step, and every reservation ends exactly once.
 
-import type { BucketTable, Slot } from '../bucket/bucket-table.ts';
+import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketTable } from '../bucket/bucket-table.ts';
 import { BudgetPace } from '../bucket/budget-pace.ts';
 import { type CallCost, FIRST_SUM, KNOWN_LEARNED, TYPICAL, toAmount } from '../call/cost.ts';
 import type { CostVector } from '../call/unit.ts';

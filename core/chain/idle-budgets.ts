@@ -2,10 +2,11 @@
 //
 // The time at which that happens is set ahead, like the use itself: most calls need no write, and no restart makes it earlier.
 
-import type { BucketTable, Slot } from '../bucket/bucket-table.ts';
+import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketTable } from '../bucket/bucket-table.ts';
 import type { IdleEnd } from '../bucket/saved-use.ts';
+import { isMap } from '../common/plain-value.ts';
 import type { DurableUse } from '../key/durable-use.ts';
-import { isMap } from '../policy/finding.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Chain } from './chain.ts';
 

@@ -1,7 +1,7 @@
 // Open reservations as a structure of arrays: making one leaves no object behind. A place is used again once its
 // reservation has ended, under an id that was never used before.
 
-import type { Slot } from '../bucket/bucket-table.ts';
+import type { Slot } from '../bucket/bucket-shape.ts';
 import type { CallCost } from '../call/cost.ts';
 import type { CostVector } from '../call/unit.ts';
 import type { Chain } from './chain.ts';

@@ -4,16 +4,13 @@
 import type { Call } from '../call/call.ts';
 import { FIRST_SUM } from '../call/cost.ts';
 import type { Chain } from '../chain/chain.ts';
-import type { DecideRequest } from '../chain/decide-request.ts';
+import type { DecideRequest, Sums } from '../chain/decide-request.ts';
+import { isMap } from '../common/plain-value.ts';
 import type { Refusal } from '../denial/denial.ts';
-import { isMap } from '../policy/finding.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
 import { toViolation } from './deny.ts';
-
-/** Millionths by the id of a rule: all that an owner hears of arguments. */
-export type Sums = Readonly<Record<string, number>>;
 
 const DECIMAL = /^(\d{1,32})(?:\.(\d{1,6})(\d{0,32}))?$/;
 

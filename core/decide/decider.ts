@@ -14,9 +14,6 @@ import { BudgetDesk } from '../extra/budget-editor.ts';
 import { type DueUse, DurableUse, type FindUse, type UseRecord } from '../key/durable-use.ts';
 import type { Trust } from '../key/key.ts';
 import { type KeyBounds, KeyTable, type Past, type SlotUse } from '../key/key-table.ts';
-import { OwnerBuckets } from './owner-buckets.ts';
-import { type ShareHolder, unitsOf } from '../lease/sidecar/share-holder.ts';
-import { SidecarShares } from '../lease/sidecar/sidecar-shares.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
 import { type Attempt, type HeldAttempt, WaitingRoom } from '../queue/admission-queue.ts';
@@ -33,6 +30,8 @@ import {
   refuseUntil,
 } from './deny.ts';
 import { fitOutput, lowerOutput, sentCapOf } from './output-cap.ts';
+import { OwnerBuckets } from './owner-buckets.ts';
+import type { LimitTables, SharedBuckets } from './shared-buckets.ts';
 
 /** How much there is of what a decider keeps. */
 export type DeciderCounts = {
@@ -49,17 +48,13 @@ type ChainRequest = Pick<DecideRequest, 'call' | 'cost' | 'terms' | 'countedBy'>
 const NOTHING_TO_ASK: readonly LimitRule[] = [];
 
 /** Bounds of a decider. */
-export type DeciderBounds = KeyBounds & {
-  readonly maxChains: number;
-  /** Shared limits spread out over sidecars, as docs/adr/0021-local-shares.md says. For those who follow owners. */
-  readonly spreads?: boolean;
-};
+export type DeciderBounds = KeyBounds & { readonly maxChains: number };
 
 /**
  * All limits of one process. Time is an argument: whole monotonic milliseconds. Call `wake` at `nextWakeMs`, which
  * changes with every other call, and after every `settle`, `giveUp`, `sweep` and `apply`.
  */
-export class Decider {
+export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   readonly #buckets = new BucketTable();
   readonly #room = new WaitingRoom(this.#buckets);
   readonly #engine = new Engine(this.#buckets);
@@ -72,7 +67,8 @@ export class Decider {
   /** Forgets keys under `resetAfterIdle`. */
   readonly idle: IdleBudgets;
   readonly #standings = new Standings(this.#buckets, (slot) => this.#engine.returnableOf(slot));
-  readonly #shares: SidecarShares | undefined;
+  /** Without it every call under a shared limit reserves at the limit's owner. */
+  readonly shared: Shared | undefined;
   readonly #durable: DurableUse | undefined;
   #policySet: PolicySet | undefined;
 
@@ -80,7 +76,7 @@ export class Decider {
    * With `past.saved`, what an earlier run left and empty for the first one, the use of budgets and slow buckets outlives the
    * process, as long as whoever asks saves what is `dueUse`. Without it nothing does.
    */
-  constructor(bounds: DeciderBounds, past: Past = {}) {
+  constructor(bounds: DeciderBounds, past: Past = {}, Shared?: new (tables: LimitTables) => Shared) {
     const sharing = past.isShared === true ? this.#engine : undefined;
     this.#durable = past.saved && new DurableUse(this.#buckets, sharing);
     const isInUse = (slot: number): boolean => this.#room.isPinned(slot) || this.ownerBuckets.isLent(slot);
@@ -89,7 +85,7 @@ export class Decider {
       swept: (slot, rule, nowMs) => this.idle.sweep(slot, rule, nowMs),
       isPinned: (slot) =>
         this.#room.isPinned(slot) ||
-        this.#shares?.isWatched(slot) === true ||
+        this.shared?.isPinned(slot) === true ||
         this.ownerBuckets.isLent(slot) ||
         this.#durable?.isPinned(slot) === true,
       reshaped: (slot) => {
@@ -107,7 +103,7 @@ export class Decider {
     this.#keys = new KeyTable(this.#buckets, bounds, use, past);
     this.#chains = new ChainCache(this.#keys, bounds.maxChains);
     const tables = { buckets: this.#buckets, keys: this.#keys, standings: this.#standings };
-    this.#shares = bounds.spreads ? new SidecarShares(tables) : undefined;
+    this.shared = Shared && new Shared(tables);
     this.budgets = new BudgetDesk({
       ...tables,
       durable: this.#durable,
@@ -150,7 +146,7 @@ export class Decider {
   apply(policySet: PolicySet, nowMs: number): void {
     this.#keys.apply(policySet.rules, nowMs);
     this.#chains.apply(policySet);
-    this.#shares?.apply(policySet.rules, nowMs);
+    this.shared?.apply(policySet.rules, nowMs);
     this.#policySet = policySet;
     this.idle.isOn = policySet.rules.some(({ idleMs }) => idleMs !== undefined);
     this.#room.tryAll(nowMs);
@@ -213,7 +209,7 @@ export class Decider {
       return { kind: 'refuse', chain: undefined, refusal: refuseMissingPolicies(request.callerHash()) };
     const chain = this.#forSession(this.#wholeChainOf(request, nowMs), request.call, nowMs);
     const look = (): Preview => this.#preview(withSums(request, chain), chain, nowMs);
-    return this.#shares === undefined ? look() : this.#shares.lookAtAll(chain.slots, look);
+    return this.shared === undefined ? look() : this.shared.lookAtAll(chain.slots, look);
   }
 
   #preview(request: DecideRequest, chain: Chain, nowMs: number): Preview {
@@ -254,7 +250,7 @@ export class Decider {
     const chain = this.#engine.chainOf(reservation);
     const startedAtMs = this.#engine.startedAtMs(reservation);
     if (chain === undefined || startedAtMs === undefined) return false;
-    const shares = chain.shared.length === 0 ? undefined : this.#shares;
+    const shares = chain.shared.length === 0 ? undefined : this.shared;
     shares?.beforeSettling(chain.slots, nowMs);
     this.#engine.settle(reservation, actual, nowMs);
     shares?.afterSettling(chain.slots, startedAtMs, nowMs);
@@ -347,11 +343,6 @@ export class Decider {
     return overdue;
   }
 
-  /** What the owner of this shard has leased to this process; undefined where nothing spreads. */
-  sharesOf(shard: number): ShareHolder | undefined {
-    return this.#shares?.of(shard);
-  }
-
   /** What owners said is left of the shared limits of this call, by rule: for standings and previews alone. */
   noteShared(call: Call, remaining: ReadonlyMap<string, number>, nowMs: number): void {
     const { rules, slots, shared } = this.#chains.chainOf(call, nowMs);
@@ -423,20 +414,17 @@ export class Decider {
     nowMs: number,
   ): readonly number[] {
     const known = terms?.kind === 'granted' ? terms : undefined;
+    // A call with terms comes back from an owner, and was counted before it went there.
+    const demand = { call, cost, isNew: isNew && terms === undefined };
     return shared.filter((at) => {
       const rule = rules[at] as LimitRule;
       const slot = slots[at] as number;
       if (known?.alone?.has(rule.id)) {
         this.#buckets.takeOver(slot);
-        this.#shares?.takeOver(slot, nowMs);
+        this.shared?.takeOver(slot, nowMs);
         return false;
       }
-      const share = known?.rules.has(rule.id) ? undefined : this.#shares?.find(rule, slot, call, nowMs);
-      if (share === undefined) return true;
-      const units = unitsOf(rule, cost);
-      // One that was asked about before has been counted.
-      if (isNew && terms === undefined) share.count(units, nowMs);
-      return !share.isHere(units, nowMs);
+      return known?.rules.has(rule.id) === true || this.shared?.isLocal(rule, slot, demand, nowMs) !== true;
     });
   }
 

@@ -1,25 +1,16 @@
 // How long the answer to one call may get under strict limits: near the end of one, its cap is lowered to what is free.
 
-import { type CallCost, KNOWN_LEARNED, KNOWN_STRICT, STRICT } from '../call/cost.ts';
+import {
+  type CallCost,
+  KNOWN_LEARNED,
+  KNOWN_STRICT,
+  type OutputCap,
+  type OutputPrice,
+  STRICT,
+} from '../call/cost.ts';
 import { UNIT_INDEX, WITH_CACHE_READS } from '../call/unit.ts';
 import type { Chain } from '../chain/chain.ts';
 import type { Engine, Room } from '../chain/engine.ts';
-
-/** The cap of a call, which may be lowered. Lengths are whole output tokens, over all of its answers. */
-export type OutputCap = {
-  /** What the call may write. Its cost says the same. */
-  readonly tokens: number;
-  /** The least cap that helps such a call; at most `tokens`. */
-  readonly least: number;
-  /** The least one while open calls may still give more back, so that few answers are cut; from `least` to `tokens`. */
-  readonly leastBeside: number;
-  /** The call keeps to it as it came: its caller wrote it, or its model writes no more. */
-  readonly isKept: boolean;
-  readonly price: OutputPrice;
-};
-
-/** Micro-dollars that the input of a call may cost at most, and a million tokens of its output; 0 where its model has no price. */
-export type OutputPrice = { readonly inputMicros: number; readonly outputMicrosPerMTok: number };
 
 /** What a call costs, and its cap where that may be lowered. */
 export type CappedCall = { readonly cost: CallCost; readonly output?: OutputCap | undefined };

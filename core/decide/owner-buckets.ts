@@ -1,15 +1,11 @@
 // The buckets of an owner, as far as sidecars hold parts of them.
 
-import type { BucketTable, Slot } from '../bucket/bucket-table.ts';
-import type { KeyTable } from '../key/key-table.ts';
+import type { Slot } from '../bucket/bucket-shape.ts';
 import type { LimitRule } from '../policy/plan.ts';
-import type { Standings } from '../view/standing.ts';
+import type { LimitTables } from './shared-buckets.ts';
 
 /** What a decider keeps its limits in. */
-export type DeciderTables = {
-  readonly buckets: BucketTable;
-  readonly keys: KeyTable;
-  readonly standings: Standings;
+export type DeciderTables = LimitTables & {
   /** Do calls wait for this bucket? */
   isAwaited(slot: Slot): boolean;
   /** It was charged: see DurableUse. */

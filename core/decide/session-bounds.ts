@@ -2,11 +2,9 @@
 
 import type { Call } from '../call/call.ts';
 import { type PolicyName, policyLabel, type Reason, type Refusal } from '../denial/denial.ts';
-import type { Mode, Sessions } from '../policy/policy.ts';
+import type { SessionRule } from '../policy/plan.ts';
+import type { Mode } from '../policy/policy.ts';
 import { RecentTable } from '../runaway/recent-table.ts';
-
-/** What one policy says about sessions. */
-export type SessionRule = Sessions & { readonly policy: PolicyName; readonly mode: Mode };
 
 /** Sessions whose beginning is remembered at least: those that called last, denied or not. */
 export const REMEMBERED_SESSIONS = 10_000;

@@ -1,14 +1,7 @@
 // How long tools run: what is set aside for a call before it runs, learned from the calls before it.
 
+import type { ToolTime } from '../call/cost.ts';
 import { QuantileSketch } from './quantile-sketch.ts';
-
-/** What the call of a tool sets aside, in whole milliseconds. */
-export type ToolTime = {
-  /** p95 of the tool's calls. */
-  readonly learnedMs: number;
-  /** Their p99, and at least a second. */
-  readonly strictMs: number;
-};
 
 /** Tools that are remembered; the one that ended longest ago makes room. */
 export const MOST_TOOLS = 1_024;

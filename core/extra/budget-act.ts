@@ -1,7 +1,7 @@
 // What a person does to one key of a budget, and what comes of it, as both are stored and sent.
 
+import { isMap } from '../common/plain-value.ts';
 import type { BucketName } from '../key/durable-use.ts';
-import { isMap } from '../policy/finding.ts';
 import { parseBucketName } from './budget-name.ts';
 
 /** Of an act. */

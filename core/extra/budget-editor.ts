@@ -1,6 +1,7 @@
 // Where acts meet the budgets of one decider.
 
-import type { BucketTable, Slot } from '../bucket/bucket-table.ts';
+import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketTable } from '../bucket/bucket-table.ts';
 import type { BucketName, DurableUse } from '../key/durable-use.ts';
 import type { KeyTable } from '../key/key-table.ts';
 import type { Standings } from '../view/standing.ts';

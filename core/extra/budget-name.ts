@@ -2,11 +2,11 @@
 
 import type { Call } from '../call/call.ts';
 import { UNITS, type Unit } from '../call/unit.ts';
+import { isMap } from '../common/plain-value.ts';
 import { policyLabel } from '../denial/denial.ts';
 import type { BucketName } from '../key/durable-use.ts';
 import { keyOf } from '../key/key.ts';
 import { toBucketName } from '../key/key-name.ts';
-import { isMap } from '../policy/finding.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
 /** What the id of a rule says. */

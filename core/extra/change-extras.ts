@@ -1,31 +1,12 @@
 // What people have given to one key of a budget in its running period, beyond its limit. What was spent stays as it is.
 
-import { isMap } from '../policy/finding.ts';
+import type { Entry, Extras } from '../bucket/extras.ts';
+import { isMap } from '../common/plain-value.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
 import { type BudgetAct, type BudgetFigures, type BudgetResult, isWhole } from './budget-act.ts';
 
 /** Acts that are remembered of one key. An older one can neither be repeated nor taken back. */
 export const MAX_ENTRIES = 32;
-
-/** `units`: what it gave or took back. `kept`: what of its gift was not taken back. */
-type Entry = {
-  readonly id: string;
-  readonly isReset: boolean;
-  readonly atMs: number;
-  readonly units: number;
-  readonly kept: number;
-};
-
-/** Immutable: the same object means the same extras. */
-export type Extras = {
-  /** All units beyond the limit, and those of them that resets gave. */
-  readonly units: number;
-  readonly resetUnits: number;
-  /** Acts from before this time may have happened without being among the entries. */
-  readonly fromMs: number;
-  /** The oldest first. */
-  readonly entries: readonly Entry[];
-};
 
 const NO_EXTRAS: Extras = { units: 0, resetUnits: 0, fromMs: 0, entries: [] };
 

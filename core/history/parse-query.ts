@@ -1,6 +1,6 @@
 // Reads a query of the usage history that another process has sent.
 
-import { isMap } from '../policy/finding.ts';
+import { isMap } from '../common/plain-value.ts';
 import { DIMENSIONS } from './hour-sum.ts';
 import type { HistoryQuery } from './usage-history.ts';
 

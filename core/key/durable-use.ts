@@ -4,8 +4,8 @@
 // chunk more, so that most calls need no write. After a crash the saved use counts as used. So nothing that was spent is
 // ever forgotten, and a crash costs at most one chunk.
 
-import type { BucketShape } from '../bucket/bucket-shape.ts';
-import type { BucketTable, Slot } from '../bucket/bucket-table.ts';
+import type { BucketShape, Slot } from '../bucket/bucket-shape.ts';
+import type { BucketTable } from '../bucket/bucket-table.ts';
 import type { SavedUse } from '../bucket/saved-use.ts';
 
 /** Which bucket of a rule: of one key, of the keys that share an overflow bucket, or of all that found no room in those. */

@@ -1,6 +1,6 @@
 // The buckets of the keys of one rule that have the same trust: their own, and the overflow buckets that they share.
 
-import type { Slot } from '../bucket/bucket-table.ts';
+import type { Slot } from '../bucket/bucket-shape.ts';
 import type { KeyPart } from '../call/call.ts';
 import { keyText, type OwnKey, type Sharer, sharerText, type Trust } from './key.ts';
 

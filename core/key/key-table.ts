@@ -3,8 +3,8 @@
 // bucket, from which later buckets inherit the level. What callers make up and what is trusted (key.ts) have rooms of
 // their own with nothing in common, so that a flood of the one leaves the other alone.
 
-import { type BucketShape, isSameShape } from '../bucket/bucket-shape.ts';
-import type { BucketTable, Slot } from '../bucket/bucket-table.ts';
+import { type BucketShape, isSameShape, type Slot } from '../bucket/bucket-shape.ts';
+import type { BucketTable } from '../bucket/bucket-table.ts';
 import { regained, type SavedUse } from '../bucket/saved-use.ts';
 import type { Call } from '../call/call.ts';
 import type { LimitRule } from '../policy/plan.ts';

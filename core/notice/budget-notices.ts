@@ -1,9 +1,9 @@
 // The notices of budgets: one for each key at the highest band of `warnAt` that it has reached, or that it is used up.
 
+import { toTimestamp } from '../common/timestamp.ts';
 import { policyLabel } from '../denial/denial.ts';
 import { describeAllowance, describeAmount, withCommas } from '../page/sentences.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
-import { toTimestamp } from '../stop/stop.ts';
 import type { LimitsSource } from '../view/limit-view.ts';
 import { type KeyStanding, toKeyByPart } from '../view/standing.ts';
 import { walkBudgets } from './budget-keys.ts';

@@ -1,6 +1,6 @@
 // The notices of stops that people or rules for runaways have made.
 
-import { toTimestamp } from '../stop/stop.ts';
+import { toTimestamp } from '../common/timestamp.ts';
 import { activeAt, type StopAct } from '../stop/stop-act.ts';
 import { partsOf, targetAsFlags, targetInWords } from '../stop/target-words.ts';
 import type { Notice, ToCommand } from './notice.ts';

@@ -5,7 +5,7 @@ import type { AnswerOutcome } from '../approval/approval-book.ts';
 import type { BudgetAct, BudgetRecord, BudgetResult } from '../extra/budget-act.ts';
 import type { BudgetSearch, FoundBudgets } from '../extra/budget-search.ts';
 import type { HistoryReader } from '../history/usage-history.ts';
-import type { Stop } from '../stop/stop.ts';
+import type { Stop } from '../policy/stop-rule.ts';
 import type { StopAct } from '../stop/stop-act.ts';
 import type { MostUsed } from '../view/limit-view.ts';
 import type { AgentActivity } from './agent-activity.ts';

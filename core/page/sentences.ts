@@ -6,7 +6,7 @@ import type { PeriodName } from '../common/calendar.ts';
 import { toWords } from '../denial/amount.ts';
 import type { Reason, Violation } from '../denial/denial.ts';
 import { UNIT_LABELS } from '../denial/unit-label.ts';
-import { type Stop, type StopTarget, TARGET_PARTS } from '../stop/stop.ts';
+import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 import type { LimitedDecision } from './agent-activity.ts';
 import type { Moment } from './sight.ts';
 

@@ -4,7 +4,7 @@
 import { KEY_PARTS } from '../call/call.ts';
 import type { Unit } from '../call/unit.ts';
 import { isTimeZone } from '../common/calendar.ts';
-import { parseTimestamp } from '../stop/stop.ts';
+import { parseTimestamp } from '../common/timestamp.ts';
 import type { FilledLimit, FilledPolicy, FilledSelector } from './description.ts';
 import type { Adaptive, Bound, Limit, Match, Mode, OnLimit, Policy, Rate, Sessions } from './policy.ts';
 import { isLogged, leastStrictBucket } from './strict.ts';

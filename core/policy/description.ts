@@ -7,7 +7,6 @@ import { ACTIONS } from '../action/actions.ts';
 import { CALL_KINDS, KEY_PARTS } from '../call/call.ts';
 import { UNITS } from '../call/unit.ts';
 import { PERIODS } from '../common/calendar.ts';
-import { MAX_REASON_LENGTH } from '../stop/stop.ts';
 import {
   amount,
   annotations,
@@ -27,6 +26,7 @@ import {
   subdomain,
   text,
 } from './description-parts.ts';
+import { MAX_REASON_LENGTH } from './stop-rule.ts';
 import { MAX_SOURCE_LENGTH } from './when/when.ts';
 
 export const API_VERSION = 'flyball.dev/v1alpha1';

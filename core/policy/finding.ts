@@ -1,5 +1,7 @@
 // One thing that is wrong, before it is worded for people: where in the document, and what to write instead.
 
+import { isMap } from '../common/plain-value.ts';
+
 /** Keys and list positions from the root of the document. */
 export type Path = readonly (string | number)[];
 
@@ -17,21 +19,6 @@ export type Finding = {
 /** What is wrong at this place. */
 export function invalid(path: Path, message: string): Finding {
   return { path, message };
-}
-
-/** A map of plain data (not a list, not null). */
-export function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
-/** The fields of a map; none for anything else, so that rules can look through documents of any shape. */
-export function mapOf(value: unknown): Readonly<Record<string, unknown>> {
-  return isMap(value) ? value : {};
-}
-
-/** The items of a list; none for anything else. */
-export function listOf(value: unknown): readonly unknown[] {
-  return Array.isArray(value) ? value : [];
 }
 
 /** What stands at `path` in plain data; undefined where nothing does. */

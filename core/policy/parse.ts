@@ -1,8 +1,9 @@
 // A policy as written -> a valid policy, or every problem at once. Nothing else in the code meets the raw form.
 
+import { isMap, mapOf } from '../common/plain-value.ts';
 import { buildPolicy } from './build.ts';
 import type { FilledPolicy } from './description.ts';
-import { type Finding, invalid, isMap, mapOf } from './finding.ts';
+import { type Finding, invalid } from './finding.ts';
 import { copyPlainData } from './plain-data.ts';
 import type { ParsedPolicy } from './policy.ts';
 import { describeProblem, toProblem, toProblems } from './problem.ts';

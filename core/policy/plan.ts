@@ -3,9 +3,7 @@
 import { BUDGET_WINDOW_MS, type BucketShape } from '../bucket/bucket-shape.ts';
 import type { KeyPart } from '../call/call.ts';
 import { UNIT_INDEX, type Unit, WITH_CACHE_READS } from '../call/unit.ts';
-import type { SessionRule } from '../decide/session-bounds.ts';
 import type { PolicyName } from '../denial/denial.ts';
-import type { Stop } from '../stop/stop.ts';
 import { adaptingAt } from './adapting-limits.ts';
 import type {
   Adaptive,
@@ -15,11 +13,14 @@ import type {
   FailureMode,
   Limit,
   Match,
+  Mode,
   OnLimit,
   Policy,
   Rate,
+  Sessions,
 } from './policy.ts';
 import { type Priorities, type PriorityRule, prioritiesOf, priorityRulesOf } from './priority.ts';
+import type { Stop } from './stop-rule.ts';
 import { isLogged } from './strict.ts';
 import { holdsFor, type Labels, NAMESPACE_NAME_LABEL } from './value/selector.ts';
 
@@ -72,6 +73,9 @@ export type LimitRule = {
   /** Where one decider has the calls of many namespaces, as in a simulation: those that it counts. Left out: all. */
   readonly countsTenant?: (tenant: string) => boolean;
 };
+
+/** What one policy says about sessions. */
+export type SessionRule = Sessions & { readonly policy: PolicyName; readonly mode: Mode };
 
 /** The policy that a rule comes from. */
 export function policyOf({ namespace, policy, revision }: LimitRule | ToolRule): PolicyName {

@@ -5,7 +5,7 @@ import type { Action } from '../action/actions.ts';
 import type { CallKind, KeyPart } from '../call/call.ts';
 import type { Unit } from '../call/unit.ts';
 import type { Calendar } from '../common/calendar.ts';
-import type { Stop } from '../stop/stop.ts';
+import type { Stop } from './stop-rule.ts';
 import type { Selector } from './value/selector.ts';
 
 /** Enforce refuses; Shadow decides and records, and never refuses. */

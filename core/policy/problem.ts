@@ -1,6 +1,7 @@
 // Findings in the words of a person: path and value as text, in the order of the document, and not too many of them.
 
-import { type Finding, isMap, type Path, valueAt } from './finding.ts';
+import { isMap } from '../common/plain-value.ts';
+import { type Finding, type Path, valueAt } from './finding.ts';
 import type { PolicyProblem } from './policy.ts';
 
 /** Problems that are spelled out; what is beyond is counted in one last problem. */

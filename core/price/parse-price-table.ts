@@ -1,10 +1,10 @@
 // The raw form of a price table: a JSON document, valid or every problem at once.
 
 import { MICROS_PER_USD } from '../call/unit.ts';
-import { isMap } from '../policy/finding.ts';
+import { parseUsd } from '../call/usd.ts';
+import { isMap } from '../common/plain-value.ts';
 import type { PolicyProblem } from '../policy/policy.ts';
 import { shortJson } from '../policy/problem.ts';
-import { parseUsd } from '../call/usd.ts';
 import { type LongContextPrice, type Price, type PriceTable, priceOf } from './price-table.ts';
 
 /** One thing that is wrong with a price table; `path` is such as `models["gpt-4o"].inputPerMTok`. */

@@ -1,10 +1,9 @@
 // The dollars of a call before it runs, from its token estimate.
 
-import type { SpendEstimate } from '../call/cost.ts';
+import type { OutputPrice, SpendEstimate } from '../call/cost.ts';
 import type { InputTokens } from '../call/counted-tokens.ts';
 import { knownStrictOutput, type TokenEstimate } from '../call/token-estimate.ts';
 import type { Usage } from '../call/usage.ts';
-import type { OutputPrice } from '../decide/output-cap.ts';
 import { costMicros } from './bill.ts';
 import type { Price } from './price-table.ts';
 

@@ -1,7 +1,8 @@
 // What becomes of a call that does not fit now: it is held for a moment where that is allowed and short enough, and
 // refused with a place in line otherwise.
 
-import type { BucketTable, Slot } from '../bucket/bucket-table.ts';
+import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketTable } from '../bucket/bucket-table.ts';
 import type { CallCost } from '../call/cost.ts';
 import { subjectOf } from '../call/subject.ts';
 import type { Chain } from '../chain/chain.ts';

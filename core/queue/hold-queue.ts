@@ -1,7 +1,7 @@
 // Calls that wait inside the sidecar, or at an owner, instead of being refused: one fair line per bucket that is short, and when each
 // line and each call must be looked at.
 
-import type { Slot } from '../bucket/bucket-table.ts';
+import type { Slot } from '../bucket/bucket-shape.ts';
 import type { Subject } from '../call/subject.ts';
 import type { DecideRequest } from '../chain/decide-request.ts';
 import type { LimitRule } from '../policy/plan.ts';

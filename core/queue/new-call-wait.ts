@@ -1,7 +1,8 @@
 // How long one bucket makes a newcomer wait, behind those who are held on it: what is asked of its level depends on what
 // kind of bucket it is.
 
-import type { BucketTable, Slot } from '../bucket/bucket-table.ts';
+import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketTable } from '../bucket/bucket-table.ts';
 import { roomAtMs, roomBehind, type WindowRoom } from '../bucket/window-room.ts';
 import type { Demand } from '../chain/engine.ts';
 import type { HoldQueue } from './hold-queue.ts';

@@ -1,7 +1,7 @@
 // Which wait a refused caller is told. Callers refused on a bucket are told places one behind the other, so that those
 // who obey do not come back together and collide. Promises are bounded; retry-time.ts says which time is next.
 
-import type { Slot } from '../bucket/bucket-table.ts';
+import type { Slot } from '../bucket/bucket-shape.ts';
 import { isKept, nextDueMs, type Promised, type Promises, type WantedPlace } from './retry-time.ts';
 
 /** Promises kept per bucket. Beyond it callers are told the end of the line, which then stays where it is. */

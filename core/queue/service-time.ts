@@ -1,6 +1,6 @@
 // How long calls under a concurrency limit take: the basis of the wait announced when all slots are taken.
 
-import type { Slot } from '../bucket/bucket-table.ts';
+import type { Slot } from '../bucket/bucket-shape.ts';
 
 /** Assumed until a call has ended. */
 const INITIAL_MS = 1_000;

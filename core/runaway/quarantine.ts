@@ -1,6 +1,6 @@
 // A quarantine: a stop with an end, of one conversation or of the surplus agents of one session.
 
-import { MAX_REASON_LENGTH } from '../stop/stop.ts';
+import { MAX_REASON_LENGTH } from '../policy/stop-rule.ts';
 import type { StopAct } from '../stop/stop-act.ts';
 
 export const QUARANTINE_MS = 600_000;

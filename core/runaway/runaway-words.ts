@@ -1,6 +1,6 @@
 // What agents and people read of a runaway. Of the tools in a prompt only a note names one, and only the agent gets that.
 
-import { toTimestamp } from '../stop/stop.ts';
+import { toTimestamp } from '../common/timestamp.ts';
 import { type Creep, HEAVY_TODAY } from './creep-watch.ts';
 import { HAMMERING_CALLS, HAMMERING_WINDOW_MS } from './denial-run.ts';
 import { EXPLOSION_WINDOW_MS } from './family.ts';

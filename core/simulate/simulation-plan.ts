@@ -7,9 +7,10 @@ import type { Refusal } from '../denial/denial.ts';
 import { type PolicySet, planPolicySet, planStops, type Reach, selects } from '../policy/plan.ts';
 import type { Limit, Policy } from '../policy/policy.ts';
 import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
+import type { Stop } from '../policy/stop-rule.ts';
 import { EVERYTHING, NAMESPACE_NAME_LABEL } from '../policy/value/selector.ts';
 import { readsAttribute } from '../policy/when/when.ts';
-import { findStop, refuseStopped, type Stop } from '../stop/stop.ts';
+import { findStop, refuseStopped } from '../stop/stop.ts';
 
 /** The labels that a simulation knows of an agent. */
 export const NO_LABELS = { labels: {}, namespaceLabels: {} };

@@ -1,6 +1,6 @@
 // The stops of a process that does not trust their file, since its agent can write there: a line can make a stop, but neither lift nor shorten one.
 
-import type { StopTarget } from './stop.ts';
+import type { StopTarget } from '../policy/stop-rule.ts';
 import { applyAct, isSameTarget, type StopAct } from './stop-act.ts';
 
 export class GuardedStops {

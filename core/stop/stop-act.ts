@@ -1,7 +1,8 @@
 // What `flyball stop` and `flyball resume` do, as it is stored and sent. A stop is known by its target.
 
-import { isMap } from '../policy/finding.ts';
-import { parseTimestamp, type Stop, type StopTarget, TARGET_PARTS, toTimestamp } from './stop.ts';
+import { isMap } from '../common/plain-value.ts';
+import { parseTimestamp, toTimestamp } from '../common/timestamp.ts';
+import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 
 /** A resume has neither an end nor a reason. */
 export type StopAct = Stop & {

@@ -1,6 +1,6 @@
 // The stops of a control plane, as etcd has them, as sidecars get them, and as they keep them.
 
-import { isMap } from '../policy/finding.ts';
+import { isMap } from '../common/plain-value.ts';
 import { parseActs, type StopAct, toActData } from './stop-act.ts';
 
 export type StopList = {

@@ -1,6 +1,6 @@
 // The target of a stop in words and as flags. Its globs stand there as they were given: make the result printable.
 
-import { type StopTarget, TARGET_PARTS } from './stop.ts';
+import { type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 
 /** `agent coder, tool Bash`, or `everything`. */
 export function targetInWords(target: StopTarget): string {

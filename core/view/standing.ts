@@ -1,6 +1,7 @@
 // How limits stand: what headers, views and warnings are made from. Reads buckets and charges nothing.
 
-import type { BucketTable, Slot } from '../bucket/bucket-table.ts';
+import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketTable } from '../bucket/bucket-table.ts';
 import type { Chain } from '../chain/chain.ts';
 import type { KeyEntry } from '../key/key-pool.ts';
 import type { LimitRule } from '../policy/plan.ts';

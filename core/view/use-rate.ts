@@ -1,6 +1,6 @@
 // How fast each bucket is used, for people to look at.
 
-import type { Slot } from '../bucket/bucket-table.ts';
+import type { Slot } from '../bucket/bucket-shape.ts';
 
 /** Use is forgotten in this time. */
 const MEMORY_MS = 10_000;

@@ -1,7 +1,7 @@
 // Early warnings: each band of a limit (`warnAt`) is reported once when it is reached, and again only after the bucket
 // has recovered below it.
 
-import type { Slot } from '../bucket/bucket-table.ts';
+import type { Slot } from '../bucket/bucket-shape.ts';
 
 /** The bands reached so far, by bucket. */
 export class WarningBands {

@@ -11,16 +11,16 @@ import {
 import { shardOf } from '../../core/lease/protocol/shard.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
-import type { ControlReplica } from '../control-replica.ts';
 import { readSavedUse } from '../shards/use-table.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import type { Store } from '../store/store.ts';
+import type { BudgetRegister } from './budget-register.ts';
+
+/** The active budgets of a replica, and the register that changes them. */
+export type ReplicaBudgets = { readonly budgets: BudgetRegister; readonly budgetRules: readonly LimitRule[] };
 
 /** `GET /v1/budgets?limit=NAME&agent=...` answers `FoundBudgets`, `POST /v1/budget?act=JSON` a `BudgetResult` or the outcome `invalid`. */
-export function budgetRoutes(
-  replica: Pick<ControlReplica, 'budgets' | 'budgetRules'>,
-  store: Store,
-): PrivateRoutes {
+export function budgetRoutes(replica: ReplicaBudgets, store: Store): PrivateRoutes {
   const register = replica.budgets;
   return {
     views: {

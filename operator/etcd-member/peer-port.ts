@@ -5,7 +5,7 @@ import type { IncomingMessage } from 'node:http';
 import { createServer, get } from 'node:https';
 import type { Duplex } from 'node:stream';
 import { json } from 'node:stream/consumers';
-import { mapOf } from '../../core/policy/finding.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
 import { listen } from '../../runtime/listen.ts';
 
 /** In PEM. */

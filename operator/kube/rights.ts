@@ -1,13 +1,13 @@
 // What an operator may do. The chart grants exactly this, and an operator that has less says so at once instead of failing later.
 
 import type { V1ResourceAttributes, V1SelfSubjectAccessReview } from '@kubernetes/client-node';
-import { mapOf } from '../../core/policy/finding.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { CA_CONFIG_MAP } from '../inject/sidecar-container.ts';
 import { uninstallHookOf } from './admission/uninstall-admission.ts';
 import type { ApiClient } from './api/api-client.ts';
-import type { OperatorSettings } from './operator-settings.ts';
 import { secretsOf } from './certificates/owner-reference.ts';
+import type { OperatorSettings } from './operator-settings.ts';
 import { POLICY_PLURALS } from './policies/policy-resource.ts';
 
 /** A rule of a role. */

@@ -3,14 +3,14 @@
 import type { PageSource } from '../../core/page/page-source.ts';
 import { toAllLimits } from '../../core/view/limit-view.ts';
 import { readUsage } from '../../wire/usage-message.ts';
-import type { ControlReplica, ControlReplicaOptions } from '../control-replica.ts';
 import { ReplicaHistory } from '../history/replica-history.ts';
+import type { ControlReplicaOptions } from '../replica-options.ts';
 import type { OwnedShards } from '../shards/owned-shards.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 import { type SidecarStream, type ToldUse, toResponse } from '../sidecars/sidecar-stream.ts';
 import { ActivityBoard } from './activity-board.ts';
 import { LimitExchange } from './limit-exchange.ts';
-import { createPageSource } from './page-source.ts';
+import { createPageSource, type ShownReplica } from './page-source.ts';
 
 /** Sidecars report every 2 s; from some 700 on more seldom, down to every 30 s at 10,000. */
 const PACE = { shortestMs: 2_000, msPerSidecar: 3, longestMs: 30_000 };
@@ -22,7 +22,7 @@ export class PageData {
   readonly #limits: LimitExchange;
   #endAnswers: (() => void) | undefined;
 
-  constructor(replica: ControlReplica, shards: OwnedShards, options: ControlReplicaOptions) {
+  constructor(replica: ShownReplica, shards: OwnedShards, options: ControlReplicaOptions) {
     this.#history = new ReplicaHistory(options);
     this.#limits = new LimitExchange({
       ...options,

@@ -7,8 +7,8 @@ import { activeAt } from '../../core/stop/stop-act.ts';
 import type { MostUsed } from '../../core/view/limit-view.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
-import { findSavedBudgets } from '../budgets/budget-routes.ts';
-import type { ControlReplica } from '../control-replica.ts';
+import type { ReplicaApprovals } from '../approvals/replica-approvals.ts';
+import { findSavedBudgets, type ReplicaBudgets } from '../budgets/budget-routes.ts';
 import type { ReplicaState } from '../replica-state.ts';
 import { StopRegister } from '../stops/stop-register.ts';
 import { actAndLog } from '../stops/stop-routes.ts';
@@ -17,6 +17,12 @@ import type { ActivityBoard } from './activity-board.ts';
 import type { LimitExchange } from './limit-exchange.ts';
 import { readPolicyEdits } from './policy-edits.ts';
 import { toPolicyStops } from './policy-stops.ts';
+
+/** What the page needs of its replica. */
+export type ShownReplica = ReplicaBudgets & {
+  readonly state: ReplicaState;
+  readonly approvals: Pick<ReplicaApprovals, 'keeper'>;
+};
 
 export type PageParts = {
   readonly store: Store;
@@ -33,7 +39,7 @@ export type PageParts = {
 const LIMITS_MS = 2_000;
 
 /** It does nothing while nobody asks. */
-export function createPageSource(replica: ControlReplica, parts: PageParts): PageSource {
+export function createPageSource(replica: ShownReplica, parts: PageParts): PageSource {
   const { store, clock, log, history, board } = parts;
   const stops = new StopRegister(store, clock);
   const { keeper } = replica.approvals;

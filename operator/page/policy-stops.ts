@@ -3,8 +3,8 @@
 import { policyLabel } from '../../core/denial/denial.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import type { Policy } from '../../core/policy/policy.ts';
+import type { Stop } from '../../core/policy/stop-rule.ts';
 import { matchesGlob } from '../../core/policy/value/glob.ts';
-import type { Stop } from '../../core/stop/stop.ts';
 
 /**
  * Each target is narrowed to what its policy is for. Replicas know no labels: of a policy with selectors there is a stop for each

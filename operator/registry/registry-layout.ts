@@ -7,7 +7,7 @@
 // Every audit entry bears the digest of the one before, and the head that of the newest, so nothing can be changed, taken out or
 // moved without a trace. A publication is one write of entry and head: documents that nothing names are of no account.
 
-import { isMap, mapOf } from '../../core/policy/finding.ts';
+import { isMap, mapOf } from '../../core/common/plain-value.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { KEY_PREFIX } from '../store/store.ts';
 

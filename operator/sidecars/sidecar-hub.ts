@@ -15,11 +15,10 @@ import type { ApprovalDesk } from '../../wire/approvals/approval-keeper.ts';
 import type { PodTraffic } from '../../wire/pod-traffic.ts';
 import { toReplyMessage } from '../../wire/reply-message.ts';
 import { answerApprovalRequest } from '../approvals/approval-requests.ts';
+import type { Cluster } from '../membership/cluster-layout.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { ReplicaNotices } from '../notices/replica-notices.ts';
-import type { PageData } from '../page/page-data.ts';
 import type { PolicySet } from '../registry/registry-reader.ts';
-import type { Cluster } from '../membership/cluster-layout.ts';
 import type { QuarantineDesk } from '../stops/quarantine-desk.ts';
 import type { SharedTasks } from '../tasks/shared-tasks.ts';
 import { answerTaskRequest } from '../tasks/task-requests.ts';
@@ -39,6 +38,14 @@ import {
 } from './sidecar-stream.ts';
 import { TurnQueue } from './turn-queue.ts';
 
+/** Receives the usage and activity that sidecars report. */
+export interface UsageReceiver {
+  /** How often each sidecar should report. */
+  readonly reportEveryMs: number;
+  take(stream: SidecarStream, sidecar: SidecarIdentity, message: ToldUse): void;
+  ended(stream: SidecarStream, sidecar: SidecarIdentity): void;
+}
+
 export type HubOptions = {
   /** Name of this replica. */
   readonly replica: string;
@@ -49,7 +56,7 @@ export type HubOptions = {
   readonly approvals: ApprovalDesk;
   readonly notices: Pick<ReplicaNotices, 'runaway'>;
   readonly quarantines: Pick<QuarantineDesk, 'take'>;
-  readonly page: Pick<PageData, 'take' | 'ended' | 'reportEveryMs'>;
+  readonly page: UsageReceiver;
   /** Takes a report to its shard. False when this replica does not own it. */
   take(sidecar: string, report: Report): boolean;
   /** The sidecar knows who owns what as of this revision, and never asked anything of other shards than these. */

@@ -12,7 +12,6 @@ import {
 } from '../../proto/gen/flyball/v1/task_store_pb.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import { readWhole } from '../../wire/field.ts';
-import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 import type { SharedTasks } from './shared-tasks.ts';
 
 type Reply = MessageInitShape<typeof TaskStoreReplySchema>;
@@ -22,7 +21,7 @@ const MAX_CALLBACKS = 100;
 /** Never rejects. */
 export async function answerTaskRequest(
   tasks: SharedTasks,
-  { namespace, instance }: SidecarIdentity,
+  { namespace, instance }: { readonly namespace: string; readonly instance: string },
   { number, operation }: TaskStoreRequest,
 ): Promise<TaskStoreReply> {
   const reply = await perform(tasks.of(namespace), instance, operation).catch((error: unknown) => {

@@ -1,7 +1,7 @@
 // A request that changes something must come from the page itself: another site can make a browser send one, with its cookies.
 
 import type { IncomingMessage } from 'node:http';
-import { isMap } from '../../core/policy/finding.ts';
+import { isMap } from '../../core/common/plain-value.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { Body } from './page-input.ts';
 

@@ -3,13 +3,14 @@
 import { createHash } from 'node:crypto';
 import { MAX_ID_LENGTH } from '../../core/call/call.ts';
 import { isTimeZone } from '../../core/common/calendar.ts';
+import { isMap } from '../../core/common/plain-value.ts';
+import { parseTimestamp } from '../../core/common/timestamp.ts';
 import { type AnswerRequest, GROUPINGS, ORDERS } from '../../core/page/page-api.ts';
 import { reaches, type Sight } from '../../core/page/sight.ts';
 import type { RowsQuery } from '../../core/page/spend-table.ts';
-import { isMap } from '../../core/policy/finding.ts';
+import { MAX_REASON_LENGTH, type Stop } from '../../core/policy/stop-rule.ts';
 import { MAX_STEPS } from '../../core/policy/value/amount.ts';
 import { hasWildcard } from '../../core/policy/value/glob.ts';
-import { MAX_REASON_LENGTH, parseTimestamp, type Stop } from '../../core/stop/stop.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { Viewer } from './access.ts';

@@ -4,7 +4,7 @@ import { idOfTarget, namespaceOfStop } from '../../core/page/causes.ts';
 import type { ActReply } from '../../core/page/page-api.ts';
 import { describeTarget } from '../../core/page/sentences.ts';
 import { sees } from '../../core/page/sight.ts';
-import type { Stop } from '../../core/stop/stop.ts';
+import type { Stop } from '../../core/policy/stop-rule.ts';
 import { activeAt, type StopAct } from '../../core/stop/stop-act.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { type Acting, checkRight, toLate } from './acting.ts';

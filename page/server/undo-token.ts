@@ -1,9 +1,9 @@
 // What takes an act back. It proves nothing: whoever sends one needs the right to do what it says, and any replica can read it.
 
+import { isMap } from '../../core/common/plain-value.ts';
 import { ACT_ID } from '../../core/extra/budget-act.ts';
 import { parseBucketName } from '../../core/extra/budget-name.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
-import { isMap } from '../../core/policy/finding.ts';
 import { Problem } from '../../runtime/problem.ts';
 
 export type Undo =

@@ -5,7 +5,8 @@ import type { ResourceMetrics } from '@opentelemetry/sdk-metrics';
 import type { Clock } from '../clock.ts';
 import { PROCESS_METRICS } from '../instruments.ts';
 import { toMetricData, toMoment } from '../metric-data.ts';
-import type { MetricSnapshot, Telemetry } from '../telemetry.ts';
+import type { MetricSnapshot } from '../metric-snapshot.ts';
+import type { Telemetry } from '../telemetry.ts';
 import { type Collector, readMs } from './collector.ts';
 
 const USUAL_INTERVAL_MS = 60_000;

@@ -9,11 +9,12 @@ import type { Preview } from '../../core/decide/decision.ts';
 import type { PolicySet } from '../../core/policy/plan.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ApprovalDesk } from '../../wire/approvals/approval-keeper.ts';
+import type { ApprovalPort, GatedDecision, GatedRequest } from '../call/approval-port.ts';
 import { CountedCalls } from '../call/counted-calls.ts';
 import type { Governor, Hold } from '../call/governor.ts';
 import type { Waited } from '../call/waited.ts';
 import { toCallQuestion } from './call-question.ts';
-import { type Gate, GatedCall, type GatedDecision, type GatedRequest, longestWaitMs } from './gated-call.ts';
+import { type Gate, GatedCall, longestWaitMs } from './gated-call.ts';
 import { ParkedCalls } from './parked-calls.ts';
 
 export type GateParts = {
@@ -24,7 +25,7 @@ export type GateParts = {
   opened(question: Question, id: string): void;
 };
 
-export class ApprovalGate implements Gate {
+export class ApprovalGate implements Gate, ApprovalPort {
   readonly governor: Governor;
   readonly clock: Clock;
   readonly parked: ParkedCalls;
@@ -39,7 +40,6 @@ export class ApprovalGate implements Gate {
     this.allowedCalls = new CountedCalls(clock);
   }
 
-  /** Otherwise calls need not pass it. */
   get isOn(): boolean {
     return this.#rules.length > 0 || this.#asksForBudgets;
   }
@@ -54,7 +54,6 @@ export class ApprovalGate implements Gate {
     return this.#rules.find((rule) => rule.holdsFor(call));
   }
 
-  /** As `Governor.decide`. */
   decide(
     request: GatedRequest,
     decided: (decision: GatedDecision, waited: Waited) => void,
@@ -62,7 +61,6 @@ export class ApprovalGate implements Gate {
     return new GatedCall(this, request).start(decided);
   }
 
-  /** As `Governor.check`: a tool call that needs a yes would be held. Nobody is asked. */
   check(request: DecideRequest): Preview {
     const preview = this.governor.check(request);
     const rule = this.ruleOf(request.call);

@@ -11,21 +11,15 @@ import {
 } from '../../core/approval/approval-words.ts';
 import { toBudgetQuestion } from '../../core/approval/budget-question.ts';
 import type { Call } from '../../core/call/call.ts';
-import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { FinalDecision } from '../../core/decide/decision.ts';
 import type { Refusal } from '../../core/denial/denial.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import type { GatedDecision, GatedRequest } from '../call/approval-port.ts';
 import type { CountedCalls } from '../call/counted-calls.ts';
 import type { Governor, Hold } from '../call/governor.ts';
-import type { CallRequest } from '../call/pending-call.ts';
 import { AT_ONCE, type Cause, type Waited } from '../call/waited.ts';
 import { toCallQuestion } from './call-question.ts';
 import type { ParkedCall, ParkedCalls } from './parked-calls.ts';
-
-export type GatedRequest = DecideRequest & Pick<CallRequest, 'target' | 'review' | 'personWaitMs'>;
-
-/** `giveBack`: for an allowed call that is never made, and whose caller does not know that it was allowed. */
-export type GatedDecision = FinalDecision & { readonly giveBack?: (() => void) | undefined };
 
 export type Gate = {
   readonly governor: Governor;

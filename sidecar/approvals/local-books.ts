@@ -7,7 +7,7 @@ import type { Book, Step } from '../../core/approval/approval-book.ts';
 import { parseApprovals } from '../../core/approval/parse-approval.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { BookStore } from '../../wire/approvals/approval-keeper.ts';
-import { parseJson } from '../protocol/http/json-body.ts';
+import { parseJson } from '../protocol/json/json.ts';
 
 const RECORD = 'approvals.jsonl';
 

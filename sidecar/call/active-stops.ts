@@ -2,7 +2,8 @@
 
 import type { Call } from '../../core/call/call.ts';
 import type { Refusal } from '../../core/denial/denial.ts';
-import { findStop, refuseStopped, type Stop } from '../../core/stop/stop.ts';
+import type { Stop } from '../../core/policy/stop-rule.ts';
+import { findStop, refuseStopped } from '../../core/stop/stop.ts';
 import { activeAt } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 

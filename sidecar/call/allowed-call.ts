@@ -4,7 +4,7 @@ import type { TargetEnding, WatchedCall } from '../../core/adaptive/watched-call
 import { type CostVector, UNIT_INDEX } from '../../core/call/unit.ts';
 import type { Chain } from '../../core/chain/chain.ts';
 import { actualOf, UNSENT } from '../../core/decide/settlement.ts';
-import type { GatedDecision } from '../approvals/gated-call.ts';
+import type { GatedDecision } from './approval-port.ts';
 import type { CallContext } from './call-context.ts';
 import type { CallOutcome, DecidedCall, SettledCall } from './call-observer.ts';
 import type { Undo } from './counted-calls.ts';

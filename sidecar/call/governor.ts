@@ -18,11 +18,12 @@ import { policyLabel, type Refusal } from '../../core/denial/denial.ts';
 import { type BudgetAct, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
 import type { BucketName, DueUse, FindUse, UseRecord } from '../../core/key/durable-use.ts';
 import type { ShareHolder } from '../../core/lease/sidecar/share-holder.ts';
+import { SidecarShares } from '../../core/lease/sidecar/sidecar-shares.ts';
 import { type LimitRule, type PolicySet, policyOf } from '../../core/policy/plan.ts';
 import type { Mode } from '../../core/policy/policy.ts';
 import { NORMAL, type Priorities } from '../../core/policy/priority.ts';
+import type { Stop } from '../../core/policy/stop-rule.ts';
 import type { HeldCall } from '../../core/queue/hold-queue.ts';
-import type { Stop } from '../../core/stop/stop.ts';
 import type { Standing, Warning } from '../../core/view/standing.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { ActiveStops, type StopSource } from './active-stops.ts';
@@ -37,6 +38,9 @@ export type Hold = {
   /** The caller is gone: nothing is decided any more. How long it waited; undefined if it was decided already. */
   giveUp(): Waited | undefined;
 };
+
+/** `spreads`: it leases shares of shared limits, as docs/adr/0021-local-shares.md says. */
+export type GovernorBounds = DeciderBounds & { readonly spreads?: boolean };
 
 /** What a call has reserved here. */
 type Admission = Extract<FinalDecision, { kind: 'admit' }>;
@@ -87,7 +91,7 @@ export class Governor {
   readonly #clock: Clock;
   readonly #saving: Saving | undefined;
   readonly #spending: SharedSpending | undefined;
-  readonly #decider: Decider;
+  readonly #decider: Decider<SidecarShares>;
   readonly #shared: SharedLimits | undefined;
   readonly #held = new Map<HeldCall, WaitingCall>();
   /** Those that are held, and those for which owners are asked. */
@@ -106,7 +110,7 @@ export class Governor {
    * process.
    */
   constructor(
-    bounds: DeciderBounds,
+    bounds: GovernorBounds,
     clock: Clock,
     {
       saving,
@@ -126,7 +130,8 @@ export class Governor {
     this.#spending = spending;
     this.#shared = shared;
     const isShared = spending !== undefined;
-    this.#decider = new Decider(bounds, { saved: isShared ? [] : saving?.saved, isShared });
+    const past = { saved: isShared ? [] : saving?.saved, isShared };
+    this.#decider = new Decider(bounds, past, bounds.spreads ? SidecarShares : undefined);
     this.#decider.tellTime(clock.nowMs(), clock.wallMs());
     this.#adaptive = new AdaptiveLimits(this.#decider);
     this.adaptive = this.#adaptive;
@@ -256,7 +261,7 @@ export class Governor {
 
   /** What the owner of this shard lends to this process. */
   sharesOf(shard: number): ShareHolder | undefined {
-    return this.#decider.sharesOf(shard);
+    return this.#decider.shared?.of(shard);
   }
 
   /** Decides now, or returns the hold and calls `decided` once, later. */

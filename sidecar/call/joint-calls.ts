@@ -10,9 +10,9 @@ import { toViolation } from '../../core/decide/deny.ts';
 import type { Refusal } from '../../core/denial/denial.ts';
 import { keyOf, keyText } from '../../core/key/key.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import type { Governor } from './governor.ts';
-import type { CallRequest } from './pending-call.ts';
+import type { CallRequest } from './call-request.ts';
 import { refusal } from './denials.ts';
+import type { Governor } from './governor.ts';
 
 export type JointPlan =
   /** To be decided in this order. */

@@ -9,6 +9,9 @@ export interface OpenCall {
   place: number;
 }
 
+/** Calls of one agent that are in progress. */
+export type OpenCount = { readonly open: number; readonly held: number };
+
 /** Calls by no order. Adding and removing take the same time however many there are. */
 export class OpenCalls<Call extends OpenCall> {
   readonly #calls: Call[] = [];

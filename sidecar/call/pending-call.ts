@@ -1,39 +1,16 @@
 // One call until it is allowed or denied: decided at once, or held and decided later, or given up.
 
 import type { Call } from '../../core/call/call.ts';
-import type { DecideRequest } from '../../core/chain/decide-request.ts';
-import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import type { FinalDecision } from '../../core/decide/decision.ts';
 import type { Refusal } from '../../core/denial/denial.ts';
 import { AllowedCall } from './allowed-call.ts';
 import type { CallContext } from './call-context.ts';
+import type { CallRequest } from './call-request.ts';
 import type { Undo } from './counted-calls.ts';
 import { type Denial, deny } from './deny.ts';
 import type { Hold } from './governor.ts';
-import type { RepeatableCall } from './denied-callers.ts';
 import { ReturningCaller } from './returning-caller.ts';
 import { AT_ONCE, type Waited } from './waited.ts';
-
-/** A call to decide. */
-export type CallRequest = Omit<DecideRequest, 'callerHash' | 'countedBy' | 'terms'> & {
-  /** By what its caller is known when it repeats the call. Asked for only where the call does not fit. */
-  toRepeatable(): RepeatableCall;
-  readonly review?: ModelReview;
-  /** Path and query of a plain HTTP call: a person's approval is for them too. */
-  readonly target?: string | undefined;
-  /** How long it may wait for a person and its limits together, in milliseconds. Left out: nobody knows when its client gives up. */
-  readonly personWaitMs?: number | undefined;
-};
-
-/** Of a call that may get a cheaper model. */
-export interface ModelReview {
-  /** Undefined while it has its own, and would without Shadow too. */
-  readonly change: ModelChange | undefined;
-  /** Another model would be tried after this denial. */
-  hasOtherFor(refusal: Refusal): boolean;
-  /** Hears a decision first. True: it is void, and a call for another model has taken the place of this one. */
-  isReplaced(decision: FinalDecision, waited: Waited): boolean;
-}
 
 /** What became of a call. */
 export type CallResult =

@@ -3,9 +3,10 @@
 import type { Refusal } from '../../core/denial/denial.ts';
 import type { AllowedCall } from './allowed-call.ts';
 import type { CallContext } from './call-context.ts';
+import type { CallRequest } from './call-request.ts';
 import { type Denial, deny } from './deny.ts';
 import { planJointCalls } from './joint-calls.ts';
-import { type CallRequest, PendingCall } from './pending-call.ts';
+import { PendingCall } from './pending-call.ts';
 
 /** What became of a request. */
 export type CallsResult =

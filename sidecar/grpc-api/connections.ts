@@ -3,17 +3,7 @@
 
 import type { Socket } from 'node:net';
 import { OpenCalls } from '../call/open-calls.ts';
-import type { Reservation } from './reservation.ts';
-
-/** One connection and what was asked for on it. */
-export type Connection = {
-  readonly id: number;
-  isOpen: boolean;
-  /** Reservations that were asked for on it and are not over. */
-  claims: number;
-  /** Those that end with it. */
-  readonly bound: OpenCalls<Reservation>;
-};
+import type { Connection } from './reservation.ts';
 
 /** The open connections by name. */
 export class Connections {

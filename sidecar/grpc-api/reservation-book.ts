@@ -2,9 +2,8 @@
 // connection closes or the sidecar stops. Whatever comes first wins, and what comes later is told so.
 
 import { Ending } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
-import type { Connection } from './connections.ts';
 import { asReserved, type ReportedUse } from './reported-use.ts';
-import type { Reservation } from './reservation.ts';
+import type { Connection, Reservation } from './reservation.ts';
 import { ReservationPlaces } from './reservation-places.ts';
 
 /** The most that may be open at once, and of one connection. A slot is taken before the call is decided. */

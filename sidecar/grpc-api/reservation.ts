@@ -1,9 +1,8 @@
 // A reservation that a gRPC client holds.
 
 import type { AllowedCall } from '../call/allowed-call.ts';
-import type { OpenCall } from '../call/open-calls.ts';
+import type { OpenCall, OpenCalls } from '../call/open-calls.ts';
 import type { MeteredTool } from '../meter/tool-meter.ts';
-import type { Connection } from './connections.ts';
 
 /** What a call was charged for before it ran; undefined where it did not say. */
 export type ReservedAmounts = {
@@ -23,4 +22,14 @@ export type Reservation = OpenCall & {
   readonly connection: Connection;
   /** Undefined: it ends with its connection. */
   ttlTimer: NodeJS.Timeout | undefined;
+};
+
+/** One connection and what was asked for on it. */
+export type Connection = {
+  readonly id: number;
+  isOpen: boolean;
+  /** Reservations that were asked for on it and are not over. */
+  claims: number;
+  /** Those that end with it. */
+  readonly bound: OpenCalls<Reservation>;
 };

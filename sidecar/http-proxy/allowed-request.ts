@@ -2,26 +2,18 @@
 
 import { METERED_UNITS } from '../../core/call/unit.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
-import type { Denial } from '../call/deny.ts';
-import type { CallsResult } from '../call/pending-calls.ts';
+import { CLIENT_LIMITS } from '../identity/header-roles.ts';
 import type { Splice } from '../protocol/json/body-splice.ts';
-import type { Answer } from '../protocol/protocol.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { silenceMs } from './caller.ts';
-import { CLIENT_LIMITS, restoreKey } from './client-limits.ts';
+import { restoreKey } from './client-limits.ts';
 import { ForwardedCall } from './forwarded-call.ts';
 import { Forwarding } from './forwarding.ts';
 import { withForwarded } from './header-pass.ts';
-import type { ProxyContext } from './http-proxy.ts';
-import type { KnownFacts, MeteredRequest, ProxiedRequest, ReadRequest } from './proxied-request.ts';
+import type { ProxiedRequest } from './proxied-request.ts';
+import type { ProxyContext } from './proxy-context.ts';
+import type { AllowedRequest, KnownFacts, MeteredRequest } from './read-request.ts';
 import { askingForUsage, toUpstreamRequest } from './upstream-request.ts';
-
-export type AllowedRequest = {
-  readonly read: ReadRequest;
-  readonly calls: readonly MeteredRequest[];
-  readonly result: Extract<CallsResult, { kind: 'allowed' }>;
-  toAnswer(denial: Denial): Answer;
-};
 
 /** Nothing is sent before it is started. */
 export function createForwarding(

@@ -5,7 +5,6 @@ import type { Reason } from '../../core/denial/denial.ts';
 import type { CallOutcome } from '../call/call-observer.ts';
 import type { EstimateError, MeteredCall, MeteredUse } from '../meter/meter.ts';
 import type { UsageReader } from '../protocol/protocol.ts';
-import { isRedirect } from './redirects.ts';
 
 /** Why the upstream failed, and the status that the caller got. */
 export type Failure = { readonly reason: Reason; readonly status: number };
@@ -43,6 +42,8 @@ export type CallUse = {
 
 /** Statuses of a gateway that gave up waiting: RFC 9110, section 15.6.5, and Cloudflare's own. */
 const GATEWAY_TIMEOUTS: ReadonlySet<number> = new Set([504, 524]);
+
+const STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
 
 /**
  * - never sent, or sent on to another place: nothing. - a tool: the call and the time that it ran. - only counted: the request.
@@ -108,4 +109,9 @@ function toEnding({ tokens, spendMicros }: MeteredUse): Ending {
 
 function exact(ending: Ending): CallUse {
   return { ending, metered: undefined, estimated: false, error: undefined, isCut: false };
+}
+
+/** Whether an answer sends its client elsewhere. */
+export function isRedirect(status: number): boolean {
+  return STATUSES.has(status);
 }

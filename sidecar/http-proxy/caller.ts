@@ -2,14 +2,13 @@
 
 import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { clientOfCall } from '../../wire/clients.ts';
+import type { CallRequest } from '../call/call-request.ts';
 import { holdBoundMs, MAX_HOLD_MS, personWaitBoundMs } from '../call/hold-bound.ts';
-import type { CallRequest } from '../call/pending-call.ts';
 import type { Families } from '../identity/families.ts';
+import { CLIENT_HEADER } from '../identity/header-roles.ts';
 import { agentOf, cleanId, userOf, type Workload } from '../identity/identity.ts';
-import type { CallFacts } from '../protocol/protocol.ts';
-import type { Service } from '../protocol/providers.ts';
+import type { CallFacts, Service } from '../protocol/protocol.ts';
 import { sessionOf } from '../protocol/session.ts';
-import { CLIENT_HEADER } from './header-pass.ts';
 
 const NO_TOOLS: readonly string[] = [];
 

@@ -4,9 +4,6 @@
 import { isAdded } from '../../core/adaptive/added-rules.ts';
 import type { Standing } from '../../core/view/standing.ts';
 
-/** Marks the calls of a client in this mode; the value is where the upstream wants the key: `x-api-key` or `authorization`. */
-export const CLIENT_LIMITS = 'flyball-client-limits';
-
 /** Percent from which the client shows a notice; the last that is passed counts. */
 const THRESHOLDS = [75, 95] as const;
 

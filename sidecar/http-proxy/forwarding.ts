@@ -11,17 +11,17 @@ import type { ResponseHead } from '../http1/head.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import type { Answer, AnswerHead, UsageReader } from '../protocol/protocol.ts';
 import { whenRead } from '../protocol/when-read.ts';
+import { sendAnswer } from '../response/answer-sender.ts';
+import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { upstreamFailed } from '../upstream/upstream-error.ts';
-import { sendAnswer } from '../response/answer-sender.ts';
-import type { Failure } from './call-use.ts';
+import { type Failure, isRedirect } from './call-use.ts';
 import { showLimits } from './client-limits.ts';
 import type { ForwardedCall } from './forwarded-call.ts';
 import { readAnswerHeaders } from './header-pass.ts';
-import type { ProxyContext } from './http-proxy.ts';
 import { appendLimitHeaders } from './limit-headers.ts';
-import { isRedirect, type SentModelCall } from './redirects.ts';
-import type { UpstreamTarget } from '../upstream/target.ts';
+import type { ProxyContext } from './proxy-context.ts';
+import type { SentModelCall } from './redirects.ts';
 
 /** Informational answers forwarded; an upstream that sends more would fill our memory before its head. */
 const MAX_INFORMATIONAL = 16;

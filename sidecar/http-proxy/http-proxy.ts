@@ -5,68 +5,36 @@ import { rememberLast } from '../../core/common/remember-last.ts';
 import type { Refusal } from '../../core/denial/denial.ts';
 import type { Log } from '../../runtime/log.ts';
 import { requestProblem } from '../../runtime/request-problem.ts';
-import type { CallContext } from '../call/call-context.ts';
-import { deny } from '../call/deny.ts';
-import { OpenCalls } from '../call/open-calls.ts';
 import { identityInvalid, malformed, stopping } from '../call/denials.ts';
 import { RefusedCallers } from '../call/denied-callers.ts';
+import { deny } from '../call/deny.ts';
+import { OpenCalls, type OpenCount } from '../call/open-calls.ts';
 import type { RequestHead } from '../http1/head.ts';
 import { HttpServer } from '../http1/http-server.ts';
 import type { Messages, RequestFault } from '../http1/request-handler.ts';
 import type { AgentRoster } from '../identity/agent-roster.ts';
 import { Families } from '../identity/families.ts';
-import type { UserTokens } from '../identity/user-tokens.ts';
-import type { Meter } from '../meter/meter.ts';
-import type { PriceLookup } from '../meter/price-lookup.ts';
-import type { RecordStore } from '../model-tools/record-store.ts';
+import { createHeaderRoles } from '../identity/header-roles.ts';
 import type { Answer } from '../protocol/protocol.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
-import type { RunawayWatch } from '../runaways/runaway-watch.ts';
+import { sendAnswer, toWholeResponse } from '../response/answer-sender.ts';
 import { TASKS_PATH } from '../tasks/http/task-answers.ts';
 import type { OpenedTasks } from '../tasks/open-tasks.ts';
 import { TaskRouter } from '../tasks/task-router.ts';
+import { type OwnTarget, parseTarget, type UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import type { OpenCount } from '../views/top-view.ts';
-import { sendAnswer, toWholeResponse } from '../response/answer-sender.ts';
 import { BackgroundJobs } from './background-jobs.ts';
 import { identify, NO_CONTENT } from './caller.ts';
 import { dialectOf } from './dialect.ts';
 import { Exchange } from './exchange.ts';
-import { createHeaderRoles, type HeaderRoles } from './header-pass.ts';
 import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
 import { unknownRoute, upgradeNotForwarded } from './http-denials.ts';
 import type { Cancellation } from './mcp-ending.ts';
-import { answerOwn, type OwnRoutes } from './own-routes.ts';
-import { answerPerson, type PersonRoutes } from './person-routes.ts';
+import { answerOwn } from './own-routes.ts';
+import { answerPerson } from './person-routes.ts';
+import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
 import { stdioRouteOf } from './stdio-route.ts';
-import { type OwnTarget, parseTarget, type UpstreamTarget } from '../upstream/target.ts';
-
-/** What every exchange needs. */
-export type ProxyContext = CallContext & {
-  readonly meter: Meter;
-  readonly priceOf: PriceLookup;
-  readonly own: OwnRoutes;
-  readonly person?: PersonRoutes | undefined;
-  readonly userTokens: UserTokens;
-  readonly maxBodyBytes: number;
-  /** Tool calls that were taken out of the answers of models. */
-  readonly withheld: RecordStore;
-  readonly runaways?: RunawayWatch;
-  /** Told the `User-Agent` of each request. */
-  readonly clientSeen?: ((userAgent: string | undefined) => void) | undefined;
-  readonly headerRoles: HeaderRoles;
-  readonly jobs: BackgroundJobs;
-  readonly heldBodies: HeldBodies;
-  readonly redirects: Redirects;
-  readonly families: Families;
-  /** Upstreams that refuse to be asked for the usage of a stream. */
-  readonly usageRefusers: WeakSet<Upstream>;
-  /** A tool server gets what looks like a model call, while a rule needs the answers of models. */
-  warnOfUnreadModel(upstream: Upstream): void;
-  /** Ends these open requests as if their callers had left. */
-  cancel(isCancelled: Cancellation): void;
-};
 
 export type HttpProxyOptions = Omit<
   ProxyContext,

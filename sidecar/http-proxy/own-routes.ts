@@ -7,24 +7,11 @@ import { fieldValue } from '../http1/fields.ts';
 import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
-import type { ViewQuery } from '../views/limits-view.ts';
 import { sendAnswer, toJsonAnswer } from '../response/answer-sender.ts';
-import { unknownRoute } from './http-denials.ts';
 import type { OwnTarget } from '../upstream/target.ts';
-
-/** What the endpoints answer from: JSON-ready data. An agent that is undefined was not named in the path. */
-export interface OwnRoutes {
-  /** Who answers here, and where calls are forwarded to. */
-  about(agent: string | undefined): unknown;
-  /** The limits of one agent. `user` and `session` narrow to their keys. */
-  limits(query: ViewQuery): unknown;
-  /** What one agent used. */
-  usage(agent: string | undefined): unknown;
-  /** One decision of the last 10,000, in an agent's path only of its own; undefined when it is not among them. */
-  decision(id: string, agent: string | undefined): unknown;
-  /** Every limit and agent. */
-  top(): unknown;
-}
+import type { ViewQuery } from '../views/limits-view.ts';
+import type { OwnRoutes } from '../views/own-views.ts';
+import { unknownRoute } from './http-denials.ts';
 
 const DECISIONS = '/v1/decisions/';
 const UNKNOWN_DECISION = 'No decision of this id is remembered; older ones are in the decision log.';

@@ -6,16 +6,17 @@ import { UNIT_INDEX } from '../../core/call/unit.ts';
 import { hashString } from '../../core/common/hash-string.ts';
 import { clientOfCall } from '../../wire/clients.ts';
 import type { CallTrace } from '../call/call-tracing.ts';
-import type { Denial } from '../call/deny.ts';
-import type { CallRequest } from '../call/pending-call.ts';
 import type { RepeatableCall } from '../call/denied-callers.ts';
+import type { Denial } from '../call/deny.ts';
 import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
+import { CLIENT_HEADER } from '../identity/header-roles.ts';
 import type { ModelCaller } from '../model-tools/tool-decisions.ts';
 import { toMcpAnswer } from '../protocol/mcp/answer.ts';
 import type { McpBody } from '../protocol/mcp/message.ts';
-import type { Answer, CallFacts, Endpoint, RequestFacts } from '../protocol/protocol.ts';
+import type { Answer, CallFacts } from '../protocol/protocol.ts';
+import { EditedResponse } from '../response/edited-response.ts';
+import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import type { JobKey } from './background-jobs.ts';
 import {
   holdOf,
   identify,
@@ -25,43 +26,14 @@ import {
   type RequestContent,
   repeatsOf,
 } from './caller.ts';
-import { EditedResponse } from '../response/edited-response.ts';
-import type { CallMeters } from './forwarded-call.ts';
-import { CLIENT_HEADER, type RequestHeaders, readRequestHeaders } from './header-pass.ts';
-import type { ProxyContext } from './http-proxy.ts';
-import type { UpstreamTarget } from '../upstream/target.ts';
+import { type RequestHeaders, readRequestHeaders } from './header-pass.ts';
+import type { ProxyContext } from './proxy-context.ts';
+import type { MeteredRequest, ReadRequest } from './read-request.ts';
 import { type ToolRequest, ToolRequestReader } from './tool-request.ts';
 import { askUncompressed, toMcpTarget } from './upstream-request.ts';
 
 const REQUEST_COST = createRequestCost();
 const REPORT_COST = createReportCost();
-
-/** What a request says. `body` is undefined where it is not read. */
-export type KnownFacts = Omit<RequestFacts, 'body'> & { readonly body: Buffer | undefined };
-
-/** Of a request whose body is not read. The answer says by itself what it is. */
-export const NOT_READ: KnownFacts = {
-  calls: [NOTHING_SAID],
-  stream: false,
-  background: false,
-  body: undefined,
-};
-
-/** What is known of a request when its calls are decided. */
-export type ReadRequest = {
-  readonly facts: KnownFacts;
-  /** True where it may cost what cannot be read. */
-  readonly isUnreadable?: boolean;
-  /** Undefined where the answer is not read. */
-  readonly endpoint?: Endpoint;
-  /** Of a compressed body whose model may be changed. */
-  readonly decoded?: Buffer | undefined;
-  /** The call in the background that this one asks about. */
-  readonly job?: JobKey;
-};
-
-/** One call of a request, and who learns from its end. */
-export type MeteredRequest = { readonly request: CallRequest; readonly meters: CallMeters };
 
 export class ProxiedRequest {
   messages: Messages;

@@ -4,10 +4,9 @@
 import { createHmac, randomBytes } from 'node:crypto';
 import type { Log } from '../../runtime/log.ts';
 import type { Endpoint } from '../protocol/protocol.ts';
-import type { Upstream } from '../upstream/upstream.ts';
-import type { AllowedRequest } from './allowed-request.ts';
-import type { ReadRequest } from './proxied-request.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+import type { AllowedRequest, ReadRequest } from './read-request.ts';
 
 /** Places remembered; of more the one that was named longest ago is forgotten. Clients follow at once. */
 const MAX_REDIRECTS = 1_000;
@@ -29,13 +28,6 @@ export type RedirectTarget = UpstreamTarget & {
 
 /** A model call without its body. */
 export type FollowedCall = ReadRequest & { readonly endpoint: Endpoint };
-
-const STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
-
-/** Whether an answer sends its client elsewhere. */
-export function isRedirect(status: number): boolean {
-  return STATUSES.has(status);
-}
 
 export class Redirects {
   readonly #log: Pick<Log, 'warn'>;

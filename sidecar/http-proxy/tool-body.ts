@@ -1,7 +1,7 @@
 // The body of a request to a tool server. What may be JSON is read whole, whatever its content type; uploads and streams flow on.
 
 import { type Call, UNREADABLE_ARGS } from '../../core/call/call.ts';
-import { isMap } from '../../core/policy/finding.ts';
+import { isMap } from '../../core/common/plain-value.ts';
 import { inSlices, type Steps } from '../../runtime/slices.ts';
 import { type Fields, fieldValue } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';

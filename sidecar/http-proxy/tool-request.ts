@@ -25,10 +25,10 @@ import {
 import type { MessageEdit } from '../protocol/mcp/message-stream.ts';
 import { editLists, isMcpResult } from '../protocol/mcp/results.ts';
 import type { Answer, CallFacts } from '../protocol/protocol.ts';
+import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { NOTHING_SAID } from './caller.ts';
-import type { ProxyContext } from './http-proxy.ts';
-import type { UpstreamTarget } from '../upstream/target.ts';
+import type { ProxyContext } from './proxy-context.ts';
 import { argumentsOf, readToolBody, type ToolBody } from './tool-body.ts';
 
 /** A request before its body is read. */

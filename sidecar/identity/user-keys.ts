@@ -4,7 +4,7 @@ import { createPublicKey, type KeyObject } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 // A well-kept library: what a token may claim about how it is to be verified is where home-made readers fail.
 import type { JSONWebKeySet, JWK, JWTVerifyGetKey, JWTVerifyOptions, JWTVerifyResult } from 'jose';
-import { isMap } from '../../core/policy/finding.ts';
+import { isMap } from '../../core/common/plain-value.ts';
 import { Problem } from '../../runtime/problem.ts';
 
 /** Signatures that only the holder of a private key can make: neither shared secrets nor `none`. */

@@ -6,7 +6,6 @@ import type { JWTPayload, JWTVerifyOptions, JWTVerifyResult } from 'jose';
 import { CLEAN_ID } from '../../core/call/call.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
-import type { SidecarSettings } from '../settings/settings.ts';
 import { readUserKeys, type UserKeys } from './user-keys.ts';
 
 /** What a token proves, or why it proves nothing; `detail` holds no text of the token. */
@@ -21,8 +20,13 @@ export interface UserTokens {
   check(token: string): TokenCheck | Promise<TokenCheck>;
 }
 
-type TokenSettings = Pick<SidecarSettings, 'userTokenHeader' | 'userClaim' | 'userIssuer' | 'userAudience'>;
-type UserSettings = TokenSettings & Pick<SidecarSettings, 'userKeys'>;
+type TokenSettings = {
+  readonly userTokenHeader: string;
+  readonly userClaim: string;
+  readonly userIssuer: string | undefined;
+  readonly userAudience: string | undefined;
+};
+type UserSettings = TokenSettings & { readonly userKeys: string | undefined };
 
 /** Between the clocks of an issuer and of this machine. */
 const CLOCK_SKEW_MS = 30_000;

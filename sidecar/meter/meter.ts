@@ -1,9 +1,8 @@
 // From what a request says to what it costs: estimates before, usage after.
 
-import type { CallCost, Metering } from '../../core/call/cost.ts';
+import type { CallCost, Metering, OutputCap } from '../../core/call/cost.ts';
 import type { CountedTokens } from '../../core/call/counted-tokens.ts';
 import type { Usage } from '../../core/call/usage.ts';
-import type { OutputCap } from '../../core/decide/output-cap.ts';
 import type { CallFacts, RequestFacts } from '../protocol/protocol.ts';
 
 /** What a model call used in the end. */

@@ -1,10 +1,9 @@
 // The meter for model calls: the estimator before, the provider's report after, prices for both.
 
-import { createModelCost } from '../../core/call/cost.ts';
+import { createModelCost, type OutputCap, type OutputPrice } from '../../core/call/cost.ts';
 import { countedTokens, wholeInputTokens } from '../../core/call/counted-tokens.ts';
 import type { TokenEstimate } from '../../core/call/token-estimate.ts';
 import type { Usage } from '../../core/call/usage.ts';
-import type { OutputCap, OutputPrice } from '../../core/decide/output-cap.ts';
 import type { EstimateInput, Estimator } from '../../core/estimate/estimator.ts';
 import type { InputFeatures } from '../../core/estimate/features.ts';
 import { seenOutputTokens } from '../../core/estimate/seen-output.ts';
@@ -12,7 +11,7 @@ import { billMicros } from '../../core/price/bill.ts';
 import type { Price } from '../../core/price/price-table.ts';
 import { type Service, spendOf, strictPriceOf } from '../../core/price/spend.ts';
 import type { StrictCaps } from '../../wire/call-settings.ts';
-import type { OutputField } from '../protocol/read-request/output-field.ts';
+import type { OutputField } from '../protocol/protocol.ts';
 import type { EstimateError, Meter, MeteredCall, MeteredUse } from './meter.ts';
 import type { PriceLookup } from './price-lookup.ts';
 

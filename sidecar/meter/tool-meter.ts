@@ -1,7 +1,7 @@
 // What calls of tools cost: one tool call, and the time that the tool is expected to run.
 
-import { type CallCost, createToolCost } from '../../core/call/cost.ts';
-import { type ToolTime, ToolTimes } from '../../core/estimate/tool-times.ts';
+import { type CallCost, createToolCost, type ToolTime } from '../../core/call/cost.ts';
+import { ToolTimes } from '../../core/estimate/tool-times.ts';
 
 /** The cost of one call of a tool. */
 export type MeteredTool = {

@@ -1,28 +1,7 @@
 // The switch of the export to an OpenTelemetry collector. While it is off, nothing else of this folder is loaded.
 
-import type { Clock } from '../../runtime/clock.ts';
-import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import type { OtlpSettings } from '../../runtime/otlp/otlp-settings.ts';
-import type { Telemetry } from '../../runtime/telemetry.ts';
-import type { CallContext } from '../call/call-context.ts';
-import type { Governor } from '../call/governor.ts';
-import type { Metrics } from '../metrics.ts';
-import type { CallRecords } from '../records/call-records.ts';
-import type { SidecarParts } from '../sidecar-parts.ts';
-
-export type OtlpParts = Pick<SidecarParts, 'version' | 'workload' | 'log' | 'providers'>;
-
-export type OtlpContext = {
-  readonly clock: Clock;
-  readonly lifecycle: Lifecycle;
-  readonly telemetry: Telemetry;
-  readonly metrics: Metrics;
-  readonly governor: Governor;
-  readonly records: Pick<CallRecords, 'recorder'>;
-};
-
-/** What calls are observed and traced with. */
-export type Observed = Pick<CallContext, 'observer' | 'tracing'>;
+import type { Observed, OtlpContext, OtlpParts } from './otlp-context.ts';
 
 /** Without an endpoint that is the recorder alone. Throws a Problem (INVALID) for a standard variable that cannot be followed. */
 export async function openOtlp(

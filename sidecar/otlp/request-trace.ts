@@ -3,7 +3,7 @@
 import { type Attributes, type SpanContext, TraceFlags } from '@opentelemetry/api';
 import { parseTraceParent, TraceState } from '@opentelemetry/core';
 import { RandomIdGenerator } from '@opentelemetry/sdk-trace';
-import { isMap } from '../../core/policy/finding.ts';
+import { isMap } from '../../core/common/plain-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { CallTrace, CallTracing } from '../call/call-tracing.ts';
 import { detached, type Fields, fieldValue, withoutFields } from '../http1/fields.ts';

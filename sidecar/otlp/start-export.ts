@@ -9,7 +9,7 @@ import { createTelemetry } from '../../runtime/telemetry.ts';
 import type { CallObserver } from '../call/call-observer.ts';
 import { CallSpans } from './call-spans.ts';
 import { GenAiMetrics } from './gen-ai-metrics.ts';
-import type { Observed, OtlpContext, OtlpParts } from './open-otlp.ts';
+import type { Observed, OtlpContext, OtlpParts } from './otlp-context.ts';
 import { createTracing } from './request-trace.ts';
 import { chooseSampler } from './sampler.ts';
 import { SpanQueue } from './span-queue.ts';

@@ -4,7 +4,22 @@ import type { Refusal } from '../../core/denial/denial.ts';
 import { toCause } from '../../core/denial/message.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import type { DenialForm } from '../../wire/clients.ts';
-import type { Dialect } from './denial-headers.ts';
+import type { Answer } from './protocol.ts';
+
+/** A refusal as a dialect sees it: the status it answers with and the headers and body of its own. */
+export type Dialect = {
+  readonly status: number;
+  readonly contentType: string;
+  readonly headers: readonly Header[];
+  /** The body for a refusal of which perhaps not every violation is shown. Its JSON is ASCII. */
+  readonly toBody: (fitted: Refusal) => DialectBody;
+};
+
+/** Name and value of a header, the name in lower case. */
+export type Header = Answer['headers'][number];
+
+/** What a form may change is in its `error`; problem details have none. */
+type DialectBody = { readonly error?: Readonly<Record<string, unknown>> } & Readonly<Record<string, unknown>>;
 
 /** The dialect with what `form` says in it. The rest stays, so that programs read the same as everywhere. */
 export function inForm(dialect: Dialect, form: DenialForm, refusal: Refusal, wallClockMs: number): Dialect {

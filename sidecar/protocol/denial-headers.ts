@@ -8,23 +8,8 @@ import { fitRefusal, MAX_VIOLATIONS } from '../../core/denial/fit-denial.ts';
 import { type RateLimitState, toLimitText, toRateLimitFields } from '../../core/denial/rate-limit-fields.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import { countedViolations, limitName } from '../../core/denial/violation.ts';
-import { inForm } from './denial-form.ts';
+import { type Dialect, type Header, inForm } from './denial-form.ts';
 import type { Answer, AnswerContext } from './protocol.ts';
-
-/** Name and value of a header, the name in lower case. */
-export type Header = Answer['headers'][number];
-
-/** A refusal as a dialect sees it: the status it answers with and the headers and body of its own. */
-export type Dialect = {
-  readonly status: number;
-  readonly contentType: string;
-  readonly headers: readonly Header[];
-  /** The body for a refusal of which perhaps not every violation is shown. Its JSON is ASCII. */
-  readonly toBody: (fitted: Refusal) => DialectBody;
-};
-
-/** What a form may change is in its `error`; problem details have none. */
-type DialectBody = { readonly error?: Readonly<Record<string, unknown>> } & Readonly<Record<string, unknown>>;
 
 /** The answer in one dialect: the common headers, then the dialect's, and a body of at most MAX_SIGNAL_BYTES. */
 export function toDialectAnswer(refusal: Refusal, context: AnswerContext, usual: Dialect): Answer {

@@ -10,7 +10,6 @@ import type { Steps } from '../../runtime/slices.ts';
 import type { DenialForm } from '../../wire/clients.ts';
 import type { Splice } from './json/body-splice.ts';
 import type { JsonScan } from './json/json-scan.ts';
-import type { OutputField } from './read-request/output-field.ts';
 import type { ToolDialect } from './tool-calls/tool-dialect.ts';
 import type { TurnDialect } from './turns/turn-dialect.ts';
 
@@ -181,3 +180,36 @@ export interface Protocol {
   /** The body of an answer of `toAnswer` as the last event of a stream from this path. Left out: an event `error` with the body. */
   toErrorEvent?(body: string, path: string): string;
 }
+
+/** The cap of a request, as it can be changed. */
+export type OutputField = {
+  /** Answers that may each get as long as the cap says. */
+  readonly answers: number;
+  /** The least cap that the provider takes with the rest of the request. */
+  readonly least: number;
+  /** What makes the body say this cap. */
+  toSplices(tokens: number): readonly Splice[];
+};
+
+/** How a service is spoken to. Names of headers are in lower case. */
+export type Service = {
+  readonly protocol: Protocol;
+  /** What its paths begin with, such as `/v1`. Calls may leave it out. */
+  readonly version: string;
+  /** Paths behind the version whose POST costs no tokens and no dollars. Reads and deletions never do. */
+  readonly freePosts: readonly RegExp[];
+  /** Headers that name a session, the one that wins first. IN_BODY: the field of the body, if it has one. */
+  readonly sessionNames: readonly string[];
+  /** Headers that hold the key of the caller. */
+  readonly keyHeaders: readonly string[];
+  /** A parameter of the query that may stand for the first of them. */
+  readonly keyParameter?: string;
+  /** Headers in which clients say after how many seconds they give up. */
+  readonly timeoutHeaders: readonly string[];
+  /** The header in which clients say how often they have sent the call before. */
+  readonly repeatsHeader: string;
+  /** Hosts that keep calls in one region, which costs a surcharge. Where answers say it themselves, none. */
+  readonly regionalHosts?: RegExp;
+  /** Its `gen_ai.provider.name` in OpenTelemetry, where that is not its name. */
+  readonly genAiName?: string;
+};

@@ -8,30 +8,7 @@ import { gemini } from './gemini/protocol.ts';
 import { http } from './http/protocol.ts';
 import { FREE_POSTS as openaiFreePosts } from './openai/free-posts.ts';
 import { openai } from './openai/protocol.ts';
-import type { Protocol } from './protocol.ts';
-
-/** How a service is spoken to. Names of headers are in lower case. */
-export type Service = {
-  readonly protocol: Protocol;
-  /** What its paths begin with, such as `/v1`. Calls may leave it out. */
-  readonly version: string;
-  /** Paths behind the version whose POST costs no tokens and no dollars. Reads and deletions never do. */
-  readonly freePosts: readonly RegExp[];
-  /** Headers that name a session, the one that wins first. IN_BODY: the field of the body, if it has one. */
-  readonly sessionNames: readonly string[];
-  /** Headers that hold the key of the caller. */
-  readonly keyHeaders: readonly string[];
-  /** A parameter of the query that may stand for the first of them. */
-  readonly keyParameter?: string;
-  /** Headers in which clients say after how many seconds they give up. */
-  readonly timeoutHeaders: readonly string[];
-  /** The header in which clients say how often they have sent the call before. */
-  readonly repeatsHeader: string;
-  /** Hosts that keep calls in one region, which costs a surcharge. Where answers say it themselves, none. */
-  readonly regionalHosts?: RegExp;
-  /** Its `gen_ai.provider.name` in OpenTelemetry, where that is not its name. */
-  readonly genAiName?: string;
-};
+import type { Service } from './protocol.ts';
 
 /** A service that SDKs are led away from, to the sidecar. */
 export type Provider = ProviderAddress &

@@ -1,8 +1,7 @@
 // What a request is: by its protocol, else by the row of its service.
 
 import { rememberLast } from '../../core/common/remember-last.ts';
-import type { Route } from './protocol.ts';
-import type { Service } from './providers.ts';
+import type { Route, Service } from './protocol.ts';
 
 const FREE: Route = { kind: 'free' };
 

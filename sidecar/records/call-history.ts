@@ -6,7 +6,7 @@ import { type PolicyName, policyLabel } from '../../core/denial/denial.ts';
 import { HourSums } from '../../core/history/hour-sums.ts';
 import type { AgentActivity, LimitedDecision } from '../../core/page/agent-activity.ts';
 import type { DecidedCall, SettledCall } from '../call/call-observer.ts';
-import type { OpenCount } from '../views/top-view.ts';
+import type { OpenCount } from '../call/open-calls.ts';
 
 /** What decided: a limit, or a policy without one. */
 export type Binding = { readonly policy: PolicyName; readonly limit?: string };

@@ -10,12 +10,12 @@ import { createLineWriter } from '../../runtime/line-writer.ts';
 import type { Log } from '../../runtime/log.ts';
 import { STANDARD_OUTPUT } from '../../wire/call-settings.ts';
 import type { Governor } from '../call/governor.ts';
+import type { OpenCount } from '../call/open-calls.ts';
 import type { Metrics } from '../metrics.ts';
-import type { OpenCount } from '../views/top-view.ts';
 import { CallHistory } from './call-history.ts';
 import { CallRecorder, type LimitedCall, type Records } from './call-recorder.ts';
-import { type HistoryPlace, keepHistory } from './kept-history.ts';
 import { createLedger, type Ledger, type LedgerEntry } from './decision-log.ts';
+import { type HistoryPlace, keepHistory } from './kept-history.ts';
 import { type UsageRow, UsageTotals } from './usage-totals.ts';
 
 const REMEMBERED_DECISIONS = 10_000;

@@ -4,19 +4,15 @@
 import type { Call, CallKind } from '../../core/call/call.ts';
 import type { Usage } from '../../core/call/usage.ts';
 import type { PeriodName } from '../../core/common/calendar.ts';
+import { isMap } from '../../core/common/plain-value.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import type { DenyClass, Reason, Refusal, Violation } from '../../core/denial/denial.ts';
-import { isMap } from '../../core/policy/finding.ts';
 import { isPriority, type Priorities } from '../../core/policy/priority.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { isDecisionId } from '../call/decision-id.ts';
 import type { Waited } from '../call/waited.ts';
+import type { DECISION_OUTCOMES, SETTLE_OUTCOMES } from '../outcomes.ts';
 
-/**
- * allow = admitted at once, hold = admitted after it was held, deny = refused, shadow = admitted, though an enforced
- * limit would have refused it, aborted = its caller left while it was held.
- */
-export const DECISION_OUTCOMES = ['allow', 'hold', 'deny', 'shadow', 'aborted'] as const;
 export type DecisionOutcome = (typeof DECISION_OUTCOMES)[number];
 
 /** What the proxy knows when a call is decided. */
@@ -39,8 +35,6 @@ export type Decision = {
   readonly priorities?: Priorities | undefined;
 };
 
-/** What is said of one call in the end. */
-export const SETTLE_OUTCOMES = ['ok', 'failed', 'aborted'] as const;
 export type SettleOutcome = (typeof SETTLE_OUTCOMES)[number];
 
 /** What the proxy knows when an admitted call is over. */

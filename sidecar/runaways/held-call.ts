@@ -4,8 +4,8 @@ import type { Call } from '../../core/call/call.ts';
 import type { Refusal } from '../../core/denial/denial.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { AbandonedCall, CallObserver, DecidedCall, SettledCall } from '../call/call-observer.ts';
+import type { CallRequest } from '../call/call-request.ts';
 import { type Denial, deny } from '../call/deny.ts';
-import type { CallRequest } from '../call/pending-call.ts';
 import { AT_ONCE, type Cause, type Waited } from '../call/waited.ts';
 import type { RunawayWatch } from './runaway-watch.ts';
 

@@ -1,16 +1,16 @@
 // Prices and user keys. A pod that chose its own could make its calls free, or be any user: in a cluster the control plane sends them.
 
-import { isMap } from '../../core/policy/finding.ts';
+import { isMap } from '../../core/common/plain-value.ts';
 import type { PriceTable } from '../../core/price/price-table.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { readSettings, type SettingsOf } from '../../runtime/settings.ts';
-import type { SentSettings } from './sent-settings.ts';
 import { parseUserKeys, type UserKeys } from '../identity/user-keys.ts';
 import { createUserTokens, openUserTokens, type UserTokens } from '../identity/user-tokens.ts';
 import { builtInPrices, parsePrices, readPrices } from '../meter/price-file.ts';
 import { createPriceLookup, type PriceLookup, type UnpricedModels } from '../meter/price-lookup.ts';
+import type { SentSettings } from './sent-settings.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from './settings.ts';
 
 const { prices, unpricedModels, userKeys, userTokenHeader, userClaim, userIssuer, userAudience } =

@@ -18,10 +18,10 @@ import { webhookKeys } from '../../runtime/webhook-keys.ts';
 import { CALL_SETTINGS } from '../../wire/call-settings.ts';
 import { NOTICE_SETTINGS } from '../../wire/notices/notice-settings.ts';
 import { CALL_PORT, HEALTH_PORT } from '../../wire/ports.ts';
-import { controlUrls } from './control-addresses.ts';
-import { createHeaderRoles } from '../http-proxy/header-pass.ts';
+import { createHeaderRoles } from '../identity/header-roles.ts';
 import { UNPRICED_MODELS } from '../meter/price-lookup.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../protocol/providers.ts';
+import { controlUrls } from './control-addresses.ts';
 
 /** Where a sidecar is asked that was not told other ports. */
 export const DEFAULT_ORIGIN = `http://127.0.0.1:${CALL_PORT}`;

@@ -5,8 +5,8 @@ import { appendFile, mkdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { applyAct, parseAct, type StopAct, toActData } from '../../core/stop/stop-act.ts';
 import type { Log } from '../../runtime/log.ts';
+import { parseJson } from '../protocol/json/json.ts';
 import { isMissing } from '../state-file/replace-file.ts';
-import { parseJson } from '../protocol/http/json-body.ts';
 
 /** Time between two looks at the file. */
 const POLL_MS = 200;

@@ -1,10 +1,10 @@
 // Brings the stops of policies, of this machine and of the control plane to the calls of a sidecar.
 
 import { isDeepStrictEqual } from 'node:util';
+import type { Stop } from '../../core/policy/stop-rule.ts';
 import { matchesGlob } from '../../core/policy/value/glob.ts';
 import { type Quarantine, toQuarantineAct } from '../../core/runaway/quarantine.ts';
 import { GuardedStops } from '../../core/stop/guarded-stops.ts';
-import type { Stop } from '../../core/stop/stop.ts';
 import { activeAt, isSameTarget, parseAct, type StopAct, toActData } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
@@ -12,7 +12,7 @@ import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { StopSource } from '../call/active-stops.ts';
 import type { Governor } from '../call/governor.ts';
-import { parseJson } from '../protocol/http/json-body.ts';
+import { parseJson } from '../protocol/json/json.ts';
 import type { SidecarParts } from '../sidecar-parts.ts';
 import { replay, StopFile } from './stop-file.ts';
 

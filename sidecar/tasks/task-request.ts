@@ -1,7 +1,7 @@
 // A call whose caller understands tasks, whichever protocol it speaks.
 
 import type { Refusal } from '../../core/denial/denial.ts';
-import type { Stop } from '../../core/stop/stop.ts';
+import type { Stop } from '../../core/policy/stop-rule.ts';
 import type { Ending, Task, TaskPlan } from '../../core/task/task.ts';
 import type { RequestHead } from '../http1/head.ts';
 import type { Messages, ResponseWriter, WholeResponse } from '../http1/request-handler.ts';

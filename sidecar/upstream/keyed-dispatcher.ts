@@ -3,7 +3,7 @@
 import { KEY_PLACEHOLDER } from '../../wire/key-placeholder.ts';
 import type { Dispatcher, OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
 import { type Fields, withoutFields } from '../http1/fields.ts';
-import type { Service } from '../protocol/providers.ts';
+import type { Service } from '../protocol/protocol.ts';
 import { MaskedResponse } from './masked-response.ts';
 import type { ProviderKey } from './provider-key.ts';
 import { UnsentError } from './upstream-error.ts';

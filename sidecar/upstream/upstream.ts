@@ -5,7 +5,7 @@ import { Problem } from '../../runtime/problem.ts';
 import { ConnectionPool } from '../http1/connection-pool.ts';
 import type { Dispatcher } from '../http1/dispatcher.ts';
 import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
-import type { Service } from '../protocol/providers.ts';
+import type { Service } from '../protocol/protocol.ts';
 import type { PodCas } from './pod-cas.ts';
 import { createProxyDispatcher, type UpstreamProxy } from './proxy-dispatcher.ts';
 import { TrustingDispatcher } from './trusting-dispatcher.ts';

@@ -3,7 +3,7 @@
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type BudgetRecord, parseBudgetRecord } from '../../core/extra/budget-act.ts';
-import { parseJson } from '../protocol/http/json-body.ts';
+import { parseJson } from '../protocol/json/json.ts';
 
 const FILE = 'budgets.jsonl';
 

@@ -3,8 +3,8 @@
 
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { isMap } from '../../core/common/plain-value.ts';
 import type { LearnedAnswers } from '../../core/estimate/estimator.ts';
-import { isMap } from '../../core/policy/finding.ts';
 
 const FILE = 'learned.json';
 const FORMAT = 1;

@@ -16,7 +16,7 @@ import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { Governor } from '../call/governor.ts';
 import type { Metrics } from '../metrics.ts';
-import { parseJson } from '../protocol/http/json-body.ts';
+import { parseJson } from '../protocol/json/json.ts';
 import { appendBudgetHistory } from './budget-history.ts';
 import type { KeptUse } from './kept-use.ts';
 

@@ -4,11 +4,12 @@
 import { chmodSync, mkdirSync, type Stats, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
+import type { Extras } from '../../core/bucket/extras.ts';
 import type { IdleEnd } from '../../core/bucket/saved-use.ts';
 import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
-import { type Extras, isExtras } from '../../core/extra/change-extras.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
+import { isExtras } from '../../core/extra/change-extras.ts';
 import type { BucketName, UseRecord } from '../../core/key/durable-use.ts';
-import { mapOf } from '../../core/policy/finding.ts';
 import { Problem } from '../../runtime/problem.ts';
 
 /** "Flyb": marks a file as ours. */

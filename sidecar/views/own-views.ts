@@ -4,7 +4,7 @@ import { UNKNOWN, UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { toAllLimits } from '../../core/view/limit-view.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Governor } from '../call/governor.ts';
-import type { OwnRoutes } from '../http-proxy/own-routes.ts';
+import type { OpenCount } from '../call/open-calls.ts';
 import type { Workload } from '../identity/identity.ts';
 import type { LedgerEntry } from '../records/decision-log.ts';
 import type { UsageRow } from '../records/usage-totals.ts';
@@ -16,7 +16,7 @@ import {
   toLimitsView,
   type ViewQuery,
 } from './limits-view.ts';
-import { type OpenCount, type TopView, toAgentViews } from './top-view.ts';
+import { type TopView, toAgentViews } from './top-view.ts';
 
 /** Who answers here: `GET /v1/about`. */
 export type AboutView = {
@@ -61,6 +61,20 @@ export type OwnViews = OwnRoutes & {
 
 /** A view of everything looks at every bucket: it is made at most once in this time, whoever asks how often. */
 const TOP_REUSE_MS = 250;
+
+/** What the endpoints answer from: JSON-ready data. An agent that is undefined was not named in the path. */
+export interface OwnRoutes {
+  /** Who answers here, and where calls are forwarded to. */
+  about(agent: string | undefined): unknown;
+  /** The limits of one agent. `user` and `session` narrow to their keys. */
+  limits(query: ViewQuery): unknown;
+  /** What one agent used. */
+  usage(agent: string | undefined): unknown;
+  /** One decision of the last 10,000, in an agent's path only of its own; undefined when it is not among them. */
+  decision(id: string, agent: string | undefined): unknown;
+  /** Every limit and agent. */
+  top(): unknown;
+}
 
 export function createOwnViews(sources: ViewSources): OwnViews {
   const { governor, workload } = sources;

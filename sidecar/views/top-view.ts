@@ -2,10 +2,8 @@
 // in no agent's path; the most used keys first, because only some of very many fit on a screen.
 
 import type { MostUsed } from '../../core/view/limit-view.ts';
+import type { OpenCount } from '../call/open-calls.ts';
 import { sumUsage, type UsageRow, type UsageSum } from '../records/usage-totals.ts';
-
-/** Calls of one agent that are in progress. */
-export type OpenCount = { readonly open: number; readonly held: number };
 
 /** What one agent has done since the sidecar started, and what it does now. */
 export type AgentView = UsageSum & {

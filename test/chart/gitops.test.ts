@@ -1,7 +1,7 @@
 // The rendered chart under server-side apply, on a real API server without any node.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { listOf, mapOf } from '../../core/policy/finding.ts';
+import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import { trustWebhooks } from '../../operator/kube/certificates/webhook-trust.ts';
 import { type ApiServer, hasKubernetes, startApiServer } from '../kube/api-server.ts';
 import { type OperatorClient, openClient } from '../kube/operator-client.ts';

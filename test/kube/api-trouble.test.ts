@@ -7,7 +7,7 @@ import { request } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { listOf, mapOf } from '../../core/policy/finding.ts';
+import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import { type Running, startFlyball } from '../cli/flyball.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { type Etcd, freePorts, startEtcd } from '../operator/store/etcd.ts';

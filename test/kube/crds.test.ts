@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { isMap, mapOf } from '../../core/policy/finding.ts';
+import { isMap, mapOf } from '../../core/common/plain-value.ts';
 import { parsePolicy } from '../../core/policy/parse.ts';
 import type { AdmissionServer } from '../../operator/kube/admission/admission-server.ts';
 import { BAD_POLICIES } from '../core/policy/bad-policies.ts';

@@ -7,7 +7,7 @@ import { networkInterfaces } from 'node:os';
 import { checkServerIdentity } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { mapOf } from '../../core/policy/finding.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
 import type { Pod } from '../../operator/inject/pod.ts';
 import { TOKEN_AUDIENCE } from '../../operator/inject/sidecar-container.ts';
 import { createAuthority, issue } from '../../operator/kube/certificates/certificate-authority.ts';

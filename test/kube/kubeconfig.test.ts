@@ -2,7 +2,7 @@
 
 import { chmodSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { mapOf } from '../../core/policy/finding.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
 import { ApiClient } from '../../operator/kube/api/api-client.ts';
 import { type Authority, createAuthority } from '../certificate.ts';
 import { createFolder, type Folder } from '../folder.ts';

@@ -4,7 +4,7 @@ import { chmodSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { mapOf } from '../../core/policy/finding.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
 import { startOperator } from '../../operator/kube/start-operator.ts';
 import { hasHelm, render } from '../chart/chart.ts';
 import { type Running, startFlyball } from '../cli/flyball.ts';

@@ -3,9 +3,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { mapOf } from '../../core/policy/finding.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
 import { startRelay as startWire } from '../../examples/cluster/relay.ts';
-import type { ApiClient, Resource } from '../../operator/kube/api/api-client.ts';
+import type { ApiClient } from '../../operator/kube/api/api-client.ts';
+import type { Resource } from '../../operator/kube/api/resource.ts';
 import { ResourceFollower } from '../../operator/kube/api/resource-watcher.ts';
 import { startRelay } from '../sidecar/grpc-api/relay.ts';
 import { until } from '../sidecar/until.ts';

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { mapOf } from '../../core/policy/finding.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
 import { injectSidecar } from '../../operator/inject/injection.ts';
 import type { Pod, PodSpec } from '../../operator/inject/pod.ts';
 import { BoundsWatch } from '../../operator/kube/admission/bounds-watch.ts';

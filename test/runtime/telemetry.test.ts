@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { createTelemetry, HistogramSeries } from '../../runtime/telemetry.ts';
+import { HistogramSeries } from '../../runtime/metric-snapshot.ts';
+import { createTelemetry } from '../../runtime/telemetry.ts';
 import { createFakeClock } from './fake-clock.ts';
 import { parsePrometheusText } from './prometheus-text.ts';
 

@@ -1,7 +1,7 @@
 // A plan as steps: what is said of each, and how it is done. So a dry run shows exactly what a run does.
 
-import { mapOf } from '../../../core/policy/finding.ts';
-import type { Resource } from '../../../operator/kube/api/api-client.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
+import type { Resource } from '../../../operator/kube/api/resource.ts';
 import { toUninstalledStatus } from '../../../operator/kube/status/uninstalled-status.ts';
 import { countPods } from '../../doctor/parts.ts';
 import { wordsOf } from '../../doctor/policy-words.ts';

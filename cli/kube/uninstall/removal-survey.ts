@@ -1,10 +1,9 @@
 // Reads what a removal is planned from.
 
-import { mapOf } from '../../../core/policy/finding.ts';
-import type { Resource } from '../../../operator/kube/api/api-client.ts';
-import { UNINSTALLED } from '../../../operator/kube/status/uninstalled-status.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
+import { conditionOf, type Resource } from '../../../operator/kube/api/resource.ts';
 import { POLICY_PLURALS } from '../../../operator/kube/policies/policy-resource.ts';
-import { conditionOf } from '../../../operator/kube/status/policy-status.ts';
+import { UNINSTALLED } from '../../../operator/kube/status/uninstalled-status.ts';
 import type { Labelled, PodResource, WebhookConfiguration } from '../../doctor/resources.ts';
 import type { Kubectl } from '../kubectl.ts';
 import type { Controller, RemovalSurvey } from './removal-plan.ts';

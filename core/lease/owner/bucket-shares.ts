@@ -2,7 +2,7 @@
 // gets tight.
 
 import type { Call } from '../../call/call.ts';
-import type { BucketPart } from '../protocol/reserve-messages.ts';
+import type { BucketPart } from '../protocol/old-lease-messages.ts';
 import { type ShareAnswer, type ShareReport, spentOf, UNREPORTED_PART } from '../protocol/share-messages.ts';
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 import { NO_SILENT_PARTS, SilentParts } from './fallback-parts.ts';

@@ -2,12 +2,12 @@
 //
 // What silent sidecars may have refilled is set aside, not spent. It comes back with them, and then they are charged what they say.
 
-import type { Slot } from '../../bucket/bucket-table.ts';
-import type { BucketPart } from '../protocol/reserve-messages.ts';
+import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { DeciderTables } from '../../decide/owner-buckets.ts';
+import type { BucketPart } from '../protocol/old-lease-messages.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
 import type { SilentParts } from './fallback-parts.ts';
 import type { LimitBook } from './limit-shares.ts';
-import type { DeciderTables } from '../../decide/owner-buckets.ts';
 import { ROUNDING } from './rate-parts.ts';
 
 /** What is out of the bucket. */

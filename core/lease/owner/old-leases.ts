@@ -1,7 +1,7 @@
 // What sidecars of earlier versions still have of one bucket: owners of those versions leased parts of hot limits for a time.
 
 import { LENT_MEMORY_MS } from '../protocol/clocks.ts';
-import type { BucketPart } from '../protocol/reserve-messages.ts';
+import type { BucketPart } from '../protocol/old-lease-messages.ts';
 
 /** Time is whole monotonic milliseconds. */
 export class OldLeases {

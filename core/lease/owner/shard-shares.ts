@@ -1,10 +1,12 @@
 // All shares that the owner of a shard gives out: a book for each limit and each bucket, and what each sidecar is yet to hear of them.
 
-import type { Slot } from '../../bucket/bucket-table.ts';
+import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Call } from '../../call/call.ts';
 import { chargeAtOf } from '../../chain/chain.ts';
+import type { OwnerBuckets } from '../../decide/owner-buckets.ts';
 import type { LimitRule } from '../../policy/plan.ts';
-import type { Ask, LeaseReport } from '../protocol/reserve-messages.ts';
+import type { LeaseReport } from '../protocol/old-lease-messages.ts';
+import type { Ask } from '../protocol/reserve-messages.ts';
 import type {
   EqualPartAnswer,
   EqualPartReport,
@@ -18,7 +20,6 @@ import { IDLE_GOOD_MS, isSpreadable } from '../protocol/shared-limit.ts';
 import { type Death, type Holding, ShareBook } from './bucket-shares.ts';
 import { FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import { LimitBook } from './limit-shares.ts';
-import type { OwnerBuckets } from '../../decide/owner-buckets.ts';
 import { HALF } from './rate-parts.ts';
 import { SLOW_RECALL_MS } from './recall.ts';
 import type { Takeover } from './takeover.ts';

@@ -2,7 +2,7 @@
 //
 // Amounts are totals since a share began, so lost, doubled and late messages do no harm. Units are whole. Times are milliseconds.
 
-import type { HeldLease } from './reserve-messages.ts';
+import type { HeldLease } from './old-lease-messages.ts';
 
 /**
  * Of a budget a sidecar spends less than this part of its share before the owner knows of it, or one call: so much is lost with it, and the

@@ -1,7 +1,21 @@
 // What an owner may know of a call.
 
 import type { Call } from '../../call/call.ts';
-import type { SharedCall } from './reserve-messages.ts';
+
+/** Who calls and what, as far as keys of buckets are made of it. Never prompts or arguments. */
+export type SharedCall = Pick<
+  Call,
+  | 'tenant'
+  | 'agent'
+  | 'agentListed'
+  | 'user'
+  | 'userVerified'
+  | 'session'
+  | 'tool'
+  | 'model'
+  | 'upstream'
+  | 'pod'
+>;
 
 /** Keys are made of it. Arguments and paths stay with the sidecar. */
 export function toSharedCall({

@@ -4,8 +4,7 @@
 import { type Call, CLEAN_ID, UNKNOWN } from '../../call/call.ts';
 import { keyOf } from '../../key/key.ts';
 import type { LimitRule } from '../../policy/plan.ts';
-import type { SharedCall } from '../protocol/reserve-messages.ts';
-import { toWholeCall } from '../protocol/shared-call.ts';
+import { type SharedCall, toWholeCall } from '../protocol/shared-call.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
 import type { KeptPart } from './held-part.ts';
 

@@ -1,7 +1,7 @@
 // The shares of one sidecar from the owner of one shard: which there are, what the owner must hear of them, and what persists across
 // restarts.
 
-import type { Slot } from '../../bucket/bucket-table.ts';
+import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Call } from '../../call/call.ts';
 import type { CostVector } from '../../call/unit.ts';
 import { chargeAtOf, knownAtOf } from '../../chain/chain.ts';

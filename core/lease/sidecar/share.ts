@@ -1,7 +1,8 @@
 // What a sidecar holds of one bucket. The units are in the sidecar's own bucket, so the engine charges them in one step with all other
 // limits of a call. Cut off, that bucket refills by the sidecar's part of the limit.
 
-import type { BucketTable, Slot } from '../../bucket/bucket-table.ts';
+import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { BucketTable } from '../../bucket/bucket-table.ts';
 import type { Standings } from '../../view/standing.ts';
 import {
   type BucketOfCall,

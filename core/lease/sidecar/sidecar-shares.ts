@@ -1,15 +1,14 @@
 // The shares that this sidecar has of limits: whether a call may be decided here, or must be asked for.
 
-import type { Slot } from '../../bucket/bucket-table.ts';
-import type { DecideRequest } from '../../chain/decide-request.ts';
+import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { LimitTables, SharedBuckets, SharedDemand } from '../../decide/shared-buckets.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import { shardOf } from '../protocol/shard.ts';
 import { isSpreadable } from '../protocol/shared-limit.ts';
-import type { Share } from './share.ts';
-import { type HolderTables, ShareHolder } from './share-holder.ts';
+import { type HolderTables, ShareHolder, unitsOf } from './share-holder.ts';
 
 /** Of all shards. Time is whole monotonic milliseconds. */
-export class SidecarShares {
+export class SidecarShares implements SharedBuckets {
   readonly #tables: HolderTables;
   readonly #holders = new Map<number, ShareHolder>();
   /** By active rule that spreads out. */
@@ -17,7 +16,7 @@ export class SidecarShares {
   /** Of the buckets of a call that ends. */
   readonly #levels: number[] = [];
 
-  constructor(tables: Omit<HolderTables, 'shares'>) {
+  constructor(tables: LimitTables) {
     this.#tables = { ...tables, shares: [] };
   }
 
@@ -28,7 +27,6 @@ export class SidecarShares {
     return holder;
   }
 
-  /** Other rules are active. */
   apply(rules: readonly LimitRule[], nowMs: number): void {
     const spread = rules.filter((rule) => rule.shared && isSpreadable(rule));
     this.#byRule.clear();
@@ -40,23 +38,25 @@ export class SidecarShares {
       );
   }
 
-  /** The share of the bucket that a call has under a rule, begun if need be; undefined where there can be none. */
-  find(rule: LimitRule, slot: Slot, call: DecideRequest['call'], nowMs: number): Share | undefined {
-    return this.#tables.shares[slot] ?? this.#byRule.get(rule)?.open({ rule, slot, call }, false, nowMs);
+  /** Opens a share of the bucket if there is none yet. */
+  isLocal(rule: LimitRule, slot: Slot, { call, cost, isNew }: SharedDemand, nowMs: number): boolean {
+    const share =
+      this.#tables.shares[slot] ?? this.#byRule.get(rule)?.open({ rule, slot, call }, false, nowMs);
+    if (share === undefined) return false;
+    const units = unitsOf(rule, cost);
+    if (isNew) share.count(units, nowMs);
+    return share.isHere(units, nowMs);
   }
 
-  /** See `Share.takeOver`. */
   takeOver(slot: Slot, nowMs: number): void {
     this.#tables.shares[slot]?.takeOver(nowMs);
   }
 
-  /** A call with these buckets is about to be settled. */
   beforeSettling(slots: Int32Array, nowMs: number): void {
     for (let at = 0; at < slots.length; at++)
       this.#levels[at] = this.#tables.shares[slots[at] as Slot]?.levelAt(nowMs) ?? 0;
   }
 
-  /** It is settled, and was allowed at `sinceMs`: what it gave back to its shares goes on to their owners. */
   afterSettling(slots: Int32Array, sinceMs: number, nowMs: number): void {
     for (let at = 0; at < slots.length; at++) {
       const share = this.#tables.shares[slots[at] as Slot];
@@ -65,7 +65,6 @@ export class SidecarShares {
     }
   }
 
-  /** Looks at these buckets as if this process had all that is left of them. */
   lookAtAll<T>(slots: Iterable<Slot>, look: () => T): T {
     const { buckets, standings } = this.#tables;
     const shares = [...slots].filter((slot) => buckets.isBorrowed(slot));
@@ -76,7 +75,7 @@ export class SidecarShares {
   }
 
   /** Does this process have a share of the bucket, or want one? */
-  isWatched(slot: Slot): boolean {
+  isPinned(slot: Slot): boolean {
     return this.#tables.shares[slot] !== undefined;
   }
 }

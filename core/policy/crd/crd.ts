@@ -7,10 +7,7 @@
 
 import { API_VERSION, type PolicyKind } from '../description.ts';
 import { type SchemaNode, schemaOf } from '../json-schema.ts';
-import { STATUS } from './status.ts';
-
-/** A part of the definition. */
-export type Schema = Readonly<Record<string, unknown>>;
+import { type Schema, STATUS } from './status.ts';
 
 const [GROUP = '', VERSION = ''] = API_VERSION.split('/');
 

@@ -1,7 +1,5 @@
 // What Flyball writes about a policy into its `status`.
 
-import type { Schema } from './crd.ts';
-
 const whole = (description: string): Schema => ({
   type: 'integer',
   format: 'int64',
@@ -61,3 +59,6 @@ export const STATUS: Schema = {
     },
   },
 };
+
+/** A part of the definition. */
+export type Schema = Readonly<Record<string, unknown>>;

@@ -1,7 +1,8 @@
 // Rules of what makes a budget last: its pace, and cheaper models.
 
 import type { Unit } from '../../call/unit.ts';
-import { type Finding, invalid, listOf, mapOf, type Path } from '../finding.ts';
+import { listOf, mapOf } from '../../common/plain-value.ts';
+import { type Finding, invalid, type Path } from '../finding.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 

@@ -4,7 +4,8 @@
 
 import type { CallKind } from '../../call/call.ts';
 import { METERED_UNITS, type Unit, WITH_CACHE_READS } from '../../call/unit.ts';
-import { type Finding, invalid, isMap, listOf, mapOf, type Path } from '../finding.ts';
+import { isMap, listOf, mapOf } from '../../common/plain-value.ts';
+import { type Finding, invalid, type Path } from '../finding.ts';
 import { parseAmount } from '../value/amount.ts';
 
 type Fields = Readonly<Record<string, unknown>>;

@@ -2,7 +2,8 @@
 
 import { UNITS, type Unit } from '../../call/unit.ts';
 import { isTimeZone } from '../../common/calendar.ts';
-import { type Finding, invalid, listOf, mapOf, type Path } from '../finding.ts';
+import { listOf, mapOf } from '../../common/plain-value.ts';
+import { type Finding, invalid, type Path } from '../finding.ts';
 import { parseAmount } from '../value/amount.ts';
 import { parseDuration } from '../value/duration.ts';
 import { checkLasting } from './budget-rules.ts';

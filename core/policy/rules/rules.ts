@@ -1,8 +1,9 @@
 // Rules across the fields of a document. They read the document as written, so that they still run where other
 // fields are wrong, and they stay silent about what is missing or misshapen: the shape check reports that.
 
+import { isMap, listOf, mapOf } from '../../common/plain-value.ts';
 import { POLICY_KINDS, type PolicyKind } from '../description.ts';
-import { type Finding, invalid, isMap, listOf, mapOf } from '../finding.ts';
+import { type Finding, invalid } from '../finding.ts';
 import { hintFor, oneOf } from '../shape.ts';
 import { checkLimit } from './limit-rules.ts';
 import { checkSelector } from './selector-rules.ts';

@@ -1,6 +1,7 @@
 // Rules inside one label selector: which operator takes values.
 
-import { type Finding, invalid, listOf, mapOf, type Path } from '../finding.ts';
+import { listOf, mapOf } from '../../common/plain-value.ts';
+import { type Finding, invalid, type Path } from '../finding.ts';
 
 /** All findings of the rules in one selector as written; `path` is where it stands. */
 export function checkSelector(selector: unknown, path: Path): Finding[] {

@@ -1,6 +1,7 @@
 // Rules of a limit on sessions: it counts who is active, not what they do, so little goes with it. And those of `spec.sessions`.
 
-import { type Finding, invalid, isMap, listOf, mapOf, type Path } from '../finding.ts';
+import { isMap, listOf, mapOf } from '../../common/plain-value.ts';
+import { type Finding, invalid, type Path } from '../finding.ts';
 import { parseAmount } from '../value/amount.ts';
 import { parseDuration } from '../value/duration.ts';
 

@@ -1,7 +1,9 @@
 // Rules on the stops of a document.
 
-import { parseTimestamp, TARGET_PARTS } from '../../stop/stop.ts';
-import { type Finding, invalid, isMap, listOf, type Path } from '../finding.ts';
+import { isMap, listOf } from '../../common/plain-value.ts';
+import { parseTimestamp } from '../../common/timestamp.ts';
+import { type Finding, invalid, type Path } from '../finding.ts';
+import { TARGET_PARTS } from '../stop-rule.ts';
 
 /** Findings for a `spec` as written. */
 export function checkStops(spec: Readonly<Record<string, unknown>>): Finding[] {

@@ -1,7 +1,8 @@
 // Rules of a limit on the sum of an argument: it says which argument, and of which tools.
 
 import type { Unit } from '../../call/unit.ts';
-import { type Finding, invalid, listOf, mapOf, type Path } from '../finding.ts';
+import { listOf, mapOf } from '../../common/plain-value.ts';
+import { type Finding, invalid, type Path } from '../finding.ts';
 import { parseAmount } from '../value/amount.ts';
 
 type Fields = Readonly<Record<string, unknown>>;

@@ -1,6 +1,7 @@
 // Rules on the fields of a document that are about tools.
 
-import { type Finding, invalid, listOf, mapOf, type Path } from '../finding.ts';
+import { listOf, mapOf } from '../../common/plain-value.ts';
+import { type Finding, invalid, type Path } from '../finding.ts';
 import { parseDuration } from '../value/duration.ts';
 import { checkRepeats } from './limit-rules.ts';
 

@@ -1,6 +1,7 @@
 // Rules on the expressions of a policy: each is one, and together they cost little.
 
-import { type Finding, invalid, listOf, type Path, valueAt } from '../finding.ts';
+import { listOf } from '../../common/plain-value.ts';
+import { type Finding, invalid, type Path, valueAt } from '../finding.ts';
 import { readWhen } from '../when/when.ts';
 
 /** Parts that all expressions of a policy may have together (bench/when.ts measures the dearest that are accepted). */

@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
-import { mapOf } from '../../../core/policy/finding.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { closeServer } from '../../../runtime/close-server.ts';
 import { listen } from '../../../runtime/listen.ts';
@@ -10,7 +10,7 @@ import type { Log } from '../../../runtime/log.ts';
 import { Problem, toProblem } from '../../../runtime/problem.ts';
 import type { HostPort } from '../../../runtime/setting-parsers.ts';
 import type { JsonPatchOperation } from '../../inject/json-patch.ts';
-import type { Resource } from '../api/api-client.ts';
+import type { Resource } from '../api/resource.ts';
 import type { KeyPair } from '../certificates/certificate-authority.ts';
 import type { OPERATOR_METRICS, OperatorMetrics } from '../metrics.ts';
 import { RequestRoom } from './request-memory.ts';
@@ -49,9 +49,6 @@ export type AdmissionServerOptions = {
   readonly log: Log;
   readonly metrics: Pick<OperatorMetrics, 'webhookLatency' | 'webhookRequests'>;
 };
-
-/** The longest that an answer waits for anything outside this process: half of the shortest `timeoutSeconds` of a webhook. */
-export const ADMISSION_WAIT_MS = 500;
 
 const TIMEOUT_MS = 10_000;
 

@@ -1,6 +1,6 @@
 // The LimitRanges and ResourceQuotas of all namespaces, so that the webhook has them without asking the API server.
 
-import { mapOf } from '../../../core/policy/finding.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Log } from '../../../runtime/log.ts';
 import {
   boundsIn,
@@ -8,7 +8,8 @@ import {
   type NamespaceBounds,
   type ResourceQuota,
 } from '../../inject/namespace-bounds.ts';
-import type { ApiClient, Resource } from '../api/api-client.ts';
+import type { ApiClient } from '../api/api-client.ts';
+import type { Resource } from '../api/resource.ts';
 import { ResourceFollower } from '../api/resource-watcher.ts';
 
 /** Follows from its making until it is closed. Without the right to, it knows of none, and the log says so. */

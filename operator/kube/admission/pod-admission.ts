@@ -1,6 +1,6 @@
 // Puts sidecars into new pods when the API server asks.
 
-import { listOf, mapOf } from '../../../core/policy/finding.ts';
+import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import type { Labels } from '../../../core/policy/value/selector.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Log } from '../../../runtime/log.ts';
@@ -8,12 +8,12 @@ import { type Injection, injectSidecar } from '../../inject/injection.ts';
 import type { InjectionSettings } from '../../inject/injection-settings.ts';
 import type { NamespaceBounds } from '../../inject/namespace-bounds.ts';
 import type { Pod } from '../../inject/pod.ts';
-import type { Admission, AdmissionRequest } from './admission-server.ts';
-import { readAgentPod } from '../pods/agent-pod.ts';
-import type { Resource } from '../api/api-client.ts';
 import type { EventObject, Events } from '../api/events.ts';
-import type { OperatorMetrics } from '../metrics.ts';
+import type { Resource } from '../api/resource.ts';
 import type { TrustBundles } from '../certificates/trust-bundles.ts';
+import type { OperatorMetrics } from '../metrics.ts';
+import { readAgentPod } from '../pods/agent-pod.ts';
+import type { Admission, AdmissionRequest } from './admission-server.ts';
 
 export type PodAdmissionOptions = {
   readonly settings: InjectionSettings;

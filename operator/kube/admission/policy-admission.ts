@@ -1,8 +1,8 @@
 // What the API server asks about policies: is a changed one valid, and who changes it?
 
 import { isDeepStrictEqual } from 'node:util';
+import { mapOf } from '../../../core/common/plain-value.ts';
 import type { PolicyKind } from '../../../core/policy/description.ts';
-import { mapOf } from '../../../core/policy/finding.ts';
 import { parsePolicy } from '../../../core/policy/parse.ts';
 import type { ParsedPolicy } from '../../../core/policy/policy.ts';
 import { describeProblem } from '../../../core/policy/problem.ts';
@@ -10,12 +10,12 @@ import type { Clock } from '../../../runtime/clock.ts';
 import type { Log } from '../../../runtime/log.ts';
 import { toPrintable } from '../../../runtime/printable.ts';
 import { type JsonPatchOperation, pointer } from '../../inject/json-patch.ts';
-import { ADMISSION_WAIT_MS, type Admission, type AdmissionRequest } from './admission-server.ts';
-import { within } from '../api/within.ts';
-import type { Resource } from '../api/api-client.ts';
+import type { Resource } from '../api/resource.ts';
+import { ADMISSION_WAIT_MS, within } from '../api/within.ts';
 import { CHANGED_BY, toChangedBy } from '../policies/changed-by.ts';
 import type { Deletions } from '../policies/deletions.ts';
 import { markedIdOf, toDocument } from '../policies/policy-resource.ts';
+import type { Admission, AdmissionRequest } from './admission-server.ts';
 
 /** Longer names are cut. */
 const MAX_NAME = 256;

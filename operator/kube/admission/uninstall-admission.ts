@@ -1,15 +1,15 @@
 // Sets the status of every policy to Unknown just before `helm uninstall` takes the operators' rights. Helm creates and deletes an empty
 // ConfigMap as its pre-delete hook, and the API server asks us about that deletion: docs/adr/0051-status-and-removal.md.
 
-import { mapOf } from '../../../core/policy/finding.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Log } from '../../../runtime/log.ts';
-import type { Admission, AdmissionRequest } from './admission-server.ts';
 import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
 import type { OperatorSettings } from '../operator-settings.ts';
+import type { PolicyResource } from '../policies/policy-resource.ts';
 import { applyStatus } from '../status/status-apply.ts';
 import { toUninstalledStatus } from '../status/uninstalled-status.ts';
-import type { PolicyResource } from '../policies/policy-resource.ts';
+import type { Admission, AdmissionRequest } from './admission-server.ts';
 
 export type UninstallParts = {
   readonly settings: Pick<OperatorSettings, 'namespace' | 'service'>;

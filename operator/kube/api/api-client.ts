@@ -6,21 +6,9 @@ import type { Readable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { V1Status } from '@kubernetes/client-node';
 import { Problem, type ProblemCode, toProblem } from '../../../runtime/problem.ts';
-import type { ApiConnection, ApiResponse } from './api-connection.ts';
 import type { ApiAddress } from './api-address.ts';
-
-/** A resource as the API server sends it. */
-export type Resource = Readonly<Record<string, unknown>>;
-
-export type ApiRequest = {
-  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
-  /** Of the resource or collection, such as `/api/v1/pods`. */
-  readonly path: string;
-  readonly query?: Readonly<Record<string, string>>;
-  readonly body?: Resource;
-  /** Of a PATCH: it is a strategic merge patch, and no server-side apply. */
-  readonly isMerge?: boolean;
-};
+import type { ApiConnection, ApiRequest, ApiResponse } from './api-connection.ts';
+import type { Resource } from './resource.ts';
 
 /** One line of a watch. */
 export type WatchEvent = { readonly type: string; readonly object: Resource };

@@ -4,7 +4,6 @@
 import type { Configuration, KubernetesObject, ResponseContext } from '@kubernetes/client-node';
 import type { Dispatcher } from 'undici';
 import type { ApiAddress } from './api-address.ts';
-import type { ApiRequest, Resource } from './api-client.ts';
 import {
   createConfiguration,
   KubernetesObjectApi,
@@ -13,6 +12,7 @@ import {
   type RequestContext,
   ServerConfiguration,
 } from './kubernetes-library.ts';
+import type { Resource } from './resource.ts';
 import { SharedKubeConfig } from './shared-kube-config.ts';
 
 /** A response of any status. Its body must be read. */
@@ -20,6 +20,16 @@ export type ApiResponse<Body> = {
   readonly status: number;
   readonly retryAfter: string | undefined;
   readonly body: Body & { text(): Promise<string> };
+};
+
+export type ApiRequest = {
+  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+  /** Of the resource or collection, such as `/api/v1/pods`. */
+  readonly path: string;
+  readonly query?: Readonly<Record<string, string>>;
+  readonly body?: Resource;
+  /** Of a PATCH: it is a strategic merge patch, and no server-side apply. */
+  readonly isMerge?: boolean;
 };
 
 /** Its requests reject with the Problems of a login, and with the errors of the network. */

@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { delimiter, dirname, resolve } from 'node:path';
 import type { Cluster, User } from '@kubernetes/client-node';
 import { parse } from 'yaml';
-import { listOf, mapOf } from '../../../core/policy/finding.ts';
+import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import { Problem } from '../../../runtime/problem.ts';
 import type { ApiAddress } from './api-address.ts';
 import { KubeConfig } from './kubernetes-library.ts';

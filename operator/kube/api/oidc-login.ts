@@ -3,7 +3,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { Agent } from 'undici';
-import { mapOf } from '../../../core/policy/finding.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
 
 /** `config` of the auth provider. */
 type OidcConfig = Readonly<Record<string, string | undefined>>;

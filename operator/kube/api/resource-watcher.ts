@@ -2,11 +2,12 @@
 // version that is gone) ends the watch, and everything is listed again; so it is now and then without a doubt.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { mapOf } from '../../../core/policy/finding.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Log } from '../../../runtime/log.ts';
 import { Problem } from '../../../runtime/problem.ts';
 import { onceATurn } from '../../once-a-turn.ts';
-import type { ApiClient, Resource, WatchEvent } from './api-client.ts';
+import type { ApiClient, WatchEvent } from './api-client.ts';
+import type { Resource } from './resource.ts';
 
 export type FollowerOptions<Item> = {
   readonly client: Pick<ApiClient, 'send' | 'watch'>;

@@ -1,8 +1,9 @@
 // A Secret that all replicas keep together.
 
-import { mapOf } from '../../../core/policy/finding.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
 import { toProblem } from '../../../runtime/problem.ts';
-import { type ApiClient, type Resource, undefinedIfAbsent } from './api-client.ts';
+import { type ApiClient, undefinedIfAbsent } from './api-client.ts';
+import type { Resource } from './resource.ts';
 
 /** Texts by name. */
 export type Files = Readonly<Record<string, string>>;

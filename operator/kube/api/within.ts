@@ -1,5 +1,8 @@
 // A bound on a wait.
 
+/** The longest that an answer waits for anything outside this process: half of the shortest `timeoutSeconds` of a webhook. */
+export const ADMISSION_WAIT_MS = 500;
+
 /** Settles as `work` does, or resolves to undefined after `limitMs`. The work goes on then, and how it ends is ignored. */
 export async function within<Result>(limitMs: number, work: Promise<Result>): Promise<Result | undefined> {
   let timer: NodeJS.Timeout | undefined;

@@ -1,10 +1,11 @@
 // Everything that operators make belongs to their ClusterRole: when somebody uninstalls the chart, the API server deletes the role, and
 // Kubernetes whatever belongs to it, in every namespace. Nothing of ours has to run for that.
 
-import { listOf, mapOf } from '../../../core/policy/finding.ts';
-import { type ApiClient, type Resource, undefinedIfAbsent } from '../api/api-client.ts';
-import { AUTHORITY_SECRET } from './certificates.ts';
+import { listOf, mapOf } from '../../../core/common/plain-value.ts';
+import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
+import type { Resource } from '../api/resource.ts';
 import type { OperatorSettings } from '../operator-settings.ts';
+import { AUTHORITY_SECRET } from './certificates.ts';
 
 const API = 'rbac.authorization.k8s.io/v1';
 

@@ -1,10 +1,11 @@
 // What injected sidecars trust the control plane by: a ConfigMap in each namespace that has any.
 
-import { mapOf } from '../../../core/policy/finding.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Log } from '../../../runtime/log.ts';
 import { CA_CONFIG_MAP } from '../../inject/sidecar-container.ts';
+import type { ApiClient } from '../api/api-client.ts';
+import type { Resource } from '../api/resource.ts';
 import { AnswerMemory } from '../api/response-cache.ts';
-import type { ApiClient, Resource } from '../api/api-client.ts';
 import type { Owner } from './owner-reference.ts';
 
 /** Somebody may have deleted it: it is written again after this time. */

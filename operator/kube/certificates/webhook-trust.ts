@@ -3,7 +3,7 @@
 // Not by server-side apply: that would make us an owner of each webhook as a whole. When a later chart drops one, its name and caBundle
 // would stay, which is no valid webhook, and the API server would refuse the chart.
 
-import { listOf, mapOf } from '../../../core/policy/finding.ts';
+import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import { toProblem } from '../../../runtime/problem.ts';
 import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
 

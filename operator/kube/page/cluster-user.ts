@@ -1,6 +1,6 @@
 // A person as the API server knows them.
 
-import { listOf, mapOf } from '../../../core/policy/finding.ts';
+import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 
 /** UserInfo of authentication.k8s.io. Authorizers may go by each field. */
 export type ClusterUser = {

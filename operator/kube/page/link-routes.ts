@@ -1,7 +1,7 @@
 // Makes and revokes links, for programs of the operator's pod: whoever may forward a port to it, and can stop every agent that way.
 
 import { randomBytes } from 'node:crypto';
-import { listOf } from '../../../core/policy/finding.ts';
+import { listOf } from '../../../core/common/plain-value.ts';
 import type { Reach } from '../../../page/server/access.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { PrivateRoutes } from '../../../runtime/health-server.ts';

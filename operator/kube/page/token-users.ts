@@ -1,11 +1,11 @@
 // Whose token it is, by TokenReview. Whoever reaches the page can send tokens, so reviews that find nobody are rationed.
 
 import { hash } from 'node:crypto';
-import { mapOf } from '../../../core/policy/finding.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { Problem } from '../../../runtime/problem.ts';
-import { AnswerMemory } from '../api/response-cache.ts';
 import type { ApiClient } from '../api/api-client.ts';
+import { AnswerMemory } from '../api/response-cache.ts';
 import { type ClusterUser, readClusterUser } from './cluster-user.ts';
 
 const REMEMBERED_MS = 30_000;

@@ -1,12 +1,12 @@
 // Where a person may read and act, by SubjectAccessReview. Kubernetes cannot list somebody's namespaces, so each is asked about.
 
 import { hash } from 'node:crypto';
-import { mapOf } from '../../../core/policy/finding.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Reach, Viewer } from '../../../page/server/access.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { Problem, toProblem } from '../../../runtime/problem.ts';
-import { AnswerMemory } from '../api/response-cache.ts';
 import type { ApiClient } from '../api/api-client.ts';
+import { AnswerMemory } from '../api/response-cache.ts';
 import { POLICY_PLURALS } from '../policies/policy-resource.ts';
 import type { ClusterUser } from './cluster-user.ts';
 

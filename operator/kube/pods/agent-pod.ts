@@ -1,10 +1,10 @@
 // A pod as far as it matters whether policies are enforced in it.
 
-import { listOf, mapOf } from '../../../core/policy/finding.ts';
+import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import type { Labels } from '../../../core/policy/value/selector.ts';
 import { UNGOVERNED } from '../../inject/injection.ts';
 import { SIDECAR } from '../../inject/sidecar-container.ts';
-import type { Resource } from '../api/api-client.ts';
+import type { Resource } from '../api/resource.ts';
 import { type PodRole, readPodRole } from './pod-role.ts';
 
 export type AgentPod = {

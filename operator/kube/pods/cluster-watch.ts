@@ -1,14 +1,14 @@
 // Pods and namespaces as they are now.
 
-import { mapOf } from '../../../core/policy/finding.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Labels } from '../../../core/policy/value/selector.ts';
 import type { Log } from '../../../runtime/log.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
-import { ADMISSION_WAIT_MS } from '../admission/admission-server.ts';
-import { type AgentPod, readAgentPod } from './agent-pod.ts';
-import { within } from '../api/within.ts';
-import type { ApiClient, Resource } from '../api/api-client.ts';
+import type { ApiClient } from '../api/api-client.ts';
+import type { Resource } from '../api/resource.ts';
 import { ResourceFollower } from '../api/resource-watcher.ts';
+import { ADMISSION_WAIT_MS, within } from '../api/within.ts';
+import { type AgentPod, readAgentPod } from './agent-pod.ts';
 
 const UNREAD =
   'a pod got its sidecar without the labels of its namespace, which the API server did not send in time: restart it if a policy selects namespaces by label';

@@ -1,12 +1,12 @@
 // Finds sidecars whose pods are gone or have ended: what they held is free at once. That a pod was deleted, perhaps by force, proves
 // this only where its node is Ready or gone.
 
-import { mapOf } from '../../../core/policy/finding.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
 import { toProblem } from '../../../runtime/problem.ts';
 import { nameOf, type SidecarIdentity } from '../../sidecars/sidecar-hello.ts';
-import { type AgentPod, readAgentPod } from './agent-pod.ts';
 import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
-import { conditionOf } from '../status/policy-status.ts';
+import { conditionOf } from '../api/resource.ts';
+import { type AgentPod, readAgentPod } from './agent-pod.ts';
 
 /** A sidecar by its pod. */
 type Sidecar = Pick<SidecarIdentity, 'instance' | 'namespace' | 'name' | 'podUid' | 'node'>;

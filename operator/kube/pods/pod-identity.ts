@@ -2,12 +2,12 @@
 // pod is deleted.
 
 import { hash } from 'node:crypto';
-import { listOf, mapOf } from '../../../core/policy/finding.ts';
+import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import { Problem } from '../../../runtime/problem.ts';
 import { TOKEN_AUDIENCE } from '../../inject/sidecar-container.ts';
 import type { ProvenIdentity } from '../../sidecars/sidecar-access.ts';
-import { AnswerMemory } from '../api/response-cache.ts';
 import type { ApiClient } from '../api/api-client.ts';
+import { AnswerMemory } from '../api/response-cache.ts';
 
 /** An answer is good for so long: sidecars come back all at once when a replica stops. */
 const REMEMBERED_MS = 10_000;

@@ -1,9 +1,9 @@
 // What a pod says, or shows, about whether it needs a sidecar.
 
-import { listOf, mapOf } from '../../../core/policy/finding.ts';
+import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import type { Labels } from '../../../core/policy/value/selector.ts';
 import { POD_KEYS, readPodKey } from '../../inject/pod-keys.ts';
-import type { Resource } from '../api/api-client.ts';
+import type { Resource } from '../api/resource.ts';
 
 /**
  * `opted-in`, `opted-out`: by its own label or annotation; Flyball's own pods opt out. `system`: it can never get a sidecar.

@@ -1,10 +1,10 @@
 // A policy as it is in the cluster.
 
+import { mapOf } from '../../../core/common/plain-value.ts';
 import { API_VERSION, type PolicyKind } from '../../../core/policy/description.ts';
-import { mapOf } from '../../../core/policy/finding.ts';
 import { parsePolicy } from '../../../core/policy/parse.ts';
 import type { ParsedPolicy } from '../../../core/policy/policy.ts';
-import type { Resource } from '../api/api-client.ts';
+import type { Resource } from '../api/resource.ts';
 import { CHANGED_BY, readChangedBy } from './changed-by.ts';
 
 export type PolicyResource = {

@@ -1,17 +1,16 @@
 // What `kubectl get` and `describe` say of a policy: is it valid, published, and enforced in every pod that it is for?
 
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
-import { listOf, mapOf } from '../../../core/policy/finding.ts';
 import { isShareable } from '../../../core/policy/plan.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
 import { describeProblem } from '../../../core/policy/problem.ts';
 import { toPrintable } from '../../../runtime/printable.ts';
 import type { Sighting } from '../../../wire/pod-traffic.ts';
+import { conditionOf } from '../api/resource.ts';
 import type { AgentPod } from '../pods/agent-pod.ts';
-import type { Resource } from '../api/api-client.ts';
 import { toPastVerdict } from '../pods/calls-past.ts';
-import { type PodSelection, type SelectablePods, selectPods } from './pod-selection.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
+import { type PodSelection, type SelectablePods, selectPods } from './pod-selection.ts';
 
 /** A pod that runs. */
 export type RunningPod = AgentPod & {
@@ -204,12 +203,6 @@ function namesOf(pods: readonly AgentPod[]): string {
 function someOf(names: readonly string[]): string {
   const more = names.length > MAX_NAMED ? [`and ${names.length - MAX_NAMED} more`] : [];
   return [...names.slice(0, MAX_NAMED), ...more].join(', ');
-}
-
-/** What a status says of one type; nothing where it does not. */
-export function conditionOf(status: Resource, type: string): Resource {
-  const conditions = listOf(status.conditions).map(mapOf);
-  return conditions.find((condition) => condition.type === type) ?? {};
 }
 
 /** Since when a condition has this status; undefined when it had another. */

@@ -1,7 +1,8 @@
 // Writes the status of one policy.
 
 import { API_VERSION } from '../../../core/policy/description.ts';
-import type { ApiClient, Resource } from '../api/api-client.ts';
+import type { ApiClient } from '../api/api-client.ts';
+import type { Resource } from '../api/resource.ts';
 import { POLICY_PLURALS, type PolicyResource } from '../policies/policy-resource.ts';
 
 /**

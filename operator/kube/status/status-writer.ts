@@ -1,17 +1,18 @@
 // Keeps the status of every policy true, while this replica is the one that publishes.
 
 import { setTimeout as pause } from 'node:timers/promises';
+import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import { API_VERSION } from '../../../core/policy/description.ts';
-import { listOf, mapOf } from '../../../core/policy/finding.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Log } from '../../../runtime/log.ts';
 import { toProblem } from '../../../runtime/problem.ts';
-import type { ApiClient, Resource } from '../api/api-client.ts';
+import type { ApiClient } from '../api/api-client.ts';
 import type { Events } from '../api/events.ts';
+import { conditionOf, type Resource } from '../api/resource.ts';
+import type { PolicyResource } from '../policies/policy-resource.ts';
+import { type ClusterView, type PolicyStatus, toPolicyStatus } from './policy-status.ts';
 import { applyStatus } from './status-apply.ts';
 import { UNINSTALLED } from './uninstalled-status.ts';
-import type { PolicyResource } from '../policies/policy-resource.ts';
-import { type ClusterView, conditionOf, type PolicyStatus, toPolicyStatus } from './policy-status.ts';
 
 export type StatusWriterOptions = {
   readonly client: Pick<ApiClient, 'apply'>;

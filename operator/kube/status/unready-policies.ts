@@ -1,9 +1,9 @@
 // The metric behind the alert for policies that are not enforced.
 
 import { policyLabel } from '../../../core/denial/denial.ts';
+import { conditionOf } from '../api/resource.ts';
 import type { OperatorMetrics } from '../metrics.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
-import { conditionOf } from './policy-status.ts';
 
 /** By `Ready`, not by `Enforced`: that is false in mode Shadow too. */
 export function observeUnreadyPolicies(

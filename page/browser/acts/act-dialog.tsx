@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from 'preact';
 import type { ExtraRequest, LimitRow, StopRequest } from '../../../core/page/page-api.ts';
-import { MAX_REASON_LENGTH } from '../../../core/stop/stop.ts';
+import { MAX_REASON_LENGTH } from '../../../core/policy/stop-rule.ts';
 import { nowMs } from '../data/clock.ts';
 import type { Change } from '../data/request.ts';
 import { Dialog } from '../parts/dialog.tsx';

@@ -3,7 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CLEAN_ID } from '../../../core/call/call.ts';
-import { isMap } from '../../../core/policy/finding.ts';
+import { isMap } from '../../../core/common/plain-value.ts';
 import type { Log } from '../../../runtime/log.ts';
 import { Problem } from '../../../runtime/problem.ts';
 import { digestOf } from '../../../wire/digest.ts';

@@ -11,10 +11,10 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { isMap } from '../../../core/common/plain-value.ts';
 import type { KeptEqualPart } from '../../../core/lease/sidecar/equal-part.ts';
 import type { KeptShare } from '../../../core/lease/sidecar/kept-share.ts';
 import type { KeptShares } from '../../../core/lease/sidecar/share-holder.ts';
-import { isMap } from '../../../core/policy/finding.ts';
 import type { Log } from '../../../runtime/log.ts';
 import { isMissing } from '../../state-file/replace-file.ts';
 

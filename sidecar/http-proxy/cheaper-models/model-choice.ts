@@ -15,12 +15,13 @@ import type { FinalDecision, Preview } from '../../../core/decide/decision.ts';
 import { UNSENT } from '../../../core/decide/settlement.ts';
 import { policyLabel, type Refusal } from '../../../core/denial/denial.ts';
 import { type LimitRule, policyOf } from '../../../core/policy/plan.ts';
-import type { CallRequest, ModelReview } from '../../call/pending-call.ts';
+import type { CallRequest, ModelReview } from '../../call/call-request.ts';
 import type { Waited } from '../../call/waited.ts';
-import { forOtherBody } from '../header-pass.ts';
-import type { ProxyContext } from '../http-proxy.ts';
-import type { MeteredRequest, ProxiedRequest, ReadRequest } from '../proxied-request.ts';
 import type { UpstreamTarget } from '../../upstream/target.ts';
+import { forOtherBody } from '../header-pass.ts';
+import type { ProxiedRequest } from '../proxied-request.ts';
+import type { ProxyContext } from '../proxy-context.ts';
+import type { MeteredRequest, ReadRequest } from '../read-request.ts';
 import { forOtherModel, type ModelRequest } from './other-model.ts';
 
 /** A request with its one call, ready to be decided. */

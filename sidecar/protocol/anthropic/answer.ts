@@ -4,9 +4,10 @@ import { toBackpressure } from '../../../core/denial/backpressure.ts';
 import type { DenyClass, Refusal } from '../../../core/denial/denial.ts';
 import { httpStatusOf } from '../../../core/denial/deny-class.ts';
 import { toMessage } from '../../../core/denial/message.ts';
+import type { Dialect, Header } from '../denial-form.ts';
+import { toDialectAnswer } from '../denial-headers.ts';
 import { type FamilyReading, type LimitFamily, readFamilies } from '../limit-families.ts';
 import type { Answer, AnswerContext } from '../protocol.ts';
-import { type Dialect, type Header, toDialectAnswer } from '../denial-headers.ts';
 
 /** `error.type` of the envelope: the provider's own names. */
 const ERROR_TYPES: Readonly<Record<DenyClass, string>> = {

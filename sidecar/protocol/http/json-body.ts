@@ -15,8 +15,6 @@ export type JsonBody = {
 /** Each takes microseconds to compare and to build, in which no other call is served. */
 export const MAX_KEYS = 50_000;
 
-const DECODER = new TextDecoder();
-
 /** Undefined unless the bytes are one JSON document in UTF-8, within MAX_KEYS and the bounds of `JsonScan`. Never throws. */
 export function readJson(bytes: Buffer): JsonBody | undefined {
   return atOnce(readJsonInSteps(new JsonScan(bytes)));
@@ -31,15 +29,6 @@ export function* readJsonInSteps(scan: JsonScan): Steps<JsonBody | undefined> {
   if (!scan.atEnd() || keys.count > MAX_KEYS) return undefined;
   try {
     return { value: yield* takeValue(scan.again()), repeatDepth: keys.depth };
-  } catch {
-    return undefined;
-  }
-}
-
-/** The same without checks and bounds, for what no decision depends on. */
-export function parseJson(bytes: Buffer): unknown {
-  try {
-    return JSON.parse(DECODER.decode(bytes));
   } catch {
     return undefined;
   }

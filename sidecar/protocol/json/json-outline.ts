@@ -1,18 +1,8 @@
 // The long parts of a large JSON document, found in steps. With them a scan takes any value in a short time.
 
 import type { Steps } from '../../../runtime/slices.ts';
-import { JsonScan, MAX_DEPTH } from './json-scan.ts';
+import { JsonScan, type LongPart, MAX_DEPTH } from './json-scan.ts';
 import { digitsEnd, isEscaped, MALFORMED, scalarEnd, spaceEnd, stringEnd } from './json-tokens.ts';
-
-/** A string, a number, a container or a run of white space. */
-export type LongPart = {
-  /** Behind it; MALFORMED where the document goes wrong within it. */
-  readonly end: number;
-  /** Itself and the values in it, up to where it goes wrong. */
-  readonly values: number;
-  /** That is what goes wrong. */
-  readonly isTooDeep: boolean;
-};
 
 export type JsonOutline = {
   /** Every part that is longer is listed, up to the first fault of the document. */

@@ -3,7 +3,6 @@
 
 import type { Steps } from '../../../runtime/slices.ts';
 import { type KeyTable, LOOK_ALIKE } from './json-keys.ts';
-import type { JsonOutline, LongPart } from './json-outline.ts';
 import { decodeString, MALFORMED, numberIn, scalarEnd, spaceEnd, stringEnd } from './json-tokens.ts';
 
 /** Containers nested deeper than this are a problem. */
@@ -50,6 +49,19 @@ export interface JsonVisitor {
   close(end: number): void;
 }
 
+/** A string, a number, a container or a run of white space. */
+export type LongPart = {
+  /** Behind it; MALFORMED where the document goes wrong within it. */
+  readonly end: number;
+  /** Itself and the values in it, up to where it goes wrong. */
+  readonly values: number;
+  /** That is what goes wrong. */
+  readonly isTooDeep: boolean;
+};
+
+/** What a scan uses of a `JsonOutline`: the long parts by their first byte, and the bytes of one step. */
+export type KnownParts = { readonly parts: ReadonlyMap<number, LongPart>; readonly stepBytes: number };
+
 /**
  * Reads JSON (RFC 8259) from `bytes[start, end)`; a byte order mark in front is skipped.
  *
@@ -63,7 +75,7 @@ export interface JsonVisitor {
  */
 export class JsonScan {
   readonly bytes: Buffer;
-  readonly outline: JsonOutline | undefined;
+  readonly outline: KnownParts | undefined;
   /** Offset of the next byte to read. */
   pos: number;
   /** The first thing that was wrong: one sentence without any text of the document. */
@@ -80,7 +92,7 @@ export class JsonScan {
   private visitor: JsonVisitor | undefined = undefined;
   private pauseAt: number;
 
-  constructor(bytes: Buffer, start = 0, end: number = bytes.length, outline?: JsonOutline) {
+  constructor(bytes: Buffer, start = 0, end: number = bytes.length, outline?: KnownParts) {
     this.bytes = bytes;
     this.end = end;
     this.outline = outline;

@@ -1,8 +1,8 @@
 // JSON of any shape, read without trusting it.
 
-import { isMap, listOf } from '../../../core/policy/finding.ts';
+import { isMap, listOf } from '../../../core/common/plain-value.ts';
 
-export { isMap, listOf, mapOf } from '../../../core/policy/finding.ts';
+export { isMap, listOf, mapOf } from '../../../core/common/plain-value.ts';
 
 export type Json = Readonly<Record<string, unknown>>;
 
@@ -51,4 +51,15 @@ export function numberOf(value: unknown): number {
 /** The objects of a list; none for anything else. */
 export function mapsOf(value: unknown): Json[] {
   return listOf(value).filter(isMap);
+}
+
+const DECODER = new TextDecoder();
+
+/** The same without checks and bounds, for what no decision depends on. */
+export function parseJson(bytes: Buffer): unknown {
+  try {
+    return JSON.parse(DECODER.decode(bytes));
+  } catch {
+    return undefined;
+  }
 }

@@ -1,10 +1,10 @@
 // Our own answers to MCP clients. They throw on any status but 2xx, and show the model only what is a result.
 
+import { isMap } from '../../../core/common/plain-value.ts';
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
 import type { Refusal } from '../../../core/denial/denial.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import { toToolResultText } from '../../../core/denial/tool-result.ts';
-import { isMap } from '../../../core/policy/finding.ts';
 import { toAnswer as toHttpAnswer } from '../http/answer.ts';
 import type { Answer, AnswerContext } from '../protocol.ts';
 import type { McpBody, McpId } from './message.ts';

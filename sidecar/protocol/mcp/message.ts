@@ -1,7 +1,7 @@
 // The JSON-RPC messages that an MCP client sends, in any revision and over any transport.
 
 import { UNREADABLE_ARGS } from '../../../core/call/call.ts';
-import { isMap } from '../../../core/policy/finding.ts';
+import { isMap } from '../../../core/common/plain-value.ts';
 import type { Steps } from '../../../runtime/slices.ts';
 import { foldKey, type JsonBody } from '../http/json-body.ts';
 import { STEP_BYTES } from '../json/json-outline.ts';

@@ -1,8 +1,8 @@
 // What a server answers. Results are known by their form: on a resumed stream they come without their request.
 
-import { isMap } from '../../../core/policy/finding.ts';
+import { isMap } from '../../../core/common/plain-value.ts';
 import { applySplices, type Splice } from '../json/body-splice.ts';
-import { parseJson } from '../http/json-body.ts';
+import { parseJson } from '../json/json.ts';
 import { KeyTable } from '../json/json-keys.ts';
 import { JsonScan } from '../json/json-scan.ts';
 import { LIMITS_RESOURCE } from './limits-resource.ts';

@@ -6,9 +6,10 @@ import { toBackpressure } from '../../../core/denial/backpressure.ts';
 import type { DenyClass, Refusal } from '../../../core/denial/denial.ts';
 import { httpStatusOf } from '../../../core/denial/deny-class.ts';
 import { toMessage } from '../../../core/denial/message.ts';
+import type { Header } from '../denial-form.ts';
+import { toDialectAnswer } from '../denial-headers.ts';
 import { type FamilyReading, type LimitFamily, readFamilies } from '../limit-families.ts';
 import type { Answer, AnswerContext } from '../protocol.ts';
-import { type Header, toDialectAnswer } from '../denial-headers.ts';
 
 /**
  * `type` and `code` of the envelope. `insufficient_quota` makes frameworks stop instead of backing off; the other

@@ -2,17 +2,8 @@
 
 import type { Splice } from '../json/body-splice.ts';
 import type { JsonScan } from '../json/json-scan.ts';
+import type { OutputField } from '../protocol.ts';
 import { readCount } from './request-fields.ts';
-
-/** The cap of a request, as it can be changed. */
-export type OutputField = {
-  /** Answers that may each get as long as the cap says. */
-  readonly answers: number;
-  /** The least cap that the provider takes with the rest of the request. */
-  readonly least: number;
-  /** What makes the body say this cap. */
-  toSplices(tokens: number): readonly Splice[];
-};
 
 type Place = Omit<Splice, 'inserted'>;
 

@@ -1,7 +1,7 @@
 // The tool calls in a program that a model has written. Codex gives its newer models one tool, `exec`, whose input is JavaScript that
 // calls the others: `await tools.exec_command({ cmd: "ls" })`.
 
-import { isMap } from '../../../core/policy/finding.ts';
+import { isMap } from '../../../core/common/plain-value.ts';
 import { type Token, tokensOf } from './program-tokens.ts';
 
 export type ProgramCall = {

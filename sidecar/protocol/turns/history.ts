@@ -2,11 +2,10 @@
 
 import type { Steps } from '../../../runtime/slices.ts';
 import { applySplices, type Splice } from '../json/body-splice.ts';
-import { parseJson } from '../http/json-body.ts';
+import { type Json, mapOf, parseJson } from '../json/json.ts';
 import { STEP_BYTES } from '../json/json-outline.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { takeValue } from '../json/json-value.ts';
-import { type Json, mapOf } from '../json/json.ts';
 import type { Piece, TurnDialect } from './turn-dialect.ts';
 
 /** Items that are looked at for the first message. They may belong to the last turn too, and are parsed once. */

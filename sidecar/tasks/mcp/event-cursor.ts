@@ -1,7 +1,7 @@
 // How far the stream of events of an MCP call has come. It reads the bytes where they are kept, so no event is in memory twice.
 
 import { type Fields, fieldValue } from '../../http1/fields.ts';
-import { parseJson } from '../../protocol/http/json-body.ts';
+import { parseJson } from '../../protocol/json/json.ts';
 import { idOf, type McpId } from '../../protocol/mcp/message.ts';
 import { MessageStream } from '../../protocol/mcp/message-stream.ts';
 import { type JsonMap, mapAt } from './exact-json.ts';

@@ -1,6 +1,6 @@
 // JSON that is changed and written again without rounding its numbers: ids and amounts have more digits than a double.
 
-import { isMap } from '../../../core/policy/finding.ts';
+import { isMap } from '../../../core/common/plain-value.ts';
 import { readJson } from '../../protocol/http/json-body.ts';
 
 export type JsonMap = Record<string, unknown>;

@@ -6,7 +6,7 @@ import { CHECKS, diagnose } from '../../../cli/doctor/checks.ts';
 import { INSTALL } from '../../../cli/doctor/parts.ts';
 import { PAST_CHECKS } from '../../../cli/doctor/past-checks.ts';
 import type { PodResource } from '../../../cli/doctor/resources.ts';
-import { mapOf } from '../../../core/policy/finding.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
 import {
   agentPod,
   barePod,

@@ -1,6 +1,7 @@
 // One reservation of one bucket.
 
-import type { BucketTable, Slot } from '../../../core/bucket/bucket-table.ts';
+import type { Slot } from '../../../core/bucket/bucket-shape.ts';
+import type { BucketTable } from '../../../core/bucket/bucket-table.ts';
 
 /** Charges the bucket; the mark to close it with. */
 export function chargeMarked(table: BucketTable, slot: Slot, amount: number): number {

@@ -3,6 +3,7 @@
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
+import { SidecarShares } from '../../../core/lease/sidecar/sidecar-shares.ts';
 import type { LimitRule, ToolRule } from '../../../core/policy/plan.ts';
 import type { HeldCall } from '../../../core/queue/hold-queue.ts';
 import { costOf, createCall } from '../sample-rules.ts';
@@ -22,8 +23,12 @@ export function createDecider(
   rules: readonly LimitRule[],
   tools: readonly ToolRule[] = [],
   spreads = false,
-): Decider {
-  const decider = new Decider({ maxBuckets: 10_000, maxKeysPerAgent: 10_000, maxChains: 1_000, spreads });
+): Decider<SidecarShares> {
+  const decider = new Decider(
+    { maxBuckets: 10_000, maxKeysPerAgent: 10_000, maxChains: 1_000 },
+    {},
+    spreads ? SidecarShares : undefined,
+  );
   decider.apply({ revision: 1, rules, tools }, 0);
   return decider;
 }

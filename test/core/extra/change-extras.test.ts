@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
+import type { Extras } from '../../../core/bucket/extras.ts';
 import type { BudgetChange } from '../../../core/extra/budget-act.ts';
-import { type BudgetState, changeExtras, type Extras, isExtras } from '../../../core/extra/change-extras.ts';
+import { type BudgetState, changeExtras, isExtras } from '../../../core/extra/change-extras.ts';
 import { budgetAct } from './acts.ts';
 
 const BUCKET = { ruleId: 'r', kind: 'key', key: [], payer: '' } as const;

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { BucketTable, type Slot } from '../../../core/bucket/bucket-table.ts';
+import type { Slot } from '../../../core/bucket/bucket-shape.ts';
+import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import type { Call } from '../../../core/call/call.ts';
 import { TRUSTS } from '../../../core/key/key.ts';
 import { type KeyBounds, KeyTable } from '../../../core/key/key-table.ts';

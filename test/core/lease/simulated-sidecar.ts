@@ -7,6 +7,7 @@ import type { Decision } from '../../../core/decide/decision.ts';
 import type { Reply, Report } from '../../../core/lease/protocol/reserve-messages.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import { type KeptShares, type ShareHolder, TICK_MS } from '../../../core/lease/sidecar/share-holder.ts';
+import type { SidecarShares } from '../../../core/lease/sidecar/sidecar-shares.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
 import type { HeldCall } from '../../../core/queue/hold-queue.ts';
@@ -58,7 +59,7 @@ export class SimulatedSidecar {
   readonly warnings: number[] = [];
   isDead = false;
   readonly #start: SidecarStart;
-  readonly #decider: Decider;
+  readonly #decider: Decider<SidecarShares>;
   readonly #shares: ShareHolder;
   readonly #desk: ShardDesk;
   readonly #asked = new Set<AskedCall>();
@@ -74,7 +75,7 @@ export class SimulatedSidecar {
     this.#calledMs = agenda.nowMs;
     this.#decider = createDecider([], [], true);
     this.apply([rule], 1);
-    this.#shares = this.#decider.sharesOf(shardOf(rule)) as ShareHolder;
+    this.#shares = this.#decider.shared?.of(shardOf(rule)) as ShareHolder;
     if (kept !== undefined) this.#shares.resume(kept, createCall(), this.#nowMs);
     this.#shares.keepWith((written) => {
       this.kept = written;

@@ -4,7 +4,7 @@ import type { Approval } from '../../../core/approval/approval.ts';
 import type { Violation } from '../../../core/denial/denial.ts';
 import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
 import type { PageState } from '../../../core/page/page-source.ts';
-import type { StopTarget } from '../../../core/stop/stop.ts';
+import type { StopTarget } from '../../../core/policy/stop-rule.ts';
 import type { StopAct } from '../../../core/stop/stop-act.ts';
 import type { KeyView } from '../../../core/view/limit-view.ts';
 

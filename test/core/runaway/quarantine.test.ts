@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { parsePolicy } from '../../../core/policy/parse.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
+import { MAX_REASON_LENGTH } from '../../../core/policy/stop-rule.ts';
 import { planAnomaly } from '../../../core/runaway/anomaly-plan.ts';
 import { RUNAWAY_ID, toQuarantineAct, toRunawayId } from '../../../core/runaway/quarantine.ts';
-import { MAX_REASON_LENGTH } from '../../../core/stop/stop.ts';
 import { withSpec } from '../policy/policies.ts';
 
 describe('the action for runaways', () => {

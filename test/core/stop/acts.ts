@@ -1,4 +1,4 @@
-import type { StopTarget } from '../../../core/stop/stop.ts';
+import type { StopTarget } from '../../../core/policy/stop-rule.ts';
 import type { StopAct } from '../../../core/stop/stop-act.ts';
 
 /** A stop by ann without an end, but for `change`. */

@@ -2,7 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { toMessage } from '../../../core/denial/message.ts';
 import { parsePolicy } from '../../../core/policy/parse.ts';
-import { findStop, refuseStopped, type StopTarget } from '../../../core/stop/stop.ts';
+import type { StopTarget } from '../../../core/policy/stop-rule.ts';
+import { findStop, refuseStopped } from '../../../core/stop/stop.ts';
 import {
   activeAt,
   applyAct,

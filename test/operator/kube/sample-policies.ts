@@ -1,6 +1,6 @@
 // Policies as they are in a cluster.
 
-import type { Resource } from '../../../operator/kube/api/api-client.ts';
+import type { Resource } from '../../../operator/kube/api/resource.ts';
 import { type PolicyResource, readPolicyResource } from '../../../operator/kube/policies/policy-resource.ts';
 
 const API = '/apis/flyball.dev/v1alpha1';

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
+import type { Stop } from '../../../core/policy/stop-rule.ts';
 import { toQuarantineAct } from '../../../core/runaway/quarantine.ts';
-import type { Stop } from '../../../core/stop/stop.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { createLifecycle } from '../../../runtime/lifecycle.ts';
 import { StopFile } from '../../../sidecar/stops/stop-file.ts';

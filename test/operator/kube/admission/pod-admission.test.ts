@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { AdmissionRequest } from '../../../../operator/kube/admission/admission-server.ts';
-import type { Resource } from '../../../../operator/kube/api/api-client.ts';
-import { Events } from '../../../../operator/kube/api/events.ts';
-import { OPERATOR_METRICS } from '../../../../operator/kube/metrics.ts';
 import { PodAdmission } from '../../../../operator/kube/admission/pod-admission.ts';
+import { Events } from '../../../../operator/kube/api/events.ts';
+import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import { TrustBundles } from '../../../../operator/kube/certificates/trust-bundles.ts';
+import { OPERATOR_METRICS } from '../../../../operator/kube/metrics.ts';
 import { createInstruments } from '../../../../runtime/instruments.ts';
 import { Problem } from '../../../../runtime/problem.ts';
 import { createTelemetry } from '../../../../runtime/telemetry.ts';

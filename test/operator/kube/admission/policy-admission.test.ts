@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { AdmissionRequest } from '../../../../operator/kube/admission/admission-server.ts';
-import type { Resource } from '../../../../operator/kube/api/api-client.ts';
+import { PolicyAdmission } from '../../../../operator/kube/admission/policy-admission.ts';
+import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import { CHANGED_BY, readChangedBy, toChangedBy } from '../../../../operator/kube/policies/changed-by.ts';
 import { Deletions } from '../../../../operator/kube/policies/deletions.ts';
-import { PolicyAdmission } from '../../../../operator/kube/admission/policy-admission.ts';
 import { readPolicyResource } from '../../../../operator/kube/policies/policy-resource.ts';
 import { createMemoryStore } from '../../../../operator/store/memory-store.ts';
 import { Problem } from '../../../../runtime/problem.ts';

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { mapOf } from '../../../../core/policy/finding.ts';
+import { mapOf } from '../../../../core/common/plain-value.ts';
 import { admitUninstall } from '../../../../operator/kube/admission/uninstall-admission.ts';
+import { conditionOf } from '../../../../operator/kube/api/resource.ts';
 import { readPolicyResource } from '../../../../operator/kube/policies/policy-resource.ts';
-import { conditionOf } from '../../../../operator/kube/status/policy-status.ts';
 import { Problem } from '../../../../runtime/problem.ts';
 import { createFakeClock } from '../../../runtime/fake-clock.ts';
 import { SILENT } from '../../../silent-log.ts';

@@ -1,9 +1,9 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { mapOf } from '../../../../core/policy/finding.ts';
+import { mapOf } from '../../../../core/common/plain-value.ts';
 import { checkCluster } from '../../../../operator/kube/api/probes.ts';
-import type { Resource } from '../../../../operator/kube/api/api-client.ts';
+import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import { type FollowerPace, ResourceFollower } from '../../../../operator/kube/api/resource-watcher.ts';
 import { Problem } from '../../../../runtime/problem.ts';
 import { until } from '../../../sidecar/until.ts';

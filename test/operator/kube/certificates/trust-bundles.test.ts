@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { mapOf } from '../../../../core/policy/finding.ts';
+import { mapOf } from '../../../../core/common/plain-value.ts';
 import { TrustBundles } from '../../../../operator/kube/certificates/trust-bundles.ts';
 import { trustWebhooks } from '../../../../operator/kube/certificates/webhook-trust.ts';
 import { Problem } from '../../../../runtime/problem.ts';

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { listOf, mapOf } from '../../../../core/policy/finding.ts';
-import { TrustKeeper } from '../../../../operator/kube/certificates/trust-keeper.ts';
+import { listOf, mapOf } from '../../../../core/common/plain-value.ts';
 import { Certificates } from '../../../../operator/kube/certificates/certificates.ts';
 import { EtcdCertificates } from '../../../../operator/kube/certificates/etcd-certificates.ts';
 import { readOwner } from '../../../../operator/kube/certificates/owner-reference.ts';
 import { TrustBundles } from '../../../../operator/kube/certificates/trust-bundles.ts';
+import { TrustKeeper } from '../../../../operator/kube/certificates/trust-keeper.ts';
 import type { Log } from '../../../../runtime/log.ts';
 import { createFakeClock } from '../../../runtime/fake-clock.ts';
 import { SILENT } from '../../../silent-log.ts';

@@ -2,9 +2,9 @@
 
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { mapOf } from '../../../../core/policy/finding.ts';
-import type { ApiRequest, Resource } from '../../../../operator/kube/api/api-client.ts';
-import { checkRights } from '../../../../operator/kube/rights.ts';
+import { mapOf } from '../../../../core/common/plain-value.ts';
+import type { ApiRequest } from '../../../../operator/kube/api/api-connection.ts';
+import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import { createClusterPage } from '../../../../operator/kube/page/cluster-page.ts';
 import {
   LINKS_PATH,
@@ -13,6 +13,7 @@ import {
   MAX_LINK_MS,
   REVOKE_PATH,
 } from '../../../../operator/kube/page/link-request.ts';
+import { checkRights } from '../../../../operator/kube/rights.ts';
 import type { ReplicaPage } from '../../../../operator/page/replica-page.ts';
 import { createMemoryStore } from '../../../../operator/store/memory-store.ts';
 import type { Store } from '../../../../operator/store/store.ts';

@@ -2,10 +2,11 @@
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
+import { conditionOf } from '../../../../operator/kube/api/resource.ts';
 import { readAgentPod } from '../../../../operator/kube/pods/agent-pod.ts';
-import { ClusterViewer } from '../../../../operator/kube/status/cluster-view.ts';
 import { newestTraffic } from '../../../../operator/kube/pods/calls-past.ts';
-import { conditionOf, toPolicyStatus } from '../../../../operator/kube/status/policy-status.ts';
+import { ClusterViewer } from '../../../../operator/kube/status/cluster-view.ts';
+import { toPolicyStatus } from '../../../../operator/kube/status/policy-status.ts';
 import { createMemoryStore } from '../../../../operator/store/memory-store.ts';
 import { createClock } from '../../../../runtime/clock.ts';
 import { createFolder } from '../../../folder.ts';

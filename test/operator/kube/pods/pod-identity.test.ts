@@ -1,6 +1,7 @@
 import { Metadata, status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { ApiRequest, Resource } from '../../../../operator/kube/api/api-client.ts';
+import type { ApiRequest } from '../../../../operator/kube/api/api-connection.ts';
+import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import { Certificates } from '../../../../operator/kube/certificates/certificates.ts';
 import { PodAccess } from '../../../../operator/kube/pods/pod-access.ts';
 import { PodIdentities } from '../../../../operator/kube/pods/pod-identity.ts';

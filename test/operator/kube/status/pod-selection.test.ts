@@ -4,10 +4,13 @@ import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { parse } from 'yaml';
 import type { Labels } from '../../../../core/policy/value/selector.ts';
+import { conditionOf, type Resource } from '../../../../operator/kube/api/resource.ts';
 import { byNamespace, readAgentPod } from '../../../../operator/kube/pods/agent-pod.ts';
-import type { Resource } from '../../../../operator/kube/api/api-client.ts';
-import { type PolicyResource, readPolicyResource } from '../../../../operator/kube/policies/policy-resource.ts';
-import { conditionOf, toPolicyStatus } from '../../../../operator/kube/status/policy-status.ts';
+import {
+  type PolicyResource,
+  readPolicyResource,
+} from '../../../../operator/kube/policies/policy-resource.ts';
+import { toPolicyStatus } from '../../../../operator/kube/status/policy-status.ts';
 import { allow, readPolicy } from '../sample-policies.ts';
 
 const INJECT = 'flyball.dev/inject';

@@ -1,10 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { shardOf } from '../../../../core/lease/protocol/shard.ts';
-import type { Resource } from '../../../../operator/kube/api/api-client.ts';
+import { conditionOf, type Resource } from '../../../../operator/kube/api/resource.ts';
 import { readPolicyResource } from '../../../../operator/kube/policies/policy-resource.ts';
 import {
   type ClusterView,
-  conditionOf,
   type RunningPod,
   toPolicyStatus,
 } from '../../../../operator/kube/status/policy-status.ts';

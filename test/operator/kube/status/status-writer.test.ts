@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { mapOf } from '../../../../core/policy/finding.ts';
-import type { Resource } from '../../../../operator/kube/api/api-client.ts';
+import { mapOf } from '../../../../core/common/plain-value.ts';
+import type { EventText } from '../../../../operator/kube/api/events.ts';
+import type { Resource } from '../../../../operator/kube/api/resource.ts';
+import { ClusterWatch } from '../../../../operator/kube/pods/cluster-watch.ts';
 import { ClusterPolicies } from '../../../../operator/kube/policies/cluster-policies.ts';
 import { ClusterViewer } from '../../../../operator/kube/status/cluster-view.ts';
-import { ClusterWatch } from '../../../../operator/kube/pods/cluster-watch.ts';
-import type { EventText } from '../../../../operator/kube/api/events.ts';
-import { toUninstalledStatus } from '../../../../operator/kube/status/uninstalled-status.ts';
 import { StatusWriter } from '../../../../operator/kube/status/status-writer.ts';
+import { toUninstalledStatus } from '../../../../operator/kube/status/uninstalled-status.ts';
 import type { RegistryState } from '../../../../operator/registry/registry.ts';
 import { createMemoryStore } from '../../../../operator/store/memory-store.ts';
 import type { Store } from '../../../../operator/store/store.ts';

@@ -3,7 +3,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { atOnce } from '../../../../runtime/slices.ts';
-import { parseJson, readJson, readJsonInSteps } from '../../../../sidecar/protocol/http/json-body.ts';
+import { readJson, readJsonInSteps } from '../../../../sidecar/protocol/http/json-body.ts';
+import { parseJson } from '../../../../sidecar/protocol/json/json.ts';
 import type { ParsedRequest } from '../../../../sidecar/protocol/protocol.ts';
 import { readTurnInSteps } from '../../../../sidecar/protocol/turns/turn-reader.ts';
 import { damaged } from '../../../damaged-text.ts';

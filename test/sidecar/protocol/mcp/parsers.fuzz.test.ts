@@ -3,7 +3,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { atOnce } from '../../../../runtime/slices.ts';
-import { MAX_KEYS, parseJson, readJson } from '../../../../sidecar/protocol/http/json-body.ts';
+import { MAX_KEYS, readJson } from '../../../../sidecar/protocol/http/json-body.ts';
+import { parseJson } from '../../../../sidecar/protocol/json/json.ts';
 import { contradictsBody } from '../../../../sidecar/protocol/mcp/headers.ts';
 import { findToolCall, readMcp } from '../../../../sidecar/protocol/mcp/message.ts';
 import { MessageStream } from '../../../../sidecar/protocol/mcp/message-stream.ts';

@@ -1,0 +1,21 @@
+// The extra amounts that people have given to one key of a budget in its running period.
+
+/** `units`: what it gave or took back. `kept`: what of its gift was not taken back. */
+export type Entry = {
+  readonly id: string;
+  readonly isReset: boolean;
+  readonly atMs: number;
+  readonly units: number;
+  readonly kept: number;
+};
+
+/** Immutable: the same object means the same extras. */
+export type Extras = {
+  /** All units beyond the limit, and those of them that resets gave. */
+  readonly units: number;
+  readonly resetUnits: number;
+  /** Acts from before this time may have happened without being among the entries. */
+  readonly fromMs: number;
+  /** The oldest first. */
+  readonly entries: readonly Entry[];
+};

@@ -1,0 +1,16 @@
+// Reads plain data of unknown shape, such as parsed JSON.
+
+/** A map of plain data (not a list, not null). */
+export function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+/** The fields of a map; none for anything else, so that rules can look through documents of any shape. */
+export function mapOf(value: unknown): Readonly<Record<string, unknown>> {
+  return isMap(value) ? value : {};
+}
+
+/** The items of a list; none for anything else. */
+export function listOf(value: unknown): readonly unknown[] {
+  return Array.isArray(value) ? value : [];
+}

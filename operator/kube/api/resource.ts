@@ -1,0 +1,12 @@
+// Resources of Kubernetes as plain JSON.
+
+import { listOf, mapOf } from '../../../core/common/plain-value.ts';
+
+/** A resource as the API server sends it. */
+export type Resource = Readonly<Record<string, unknown>>;
+
+/** What a status says of one type; nothing where it does not. */
+export function conditionOf(status: Resource, type: string): Resource {
+  const conditions = listOf(status.conditions).map(mapOf);
+  return conditions.find((condition) => condition.type === type) ?? {};
+}

@@ -1,0 +1,35 @@
+// The values of metrics at one moment, as exporters read them.
+
+import type { MetricDefinition } from './metric-definition.ts';
+
+/** One histogram with its labels fixed. */
+export class HistogramSeries {
+  readonly bounds: Float64Array;
+  /** Observations per bucket, not cumulative; one more than bounds. */
+  readonly counts: Float64Array;
+  sum = 0;
+
+  constructor(bounds: readonly number[]) {
+    this.bounds = Float64Array.from(bounds);
+    this.counts = new Float64Array(bounds.length + 1);
+  }
+
+  /** Counts one observation; what is not a finite number is ignored. A bound belongs to the bucket below it. */
+  record(value: number): void {
+    if (!Number.isFinite(value)) return;
+    const bounds = this.bounds;
+    let bucket = 0;
+    while (bucket < bounds.length && value > (bounds[bucket] ?? 0)) bucket += 1;
+    this.counts[bucket] = (this.counts[bucket] ?? 0) + 1;
+    this.sum += value;
+  }
+}
+
+/** One metric as it stands now. */
+export type MetricSnapshot = {
+  readonly definition: MetricDefinition;
+  readonly points: readonly {
+    readonly labels: Readonly<Record<string, string>>;
+    readonly value: number | HistogramSeries;
+  }[];
+};
