@@ -49,7 +49,7 @@ const peers: readonly Peer[] = [
   {
     name: 'owner',
     callers: sidecars.map((sidecar) => async () => {
-      if ((await sidecar.call({}, 0)) !== 'admit')
+      if ((await sidecar.call({}, 0)) !== 'allow')
         throw new Error('the limit is wide, and yet a call was refused');
     }),
     cpuMicros: async () => control.cpuMicros(),

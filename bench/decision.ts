@@ -173,7 +173,7 @@ function createWholeDecision(name: string, countsSettling: boolean): Contestant 
     countsSettling,
     decide: (nowMs, user) => {
       const decision = decider.decide(requests[user] as DecideRequest, nowMs);
-      if (decision.kind !== 'admit') throw new Error('the limits are wide');
+      if (decision.kind !== 'allow') throw new Error('the limits are wide');
       return decision.reservation;
     },
     settle: (id, nowMs) => decider.settle(id, used, nowMs),

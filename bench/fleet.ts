@@ -90,7 +90,7 @@ export class FleetSidecar {
   async call(change: Partial<Call>, lastsMs: number): Promise<FinalDecision['kind']> {
     this.counts.made += 1;
     const decision = await this.#decide({ ...CALL, agent: this.#name, pod: this.#name, ...change });
-    if (decision.kind === 'admit') {
+    if (decision.kind === 'allow') {
       this.counts.allowed += 1;
       const end = (): boolean => this.#governor.settle(decision.reservation, undefined);
       if (lastsMs === 0) end();

@@ -67,7 +67,7 @@ function allowed(name: string, action: string, priority?: string): Peer {
   const request = requestOf(0);
   const step = (): void => {
     const decision = decider.decide(request, 0);
-    if (decision.kind !== 'admit') throw new Error(`not allowed but ${decision.kind}`);
+    if (decision.kind !== 'allow') throw new Error(`not allowed but ${decision.kind}`);
     decider.settle(decision.reservation, undefined, 0);
   };
   return { name, step };
@@ -81,7 +81,7 @@ function waiting(name: string, calls: number, limit: object): Peer {
   );
   let nowMs = 0;
   const hold = (request: DecideRequest): void => {
-    while (decider.decide(request, nowMs).kind === 'admit');
+    while (decider.decide(request, nowMs).kind === 'allow');
   };
   for (const request of requests.values()) {
     hold(request);
@@ -91,7 +91,7 @@ function waiting(name: string, calls: number, limit: object): Peer {
     nowMs = Math.max(nowMs, decider.nextWakeMs());
     const woken = decider.wake(nowMs);
     for (const { held, decision } of woken) {
-      if (decision.kind === 'admit') decider.settle(decision.reservation, undefined, nowMs);
+      if (decision.kind === 'allow') decider.settle(decision.reservation, undefined, nowMs);
       hold(requests.get(held.call) as DecideRequest);
     }
     if (decider.counts.held !== calls) throw new Error(`${decider.counts.held} calls wait, and not ${calls}`);

@@ -10,7 +10,7 @@ import { createTelemetry } from '../runtime/telemetry.ts';
 import { createDecisionIds } from '../sidecar/call/decision-id.ts';
 import { AT_ONCE } from '../sidecar/call/waited.ts';
 import { createMetrics } from '../sidecar/metrics.ts';
-import { createLedger } from '../sidecar/records/decision-log.ts';
+import { createDecisionLogger } from '../sidecar/records/decision-log.ts';
 import type { Decision, Settlement } from '../sidecar/records/log-line.ts';
 import { leastNanoseconds } from './least-nanoseconds.ts';
 import { printRatio, printTable } from './report.ts';
@@ -58,7 +58,7 @@ function decisionOf(id: string, at: number): Decision {
     revision: 12,
     outcome: 'allow',
     call,
-    refusal: undefined,
+    denial: undefined,
     tightest,
     waited: AT_ONCE,
   };
@@ -81,7 +81,7 @@ function settlementOf(id: string, at: number): Settlement {
 
 const ids = createDecisionIds(WALL_MS);
 let writtenChars = 0;
-const ledger = createLedger({
+const decisionLogger = createDecisionLogger({
   write: (lines) => {
     writtenChars += Buffer.byteLength(lines);
     return true;
@@ -94,10 +94,10 @@ const metrics = createMetrics(createTelemetry(createClock()));
 const latency = metrics.addedLatency.at({ kind: 'LLM' });
 
 const idNs = leastNanoseconds(numbers, () => ids.next().length);
-const ledgerNs = leastNanoseconds(numbers, (at) => {
+const decisionLoggerNs = leastNanoseconds(numbers, (at) => {
   const id = ids.next();
-  ledger.decide(decisionOf(id, at));
-  ledger.settle(settlementOf(id, at));
+  decisionLogger.decide(decisionOf(id, at));
+  decisionLogger.settle(settlementOf(id, at));
   return writtenChars;
 });
 const stringifyNs = leastNanoseconds(numbers, (at) => {
@@ -124,10 +124,10 @@ printTable(
   ['', 'ns'],
   [
     ['decision id', idNs.toFixed(0)],
-    ['decision and settlement into the ledger', ledgerNs.toFixed(0)],
+    ['decision and settlement into the ledger', decisionLoggerNs.toFixed(0)],
     ['JSON.stringify of both', stringifyNs.toFixed(0)],
     ['counter with four labels', counterNs.toFixed(0)],
     ['histogram, series kept', histogramNs.toFixed(0)],
   ],
 );
-printRatio('ledger_vs_json_stringify', ledgerNs / stringifyNs);
+printRatio('ledger_vs_json_stringify', decisionLoggerNs / stringifyNs);

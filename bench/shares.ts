@@ -95,7 +95,7 @@ function timeSlice(decider: Decider<SidecarShares>, nowMs: number): number {
   const startedNs = process.hrtime.bigint();
   for (let i = 0; i < CALLS; i++) {
     const decision = decider.decide(REQUEST, nowMs);
-    if (decision.kind !== 'admit') throw new Error(`the limit is wide, and yet: ${decision.kind}`);
+    if (decision.kind !== 'allow') throw new Error(`the limit is wide, and yet: ${decision.kind}`);
     decider.settle(decision.reservation, undefined, nowMs);
   }
   return Number(process.hrtime.bigint() - startedNs) / CALLS;

@@ -146,7 +146,7 @@ function timeSlice(decider: Decider, startMs: number): number {
     const startedNs = process.hrtime.bigint();
     for (let i = 0; i < BATCH; i++) {
       const decision = decider.decide(REQUESTS[i % REQUESTS.length] as DecideRequest, startMs);
-      if (decision.kind !== 'admit' || decision.chain.rules.length < LIMITS)
+      if (decision.kind !== 'allow' || decision.chain.rules.length < LIMITS)
         throw new Error('a limit did not match');
       ids.push(decision.reservation);
     }

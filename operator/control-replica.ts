@@ -182,7 +182,7 @@ export class ControlReplica implements ClaimUser {
     const shards = this.#shards;
     return toSharesView({
       ...{ revision: shards.revision, rules: shards.rules },
-      ...{ holders: shards.holders, lentParts: shards.lentParts },
+      ...{ holders: shards.holders, leasedParts: shards.leasedParts },
       standingsByKey: (rule) => shards.standingsByKey(rule),
       nameOf: (instance) => this.#register.nameOf(instance),
     });

@@ -1,7 +1,7 @@
 // The answer to `GET /v1/shares`: how the limits stand that this replica owns, and who holds what of them.
 
 import type { Holder } from '../core/lease/owner/shard-owner.ts';
-import type { LentPart } from '../core/lease/owner/shard-shares.ts';
+import type { LeasedPart } from '../core/lease/owner/shard-shares.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
 import {
   type LimitsSource,
@@ -60,7 +60,7 @@ export type SharesView = MostUsed & {
 /** What the view reads. */
 export type SharesSource = LimitsSource & {
   readonly holders: readonly Holder[];
-  readonly lentParts: readonly LentPart[];
+  readonly leasedParts: readonly LeasedPart[];
   /** What people call a sidecar. */
   nameOf(instance: string): string;
 };
@@ -73,8 +73,8 @@ export function toSharesView(source: SharesSource): SharesView {
   const rules = new Map(source.rules.map((rule) => [rule.id, rule]));
   const shares = source.holders.flatMap((holder) => toShares(holder, rules, source.nameOf(holder.sidecar)));
   shares.sort((a, b) => b.running + b.waiting - a.running - a.waiting);
-  const lentParts = source.lentParts.filter(({ rule }) => rules.has(rule.id));
-  const leases = lentParts.map((part) => toLease(part, source.nameOf(part.sidecar)));
+  const leasedParts = source.leasedParts.filter(({ rule }) => rules.has(rule.id));
+  const leases = leasedParts.map((part) => toLease(part, source.nameOf(part.sidecar)));
   leases.sort((a, b) => b.perSecond - a.perSecond || b.wantedPerSecond - a.wantedPerSecond);
   return {
     ...toAllLimits(source),
@@ -86,7 +86,7 @@ export function toSharesView(source: SharesSource): SharesView {
 }
 
 /** Of leasable limits a unit is a call. */
-function toLease({ rule, key, part, demandMilliPerS, silentMs }: LentPart, sidecar: string): LeaseView {
+function toLease({ rule, key, part, demandMilliPerS, silentMs }: LeasedPart, sidecar: string): LeaseView {
   return {
     sidecar,
     ...namesOf(rule),

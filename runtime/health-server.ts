@@ -82,7 +82,7 @@ export async function createHealthServer(options: HealthServerOptions): Promise<
         return refuse(500, 'this could not be read; the log says why');
       });
       // Whatever is wrong with a request, its connection may hold more of it; and a stopping server keeps none.
-      if (reply.isRefusal || !server.listening) response.setHeader('connection', 'close');
+      if (reply.isDenial || !server.listening) response.setHeader('connection', 'close');
       send(response, reply);
     },
   );
@@ -105,7 +105,7 @@ type Reply = {
   readonly contentType: string;
   readonly body: string;
   /** True when the request was not one of those that we answer. */
-  readonly isRefusal: boolean;
+  readonly isDenial: boolean;
   /** Methods that the path takes, with a status of 405. */
   readonly allow?: string;
 };
@@ -161,11 +161,11 @@ async function toPrivate(request: IncomingMessage, read: () => unknown): Promise
 const FOREIGN = 'only for programs of this machine, which ask localhost or 127.0.0.1';
 
 function answer(status: number, contentType: string, body: string): Reply {
-  return { status, contentType, body, isRefusal: false };
+  return { status, contentType, body, isDenial: false };
 }
 
 function refuse(status: number, sentence: string): Reply {
-  return { status, contentType: TEXT, body: `${sentence}\n`, isRefusal: true };
+  return { status, contentType: TEXT, body: `${sentence}\n`, isDenial: true };
 }
 
 function hasBody(request: IncomingMessage): boolean {

@@ -15,7 +15,7 @@ import {
 } from '../runtime/instruments.ts';
 import type { Telemetry } from '../runtime/telemetry.ts';
 import { NOTICE_METRICS } from '../wire/notices/notice-metrics.ts';
-import { ASK_OUTCOMES, DECISION_OUTCOMES, SETTLE_OUTCOMES } from './outcomes.ts';
+import { DECISION_OUTCOMES, RESERVE_OUTCOMES, SETTLE_OUTCOMES } from './outcomes.ts';
 
 /** `none`: no answer was sent, because the caller had gone. */
 const STATUS_CLASSES = ['2xx', '3xx', '4xx', '5xx', 'none'] as const;
@@ -237,11 +237,11 @@ export const METRICS = {
     labels: { policy: 'open', limit: 'open', calls: ['refused', 'unshared', 'part'] },
     doc: 'Shared limits that no control replica answers for, each 1: calls under them are refused, or this sidecar enforces them alone (`unshared`, failureMode Open), or it lives on its part of them (`part`)',
   },
-  sharedAsks: {
+  ownerClient: {
     name: 'flyball_shared_ask_seconds',
     type: 'histogram',
     unit: 'seconds',
-    labels: { outcome: ASK_OUTCOMES },
+    labels: { outcome: RESERVE_OUTCOMES },
     buckets: [0.000_5, 0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 2, 10, 60],
     doc: 'Time in which the owners of shared limits answered a call, their holds included; `alone`: without an owner the limits were enforced here (failureMode Open); `unavailable`: the call was refused for that; `abandoned`: its caller left',
   },
@@ -323,7 +323,7 @@ export const METRICS = {
     labels: { cause: ['queue_full', 'export_failed'] },
     doc: 'Spans that were given up, because the OpenTelemetry collector was too slow, unavailable, or rejected them',
   },
-  ledgerLinesDropped: {
+  logLinesDropped: {
     name: 'flyball_ledger_lines_dropped_total',
     type: 'counter',
     unit: '',

@@ -4,7 +4,7 @@
  * granted: by all owners. alone: limits without an owner were left to this process. refused: by an owner. unavailable: an owner was
  * missing. abandoned: the caller left.
  */
-export const ASK_OUTCOMES = ['granted', 'alone', 'refused', 'unavailable', 'abandoned'] as const;
+export const RESERVE_OUTCOMES = ['granted', 'alone', 'refused', 'unavailable', 'abandoned'] as const;
 
 /**
  * allow = admitted at once, hold = admitted after it was held, deny = refused, shadow = admitted, though an enforced

@@ -23,7 +23,7 @@ import { openOtlp } from './otlp/open-otlp.ts';
 import type { Observed, OtlpContext } from './otlp/otlp-context.ts';
 import { openPastWatch } from './past/open-past-watch.ts';
 import { openCallRecords } from './records/call-records.ts';
-import type { LedgerEntry } from './records/decision-log.ts';
+import type { LogEntry } from './records/decision-log.ts';
 import type { UsageRow } from './records/usage-totals.ts';
 import { followClusterSettings } from './settings/cluster-settings.ts';
 import type { SidecarSettings } from './settings/settings.ts';
@@ -48,7 +48,7 @@ export type Sidecar = {
   usage(): readonly UsageRow[];
   limits(query: ViewQuery): LimitsView;
   /** One of the last 10,000 decisions, and how its call ended. */
-  decision(id: string): LedgerEntry | undefined;
+  decision(id: string): LogEntry | undefined;
   /** Serves the page until it is closed, and resolves to its port. Rejects with a Problem: also under a control plane. */
   servePage(wish: PageWish): Promise<number>;
   /** Drains within the grace of its settings and writes everything down. */

@@ -62,7 +62,7 @@ export function readId(words: readonly string[]): string {
 }
 
 /** Throws a Problem unless there are none. */
-export function refuseWords([word]: readonly string[]): void {
+export function denyWords([word]: readonly string[]): void {
   if (word !== undefined)
     throw new Problem('INVALID', `what is "${word}"? To answer a request: approve ID, or deny ID`);
 }

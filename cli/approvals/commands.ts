@@ -7,11 +7,11 @@ import { systemUser } from '../stop/stop-actions.ts';
 import {
   AMOUNT_FLAG,
   answerApproval,
+  denyWords,
   HELP,
   LIST_FLAGS,
   listApprovals,
   readId,
-  refuseWords,
 } from './approval-commands.ts';
 import { type ApprovalPlace, controlPlace, machinePlace } from './approval-place.ts';
 
@@ -43,7 +43,7 @@ export const approvals = sayingProblems('flyball', {
   examples: [['flyball approvals', 'of every flyball run and serve of this user']],
   table: { ...LIST_FLAGS, ...PLACE },
   run: async (invocation) => {
-    refuseWords(invocation.words);
+    denyWords(invocation.words);
     return listApprovals(placeOf(invocation), invocation.settings, invocation.terminal);
   },
 });

@@ -4,23 +4,23 @@ import { isAdded } from '../../core/adaptive/added-rules.ts';
 import { UNKNOWN } from '../../core/call/call.ts';
 import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
 import { UNITS } from '../../core/call/unit.ts';
+import { toUsd } from '../../core/call/usd.ts';
 import { PERIODS, periodWords } from '../../core/common/calendar.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { WEIGHTS } from '../../core/policy/priority.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
-import { toUsd } from '../../core/call/usd.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import { string, url } from '../../runtime/setting-parsers.ts';
-import type { LedgerEntry } from '../../sidecar/records/decision-log.ts';
-import { readLedgerFile } from '../../sidecar/records/log-file.ts';
+import type { LogEntry } from '../../sidecar/records/decision-log.ts';
+import { readLogFile } from '../../sidecar/records/log-file.ts';
 import type { DecisionLine, LimitLine, SettleLine } from '../../sidecar/records/log-line.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
-import { ask } from '../command/view-client.ts';
 import { type Command, EXIT } from '../command/command.ts';
-import { toDuration } from '../terminal/duration.ts';
-import { findKeptDecision } from '../serve/kept-decisions.ts';
-import { describeModelChange } from '../terminal/model-change-words.ts';
 import { userStateFolder } from '../command/state-folder.ts';
+import { ask } from '../command/view-client.ts';
+import { findKeptDecision } from '../serve/kept-decisions.ts';
+import { toDuration } from '../terminal/duration.ts';
+import { describeModelChange } from '../terminal/model-change-words.ts';
 
 const TABLE = {
   from: { flag: '--from', parser: string('FILE'), doc: 'A decision log, written by --decision-log.' },
@@ -53,8 +53,8 @@ export const explain: Command<typeof TABLE> = {
       return EXIT.usage;
     }
     try {
-      const find = (): Promise<LedgerEntry | undefined> => {
-        if (settings.from !== undefined) return readLedgerFile(settings.from, id);
+      const find = (): Promise<LogEntry | undefined> => {
+        if (settings.from !== undefined) return readLogFile(settings.from, id);
         return given.has('url') ? askFor(settings.url, id) : findAnywhere(settings.url, id, terminal.env);
       };
       const entry = await find();
@@ -75,7 +75,7 @@ export const explain: Command<typeof TABLE> = {
 };
 
 /** Of the sidecar that is running, or of a run that has ended. Rejects with a Problem when neither is there. */
-async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Promise<LedgerEntry | undefined> {
+async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Promise<LogEntry | undefined> {
   const kept = await findKeptDecision(userStateFolder(env), id);
   const isOver = kept?.decision.outcome === 'deny' || kept?.settle !== undefined;
   if (isOver) return kept;
@@ -92,12 +92,12 @@ async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Prom
 }
 
 /** What a sidecar remembers of a decision; undefined when it does not. Rejects with a Problem when none answers. */
-export async function askFor(base: URL, id: string): Promise<LedgerEntry | undefined> {
+export async function askFor(base: URL, id: string): Promise<LogEntry | undefined> {
   const asked = await ask(base, `/v1/decisions/${encodeURIComponent(id)}`);
   if (asked.kind === 'silent') {
     throw new Problem('UNAVAILABLE', `no sidecar answers at ${base.origin}; give --url or --from`);
   }
-  return asked.kind === 'answered' ? (asked.body as LedgerEntry) : undefined; // Written by a sidecar of the same version.
+  return asked.kind === 'answered' ? (asked.body as LogEntry) : undefined; // Written by a sidecar of the same version.
 }
 
 const VERBS = {
@@ -109,7 +109,7 @@ const VERBS = {
 } as const;
 
 /** A decision in lines for people. */
-export function describeDecision(entry: LedgerEntry): string {
+export function describeDecision(entry: LogEntry): string {
   const { decision } = entry;
   const lines = [
     `${decision.id}  ${new Date(decision.ts).toISOString()}`,
@@ -171,7 +171,7 @@ function describeTrouble({ limits, upstream }: DecisionLine): string[] {
   return limits.some(({ limit }) => isAdded(limit)) ? [line] : [];
 }
 
-function describeEnd({ decision, settle }: LedgerEntry): string {
+function describeEnd({ decision, settle }: LogEntry): string {
   if (settle === undefined) return notSettled(decision.outcome);
   return decision.fromModel ? 'left to the agent or the provider to run' : describeSettle(settle);
 }

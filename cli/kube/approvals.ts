@@ -3,11 +3,11 @@
 import {
   AMOUNT_FLAG,
   answerApproval,
+  denyWords,
   HELP,
   LIST_FLAGS,
   listApprovals,
   readId,
-  refuseWords,
 } from '../approvals/approval-commands.ts';
 import { controlPlace } from '../approvals/approval-place.ts';
 import type { Invocation } from '../command/command.ts';
@@ -39,7 +39,7 @@ export const clusterApprovals = clusterCommand({
   examples: [['kubectl flyball approvals', 'of all namespaces']],
   table: { ...LIST_FLAGS, ...KUBECTL_SETTINGS },
   run: async ({ settings, words, terminal }) => {
-    refuseWords(words);
+    denyWords(words);
     return withReadyOperator(new Kubectl(settings), (health) =>
       listApprovals(controlPlace(health), settings, terminal),
     );

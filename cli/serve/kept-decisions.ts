@@ -3,9 +3,9 @@
 
 import { appendFileSync, existsSync, mkdirSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import type { LedgerEntry } from '../../sidecar/records/decision-log.ts';
-import { readLedgerFile } from '../../sidecar/records/log-file.ts';
-import type { LedgerLine } from '../../sidecar/records/log-line.ts';
+import type { LogEntry } from '../../sidecar/records/decision-log.ts';
+import { readLogFile } from '../../sidecar/records/log-file.ts';
+import type { LogLine } from '../../sidecar/records/log-line.ts';
 
 /** The newer file first. */
 const FILES = ['decisions.jsonl', 'decisions.1.jsonl'] as const;
@@ -22,12 +22,12 @@ const MAX_OPEN = 1_000;
 export class KeptDecisions {
   readonly #folder: string | undefined;
   /** A decision that was made lately. */
-  readonly #find: (id: string) => LedgerEntry | undefined;
+  readonly #find: (id: string) => LogEntry | undefined;
   #pending: string[] = [];
   #open: string[] = [];
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(folder: string | undefined, find: (id: string) => LedgerEntry | undefined) {
+  constructor(folder: string | undefined, find: (id: string) => LogEntry | undefined) {
     this.#folder = folder;
     this.#find = find;
   }
@@ -54,7 +54,7 @@ export class KeptDecisions {
     this.#write(decisions);
   }
 
-  #write(lines: readonly LedgerLine[]): void {
+  #write(lines: readonly LogLine[]): void {
     if (this.#folder === undefined || lines.length === 0) return;
     const [newer, older] = FILES.map((name) => join(this.#folder ?? '', name)) as [string, string];
     try {
@@ -71,10 +71,10 @@ export class KeptDecisions {
 export async function findKeptDecision(
   folder: string | undefined,
   id: string,
-): Promise<LedgerEntry | undefined> {
+): Promise<LogEntry | undefined> {
   for (const name of FILES) {
     const file = join(folder ?? '', name);
-    const entry = folder !== undefined && existsSync(file) ? await readLedgerFile(file, id) : undefined;
+    const entry = folder !== undefined && existsSync(file) ? await readLogFile(file, id) : undefined;
     if (entry !== undefined) return entry;
   }
   return undefined;

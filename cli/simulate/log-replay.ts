@@ -12,9 +12,9 @@ import type { CallUse } from '../../core/simulate/simulated-call.ts';
 import { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
 import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
 import type { DecisionLine, SettleLine } from '../../sidecar/records/log-line.ts';
-import { mergeLedgerFiles } from '../../sidecar/records/log-merge.ts';
-import { hasTime } from './observed-log.ts';
+import { mergeLogFiles } from '../../sidecar/records/log-merge.ts';
 import { createClientHolds } from './client-holds.ts';
+import { hasTime } from './observed-log.ts';
 import { SimulatedSidecar } from './simulated-sidecar.ts';
 
 export type ReplayOptions = {
@@ -67,7 +67,7 @@ export async function replayLogs(
   const broken = (): void => {
     counts.brokenLines += 1;
   };
-  for await (const line of mergeLedgerFiles(paths, broken)) {
+  for await (const line of mergeLogFiles(paths, broken)) {
     const atMs = Math.floor(line.ts);
     if (!hasTime(line)) broken();
     else if (line.event === 'settle') order.ended(line.id, atMs, toUse(line));

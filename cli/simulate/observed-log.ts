@@ -4,7 +4,7 @@ import { countedTokens } from '../../core/call/counted-tokens.ts';
 import { CallJoin } from '../../core/suggest/call-join.ts';
 import type { ObservedCall, ObservedUse } from '../../core/suggest/observed-call.ts';
 import { UseProfile } from '../../core/suggest/use-profile.ts';
-import type { DecisionLine, LedgerLine, SettleLine } from '../../sidecar/records/log-line.ts';
+import type { DecisionLine, LogLine, SettleLine } from '../../sidecar/records/log-line.ts';
 
 /** A log, read to its end. */
 export type ObservedLog = {
@@ -24,12 +24,12 @@ const JOIN_BOUNDS = { maxCalls: 65_536, maxMs: 30 * 60_000 };
 const MAX_TENANTS = 16;
 
 /** False for a damaged line whose time no calendar has. */
-export function hasTime({ ts }: LedgerLine): boolean {
+export function hasTime({ ts }: LogLine): boolean {
   return ts >= 0 && ts < Date.UTC(9000, 0);
 }
 
 /** Reads every line. Memory stays bounded whatever their number. */
-export async function observeLog(lines: AsyncIterable<LedgerLine>): Promise<ObservedLog> {
+export async function observeLog(lines: AsyncIterable<LogLine>): Promise<ObservedLog> {
   const profiles = new Map<string, UseProfile>();
   const log = { profiles, firstMs: 0, lastMs: 0, refused: 0, tenantsLeftOut: 0 };
   const join = new CallJoin(JOIN_BOUNDS, (joined) => {

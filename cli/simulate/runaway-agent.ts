@@ -3,7 +3,7 @@
 import { type Call, UNKNOWN } from '../../core/call/call.ts';
 import { type PeriodName, periodAt } from '../../core/common/calendar.ts';
 import { hashString } from '../../core/common/hash-string.ts';
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
@@ -14,8 +14,8 @@ import { QUARANTINE_MS } from '../../core/runaway/quarantine.ts';
 import { RunawayRules, type SeenCall } from '../../core/runaway/runaway-rules.ts';
 import {
   type Cause,
+  causeOfDenial,
   causeOfField,
-  causeOfRefusal,
   causeOfRule,
   type Outcome,
   type SimulatedCall,
@@ -153,7 +153,7 @@ class RunawayAgent {
   #costMicros = 0;
   /** The first denial since the last call that was allowed, and the latest one. */
   #denial:
-    | { readonly first: Moment; readonly refusal: Refusal | undefined; readonly untilMs: number }
+    | { readonly first: Moment; readonly denial: Denial | undefined; readonly untilMs: number }
     | undefined;
 
   constructor(world: World) {
@@ -174,12 +174,12 @@ class RunawayAgent {
   }
 
   #stopped(): RunawayCourse['stopped'] {
-    if (this.#denial?.refusal === undefined) return undefined;
-    const { first, refusal, untilMs } = this.#denial;
-    const moment = { ...first, ...causeOfRefusal(refusal) };
+    if (this.#denial?.denial === undefined) return undefined;
+    const { first, denial, untilMs } = this.#denial;
+    const moment = { ...first, ...causeOfDenial(denial) };
     if (!Number.isFinite(untilMs)) return { ...moment, resumesAfterMs: undefined };
     const isLong =
-      refusal.reason === 'BUDGET_EXHAUSTED' && LONG_PERIODS.includes(refusal.violations[0]?.period);
+      denial.reason === 'BUDGET_EXHAUSTED' && LONG_PERIODS.includes(denial.violations[0]?.period);
     return isLong ? { ...moment, resumesAfterMs: untilMs } : undefined;
   }
 
@@ -240,11 +240,11 @@ class RunawayAgent {
     for (const rule of rules) this.#limits.add(rule);
     if (heldBy !== undefined && heldMs > 0) this.#firsts.held ??= this.#moment(heldBy, this.#nowMs - heldMs);
     if (outcome.kind === 'denied') {
-      const { refusal } = outcome;
+      const { denial } = outcome;
       this.#denied(
-        this.#moment(causeOfRefusal(refusal)),
-        refusal,
-        announcedWait(refusal)?.ms ?? Number.POSITIVE_INFINITY,
+        this.#moment(causeOfDenial(denial)),
+        denial,
+        announcedWait(denial)?.ms ?? Number.POSITIVE_INFINITY,
       );
       return;
     }
@@ -255,10 +255,10 @@ class RunawayAgent {
     sidecar.after(given.use.durationMs, () => this.#call());
   }
 
-  /** `refusal`: undefined for a quarantine, which always ends. One that names no wait would deny each retry too, so none is played. */
-  #denied(moment: Moment, refusal: Refusal | undefined, waitMs: number): void {
+  /** `denial`: undefined for a quarantine, which always ends. One that names no wait would deny each retry too, so none is played. */
+  #denied(moment: Moment, denial: Denial | undefined, waitMs: number): void {
     this.#firsts.denied ??= moment;
-    this.#denial = { first: this.#denial?.first ?? moment, refusal, untilMs: this.#nowMs + waitMs };
+    this.#denial = { first: this.#denial?.first ?? moment, denial, untilMs: this.#nowMs + waitMs };
     if (Number.isFinite(waitMs)) this.#world.sidecar.after(waitMs, () => this.#call());
   }
 }

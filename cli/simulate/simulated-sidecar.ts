@@ -78,7 +78,7 @@ export class SimulatedSidecar {
     this.#meter = new SimulatedMeter(priceOf);
     this.#startMs = startMs;
     this.#hasCheaperModels = plan.limits.rules.some(({ cheaperModels }) => cheaperModels !== undefined);
-    this.#decider.tellTime(0, startMs);
+    this.#decider.setWallClock(0, startMs);
     this.#decider.apply(plan.limits, 0);
   }
 
@@ -123,9 +123,9 @@ export class SimulatedSidecar {
       heldBy: undefined,
       changedBy: undefined,
     };
-    const refusal = this.#plan.refusalOf(given.call, this.wallMs);
-    if (refusal !== undefined) {
-      this.#conclude(attempt, { kind: 'refuse', refusal });
+    const denial = this.#plan.denialOf(given.call, this.wallMs);
+    if (denial !== undefined) {
+      this.#conclude(attempt, { kind: 'deny', denial });
       return;
     }
     if (this.#hasCheaperModels && given.call.kind === 'LLM') this.#findOffers(attempt);
@@ -159,7 +159,7 @@ export class SimulatedSidecar {
     if (nowMs <= this.#nowMs) return;
     const decider = this.#decider;
     this.#nowMs = nowMs;
-    if (this.wallMs >= decider.nextTurnWallMs) decider.tellTime(nowMs, this.wallMs);
+    if (this.wallMs >= decider.nextResetWallMs) decider.setWallClock(nowMs, this.wallMs);
     if (nowMs < this.#sweepAtMs) return;
     this.#sweepAtMs = nowMs + (decider.idle.isOn ? SWEEP_MS.withIdle : SWEEP_MS.usual);
     // A sidecar renews the reservations of its open calls.
@@ -199,8 +199,8 @@ export class SimulatedSidecar {
       attempt.heldBy ??= heldBy && causeOfRule(heldBy);
       this.#held.set(decision.held, attempt);
     } else if (
-      decision.kind === 'refuse' &&
-      this.#takeOffer(attempt, offersInsteadOf(decision.refusal, attempt.offers))
+      decision.kind === 'deny' &&
+      this.#takeOffer(attempt, offersInsteadOf(decision.denial, attempt.offers))
     )
       this.#decide(attempt);
     else this.#conclude(attempt, decision);
@@ -209,9 +209,9 @@ export class SimulatedSidecar {
   #conclude(attempt: Attempt, decision: FinalDecision): void {
     const { given, metered, heldBy, decided } = attempt;
     const heldMs = this.#nowMs - attempt.arrivedMs;
-    if (decision.kind === 'refuse') {
+    if (decision.kind === 'deny') {
       const { chain } = this.#decider.check(this.#toRequest(attempt, metered), this.#nowMs);
-      decided({ kind: 'denied', refusal: decision.refusal, rules: chain?.rules ?? [], heldMs, heldBy });
+      decided({ kind: 'denied', denial: decision.denial, rules: chain?.rules ?? [], heldMs, heldBy });
       return;
     }
     const { rules, capped } = decision.chain;
@@ -227,7 +227,7 @@ export class SimulatedSidecar {
 
   #run(
     { given, metered }: Attempt,
-    { reservation, chain, cap }: Extract<FinalDecision, { kind: 'admit' }>,
+    { reservation, chain, cap }: Extract<FinalDecision, { kind: 'allow' }>,
   ): void {
     const { durationMs } = given.use;
     const timed = chain.timed.length > 0 ? 1 : 0;
@@ -273,7 +273,7 @@ export class SimulatedSidecar {
   #findOffers(attempt: Attempt): void {
     const preview = this.#decider.check(this.#toRequest(attempt, attempt.metered), this.#nowMs);
     const { chain } = preview;
-    if (chain === undefined || (preview.kind === 'refuse' && preview.refusal.class === 'FORBIDDEN')) return;
+    if (chain === undefined || (preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN')) return;
     attempt.offers = offersFor(attempt.given.call.model, chain.rules, (at) =>
       this.#decider.spentPercent(chain, at),
     );
@@ -295,7 +295,7 @@ export class SimulatedSidecar {
       if (!price || !asked || !last || !isCheaper(price, last) || !canTake(price, asked, needs)) continue;
       const metered = this.#meter.open(attempt.given, offer.with);
       const preview = this.#decider.check(this.#toRequest(attempt, metered), this.#nowMs);
-      if (preview.kind === 'refuse' && ['FORBIDDEN', 'TOO_LARGE'].includes(preview.refusal.class)) continue;
+      if (preview.kind === 'deny' && ['FORBIDDEN', 'TOO_LARGE'].includes(preview.denial.class)) continue;
       attempt.metered = metered;
       attempt.changedBy = causeOfRule(offer.rule);
       return true;

@@ -6,7 +6,7 @@ import type { ProfileCounts, UseProfile, UseSeen } from '../../core/suggest/use-
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, type SettingParser } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
-import { mergeLedgerFiles } from '../../sidecar/records/log-merge.ts';
+import { mergeLogFiles } from '../../sidecar/records/log-merge.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { type ObservedLog, observeLog } from '../simulate/observed-log.ts';
 import { predictSuggested, suggestionMarkdown, withPrediction } from './suggestion-prediction.ts';
@@ -92,7 +92,7 @@ export async function suggestFrom(
   settings: SettingsOf<typeof SUGGEST_SETTINGS>,
   terminal: Terminal,
 ): Promise<number> {
-  const log = await observeLog(mergeLedgerFiles(paths));
+  const log = await observeLog(mergeLogFiles(paths));
   const options = { ...settings, spanMs: log.lastMs - log.firstMs };
   const documents = new Map<string, string>();
   const warnings: string[] = [];

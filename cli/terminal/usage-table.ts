@@ -29,14 +29,14 @@ const TOTAL_NOTE = 'The total of calls leaves out tools "asked by model"; the ot
 export function renderUsageTable(rows: readonly UsageRow[]): string {
   if (rows.length === 0) return 'No calls were made through flyball.\n';
   const hasShadow = rows.some(({ wouldRefuse }) => wouldRefuse > 0);
-  const hasRefusal = rows.some(({ lastRefusal }) => lastRefusal !== undefined);
+  const hasDenial = rows.some(({ lastRefusal }) => lastRefusal !== undefined);
   const numbers = NUMBERS.filter(({ title }) => hasShadow || title !== 'would deny');
-  const lastWords = hasRefusal ? LAST_WORDS : [];
+  const lastWords = hasDenial ? LAST_WORDS : [];
   const numbersOf = (row: UsageSum): string[] => numbers.map(({ textOf }) => textOf(row));
   const cells = rows.map((row) => [
     ...[row.agent, row.upstream, row.fromModel ? `${row.subject} (asked by model)` : row.subject],
     ...numbersOf(row),
-    ...(hasRefusal ? [row.lastRefusal?.reason ?? '', row.lastRefusal?.id ?? ''] : []),
+    ...(hasDenial ? [row.lastRefusal?.reason ?? '', row.lastRefusal?.id ?? ''] : []),
   ]);
   if (rows.length > 1)
     cells.push(['total', '', '', ...numbersOf(sumUsage(rows)), ...lastWords.map(() => '')]);

@@ -1,6 +1,6 @@
 // What agents are told of a request for approval. No text of theirs is in it.
 
-import type { PolicyName, Refusal } from '../denial/denial.ts';
+import type { Denial, PolicyName } from '../denial/denial.ts';
 import type { Verdict } from './approval.ts';
 
 /** Short: the repeat is held again, and so goes on as soon as there is an answer. */
@@ -19,10 +19,10 @@ export function saysItWaits(result: string): boolean {
 }
 
 /** What a call waits under: a policy, and the limits of a budget. */
-export type Asker = Pick<Refusal, 'violations'> & { readonly policy: PolicyName };
+export type Asker = Pick<Denial, 'violations'> & { readonly policy: PolicyName };
 
 /** The denial of a call whose client can wait no longer. Without a verdict nobody could be asked. */
-export function refuseWaiting(asker: Asker, verdict: Verdict | undefined): Refusal {
+export function denyWaiting(asker: Asker, verdict: Verdict | undefined): Denial {
   if (verdict === undefined || verdict.kind === 'full') {
     const cause =
       verdict === undefined ? 'the control plane does not take the request' : 'too many requests are open';
@@ -35,7 +35,7 @@ export function refuseWaiting(asker: Asker, verdict: Verdict | undefined): Refus
 }
 
 /** A call that Shadow lets pass. */
-export function refuseUnasked(policy: PolicyName): Refusal {
+export function denyUnasked(policy: PolicyName): Denial {
   const detail = 'A person would have been asked to allow this call.';
   return {
     class: 'THROTTLED',
@@ -48,20 +48,20 @@ export function refuseUnasked(policy: PolicyName): Refusal {
 }
 
 /** A person has said no: to a tool call, or to more of the budget whose denial this is. */
-export function refuseDenied(policy: PolicyName, id: string, ofBudget: Refusal | undefined): Refusal {
+export function denyRejected(policy: PolicyName, id: string, ofBudget: Denial | undefined): Denial {
   if (ofBudget === undefined)
     return forbid(policy, `A person has denied this call (approval request ${id}).`);
   return { ...ofBudget, policy, detail: `A person has denied more (approval request ${id}).` };
 }
 
 /** Nobody could know what a yes would allow. */
-export function refuseUnseen(policy: PolicyName): Refusal {
+export function denyUnseen(policy: PolicyName): Denial {
   return forbid(
     policy,
     'A person must allow this call, and its arguments cannot be shown: they must be a JSON object, known before the tool runs.',
   );
 }
 
-function forbid(policy: PolicyName, detail: string): Refusal {
+function forbid(policy: PolicyName, detail: string): Denial {
   return { class: 'FORBIDDEN', reason: 'APPROVAL_DENIED', waitMs: 0, violations: [], policy, detail };
 }

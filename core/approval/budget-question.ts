@@ -4,7 +4,7 @@ import type { Call } from '../call/call.ts';
 import { periodAt } from '../common/calendar.ts';
 import { sumsOf } from '../decide/argument-sum.ts';
 import { OVERFLOW_DETAIL } from '../decide/deny.ts';
-import { policyLabel, type Refusal, type Violation } from '../denial/denial.ts';
+import { type Denial, policyLabel, type Violation } from '../denial/denial.ts';
 import type { BudgetAct } from '../extra/budget-act.ts';
 import { bucketOfCall, partsOfRule } from '../extra/budget-name.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
@@ -19,7 +19,7 @@ const USUAL_SHARE = 0.25;
 export function toBudgetQuestion(
   rules: readonly LimitRule[],
   call: Call,
-  { reason, violations: [binding, ...others], detail }: Refusal,
+  { reason, violations: [binding, ...others], detail }: Denial,
   wallMs: number,
 ): Question | undefined {
   // Keys that share a bucket have none of their own to raise.

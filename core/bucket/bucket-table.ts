@@ -8,7 +8,7 @@ import { BUDGET_WINDOW_MS, type BucketShape, type Slot } from './bucket-shape.ts
 import { BudgetTable } from './budget-table.ts';
 import type { Extras } from './extras.ts';
 import { ForgivenUse } from './forgiven-use.ts';
-import { EXACT_PRODUCT, msToEarn } from './refill.ts';
+import { EXACT_PRODUCT, msToRefill } from './refill.ts';
 import { RefundHistory } from './refund-history.ts';
 import { type IdleEnd, isOutdated, regained, type SavedUse } from './saved-use.ts';
 import { SessionSet } from './session-set.ts';
@@ -120,13 +120,13 @@ export class BucketTable {
    * Tells the wall clock, by which budgets turn: those whose period has ended begin a new one. Before the first time the
    * wall clock is taken to be `nowMs`.
    */
-  tellTime(nowMs: number, wallMs: number): void {
-    this.#budgets.tellTime(nowMs, wallMs, (slot) => this.#turn(slot, wallMs));
+  setWallClock(nowMs: number, wallMs: number): void {
+    this.#budgets.setWallClock(nowMs, wallMs, (slot) => this.#turn(slot, wallMs));
   }
 
-  /** When `tellTime` has something to do, by the wall clock: no period of a budget ends before. Infinity for none. */
-  get nextTurnWallMs(): number {
-    return this.#budgets.nextTurnWallMs;
+  /** When `setWallClock` has something to do, by the wall clock: no period of a budget ends before. Infinity for none. */
+  get nextResetWallMs(): number {
+    return this.#budgets.nextResetWallMs;
   }
 
   /**
@@ -194,12 +194,12 @@ export class BucketTable {
   }
 
   /** Does this bucket have the numbers of a part that this process may use? */
-  isBorrowed(slot: Slot): boolean {
+  isShare(slot: Slot): boolean {
     return this.#borrowed.has(slot);
   }
 
   /** The part is over: the bucket is only a picture of that of its owner again, and has these numbers. */
-  endBorrowing(slot: Slot, { capacity, limit, windowMs, calendar }: BucketShape): void {
+  endShare(slot: Slot, { capacity, limit, windowMs, calendar }: BucketShape): void {
     if (!this.#borrowed.delete(slot)) return;
     this.#expected.delete(slot);
     const row = slot << ROW_SHIFT;
@@ -498,14 +498,14 @@ export class BucketTable {
     if (room !== undefined) return roomAtMs(room, [], amount) - nowMs;
     const limit = this.#earnedLimit(slot);
     if (limit === 0 || amount > this.capacityOf(slot)) return Number.POSITIVE_INFINITY;
-    return msToEarn({ limit, windowMs: this.#at(slot, WINDOW) }, missing, this.#at(slot, FRACTION));
+    return msToRefill({ limit, windowMs: this.#at(slot, WINDOW) }, missing, this.#at(slot, FRACTION));
   }
 
   /**
    * Milliseconds, with their fraction, in which `amount` is earned at this bucket's rate; Infinity where nothing is. Not
    * for budgets.
    */
-  earningMs(slot: Slot, amount: number): number {
+  refillMs(slot: Slot, amount: number): number {
     const limit = this.#earnedLimit(slot);
     return limit === 0 ? Number.POSITIVE_INFINITY : (amount * this.#at(slot, WINDOW)) / limit;
   }

@@ -14,16 +14,16 @@ export class BudgetTable {
   readonly #budgets = new Map<Slot, BudgetPeriods>();
   /** Wall clock less monotonic time. */
   #offsetMs = 0;
-  #nextTurnWallMs = Number.POSITIVE_INFINITY;
+  #nextResetWallMs = Number.POSITIVE_INFINITY;
 
   /** Tells both clocks, and calls `turn` for each budget whose period has ended. */
-  tellTime(nowMs: number, wallMs: number, turn: (slot: Slot) => void): void {
+  setWallClock(nowMs: number, wallMs: number, turn: (slot: Slot) => void): void {
     this.#offsetMs = wallMs - nowMs;
-    if (wallMs < this.#nextTurnWallMs) return;
-    this.#nextTurnWallMs = Number.POSITIVE_INFINITY;
+    if (wallMs < this.#nextResetWallMs) return;
+    this.#nextResetWallMs = Number.POSITIVE_INFINITY;
     for (const [slot, budget] of this.#budgets) {
       if (budget.endMs <= wallMs) turn(slot);
-      this.#nextTurnWallMs = Math.min(this.#nextTurnWallMs, budget.endMs);
+      this.#nextResetWallMs = Math.min(this.#nextResetWallMs, budget.endMs);
     }
   }
 
@@ -33,8 +33,8 @@ export class BudgetTable {
   }
 
   /** No running period ends before this time of the wall clock; Infinity without budgets. */
-  get nextTurnWallMs(): number {
-    return this.#nextTurnWallMs;
+  get nextResetWallMs(): number {
+    return this.#nextResetWallMs;
   }
 
   /** A new budget, in the period that runs now. */
@@ -62,7 +62,7 @@ export class BudgetTable {
 
   #put(slot: Slot, budget: BudgetPeriods): void {
     this.#budgets.set(slot, budget);
-    this.#nextTurnWallMs = Math.min(this.#nextTurnWallMs, budget.endMs);
+    this.#nextResetWallMs = Math.min(this.#nextResetWallMs, budget.endMs);
   }
 
   /** Least milliseconds after which the level is `amount`, from `level` now, if nothing is used; Infinity for never. */

@@ -8,7 +8,7 @@ export const EXACT_PRODUCT = 2 ** 52;
 export type Rate = { readonly limit: number; readonly windowMs: number };
 
 /** What is earned in so long: whole units, and the numerator of the one that is being earned. */
-export function earnedIn(
+export function refilledUnits(
   { limit, windowMs }: Rate,
   elapsedMs: number,
 ): { readonly units: number; readonly part: number } {
@@ -20,7 +20,7 @@ export function earnedIn(
 }
 
 /** Least whole milliseconds in which `units` are earned, of the first of which `part` is earned already. Not for a rate of 0. */
-export function msToEarn({ limit, windowMs }: Rate, units: number, part: number): number {
+export function msToRefill({ limit, windowMs }: Rate, units: number, part: number): number {
   const product = units * windowMs;
   if (product <= EXACT_PRODUCT) return Math.ceil((product - part) / limit);
   const numerator = BigInt(units) * BigInt(windowMs) - BigInt(part);

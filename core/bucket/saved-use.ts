@@ -2,7 +2,7 @@
 
 import type { BucketShape } from './bucket-shape.ts';
 import type { Extras } from './extras.ts';
-import { earnedIn } from './refill.ts';
+import { refilledUnits } from './refill.ts';
 
 /** When a budget starts at 0 unless a call comes, by the wall clock, and under which `resetAfterIdle` that was set. */
 export type IdleEnd = { readonly afterMs: number; readonly atMs: number };
@@ -39,7 +39,7 @@ export function regained(
   nowWallMs: number,
 ): { readonly units: number; readonly part: number } {
   const elapsedMs = Math.max(0, nowWallMs - wallMs);
-  if (shape.side === undefined) return earnedIn(shape, elapsedMs);
+  if (shape.side === undefined) return refilledUnits(shape, elapsedMs);
   const isOver = elapsedMs >= shape.windowMs * (1 + STALE_SHARE);
   return { units: isOver ? Number.POSITIVE_INFINITY : 0, part: 0 };
 }

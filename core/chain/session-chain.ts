@@ -17,7 +17,7 @@ export function chainOfSession(chain: Chain, session: string, buckets: BucketTab
 }
 
 /** A call of this session was admitted: it is active from now on, but for the Shadow rules that would have refused it. */
-export function admitSession(
+export function addSession(
   chain: Chain,
   session: string,
   buckets: BucketTable,

@@ -6,7 +6,7 @@ import { FIRST_SUM } from '../call/cost.ts';
 import type { Chain } from '../chain/chain.ts';
 import type { DecideRequest, Sums } from '../chain/decide-request.ts';
 import { isMap } from '../common/plain-value.ts';
-import type { Refusal } from '../denial/denial.ts';
+import type { Denial } from '../denial/denial.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
@@ -58,11 +58,11 @@ export function withSums(request: DecideRequest, { rules, sums }: Chain): Decide
 }
 
 /** Refusals because a limit of this mode sums what cannot be read. An owner sees no arguments: the sidecar has looked. */
-export function refuseUnsummed(
+export function denyUnsummed(
   { call, terms }: DecideRequest,
   { rules, sums }: Chain,
   mode: Mode,
-): Refusal | undefined {
+): Denial | undefined {
   if (sums.length === 0 || terms?.kind === 'asked') return undefined;
   const rule = rules.find(
     ({ argument, shadow }) =>

@@ -1,6 +1,6 @@
 // Which model answers in place of the one that a call asks for, under budgets with `cheaperModels`.
 
-import type { Refusal } from '../denial/denial.ts';
+import type { Denial } from '../denial/denial.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { CheaperModel } from '../policy/policy.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
@@ -56,7 +56,7 @@ export function isDue({ spentPercent = 0, fromSpentPercent }: ModelOffer): boole
 }
 
 /** The offers of the budgets that deny a call, whatever is spent: the lowest `fromSpentPercent` first. */
-export function offersInsteadOf({ violations }: Refusal, offers: readonly ModelOffer[]): ModelOffer[] {
+export function offersInsteadOf({ violations }: Denial, offers: readonly ModelOffer[]): ModelOffer[] {
   const denies = ({ namespace, policy: name, limit: own, shadow }: LimitRule): boolean =>
     !shadow &&
     violations.some(

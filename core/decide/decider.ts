@@ -8,26 +8,26 @@ import { ChainCache } from '../chain/chain-cache.ts';
 import type { DecideRequest, SharedTerms } from '../chain/decide-request.ts';
 import { type Demand, Engine, NOT_RESERVED, type ReservationId } from '../chain/engine.ts';
 import { IdleBudgets } from '../chain/idle-budgets.ts';
-import { admitSession, chainOfSession } from '../chain/session-chain.ts';
-import type { Refusal } from '../denial/denial.ts';
-import { BudgetDesk } from '../extra/budget-editor.ts';
+import { addSession, chainOfSession } from '../chain/session-chain.ts';
+import type { Denial } from '../denial/denial.ts';
+import { BudgetEditor } from '../extra/budget-editor.ts';
 import { type DueUse, DurableUse, type FindUse, type UseRecord } from '../key/durable-use.ts';
 import type { Trust } from '../key/key.ts';
 import { type KeyBounds, KeyTable, type Past, type SlotUse } from '../key/key-table.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
-import { type Attempt, type HeldAttempt, WaitingRoom } from '../queue/admission-queue.ts';
+import { AdmissionQueue, type Attempt, type HeldAttempt } from '../queue/admission-queue.ts';
 import type { HeldCall } from '../queue/hold-queue.ts';
 import { type KeyStanding, type Standing, Standings, type Warning } from '../view/standing.ts';
-import { refuseUnsummed, withSums } from './argument-sum.ts';
+import { denyUnsummed, withSums } from './argument-sum.ts';
 import type { Decision, FinalDecision, Preview, Woken } from './decision.ts';
 import {
-  refuseForbidden,
-  refuseMissingPolicies,
-  refuseTooLarge,
-  refuseUnbounded,
-  refuseUnmetered,
-  refuseUntil,
+  denyForbidden,
+  denyMissingPolicies,
+  denyTooLarge,
+  denyUnbounded,
+  denyUnmetered,
+  denyUntil,
 } from './deny.ts';
 import { fitOutput, lowerOutput, sentCapOf } from './output-cap.ts';
 import { OwnerBuckets } from './owner-buckets.ts';
@@ -56,14 +56,14 @@ export type DeciderBounds = KeyBounds & { readonly maxChains: number };
  */
 export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   readonly #buckets = new BucketTable();
-  readonly #room = new WaitingRoom(this.#buckets);
+  readonly #room = new AdmissionQueue(this.#buckets);
   readonly #engine = new Engine(this.#buckets);
   readonly #keys: KeyTable;
   readonly #chains: ChainCache;
   /** For an owner of shared limits, who lends parts of them. */
   readonly ownerBuckets: OwnerBuckets;
   /** Takes extra amounts and resets. */
-  readonly budgets: BudgetDesk;
+  readonly budgets: BudgetEditor;
   /** Forgets keys under `resetAfterIdle`. */
   readonly idle: IdleBudgets;
   readonly #standings = new Standings(this.#buckets, (slot) => this.#engine.returnableOf(slot));
@@ -79,14 +79,14 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   constructor(bounds: DeciderBounds, past: Past = {}, Shared?: new (tables: LimitTables) => Shared) {
     const sharing = past.isShared === true ? this.#engine : undefined;
     this.#durable = past.saved && new DurableUse(this.#buckets, sharing);
-    const isInUse = (slot: number): boolean => this.#room.isPinned(slot) || this.ownerBuckets.isLent(slot);
+    const isInUse = (slot: number): boolean => this.#room.isPinned(slot) || this.ownerBuckets.isLeased(slot);
     this.idle = new IdleBudgets(this.#buckets, this.#durable, isInUse);
     const use: SlotUse = {
       swept: (slot, rule, nowMs) => this.idle.sweep(slot, rule, nowMs),
       isPinned: (slot) =>
         this.#room.isPinned(slot) ||
         this.shared?.isPinned(slot) === true ||
-        this.ownerBuckets.isLent(slot) ||
+        this.ownerBuckets.isLeased(slot) ||
         this.#durable?.isPinned(slot) === true,
       reshaped: (slot) => {
         this.#room.reshaped(slot);
@@ -104,7 +104,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     this.#chains = new ChainCache(this.#keys, bounds.maxChains);
     const tables = { buckets: this.#buckets, keys: this.#keys, standings: this.#standings };
     this.shared = Shared && new Shared(tables);
-    this.budgets = new BudgetDesk({
+    this.budgets = new BudgetEditor({
       ...tables,
       durable: this.#durable,
       returnableOf: (slot) => this.#engine.returnableOf(slot),
@@ -153,46 +153,46 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /**
-   * Tells the wall clock, by which the periods of budgets end. Must be told at `nextTurnWallMs` and now and then, before
+   * Tells the wall clock, by which the periods of budgets end. Must be told at `nextResetWallMs` and now and then, before
    * anything else is asked; until the first time the wall clock is taken to be `nowMs`.
    */
-  tellTime(nowMs: number, wallMs: number): void {
-    const isTurn = wallMs >= this.#buckets.nextTurnWallMs;
-    this.#buckets.tellTime(nowMs, wallMs);
+  setWallClock(nowMs: number, wallMs: number): void {
+    const isTurn = wallMs >= this.#buckets.nextResetWallMs;
+    this.#buckets.setWallClock(nowMs, wallMs);
     if (isTurn) this.#room.tryAll(nowMs);
   }
 
   /** When the next period of a budget ends, by the wall clock; Infinity without budgets. */
-  get nextTurnWallMs(): number {
-    return this.#buckets.nextTurnWallMs;
+  get nextResetWallMs(): number {
+    return this.#buckets.nextResetWallMs;
   }
 
   /** Decides one call. Admitted calls must be settled exactly once. */
   decide(given: DecideRequest, nowMs: number): Decision {
     if (this.#policySet === undefined)
-      return { kind: 'refuse', refusal: refuseMissingPolicies(given.callerHash()) };
+      return { kind: 'deny', denial: denyMissingPolicies(given.callerHash()) };
     const chain = this.#ownChainOf(given, true, nowMs);
     const request = withSums(given, chain);
     const toAsk = toAskOf(chain, request.terms);
     if (toAsk.length > 0) {
-      const refusal = refuseForGood(request, chain.whole ?? chain, 'Enforce');
-      if (refusal !== undefined) return { kind: 'refuse', refusal };
+      const denial = findPermanentDenial(request, chain.whole ?? chain, 'Enforce');
+      if (denial !== undefined) return { kind: 'deny', denial };
       // Nobody is asked where this process refuses anyway.
-      if (this.#preview(request, chain, nowMs).kind !== 'refuse') return { kind: 'ask', rules: toAsk };
+      if (this.#preview(request, chain, nowMs).kind !== 'deny') return { kind: 'ask', rules: toAsk };
     }
     const tried = this.#attempt(request, chain, nowMs);
     if (tried.kind === 'final') return tried.final;
     const waiting = this.#room.wait(request, chain, tried.shortages, nowMs);
     if (waiting.kind === 'hold') return waiting;
-    return { kind: 'refuse', refusal: this.#refuseUntil(chain, waiting.shortages, waiting.waitMs) };
+    return { kind: 'deny', denial: this.#denyUntil(chain, waiting.shortages, waiting.waitMs) };
   }
 
   /** A call that runs already: what it holds is charged whatever is left. It must be settled like one that was admitted. */
-  resume(request: DecideRequest, nowMs: number): Extract<FinalDecision, { kind: 'admit' }> {
+  resume(request: DecideRequest, nowMs: number): Extract<FinalDecision, { kind: 'allow' }> {
     const chain = this.#ownChainOf(request, false, nowMs);
     this.#durable?.touch(chain.slots);
     return {
-      kind: 'admit',
+      kind: 'allow',
       reservation: this.#engine.resume(chain, withSums(request, chain).cost, nowMs),
       chain,
       cap: undefined,
@@ -206,23 +206,23 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
    */
   check(request: DecideRequest, nowMs: number): Preview {
     if (this.#policySet === undefined)
-      return { kind: 'refuse', chain: undefined, refusal: refuseMissingPolicies(request.callerHash()) };
+      return { kind: 'deny', chain: undefined, denial: denyMissingPolicies(request.callerHash()) };
     const chain = this.#forSession(this.#wholeChainOf(request, nowMs), request.call, nowMs);
     const look = (): Preview => this.#preview(withSums(request, chain), chain, nowMs);
     return this.shared === undefined ? look() : this.shared.lookAtAll(chain.slots, look);
   }
 
   #preview(request: DecideRequest, chain: Chain, nowMs: number): Preview {
-    const forGood = refuseForGood(request, chain, 'Enforce');
-    if (forGood !== undefined) return { kind: 'refuse', chain, refusal: forGood };
+    const forGood = findPermanentDenial(request, chain, 'Enforce');
+    if (forGood !== undefined) return { kind: 'deny', chain, denial: forGood };
     const mustWait = this.#room.isAheadOf(chain, request.cost);
     const demands = this.#engine.demands(chain, this.#fit(request, chain, nowMs).cost, nowMs);
     const asked = mustWait ? demands.shortages : demands.shortages.filter(({ missing }) => missing > 0);
-    if (demands.kind === 'too-large') return { kind: 'refuse', chain, refusal: refuseTooLarge(chain, asked) };
-    if (asked.length === 0) return { kind: 'admit', chain };
+    if (demands.kind === 'too-large') return { kind: 'deny', chain, denial: denyTooLarge(chain, asked) };
+    if (asked.length === 0) return { kind: 'allow', chain };
     const waiting = this.#room.preview(request, chain, asked, nowMs);
     if (waiting.kind === 'hold') return { kind: 'hold', chain, waitMs: waiting.waitMs };
-    return { kind: 'refuse', chain, refusal: this.#refuseUntil(chain, waiting.shortages, waiting.waitMs) };
+    return { kind: 'deny', chain, denial: this.#denyUntil(chain, waiting.shortages, waiting.waitMs) };
   }
 
   /** Decides held calls whose turn or whose deadline has come. */
@@ -349,7 +349,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     for (const at of shared) {
       const level = remaining.get((rules[at] as LimitRule).id);
       const slot = slots[at] as number;
-      if (level !== undefined && !this.#buckets.isBorrowed(slot)) this.#buckets.mirror(slot, level, nowMs);
+      if (level !== undefined && !this.#buckets.isShare(slot)) this.#buckets.mirror(slot, level, nowMs);
     }
   }
 
@@ -435,20 +435,20 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   /** Decides a newcomer as far as that is possible without waiting. */
   #attempt(request: DecideRequest, chain: Chain, nowMs: number): Attempt<FinalDecision> {
     if (!this.#room.isAheadOf(chain, request.cost)) return this.#reserve(request, chain, nowMs);
-    const refusal = refuseForGood(request, chain, 'Enforce');
-    if (refusal !== undefined) return { kind: 'final', final: { kind: 'refuse', refusal } };
+    const denial = findPermanentDenial(request, chain, 'Enforce');
+    if (denial !== undefined) return { kind: 'final', final: { kind: 'deny', denial } };
     const demands = this.#engine.demands(chain, this.#fit(request, chain, nowMs).cost, nowMs);
     return demands.kind === 'short' ? demands : { kind: 'final', final: tooLarge(chain, demands.shortages) };
   }
 
   /** Reserves unless the call can never be admitted. */
   #reserve(request: DecideRequest, chain: Chain, nowMs: number): Attempt<FinalDecision> {
-    const refusal = refuseForGood(request, chain, 'Enforce');
-    if (refusal !== undefined) return { kind: 'final', final: { kind: 'refuse', refusal } };
+    const denial = findPermanentDenial(request, chain, 'Enforce');
+    if (denial !== undefined) return { kind: 'final', final: { kind: 'deny', denial } };
     const atOnce = this.#engine.tryReserve(chain, request.cost, nowMs);
     if (atOnce !== NOT_RESERVED) {
       if (chain.sessions.length > 0)
-        admitSession(chain, request.call.session, this.#buckets, { nowMs, shadowed: [] });
+        addSession(chain, request.call.session, this.#buckets, { nowMs, shadowed: [] });
       return this.#admitted(request, chain, atOnce, undefined);
     }
     const fitted = this.#fit(request, chain, nowMs);
@@ -459,8 +459,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       case 'too-large':
         return { kind: 'final', final: tooLarge(chain, result.shortages) };
       case 'admitted': {
-        admitSession(chain, request.call.session, this.#buckets, { nowMs, shadowed: result.shadowed });
-        const shadow = this.#refuseShadowed(request, chain, result.shadowed, nowMs);
+        addSession(chain, request.call.session, this.#buckets, { nowMs, shadowed: result.shadowed });
+        const shadow = this.#denyShadowed(request, chain, result.shadowed, nowMs);
         return this.#admitted(fitted, chain, result.reservation, shadow);
       }
     }
@@ -476,46 +476,45 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     request: DecideRequest,
     chain: Chain,
     reservation: ReservationId,
-    shadow: Refusal | undefined,
+    shadow: Denial | undefined,
   ): Attempt<FinalDecision> {
     this.#room.admitted(chain, request);
     this.#durable?.touch(chain.slots);
     const final = {
-      kind: 'admit',
+      kind: 'allow',
       reservation,
       chain: chain.whole ?? chain,
       cap: sentCapOf(request, chain),
-      shadow: refuseForGood(request, chain, 'Shadow') ?? shadow,
+      shadow: findPermanentDenial(request, chain, 'Shadow') ?? shadow,
     } as const;
     return { kind: 'final', final };
   }
 
   /** What the Shadow rules at these positions would have said. They were not charged: their levels are as they were. */
-  #refuseShadowed(
+  #denyShadowed(
     request: DecideRequest,
     chain: Chain,
     shadowed: readonly number[],
     nowMs: number,
-  ): Refusal | undefined {
+  ): Denial | undefined {
     if (shadowed.length === 0) return undefined;
     // They would have lowered its cap first.
     const { cost } = lowerOutput(request, request.output?.least ?? 0);
     const { kind, shortages } = this.#engine.demandsAt(chain, cost, shadowed, nowMs);
-    if (kind === 'too-large') return refuseTooLarge(chain, shortages);
+    if (kind === 'too-large') return denyTooLarge(chain, shortages);
     const short = shortages.filter(({ missing }) => missing > 0);
     if (short.length === 0) return undefined;
     const waits = short.map((demand) => ({ ...demand, waitMs: this.#room.leastWaitMs(demand) }));
     waits.sort((a, b) => b.waitMs - a.waitMs);
-    return this.#refuseUntil(chain, waits, waits[0]?.waitMs ?? 0);
+    return this.#denyUntil(chain, waits, waits[0]?.waitMs ?? 0);
   }
 
-  #refuseUntil(chain: Chain, shortages: readonly Demand[], waitMs: number): Refusal {
+  #denyUntil(chain: Chain, shortages: readonly Demand[], waitMs: number): Denial {
     const [binding] = shortages;
     const isOverflow = binding !== undefined && this.#keys.isOverflow(binding.slot);
-    const refusal = refuseUntil(chain, shortages, waitMs, isOverflow);
-    if (binding && refusal.reason === 'BUDGET_EXHAUSTED')
-      this.#standings.denied(binding.slot, binding.amount);
-    return refusal;
+    const denial = denyUntil(chain, shortages, waitMs, isOverflow);
+    if (binding && denial.reason === 'BUDGET_EXHAUSTED') this.#standings.denied(binding.slot, binding.amount);
+    return denial;
   }
 
   /** A held call once more. Policies and levels have moved on: it may be short of what its limit does not hold for. */
@@ -553,16 +552,16 @@ function toAskOf({ whole, rules }: Chain, terms: SharedTerms | undefined): reado
   return whole.rules.filter((rule) => !rules.includes(rule) && !granted?.has(rule.id));
 }
 
-function refuseForGood(request: DecideRequest, chain: Chain, mode: Mode): Refusal | undefined {
+function findPermanentDenial(request: DecideRequest, chain: Chain, mode: Mode): Denial | undefined {
   const { call, cost, metering, isUnbounded } = request;
   return (
-    refuseForbidden(chain, call, cost, mode) ??
-    refuseUnsummed(request, chain, mode) ??
-    refuseUnmetered(chain, metering, mode, call.model) ??
-    (isUnbounded ? refuseUnbounded(chain, mode) : undefined)
+    denyForbidden(chain, call, cost, mode) ??
+    denyUnsummed(request, chain, mode) ??
+    denyUnmetered(chain, metering, mode, call.model) ??
+    (isUnbounded ? denyUnbounded(chain, mode) : undefined)
   );
 }
 
 function tooLarge(chain: Chain, shortages: readonly Demand[]): FinalDecision {
-  return { kind: 'refuse', refusal: refuseTooLarge(chain, shortages) };
+  return { kind: 'deny', denial: denyTooLarge(chain, shortages) };
 }

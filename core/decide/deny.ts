@@ -6,7 +6,7 @@ import type { CallCost, Metering } from '../call/cost.ts';
 import { METERED_UNITS, type Unit } from '../call/unit.ts';
 import type { Chain } from '../chain/chain.ts';
 import type { Demand } from '../chain/engine.ts';
-import { policyLabel, type Reason, type Refusal, type Violation } from '../denial/denial.ts';
+import { type Denial, policyLabel, type Reason, type Violation } from '../denial/denial.ts';
 import { classOfWait } from '../denial/retry-after.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
@@ -36,12 +36,12 @@ export const OVERFLOW_DETAIL =
  * Short on capacity: wait `waitMs`, Infinity where no wait helps. `shortages` has the binding one first; `isOverflow`: several keys
  * share its bucket, because they found no room.
  */
-export function refuseUntil(
+export function denyUntil(
   chain: Chain,
   shortages: readonly Demand[],
   waitMs: number,
   isOverflow: boolean,
-): Refusal {
+): Denial {
   const violations = toViolations(chain, shortages);
   const isForGood = waitMs === Number.POSITIVE_INFINITY;
   return {
@@ -54,7 +54,7 @@ export function refuseUntil(
 }
 
 /** The call can never fit. The limits that it exceeds come first. */
-export function refuseTooLarge(chain: Chain, shortages: readonly Demand[]): Refusal {
+export function denyTooLarge(chain: Chain, shortages: readonly Demand[]): Denial {
   const bySize = [...shortages].sort(
     (a, b) => Number(Number.isFinite(a.waitMs)) - Number(Number.isFinite(b.waitMs)),
   );
@@ -71,10 +71,10 @@ export function refuseTooLarge(chain: Chain, shortages: readonly Demand[]): Refu
  * Refusals that no level can change: a restricted tool, or a limit of 0 on a unit that the call costs. For Shadow: what
  * the Shadow rules would refuse.
  */
-export function refuseForbidden(chain: Chain, call: Call, cost: CallCost, mode: Mode): Refusal | undefined {
+export function denyForbidden(chain: Chain, call: Call, cost: CallCost, mode: Mode): Denial | undefined {
   const isShadow = mode === 'Shadow';
   const tools = isShadow ? chain.shadowForbiddenBy : chain.forbiddenBy;
-  if (tools !== undefined) return refuseRestricted(tools, call);
+  if (tools !== undefined) return denyRestricted(tools, call);
   for (const at of isShadow ? chain.shadowZeros : chain.zeros) {
     const rule = chain.rules[at];
     if (rule !== undefined && (cost[chain.chargeAt[at] as number] as number) > 0) {
@@ -89,12 +89,12 @@ export function refuseForbidden(chain: Chain, call: Call, cost: CallCost, mode: 
 }
 
 /** Refusals because a limit could not be kept: what the call costs in its unit is unknown. */
-export function refuseUnmetered(
+export function denyUnmetered(
   chain: Chain,
   metering: Metering,
   mode: Mode,
   model: string,
-): Refusal | undefined {
+): Denial | undefined {
   if (metering === 'complete') return undefined;
   const isUnknown = (unit: Unit): boolean =>
     metering === 'unreadable' ? METERED_UNITS.has(unit) : unit === 'USD';
@@ -115,7 +115,7 @@ export function refuseUnmetered(
 }
 
 /** Refusals because no cap bounds what the call costs, and a limit is never to be exceeded. */
-export function refuseUnbounded(chain: Chain, mode: Mode): Refusal | undefined {
+export function denyUnbounded(chain: Chain, mode: Mode): Denial | undefined {
   const rule = chain.rules.find(
     ({ unit, reserve, shadow }) =>
       reserve === 'Strict' && METERED_UNITS.has(unit) && shadow === (mode === 'Shadow'),
@@ -138,30 +138,30 @@ function spreadWaitMs(callerHash: number): number {
 }
 
 /** No policies were ever received. */
-export function refuseMissingPolicies(callerHash: number): Refusal {
+export function denyMissingPolicies(callerHash: number): Denial {
   return unavailable('POLICIES_MISSING', callerHash, 'No policies have been received yet.');
 }
 
 /** A budget of the call cannot be written down. */
-export function refuseUnsaved(callerHash: number): Refusal {
+export function denyUnsaved(callerHash: number): Denial {
   const detail = 'What a budget spends cannot be saved at the moment, so nothing may be spent from it.';
   return unavailable('STATE_NOT_SAVED', callerHash, detail);
 }
 
 /** Nobody answers who keeps these shared limits. */
-export function refuseOwnerless(rules: readonly LimitRule[], callerHash: number): Refusal {
+export function denyOwnerless(rules: readonly LimitRule[], callerHash: number): Denial {
   const detail = 'The control plane keeps a limit of this call, and does not answer at the moment.';
   const violations = rules.map((rule) => toViolation(rule, 0, 0));
   return { ...unavailable('OWNER_MISSING', callerHash, detail), violations };
 }
 
 /** Nothing may be admitted at the moment. Different callers are told different waits. */
-export function unavailable(reason: Reason, callerHash: number, detail: string): Refusal {
+export function unavailable(reason: Reason, callerHash: number, detail: string): Denial {
   return { class: 'UNAVAILABLE', reason, waitMs: spreadWaitMs(callerHash), violations: [], detail };
 }
 
 /** A policy forbids the tool, or this call of it. */
-export function refuseRestricted({ rule, what, readsArgs, toCause }: Restriction, call: Call): Refusal {
+export function denyRestricted({ rule, what, readsArgs, toCause }: Restriction, call: Call): Denial {
   const { args = UNREADABLE_ARGS } = call;
   const cause = toCause === undefined ? '' : ` (${toCause(call)})`;
   const denied = readsArgs && args === UNREADABLE_ARGS ? 'this tool without readable arguments' : what;
@@ -176,7 +176,7 @@ export function refuseRestricted({ rule, what, readsArgs, toCause }: Restriction
   };
 }
 
-function forbidden(reason: Reason, violations: readonly Violation[], detail: string): Refusal {
+function forbidden(reason: Reason, violations: readonly Violation[], detail: string): Denial {
   return { class: 'FORBIDDEN', reason, waitMs: 0, violations, detail };
 }
 

@@ -35,11 +35,11 @@ export class OwnerBuckets {
   /** Nobody holds anything of this bucket any more. */
   unpin(slot: Slot): void {
     this.#lent.delete(slot);
-    this.tables.standings.tellElsewhere(slot, undefined);
+    this.tables.standings.setElsewhere(slot, undefined);
   }
 
   /** Between `pin` and `unpin`. */
-  isLent(slot: Slot): boolean {
+  isLeased(slot: Slot): boolean {
     return this.#lent.has(slot);
   }
 

@@ -1,7 +1,7 @@
 // `spec.sessions`: how deep the subagents of a session may be, and how long it may call.
 
 import type { Call } from '../call/call.ts';
-import { type PolicyName, policyLabel, type Reason, type Refusal } from '../denial/denial.ts';
+import { type Denial, type PolicyName, policyLabel, type Reason } from '../denial/denial.ts';
 import type { SessionRule } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
 import { RecentTable } from '../runaway/recent-table.ts';
@@ -31,7 +31,7 @@ export class SessionBounds {
   }
 
   /** Why a rule of this mode denies the call; undefined where none does. A tool call in an answer belongs to a call that runs. */
-  refusalOf(call: Call, mode: Mode, wallMs: number): Refusal | undefined {
+  denialOf(call: Call, mode: Mode, wallMs: number): Denial | undefined {
     if (call.isFromModel === true) return undefined;
     const depth = call.subagent?.depth ?? 0;
     const ageMs = wallMs - (this.#beganAtMs.get(keyOf(call)) ?? wallMs);
@@ -55,7 +55,7 @@ function keyOf({ agent, user, userVerified, session }: Call): string {
   return `${agent}\n${userVerified ? user : ''}\n${session}`;
 }
 
-function refuse(reason: Reason, policy: PolicyName, numbers: string): Refusal {
+function refuse(reason: Reason, policy: PolicyName, numbers: string): Denial {
   const detail = `The policy ${policyLabel(policy)} allows ${numbers}.`;
   return { class: 'FORBIDDEN', reason, waitMs: 0, violations: [], policy, detail };
 }

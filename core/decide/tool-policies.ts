@@ -1,16 +1,16 @@
 // What the active policies say about tools, for front ends that must know it before there is a call to decide.
 
 import type { Call } from '../call/call.ts';
-import type { Refusal } from '../denial/denial.ts';
+import type { Denial } from '../denial/denial.ts';
 import { countsAgentTools, matchesTool, namesTool, speaksOfTools } from '../policy/agent-tools.ts';
 import type { LimitRule, PolicySet, ToolRule } from '../policy/plan.ts';
 import type { LongRunning } from '../policy/policy.ts';
 import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
 import { readsAttribute, toolsNamedBy } from '../policy/when/when.ts';
-import { refuseRestricted } from './deny.ts';
+import { denyRestricted } from './deny.ts';
 
 /** A tool that is denied whatever its arguments are. `hides`: a policy that denies it keeps it out of model requests. */
-export type RestrictedTool = { readonly refusal: Refusal; readonly hides: boolean };
+export type RestrictedTool = { readonly denial: Denial; readonly hides: boolean };
 
 /** When a call becomes a task, and how long its result is kept. */
 export type TaskTimes = Omit<LongRunning, 'tools'>;
@@ -68,7 +68,7 @@ export class ToolPolicies {
   restrictionOf(call: Call): RestrictedTool | undefined {
     const all = this.#unconditional.filter(({ covers }) => covers(call));
     const [first] = all;
-    return first && { refusal: refuseRestricted(first, call), hides: all.some(({ rule }) => rule.hides) };
+    return first && { denial: denyRestricted(first, call), hides: all.some(({ rule }) => rule.hides) };
   }
 
   /** Of all enforced rules for this tool the shortest wait and the longest keeping; undefined without one. */

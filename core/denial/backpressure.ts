@@ -3,9 +3,9 @@
 
 import type { KeyPart } from '../call/call.ts';
 import { toWhole } from './amount.ts';
-import type { DenyClass, Reason, Refusal, Violation } from './denial.ts';
+import type { Denial, DenyClass, Reason, Violation } from './denial.ts';
 import { type Action, DENY_CLASS_RULES, executedOf } from './deny-class.ts';
-import { fitRefusal } from './fit-denial.ts';
+import { fitDenial } from './fit-denial.ts';
 import { announcedWait } from './retry-after.ts';
 import { UNIT_LABELS } from './unit-label.ts';
 import { countedViolations, maxPerCallOf } from './violation.ts';
@@ -91,41 +91,41 @@ export function scopeOf(per: readonly KeyPart[]): Scope {
  * The object of a refusal, at most MAX_SIGNAL_BYTES as JSON whatever the names: later violations are left out first,
  * then names are cut (a cut name ends in `~`).
  */
-export function toBackpressure(refusal: Refusal, context: BackpressureContext): Backpressure {
-  return fitRefusal(
-    refusal,
+export function toBackpressure(denial: Denial, context: BackpressureContext): Backpressure {
+  return fitDenial(
+    denial,
     (fitted) => toObject(fitted, context),
     (object) => JSON.stringify(object).length <= MAX_SIGNAL_BYTES,
   );
 }
 
-function toObject(refusal: Refusal, context: BackpressureContext): Backpressure {
-  const rule = DENY_CLASS_RULES[refusal.class];
-  const named = refusal.violations[0];
-  const counted = countedViolations(refusal);
+function toObject(denial: Denial, context: BackpressureContext): Backpressure {
+  const rule = DENY_CLASS_RULES[denial.class];
+  const named = denial.violations[0];
+  const counted = countedViolations(denial);
   const binding = counted[0];
   return {
     v: 1,
     decisionId: context.decisionId,
-    class: refusal.class,
-    reason: refusal.reason,
+    class: denial.class,
+    reason: denial.reason,
     action: rule.action,
-    executed: executedOf(refusal.reason),
+    executed: executedOf(denial.reason),
     retryable: rule.retryable,
-    retryAfterMs: announcedWait(refusal)?.ms ?? null,
+    retryAfterMs: announcedWait(denial)?.ms ?? null,
     scope: named === undefined ? null : scopeOf(named.per),
-    policy: toBinding(refusal),
+    policy: toBinding(denial),
     limit: binding === undefined ? null : toLimitReading(binding),
     violations: counted.map((violation) => ({
       policy: toPolicyReference(violation),
       limit: toLimitReading(violation),
     })),
     attempt: Math.max(1, toWhole(context.attempt)),
-    alternatives: toAlternatives(refusal.class, binding),
+    alternatives: toAlternatives(denial.class, binding),
   };
 }
 
-function toBinding({ violations: [named], policy }: Refusal): PolicyReference | null {
+function toBinding({ violations: [named], policy }: Denial): PolicyReference | null {
   if (named !== undefined) return toPolicyReference(named);
   if (policy === undefined) return null;
   return { namespace: policy.namespace ?? null, name: policy.name, limit: null, revision: policy.revision };

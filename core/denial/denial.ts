@@ -107,7 +107,7 @@ export type Violation = {
 };
 
 /** A call that was not admitted. A normal result, never thrown. */
-export type Refusal = {
+export type Denial = {
   readonly class: DenyClass;
   readonly reason: Reason;
   /** The wait to announce in milliseconds, jitter included; 0 where waiting does not help. */

@@ -1,7 +1,7 @@
 // One table says what each deny class means on every wire, and one which reasons belong to which class.
 // Everything else in core/denial and every answer.ts reads these two.
 
-import type { DenyClass, Reason, Refusal } from './denial.ts';
+import type { Denial, DenyClass, Reason } from './denial.ts';
 
 /** What the loop of an agent should do about a refusal. */
 export type Action = 'wait' | 'reduce' | 'use_task' | 'stop' | 'ask_human';
@@ -328,8 +328,8 @@ const REASON_STATUS: Partial<Readonly<Record<Reason, number>>> = {
 };
 
 /** The HTTP status of a refusal: that of its reason where it has one, else its class's. */
-export function httpStatusOf(refusal: Pick<Refusal, 'class' | 'reason'>): number {
-  return REASON_STATUS[refusal.reason] ?? DENY_CLASS_RULES[refusal.class].httpStatus;
+export function httpStatusOf(denial: Pick<Denial, 'class' | 'reason'>): number {
+  return REASON_STATUS[denial.reason] ?? DENY_CLASS_RULES[denial.class].httpStatus;
 }
 
 /**

@@ -1,7 +1,7 @@
 // A signal has a size limit that holds whatever the names in policies are. Instead of cutting finished text, the
 // refusal itself is made smaller until what is made of it fits, so that every part of a signal tells the same story.
 
-import type { PolicyName, Refusal, Violation } from './denial.ts';
+import type { Denial, PolicyName, Violation } from './denial.ts';
 
 /** How much of a refusal is shown. */
 type Shape = { readonly violations: number; readonly nameLength: number };
@@ -28,22 +28,22 @@ const SHAPES: readonly [Shape, ...Shape[]] = [
  *
  * Names and detail reach `make` as printable ASCII, so the length of its text is its size in bytes.
  */
-export function fitRefusal<T>(refusal: Refusal, make: (fitted: Refusal) => T, fits: (made: T) => boolean): T {
-  let made = make(shapeRefusal(refusal, SHAPES[0]));
+export function fitDenial<T>(denial: Denial, make: (fitted: Denial) => T, fits: (made: T) => boolean): T {
+  let made = make(shapeDenial(denial, SHAPES[0]));
   for (const shape of SHAPES.slice(1)) {
     if (fits(made)) return made;
-    made = make(shapeRefusal(refusal, shape));
+    made = make(shapeDenial(denial, shape));
   }
   return made;
 }
 
-function shapeRefusal(refusal: Refusal, shape: Shape): Refusal {
-  const { policy } = refusal;
+function shapeDenial(denial: Denial, shape: Shape): Denial {
+  const { policy } = denial;
   return {
-    ...refusal,
+    ...denial,
     ...(policy === undefined ? {} : { policy: shapePolicy(policy, shape.nameLength) }),
-    detail: toPlain(refusal.detail, MAX_DETAIL_LENGTH),
-    violations: refusal.violations
+    detail: toPlain(denial.detail, MAX_DETAIL_LENGTH),
+    violations: denial.violations
       .slice(0, shape.violations)
       .map((violation) => shapeViolation(violation, shape.nameLength)),
   };

@@ -5,7 +5,7 @@
 import type { Unit } from '../call/unit.ts';
 import { periodWords } from '../common/calendar.ts';
 import { toTenths, toWhole, toWords } from './amount.ts';
-import type { DenyClass, Reason, Refusal, Violation } from './denial.ts';
+import type { Denial, DenyClass, Reason, Violation } from './denial.ts';
 import { executedOf, REASON_RULES } from './deny-class.ts';
 import { announcedWait } from './retry-after.ts';
 import { UNIT_LABELS } from './unit-label.ts';
@@ -24,34 +24,34 @@ const STOP_WORDS = /billing|quota|credit|reset at/i;
  * THROTTLED and UNAVAILABLE end in `Please try again in <seconds>s.`, rounded up to a tenth, so obeying the text is
  * enough; no other class says "try again".
  */
-export function toMessage(refusal: Refusal): string {
+export function toMessage(denial: Denial): string {
   return [
-    toCause(refusal),
-    executedOf(refusal.reason) === false ? NOT_EXECUTED : MAY_BE_EXECUTED,
-    adviceOf(refusal),
+    toCause(denial),
+    executedOf(denial.reason) === false ? NOT_EXECUTED : MAY_BE_EXECUTED,
+    adviceOf(denial),
   ].join(' ');
 }
 
 /** Its first sentence or two: what happened. */
-export function toCause(refusal: Refusal): string {
-  const binding = countedViolations(refusal)[0];
-  if (binding === undefined) return toPlainCause(refusal);
-  const pace = refusal.reason === 'PACE_EXCEEDED' ? ` ${PACE}` : '';
-  const cause = toLimitCause(refusal.class, binding) + pace;
-  const isSilent = refusal.detail === '' || STOP_WORDS.test(refusal.detail);
-  return isSilent ? cause : `${cause} ${toSentence(refusal.detail)}`;
+export function toCause(denial: Denial): string {
+  const binding = countedViolations(denial)[0];
+  if (binding === undefined) return toPlainCause(denial);
+  const pace = denial.reason === 'PACE_EXCEEDED' ? ` ${PACE}` : '';
+  const cause = toLimitCause(denial.class, binding) + pace;
+  const isSilent = denial.detail === '' || STOP_WORDS.test(denial.detail);
+  return isSilent ? cause : `${cause} ${toSentence(denial.detail)}`;
 }
 
 /** What happened, where numbers do not say it. */
-function toPlainCause(refusal: Refusal): string {
+function toPlainCause(denial: Denial): string {
   // The detail is written elsewhere; the text that agents wait on holds only words checked here.
   const isChecked =
-    (refusal.reason === 'PROVIDER_REFUSES' ||
-      refusal.reason === 'LOOPING' ||
-      refusal.reason === 'APPROVAL_PENDING') &&
-    !STOP_WORDS.test(refusal.detail);
-  if (refusal.class === 'THROTTLED' && !isChecked) return 'Rate limit reached.';
-  return toSentence(refusal.detail === '' ? REASON_RULES[refusal.reason].meaning : refusal.detail);
+    (denial.reason === 'PROVIDER_REFUSES' ||
+      denial.reason === 'LOOPING' ||
+      denial.reason === 'APPROVAL_PENDING') &&
+    !STOP_WORDS.test(denial.detail);
+  if (denial.class === 'THROTTLED' && !isChecked) return 'Rate limit reached.';
+  return toSentence(denial.detail === '' ? REASON_RULES[denial.reason].meaning : denial.detail);
 }
 
 function toLimitCause(denyClass: DenyClass, violation: Violation): string {
@@ -84,27 +84,27 @@ function toRateWords({ unit, windowSeconds, period }: Violation): string {
   return seconds === 0 ? words : `${words} per ${seconds} s`;
 }
 
-function adviceOf(refusal: Refusal): string {
-  switch (refusal.class) {
+function adviceOf(denial: Denial): string {
+  switch (denial.class) {
     case 'THROTTLED':
     case 'UNAVAILABLE':
-      return `Please try again in ${toTenths(announcedWait(refusal)?.ms ?? 1)}s.`;
+      return `Please try again in ${toTenths(announcedWait(denial)?.ms ?? 1)}s.`;
     case 'DEFERRED':
-      return `It fits again in ${toLongWait(announcedWait(refusal)?.seconds ?? 1)}: do not repeat it before that; do other work, or stop and report when it can go on.`;
+      return `It fits again in ${toLongWait(announcedWait(denial)?.seconds ?? 1)}: do not repeat it before that; do other work, or stop and report when it can go on.`;
     case 'EXHAUSTED':
-      return `Waiting does not bring it back: stop, report it, and ask ${ownerOf(refusal)} to raise the limit.`;
+      return `Waiting does not bring it back: stop, report it, and ask ${ownerOf(denial)} to raise the limit.`;
     case 'TOO_LARGE':
-      return toReduceAdvice(countedViolations(refusal)[0]);
+      return toReduceAdvice(countedViolations(denial)[0]);
     case 'FORBIDDEN':
-      return refusal.reason === 'STOPPED' || refusal.reason === 'INTERRUPTED'
+      return denial.reason === 'STOPPED' || denial.reason === 'INTERRUPTED'
         ? 'Do not repeat it while the stop lasts: report it.'
-        : `Do not repeat it: do without it, or ask ${ownerOf(refusal)} to allow it.`;
+        : `Do not repeat it: do without it, or ask ${ownerOf(denial)} to allow it.`;
     case 'INVALID':
       return 'Correct the request before sending it again.';
     case 'UNAUTHENTICATED':
       return 'Repeating it unchanged does not help: correct the identity, or ask a person to.';
     case 'UPSTREAM_FAILED':
-      return upstreamAdvice(refusal.reason);
+      return upstreamAdvice(denial.reason);
   }
 }
 
@@ -132,7 +132,7 @@ const REDUCE_HINTS: Readonly<Partial<Record<Unit, (most: string) => string>>> = 
   USD: () => ' by shortening the input, lowering max_tokens or taking a cheaper model',
 };
 
-function ownerOf({ violations: [violation], policy = violation?.policy }: Refusal): string {
+function ownerOf({ violations: [violation], policy = violation?.policy }: Denial): string {
   return policy === undefined ? 'the owner of the policy' : `the owner of policy ${policy.name}`;
 }
 

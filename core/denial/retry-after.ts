@@ -1,7 +1,7 @@
 // How long a caller is told to wait. Whole seconds for everybody, milliseconds for those who read them; never 0, a
 // float or a date, each of which some SDK turns into an immediate retry.
 
-import type { Refusal } from './denial.ts';
+import type { Denial } from './denial.ts';
 import { DENY_CLASS_RULES, MAX_WAIT_MS } from './deny-class.ts';
 
 /**
@@ -30,8 +30,8 @@ export function classOfWait(waitMs: number): 'THROTTLED' | 'DEFERRED' {
 }
 
 /** What a refusal announces, within the bounds of its class; undefined where its class announces nothing. */
-export function announcedWait(refusal: Pick<Refusal, 'class' | 'waitMs'>): RetryAfter | undefined {
-  const rule = DENY_CLASS_RULES[refusal.class].retryAfter;
+export function announcedWait(denial: Pick<Denial, 'class' | 'waitMs'>): RetryAfter | undefined {
+  const rule = DENY_CLASS_RULES[denial.class].retryAfter;
   if (rule.kind === 'none') return undefined;
-  return toRetryAfter(refusal.waitMs > rule.minMs ? Math.min(refusal.waitMs, rule.maxMs) : rule.minMs);
+  return toRetryAfter(denial.waitMs > rule.minMs ? Math.min(denial.waitMs, rule.maxMs) : rule.minMs);
 }

@@ -1,21 +1,21 @@
 // What a model reads in place of the result of a tool. Frameworks append "Please fix your mistakes." or "Please try again.", and the
 // text must outweigh them.
 
-import type { Refusal } from './denial.ts';
+import type { Denial } from './denial.ts';
 import { executedOf } from './deny-class.ts';
 import { toCause, toMessage } from './message.ts';
 import { announcedWait } from './retry-after.ts';
 
 /** A first line for programs, then what happened and what to do. No text of the caller's is in it. */
-export function toToolResultText(refusal: Refusal): string {
-  const wait = announcedWait(refusal);
-  const isRate = refusal.class === 'THROTTLED' || refusal.class === 'DEFERRED';
-  const label = isRate ? 'RATE_LIMITED' : refusal.class;
-  const facts = `reason=${refusal.reason} executed=${executedOf(refusal.reason) ?? 'unknown'}`;
-  if (wait === undefined) return `[${label} ${facts}]\n${toMessage(refusal)}`;
+export function toToolResultText(denial: Denial): string {
+  const wait = announcedWait(denial);
+  const isRate = denial.class === 'THROTTLED' || denial.class === 'DEFERRED';
+  const label = isRate ? 'RATE_LIMITED' : denial.class;
+  const facts = `reason=${denial.reason} executed=${executedOf(denial.reason) ?? 'unknown'}`;
+  if (wait === undefined) return `[${label} ${facts}]\n${toMessage(denial)}`;
   return (
     `[${label} wait_ms=${wait.ms} ${facts}]\n` +
-    `The arguments are correct; do not change them. The tool was NOT run. ${toCause(refusal)} ` +
+    `The arguments are correct; do not change them. The tool was NOT run. ${toCause(denial)} ` +
     `Do other work or finish without it; call it again unchanged after ${wait.seconds} seconds. ` +
     'If this happens 3 times, stop and report it.'
   );

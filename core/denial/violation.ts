@@ -1,13 +1,13 @@
 // What every rendering of a violated limit agrees on.
 
 import { toWhole } from './amount.ts';
-import type { Refusal, Violation } from './denial.ts';
+import type { Denial, Violation } from './denial.ts';
 import { REASON_RULES } from './deny-class.ts';
 import { UNIT_LABELS } from './unit-label.ts';
 
 /** The violations whose numbers are the cause; none where the reason is of another kind. */
-export function countedViolations(refusal: Refusal): readonly Violation[] {
-  return REASON_RULES[refusal.reason].byNumbers ? refusal.violations : [];
+export function countedViolations(denial: Denial): readonly Violation[] {
+  return REASON_RULES[denial.reason].byNumbers ? denial.violations : [];
 }
 
 /** How a limit is called in sentences, problem details and RateLimit fields: `policy/limit`. */

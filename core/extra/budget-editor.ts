@@ -21,7 +21,7 @@ export type BudgetTables = {
 };
 
 /** Time is whole monotonic milliseconds. */
-export class BudgetDesk {
+export class BudgetEditor {
   readonly #tables: BudgetTables;
 
   constructor(tables: BudgetTables) {

@@ -24,7 +24,7 @@ type Shared = { readonly sharer: Sharer; readonly slot: Slot };
 type Forget = (slot: Slot) => boolean;
 
 /** A table that decides nothing: key-table.ts says who comes in. */
-export class KeyRoom {
+export class KeyPool {
   readonly #trust: Trust;
   readonly #own = new Map<string, { readonly key: OwnKey; readonly slot: Slot }>();
   readonly #keysOf = new Map<string, number>();

@@ -11,7 +11,7 @@ import type { LimitRule } from '../policy/plan.ts';
 import { type BucketName, isRemembered, type UseRecord } from './durable-use.ts';
 import { type Key, keyOf, TRUSTS, type Trust, toWholeKey } from './key.ts';
 import { type BucketPlace, fromBucketName, toBucketName } from './key-name.ts';
-import { type KeyEntry, KeyRoom } from './key-pool.ts';
+import { type KeyEntry, KeyPool } from './key-pool.ts';
 
 /** Bounds of the key table. */
 export type KeyBounds = {
@@ -83,7 +83,7 @@ type RuleKeys = {
   rule: LimitRule;
   /** False once no policy has the rule any more: its buckets stay until they are full, so that a rule that comes back resumes. */
   live: boolean;
-  readonly rooms: Readonly<Record<Trust, KeyRoom>>;
+  readonly rooms: Readonly<Record<Trust, KeyPool>>;
 };
 
 /** The buckets of every rule by key. */
@@ -227,7 +227,7 @@ export class KeyTable {
     }
   }
 
-  #isFull(room: KeyRoom, { trust, payer, verifiedUser }: Key): boolean {
+  #isFull(room: KeyPool, { trust, payer, verifiedUser }: Key): boolean {
     const { maxBuckets, maxKeysPerAgent, bucketsElsewhere } = this.#bounds;
     const left = Math.max(OWN_BUCKETS, maxBuckets - (bucketsElsewhere?.(trust) ?? 0));
     const free = Math.min(maxBuckets, left) - this.#sizes[trust];
@@ -316,5 +316,5 @@ export class KeyTable {
 }
 
 function createRuleKeys(rule: LimitRule): RuleKeys {
-  return { rule, live: true, rooms: { trusted: new KeyRoom('trusted'), claimed: new KeyRoom('claimed') } };
+  return { rule, live: true, rooms: { trusted: new KeyPool('trusted'), claimed: new KeyPool('claimed') } };
 }

@@ -10,8 +10,8 @@ import { type DecideRequest, patientWaitMs, weightOf } from '../chain/decide-req
 import type { Demand } from '../chain/engine.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import { type HeldCall, HoldQueue } from './hold-queue.ts';
-import { NewcomerWait, spreadMs } from './new-call-wait.ts';
-import { WaitLine } from './retry-queue.ts';
+import { NewCallWait, spreadMs } from './new-call-wait.ts';
+import { RetryQueue } from './retry-queue.ts';
 
 /** Held, or told to come back after `waitMs`; `shortages` has the binding one first. */
 export type Waiting =
@@ -69,16 +69,16 @@ type Turn = { readonly waitedMs: number; readonly keptUntilMs: number };
 export type Woken<Final> = { readonly held: HeldCall; readonly decision: Final };
 
 /** Held calls and promised waits of all buckets. */
-export class WaitingRoom {
-  readonly #waits = new WaitLine();
+export class AdmissionQueue {
+  readonly #waits = new RetryQueue();
   readonly #holds = new HoldQueue();
   readonly #turns = new WeakMap<HeldCall, Map<Slot, Turn>>();
   readonly #buckets: BucketTable;
-  readonly #newcomer: NewcomerWait;
+  readonly #newcomer: NewCallWait;
 
   constructor(buckets: BucketTable) {
     this.#buckets = buckets;
-    this.#newcomer = new NewcomerWait(buckets, this.#holds);
+    this.#newcomer = new NewCallWait(buckets, this.#holds);
   }
 
   /** Calls held now. */

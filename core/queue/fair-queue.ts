@@ -104,7 +104,7 @@ class Group<Item> {
 }
 
 /** Each step takes time in the logarithm of the number of calls. */
-export class FairLine<Item> {
+export class FairQueue<Item> {
   readonly #all = new Group<Item>(undefined, '', 1);
   /** In the order in which they left. */
   readonly #resting = new Set<Group<Item>>();

@@ -5,7 +5,7 @@ import type { Slot } from '../bucket/bucket-shape.ts';
 import type { Subject } from '../call/subject.ts';
 import type { DecideRequest } from '../chain/decide-request.ts';
 import type { LimitRule } from '../policy/plan.ts';
-import { FairLine, type Seat } from './fair-queue.ts';
+import { FairQueue, type Seat } from './fair-queue.ts';
 import { type Tag, TagTree } from './tag-tree.ts';
 
 /** A call is not held at the end of a line of so many, and nowhere in one of twice as many. */
@@ -30,7 +30,7 @@ export type HeldCall = Pick<
 
 type Line = {
   readonly slot: Slot;
-  readonly calls: FairLine<HeldCall>;
+  readonly calls: FairQueue<HeldCall>;
   /** Older lines are tried first. */
   readonly order: number;
   /** The largest call that has waited since the line was last empty. */
@@ -223,7 +223,7 @@ export class HoldQueue {
   }
 
   #open(slot: Slot): Line {
-    const calls = new FairLine<HeldCall>();
+    const calls = new FairQueue<HeldCall>();
     const line = {
       slot,
       calls,

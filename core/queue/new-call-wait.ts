@@ -22,7 +22,7 @@ export function spreadMs(callerHash: number, waitMs: number): number {
 }
 
 /** The waits at every bucket. Knows nothing of places that were promised. */
-export class NewcomerWait {
+export class NewCallWait {
   readonly #buckets: BucketTable;
   readonly #holds: HoldQueue;
   readonly #serviceTime = new ServiceTime();
@@ -89,8 +89,8 @@ export class NewcomerWait {
       leastMs,
       earliestMs,
       emptyAtMs: this.#buckets.emptyAtMs(slot, nowMs) + this.#heldMs(slot),
-      msPerUnit: this.#buckets.earningMs(slot, 1),
-      capacityMs: this.#buckets.earningMs(slot, capacity),
+      msPerUnit: this.#buckets.refillMs(slot, 1),
+      capacityMs: this.#buckets.refillMs(slot, capacity),
     });
   }
 
@@ -99,11 +99,11 @@ export class NewcomerWait {
    * full before it earns nothing until then.
    */
   #heldMs(slot: Slot): number {
-    const earningMs = this.#buckets.earningMs(slot, this.#holds.heldAmount(slot));
+    const refillMs = this.#buckets.refillMs(slot, this.#holds.heldAmount(slot));
     const spare = this.#buckets.capacityOf(slot) - this.#holds.largestAmount(slot);
-    const isFullEarly = this.#buckets.earningMs(slot, spare) < 1;
-    const isEarnedInWholeMs = Number.isInteger(this.#buckets.earningMs(slot, 1));
-    return isFullEarly && !isEarnedInWholeMs ? earningMs + this.#holds.length(slot) : earningMs;
+    const isFullEarly = this.#buckets.refillMs(slot, spare) < 1;
+    const isEarnedInWholeMs = Number.isInteger(this.#buckets.refillMs(slot, 1));
+    return isFullEarly && !isEarnedInWholeMs ? refillMs + this.#holds.length(slot) : refillMs;
   }
 
   /** Of a bucket with a side: its room behind this share of those who are held. */

@@ -19,7 +19,7 @@ export const PROMISE_EXPIRY_MS = 5_000;
 type Line = Promises & { readonly promises: Promised[]; readonly byCaller: Map<number, Promised> };
 
 /** The places promised to refused callers, by bucket. */
-export class WaitLine {
+export class RetryQueue {
   readonly #lines = new Map<Slot, Line>();
   #promises = 0;
 

@@ -9,7 +9,7 @@ const USUAL_PAUSE_MS = 30_000;
 const MAX_PAUSE_MS = 600_000;
 
 /** The refusals since the last answer. */
-export class RefusalRun {
+export class DenialRun {
   /** Until then the provider is not asked; 0 before the first pause. */
   pausedUntilMs = 0;
   /** People know of it. */

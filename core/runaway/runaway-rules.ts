@@ -2,7 +2,7 @@
 
 import { mix } from '../common/hash-string.ts';
 import { Conversation, type Turn } from './conversation.ts';
-import { RefusalRun } from './denial-run.ts';
+import { DenialRun } from './denial-run.ts';
 import { EXPLOSION_WINDOW_MS, type Explosion, Family } from './family.ts';
 import { RecentTable } from './recent-table.ts';
 
@@ -63,7 +63,7 @@ export const MAX_SUBJECTS = 8_192;
 
 export class RunawayRules {
   readonly #conversations = new RecentTable<Conversation>(MAX_SUBJECTS);
-  readonly #refusals = new RecentTable<RefusalRun>(MAX_SUBJECTS);
+  readonly #refusals = new RecentTable<DenialRun>(MAX_SUBJECTS);
   readonly #families = new RecentTable<Family>(MAX_SUBJECTS);
   /** Whether a subagent began it. Without those that came with or during an explosion. */
   readonly #isNested = new RecentTable<boolean>(MAX_SUBJECTS);
@@ -88,7 +88,7 @@ export class RunawayRules {
   answered(call: SeenCall, status: number, retryAfterMs: number | undefined, nowMs: number): void {
     const key = mix(call.conversation, call.target);
     if (status !== 429 && status < 500) this.#refusals.delete(key);
-    else (this.#refusals.get(key) ?? this.#refusals.set(key, new RefusalRun())).refused(nowMs, retryAfterMs);
+    else (this.#refusals.get(key) ?? this.#refusals.set(key, new DenialRun())).refused(nowMs, retryAfterMs);
   }
 
   /** What a call has cost. */

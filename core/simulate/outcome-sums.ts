@@ -3,7 +3,7 @@
 import type { LimitRule } from '../policy/plan.ts';
 import {
   type Cause,
-  causeOfRefusal,
+  causeOfDenial,
   causeOfRule,
   type Outcome,
   type SimulatedCall,
@@ -70,7 +70,7 @@ export class OutcomeSums {
       }
     };
     if (outcome.kind === 'denied') {
-      mark(causeOfRefusal(outcome.refusal), (figures) => {
+      mark(causeOfDenial(outcome.denial), (figures) => {
         figures.denied += 1;
         figures.notSpentMicros += use.costMicros;
       });

@@ -2,7 +2,7 @@
 
 import type { Call } from '../call/call.ts';
 import type { Usage } from '../call/usage.ts';
-import { type PolicyName, policyLabel, type Refusal } from '../denial/denial.ts';
+import { type Denial, type PolicyName, policyLabel } from '../denial/denial.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
 /** What a call uses if it is allowed as it is. */
@@ -33,7 +33,7 @@ export type Outcome = {
       /** What gave it a cheaper model, or cut its answer. */
       readonly changedBy: Cause | undefined;
     }
-  | { readonly kind: 'denied'; readonly refusal: Refusal }
+  | { readonly kind: 'denied'; readonly denial: Denial }
 );
 
 export function causeOfRule({ namespace, policy, limit }: LimitRule): Cause {
@@ -45,7 +45,7 @@ export function causeOfField(policy: Pick<PolicyName, 'namespace' | 'name'>, fie
   return { policy: policyLabel(policy), limit: `(${field})` };
 }
 
-export function causeOfRefusal({ violations: [binding], policy, reason }: Refusal): Cause {
+export function causeOfDenial({ violations: [binding], policy, reason }: Denial): Cause {
   if (binding !== undefined) return { policy: policyLabel(binding.policy), limit: binding.limit };
   if (policy === undefined) throw new Error('a call was denied by no policy');
   if (reason === 'TOOL_RESTRICTED') return causeOfField(policy, 'restricted tool');

@@ -1,16 +1,16 @@
 // Policies as a simulation enforces them: without Shadow, and without the rules that need more than a log tells.
 
 import type { Call } from '../call/call.ts';
-import { refuseRestricted } from '../decide/deny.ts';
+import { denyRestricted } from '../decide/deny.ts';
 import { SessionBounds } from '../decide/session-bounds.ts';
-import type { Refusal } from '../denial/denial.ts';
+import type { Denial } from '../denial/denial.ts';
 import { type PolicySet, planPolicySet, planStops, type Reach, selects } from '../policy/plan.ts';
 import type { Limit, Policy } from '../policy/policy.ts';
 import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
 import type { Stop } from '../policy/stop-rule.ts';
 import { EVERYTHING, NAMESPACE_NAME_LABEL } from '../policy/value/selector.ts';
 import { readsAttribute } from '../policy/when/when.ts';
-import { findStop, refuseStopped } from '../stop/stop.ts';
+import { denyStopped, findStop } from '../stop/stop.ts';
 
 /** The labels that a simulation knows of an agent. */
 export const NO_LABELS = { labels: {}, namespaceLabels: {} };
@@ -86,22 +86,22 @@ export class SimulationPlan {
   }
 
   /** A call has come. Why it is denied before any limit is asked; undefined where it is not. */
-  refusalOf(call: Call, wallMs: number): Refusal | undefined {
-    let refusal: Refusal | undefined;
+  denialOf(call: Call, wallMs: number): Denial | undefined {
+    let denial: Denial | undefined;
     for (const bans of this.#bans) {
       if (!bans.isFor(call.tenant)) continue;
       if (bans.sessions.isOn) bans.sessions.begin(call, wallMs);
-      refusal ??= refusalBy(bans, call, wallMs);
+      denial ??= denialBy(bans, call, wallMs);
     }
-    return refusal;
+    return denial;
   }
 }
 
-function refusalBy({ stops, sessions, restrictions }: Bans, call: Call, wallMs: number): Refusal | undefined {
+function denialBy({ stops, sessions, restrictions }: Bans, call: Call, wallMs: number): Denial | undefined {
   const stop = findStop(stops, call, wallMs);
-  if (stop !== undefined) return refuseStopped(stop, 'STOPPED');
+  if (stop !== undefined) return denyStopped(stop, 'STOPPED');
   const restriction = restrictions.find(
     ({ covers, condition }) => covers(call) && condition?.(call) !== false,
   );
-  return sessions.refusalOf(call, 'Enforce', wallMs) ?? (restriction && refuseRestricted(restriction, call));
+  return sessions.denialOf(call, 'Enforce', wallMs) ?? (restriction && denyRestricted(restriction, call));
 }

@@ -2,7 +2,7 @@
 
 import type { Call } from '../call/call.ts';
 import { toTimestamp } from '../common/timestamp.ts';
-import type { Refusal } from '../denial/denial.ts';
+import type { Denial } from '../denial/denial.ts';
 import { matchesTool } from '../policy/agent-tools.ts';
 import type { Stop, StopTarget } from '../policy/stop-rule.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
@@ -34,7 +34,7 @@ function covers({ namespace, agent, user, session, tool }: StopTarget, call: Cal
 }
 
 /** STOPPED: of a call that was not sent. INTERRUPTED: of one that was on its way. */
-export function refuseStopped(stop: Stop, reason: 'STOPPED' | 'INTERRUPTED'): Refusal {
+export function denyStopped(stop: Stop, reason: 'STOPPED' | 'INTERRUPTED'): Denial {
   const { by, untilMs } = stop;
   const who = typeof by === 'string' ? by : `the policy ${by.name}`;
   const until = Number.isFinite(untilMs) ? ` until ${toTimestamp(untilMs)}` : '';

@@ -66,7 +66,7 @@ export class Standings {
   }
 
   /** This process has only a part of the bucket, and others have so many units of it; undefined: it has all. */
-  tellElsewhere(slot: Slot, units: number | 'unknown' | undefined): void {
+  setElsewhere(slot: Slot, units: number | 'unknown' | undefined): void {
     if (units === undefined) this.#elsewhere.delete(slot);
     else this.#elsewhere.set(slot, units);
   }
@@ -158,9 +158,9 @@ export class Standings {
    * asked. `granted`: the owner has just said what is left, after it had set so many units aside for the call.
    */
   spentPercent(rule: LimitRule, slot: Slot, granted?: number): number | undefined {
-    const isLent = this.#buckets.isBorrowed(slot);
+    const isLeased = this.#buckets.isShare(slot);
     // What an owner says is not taken over into a bucket with open calls.
-    const isKnown = isLent
+    const isKnown = isLeased
       ? this.#elsewhere.get(slot) !== 'unknown'
       : granted !== undefined && !this.#buckets.isOpen(slot);
     if (rule.shared && !isKnown) return undefined;

@@ -13,7 +13,7 @@ export interface Tally {
   finish(): void;
 }
 
-const REFUSALS: readonly unknown[] = [403, 413, 429, 503, 529];
+const DENIALS: readonly unknown[] = [403, 413, 429, 503, 529];
 const MAX_LINE_CHARS = 160;
 
 export function createTally(agent: string): Tally {
@@ -27,7 +27,7 @@ export function createTally(agent: string): Tally {
     },
     error: (cause) => {
       const status = cause instanceof Error && 'status' in cause ? cause.status : undefined;
-      const outcome = REFUSALS.includes(status) ? 'refused' : 'failed';
+      const outcome = DENIALS.includes(status) ? 'refused' : 'failed';
       used[outcome] += 1;
       return `${outcome}: ${toText(cause)}`.slice(0, MAX_LINE_CHARS);
     },

@@ -7,7 +7,7 @@ import type { Trust } from '../../core/key/key.ts';
 import type { Death } from '../../core/lease/owner/bucket-shares.ts';
 import { SLOW_RECALL_MS } from '../../core/lease/owner/recall.ts';
 import { type Holder, ShardOwner } from '../../core/lease/owner/shard-owner.ts';
-import type { LentPart } from '../../core/lease/owner/shard-shares.ts';
+import type { LeasedPart } from '../../core/lease/owner/shard-shares.ts';
 import { GRANT_MEMORY_MS } from '../../core/lease/protocol/clocks.ts';
 import type { Reply, Report } from '../../core/lease/protocol/reserve-messages.ts';
 import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
@@ -100,8 +100,8 @@ export class OwnedShard {
   }
 
   /** What each sidecar has been lent. */
-  get lentParts(): readonly LentPart[] {
-    return this.#owner?.lentParts(this.#options.clock.nowMs()) ?? [];
+  get leasedParts(): readonly LeasedPart[] {
+    return this.#owner?.leasedParts(this.#options.clock.nowMs()) ?? [];
   }
 
   /** Puts the rules of the shard into force. */

@@ -4,7 +4,7 @@ import type { Trust } from '../../core/key/key.ts';
 import type { Death } from '../../core/lease/owner/bucket-shares.ts';
 import type { Holder } from '../../core/lease/owner/shard-owner.ts';
 import { planShard } from '../../core/lease/owner/shard-rules.ts';
-import type { LentPart } from '../../core/lease/owner/shard-shares.ts';
+import type { LeasedPart } from '../../core/lease/owner/shard-shares.ts';
 import type { Report } from '../../core/lease/protocol/reserve-messages.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
 import { parsePolicies } from '../../core/policy/parse.ts';
@@ -65,8 +65,8 @@ export class OwnedShards implements LimitsSource {
   }
 
   /** What each sidecar has been lent. */
-  get lentParts(): readonly LentPart[] {
-    return [...this.#shards.values()].flatMap(({ lentParts }) => lentParts);
+  get leasedParts(): readonly LeasedPart[] {
+    return [...this.#shards.values()].flatMap(({ leasedParts }) => leasedParts);
   }
 
   standingsByKey(rule: LimitRule): Iterable<KeyStanding> {

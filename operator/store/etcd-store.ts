@@ -4,10 +4,10 @@ import type { ICompare, IRequestOp } from 'etcd3';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { type CallTerms, type EtcdAddress, EtcdClient } from './etcd-client.ts';
-import { EtcdFollower } from './etcd-watcher.ts';
 import { type EtcdLease, grantLease } from './etcd-lease.ts';
 import { readRange } from './etcd-range.ts';
 import { EtcdUpkeep } from './etcd-upkeep.ts';
+import { EtcdWatcher } from './etcd-watcher.ts';
 import type { Change, Condition, Store, Written } from './store.ts';
 
 /** The longest that a caller waits for etcd. */
@@ -39,7 +39,7 @@ export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: Etcd
     leases: new EtcdClient(address),
   };
   const upkeep = new EtcdUpkeep({ client: clients.reads, terms: READ, clock, historyMs });
-  const followers = new Set<EtcdFollower>();
+  const followers = new Set<EtcdWatcher>();
   const leases = new Set<EtcdLease>();
   let isClosed = false;
   return {
@@ -55,7 +55,7 @@ export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: Etcd
     },
     follow: (prefix, changed) => {
       if (isClosed) throw new Problem('UNAVAILABLE', 'the store is closed');
-      const follower = new EtcdFollower({ ...clients, readTerms: READ }, prefix, changed);
+      const follower = new EtcdWatcher({ ...clients, readTerms: READ }, prefix, changed);
       followers.add(follower);
       return () => {
         followers.delete(follower);

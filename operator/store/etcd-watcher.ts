@@ -33,7 +33,7 @@ export type FollowerOptions = {
 };
 
 /** Follows from its making until it is stopped. */
-export class EtcdFollower {
+export class EtcdWatcher {
   readonly #options: FollowerOptions;
   readonly #prefix: string;
   readonly #changed: (reading: Reading) => void;

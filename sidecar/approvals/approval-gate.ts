@@ -2,7 +2,7 @@
 
 import type { Question } from '../../core/approval/approval.ts';
 import { type ApprovalRule, approvalRulesOf } from '../../core/approval/approval-rules.ts';
-import { refuseUnseen } from '../../core/approval/approval-words.ts';
+import { denyUnseen } from '../../core/approval/approval-words.ts';
 import type { Call } from '../../core/call/call.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { Preview } from '../../core/decide/decision.ts';
@@ -64,10 +64,10 @@ export class ApprovalGate implements Gate, ApprovalPort {
   check(request: DecideRequest): Preview {
     const preview = this.governor.check(request);
     const rule = this.ruleOf(request.call);
-    if (preview.kind === 'refuse' || rule === undefined || rule.isShadow) return preview;
+    if (preview.kind === 'deny' || rule === undefined || rule.isShadow) return preview;
     const { chain } = preview;
     return toCallQuestion(request.call, undefined, rule) === undefined
-      ? { kind: 'refuse', chain, refusal: refuseUnseen(rule.policy) }
+      ? { kind: 'deny', chain, denial: denyUnseen(rule.policy) }
       : { kind: 'hold', chain, waitMs: longestWaitMs(request) };
   }
 }

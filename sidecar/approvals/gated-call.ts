@@ -4,15 +4,15 @@ import type { Question, Verdict } from '../../core/approval/approval.ts';
 import type { ApprovalRule } from '../../core/approval/approval-rules.ts';
 import {
   type Asker,
-  refuseDenied,
-  refuseUnasked,
-  refuseUnseen,
-  refuseWaiting,
+  denyRejected,
+  denyUnasked,
+  denyUnseen,
+  denyWaiting,
 } from '../../core/approval/approval-words.ts';
 import { toBudgetQuestion } from '../../core/approval/budget-question.ts';
 import type { Call } from '../../core/call/call.ts';
 import type { FinalDecision } from '../../core/decide/decision.ts';
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { GatedDecision, GatedRequest } from '../call/approval-port.ts';
 import type { CountedCalls } from '../call/counted-calls.ts';
@@ -41,7 +41,7 @@ const FULL: Verdict = { kind: 'full', id: '', by: '' };
 type Parking = {
   readonly asker: Asker;
   /** Of the budget that it waits for. */
-  readonly refusal: Refusal | undefined;
+  readonly denial: Denial | undefined;
   readonly sinceMs: number;
   /** When the period of that budget ends, by the wall clock. */
   readonly endMs: number | undefined;
@@ -69,7 +69,7 @@ export class GatedCall implements Hold, ParkedCall {
   /** Undefined unless it has the yes for a tool call. */
   #giveBack: (() => void) | undefined;
   #allowedBy: Cause | undefined;
-  #shadow: Refusal | undefined;
+  #shadow: Denial | undefined;
 
   constructor(gate: Gate, request: GatedRequest) {
     this.#gate = gate;
@@ -101,26 +101,26 @@ export class GatedCall implements Hold, ParkedCall {
   look(): void {
     const parking = this.#parking;
     if (parking === undefined) return;
-    const stopped = this.#gate.governor.stops.refusalOf(this.#request.call);
+    const stopped = this.#gate.governor.stops.denialOf(this.#request.call);
     if (stopped !== undefined) this.#refuse(stopped);
     else if (this.#hasHeard && this.#waitedMs >= longestWaitMs(this.#request))
-      this.#refuse(refuseWaiting(parking.asker, this.#verdict));
+      this.#refuse(denyWaiting(parking.asker, this.#verdict));
     else if (this.#mayPass(parking)) this.#advance();
   }
 
   hear(verdict: Verdict | undefined, giveBack?: () => void): void {
     this.#hasHeard = true;
     if (this.#parking === undefined || verdict === undefined) return;
-    const { asker, refusal } = this.#parking;
+    const { asker, denial } = this.#parking;
     const { policy } = asker;
     this.#verdict = verdict;
     if (verdict.kind === 'yes') {
       this.#giveBack ??= giveBack;
       this.#allowedBy = { policy, detail: `allowed by ${verdict.by} in the approval request ${verdict.id}` };
       this.#advance();
-    } else if (verdict.kind === 'no') this.#refuse(refuseDenied(policy, verdict.id, refusal));
+    } else if (verdict.kind === 'no') this.#refuse(denyRejected(policy, verdict.id, denial));
     else if (verdict.kind === 'full' || this.#waitedMs >= longestWaitMs(this.#request))
-      this.#refuse(refuseWaiting(asker, verdict));
+      this.#refuse(denyWaiting(asker, verdict));
   }
 
   get #waitedMs(): number {
@@ -128,16 +128,16 @@ export class GatedCall implements Hold, ParkedCall {
   }
 
   /** Without an answer. */
-  #mayPass({ refusal, sinceMs, endMs = Number.POSITIVE_INFINITY }: Parking): boolean {
+  #mayPass({ denial, sinceMs, endMs = Number.POSITIVE_INFINITY }: Parking): boolean {
     const { clock } = this.#gate;
-    if (refusal === undefined) return this.#gate.ruleOf(this.#request.call)?.isShadow !== false;
+    if (denial === undefined) return this.#gate.ruleOf(this.#request.call)?.isShadow !== false;
     return clock.nowMs() - sinceMs >= RETRY_MS || clock.wallMs() >= endMs;
   }
 
   #advance(): void {
     this.#unpark();
     const rule = this.#giveBack === undefined ? this.#gate.ruleOf(this.#request.call) : undefined;
-    if (rule?.isShadow) this.#shadow = refuseUnasked(rule.policy);
+    if (rule?.isShadow) this.#shadow = denyUnasked(rule.policy);
     if (rule === undefined || rule.isShadow || this.#takeEarlierYes(rule)) this.#askLimits();
     else this.#askAbout(rule);
   }
@@ -146,12 +146,12 @@ export class GatedCall implements Hold, ParkedCall {
   #askAbout(rule: ApprovalRule): void {
     const { call, target } = this.#request;
     const preview = this.#gate.governor.check(this.#request);
-    if (preview.kind === 'refuse' && ['FORBIDDEN', 'TOO_LARGE'].includes(preview.refusal.class)) {
-      this.#refuse(preview.refusal);
+    if (preview.kind === 'deny' && ['FORBIDDEN', 'TOO_LARGE'].includes(preview.denial.class)) {
+      this.#refuse(preview.denial);
       return;
     }
     const question = toCallQuestion(call, target, rule);
-    if (question === undefined) this.#refuse(refuseUnseen(rule.policy));
+    if (question === undefined) this.#refuse(denyUnseen(rule.policy));
     else this.#park(question, { policy: rule.policy, violations: [] }, undefined);
   }
 
@@ -184,19 +184,19 @@ export class GatedCall implements Hold, ParkedCall {
 
   #limited(decision: FinalDecision, waited: Waited): void {
     this.#hold = undefined;
-    if (decision.kind === 'admit') {
+    if (decision.kind === 'allow') {
       const giveBack = this.#keepYes();
       this.#finish({ ...decision, shadow: decision.shadow ?? this.#shadow, giveBack }, waited);
       return;
     }
-    const { refusal } = decision;
+    const { denial } = decision;
     const { governor, clock } = this.#gate;
-    const question = toBudgetQuestion(governor.rules, this.#request.call, refusal, clock.wallMs());
-    const [binding] = refusal.violations;
+    const question = toBudgetQuestion(governor.rules, this.#request.call, denial, clock.wallMs());
+    const [binding] = denial.violations;
     // Nobody is asked while a cheaper model may fit.
-    if (question === undefined || binding === undefined || this.#request.review?.hasOtherFor(refusal))
-      this.#refuse(refusal, waited);
-    else this.#park(question, { policy: binding.policy, violations: [binding] }, refusal);
+    if (question === undefined || binding === undefined || this.#request.review?.hasOtherFor(denial))
+      this.#refuse(denial, waited);
+    else this.#park(question, { policy: binding.policy, violations: [binding] }, denial);
   }
 
   /** Where a model asked for the call, nobody is asked again when the agent makes it. Returns what undoes the use of the yes. */
@@ -211,14 +211,14 @@ export class GatedCall implements Hold, ParkedCall {
     };
   }
 
-  #park(question: Question, asker: Asker, refusal: Refusal | undefined): void {
+  #park(question: Question, asker: Asker, denial: Denial | undefined): void {
     const leave = this.#gate.parked.park(question, this);
     this.#wasParked = true;
-    if (leave === undefined) this.#refuse(refuseWaiting(asker, FULL));
+    if (leave === undefined) this.#refuse(denyWaiting(asker, FULL));
     else
       this.#parking = {
         asker,
-        refusal,
+        denial,
         leave,
         sinceMs: this.#gate.clock.nowMs(),
         endMs: question.budget?.endMs,
@@ -230,10 +230,10 @@ export class GatedCall implements Hold, ParkedCall {
     this.#parking = undefined;
   }
 
-  #refuse(refusal: Refusal, waited = AT_ONCE): void {
+  #refuse(denial: Denial, waited = AT_ONCE): void {
     this.#unpark();
     this.#giveBack?.();
-    this.#finish({ kind: 'refuse', refusal }, waited);
+    this.#finish({ kind: 'deny', denial }, waited);
   }
 
   #finish(decision: GatedDecision, waited: Waited): void {

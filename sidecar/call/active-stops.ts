@@ -1,9 +1,9 @@
 // The stops that hold for the calls of this process.
 
 import type { Call } from '../../core/call/call.ts';
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
-import { findStop, refuseStopped } from '../../core/stop/stop.ts';
+import { denyStopped, findStop } from '../../core/stop/stop.ts';
 import { activeAt } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 
@@ -44,8 +44,8 @@ export class ActiveStops {
   }
 
   /** The denial of a call that has not been sent; undefined where none holds for it now. */
-  refusalOf(call: Call): Refusal | undefined {
+  denialOf(call: Call): Denial | undefined {
     const stop = this.find(call);
-    return stop && refuseStopped(stop, 'STOPPED');
+    return stop && denyStopped(stop, 'STOPPED');
   }
 }

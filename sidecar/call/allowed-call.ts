@@ -12,7 +12,7 @@ import type { Undo } from './counted-calls.ts';
 /** What is known of a call when it is allowed. */
 export type Admission = Pick<DecidedCall, 'id' | 'call' | 'waited' | 'decidingMs' | 'modelChange'> & {
   readonly cost: NonNullable<DecidedCall['charged']>['cost'];
-  readonly decision: Extract<GatedDecision, { kind: 'admit' }>;
+  readonly decision: Extract<GatedDecision, { kind: 'allow' }>;
   /** Called if it ends without having been sent. */
   readonly undo?: Undo | undefined;
 };
@@ -93,7 +93,7 @@ export class AllowedCall {
       id,
       call,
       revision,
-      refusal: undefined,
+      denial: undefined,
       charged,
       shadow: decision.shadow,
       waited,

@@ -6,7 +6,7 @@ import type { ToolMeter } from '../meter/tool-meter.ts';
 import type { ApprovalPort } from './approval-port.ts';
 import type { CallObserver } from './call-observer.ts';
 import type { CallTracing } from './call-tracing.ts';
-import type { RefusedCallers } from './denied-callers.ts';
+import type { DeniedCallers } from './denied-callers.ts';
 import type { Governor } from './governor.ts';
 
 /** One for each front end: its connections are numbered by itself. */
@@ -19,6 +19,6 @@ export type CallContext = {
   readonly clock: Clock;
   readonly workload: Workload;
   readonly tools: ToolMeter;
-  readonly refusedCallers: RefusedCallers;
+  readonly deniedCallers: DeniedCallers;
   nextDecisionId(): string;
 };

@@ -5,7 +5,7 @@ import type { CallCost } from '../../core/call/cost.ts';
 import type { Usage } from '../../core/call/usage.ts';
 import type { Chain } from '../../core/chain/chain.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
-import type { Reason, Refusal } from '../../core/denial/denial.ts';
+import type { Denial, Reason } from '../../core/denial/denial.ts';
 import type { EstimateError } from '../meter/meter.ts';
 import type { Waited } from './waited.ts';
 
@@ -15,11 +15,11 @@ export type DecidedCall = {
   readonly call: Call;
   readonly revision: number;
   /** Undefined = admitted. */
-  readonly refusal: Refusal | undefined;
+  readonly denial: Denial | undefined;
   /** What an admitted call was charged to and how much; undefined for refusals. */
   readonly charged: { readonly chain: Chain; readonly cost: CallCost } | undefined;
   /** What Shadow policies would have refused an admitted call with; undefined when they would not. */
-  readonly shadow: Refusal | undefined;
+  readonly shadow: Denial | undefined;
   readonly waited: Waited;
   /** Output tokens that a strict limit left it; undefined where its cap is its own, and for refusals. */
   readonly outputCap?: number | undefined;

@@ -3,7 +3,7 @@
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import type { FinalDecision } from '../../core/decide/decision.ts';
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { RepeatableCall } from './denied-callers.ts';
 import type { Waited } from './waited.ts';
 
@@ -23,7 +23,7 @@ export interface ModelReview {
   /** Undefined while it has its own, and would without Shadow too. */
   readonly change: ModelChange | undefined;
   /** Another model would be tried after this denial. */
-  hasOtherFor(refusal: Refusal): boolean;
+  hasOtherFor(denial: Denial): boolean;
   /** Hears a decision first. True: it is void, and a call for another model has taken the place of this one. */
   isReplaced(decision: FinalDecision, waited: Waited): boolean;
 }

@@ -2,24 +2,24 @@
 
 import { hashString } from '../../core/common/hash-string.ts';
 import { unavailable } from '../../core/decide/deny.ts';
-import type { Reason, Refusal } from '../../core/denial/denial.ts';
+import type { Denial, Reason } from '../../core/denial/denial.ts';
 
 /** Input that cannot be read or governed. */
-export function malformed(detail: string): Refusal {
-  return refusal('INVALID', 'MALFORMED_REQUEST', detail);
+export function malformed(detail: string): Denial {
+  return denial('INVALID', 'MALFORMED_REQUEST', detail);
 }
 
 /** Who is calling is missing or contradictory. */
-export function identityInvalid(detail: string): Refusal {
-  return refusal('UNAUTHENTICATED', 'IDENTITY_INVALID', detail);
+export function identityInvalid(detail: string): Denial {
+  return denial('UNAUTHENTICATED', 'IDENTITY_INVALID', detail);
 }
 
 /** The process is stopping. Callers on different connections are told different waits. */
-export function stopping(connectionId: number): Refusal {
+export function stopping(connectionId: number): Denial {
   return unavailable('SHUTTING_DOWN', hashString(String(connectionId)), 'The sidecar is stopping.');
 }
 
 /** A denial without limits, and without a wait. */
-export function refusal(denyClass: Refusal['class'], reason: Reason, detail: string): Refusal {
+export function denial(denyClass: Denial['class'], reason: Reason, detail: string): Denial {
   return { class: denyClass, reason, waitMs: 0, violations: [], detail };
 }

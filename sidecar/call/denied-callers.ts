@@ -32,7 +32,7 @@ type Absent = {
 };
 
 /** The refused callers that are expected back. */
-export class RefusedCallers {
+export class DeniedCallers {
   /** Who is due first is first. */
   readonly #absentByDigest = new Map<number, Absent[]>();
   #remembered = 0;

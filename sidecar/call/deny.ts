@@ -2,14 +2,14 @@
 
 import type { Call } from '../../core/call/call.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { CallContext } from './call-context.ts';
 import { AT_ONCE, type Waited } from './waited.ts';
 
 /** A call and why it is denied. What is absent is that of a call that was never decided. */
 export type DeniedCall = {
   readonly call: Call;
-  readonly refusal: Refusal;
+  readonly denial: Denial;
   readonly id?: string;
   readonly waited?: Waited;
   /** See `DecidedCall`. */
@@ -18,14 +18,14 @@ export type DeniedCall = {
 };
 
 /** What its caller gets to know. */
-export type Denial = { readonly refusal: Refusal; readonly decisionId: string };
+export type RecordedDenial = { readonly denial: Denial; readonly decisionId: string };
 
 /** Records that a call is denied. It was charged nowhere. */
 export function deny(
   { governor, observer, nextDecisionId }: Pick<CallContext, 'governor' | 'observer' | 'nextDecisionId'>,
-  { call, refusal, id = nextDecisionId(), waited = AT_ONCE, decidingMs = 0, modelChange }: DeniedCall,
-): Denial {
+  { call, denial, id = nextDecisionId(), waited = AT_ONCE, decidingMs = 0, modelChange }: DeniedCall,
+): RecordedDenial {
   const rest = { charged: undefined, shadow: undefined, modelChange };
-  observer.decided({ id, call, revision: governor.revision, refusal, waited, decidingMs, ...rest });
-  return { refusal, decisionId: id };
+  observer.decided({ id, call, revision: governor.revision, denial, waited, decidingMs, ...rest });
+  return { denial, decisionId: id };
 }

@@ -9,12 +9,12 @@ import type { DecideRequest, SharedTerms } from '../../core/chain/decide-request
 import type { ReservationId } from '../../core/chain/engine.ts';
 import { Decider, type DeciderBounds } from '../../core/decide/decider.ts';
 import type { Decision, FinalDecision, Preview } from '../../core/decide/decision.ts';
-import { refuseUnsaved } from '../../core/decide/deny.ts';
+import { denyUnsaved } from '../../core/decide/deny.ts';
 import { sentCapOf } from '../../core/decide/output-cap.ts';
 import { SessionBounds } from '../../core/decide/session-bounds.ts';
 import { UNSENT } from '../../core/decide/settlement.ts';
 import { type RestrictedTool, type TaskTimes, ToolPolicies } from '../../core/decide/tool-policies.ts';
-import { policyLabel, type Refusal } from '../../core/denial/denial.ts';
+import { type Denial, policyLabel } from '../../core/denial/denial.ts';
 import { type BudgetAct, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
 import type { BucketName, DueUse, FindUse, UseRecord } from '../../core/key/durable-use.ts';
 import type { ShareHolder } from '../../core/lease/sidecar/share-holder.ts';
@@ -43,7 +43,7 @@ export type Hold = {
 export type GovernorBounds = DeciderBounds & { readonly spreads?: boolean };
 
 /** What a call has reserved here. */
-type Admission = Extract<FinalDecision, { kind: 'admit' }>;
+type Admission = Extract<FinalDecision, { kind: 'allow' }>;
 
 /** How often overdue reservations are settled and full buckets forgotten. */
 const SWEEP_INTERVAL_MS = 5_000;
@@ -132,7 +132,7 @@ export class Governor {
     const isShared = spending !== undefined;
     const past = { saved: isShared ? [] : saving?.saved, isShared };
     this.#decider = new Decider(bounds, past, bounds.spreads ? SidecarShares : undefined);
-    this.#decider.tellTime(clock.nowMs(), clock.wallMs());
+    this.#decider.setWallClock(clock.nowMs(), clock.wallMs());
     this.#adaptive = new AdaptiveLimits(this.#decider);
     this.adaptive = this.#adaptive;
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_INTERVAL_MS).unref();
@@ -208,8 +208,8 @@ export class Governor {
   }
 
   /** Undefined unless `spec.sessions` of a policy in this mode denies the call now. */
-  sessionRefusalOf(call: Call, mode: Mode): Refusal | undefined {
-    return this.#sessions.isOn ? this.#sessions.refusalOf(call, mode, this.#clock.wallMs()) : undefined;
+  sessionDenialOf(call: Call, mode: Mode): Denial | undefined {
+    return this.#sessions.isOn ? this.#sessions.denialOf(call, mode, this.#clock.wallMs()) : undefined;
   }
 
   /** Undefined unless long calls of this tool become tasks. */
@@ -235,9 +235,9 @@ export class Governor {
     // A call that leaves its place must not let in one that is stopped too.
     this.#isWakePaused = true;
     const denials = this.#waiting.all().flatMap((waiting) => {
-      const refusal = this.#stops.refusalOf(waiting.request.call);
-      const waited = refusal && this.#giveUp(waiting);
-      return refusal && waited ? [() => waiting.decided({ kind: 'refuse', refusal }, waited)] : [];
+      const denial = this.#stops.denialOf(waiting.request.call);
+      const waited = denial && this.#giveUp(waiting);
+      return denial && waited ? [() => waiting.decided({ kind: 'deny', denial }, waited)] : [];
     });
     this.#isWakePaused = false;
     for (const deny of denials) deny();
@@ -270,8 +270,8 @@ export class Governor {
     decided: (decision: FinalDecision, waited: Waited) => void,
   ): FinalDecision | Hold {
     if (this.#sessions.isOn) this.#sessions.begin(request.call, this.#clock.wallMs());
-    const refusal = this.#stops.refusalOf(request.call) ?? this.sessionRefusalOf(request.call, 'Enforce');
-    if (refusal !== undefined) return { kind: 'refuse', refusal };
+    const denial = this.#stops.denialOf(request.call) ?? this.sessionDenialOf(request.call, 'Enforce');
+    if (denial !== undefined) return { kind: 'deny', denial };
     const nowMs = this.#now();
     const decision = this.#alone(() => this.#decider.decide(request, nowMs));
     if (isFinal(decision)) return this.#onceSaved(decision, request.callerHash);
@@ -287,8 +287,8 @@ export class Governor {
       { ...request, countedBy: this.countedCalls.peek(request.call) },
       this.#now(),
     );
-    const refusal = this.#stops.refusalOf(request.call) ?? this.sessionRefusalOf(request.call, 'Enforce');
-    return refusal === undefined ? preview : { kind: 'refuse', chain: preview.chain, refusal };
+    const denial = this.#stops.denialOf(request.call) ?? this.sessionDenialOf(request.call, 'Enforce');
+    return denial === undefined ? preview : { kind: 'deny', chain: preview.chain, denial };
   }
 
   /**
@@ -383,11 +383,11 @@ export class Governor {
   /** Monotonic time; budgets whose period has ended have begun their next one. */
   #now(): number {
     const nowMs = this.#clock.nowMs();
-    const { nextTurnWallMs } = this.#decider;
+    const { nextResetWallMs } = this.#decider;
     // Without budgets nobody needs the wall clock.
-    if (nextTurnWallMs === Number.POSITIVE_INFINITY) return nowMs;
+    if (nextResetWallMs === Number.POSITIVE_INFINITY) return nowMs;
     const wallMs = this.#clock.wallMs();
-    if (wallMs >= nextTurnWallMs) this.#decider.tellTime(nowMs, wallMs);
+    if (wallMs >= nextResetWallMs) this.#decider.setWallClock(nowMs, wallMs);
     return nowMs;
   }
 
@@ -420,10 +420,10 @@ export class Governor {
 
   /** An admission goes out only when what it spends of budgets is saved; other limits go on without. */
   #onceSaved(decision: FinalDecision, callerHash: () => number): FinalDecision {
-    if (decision.kind !== 'admit' || this.#save()) return decision;
+    if (decision.kind !== 'allow' || this.#save()) return decision;
     if (!this.#decider.isBudgetUnsaved(decision.chain)) return decision;
     this.#alone(() => this.#decider.settle(decision.reservation, UNSENT, this.#now()));
-    return { kind: 'refuse', refusal: refuseUnsaved(callerHash()) };
+    return { kind: 'deny', denial: denyUnsaved(callerHash()) };
   }
 
   #adapt(): void {
@@ -439,7 +439,7 @@ export class Governor {
     this.countedCalls.sweep();
     const nowMs = this.#now();
     // Waits for the end of a period follow a wall clock that was set.
-    this.#decider.tellTime(nowMs, this.#clock.wallMs());
+    this.#decider.setWallClock(nowMs, this.#clock.wallMs());
     const overdue = this.#alone(() => this.#decider.sweep(nowMs));
     for (const reservation of overdue) this.#settleGrants(reservation, undefined);
     this.#save();
@@ -464,7 +464,7 @@ export class Governor {
       this.#wait(waiting, decision, nowMs);
       return;
     }
-    if (decision.kind === 'admit') {
+    if (decision.kind === 'allow') {
       const rules = waiting.takeGivenBack(nowMs);
       if (rules.length > 0) {
         waiting.asks(nowMs);
@@ -475,7 +475,7 @@ export class Governor {
     waiting.waitsFor(() => false);
     if (this.#waiting.has(waiting)) this.#waiting.remove(waiting);
     const final = this.#onceSaved(decision, waiting.request.callerHash);
-    if (final.kind === 'refuse') waiting.release();
+    if (final.kind === 'deny') waiting.release();
     else if (waiting.grants.length > 0) this.#grants.set(final.reservation, waiting.grants);
     waiting.decided(final, waiting.waited(nowMs));
   }
@@ -510,7 +510,7 @@ export class Governor {
       waiting.answered(answer, rules, nowMs);
       if (answer.kind === 'refused') {
         leave();
-        this.#goOn(waiting, { kind: 'refuse', refusal: answer.refusal }, nowMs);
+        this.#goOn(waiting, { kind: 'deny', denial: answer.denial }, nowMs);
       } else {
         this.#decider.noteShared(waiting.request.call, answer.remaining, nowMs);
         if (answer.alone.length > 0) leave();
@@ -556,5 +556,5 @@ function remainingAfter(
 }
 
 function isFinal(decision: Decision): decision is FinalDecision {
-  return decision.kind === 'admit' || decision.kind === 'refuse';
+  return decision.kind === 'allow' || decision.kind === 'deny';
 }

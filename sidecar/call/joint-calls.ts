@@ -7,18 +7,18 @@ import { STRENGTHS } from '../../core/call/cost.ts';
 import type { Unit } from '../../core/call/unit.ts';
 import { chargeAtOf } from '../../core/chain/chain.ts';
 import { toViolation } from '../../core/decide/deny.ts';
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import { keyOf, keyText } from '../../core/key/key.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { CallRequest } from './call-request.ts';
-import { refusal } from './denials.ts';
+import { denial } from './denials.ts';
 import type { Governor } from './governor.ts';
 
 export type JointPlan =
   /** To be decided in this order. */
   | { readonly kind: 'decide'; readonly requests: readonly CallRequest[] }
   /** They are more than a bucket holds when it is full. `call` is the first of them. */
-  | { readonly kind: 'too-many'; readonly call: Call; readonly refusal: Refusal };
+  | { readonly kind: 'too-many'; readonly call: Call; readonly denial: Denial };
 
 /** Of an enforced limit. `id` is the same for all calls that spend from it. */
 type Bucket = { readonly id: string; readonly rule: LimitRule };
@@ -41,7 +41,7 @@ const CONNECT_AGAIN =
 /** Charges nothing. Calls of which one is forbidden stay as they are: that is the better reason. */
 export function planJointCalls(governor: Governor, requests: readonly CallRequest[]): JointPlan {
   const previews = requests.map((request) => governor.check({ ...request, callerHash: () => 0 }));
-  if (previews.some((preview) => preview.kind === 'refuse' && preview.refusal.class === 'FORBIDDEN'))
+  if (previews.some((preview) => preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN'))
     return { kind: 'decide', requests };
   const asked = new Map<string, Asked>();
   const planned = requests.map((given, at) => {
@@ -60,14 +60,14 @@ export function planJointCalls(governor: Governor, requests: readonly CallReques
   );
   return excess === undefined
     ? { kind: 'decide', requests: planned }
-    : { kind: 'too-many', call: excess.call, refusal: refuseTooMany(excess) };
+    : { kind: 'too-many', call: excess.call, denial: denyTooMany(excess) };
 }
 
-function refuseTooMany({ rule, units, isByPath }: Asked): Refusal {
+function denyTooMany({ rule, units, isByPath }: Asked): Denial {
   const { capacity } = rule.shape;
   const detail = isByPath && units === capacity + 1 ? CONNECT_AGAIN : ONE_AT_A_TIME;
   return {
-    ...refusal('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', detail),
+    ...denial('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', detail),
     violations: [toViolation(rule, capacity, units)],
   };
 }

@@ -2,12 +2,12 @@
 
 import type { Call } from '../../core/call/call.ts';
 import type { FinalDecision } from '../../core/decide/decision.ts';
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import { AllowedCall } from './allowed-call.ts';
 import type { CallContext } from './call-context.ts';
 import type { CallRequest } from './call-request.ts';
 import type { Undo } from './counted-calls.ts';
-import { type Denial, deny } from './deny.ts';
+import { deny, type RecordedDenial } from './deny.ts';
 import type { Hold } from './governor.ts';
 import { ReturningCaller } from './returning-caller.ts';
 import { AT_ONCE, type Waited } from './waited.ts';
@@ -15,7 +15,7 @@ import { AT_ONCE, type Waited } from './waited.ts';
 /** What became of a call. */
 export type CallResult =
   | { readonly kind: 'allowed'; readonly allowed: AllowedCall }
-  | { readonly kind: 'denied'; readonly denial: Denial };
+  | { readonly kind: 'denied'; readonly recorded: RecordedDenial };
 
 export class PendingCall {
   readonly #context: CallContext;
@@ -65,9 +65,9 @@ export class PendingCall {
   }
 
   /** Denies it although its limits have not decided; undefined unless the call is held. */
-  stop(refusal: Refusal): Denial | undefined {
+  stop(denial: Denial): RecordedDenial | undefined {
     const waited = this.#giveUp();
-    return waited && this.#deny(refusal, waited);
+    return waited && this.#deny(denial, waited);
   }
 
   #giveUp(): Waited | undefined {
@@ -79,17 +79,17 @@ export class PendingCall {
 
   #conclude(decision: FinalDecision, waited: Waited): void {
     if (this.#request.review?.isReplaced(decision, waited)) return;
-    if (decision.kind === 'refuse') {
+    if (decision.kind === 'deny') {
       this.#unmatch?.();
-      this.#caller.refused(decision.refusal.waitMs);
-      this.#decided({ kind: 'denied', denial: this.#deny(decision.refusal, waited) });
+      this.#caller.refused(decision.denial.waitMs);
+      this.#decided({ kind: 'denied', recorded: this.#deny(decision.denial, waited) });
       return;
     }
     const { call, cost: asked } = this.#request;
     const cost = decision.cap?.cost ?? asked;
     const decidingMs = this.#decidingMs(waited);
     const undo = this.#unmatch ?? this.#context.governor.countedCalls.remember(call, decision.chain.rules);
-    const shadow = this.#context.governor.sessionRefusalOf(call, 'Shadow');
+    const shadow = this.#context.governor.sessionDenialOf(call, 'Shadow');
     const admission = {
       id: this.#id,
       call: withoutArguments(call),
@@ -103,10 +103,10 @@ export class PendingCall {
     this.#decided({ kind: 'allowed', allowed: new AllowedCall(this.#context, admission) });
   }
 
-  #deny(refusal: Refusal, waited: Waited): Denial {
+  #deny(denial: Denial, waited: Waited): RecordedDenial {
     const { call } = this.#request;
     return deny(this.#context, {
-      ...{ id: this.#id, call, refusal, waited },
+      ...{ id: this.#id, call, denial, waited },
       decidingMs: this.#decidingMs(waited),
       modelChange: this.#request.review?.change,
     });

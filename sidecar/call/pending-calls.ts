@@ -1,10 +1,10 @@
 // The calls of one request: all of them are allowed, or none.
 
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { AllowedCall } from './allowed-call.ts';
 import type { CallContext } from './call-context.ts';
 import type { CallRequest } from './call-request.ts';
-import { type Denial, deny } from './deny.ts';
+import { deny, type RecordedDenial } from './deny.ts';
 import { planJointCalls } from './joint-calls.ts';
 import { PendingCall } from './pending-call.ts';
 
@@ -13,7 +13,7 @@ export type CallsResult =
   /** In the order of the calls; each is to be settled. `decisionId` names the request to its caller: that of the first. */
   | { readonly kind: 'allowed'; readonly allowed: readonly AllowedCall[]; readonly decisionId: string }
   /** Of the first call that is denied. */
-  | { readonly kind: 'denied'; readonly denial: Denial };
+  | { readonly kind: 'denied'; readonly recorded: RecordedDenial };
 
 /** Decides one call after the other. Those that are allowed wait for the rest. */
 export class PendingCalls {
@@ -44,7 +44,7 @@ export class PendingCalls {
     if (this.#requests.length > 1) {
       const plan = planJointCalls(this.#context.governor, this.#requests);
       if (plan.kind === 'too-many') {
-        this.#decided({ kind: 'denied', denial: deny(this.#context, plan) });
+        this.#decided({ kind: 'denied', recorded: deny(this.#context, plan) });
         return;
       }
       this.#requests = plan.requests;
@@ -87,11 +87,11 @@ export class PendingCalls {
   /** While one was held, a stop may have come for one that was allowed before it. */
   #goOnAfterHold(): void {
     for (const { call } of this.#allowed) {
-      const refusal = this.#context.governor.stops.refusalOf(call);
-      if (refusal === undefined) continue;
+      const denial = this.#context.governor.stops.denialOf(call);
+      if (denial === undefined) continue;
       this.#release();
-      const denial = deny(this.#context, { call, refusal });
-      this.#decided({ kind: 'denied', denial });
+      const recorded = deny(this.#context, { call, denial });
+      this.#decided({ kind: 'denied', recorded });
       return;
     }
     this.#goOn();
@@ -105,10 +105,10 @@ export class PendingCalls {
   }
 
   /** See `PendingCall.stop`. */
-  stop(refusal: Refusal): Denial | undefined {
-    const denial = this.#pending?.stop(refusal);
-    if (denial !== undefined) this.#release();
-    return denial;
+  stop(denial: Denial): RecordedDenial | undefined {
+    const recorded = this.#pending?.stop(denial);
+    if (recorded !== undefined) this.#release();
+    return recorded;
   }
 
   #release(): void {

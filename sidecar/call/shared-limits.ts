@@ -2,7 +2,7 @@
 
 import type { CostVector } from '../../core/call/unit.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 
 /** What owners have set aside for one call. */
@@ -30,7 +30,7 @@ export type SharedAnswer = {
       /** Those of them of which it enforces the whole limit. Of the others it has its share. */
       readonly whole: readonly LimitRule[];
     }
-  | { readonly kind: 'refused'; readonly refusal: Refusal }
+  | { readonly kind: 'refused'; readonly denial: Denial }
 );
 
 /** Asks owners. */

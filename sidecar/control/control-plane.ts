@@ -19,24 +19,24 @@ import type { Governor } from '../call/governor.ts';
 import type { SharedLimits } from '../call/shared-limits.ts';
 import type { Workload } from '../identity/identity.ts';
 import type { Metrics } from '../metrics.ts';
+import type { ControlAddresses } from '../settings/control-addresses.ts';
+import { SentSettings } from '../settings/sent-settings.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
 import type { TaskStorage } from '../tasks/store/task-records.ts';
-import type { AskOutcome } from './reserve/reserve-outcome.ts';
-import { withoutOwner } from './reserve/reserving-call.ts';
-import { readAccess } from './link/control-access.ts';
-import type { ControlAddresses } from '../settings/control-addresses.ts';
 import { ControlApprovals } from './control-approvals.ts';
 import { checkNewest, checkOwners, checkReplicas, type OwnerlessLimit } from './control-checks.ts';
-import { ControlLink, type ReplicaCounts } from './link/control-link.ts';
 import { type AppliedPolicies, ControlPolicies, type PolicyListener } from './control-policies.ts';
 import { ControlStops } from './control-stops.ts';
 import { ControlTaskStore } from './control-task-store.ts';
-import { KeptParts } from './state/kept-shares.ts';
-import { KeptPolicies, type KeptRevision } from './state/kept-policies.ts';
+import { readAccess } from './link/control-access.ts';
+import { ControlLink, type ReplicaCounts } from './link/control-link.ts';
 import { type Place, takePlace } from './link/instance-lock.ts';
 import type { Hello } from './link/replica-stream.ts';
-import { SentSettings } from '../settings/sent-settings.ts';
-import { SharedAsks } from './reserve/owner-client.ts';
+import { OwnerClient } from './reserve/owner-client.ts';
+import type { ReserveOutcome } from './reserve/reserve-outcome.ts';
+import { withoutOwner } from './reserve/reserving-call.ts';
+import { KeptPolicies, type KeptRevision } from './state/kept-policies.ts';
+import { KeptShareFile } from './state/kept-shares.ts';
 import { TrafficReporter } from './traffic-reporter.ts';
 import { UsageReporter } from './usage-reporter.ts';
 
@@ -72,7 +72,7 @@ export class ControlPlane {
   /** Prices and user keys. To be followed before `start`. */
   readonly sent: SentSettings;
   readonly #options: ControlPlaneOptions;
-  readonly #asks: SharedAsks;
+  readonly #asks: OwnerClient;
   readonly #instance = randomUUID();
   readonly #tasks = new ControlTaskStore(() => this.#link?.taskStreams ?? []);
   /** Undefined before `start`. */
@@ -80,7 +80,7 @@ export class ControlPlane {
   #policies: ControlPolicies | undefined;
   /** Undefined where nothing outlives this process. */
   readonly #kept: KeptPolicies | undefined;
-  readonly #keptParts: KeptParts | undefined;
+  readonly #keptParts: KeptShareFile | undefined;
   readonly #stops: ControlStops;
   /** Of the policies with which it has begun; 0 for none. */
   #keptRevision = 0;
@@ -95,11 +95,11 @@ export class ControlPlane {
     const { podState, state } = options.settings;
     const folder = podState ?? state;
     this.#kept = folder === undefined ? undefined : new KeptPolicies(folder, options.log);
-    this.#keptParts = folder === undefined ? undefined : new KeptParts(folder, options.log);
+    this.#keptParts = folder === undefined ? undefined : new KeptShareFile(folder, options.log);
     this.#stops = new ControlStops(folder, options.log, options.stopsChanged);
     this.sent = new SentSettings(folder, options.log);
     this.usage = new UsageReporter(() => this.#link?.streams ?? [], options.clock);
-    this.#asks = new SharedAsks({
+    this.#asks = new OwnerClient({
       clock: options.clock,
       revision: () => this.#revision,
       priorities: () => this.#follower?.priorities ?? NORMAL,
@@ -278,9 +278,9 @@ export class ControlPlane {
   }
 
   /** The log says once that calls go on without owners, and once that they need not any more. */
-  #asked(outcome: AskOutcome, tookMs: number): void {
+  #asked(outcome: ReserveOutcome, tookMs: number): void {
     const { metrics, log } = this.#options;
-    metrics.sharedAsks.at({ outcome }).record(tookMs / 1_000);
+    metrics.ownerClient.at({ outcome }).record(tookMs / 1_000);
     const isWithout = outcome === 'unavailable' || outcome === 'alone';
     if (isWithout === this.#isWithout) return;
     if (isWithout)

@@ -6,9 +6,9 @@ import { type Any, anyPack } from '@bufbuild/protobuf/wkt';
 import { Metadata, type ServerErrorResponse, status } from '@grpc/grpc-js';
 import { toWhole } from '../../core/denial/amount.ts';
 import { type BackpressureContext, toBackpressure } from '../../core/denial/backpressure.ts';
-import type { Refusal, Violation } from '../../core/denial/denial.ts';
+import type { Denial, Violation } from '../../core/denial/denial.ts';
 import { DENY_CLASS_RULES } from '../../core/denial/deny-class.ts';
-import { fitRefusal } from '../../core/denial/fit-denial.ts';
+import { fitDenial } from '../../core/denial/fit-denial.ts';
 import { toMessage } from '../../core/denial/message.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import { UNIT_LABELS } from '../../core/denial/unit-label.ts';
@@ -34,7 +34,7 @@ const DOMAIN = 'flyball.dev';
 export const MAX_DETAILS_BYTES = 4_096;
 
 /** What a call is answered with that was not admitted. */
-export type GrpcRefusal = Required<
+export type GrpcDenial = Required<
   Pick<ServerErrorResponse, 'code' | 'details' | 'metadata' | 'name' | 'message'>
 >;
 
@@ -45,30 +45,30 @@ export type GrpcAnswerContext = BackpressureContext & {
 };
 
 /** The answer to a refused call. `problems` are the fields that were wrong, where the refusal is INVALID. */
-export function toGrpcRefusal(
-  refusal: Refusal,
+export function toGrpcDenial(
+  denial: Denial,
   context: GrpcAnswerContext,
   problems: readonly FieldProblem[] = [],
-): GrpcRefusal {
-  const { grpcCode } = DENY_CLASS_RULES[refusal.class];
+): GrpcDenial {
+  const { grpcCode } = DENY_CLASS_RULES[denial.class];
   const code = status[grpcCode];
-  const details = fitRefusal(
-    refusal,
+  const details = fitDenial(
+    denial,
     (fitted) => encode(code, fitted, toDetails(fitted, context, problems)),
     ({ length }) => length <= MAX_DETAILS_BYTES,
   );
   const metadata = new Metadata();
   metadata.set('grpc-status-details-bin', details);
-  metadata.set('grpc-retry-pushback-ms', String(pushbackMs(refusal, context.remainingMs)));
+  metadata.set('grpc-retry-pushback-ms', String(pushbackMs(denial, context.remainingMs)));
   if (context.decisionId !== '') metadata.set(DECISION_TRAILER, context.decisionId);
-  return toError(code, toMessage(refusal), metadata);
+  return toError(code, toMessage(denial), metadata);
 }
 
 /** Where a decision is named in the trailers of a refusal. */
 const DECISION_TRAILER = 'flyball-decision';
 
 /** An answer that is no decision about limits: what was asked for is not there, or cannot be done to it. */
-export function toGrpcError(code: status, message: string, reason: string): GrpcRefusal {
+export function toGrpcError(code: status, message: string, reason: string): GrpcDenial {
   const metadata = new Metadata();
   const info = create(ErrorInfoSchema, { reason, domain: DOMAIN });
   const encoded = create(StatusSchema, { code, message, details: [anyPack(ErrorInfoSchema, info)] });
@@ -77,21 +77,21 @@ export function toGrpcError(code: status, message: string, reason: string): Grpc
   return toError(code, message, metadata);
 }
 
-function toError(code: status, text: string, metadata: Metadata): GrpcRefusal {
+function toError(code: status, text: string, metadata: Metadata): GrpcDenial {
   return { name: 'Refused', code, message: text, details: text, metadata };
 }
 
-function encode(code: number, refusal: Refusal, details: readonly Any[]): Buffer {
-  const message = create(StatusSchema, { code, message: toMessage(refusal), details: [...details] });
+function encode(code: number, denial: Denial, details: readonly Any[]): Buffer {
+  const message = create(StatusSchema, { code, message: toMessage(denial), details: [...details] });
   return Buffer.from(toBinary(StatusSchema, message));
 }
 
 function toDetails(
-  refusal: Refusal,
+  denial: Denial,
   context: BackpressureContext,
   problems: readonly FieldProblem[],
 ): readonly Any[] {
-  const object = toBackpressure(refusal, context);
+  const object = toBackpressure(denial, context);
   const { reason, class: denyClass, action, decisionId } = object;
   const details = [
     anyPack(
@@ -100,9 +100,9 @@ function toDetails(
     ),
     anyPack(BackpressureSchema, toBackpressureMessage(object)),
   ];
-  const wait = announcedWait(refusal);
+  const wait = announcedWait(denial);
   if (wait !== undefined) details.push(anyPack(RetryInfoSchema, toRetryInfo(wait.ms)));
-  const counted = countedViolations(refusal);
+  const counted = countedViolations(denial);
   if (counted.length > 0)
     details.push(
       anyPack(QuotaFailureSchema, create(QuotaFailureSchema, { violations: counted.map(toQuotaViolation) })),
@@ -146,9 +146,9 @@ function toQuotaViolation(violation: Violation): {
  * A whole number of milliseconds, or -1: do not retry. A wait beyond the deadline must not be told, since grpc-js then says
  * DEADLINE_EXCEEDED in place of our status; and whatever is not a whole number makes it retry at once.
  */
-function pushbackMs(refusal: Refusal, remainingMs: number): number {
-  const rule = DENY_CLASS_RULES[refusal.class];
-  const wait = announcedWait(refusal);
+function pushbackMs(denial: Denial, remainingMs: number): number {
+  const rule = DENY_CLASS_RULES[denial.class];
+  const wait = announcedWait(denial);
   if (rule.shouldRetry === 'false' || wait === undefined || wait.ms >= remainingMs) return -1;
   return wait.ms;
 }

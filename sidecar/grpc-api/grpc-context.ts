@@ -5,7 +5,7 @@ import type { AgentRoster } from '../identity/agent-roster.ts';
 import type { PriceLookup } from '../meter/price-lookup.ts';
 import type { OwnStanding, ViewQuery } from '../views/limits-view.ts';
 
-export type GrpcContext = Omit<CallContext, 'refusedCallers'> & {
+export type GrpcContext = Omit<CallContext, 'deniedCallers'> & {
   readonly priceOf: PriceLookup;
   readonly roster: AgentRoster;
   /** The limits of one agent, as they stand. */

@@ -9,8 +9,8 @@ import { LimitsService } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { Health } from '../../proto/gen/grpc/health/v1/health_pb.ts';
 import { listen } from '../../runtime/listen.ts';
 import { addService } from '../../wire/service-definition.ts';
+import { DeniedCallers } from '../call/denied-callers.ts';
 import { OpenCalls } from '../call/open-calls.ts';
-import { RefusedCallers } from '../call/denied-callers.ts';
 import { Connections } from './connections.ts';
 import type { GrpcContext } from './grpc-context.ts';
 import { createHealthService } from './health-service.ts';
@@ -77,7 +77,7 @@ export class GrpcServer {
         ...context,
         book: this.#book,
         connections: this.#connections,
-        refusedCallers: new RefusedCallers(),
+        deniedCallers: new DeniedCallers(),
         held: this.#held,
         watchers: this.#watchers,
         isStopping: () => this.#stopping,

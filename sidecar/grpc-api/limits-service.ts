@@ -5,7 +5,7 @@ import { create } from '@bufbuild/protobuf';
 import type { Metadata, ServerUnaryCall, ServerWritableStream, sendUnaryData } from '@grpc/grpc-js';
 import type { Preview } from '../../core/decide/decision.ts';
 import { toBackpressure } from '../../core/denial/backpressure.ts';
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import {
   type CheckRequestSchema,
   type CheckResponse,
@@ -25,20 +25,20 @@ import {
   WatchResponseSchema,
 } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
 import type { Handlers, Received } from '../../wire/service-definition.ts';
+import { identityInvalid, stopping } from '../call/denials.ts';
 import { deny } from '../call/deny.ts';
 import { MAX_HOLD_MS } from '../call/hold-bound.ts';
-import { identityInvalid, stopping } from '../call/denials.ts';
-import { type GrpcRefusal, toGrpcRefusal } from './answer.ts';
+import { type GrpcDenial, toGrpcDenial } from './answer.ts';
 import { toBackpressureMessage } from './backpressure-message.ts';
 import { readCall, readQuery, strangerOf, unreadCall } from './call-request.ts';
 import type { Connections } from './connections.ts';
 import { type FieldProblem, FieldProblems } from './field-problems.ts';
 import { checkUsage, type ReportedOutcome, toReportedUse } from './reported-use.ts';
 import {
+  denialOf,
   invalid,
   NO_MESSAGE,
   notRenewable,
-  refusalOf,
   refused,
   tooManyOpen,
   unknownReservation,
@@ -84,7 +84,7 @@ function reserve(
   if (request.ttlMs !== undefined) problems.checkDuration('ttl_ms', request.ttlMs, MAX_TTL_MS);
   const read = readCall(request, context, problems);
   if (read.kind !== 'read') {
-    reply(refuse(context, refusalOf(read), problems.found));
+    reply(refuse(context, denialOf(read), problems.found));
     return;
   }
   if (!context.book.claim(connection)) {
@@ -167,15 +167,15 @@ function check(
   const problems = new FieldProblems();
   const read = readCall(request, context, problems);
   if (read.kind !== 'read') {
-    reply(refused(refusalOf(read), problems.found));
+    reply(refused(denialOf(read), problems.found));
     return;
   }
-  const { governor, refusedCallers, clock, connections } = context;
+  const { governor, deniedCallers, clock, connections } = context;
   const { call, cost, metering } = read.requested;
   // Asked only where the call would be refused.
   const callerHash = (): number => {
     const connection = connections.find(rpc.getPeer()) ?? NO_CONNECTION;
-    return refusedCallers.preview(repeatableOf(call, connection, undefined), clock.nowMs()) ?? 0;
+    return deniedCallers.preview(repeatableOf(call, connection, undefined), clock.nowMs()) ?? 0;
   };
   const preview = (context.approvals ?? governor).check({
     call,
@@ -212,17 +212,17 @@ function watch(
 
 function toCheckResponse(preview: Preview, governor: LimitsContext['governor']): CheckResponse {
   const { chain } = preview;
-  const refusal = preview.kind === 'refuse' ? preview.refusal : undefined;
+  const denial = preview.kind === 'deny' ? preview.denial : undefined;
   const response: CheckResponse = {
     $typeName: 'flyball.v1.CheckResponse',
     verdict: VERDICTS[preview.kind],
-    waitMs: BigInt(Math.ceil(preview.kind === 'hold' ? preview.waitMs : (refusal?.waitMs ?? 0))),
+    waitMs: BigInt(Math.ceil(preview.kind === 'hold' ? preview.waitMs : (denial?.waitMs ?? 0))),
     limits:
       chain === undefined ? [] : governor.standings(chain).map((standing) => toStandingMessage(standing)),
     revision: BigInt(governor.revision),
   };
-  if (refusal !== undefined)
-    response.refusal = toBackpressureMessage(toBackpressure(refusal, { decisionId: '', attempt: 1 }));
+  if (denial !== undefined)
+    response.refusal = toBackpressureMessage(toBackpressure(denial, { decisionId: '', attempt: 1 }));
   return response;
 }
 
@@ -230,9 +230,9 @@ function toCheckResponse(preview: Preview, governor: LimitsContext['governor']):
 const NO_CONNECTION = { id: 0, isOpen: false };
 
 const VERDICTS: Readonly<Record<Preview['kind'], Verdict>> = {
-  admit: Verdict.ADMIT,
+  allow: Verdict.ADMIT,
   hold: Verdict.HOLD,
-  refuse: Verdict.REFUSE,
+  deny: Verdict.REFUSE,
 };
 
 const OUTCOMES: ReadonlyMap<number, ReportedOutcome> = new Map([
@@ -243,13 +243,9 @@ const OUTCOMES: ReadonlyMap<number, ReportedOutcome> = new Map([
 ]);
 
 /** A call that was refused before it was decided. It is a decision all the same, with an id and a line. */
-function refuse(
-  context: LimitsContext,
-  refusal: Refusal,
-  problems: readonly FieldProblem[] = [],
-): GrpcRefusal {
-  const { decisionId } = deny(context, { call: unreadCall(context.workload), refusal });
-  return toGrpcRefusal(refusal, { decisionId, attempt: 1, remainingMs: Number.POSITIVE_INFINITY }, problems);
+function refuse(context: LimitsContext, denial: Denial, problems: readonly FieldProblem[] = []): GrpcDenial {
+  const { decisionId } = deny(context, { call: unreadCall(context.workload), denial });
+  return toGrpcDenial(denial, { decisionId, attempt: 1, remainingMs: Number.POSITIVE_INFINITY }, problems);
 }
 
 /** How often a gRPC library that retries by itself has sent this call before (gRPC A6). */

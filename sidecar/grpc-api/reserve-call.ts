@@ -8,11 +8,11 @@ import type { AllowedCall } from '../call/allowed-call.ts';
 import type { CallContext } from '../call/call-context.ts';
 import { stopping } from '../call/denials.ts';
 import type { CallerConnection, RepeatableCall } from '../call/denied-callers.ts';
-import type { Denial } from '../call/deny.ts';
+import type { RecordedDenial } from '../call/deny.ts';
 import { holdBoundMs, personWaitBoundMs } from '../call/hold-bound.ts';
 import type { OpenCall, OpenCalls } from '../call/open-calls.ts';
 import { PendingCall } from '../call/pending-call.ts';
-import { toGrpcRefusal } from './answer.ts';
+import { toGrpcDenial } from './answer.ts';
 import type { RequestedCall } from './call-request.ts';
 import type { GrpcContext } from './grpc-context.ts';
 import type { Connection } from './reservation.ts';
@@ -68,7 +68,7 @@ export class ReserveCall implements OpenCall {
       (result) => {
         this.#stopWaiting();
         if (result.kind === 'allowed') this.#allow(result.allowed);
-        else this.#deny(result.denial);
+        else this.#deny(result.recorded);
       },
     );
   }
@@ -92,8 +92,8 @@ export class ReserveCall implements OpenCall {
   /** The process stops: nobody is held any longer. */
   stop(): void {
     this.#stopWaiting();
-    const denial = this.#pending.stop(stopping(this.#given.connection.id));
-    if (denial !== undefined) this.#deny(denial);
+    const recorded = this.#pending.stop(stopping(this.#given.connection.id));
+    if (recorded !== undefined) this.#deny(recorded);
   }
 
   /** False if it was not waiting. */
@@ -126,13 +126,13 @@ export class ReserveCall implements OpenCall {
     allowed.record();
   }
 
-  #deny({ refusal, decisionId }: Denial): void {
+  #deny({ denial, decisionId }: RecordedDenial): void {
     const { clock, book } = this.#context;
     const { deadlineMs, connection, request, reply } = this.#given;
     book.release(connection);
     const remainingMs = deadlineMs - clock.wallMs();
     const attempt = 1 + Math.max(request.attempt ?? 0, this.#given.libraryRetries());
-    reply(toGrpcRefusal(refusal, { decisionId, attempt, remainingMs }));
+    reply(toGrpcDenial(denial, { decisionId, attempt, remainingMs }));
   }
 
   #waitMs(boundOf: (patienceMs: number) => number): number {

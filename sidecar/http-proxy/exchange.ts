@@ -2,12 +2,12 @@
 
 import type { Call } from '../../core/call/call.ts';
 import { subjectOf } from '../../core/call/subject.ts';
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
-import { refuseStopped } from '../../core/stop/stop.ts';
+import { denyStopped } from '../../core/stop/stop.ts';
 import type { CallContext } from '../call/call-context.ts';
 import { identityInvalid, malformed, stopping } from '../call/denials.ts';
-import { type Denial, deny } from '../call/deny.ts';
+import { deny, type RecordedDenial } from '../call/deny.ts';
 import type { OpenCall } from '../call/open-calls.ts';
 import { PendingCalls } from '../call/pending-calls.ts';
 import { NO_BYTES } from '../http1/body-piece.ts';
@@ -41,7 +41,7 @@ const MAX_EARLY_CANCELLATIONS = 64;
 export class Exchange implements OpenCall {
   place = 0;
   /** Why we answered in the upstream's place; set before that answer is written. */
-  refusal: Refusal | undefined;
+  denial: Denial | undefined;
   readonly #context: ProxyContext;
   readonly #request: ProxiedRequest;
   /** What its caller gets, whatever changes it on the way. */
@@ -105,17 +105,17 @@ export class Exchange implements OpenCall {
   /** The process is stopping: a call that is held is denied now, a stream that only listens ends, others may still end by themselves. */
   stopIfHeld(): void {
     this.#turn?.stop(stopping(this.#request.messages.connection.id));
-    const denial = this.#denyIfHeld(stopping(this.#request.messages.connection.id));
-    if (denial === undefined && isListening(this.#request)) this.#endEarly('shutdown');
+    const recorded = this.#denyIfHeld(stopping(this.#request.messages.connection.id));
+    if (recorded === undefined && isListening(this.#request)) this.#endEarly('shutdown');
   }
 
   /** Returns the denial where it was held for its limits. */
-  #denyIfHeld(refusal: Refusal): Denial | undefined {
-    this.#watched?.stop(refusal);
-    this.#repeated?.stop(refusal);
-    const denial = this.#pending?.stop(refusal);
-    if (denial !== undefined) this.#answer(denial);
-    return denial;
+  #denyIfHeld(denial: Denial): RecordedDenial | undefined {
+    this.#watched?.stop(denial);
+    this.#repeated?.stop(denial);
+    const recorded = this.#pending?.stop(denial);
+    if (recorded !== undefined) this.#answer(recorded);
+    return recorded;
   }
 
   /** Where it is held, its body counts among the held ones until it is sent, denied or given up. */
@@ -157,7 +157,7 @@ export class Exchange implements OpenCall {
     if (forwarding === undefined || !this.#response.isOpen || this.#request.upstream.isStdio) return;
     const stop = this.stoppedBy;
     if (stop === undefined) return;
-    const answer = forwarding.reject(refuseStopped(stop, 'INTERRUPTED'), this.#response.hasBegun);
+    const answer = forwarding.reject(denyStopped(stop, 'INTERRUPTED'), this.#response.hasBegun);
     this.#response.interrupt({ answer, event: this.#request.toErrorEvent(answer) }, () =>
       this.#end('shutdown'),
     );
@@ -222,7 +222,7 @@ export class Exchange implements OpenCall {
       this.#context.warnOfUnreadModel(this.#request.upstream);
     const early: Cancellation[] = [];
     this.#earlyCancellations = early;
-    this.#request.readTool(pathNames, ({ calls, body, refusal, answer }) => {
+    this.#request.readTool(pathNames, ({ calls, body, denial, answer }) => {
       this.#earlyCancellations = undefined;
       if (this.#ended === undefined) return;
       if (early.some((isCancelled) => isCancelled(this.#request))) {
@@ -231,7 +231,7 @@ export class Exchange implements OpenCall {
       }
       const isCancelled = cancelledBy(this.#request);
       if (isCancelled !== undefined) this.#context.cancel(isCancelled);
-      if (refusal !== undefined) this.#deny(refusal);
+      if (denial !== undefined) this.#deny(denial);
       else if (answer !== undefined) sendAnswer(this.#request.messages.response, answer);
       else this.#decide({ facts: { ...NOT_READ, calls, body }, isUnreadable });
     });
@@ -242,7 +242,7 @@ export class Exchange implements OpenCall {
     const reading = { endpoint, maxBytes, readsTurn: runaways?.plan !== undefined };
     readParsedBody(this.#request.messages, reading, (parsed) => {
       if (this.#ended === undefined) return;
-      if (parsed.kind === 'refused') this.#deny(parsed.refusal);
+      if (parsed.kind === 'refused') this.#deny(parsed.denial);
       else if (parsed.kind === 'parsed') this.#watch(parsed, endpoint);
       else {
         this.#guard(this.#toTurn(endpoint, NOTHING_SAID, false));
@@ -265,12 +265,12 @@ export class Exchange implements OpenCall {
       call,
       hold: holdOf(upstream.service, headers.single),
       goOn: (body) => this.#prepare(parsed, endpoint, body),
-      answer: (denial) => this.#answer(denial),
+      answer: (recorded) => this.#answer(recorded),
     });
     this.#watched = watched;
     // V8 puts a function that is written straight into a property into the old generation, where it would keep the whole call.
     const onHead: InterruptibleResponse['onHead'] = (status, fields) =>
-      this.refusal === undefined ? watched.answered(status, fields) : fields;
+      this.denial === undefined ? watched.answered(status, fields) : fields;
     this.#response.onHead = onHead;
     watched.start(parsed.decoded, parsed.turn);
     this.#countBody(call, parsed.facts.body);
@@ -303,8 +303,8 @@ export class Exchange implements OpenCall {
       isFetched,
       toCaller: () => this.#request.toModelCaller(facts),
       ask: (body) => this.#decideChanged(body, endpoint),
-      fail: (refusal) => {
-        const answer = this.#forwarding?.reject(refusal, response.hasBegun);
+      fail: (denial) => {
+        const answer = this.#forwarding?.reject(denial, response.hasBegun);
         if (answer === undefined || response.hasBegun) response.destroy();
         else sendAnswer(response, answer);
       },
@@ -325,7 +325,7 @@ export class Exchange implements OpenCall {
     parseChanged(this.#request.messages, body, endpoint, (parsed) => {
       if (this.#ended === undefined) return;
       if (parsed.kind === 'parsed') this.#decide({ facts: parsed.facts, endpoint });
-      else this.#deny(parsed.refusal);
+      else this.#deny(parsed.denial);
     });
   }
 
@@ -336,9 +336,9 @@ export class Exchange implements OpenCall {
     const preview = this.#context.governor.check({ ...request, callerHash: () => 0 });
     // What forbids it may hold only for what the body says, such as another model.
     if (
-      preview.kind === 'refuse' &&
-      preview.refusal.class === 'FORBIDDEN' &&
-      preview.refusal.reason !== 'STOPPED'
+      preview.kind === 'deny' &&
+      preview.denial.class === 'FORBIDDEN' &&
+      preview.denial.reason !== 'STOPPED'
     )
       this.#deny(bodyTooLarge(this.#context.maxBodyBytes));
     else this.#decide(read);
@@ -378,7 +378,7 @@ export class Exchange implements OpenCall {
       call: request.call,
       hold: request,
       goOn: (observed) => this.#chooseModel(observed, read, calls, asking),
-      answer: (denial) => this.#answer(denial),
+      answer: (recorded) => this.#answer(recorded),
     });
     this.#repeated.start(() => ({
       digest: request.toRepeatable().digest,
@@ -413,8 +413,8 @@ export class Exchange implements OpenCall {
       context,
       calls.map(({ request }) => request),
       (result) => {
-        if (result.kind === 'denied') this.#answer(result.denial);
-        else this.#forward({ read, calls, result, toAnswer: (denial) => this.#toAnswer(denial) }, asking);
+        if (result.kind === 'denied') this.#answer(result.recorded);
+        else this.#forward({ read, calls, result, toAnswer: (recorded) => this.#toAnswer(recorded) }, asking);
       },
     );
     this.#pending.start();
@@ -434,22 +434,22 @@ export class Exchange implements OpenCall {
   }
 
   /** Denies what was never decided. */
-  #deny(refusal: Refusal): void {
-    this.#answer(deny(this.#context, { call: this.#request.identify(NO_CONTENT), refusal }));
+  #deny(denial: Denial): void {
+    this.#answer(deny(this.#context, { call: this.#request.identify(NO_CONTENT), denial }));
   }
 
-  #answer(denial: Denial): void {
+  #answer(recorded: RecordedDenial): void {
     this.#endHold();
-    sendAnswer(this.#request.messages.response, this.#toAnswer(denial));
+    sendAnswer(this.#request.messages.response, this.#toAnswer(recorded));
   }
 
-  #toAnswer(denial: Denial): Answer {
-    this.refusal = denial.refusal;
-    return this.#request.toAnswer(denial);
+  #toAnswer(recorded: RecordedDenial): Answer {
+    this.denial = recorded.denial;
+    return this.#request.toAnswer(recorded);
   }
 }
 
-function repeatedHeader({ name, role }: NonNullable<RequestHeaders['repeated']>): Refusal {
+function repeatedHeader({ name, role }: NonNullable<RequestHeaders['repeated']>): Denial {
   const detail = `The header ${name} must be sent once.`;
   return role === 'identity' ? identityInvalid(detail) : malformed(detail);
 }

@@ -1,10 +1,10 @@
 // An allowed request on its way to its upstream, and the answer on its way back. Whatever happens, it ends once, and its calls are
 // settled then.
 
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import { WatchedAnswer } from '../adaptive/watched-answer.ts';
 import type { CallOutcome } from '../call/call-observer.ts';
-import type { Denial } from '../call/deny.ts';
+import type { RecordedDenial } from '../call/deny.ts';
 import type { OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
 import type { Fields } from '../http1/fields.ts';
 import type { ResponseHead } from '../http1/head.ts';
@@ -49,7 +49,7 @@ export type ForwardedRequest = {
   readonly showsLimits: boolean;
   /** `usageSpliced`: the usage event is to be taken out of the answer. */
   createReader(head: AnswerHead, usageSpliced: boolean): UsageReader | undefined;
-  toAnswer(denial: Denial): Answer;
+  toAnswer(recorded: RecordedDenial): Answer;
 };
 
 export class Forwarding implements ResponseHandler {
@@ -132,10 +132,10 @@ export class Forwarding implements ResponseHandler {
   }
 
   /** Its answer is not passed on, or not to its end, which is recorded. Returns what its caller is told. `hasBegun`: that has a status. */
-  reject(refusal: Refusal, hasBegun: boolean): Answer {
+  reject(denial: Denial, hasBegun: boolean): Answer {
     const { decisionId, toAnswer } = this.#forwarded;
-    const answer = toAnswer({ refusal, decisionId });
-    this.#rejection = { reason: refusal.reason, status: hasBegun ? this.#status : answer.status };
+    const answer = toAnswer({ denial, decisionId });
+    this.#rejection = { reason: denial.reason, status: hasBegun ? this.#status : answer.status };
     return answer;
   }
 
@@ -253,9 +253,9 @@ export class Forwarding implements ResponseHandler {
   /** No answer came. */
   #fail(error: unknown): void {
     const { decisionId, toAnswer } = this.#forwarded;
-    const refusal: Refusal = upstreamFailed(error, this.#wasSent);
-    const answer = toAnswer({ refusal, decisionId });
-    this.#settle('upstream-failed', { reason: refusal.reason, status: answer.status });
+    const denial: Denial = upstreamFailed(error, this.#wasSent);
+    const answer = toAnswer({ denial, decisionId });
+    this.#settle('upstream-failed', { reason: denial.reason, status: answer.status });
     sendAnswer(this.#response, answer);
   }
 

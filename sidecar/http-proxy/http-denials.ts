@@ -2,13 +2,13 @@
 
 import { hashString } from '../../core/common/hash-string.ts';
 import { unavailable } from '../../core/decide/deny.ts';
-import type { Refusal } from '../../core/denial/denial.ts';
-import { refusal } from '../call/denials.ts';
+import type { Denial } from '../../core/denial/denial.ts';
+import { denial } from '../call/denials.ts';
 
 /** The connection was to be used for something that cannot be metered. `protocol` is what was asked for. */
-export function upgradeNotForwarded(protocol: string | undefined): Refusal {
+export function upgradeNotForwarded(protocol: string | undefined): Denial {
   const isWebSocket = protocol?.toLowerCase().includes('websocket') === true;
-  return refusal('INVALID', 'UPGRADE_NOT_FORWARDED', isWebSocket ? NO_WEBSOCKETS : NO_UPGRADES);
+  return denial('INVALID', 'UPGRADE_NOT_FORWARDED', isWebSocket ? NO_WEBSOCKETS : NO_UPGRADES);
 }
 
 const NO_WEBSOCKETS =
@@ -17,18 +17,18 @@ const NO_UPGRADES =
   'Protocol upgrades and CONNECT are not forwarded, since calls inside cannot be metered: send each call over HTTP/1.1 to a base URL of this sidecar.';
 
 /** A path that leads nowhere. */
-export function unknownRoute(detail: string): Refusal {
-  return refusal('INVALID', 'UNKNOWN_ROUTE', detail);
+export function unknownRoute(detail: string): Denial {
+  return denial('INVALID', 'UNKNOWN_ROUTE', detail);
 }
 
 /** The body is larger than `maxBytes`, as sent or as decoded, and a limit counts what it says. */
-export function bodyTooLarge(maxBytes: number): Refusal {
+export function bodyTooLarge(maxBytes: number): Denial {
   const detail = `The request body is larger than ${maxBytes} bytes, so its tokens cannot be counted for a limit: send less, or raise --max-body (FLYBALL_MAX_BODY).`;
-  return refusal('TOO_LARGE', 'BODY_TOO_LARGE', detail);
+  return denial('TOO_LARGE', 'BODY_TOO_LARGE', detail);
 }
 
 /** A held request gives way. Callers on different connections are told different waits. */
-export function tooMuchHeld(connectionId: number): Refusal {
+export function tooMuchHeld(connectionId: number): Denial {
   const detail = 'The requests that wait take too much memory, and this caller has the most of them.';
   return unavailable('TOO_MUCH_HELD', hashString(String(connectionId)), detail);
 }

@@ -2,11 +2,11 @@
 
 import { UNKNOWN } from '../../core/call/call.ts';
 import { rememberLast } from '../../core/common/remember-last.ts';
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { Log } from '../../runtime/log.ts';
 import { requestProblem } from '../../runtime/request-problem.ts';
 import { identityInvalid, malformed, stopping } from '../call/denials.ts';
-import { RefusedCallers } from '../call/denied-callers.ts';
+import { DeniedCallers } from '../call/denied-callers.ts';
 import { deny } from '../call/deny.ts';
 import { OpenCalls, type OpenCount } from '../call/open-calls.ts';
 import type { RequestHead } from '../http1/head.ts';
@@ -38,7 +38,7 @@ import { stdioRouteOf } from './stdio-route.ts';
 
 export type HttpProxyOptions = Omit<
   ProxyContext,
-  | 'refusedCallers'
+  | 'deniedCallers'
   | 'jobs'
   | 'headerRoles'
   | 'redirects'
@@ -89,7 +89,7 @@ export class HttpProxy {
     this.#options = options;
     this.#context = {
       ...options,
-      refusedCallers: new RefusedCallers(),
+      deniedCallers: new DeniedCallers(),
       jobs: new BackgroundJobs(options.clock),
       heldBodies: new HeldBodies(maxHeldBytes(options.maxBodyBytes)),
       redirects: new Redirects(options.log),
@@ -255,15 +255,15 @@ export class HttpProxy {
     if (this.#open.size === 0) this.#onIdle?.();
   }
 
-  #refuse({ request, response }: Messages, reason: Refusal, agent?: string): void {
+  #refuse({ request, response }: Messages, reason: Denial, agent?: string): void {
     sendAnswer(response, this.#answer(reason, request, agent));
   }
 
   /** The answer to what never became a call of an agent. It is a decision all the same, with an id and a line. */
-  #answer(reason: Refusal, request: RequestHead | undefined, agent?: string): Answer {
+  #answer(reason: Denial, request: RequestHead | undefined, agent?: string): Answer {
     const { clock } = this.#context;
     const call = identify(this.#context, NO_HEADERS, { ...NO_TARGET, agent }, NO_CONTENT);
-    const { decisionId } = deny(this.#context, { call, refusal: reason });
+    const { decisionId } = deny(this.#context, { call, denial: reason });
     const toAnswer = dialectOf(this.#options.upstreams, request?.method ?? '', request?.target ?? '');
     return toAnswer(reason, { decisionId, wallClockMs: clock.wallMs(), attempt: 1 });
   }

@@ -1,6 +1,6 @@
 // The sidecar's own endpoints: what an agent may ask about itself, and an operator about all.
 
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { ProviderAddress } from '../../wire/base-urls.ts';
 import { identityInvalid } from '../call/denials.ts';
 import { fieldValue } from '../http1/fields.ts';
@@ -30,7 +30,7 @@ export function answerOwn(
   { own, userTokens, providers }: OwnContext,
   { request, response }: Messages,
   target: OwnTarget,
-  refuse: (reason: Refusal) => void,
+  refuse: (reason: Denial) => void,
 ): void {
   const isRead = request.method === 'GET' || request.method === 'HEAD';
   if (isRead && target.path.startsWith(DECISIONS)) {

@@ -1,6 +1,6 @@
 // The body of a model call: read whole, decoded for reading, parsed; forwarded as it came, unless it must ask for usage.
 
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import { inSlices, type Steps } from '../../runtime/slices.ts';
 import { malformed } from '../call/denials.ts';
 import { fieldValue } from '../http1/fields.ts';
@@ -20,7 +20,7 @@ export type ParsedBody =
       readonly turn: ReadTurn | undefined;
       readonly asking?: RequestFacts | undefined;
     }
-  | { readonly kind: 'refused'; readonly refusal: Refusal }
+  | { readonly kind: 'refused'; readonly denial: Denial }
   /** It is larger than is read. `body` is all of it where it came whole and is larger only when it is decoded; else it is still to be sent. */
   | { readonly kind: 'too-large'; readonly body: Buffer | undefined };
 
@@ -102,6 +102,6 @@ function* parse(
   };
 }
 
-function refused(refusal: Refusal): ReadBody {
-  return { kind: 'refused', refusal };
+function refused(denial: Denial): ReadBody {
+  return { kind: 'refused', denial };
 }

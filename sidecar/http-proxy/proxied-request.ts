@@ -7,7 +7,7 @@ import { hashString } from '../../core/common/hash-string.ts';
 import { clientOfCall } from '../../wire/clients.ts';
 import type { CallTrace } from '../call/call-tracing.ts';
 import type { RepeatableCall } from '../call/denied-callers.ts';
-import type { Denial } from '../call/deny.ts';
+import type { RecordedDenial } from '../call/deny.ts';
 import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
 import { CLIENT_HEADER } from '../identity/header-roles.ts';
 import type { ModelCaller } from '../model-tools/tool-decisions.ts';
@@ -156,13 +156,13 @@ export class ProxiedRequest {
   }
 
   /** A denial in the protocol of its caller. */
-  toAnswer({ refusal, decisionId }: Denial): Answer {
+  toAnswer({ denial, decisionId }: RecordedDenial): Answer {
     const { service } = this.upstream;
     const attempt = 1 + (repeatsOf(service, this.headers.single) ?? 0);
     const wallClockMs = this.#context.clock.wallMs();
-    if (this.mcp) return toMcpAnswer(this.mcp, refusal, { decisionId, wallClockMs, attempt });
-    const form = clientOfCall(this.headers.single.get(CLIENT_HEADER))?.denials?.[refusal.class];
-    return service.protocol.toAnswer(refusal, { decisionId, wallClockMs, attempt, form });
+    if (this.mcp) return toMcpAnswer(this.mcp, denial, { decisionId, wallClockMs, attempt });
+    const form = clientOfCall(this.headers.single.get(CLIENT_HEADER))?.denials?.[denial.class];
+    return service.protocol.toAnswer(denial, { decisionId, wallClockMs, attempt, form });
   }
 
   /** An answer of `toAnswer` as the last event of a stream. */

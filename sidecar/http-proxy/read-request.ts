@@ -1,7 +1,7 @@
 // What is known of a request after its body was read, and after its calls were priced.
 
 import type { CallRequest } from '../call/call-request.ts';
-import type { Denial } from '../call/deny.ts';
+import type { RecordedDenial } from '../call/deny.ts';
 import type { CallsResult } from '../call/pending-calls.ts';
 import type { Answer, Endpoint, RequestFacts } from '../protocol/protocol.ts';
 import type { JobKey } from './background-jobs.ts';
@@ -39,5 +39,5 @@ export type AllowedRequest = {
   readonly read: ReadRequest;
   readonly calls: readonly MeteredRequest[];
   readonly result: Extract<CallsResult, { kind: 'allowed' }>;
-  toAnswer(denial: Denial): Answer;
+  toAnswer(recorded: RecordedDenial): Answer;
 };

@@ -3,7 +3,7 @@
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../core/call/call.ts';
 import { NO_COST } from '../../core/call/cost.ts';
 import { namesOfTool } from '../../core/call/tool-name.ts';
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import { inSlices, type Steps } from '../../runtime/slices.ts';
 import { malformed } from '../call/denials.ts';
@@ -51,7 +51,7 @@ export type ToolRequest = {
   /** Absent for plain HTTP. */
   readonly mcp?: McpBody;
   /** In place of a decision: it is denied, or we answer it. */
-  readonly refusal?: Refusal;
+  readonly denial?: Denial;
   readonly answer?: Answer;
   /** For the messages of its response; undefined where that passes unread. */
   readonly edit?: MessageEdit | undefined;
@@ -128,7 +128,7 @@ export class ToolRequestReader {
       return this.#toMcpRequest(read.body, body);
     const { governor, maxBodyBytes } = this.#context;
     if (read.kind === 'unreadable' && governor.enforcesTools && (yield* this.#mayHideCall(body)))
-      return { calls: [], refusal: unreadableMessage(maxBodyBytes) };
+      return { calls: [], denial: unreadableMessage(maxBodyBytes) };
     return { calls: [this.#toPlainFacts(body)], body: body.sent };
   }
 
@@ -160,7 +160,7 @@ export class ToolRequestReader {
 
   #toMcpRequest(mcp: McpBody, body: ToolBody | undefined): ToolRequest {
     if (contradictsBody(this.#head.messages.request.fields, mcp))
-      return { calls: [], mcp, refusal: HEADERS_DIFFER };
+      return { calls: [], mcp, denial: HEADERS_DIFFER };
     const answer = toLimitsAnswer(mcp, () => this.#limits());
     if (answer !== undefined) return { calls: [], mcp, answer };
     const isEndpoint = this.#isEndpoint();
@@ -264,7 +264,7 @@ function countsRunning({ unit, shadow }: LimitRule): boolean {
   return !shadow && (unit === 'Concurrency' || unit === 'ComputeSeconds');
 }
 
-function unreadableMessage(maxBytes: number): Refusal {
+function unreadableMessage(maxBytes: number): Denial {
   return malformed(
     'The MCP message cannot be read, and a policy limits tools: send JSON-RPC in UTF-8 with each field once, ' +
       `at most ${MAX_BATCH} messages, ${MAX_KEYS} keys and ${maxBytes} bytes (--max-body).`,

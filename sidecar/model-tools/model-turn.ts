@@ -1,10 +1,10 @@
 // One request of an agent to a model under rules on tools: its history restored, its tool calls decided, and the provider asked again
 // where none of them is left.
 
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { CallContext } from '../call/call-context.ts';
-import type { Denial } from '../call/deny.ts';
-import { malformed, refusal } from '../call/denials.ts';
+import { denial, malformed } from '../call/denials.ts';
+import type { RecordedDenial } from '../call/deny.ts';
 import type { ResponseWriter } from '../http1/request-handler.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
 import { createNotice, NOTICE_MARKER, toErrorText, toPlainName } from '../protocol/tool-calls/notice.ts';
@@ -34,7 +34,7 @@ export type TurnHost = {
   /** Decides and sends another model call, whose response is written to that of the turn. */
   ask(body: Buffer): void;
   /** Answers in place of the provider, or breaks the response that has begun. */
-  fail(refusal: Refusal): void;
+  fail(denial: Denial): void;
 };
 
 export class ModelTurn implements ResponseGuard {
@@ -85,7 +85,7 @@ export class ModelTurn implements ResponseGuard {
   }
 
   /** The body to send, which is this one unless it must change; or why the request is denied. Without it nobody is asked again. */
-  prepare(body: Buffer, facts: CallFacts, isBackground: boolean): Buffer | Refusal {
+  prepare(body: Buffer, facts: CallFacts, isBackground: boolean): Buffer | Denial {
     this.#body = body;
     this.#conversation = facts.conversation;
     this.#asksLeft = isBackground ? 0 : MAX_ASKED_AGAIN;
@@ -105,9 +105,9 @@ export class ModelTurn implements ResponseGuard {
       decided();
       return;
     }
-    this.#decider.decide(call, (denial) => {
-      if (this.#isPolled && denial === undefined) this.#memory.keepAllowed(call.part);
-      decided(denial && this.#withhold(call, callsBefore, denial));
+    this.#decider.decide(call, (recorded) => {
+      if (this.#isPolled && recorded === undefined) this.#memory.keepAllowed(call.part);
+      decided(recorded && this.#withhold(call, callsBefore, recorded));
     });
   }
 
@@ -134,13 +134,13 @@ export class ModelTurn implements ResponseGuard {
   fail(cause: string): void {
     this.#decisions?.abandon();
     const detail = `The answer cannot be checked for tool calls: ${cause}.`;
-    this.#host.fail(refusal('UPSTREAM_FAILED', 'UPSTREAM_BROKEN', detail));
+    this.#host.fail(denial('UPSTREAM_FAILED', 'UPSTREAM_BROKEN', detail));
   }
 
   /** The process is stopping: a call that is or would be held is withheld, and the turn ends with it. */
-  stop(denial: Refusal): void {
+  stop(recorded: Denial): void {
     this.#asksLeft = 0;
-    this.#decider.stop(denial);
+    this.#decider.stop(recorded);
   }
 
   /** The response is over, or its caller has gone. */
@@ -169,7 +169,7 @@ export class ModelTurn implements ResponseGuard {
     this.#settlesConversation = keptId === this.#conversation && continuation.results.length > 0;
   }
 
-  #filterOffers(body: Buffer, { isUnbounded }: CallFacts): Refusal | undefined {
+  #filterOffers(body: Buffer, { isUnbounded }: CallFacts): Denial | undefined {
     const { seesModelTools, hidesTools } = this.#context.governor;
     const { offerMarker } = this.dialect;
     if (!seesModelTools || !(hidesTools || isUnbounded || (offerMarker && body.includes(offerMarker))))
@@ -177,11 +177,11 @@ export class ModelTurn implements ResponseGuard {
     // Not kept: the model that makes the calls is chosen after this.
     const offers = new ToolDecisions(this.#context, this.#host.toCaller());
     const removed = new Set<string>();
-    let ofFirst: Refusal | undefined;
-    let ofForced: Refusal | undefined;
+    let ofFirst: Denial | undefined;
+    let ofForced: Denial | undefined;
     const isNoChoiceLeft = this.dialect.filterOffers(this.#request, (offer, isForced) => {
       if (offer.isAlwaysRun) this.#alwaysRun.push(offer.names);
-      const refused = offers.refusalOf(offer);
+      const refused = offers.denialOf(offer);
       if (refused === undefined) return true;
       removed.add(toPlainName(offer.names[0] ?? ''));
       ofFirst ??= refused;
@@ -190,22 +190,26 @@ export class ModelTurn implements ResponseGuard {
     });
     if (removed.size > 0)
       this.fields.push('flyball-tools-removed', [...removed].slice(0, MAX_NAMED).join(', '));
-    const denial = ofForced ?? (isNoChoiceLeft ? ofFirst : undefined);
+    const recorded = ofForced ?? (isNoChoiceLeft ? ofFirst : undefined);
     const advice = 'The request forces this tool: let the model choose.';
-    return denial && { ...denial, detail: `${denial.detail} ${advice}`.trim() };
+    return recorded && { ...recorded, detail: `${recorded.detail} ${advice}`.trim() };
   }
 
-  #withhold({ part, names: [tool = ''] }: ToolCall, callsBefore: number, denial: Denial): Withholding {
+  #withhold(
+    { part, names: [tool = ''] }: ToolCall,
+    callsBefore: number,
+    recorded: RecordedDenial,
+  ): Withholding {
     // A notice cannot hold brackets.
-    const detail = denial.refusal.detail.replace(/\[(\d+)\]/, '.$1');
+    const detail = recorded.denial.detail.replace(/\[(\d+)\]/, '.$1');
     const notice = this.dialect.wantsJson(this.#request)
       ? undefined
-      : createNotice(tool, { ...denial.refusal, detail }, denial.decisionId);
+      : createNotice(tool, { ...recorded.denial, detail }, recorded.decisionId);
     this.#denied.push({
       part,
       callsBefore,
       notice,
-      result: this.dialect.toResult(part, toErrorText(tool, denial.refusal)),
+      result: this.dialect.toResult(part, toErrorText(tool, recorded.denial)),
     });
     return { notice };
   }

@@ -5,11 +5,11 @@ import { createToolCost } from '../../core/call/cost.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import { hashString } from '../../core/common/hash-string.ts';
 import { actualOf } from '../../core/decide/settlement.ts';
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { CallUse } from '../call/allowed-call.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { CallRequest } from '../call/call-request.ts';
-import type { Denial } from '../call/deny.ts';
+import type { RecordedDenial } from '../call/deny.ts';
 import { PendingCalls } from '../call/pending-calls.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { cleanId } from '../identity/identity.ts';
@@ -46,7 +46,7 @@ export class ToolDecisions {
   #heldMs = 0;
   #isStopping = false;
   #pending: PendingCalls | undefined;
-  #decided: ((denial?: Denial) => void) | undefined;
+  #decided: ((recorded?: RecordedDenial) => void) | undefined;
 
   constructor(context: CallContext, caller: ModelCaller) {
     this.#context = context;
@@ -58,7 +58,7 @@ export class ToolDecisions {
   }
 
   /** One call at a time. Calls `decided` once, at once or later: without a denial where it is allowed and counted. */
-  decide(toolCall: ToolCall, decided: (denial?: Denial) => void): void {
+  decide(toolCall: ToolCall, decided: (recorded?: RecordedDenial) => void): void {
     const { clock } = this.#context;
     const { inner = [] } = toolCall;
     const startMs = clock.nowMs();
@@ -71,7 +71,7 @@ export class ToolDecisions {
       if (result.kind === 'allowed') for (const allowed of result.allowed) allowed.settle(HANDED_OVER);
       decided(
         result.kind === 'denied'
-          ? { ...result.denial, refusal: withHint(result.denial.refusal, toolCall) }
+          ? { ...result.recorded, denial: withHint(result.recorded.denial, toolCall) }
           : undefined,
       );
     });
@@ -79,16 +79,16 @@ export class ToolDecisions {
   }
 
   /** Why the model is not to be offered this tool; undefined where it may. One of the provider cannot be withheld later. */
-  refusalOf({ names, isRunByProvider }: Offer): Refusal | undefined {
+  denialOf({ names, isRunByProvider }: Offer): Denial | undefined {
     const { governor } = this.#context;
     if (!isRunByProvider) {
       const restriction = governor.hidesTools
         ? governor.restrictionOf(this.#toCall(names, undefined))
         : undefined;
-      return restriction?.hides ? restriction.refusal : undefined;
+      return restriction?.hides ? restriction.denial : undefined;
     }
     const preview = (this.#context.approvals ?? governor).check(this.#toRequest(names));
-    return preview.kind === 'refuse' ? preview.refusal : undefined;
+    return preview.kind === 'deny' ? preview.denial : undefined;
   }
 
   /** Counts calls that the provider has made, each given by the names of its tool. */
@@ -103,10 +103,10 @@ export class ToolDecisions {
   }
 
   /** Denies the call that is held, and holds no later one. */
-  stop(refusal: Refusal): void {
+  stop(denial: Denial): void {
     this.#isStopping = true;
-    const denial = this.#pending?.stop(refusal);
-    if (denial !== undefined) this.#decided?.(denial);
+    const recorded = this.#pending?.stop(denial);
+    if (recorded !== undefined) this.#decided?.(recorded);
   }
 
   /** The caller has gone. */
@@ -157,11 +157,11 @@ export class ToolDecisions {
   }
 }
 
-function withHint(refusal: Refusal, { inner = [] }: ToolCall): Refusal {
-  if (refusal.class !== 'FORBIDDEN' || inner.every(({ args }) => args !== undefined)) return refusal;
+function withHint(denial: Denial, { inner = [] }: ToolCall): Denial {
+  if (denial.class !== 'FORBIDDEN' || inner.every(({ args }) => args !== undefined)) return denial;
   return {
-    ...refusal,
-    detail: `${refusal.detail} Computed arguments cannot be checked: write them as literals.`,
+    ...denial,
+    detail: `${denial.detail} Computed arguments cannot be checked: write them as literals.`,
   };
 }
 

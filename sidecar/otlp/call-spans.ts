@@ -36,7 +36,7 @@ export class CallSpans implements CallObserver {
     if (!(call.trace instanceof RequestTrace)) return;
     const span = this.#begin(call.trace, decided);
     addDecision(span.attributes, decided, charged && toTightest(this.#context.governor, charged));
-    if (decided.refusal === undefined) call.trace.open.set(id, span);
+    if (decided.denial === undefined) call.trace.open.set(id, span);
     else this.#end(call.trace, call, span);
   }
 

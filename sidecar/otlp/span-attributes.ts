@@ -40,21 +40,21 @@ export function addDecision(
   decided: DecidedCall,
   tightest: Violation | undefined,
 ): void {
-  const refusal = decided.refusal ?? decided.shadow;
-  attributes['flyball.outcome'] = outcomeOf(decided, refusal !== undefined);
-  const binding = bindingOf(refusal, decided.waited, tightest);
+  const denial = decided.denial ?? decided.shadow;
+  attributes['flyball.outcome'] = outcomeOf(decided, denial !== undefined);
+  const binding = bindingOf(denial, decided.waited, tightest);
   set(attributes, 'flyball.policy', binding && policyLabel(binding.policy));
   set(attributes, 'flyball.limit.name', binding?.limit);
-  const violation = refusal?.violations[0] ?? tightest;
+  const violation = denial?.violations[0] ?? tightest;
   if (
     violation !== undefined &&
     violation.limit === binding?.limit &&
     policyLabel(violation.policy) === attributes['flyball.policy']
   )
     addStanding(attributes, violation);
-  set(attributes, 'flyball.reason', refusal?.reason);
-  set(attributes, 'flyball.retry_after_ms', decided.refusal && announcedWait(decided.refusal)?.ms);
-  set(attributes, 'error.type', decided.refusal?.reason);
+  set(attributes, 'flyball.reason', denial?.reason);
+  set(attributes, 'flyball.retry_after_ms', decided.denial && announcedWait(decided.denial)?.ms);
+  set(attributes, 'error.type', decided.denial?.reason);
   set(attributes, 'flyball.output_cap', decided.outputCap);
   if (decided.modelChange?.isShadow === false) attributes['flyball.asked_model'] = decided.modelChange.from;
 }

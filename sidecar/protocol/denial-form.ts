@@ -1,6 +1,6 @@
 // A denial for a client that loses the text of the usual one.
 
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import { toCause } from '../../core/denial/message.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import type { DenialForm } from '../../wire/clients.ts';
@@ -12,7 +12,7 @@ export type Dialect = {
   readonly contentType: string;
   readonly headers: readonly Header[];
   /** The body for a refusal of which perhaps not every violation is shown. Its JSON is ASCII. */
-  readonly toBody: (fitted: Refusal) => DialectBody;
+  readonly toBody: (fitted: Denial) => DialectBody;
 };
 
 /** Name and value of a header, the name in lower case. */
@@ -22,9 +22,9 @@ export type Header = Answer['headers'][number];
 type DialectBody = { readonly error?: Readonly<Record<string, unknown>> } & Readonly<Record<string, unknown>>;
 
 /** The dialect with what `form` says in it. The rest stays, so that programs read the same as everywhere. */
-export function inForm(dialect: Dialect, form: DenialForm, refusal: Refusal, wallClockMs: number): Dialect {
+export function inForm(dialect: Dialect, form: DenialForm, denial: Denial, wallClockMs: number): Dialect {
   const { status = dialect.status, type, headers = {}, resetField, textHeader } = form;
-  const wait = announcedWait(refusal);
+  const wait = announcedWait(denial);
   const reset =
     resetField === undefined || wait === undefined
       ? {}
@@ -35,7 +35,7 @@ export function inForm(dialect: Dialect, form: DenialForm, refusal: Refusal, wal
     headers: [
       ...dialect.headers,
       ...Object.entries(headers),
-      ...(textHeader === undefined ? [] : [[textHeader, toCause(refusal).replace(/\.$/, '')] as const]),
+      ...(textHeader === undefined ? [] : [[textHeader, toCause(denial).replace(/\.$/, '')] as const]),
     ],
     toBody: (fitted) => {
       const body = dialect.toBody(fitted);

@@ -3,7 +3,7 @@
 
 import type { Unit } from '../../core/call/unit.ts';
 import { toWhole } from '../../core/denial/amount.ts';
-import type { Refusal, Violation } from '../../core/denial/denial.ts';
+import type { Denial, Violation } from '../../core/denial/denial.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import { countedViolations } from '../../core/denial/violation.ts';
 
@@ -20,18 +20,18 @@ export type FamilyReading = {
 };
 
 /** The first violated limit of each family that has one, in the order of the families. */
-export function readFamilies(refusal: Refusal, families: readonly LimitFamily[]): readonly FamilyReading[] {
+export function readFamilies(denial: Denial, families: readonly LimitFamily[]): readonly FamilyReading[] {
   return families.flatMap(({ name, units }) => {
-    const violation = countedViolations(refusal).find(({ unit }) => units.includes(unit));
-    return violation === undefined ? [] : [toReading(name, violation, refusal)];
+    const violation = countedViolations(denial).find(({ unit }) => units.includes(unit));
+    return violation === undefined ? [] : [toReading(name, violation, denial)];
   });
 }
 
-function toReading(family: string, violation: Violation, refusal: Refusal): FamilyReading {
+function toReading(family: string, violation: Violation, denial: Denial): FamilyReading {
   return {
     family,
     limit: toWhole(violation.quota),
     remaining: toWhole(violation.remaining),
-    resetMs: violation === refusal.violations[0] ? announcedWait(refusal)?.ms : undefined,
+    resetMs: violation === denial.violations[0] ? announcedWait(denial)?.ms : undefined,
   };
 }

@@ -4,7 +4,7 @@
 
 import type { Call, CallKind } from '../../core/call/call.ts';
 import type { Usage } from '../../core/call/usage.ts';
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { InputFeatures } from '../../core/estimate/features.ts';
 import type { Steps } from '../../runtime/slices.ts';
 import type { DenialForm } from '../../wire/clients.ts';
@@ -176,7 +176,7 @@ export interface Protocol {
    * the provider says enough.
    */
   route(method: string, path: string): Route | undefined;
-  toAnswer(refusal: Refusal, context: AnswerContext): Answer;
+  toAnswer(denial: Denial, context: AnswerContext): Answer;
   /** The body of an answer of `toAnswer` as the last event of a stream from this path. Left out: an event `error` with the body. */
   toErrorEvent?(body: string, path: string): string;
 }

@@ -3,10 +3,10 @@
 
 import {
   DENY_CLASSES,
+  type Denial,
   type DenyClass,
   REASONS,
   type Reason,
-  type Refusal,
   type Violation,
 } from '../../core/denial/denial.ts';
 import { DENY_CLASS_RULES, executedOf, mayCarry, REASON_RULES } from '../../core/denial/deny-class.ts';
@@ -129,11 +129,11 @@ function renderDialects(): string {
       'plain HTTP: status, `type`',
     ],
     DENY_CLASSES.map((denyClass) => {
-      const refusal = EXAMPLES[denyClass];
-      const inOpenai = bodyOf(openai.toAnswer(refusal, CONTEXT)).error;
-      const inAnthropic = bodyOf(anthropic.toAnswer(refusal, CONTEXT)).error;
-      const inGemini = bodyOf(gemini.toAnswer(refusal, CONTEXT)).error;
-      const inHttp = bodyOf(http.toAnswer(refusal, CONTEXT));
+      const denial = EXAMPLES[denyClass];
+      const inOpenai = bodyOf(openai.toAnswer(denial, CONTEXT)).error;
+      const inAnthropic = bodyOf(anthropic.toAnswer(denial, CONTEXT)).error;
+      const inGemini = bodyOf(gemini.toAnswer(denial, CONTEXT)).error;
+      const inHttp = bodyOf(http.toAnswer(denial, CONTEXT));
       return [
         denyClass,
         `${statuses(denyClass, openai.toAnswer)} \`${inOpenai?.type}\` \`${inOpenai?.code}\``,
@@ -189,7 +189,7 @@ export function renderTable(head: readonly string[], rows: readonly (readonly st
 }
 
 /** A likely refusal of each class. */
-const EXAMPLES: Readonly<Record<DenyClass, Refusal>> = {
+const EXAMPLES: Readonly<Record<DenyClass, Denial>> = {
   THROTTLED: example('THROTTLED', 'TOKEN_RATE_EXCEEDED', [OUTPUT], 3141),
   DEFERRED: example('DEFERRED', 'SPEND_RATE_EXCEEDED', [DOLLARS], 7_412_345),
   EXHAUSTED: example('EXHAUSTED', 'BUDGET_EXHAUSTED', [
@@ -210,6 +210,6 @@ function example(
   reason: Reason,
   violations: readonly Violation[] = [],
   waitMs = 0,
-): Refusal {
+): Denial {
   return { class: denyClass, reason, waitMs, violations, detail: '' };
 }

@@ -26,16 +26,16 @@ export class CallHistory {
   }
 
   decided(decided: DecidedCall, wallMs: number, binding: Binding | undefined): void {
-    const { call, refusal, waited } = decided;
+    const { call, denial, waited } = decided;
     const [amounts, agent] = [this.#amountsOf(call, wallMs), this.#agentOf(call.agent)];
-    if (refusal !== undefined) amounts.denied += 1;
+    if (denial !== undefined) amounts.denied += 1;
     else if (call.isFromModel) amounts.askedTools += 1;
     else {
       amounts.calls += 1;
       amounts.held += waited.heldMs > 0 ? 1 : 0;
       agent.lastAllowedMs = wallMs;
     }
-    if (refusal === undefined && waited.heldMs === 0) return;
+    if (denial === undefined && waited.heldMs === 0) return;
     if (agent.decisions.push(toLimited(decided, wallMs, binding)) > MAX_DECISIONS) agent.decisions.shift();
   }
 
@@ -73,19 +73,19 @@ export class CallHistory {
 }
 
 function toLimited(decided: DecidedCall, atMs: number, binding: Binding | undefined): LimitedDecision {
-  const { id, call, refusal, waited } = decided;
+  const { id, call, denial, waited } = decided;
   return {
     id,
     atMs,
-    outcome: refusal === undefined ? 'hold' : 'deny',
+    outcome: denial === undefined ? 'hold' : 'deny',
     user: call.user,
     session: call.session,
     subject: call.kind === 'LLM' ? call.model : call.tool,
-    reason: refusal?.reason,
-    waitMs: refusal?.waitMs ?? waited.heldMs,
+    reason: denial?.reason,
+    waitMs: denial?.waitMs ?? waited.heldMs,
     policy: binding === undefined ? '' : policyLabel(binding.policy),
     limit: binding?.limit ?? '',
-    violation: refusal?.violations[0],
-    detail: refusal?.detail ?? '',
+    violation: denial?.violations[0],
+    detail: denial?.detail ?? '',
   };
 }

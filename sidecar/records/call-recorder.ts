@@ -5,7 +5,7 @@ import type { Call } from '../../core/call/call.ts';
 import type { Chain } from '../../core/chain/chain.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import { toViolation } from '../../core/decide/deny.ts';
-import { policyLabel, type Reason, type Refusal, type Violation } from '../../core/denial/denial.ts';
+import { type Denial, policyLabel, type Reason, type Violation } from '../../core/denial/denial.ts';
 import { policyOf } from '../../core/policy/plan.ts';
 import type { Priorities } from '../../core/policy/priority.ts';
 import type { Standing, Warning } from '../../core/view/standing.ts';
@@ -21,7 +21,7 @@ import type { Waited } from '../call/waited.ts';
 import type { EstimateError } from '../meter/meter.ts';
 import { BAD_INPUT_REASONS, type Metrics, toStatusClass } from '../metrics.ts';
 import type { Binding, CallHistory } from './call-history.ts';
-import type { Ledger } from './decision-log.ts';
+import type { DecisionLogger } from './decision-log.ts';
 import type { DecisionOutcome, SettleOutcome } from './log-line.ts';
 import { ModelCounters } from './model-counters.ts';
 import type { UsageTotals } from './usage-totals.ts';
@@ -46,7 +46,7 @@ export type LimitedCall = {
 
 /** Where it is written. */
 export type Records = {
-  readonly ledger: Ledger;
+  readonly decisionLogger: DecisionLogger;
   readonly metrics: Metrics;
   readonly totals: UsageTotals;
   readonly history: Pick<CallHistory, 'decided' | 'settled'>;
@@ -135,25 +135,25 @@ type Moment = { readonly wallMs: number; readonly tightest: Violation | undefine
 
 function recordDecision(records: Records, decided: DecidedCall, { wallMs, tightest }: Moment): void {
   const { call, waited } = decided;
-  const refusal = decided.refusal ?? decided.shadow;
-  const outcome = outcomeOf(decided, refusal !== undefined);
-  const binding = bindingOf(refusal, waited, tightest);
-  countDecision(records.metrics, decided, { refusal, outcome, binding });
-  records.totals.decided(call, decided.refusal?.class, waited.heldMs);
+  const denial = decided.denial ?? decided.shadow;
+  const outcome = outcomeOf(decided, denial !== undefined);
+  const binding = bindingOf(denial, waited, tightest);
+  countDecision(records.metrics, decided, { denial, outcome, binding });
+  records.totals.decided(call, decided.denial?.class, waited.heldMs);
   records.history.decided(decided, wallMs, binding);
-  if (decided.refusal === undefined) records.allowed?.(call);
-  if (refusal !== undefined) {
+  if (decided.denial === undefined) records.allowed?.(call);
+  if (denial !== undefined) {
     const { id, shadow } = decided;
-    records.totals.refused(call, { reason: refusal.reason, id }, shadow !== undefined);
+    records.totals.refused(call, { reason: denial.reason, id }, shadow !== undefined);
   }
-  records.ledger.decide({
+  records.decisionLogger.decide({
     id: decided.id,
     wallMs,
     revision: decided.revision,
     outcome,
     call,
-    refusal,
-    tightest: decided.refusal === undefined ? tightest : undefined,
+    denial,
+    tightest: decided.denial === undefined ? tightest : undefined,
     waited,
     outputCap: decided.outputCap,
     modelChange: decided.modelChange,
@@ -161,7 +161,7 @@ function recordDecision(records: Records, decided: DecidedCall, { wallMs, tighte
   });
   const { id, modelChange } = decided;
   if (outcome === 'allow' && modelChange === undefined) return;
-  const { waitMs = 0, reason } = decided.refusal ?? {};
+  const { waitMs = 0, reason } = decided.denial ?? {};
   const { agent, tool } = call;
   records.limited({
     id,
@@ -178,17 +178,17 @@ function recordDecision(records: Records, decided: DecidedCall, { wallMs, tighte
 }
 
 function recordAbandoned(records: Records, abandoned: AbandonedCall, wallMs: number): void {
-  const { metrics, ledger } = records;
+  const { metrics, decisionLogger } = records;
   const { id, call, revision, waited } = abandoned;
   metrics.decisions.at({ policy: 'none', limit: 'none', outcome: 'aborted', class: 'none' }).add(1);
   metrics.holdTime.at({ outcome: 'aborted' }).record(waited.heldMs / 1_000);
-  ledger.decide({
+  decisionLogger.decide({
     id,
     wallMs,
     revision,
     outcome: 'aborted',
     call,
-    refusal: undefined,
+    denial: undefined,
     tightest: undefined,
     waited,
   });
@@ -197,34 +197,34 @@ function recordAbandoned(records: Records, abandoned: AbandonedCall, wallMs: num
 /** What a decision came to, as metrics and ledger name it. */
 type Outcome = {
   /** The refusal, or the one that was not enforced. */
-  readonly refusal: Refusal | undefined;
+  readonly denial: Denial | undefined;
   readonly outcome: DecisionOutcome;
   readonly binding: Binding | undefined;
 };
 
 /** Undefined where no limit and no policy applies. */
 export function bindingOf(
-  refusal: Refusal | undefined,
+  denial: Denial | undefined,
   { heldBy, heldFor }: Waited,
   tightest: Violation | undefined,
 ): Binding | undefined {
-  if (refusal === undefined && heldFor !== undefined) return { policy: heldFor.policy };
-  if (refusal === undefined) return heldBy ? { policy: policyOf(heldBy), limit: heldBy.limit } : tightest;
-  return refusal.violations[0] ?? (refusal.policy && { policy: refusal.policy });
+  if (denial === undefined && heldFor !== undefined) return { policy: heldFor.policy };
+  if (denial === undefined) return heldBy ? { policy: policyOf(heldBy), limit: heldBy.limit } : tightest;
+  return denial.violations[0] ?? (denial.policy && { policy: denial.policy });
 }
 
-function countDecision(metrics: Metrics, decided: DecidedCall, { refusal, outcome, binding }: Outcome): void {
+function countDecision(metrics: Metrics, decided: DecidedCall, { denial, outcome, binding }: Outcome): void {
   metrics.decisions
     .at({
       policy: binding === undefined ? 'none' : policyLabel(binding.policy),
       limit: binding?.limit ?? 'none',
       outcome,
-      class: refusal?.class ?? 'none',
+      class: denial?.class ?? 'none',
     })
     .add(1);
-  const badInput = BAD_INPUT_REASONS.find((reason) => reason === decided.refusal?.reason);
+  const badInput = BAD_INPUT_REASONS.find((reason) => reason === decided.denial?.reason);
   if (badInput !== undefined) metrics.badInput.at({ reason: badInput }).add(1);
-  const isAdmitted = decided.refusal === undefined;
+  const isAdmitted = decided.denial === undefined;
   if (isAdmitted && !decided.call.isFromModel)
     metrics.addedLatency.at({ kind: decided.call.kind }).record(decided.decidingMs / 1_000);
   if (isAdmitted && decided.modelChange !== undefined) countModelChange(metrics, decided.modelChange);
@@ -247,7 +247,7 @@ function recordWarning(records: Records, warning: Warning): void {
 
 /** `refused`: it has a refusal, enforced or not. */
 export function outcomeOf(decided: DecidedCall, refused: boolean): DecisionOutcome {
-  if (decided.refusal !== undefined) return 'deny';
+  if (decided.denial !== undefined) return 'deny';
   if (refused) return 'shadow';
   return decided.waited.heldMs > 0 ? 'hold' : 'allow';
 }
@@ -268,7 +268,7 @@ function recordSettlement(
   counters: ModelCounters,
   { settled, wallMs }: { readonly settled: SettledCall; readonly wallMs: number },
 ): void {
-  const { metrics, ledger, totals } = records;
+  const { metrics, decisionLogger, totals } = records;
   const { call, usage, spendMicros } = settled;
   const outcome = SETTLE_OUTCOME_OF[settled.outcome];
   if (!call.isFromModel)
@@ -283,7 +283,7 @@ function recordSettlement(
   if (settled.isCut) metrics.cutAnswers.at({ agent: call.agent, upstream: call.upstream }).add(1);
   totals.settled(call, usage, spendMicros);
   records.history.settled(settled, wallMs);
-  ledger.settle({
+  decisionLogger.settle({
     id: settled.id,
     wallMs,
     outcome,

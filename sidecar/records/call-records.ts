@@ -14,18 +14,18 @@ import type { OpenCount } from '../call/open-calls.ts';
 import type { Metrics } from '../metrics.ts';
 import { CallHistory } from './call-history.ts';
 import { CallRecorder, type LimitedCall, type Records } from './call-recorder.ts';
-import { createLedger, type Ledger, type LedgerEntry } from './decision-log.ts';
+import { createDecisionLogger, type DecisionLogger, type LogEntry } from './decision-log.ts';
 import { type HistoryPlace, keepHistory } from './kept-history.ts';
 import { type UsageRow, UsageTotals } from './usage-totals.ts';
 
 const REMEMBERED_DECISIONS = 10_000;
-const LEDGER_FLUSH_MS = 200;
+const DECISION_LOG_FLUSH_MS = 200;
 
 /** The recorder, and what can be read of it: all that has happened. */
 export type CallRecords = {
   readonly recorder: CallRecorder;
   usage(): readonly UsageRow[];
-  decision(id: string): LedgerEntry | undefined;
+  decision(id: string): LogEntry | undefined;
   /** Sums per hour that no store has yet. Under a control plane it is for the reporter to take them. */
   readonly sums: HourSums;
   /** With every call so far; undefined where a control plane keeps it. */
@@ -60,13 +60,13 @@ export type RecordsContext = {
 /** Opens them; the lifecycle closes them, with everything written down. */
 export function openCallRecords(context: RecordsContext): CallRecords {
   const { clock, governor, metrics, lifecycle } = context;
-  const ledger = openLedger(context);
+  const decisionLogger = openDecisionLogger(context);
   const totals = new UsageTotals();
   const calls = new CallHistory(context.namespace);
   const { historyPlace } = context;
   const history = historyPlace && keepHistory(calls.sums, historyPlace, context, () => recorder.flush());
   const recorder: CallRecorder = new CallRecorder({
-    ledger,
+    decisionLogger,
     metrics,
     totals,
     history: calls,
@@ -91,12 +91,17 @@ export function openCallRecords(context: RecordsContext): CallRecords {
     },
     decision: (id) => {
       recorder.flush();
-      return ledger.find(id);
+      return decisionLogger.find(id);
     },
   };
 }
 
-function openLedger({ decisionLog, metrics, lifecycle, closeGraceMs }: RecordsContext): Ledger {
+function openDecisionLogger({
+  decisionLog,
+  metrics,
+  lifecycle,
+  closeGraceMs,
+}: RecordsContext): DecisionLogger {
   // The user of a container may not open what its runtime has given it as standard output.
   const writer =
     decisionLog === undefined
@@ -104,21 +109,21 @@ function openLedger({ decisionLog, metrics, lifecycle, closeGraceMs }: RecordsCo
       : createLineWriter({
           to: decisionLog === STANDARD_OUTPUT ? 1 : decisionLog,
           bufferBytes: 0,
-          flushMs: LEDGER_FLUSH_MS,
+          flushMs: DECISION_LOG_FLUSH_MS,
         });
-  const ledger = createLedger({
+  const decisionLogger = createDecisionLogger({
     write: writer && ((lines) => writer.write(lines)),
     capacity: REMEMBERED_DECISIONS,
-    flushMs: LEDGER_FLUSH_MS,
-    onDropped: (lines) => metrics.ledgerLinesDropped.at({}).add(lines),
+    flushMs: DECISION_LOG_FLUSH_MS,
+    onDropped: (lines) => metrics.logLinesDropped.at({}).add(lines),
   });
   lifecycle.onStop(
     'decision log',
     async () => {
-      ledger.close();
+      decisionLogger.close();
       await writer?.close(closeGraceMs);
     },
     closeGraceMs,
   );
-  return ledger;
+  return decisionLogger;
 }

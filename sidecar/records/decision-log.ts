@@ -2,18 +2,18 @@
 // The id of a decision says its slot, so there is no index to maintain; lines go to the file in batches.
 
 import { toSequence } from '../call/decision-id.ts';
-import { LedgerFormat } from './log-format.ts';
+import { LinePlaces, LineRing } from './line-ring.ts';
+import { LogFormat } from './log-format.ts';
 import {
   type Decision,
   type DecisionLine,
-  parseLedgerLine,
+  parseLogLine,
   type SettleLine,
   type Settlement,
 } from './log-line.ts';
-import { LinePlaces, LineRing } from './line-ring.ts';
 import { SettlementTable } from './settlement-table.ts';
 
-export type LedgerOptions = {
+export type DecisionLoggerOptions = {
   /** Takes one or more whole lines. False = they were dropped. Undefined: they are only remembered. */
   readonly write: ((lines: string) => boolean) | undefined;
   /** How many decisions `find` can look back, at 768 bytes each; longer lines shorten it. */
@@ -25,15 +25,15 @@ export type LedgerOptions = {
 };
 
 /** A decision and, once the call is over, its settlement. */
-export type LedgerEntry = { readonly decision: DecisionLine; readonly settle: SettleLine | undefined };
+export type LogEntry = { readonly decision: DecisionLine; readonly settle: SettleLine | undefined };
 
-export interface Ledger {
+export interface DecisionLogger {
   /** Appends the line of a decision. Every decision exactly once. */
   decide(decision: Decision): void;
   /** Appends the line of a settlement, after the decision of the same id. */
   settle(settlement: Settlement): void;
   /** One of the last decisions by its id; undefined for older and unknown ones. */
-  find(id: string): LedgerEntry | undefined;
+  find(id: string): LogEntry | undefined;
   /** Hands everything to `write` now. */
   flush(): void;
   /** Flushes; lines that still come are handed to `write` at once. */
@@ -43,11 +43,11 @@ export interface Ledger {
 /** Bytes kept per decision. One with one limit takes about 550. */
 const BYTES_PER_DECISION = 768;
 
-export function createLedger(options: LedgerOptions): Ledger {
+export function createDecisionLogger(options: DecisionLoggerOptions): DecisionLogger {
   const ring = new LineRing(options.capacity * BYTES_PER_DECISION);
   const decisions = new LinePlaces(options.capacity);
   const settlements = new SettlementTable(options.capacity);
-  const format = new LedgerFormat();
+  const format = new LogFormat();
   const { write } = options;
   const batch = write && new Batch({ ...options, write });
   return {
@@ -62,11 +62,11 @@ export function createLedger(options: LedgerOptions): Ledger {
     },
     find(id) {
       const sequence = toSequence(id);
-      const decision = parseLedgerLine(ring.get(sequence, decisions));
+      const decision = parseLogLine(ring.get(sequence, decisions));
       // The slot may belong to a decision of another process with the same count.
       if (decision?.event !== 'decision' || decision.id !== id) return undefined;
       const settlement = settlements.get(sequence);
-      const settle = settlement && parseLedgerLine(format.settlement({ ...settlement, id }));
+      const settle = settlement && parseLogLine(format.settlement({ ...settlement, id }));
       return { decision, settle: settle?.event === 'settle' ? settle : undefined };
     },
     flush: () => batch?.flush(),
@@ -77,7 +77,7 @@ export function createLedger(options: LedgerOptions): Ledger {
 /** Handing on costs about 10 us whatever the size, so lines travel together. */
 const BATCH_LENGTH = 32 * 1_024;
 
-type BatchOptions = LedgerOptions & { readonly write: NonNullable<LedgerOptions['write']> };
+type BatchOptions = DecisionLoggerOptions & { readonly write: NonNullable<DecisionLoggerOptions['write']> };
 
 class Batch {
   readonly #options: BatchOptions;

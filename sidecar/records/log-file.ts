@@ -4,8 +4,8 @@
 import { createReadStream } from 'node:fs';
 import { Problem } from '../../runtime/problem.ts';
 import { isDecisionId } from '../call/decision-id.ts';
-import type { LedgerEntry } from './decision-log.ts';
-import { type DecisionLine, type LedgerLine, parseLedgerLine, type SettleLine } from './log-line.ts';
+import type { LogEntry } from './decision-log.ts';
+import { type DecisionLine, type LogLine, parseLogLine, type SettleLine } from './log-line.ts';
 
 const BLOCK_BYTES = 256 * 1_024;
 /** No ledger line is longer; of a longer line nothing is kept. */
@@ -17,14 +17,14 @@ const LINE_BREAK = 0x0a;
  * to the settlement, or to the end. Throws a Problem: INVALID for what is no id, NOT_FOUND for a file that cannot be
  * read.
  */
-export async function readLedgerFile(path: string, id: string): Promise<LedgerEntry | undefined> {
+export async function readLogFile(path: string, id: string): Promise<LogEntry | undefined> {
   if (!isDecisionId(id)) {
     throw new Problem('INVALID', 'not a decision id: copy the 26 characters of the header flyball-decision');
   }
   let decision: DecisionLine | undefined;
   let settle: SettleLine | undefined;
   for await (const line of linesWith(path, id)) {
-    const parsed = parseLedgerLine(line);
+    const parsed = parseLogLine(line);
     if (parsed?.id !== id) continue;
     if (parsed.event === 'decision') decision ??= parsed;
     else settle ??= parsed;
@@ -40,9 +40,9 @@ const LINE_START = /"event":"(?:decision|settle)"/;
  * Every line of ours in a file, in its order. `broken` is told of each that begins like one and cannot be read. Throws a Problem (NOT_FOUND)
  * for a file that cannot be read.
  */
-export async function* readLedgerLines(path: string, broken?: () => void): AsyncGenerator<LedgerLine> {
+export async function* readLogLines(path: string, broken?: () => void): AsyncGenerator<LogLine> {
   for await (const line of linesWith(path, '"event":"')) {
-    const parsed = parseLedgerLine(line);
+    const parsed = parseLogLine(line);
     if (parsed !== undefined) yield parsed;
     else if (LINE_START.test(line)) broken?.();
   }

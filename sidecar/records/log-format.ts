@@ -38,7 +38,7 @@ class TextField {
 }
 
 /** Writes the lines of one ledger. */
-export class LedgerFormat {
+export class LogFormat {
   readonly #tenant = new TextField('tenant', MAX_NAME);
   readonly #agent = new TextField('agent', MAX_NAME);
   readonly #user = new TextField('user', MAX_CALLER_TEXT);
@@ -84,11 +84,11 @@ export class LedgerFormat {
 
   /** The line of a decision, with its line break. At most 16 KiB. */
   decision(decision: Decision): string {
-    const { call, refusal } = decision;
+    const { call, denial } = decision;
     return (
       `{"event":"decision","id":"${decision.id}","ts":${number(decision.wallMs)}` +
       `,"revision":${number(decision.revision)},"outcome":"${decision.outcome}"` +
-      this.#refusal(decision) +
+      this.#denial(decision) +
       this.#callerPart(call.tenant, call.agent, call.user, call.userVerified) +
       this.#placePart(call.session, call.pod, call.kind, call.upstream) +
       this.#model.of(call.model) +
@@ -97,19 +97,19 @@ export class LedgerFormat {
       priorities(decision) +
       (decision.modelChange === undefined ? '' : `,"modelChange":${JSON.stringify(decision.modelChange)}`) +
       restraints(decision) +
-      `,"limits":[${this.#limits(refusal?.violations, decision.tightest)}]}\n`
+      `,"limits":[${this.#limits(denial?.violations, decision.tightest)}]}\n`
     );
   }
 
-  #refusal({ refusal, waited: { heldFor } }: Decision): string {
-    if (refusal === undefined && heldFor !== undefined)
+  #denial({ denial, waited: { heldFor } }: Decision): string {
+    if (denial === undefined && heldFor !== undefined)
       return `,"class":"","reason":""${this.#forbidder.of(policyLabel(heldFor.policy))}${this.#detail.of(heldFor.detail)}`;
-    if (refusal === undefined) return ',"class":"","reason":"","policy":""';
+    if (denial === undefined) return ',"class":"","reason":"","policy":""';
     const forbidder =
-      refusal.policy === undefined
+      denial.policy === undefined
         ? this.#forbidder.of('')
-        : this.#forbidder.of(policyLabel(refusal.policy)) + this.#detail.of(refusal.detail);
-    return `,"class":"${refusal.class}","reason":"${refusal.reason}"${forbidder}`;
+        : this.#forbidder.of(policyLabel(denial.policy)) + this.#detail.of(denial.detail);
+    return `,"class":"${denial.class}","reason":"${denial.reason}"${forbidder}`;
   }
 
   #limits(violations: readonly Violation[] | undefined, tightest: Violation | undefined): string {
@@ -155,8 +155,8 @@ function priorities({ priorities: given }: Decision): string {
 }
 
 /** Each piece of a line costs its time, and of most calls all of these are 0. */
-function restraints({ refusal, waited: { heldMs, askedMs }, outputCap = 0 }: Decision): string {
-  const waitMs = refusal?.waitMs ?? 0;
+function restraints({ denial, waited: { heldMs, askedMs }, outputCap = 0 }: Decision): string {
+  const waitMs = denial?.waitMs ?? 0;
   if (waitMs === 0 && heldMs === 0 && askedMs === 0 && outputCap === 0)
     return ',"waitMs":0,"heldMs":0,"askedMs":0,"outputCap":0';
   return `,"waitMs":${number(waitMs)},"heldMs":${number(heldMs)},"askedMs":${number(askedMs)},"outputCap":${number(outputCap)}`;

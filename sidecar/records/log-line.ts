@@ -6,7 +6,7 @@ import type { Usage } from '../../core/call/usage.ts';
 import type { PeriodName } from '../../core/common/calendar.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
-import type { DenyClass, Reason, Refusal, Violation } from '../../core/denial/denial.ts';
+import type { Denial, DenyClass, Reason, Violation } from '../../core/denial/denial.ts';
 import { isPriority, type Priorities } from '../../core/policy/priority.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { isDecisionId } from '../call/decision-id.ts';
@@ -24,7 +24,7 @@ export type Decision = {
   readonly outcome: DecisionOutcome;
   readonly call: Call;
   /** The refusal (deny), or the one that was not enforced (shadow); undefined when admitted. */
-  readonly refusal: Refusal | undefined;
+  readonly denial: Denial | undefined;
   /** For admitted calls: the limit with the least room, if any limit matched. */
   readonly tightest: Violation | undefined;
   readonly waited: Waited;
@@ -134,7 +134,7 @@ export type SettleLine = {
   readonly origin: 'upstream' | 'flyball';
 };
 
-export type LedgerLine = DecisionLine | SettleLine;
+export type LogLine = DecisionLine | SettleLine;
 
 /** More than any writer of ours lets through. */
 const MAX_TEXT = 256;
@@ -217,7 +217,7 @@ const SETTLE_FIELDS: Readonly<Record<keyof SettleLine, FieldType>> = {
  * other output. What stands before the first brace (the prefix of a log collector) is skipped. Undefined for anything
  * that is not a whole ledger line; unknown fields are kept out of the result. Never throws.
  */
-export function parseLedgerLine(line: string): LedgerLine | undefined {
+export function parseLogLine(line: string): LogLine | undefined {
   const raw = parseObject(line.slice(Math.max(0, line.indexOf('{'))));
   if (raw === undefined || typeof raw.id !== 'string' || !isDecisionId(raw.id)) return undefined;
   if (raw.event === 'settle') {

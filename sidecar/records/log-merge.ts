@@ -1,24 +1,21 @@
 // Several ledger files as one: parts of one log, in whatever order they were named, or logs of processes that ran side by
 // side.
 
-import { readLedgerLines } from './log-file.ts';
-import type { LedgerLine } from './log-line.ts';
+import { readLogLines } from './log-file.ts';
+import type { LogLine } from './log-line.ts';
 
 /** A file, and its next line. */
-type Head = { readonly lines: AsyncGenerator<LedgerLine>; line: LedgerLine };
+type Head = { readonly lines: AsyncGenerator<LogLine>; line: LogLine };
 
 /**
  * The lines of all files in the order of their times, each file being in order by itself. Throws a Problem (NOT_FOUND) for
- * a file that cannot be read. `broken`: see `readLedgerLines`.
+ * a file that cannot be read. `broken`: see `readLogLines`.
  */
-export async function* mergeLedgerFiles(
-  paths: readonly string[],
-  broken?: () => void,
-): AsyncGenerator<LedgerLine> {
+export async function* mergeLogFiles(paths: readonly string[], broken?: () => void): AsyncGenerator<LogLine> {
   const heads: Head[] = [];
   try {
     for (const path of new Set(paths)) {
-      const lines = readLedgerLines(path, broken);
+      const lines = readLogLines(path, broken);
       const first = await lines.next();
       if (first.done !== true) heads.push({ lines, line: first.value });
     }

@@ -91,9 +91,9 @@ export class UsageTotals {
   }
 
   /** The refusal of such a decision; `isShadow`: it was not enforced. */
-  refused(call: Call, refusal: RefusedCall, isShadow: boolean): void {
+  refused(call: Call, denial: RefusedCall, isShadow: boolean): void {
     const row = this.#rowOf(call);
-    row.lastRefusal = refusal;
+    row.lastRefusal = denial;
     if (isShadow) row.wouldRefuse += 1;
   }
 

@@ -1,16 +1,16 @@
 // A call that a rule for runaways may hold or deny before any limit sees it.
 
 import type { Call } from '../../core/call/call.ts';
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { AbandonedCall, CallObserver, DecidedCall, SettledCall } from '../call/call-observer.ts';
 import type { CallRequest } from '../call/call-request.ts';
-import { type Denial, deny } from '../call/deny.ts';
+import { deny, type RecordedDenial } from '../call/deny.ts';
 import { AT_ONCE, type Cause, type Waited } from '../call/waited.ts';
 import type { RunawayWatch } from './runaway-watch.ts';
 
 /** The exchange that the call belongs to. At most one of its methods is called, once. */
-export type HoldHost = { readonly call: Call; answer(denial: Denial): void };
+export type HoldHost = { readonly call: Call; answer(recorded: RecordedDenial): void };
 
 export type ClientHold = Pick<CallRequest, 'maxHoldMs' | 'patienceMs'>;
 
@@ -48,14 +48,14 @@ export abstract class HeldCall<Host extends HoldHost> implements CallObserver {
   }
 
   /** Denies it if it is held. */
-  stop(refusal: Refusal): void {
-    if (this.isHeld) this.deny(refusal);
+  stop(denial: Denial): void {
+    if (this.isHeld) this.deny(denial);
   }
 
   /** The same where a stop holds for it. */
   denyIfStopped(): void {
-    const refusal = this.#hold && this.host && this.stopOf(this.host.call);
-    if (refusal !== undefined) this.deny(refusal);
+    const denial = this.#hold && this.host && this.stopOf(this.host.call);
+    if (denial !== undefined) this.deny(denial);
   }
 
   /** The caller has gone. Nothing happens unless the call is held. */
@@ -78,8 +78,8 @@ export abstract class HeldCall<Host extends HoldHost> implements CallObserver {
     this.#observer.settled(call);
   }
 
-  protected stopOf(call: Call): Refusal | undefined {
-    return this.context.governor.stops.refusalOf(call);
+  protected stopOf(call: Call): Denial | undefined {
+    return this.context.governor.stops.denialOf(call);
   }
 
   /** `goOn` is called after that time, or as soon as no policy holds calls any more: then `isReleased`. */
@@ -90,9 +90,9 @@ export abstract class HeldCall<Host extends HoldHost> implements CallObserver {
     this.watch.held.add(release);
   }
 
-  protected deny(refusal: Refusal): void {
+  protected deny(denial: Denial): void {
     const host = this.leave();
-    host?.answer(deny(this.context, { call: host.call, refusal }));
+    host?.answer(deny(this.context, { call: host.call, denial }));
   }
 
   /** Ends its hold, if it has one. Returns who is to be told. */

@@ -1,7 +1,7 @@
 // One model call under the rules for runaways: judged before any limit sees it, maybe held, and followed to its end.
 
 import type { Call } from '../../core/call/call.ts';
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { SeenCall } from '../../core/runaway/runaway-rules.ts';
 import type { SettledCall } from '../call/call-observer.ts';
 import type { Fields } from '../http1/fields.ts';
@@ -27,7 +27,7 @@ export class JudgedCall extends HeldCall<JudgedHost> {
     this.#seen = toSeenCall(call, turn);
     const treatment = this.watch.judge(call, this.#seen, turn?.tool);
     if (treatment?.kind === 'deny') {
-      this.deny(treatment.refusal);
+      this.deny(treatment.denial);
       return;
     }
     const note = treatment?.note;
@@ -54,7 +54,7 @@ export class JudgedCall extends HeldCall<JudgedHost> {
     super.settled(call);
   }
 
-  protected override stopOf(call: Call): Refusal | undefined {
+  protected override stopOf(call: Call): Denial | undefined {
     return this.#seen && this.watch.stopOf(call, this.#seen);
   }
 }

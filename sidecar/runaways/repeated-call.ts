@@ -28,7 +28,7 @@ export class RepeatedCall extends HeldCall<RepeatHost> {
     this.#toHash = toHash;
     const treatment = this.watch.judgeRepeat(call, toHash, longestHoldMs(hold));
     if (treatment === undefined) this.leave()?.goOn(this.context);
-    else if ('refusal' in treatment) this.deny(treatment.refusal);
+    else if ('denial' in treatment) this.deny(treatment.denial);
     else
       this.hold(treatment.forMs, treatment.cause, () => {
         this.watch.ladder.released(toHash());
@@ -37,12 +37,12 @@ export class RepeatedCall extends HeldCall<RepeatHost> {
   }
 
   override decided(call: DecidedCall): void {
-    const { refusal } = call;
+    const { denial } = call;
     const toHash = this.#toHash;
     this.#toHash = undefined;
-    const isCounted = refusal?.reason !== 'LOOPING' && refusal?.reason !== 'APPROVAL_PENDING';
-    if (toHash !== undefined && refusal?.class === 'THROTTLED' && isCounted)
-      this.watch.ladder.denied(toHash(), refusal.waitMs, this.context.clock.nowMs());
+    const isCounted = denial?.reason !== 'LOOPING' && denial?.reason !== 'APPROVAL_PENDING';
+    if (toHash !== undefined && denial?.class === 'THROTTLED' && isCounted)
+      this.watch.ladder.denied(toHash(), denial.waitMs, this.context.clock.nowMs());
     super.decided(call);
   }
 }

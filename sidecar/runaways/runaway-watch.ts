@@ -1,7 +1,7 @@
 // Watches the calls of a sidecar for runaways, and does what the action of its policies says.
 
 import type { Call } from '../../core/call/call.ts';
-import { policyLabel, type Refusal } from '../../core/denial/denial.ts';
+import { type Denial, policyLabel } from '../../core/denial/denial.ts';
 import { classOfWait } from '../../core/denial/retry-after.ts';
 import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
 import type { AnomalyPlan } from '../../core/runaway/anomaly-plan.ts';
@@ -10,7 +10,7 @@ import { Ladder } from '../../core/runaway/ladder.ts';
 import { toRunawayId } from '../../core/runaway/quarantine.ts';
 import { RunawayRules, type SeenCall, type Verdict } from '../../core/runaway/runaway-rules.ts';
 import { toCreepSentences, toFinding, toNote, toSentences } from '../../core/runaway/runaway-words.ts';
-import { refuseStopped } from '../../core/stop/stop.ts';
+import { denyStopped } from '../../core/stop/stop.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { retryAfterMs } from '../adaptive/target-answer.ts';
 import type { Governor } from '../call/governor.ts';
@@ -40,7 +40,7 @@ export type Treatment =
       readonly cause: Cause;
       readonly waitedMs: number;
     }
-  | { readonly kind: 'deny'; readonly refusal: Refusal };
+  | { readonly kind: 'deny'; readonly denial: Denial };
 
 export class RunawayWatch {
   /** Each lets a held call go on. */
@@ -71,11 +71,11 @@ export class RunawayWatch {
   }
 
   /** The denial of a call that a quarantine or any other stop holds for. */
-  stopOf(call: Call, seen: SeenCall): Refusal | undefined {
+  stopOf(call: Call, seen: SeenCall): Denial | undefined {
     const { stops } = this.#parts.governor;
     if (stops.active.length === 0) return undefined;
     const stop = stops.find(call, this.#isEnforced ? this.#rules.subjectsOf(seen).map(toRunawayId) : []);
-    return stop && refuseStopped(stop, 'STOPPED');
+    return stop && denyStopped(stop, 'STOPPED');
   }
 
   /** Counts a call. Undefined where it goes on as it is. `tool`: see `toNote`. */
@@ -83,8 +83,8 @@ export class RunawayWatch {
     const { plan } = this;
     const { clock, stops } = this.#parts;
     if (plan === undefined) return undefined;
-    const refusal = this.stopOf(call, seen);
-    if (refusal !== undefined) return { kind: 'deny', refusal };
+    const denial = this.stopOf(call, seen);
+    if (denial !== undefined) return { kind: 'deny', denial };
     const verdict = this.#rules.judge(
       seen,
       clock.nowMs(),
@@ -97,10 +97,10 @@ export class RunawayWatch {
     if (verdict.act === 'stop') {
       const runaway = toRunawayId(verdict.subject);
       const stop = stops.quarantine({ runaway, policy: policy.name, reason: toFinding(verdict, call.agent) });
-      return { kind: 'deny', refusal: refuseStopped(stop, 'STOPPED') };
+      return { kind: 'deny', denial: denyStopped(stop, 'STOPPED') };
     }
     if (verdict.rule === 'hammering')
-      return { kind: 'deny', refusal: refuseFor('PROVIDER_REFUSES', verdict.forMs, { policy, detail }) };
+      return { kind: 'deny', denial: denyFor('PROVIDER_REFUSES', verdict.forMs, { policy, detail }) };
     if (verdict.rule === 'explosion')
       return { kind: 'hold', note: undefined, cause: { policy, detail }, waitedMs: 0 };
     const note = toNote(verdict.calls, tool && toPlainName(tool));
@@ -114,7 +114,7 @@ export class RunawayWatch {
     call: Call,
     toHash: () => number,
     longestMs: number,
-  ): { readonly refusal: Refusal } | { readonly forMs: number; readonly cause: Cause } | undefined {
+  ): { readonly denial: Denial } | { readonly forMs: number; readonly cause: Cause } | undefined {
     const { plan, ladder } = this;
     const { clock, governor } = this.#parts;
     const nowMs = clock.nowMs();
@@ -125,7 +125,7 @@ export class RunawayWatch {
     const { act, forMs } = verdict;
     const cause = { policy: plan.policy, detail: this.#report(call, verdict, plan) };
     if (!this.#isEnforced) return undefined;
-    return act === 'hold' ? { forMs, cause } : { refusal: refuseFor('LOOPING', forMs, cause) };
+    return act === 'hold' ? { forMs, cause } : { denial: denyFor('LOOPING', forMs, cause) };
   }
 
   /** Counts an allowed call of any kind for low and slow use, which is only ever told. */
@@ -175,6 +175,6 @@ export class RunawayWatch {
   }
 }
 
-function refuseFor(reason: Refusal['reason'], waitMs: number, cause: Cause): Refusal {
+function denyFor(reason: Denial['reason'], waitMs: number, cause: Cause): Denial {
   return { class: classOfWait(waitMs), reason, waitMs, violations: [], ...cause };
 }

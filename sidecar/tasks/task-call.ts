@@ -1,6 +1,6 @@
 // The call of a task: an ordinary one that is answered to memory. While its limits announce a wait, it is made again after that wait.
 
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import { executedOf } from '../../core/denial/deny-class.ts';
 import type { OpenState } from '../../core/task/task.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -112,15 +112,15 @@ export class TaskCall {
 
   #answered(response: KeptResponse): void {
     if (this.#hasEnded) return;
-    const refusal = this.#call?.refusal;
-    if (refusal !== undefined && this.#waitsFor(refusal)) {
+    const denial = this.#call?.denial;
+    if (denial !== undefined && this.#waitsFor(denial)) {
       this.#call = undefined;
-      this.#startAfter(refusal.waitMs);
-      this.#listener.queued(refusal.waitMs);
+      this.#startAfter(denial.waitMs);
+      this.#listener.queued(denial.waitMs);
       return;
     }
     const outcome = this.#context.request.toOutcome(response);
-    this.#end({ ...outcome, ...(refusal && toDenied(refusal)) }, response);
+    this.#end({ ...outcome, ...(denial && toDenied(denial)) }, response);
   }
 
   #startAfter(waitMs: number): void {
@@ -131,7 +131,7 @@ export class TaskCall {
   }
 
   /** Only a call that reached no upstream is given a wait. */
-  #waitsFor({ waitMs }: Refusal): boolean {
+  #waitsFor({ waitMs }: Denial): boolean {
     return waitMs > 0 && this.#context.clock.nowMs() + waitMs <= this.#lastStartMs;
   }
 
@@ -142,7 +142,7 @@ export class TaskCall {
   }
 }
 
-function toDenied({ class: denyClass, reason }: Refusal): Outcome {
+function toDenied({ class: denyClass, reason }: Denial): Outcome {
   return {
     state: denyClass === 'UPSTREAM_FAILED' || reason === 'INTERRUPTED' ? 'failed' : 'rejected',
     executed: executedOf(reason),

@@ -1,6 +1,6 @@
 // A call whose caller understands tasks, whichever protocol it speaks.
 
-import type { Refusal } from '../../core/denial/denial.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
 import type { Ending, Task, TaskPlan } from '../../core/task/task.ts';
 import type { RequestHead } from '../http1/head.ts';
@@ -14,7 +14,7 @@ export type Outcome = Omit<Ending, 'result'> & { readonly response?: WholeRespon
 /** An ordinary call on its way through the sidecar. */
 export type StartedCall = {
   readonly isHeld: boolean;
-  readonly refusal: Refusal | undefined;
+  readonly denial: Denial | undefined;
   readonly stoppedBy: Stop | undefined;
 };
 

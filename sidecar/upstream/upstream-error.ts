@@ -1,6 +1,6 @@
 // Why an upstream gave no answer, from the errors of sockets, of TLS, of our pool and of undici, and what helps.
 
-import type { Reason, Refusal } from '../../core/denial/denial.ts';
+import type { Denial, Reason } from '../../core/denial/denial.ts';
 
 type Cause = { readonly reason: Reason; readonly detail: string };
 
@@ -47,7 +47,7 @@ const BAD_CERTIFICATE = /^(?:\w*CERT\w*|INVALID_CA|INVALID_PURPOSE|PATH_LENGTH_E
 export class UnsentError extends Error {}
 
 /** What an error of a call to an upstream says. Only what certainly was not sent may be called unreachable. */
-export function upstreamFailed(error: unknown, wasSent: boolean): Refusal {
+export function upstreamFailed(error: unknown, wasSent: boolean): Denial {
   return { class: 'UPSTREAM_FAILED', ...causeOf(error, wasSent), waitMs: 0, violations: [] };
 }
 

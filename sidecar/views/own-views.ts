@@ -6,7 +6,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Governor } from '../call/governor.ts';
 import type { OpenCount } from '../call/open-calls.ts';
 import type { Workload } from '../identity/identity.ts';
-import type { LedgerEntry } from '../records/decision-log.ts';
+import type { LogEntry } from '../records/decision-log.ts';
 import type { UsageRow } from '../records/usage-totals.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import {
@@ -48,7 +48,7 @@ export type ViewSources = {
   readonly upstreams: ReadonlyMap<string, Upstream>;
   readonly hasHistory: boolean;
   usage(): readonly UsageRow[];
-  decision(id: string): LedgerEntry | undefined;
+  decision(id: string): LogEntry | undefined;
   openByAgent(): ReadonlyMap<string, OpenCount>;
 };
 

@@ -3,7 +3,7 @@
 import { type Call, UNKNOWN } from '../../core/call/call.ts';
 import { createChoices } from '../../scripts/corpus/random.ts';
 import { createDecisionIds } from '../../sidecar/call/decision-id.ts';
-import { LedgerFormat } from '../../sidecar/records/log-format.ts';
+import { LogFormat } from '../../sidecar/records/log-format.ts';
 import { createCall } from '../core/sample-rules.ts';
 import { decisionOf, settlementOf } from '../sidecar/records/ledger-samples.ts';
 
@@ -63,7 +63,7 @@ export function createTraffic(seed: number, hours: number): PlayedCall[] {
 /** The log of this traffic under Shadow policies, in the order in which a process writes it. */
 export function logOf(calls: readonly PlayedCall[]): string {
   const ids = createDecisionIds(TRAFFIC_START_MS, 7);
-  const format = new LedgerFormat();
+  const format = new LogFormat();
   const lines = calls.flatMap(({ atMs, durationMs, call, input, output, costMicros }, i) => {
     const id = ids.next();
     const outcome = i % 50 === 0 ? 'shadow' : 'allow';

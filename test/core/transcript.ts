@@ -123,7 +123,7 @@ class Conversation {
       },
       this.#nowMs,
     );
-    if (decision.kind === 'admit') this.#open.set(name, decision.reservation);
+    if (decision.kind === 'allow') this.#open.set(name, decision.reservation);
     if (decision.kind === 'hold') this.#held.set(decision.held, name);
     return decision;
   }
@@ -175,7 +175,7 @@ class Conversation {
     return this.#decider.wake(this.#nowMs).map(({ held, decision }) => {
       const name = this.#held.get(held) ?? '?';
       this.#held.delete(held);
-      if (decision.kind === 'admit') this.#open.set(name, decision.reservation);
+      if (decision.kind === 'allow') this.#open.set(name, decision.reservation);
       return `at ${this.#nowMs} ${name} ${toText(decision)}, held ${this.#nowMs - held.joinedAtMs}`;
     });
   }
@@ -274,12 +274,12 @@ function toCall(options: Options): Call {
 
 function toText(decision: Decision): string {
   if (decision.kind === 'hold') return `held until ${decision.held.deadlineMs} at the latest`;
-  if (decision.kind === 'admit') {
+  if (decision.kind === 'allow') {
     const names = (decision.shadow?.violations ?? []).map(({ limit }) => limit).join(', ');
     return names === '' ? 'admitted' : `admitted, against the Shadow limits ${names}`;
   }
   if (decision.kind === 'ask') return `ask for ${decision.rules.map(({ limit }) => limit).join(', ')}`;
-  const { class: denyClass, reason, waitMs, violations } = decision.refusal;
+  const { class: denyClass, reason, waitMs, violations } = decision.denial;
   const wait = waitMs > 0 ? `, wait ${waitMs}` : '';
   const limits = violations.map(
     (each) => `${each.limit} has ${each.remaining} of the ${each.requested} asked`,

@@ -7,7 +7,7 @@ import { mapOf } from '../../core/common/plain-value.ts';
 import { startRelay as startWire } from '../../examples/cluster/relay.ts';
 import type { ApiClient } from '../../operator/kube/api/api-client.ts';
 import type { Resource } from '../../operator/kube/api/resource.ts';
-import { ResourceFollower } from '../../operator/kube/api/resource-watcher.ts';
+import { ResourceWatcher } from '../../operator/kube/api/resource-watcher.ts';
 import { startRelay } from '../sidecar/grpc-api/relay.ts';
 import { until } from '../sidecar/until.ts';
 import { SILENT } from '../silent-log.ts';
@@ -31,13 +31,13 @@ describe.skipIf(!hasKubernetes())('whoever follows the policies of a real API se
   });
   afterAll(() => server?.stop());
 
-  async function follow(url?: string, silenceMs?: number): Promise<ResourceFollower<string>> {
+  async function follow(url?: string, silenceMs?: number): Promise<ResourceWatcher<string>> {
     const { client, close } = await openClient(server, {
       ...(url !== undefined && { url }),
       ...(silenceMs !== undefined && { silenceMs }),
     });
     const options = { client, log: SILENT, path: POLICIES, toItem: versionOf, pace: PACE };
-    const follower = new ResourceFollower(options);
+    const follower = new ResourceWatcher(options);
     onTestFinished(async () => {
       follower.stop();
       await close();
@@ -68,7 +68,7 @@ describe.skipIf(!hasKubernetes())('whoever follows the policies of a real API se
   const toText = (items: Iterable<readonly [string, string]>): string => JSON.stringify([...items].sort());
 
   /** Resolves once it knows all that there is. */
-  async function catchUp(follower: ResourceFollower<string>): Promise<void> {
+  async function catchUp(follower: ResourceWatcher<string>): Promise<void> {
     const all = await truth();
     await until(
       () => toText(follower.items) === all,

@@ -45,7 +45,7 @@ async function createBudgets(limit: string) {
   const agent = { labels: {}, namespaceLabels: {} };
   const policySet = planPolicySet(load.kind === 'loaded' ? load.policies : [], agent, 1);
   const decider = new Decider({ maxBuckets: 100_000, maxKeysPerAgent: 100_000, maxChains: 1_000 });
-  decider.tellTime(0, NOON_MS);
+  decider.setWallClock(0, NOON_MS);
   decider.apply(policySet, 0);
   return { decider, rules: policySet.rules };
 }
@@ -95,11 +95,11 @@ async function createWorld(limit = BUDGET) {
   const spend = (user: string, tokens: number): void => {
     const request = tokenRequest(tokens, 0, { call: createCall({ user }) });
     const decision = decider.decide(request, state.nowMs);
-    if (decision.kind === 'admit')
+    if (decision.kind === 'allow')
       decider.settle(decision.reservation, Array.from(request.cost), state.nowMs);
   };
   const causes = () => slack.texts.map((text) => text.split('\n')[0]?.replace('Flyball (test): ', ''));
-  const turn = () => decider.tellTime(state.nowMs, clock.wallMs());
+  const turn = () => decider.setWallClock(state.nowMs, clock.wallMs());
   const scrape = () => telemetry.scrape();
   return { slack, state, clock, senders, add, pass, spend, causes, turn, telemetry, scrape };
 }

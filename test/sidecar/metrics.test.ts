@@ -86,7 +86,7 @@ describe('the metrics of a process', () => {
     metrics.ownerlessLimits.observe((set) =>
       set({ policy: 'agents/code-review', limit: 'tokens', calls: 'refused' }, 1),
     );
-    metrics.sharedAsks.at({ outcome: 'granted' }).record(0.002);
+    metrics.ownerClient.at({ outcome: 'granted' }).record(0.002);
     observeProcess(metrics, () => ({ p50Ms: 1, p99Ms: 20, maxMs: 250 }));
     metrics.openTasks.observe((set) => set({}, 1));
     metrics.tasksEnded.at({ state: 'failed' }).add(1);

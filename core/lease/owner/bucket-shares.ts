@@ -5,14 +5,14 @@ import type { Call } from '../../call/call.ts';
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
 import { type ShareAnswer, type ShareReport, spentOf, UNREPORTED_PART } from '../protocol/share-messages.ts';
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
-import { NO_SILENT_PARTS, SilentParts } from './fallback-parts.ts';
+import { FallbackParts, NO_FALLBACK_PARTS } from './fallback-parts.ts';
 import { type FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import { Headroom } from './headroom.ts';
 import { Inheritance } from './inheritance.ts';
-import { FEW_SIDECARS, type LimitBook } from './limit-shares.ts';
+import { FEW_SIDECARS, type LimitShares } from './limit-shares.ts';
 import { OldLeases } from './old-leases.ts';
 import { type Had, Parties, type PartySources } from './parties.ts';
-import { HALF, PartBook } from './rate-parts.ts';
+import { HALF, RateParts } from './rate-parts.ts';
 import { Recall, recalledUpTo } from './recall.ts';
 import { memoryMsOf, RecentUse } from './recent-use.ts';
 import { deniedMs, heldBeside, keptForOthers, leasable } from './share-size.ts';
@@ -58,12 +58,12 @@ type Holder = {
 };
 
 /** Sidecars are named as the owner likes. Time is whole monotonic milliseconds. */
-export class ShareBook {
+export class BucketShares {
   readonly free: FreeUnits;
-  readonly of: LimitBook;
+  readonly of: LimitShares;
   readonly #holders = new Map<string, Holder>();
   /** Those that go by use. Of a budget all are 0, and say only who is silent. */
-  readonly #parts = new PartBook();
+  readonly #parts = new RateParts();
   readonly #leases = new OldLeases();
   readonly #recall = new Recall();
   readonly #use = new RecentUse();
@@ -82,7 +82,7 @@ export class ShareBook {
   /** Of a budget. */
   #period: { readonly endMs: number; readonly sinceMs: number };
 
-  constructor(of: LimitBook, free: FreeUnits, weightOf: PartySources['weightOf'], nowMs: number) {
+  constructor(of: LimitShares, free: FreeUnits, weightOf: PartySources['weightOf'], nowMs: number) {
     this.#parties = new Parties({ weightOf, hadBy: (id, atMs) => this.#hadBy(id, atMs) });
     this.of = of;
     this.free = free;
@@ -349,7 +349,7 @@ export class ShareBook {
   #update(returned: number, nowMs: number): void {
     const part = this.#unheardPart;
     const sinceMs = this.of.unheardSinceMs(nowMs);
-    const unheard = part === 0 ? NO_SILENT_PARTS : new SilentParts([{ part, sinceMs }]);
+    const unheard = part === 0 ? NO_FALLBACK_PARTS : new FallbackParts([{ part, sinceMs }]);
     const heldAt = (atMs: number): number => Math.floor(part * heldBeside(this.#limit, atMs - sinceMs));
     this.#asidePart = this.#silentPart;
     const elsewhere = {
@@ -369,7 +369,7 @@ export class ShareBook {
     let units = 0;
     if (this.#parts.silentIds.size > FEW_SIDECARS) return units;
     for (const id of this.#parts.silentIds.keys()) {
-      const silent = new SilentParts(
+      const silent = new FallbackParts(
         [this.#parts.silentPartOf(id) ?? [], this.of.parts.silentPartOf(id) ?? []].flat(),
       );
       const refilled = silent.refilled(this.#limit, nowMs);

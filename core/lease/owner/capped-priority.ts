@@ -5,7 +5,7 @@ import type { LimitRule } from '../../policy/plan.ts';
 import { highestIn, type Priorities, type PriorityRule, weightUnder } from '../../policy/priority.ts';
 
 /** Under one revision of the policies. */
-export class BelievedPriority {
+export class CappedPriority {
   readonly #rules: readonly PriorityRule[];
   /** By namespace. */
   readonly #highest = new Map<string, Priorities>();

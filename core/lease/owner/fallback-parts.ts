@@ -3,19 +3,19 @@
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 
 /** A part, from 0 to 1, and since when its sidecar may live on it. */
-export type SilentPart = { readonly part: number; readonly sinceMs: number };
+export type FallbackPart = { readonly part: number; readonly sinceMs: number };
 
 /** Immutable. */
-export class SilentParts {
+export class FallbackParts {
   /** All of them together. */
   readonly part: number;
   /** Of the earliest; Infinity for none. */
   readonly sinceMs: number;
-  readonly #parts: readonly SilentPart[];
+  readonly #parts: readonly FallbackPart[];
   /** Every bucket of a rule asks the same. */
   #last: { readonly limit: SharedLimit; readonly atMs: number; readonly units: number } | undefined;
 
-  constructor(parts: readonly SilentPart[]) {
+  constructor(parts: readonly FallbackPart[]) {
     this.#parts = parts.filter(({ part }) => part > 0);
     this.part = this.#parts.reduce((sum, { part }) => sum + part, 0);
     this.sinceMs = this.#parts.reduce(
@@ -36,4 +36,4 @@ export class SilentParts {
 }
 
 /** Nobody is silent. */
-export const NO_SILENT_PARTS = new SilentParts([]);
+export const NO_FALLBACK_PARTS = new FallbackParts([]);

@@ -6,15 +6,15 @@ import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
-import type { SilentParts } from './fallback-parts.ts';
-import type { LimitBook } from './limit-shares.ts';
+import type { FallbackParts } from './fallback-parts.ts';
+import type { LimitShares } from './limit-shares.ts';
 import { ROUNDING } from './rate-parts.ts';
 
 /** What is out of the bucket. */
 export type Elsewhere = {
   /** Units that sidecars hold. */
   readonly leased: number;
-  readonly silent: readonly SilentParts[];
+  readonly silent: readonly FallbackParts[];
   /** Beside that, units that sidecars which were not heard may hold; and those of them that the bucket had too many when its book began. */
   readonly unheard: { readonly held: number; readonly surplus: number };
   /** What sidecars of earlier versions have. */
@@ -33,9 +33,9 @@ export const NOTHING_ELSEWHERE: Elsewhere = {
 export class FreeUnits {
   readonly slot: Slot;
   readonly #tables: DeciderTables;
-  readonly #of: Pick<LimitBook, 'rule' | 'limit'>;
+  readonly #of: Pick<LimitShares, 'rule' | 'limit'>;
   /** As they were set aside last, and by which numbers. */
-  #silent: readonly SilentParts[] = [];
+  #silent: readonly FallbackParts[] = [];
   #limit: SharedLimit;
   #atMs = 0;
   #aside = 0;
@@ -45,7 +45,7 @@ export class FreeUnits {
   #roundedPerMs = 0;
   #rounded = 0;
 
-  constructor(tables: DeciderTables, slot: Slot, of: Pick<LimitBook, 'rule' | 'limit'>) {
+  constructor(tables: DeciderTables, slot: Slot, of: Pick<LimitShares, 'rule' | 'limit'>) {
     this.slot = slot;
     this.#tables = tables;
     this.#of = of;
@@ -105,7 +105,7 @@ export class FreeUnits {
     if (!this.#limit.isBudget) this.#setAside(elsewhere, returned, nowMs);
     else if (returned > 0) buckets.giveBack(this.slot, returned);
     if (returned > 0) touch(this.slot);
-    standings.tellElsewhere(this.slot, elsewhere.leased + this.#aside);
+    standings.setElsewhere(this.slot, elsewhere.leased + this.#aside);
   }
 
   #setAside({ leased, silent, unheard, leases }: Elsewhere, returned: number, nowMs: number): void {
@@ -148,6 +148,6 @@ export class FreeUnits {
   }
 }
 
-function refilledBy(silent: readonly SilentParts[], limit: SharedLimit, nowMs: number): number {
+function refilledBy(silent: readonly FallbackParts[], limit: SharedLimit, nowMs: number): number {
   return silent.reduce((sum, parts) => sum + parts.refilled(limit, nowMs), 0);
 }

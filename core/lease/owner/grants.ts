@@ -14,7 +14,7 @@ import { type Grant, heldMsOf, type OpenAsk } from './reserve-requests.ts';
 const MANY_RECORDS = 1_024;
 
 /** See above. Time is whole monotonic milliseconds. */
-export class GrantBook {
+export class Grants {
   readonly #decider: Decider;
   /** Nobody was told of them yet. */
   readonly #unsaved = new Set<OpenAsk>();
@@ -28,7 +28,7 @@ export class GrantBook {
   }
 
   /** An ask was admitted. */
-  add(open: OpenAsk, decision: Extract<FinalDecision, { kind: 'admit' }>, nowMs: number): void {
+  add(open: OpenAsk, decision: Extract<FinalDecision, { kind: 'allow' }>, nowMs: number): void {
     const { reservation, chain, cap } = decision;
     this.#decider.withhold(reservation, nowMs);
     open.isWithheld = true;

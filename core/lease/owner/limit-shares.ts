@@ -17,7 +17,7 @@ import {
   type SharedLimit,
   toSharedLimit,
 } from '../protocol/shared-limit.ts';
-import { HALF, PartBook, ROUNDING } from './rate-parts.ts';
+import { HALF, RateParts, ROUNDING } from './rate-parts.ts';
 
 /** What costs a message or a step for each sidecar is done for so many at most. */
 export const FEW_SIDECARS = 32;
@@ -37,9 +37,9 @@ export type Beginning = {
 type Member = { isIdle: boolean; told: number; readonly isNewAmongOld: boolean };
 
 /** Time is whole monotonic milliseconds. */
-export class LimitBook {
+export class LimitShares {
   /** The equal parts. A budget has none. */
-  readonly parts = new PartBook();
+  readonly parts = new RateParts();
   readonly #members = new Map<string, Member>();
   readonly #beginning: Beginning;
   #rule: LimitRule;

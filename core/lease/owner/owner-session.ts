@@ -4,7 +4,7 @@ import type { Chain } from '../../chain/chain.ts';
 import { NORMAL } from '../../policy/priority.ts';
 import type { Answer, Reply } from '../protocol/reserve-messages.ts';
 import { NO_SHARE_ANSWERS, type ShareAnswers } from '../protocol/share-messages.ts';
-import { AskBook } from './reserve-requests.ts';
+import { ReserveRequests } from './reserve-requests.ts';
 
 /** Those that are to hear something, now or once it is saved. With thousands of sidecars nobody looks at all of them for each report. */
 export type Listeners = Set<OwnerSession>;
@@ -14,7 +14,7 @@ export class OwnerSession {
   readonly sidecar: string;
   /** The owner's number for this sidecar; the sidecar reports with it once it has heard of it. */
   readonly number: number;
-  readonly asks = new AskBook();
+  readonly asks = new ReserveRequests();
   /** The newest report that was believed; 0 for none. */
   seq = 0;
   /** Of the policies that the sidecar follows. */

@@ -2,7 +2,7 @@
 // nothing until its sidecar has acknowledged it.
 
 import type { PartAnswer, PartReport } from '../protocol/share-messages.ts';
-import { NO_SILENT_PARTS, type SilentPart, SilentParts } from './fallback-parts.ts';
+import { type FallbackPart, FallbackParts, NO_FALLBACK_PARTS } from './fallback-parts.ts';
 
 /** One half of a rate is alike for all sidecars, the other goes by their use. */
 export const HALF = 0.5;
@@ -32,20 +32,20 @@ type Entry = {
 };
 
 /** Sidecars are named as the owner likes. Time is whole monotonic milliseconds. */
-export class PartBook {
+export class RateParts {
   readonly #entries = new Map<string, Entry>();
   readonly #silentSinceMs = new Map<string, number>();
   /** Their parts, added up by that time. */
-  readonly #silentSums = new Map<number, SilentPart>();
+  readonly #silentSums = new Map<number, FallbackPart>();
   /** Undefined after a change. */
-  #silent: SilentParts | undefined = NO_SILENT_PARTS;
+  #silent: FallbackParts | undefined = NO_FALLBACK_PARTS;
   #sum = 0;
   /** No answer expires before. */
   #nextSweepMs = Number.POSITIVE_INFINITY;
 
   /** As of the last `sweep`. The same object for as long as nothing changes. */
-  get silent(): SilentParts {
-    this.#silent ??= new SilentParts([...this.#silentSums.values()]);
+  get silent(): FallbackParts {
+    this.#silent ??= new FallbackParts([...this.#silentSums.values()]);
     return this.#silent;
   }
 
@@ -60,7 +60,7 @@ export class PartBook {
   }
 
   /** Undefined unless the sidecar may be living on its part, as of the last `sweep`. */
-  silentPartOf(id: string): SilentPart | undefined {
+  silentPartOf(id: string): FallbackPart | undefined {
     const sinceMs = this.#silentSinceMs.get(id);
     return sinceMs === undefined ? undefined : { part: this.partOf(id), sinceMs };
   }

@@ -44,7 +44,7 @@ export type AskCount = { readonly running: number; readonly waiting: number };
 export const MAX_ASKS = 2 * MAX_HELD + 16_384;
 
 /** The asks of one sidecar. */
-export class AskBook {
+export class ReserveRequests {
   readonly #open = new Map<number, OpenAsk>();
   /** Answers that the sidecar may not have heard. */
   readonly #refused = new Map<number, Refused>();
@@ -77,12 +77,12 @@ export class AskBook {
   }
 
   /** How this ask was refused; undefined where it was not, or the sidecar has heard it. */
-  refusalOf(id: number): Refused | undefined {
+  denialOf(id: number): Refused | undefined {
     return this.#refused.get(id);
   }
 
   /** The sidecar has heard how this ask was refused, if it was. */
-  forgetRefusal(id: number): void {
+  forgetDenial(id: number): void {
     this.#refused.delete(id);
   }
 

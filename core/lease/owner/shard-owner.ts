@@ -4,9 +4,9 @@
 import type { DecideRequest } from '../../chain/decide-request.ts';
 import { Decider } from '../../decide/decider.ts';
 import type { Decision, FinalDecision, Woken } from '../../decide/decision.ts';
-import { refuseOwnerless, refuseUnsaved } from '../../decide/deny.ts';
+import { denyOwnerless, denyUnsaved } from '../../decide/deny.ts';
 import { UNSENT } from '../../decide/settlement.ts';
-import type { Refusal } from '../../denial/denial.ts';
+import type { Denial } from '../../denial/denial.ts';
 import type { BudgetAct, BudgetResult } from '../../extra/budget-act.ts';
 import type { BucketName, DueUse, UseRecord } from '../../key/durable-use.ts';
 import type { Trust } from '../../key/key.ts';
@@ -16,13 +16,13 @@ import type { HeldCall } from '../../queue/hold-queue.ts';
 import type { KeyStanding } from '../../view/standing.ts';
 import { type Ask, afterWait, type Reply, type Report } from '../protocol/reserve-messages.ts';
 import { toWholeCall } from '../protocol/shared-call.ts';
-import { toSharedRefusal } from '../protocol/shared-denial.ts';
+import { toSharedDenial } from '../protocol/shared-denial.ts';
 import type { Death } from './bucket-shares.ts';
-import { BelievedPriority } from './capped-priority.ts';
-import { GrantBook } from './grants.ts';
+import { CappedPriority } from './capped-priority.ts';
+import { Grants } from './grants.ts';
 import { type Listeners, OwnerSession } from './owner-session.ts';
 import { type AskCount, heldMsOf, type OpenAsk } from './reserve-requests.ts';
-import { type AskingCall, type LentPart, ShareDesk } from './shard-shares.ts';
+import { type AskingCall, type LeasedPart, ShardShares } from './shard-shares.ts';
 import { type OwnerStart, Takeover } from './takeover.ts';
 
 /** A sidecar as its owner knows it. */
@@ -55,8 +55,8 @@ export class ShardOwner {
   readonly #shard: number;
   readonly #epoch: number;
   readonly #decider: Decider;
-  readonly #grants: GrantBook;
-  readonly #shares: ShareDesk;
+  readonly #grants: Grants;
+  readonly #shares: ShardShares;
   /** It gives shares. Otherwise it only counts what earlier owners gave. */
   readonly #spreads: boolean;
   readonly #sessions = new Map<string, OwnerSession>();
@@ -68,7 +68,7 @@ export class ShardOwner {
   #followedAtMs = Number.NEGATIVE_INFINITY;
   #wokenAtMs: number;
   #revision = -1;
-  #believed = new BelievedPriority();
+  #believed = new CappedPriority();
   #sessionNumbers = 0;
   #nextSweepMs: number;
   #nextChargeMs: number;
@@ -81,11 +81,11 @@ export class ShardOwner {
     this.#epoch = start.epoch;
     this.#takeover = new Takeover(start, nowMs);
     this.#decider = new Decider({ ...BOUNDS, bucketsElsewhere: start.bucketsElsewhere }, this.#takeover.past);
-    this.#decider.tellTime(nowMs, wallMs);
+    this.#decider.setWallClock(nowMs, wallMs);
     this.#decider.idle.isInDoubt = this.#takeover.hasStrangers;
-    this.#grants = new GrantBook(this.#decider);
+    this.#grants = new Grants(this.#decider);
     this.#spreads = start.spreads === true;
-    this.#shares = new ShareDesk(
+    this.#shares = new ShardShares(
       this.#decider.ownerBuckets,
       this.#takeover,
       {
@@ -124,7 +124,7 @@ export class ShardOwner {
   }
 
   /** What sidecars have been lent. */
-  lentParts(nowMs: number): readonly LentPart[] {
+  leasedParts(nowMs: number): readonly LeasedPart[] {
     const silentMs = (sidecar: string): number => nowMs - (this.#sessions.get(sidecar)?.heardMs ?? nowMs);
     return this.#shares.holdings(silentMs, nowMs);
   }
@@ -138,7 +138,7 @@ export class ShardOwner {
   apply(policySet: PolicySet, nowMs: number): void {
     this.#revision = policySet.revision;
     this.#followedAtMs = nowMs + FOLLOWING_MS;
-    this.#believed = new BelievedPriority(policySet.priorityRules);
+    this.#believed = new CappedPriority(policySet.priorityRules);
     this.#decider.apply(policySet, nowMs);
     this.#takeover.claim(this.rules);
     this.#shares.apply(policySet.rules, nowMs);
@@ -217,8 +217,8 @@ export class ShardOwner {
 
   /** Does what is due by now. Call it at `nextWakeMs`. */
   wake(nowMs: number, wallMs: number): void {
-    const isTurn = wallMs >= this.#decider.nextTurnWallMs;
-    this.#decider.tellTime(nowMs, wallMs);
+    const isTurn = wallMs >= this.#decider.nextResetWallMs;
+    this.#decider.setWallClock(nowMs, wallMs);
     this.#wokenAtMs = nowMs;
     if (isTurn) this.#sweepShares(nowMs);
     if (nowMs >= this.#nextChargeMs) {
@@ -280,7 +280,7 @@ export class ShardOwner {
   useNotSaved(nowMs: number): void {
     for (const open of this.#grants.useNotSaved()) {
       this.#close(open, UNSENT, nowMs);
-      this.#refuse(open, refuseUnsaved(open.ask.callerHash), nowMs);
+      this.#refuse(open, denyUnsaved(open.ask.callerHash), nowMs);
     }
     this.#goOn(nowMs);
   }
@@ -318,7 +318,7 @@ export class ShardOwner {
     nowMs: number,
   ): void {
     for (const id of decided) {
-      session.asks.forgetRefusal(id);
+      session.asks.forgetDenial(id);
       this.#grants.letGo(session.asks.find(id), nowMs);
     }
     session.asks.forgetBelow(endedBelow);
@@ -333,9 +333,9 @@ export class ShardOwner {
 
   #ask(sidecar: string, session: OwnerSession, ask: Ask, nowMs: number): void {
     // Answers may have been lost.
-    const refusal = session.asks.refusalOf(ask.id);
-    if (refusal !== undefined) {
-      session.answer(refusal);
+    const denial = session.asks.denialOf(ask.id);
+    if (denial !== undefined) {
+      session.answer(denial);
       return;
     }
     const known = session.asks.find(ask.id);
@@ -380,7 +380,7 @@ export class ShardOwner {
       return;
     }
     if (this.#isOutdated(open)) {
-      this.#refuse(open, refuseOwnerless([], open.ask.callerHash), nowMs);
+      this.#refuse(open, denyOwnerless([], open.ask.callerHash), nowMs);
       return;
     }
     const decision = this.#decideAsked(open, request, nowMs);
@@ -406,14 +406,14 @@ export class ShardOwner {
       return undefined;
     }
     const decision = this.#decider.ownerBuckets.keeping(kept, () => this.#decider.decide(request, nowMs));
-    if (decision.kind === 'refuse' && decision.refusal.waitMs > 0) this.#shares.denied(asking, nowMs);
+    if (decision.kind === 'deny' && decision.denial.waitMs > 0) this.#shares.denied(asking, nowMs);
     return decision;
   }
 
   #decided(open: OpenAsk, decision: Exclude<Decision, { kind: 'hold' }>, nowMs: number): void {
     const final = toFinal(decision);
-    if (final.kind === 'refuse') {
-      this.#refuse(open, final.refusal, nowMs);
+    if (final.kind === 'deny') {
+      this.#refuse(open, final.denial, nowMs);
       return;
     }
     this.#shares.granted(toAskingCall(open), nowMs);
@@ -422,19 +422,19 @@ export class ShardOwner {
 
   /** What an ask was held for is gone: it waits until its sidecar follows. */
   #undo(open: OpenAsk, decision: Woken['decision'], nowMs: number): void {
-    if (decision.kind === 'admit') this.#decider.settle(decision.reservation, UNSENT, nowMs);
+    if (decision.kind === 'allow') this.#decider.settle(decision.reservation, UNSENT, nowMs);
     open.state = { kind: 'early' };
     this.#early.add(open);
   }
 
-  #refuse(open: OpenAsk, refusal: Refusal, nowMs: number): void {
+  #refuse(open: OpenAsk, denial: Denial, nowMs: number): void {
     const { sidecar, ask } = open;
     const session = this.#sessions.get(sidecar);
     const answer = {
       kind: 'refused',
       id: ask.id,
       heldMs: heldMsOf(open, nowMs),
-      ...toSharedRefusal(refusal, this.rules),
+      ...toSharedDenial(denial, this.rules),
     } as const;
     session?.asks.refuse(answer);
     session?.answer(answer);

@@ -17,9 +17,9 @@ import type {
 } from '../protocol/share-messages.ts';
 import { toWholeCall } from '../protocol/shared-call.ts';
 import { IDLE_GOOD_MS, isSpreadable } from '../protocol/shared-limit.ts';
-import { type Death, type Holding, ShareBook } from './bucket-shares.ts';
+import { BucketShares, type Death, type Holding } from './bucket-shares.ts';
 import { FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
-import { LimitBook } from './limit-shares.ts';
+import { LimitShares } from './limit-shares.ts';
 import { HALF } from './rate-parts.ts';
 import { SLOW_RECALL_MS } from './recall.ts';
 import type { Takeover } from './takeover.ts';
@@ -34,7 +34,7 @@ const MANY_BOOKS = 4_096;
 const UNHEARD_MS = 120_000;
 
 /** What one sidecar has of one bucket. */
-export type LentPart = Holding & {
+export type LeasedPart = Holding & {
   readonly sidecar: string;
   readonly rule: LimitRule;
   /** The values of `rule.per`. */
@@ -69,10 +69,10 @@ export type Sidecars = {
 /** What one sidecar has, and is yet to hear of. */
 type Account = {
   /** By its number for the share. */
-  readonly books: Map<number, ShareBook>;
-  readonly oldLeases: Set<ShareBook>;
-  readonly dueBooks: Set<ShareBook>;
-  readonly dueLimits: Set<LimitBook>;
+  readonly books: Map<number, BucketShares>;
+  readonly oldLeases: Set<BucketShares>;
+  readonly dueBooks: Set<BucketShares>;
+  readonly dueLimits: Set<LimitShares>;
   /** Of its last report: shares that are over, and parts of limits that there are not. */
   closed: readonly number[];
   unknown: readonly EqualPartReport[];
@@ -81,19 +81,19 @@ type Account = {
 };
 
 /** Times are whole monotonic milliseconds. */
-export class ShareDesk {
+export class ShardShares {
   readonly #buckets: OwnerBuckets;
   readonly #takeover: Takeover;
   readonly #sidecars: Sidecars;
   /** By rule; undefined before the first policies. */
-  #limits: ReadonlyMap<string, LimitBook> | undefined;
+  #limits: ReadonlyMap<string, LimitShares> | undefined;
   /** Those of rules that are gone, for as long as a sidecar has something of them: a rule may come back. */
-  readonly #retired = new Map<string, LimitBook>();
-  readonly #books = new Map<Slot, ShareBook>();
+  readonly #retired = new Map<string, LimitShares>();
+  readonly #books = new Map<Slot, BucketShares>();
   /** The one bucket of each limit that has no keys. */
-  readonly #onlyBooks = new WeakMap<LimitBook, ShareBook>();
+  readonly #onlyBooks = new WeakMap<LimitShares, BucketShares>();
   /** When a share of an overflow bucket was reported last. */
-  readonly #overflowedMs = new WeakMap<ShareBook, number>();
+  readonly #overflowedMs = new WeakMap<BucketShares, number>();
   readonly #accounts = new Map<string, Account>();
   #sweptMs: number;
   #closedMs: number;
@@ -109,7 +109,7 @@ export class ShareDesk {
   }
 
   /** What each sidecar holds. `silentMs`: since its last report. */
-  holdings(silentMs: (sidecar: string) => number, nowMs: number): LentPart[] {
+  holdings(silentMs: (sidecar: string) => number, nowMs: number): LeasedPart[] {
     const rules = new Set(Array.from(this.#books.values(), ({ of }) => of.rule));
     const keys = new Map([...rules].flatMap((rule) => [...this.#buckets.keysOf(rule)]));
     return [...this.#accounts].flatMap(([sidecar, { books }]) =>
@@ -132,7 +132,7 @@ export class ShareDesk {
   apply(rules: readonly LimitRule[], nowMs: number): void {
     const before = new Map(Array.from(this.#limits?.values() ?? [], (of) => [of, of.limit]));
     this.#replaceLimits(rules);
-    const isChanged = ({ of }: ShareBook): boolean =>
+    const isChanged = ({ of }: BucketShares): boolean =>
       before.get(of)?.burst !== of.limit.burst || before.get(of)?.perMs !== of.limit.perMs;
     for (const book of this.#books.values()) if (isChanged(book)) book.reshape(nowMs);
     for (const [sidecar, { books }] of this.#accounts)
@@ -155,7 +155,7 @@ export class ShareDesk {
     return { kept, comesByMs, isUnknown };
   }
 
-  /** See `ShareBook.recallAll`. */
+  /** See `BucketShares.recallAll`. */
   recallAll(slot: Slot, nowMs: number): boolean {
     const isRecalled = this.#books.get(slot)?.recallAll(nowMs) === true;
     if (isRecalled) this.tellHolders(slot);
@@ -268,9 +268,9 @@ export class ShareDesk {
     // Nobody has a part of a rule that came after the first ones.
     const hasUnheard = this.#limits === undefined && this.#takeover.hasStrangers;
     for (const [id, of] of this.#limits ?? []) this.#retired.set(id, of);
-    const limits = new Map<string, LimitBook>();
+    const limits = new Map<string, LimitShares>();
     for (const rule of rules.filter(isSpreadable)) {
-      const of = this.#retired.get(rule.id) ?? new LimitBook(rule, this.#takeover, hasUnheard);
+      const of = this.#retired.get(rule.id) ?? new LimitShares(rule, this.#takeover, hasUnheard);
       this.#retired.delete(rule.id);
       of.reshape(rule);
       limits.set(rule.id, of);
@@ -293,7 +293,7 @@ export class ShareDesk {
   }
 
   /** Do sidecars report shares of an overflow bucket? Its book knows none of them. */
-  #isOverflowing(book: ShareBook): boolean {
+  #isOverflowing(book: BucketShares): boolean {
     return this.#sweptMs < (this.#overflowedMs.get(book) ?? Number.NEGATIVE_INFINITY) + IDLE_GOOD_MS;
   }
 
@@ -323,7 +323,7 @@ export class ShareDesk {
   }
 
   /** Until when a call that would be denied for long waits for units that are set aside for sidecars that are about to be heard. */
-  #releasedByMs({ of, free }: ShareBook, units: number, nowMs: number): number {
+  #releasedByMs({ of, free }: BucketShares, units: number, nowMs: number): number {
     if (!of.limit.isSlow || free.level >= units || free.level + free.aside < units)
       return Number.NEGATIVE_INFINITY;
     // While all of the limit is set aside, no wait that could be announced is true.
@@ -331,7 +331,7 @@ export class ShareDesk {
     return Math.max(this.#cameBackMs + SLOW_RECALL_MS, this.#takeover.heardByMs);
   }
 
-  #isUnknown(book: ShareBook, sidecar: string, nowMs: number): boolean {
+  #isUnknown(book: BucketShares, sidecar: string, nowMs: number): boolean {
     const { of } = book;
     if (nowMs >= this.#takeover.startedAtMs + UNHEARD_MS || !of.isNewAmongOld(sidecar)) return false;
     // Under `Open` a sidecar that gives up waiting allows the call alone.
@@ -342,7 +342,7 @@ export class ShareDesk {
   }
 
   /** So many units may have been spent of any bucket of the limit, and nobody will say of which. */
-  #chargeAll(of: LimitBook, spent: number, nowMs: number): void {
+  #chargeAll(of: LimitShares, spent: number, nowMs: number): void {
     const units = Math.floor(spent);
     if (units === 0) return;
     for (const slot of this.#buckets.keysOf(of.rule).keys()) {
@@ -376,7 +376,7 @@ export class ShareDesk {
     return this.#accountOf(sidecar);
   }
 
-  #notifyChanged(of: LimitBook): void {
+  #notifyChanged(of: LimitShares): void {
     for (const sidecar of of.takeChanged()) this.#notify(sidecar).dueLimits.add(of);
   }
 
@@ -384,7 +384,7 @@ export class ShareDesk {
   #booksOf(
     { rules, call, cost }: AskingCall,
     nowMs: number,
-  ): { readonly book: ShareBook; readonly units: number }[] {
+  ): { readonly book: BucketShares; readonly units: number }[] {
     return rules.flatMap((ruleId) => {
       const book = this.#find(ruleId, call, nowMs);
       return book === undefined
@@ -393,17 +393,17 @@ export class ShareDesk {
     });
   }
 
-  #find(ruleId: string, call: Call, nowMs: number): ShareBook | undefined {
+  #find(ruleId: string, call: Call, nowMs: number): BucketShares | undefined {
     const of = this.#limits?.get(ruleId);
     return of && this.#bookAt(of, this.#buckets.tables.keys.slotOf(of.rule, call, nowMs), nowMs);
   }
 
-  #bookAt(of: LimitBook, slot: Slot, nowMs: number): ShareBook {
+  #bookAt(of: LimitShares, slot: Slot, nowMs: number): BucketShares {
     const known = this.#books.get(slot);
     if (known !== undefined) return known;
     const weightOf = (id: string, namespace: string): number =>
       this.#sidecars.weightOf(id, namespace, of.rule);
-    const book = new ShareBook(of, new FreeUnits(this.#buckets.tables, slot, of), weightOf, nowMs);
+    const book = new BucketShares(of, new FreeUnits(this.#buckets.tables, slot, of), weightOf, nowMs);
     this.#buckets.pin(slot);
     this.#books.set(slot, book);
     if (of.rule.per.length === 0) this.#onlyBooks.set(of, book);

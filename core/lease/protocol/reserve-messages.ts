@@ -131,7 +131,7 @@ export type Answer = {
       readonly kind: 'refused';
       readonly class: DenyClass;
       readonly reason: Reason;
-      /** As in `Refusal`. */
+      /** As in `Denial`. */
       readonly waitMs: number;
       /** The binding one first. */
       readonly shorts: readonly Short[];

@@ -2,29 +2,29 @@
 
 import { windowSecondsOf } from '../../bucket/bucket-shape.ts';
 import { OVERFLOW_DETAIL, toViolation } from '../../decide/deny.ts';
-import type { Refusal, Violation } from '../../denial/denial.ts';
+import type { Denial, Violation } from '../../denial/denial.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { Answer } from './reserve-messages.ts';
 
 /** What is said of a refusal. */
-export type SharedRefusal = Pick<
+export type SharedDenial = Pick<
   Extract<Answer, { kind: 'refused' }>,
   'class' | 'reason' | 'waitMs' | 'shorts' | 'isOverflow'
 >;
 
 /** What a sidecar needs to hear. `rules`: those in force at the owner. */
-export function toSharedRefusal(refusal: Refusal, rules: readonly LimitRule[]): SharedRefusal {
-  const { class: denyClass, reason, waitMs, violations } = refusal;
+export function toSharedDenial(denial: Denial, rules: readonly LimitRule[]): SharedDenial {
+  const { class: denyClass, reason, waitMs, violations } = denial;
   const shorts = violations.map((violation) => ({
     rule: rules.find((rule) => isOf(rule, violation))?.id ?? '',
     remaining: violation.remaining,
     requested: violation.requested,
   }));
-  return { class: denyClass, reason, waitMs, shorts, isOverflow: refusal.detail.includes(OVERFLOW_DETAIL) };
+  return { class: denyClass, reason, waitMs, shorts, isOverflow: denial.detail.includes(OVERFLOW_DETAIL) };
 }
 
 /** What an owner told, as a refusal. `rules`: those that it was asked for. */
-export function toWholeRefusal(shared: SharedRefusal, rules: readonly LimitRule[]): Refusal {
+export function toWholeDenial(shared: SharedDenial, rules: readonly LimitRule[]): Denial {
   const { class: denyClass, reason, waitMs, shorts } = shared;
   const violations = shorts.flatMap(({ rule: id, remaining, requested }) => {
     const rule = rules.find((asked) => asked.id === id);

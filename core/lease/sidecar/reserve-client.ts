@@ -72,7 +72,7 @@ type OpenEnd = {
 const DUE = Number.NEGATIVE_INFINITY;
 
 /** The asks of one sidecar to one shard. Time is an argument: whole monotonic milliseconds. */
-export class Borrower {
+export class ReserveClient {
   readonly #shard: number;
   readonly #shares: ShareHolder | undefined;
   #epoch = 0;

@@ -197,7 +197,7 @@ export class Share {
     const returned = this.levelAt(nowMs) > SLACK * answer.share ? this.#giveBack(answer.share, nowMs) : 0;
     // A call waits for it, or it would be lost with the owner for long.
     if (returned > 0 && (answer.share === 0 || this.equal.limit.isSlow)) this.#hurry();
-    this.#context.standings.tellElsewhere(this.name.slot, answer.elsewhere + this.#totals.backUnknown);
+    this.#context.standings.setElsewhere(this.name.slot, answer.elsewhere + this.#totals.backUnknown);
     this.#expect();
   }
 
@@ -253,8 +253,8 @@ export class Share {
   close(nowMs: number): ShareReport {
     this.drain(nowMs);
     const report = { ...this.#toReport(nowMs), of: this.name.of, isOver: true };
-    this.#context.buckets.endBorrowing(this.name.slot, this.equal.rule.shape);
-    this.#context.standings.tellElsewhere(this.name.slot, undefined);
+    this.#context.buckets.endShare(this.name.slot, this.equal.rule.shape);
+    this.#context.standings.setElsewhere(this.name.slot, undefined);
     return report;
   }
 
@@ -411,7 +411,7 @@ export class Share {
     const { buckets, standings } = this.#context;
     this.#hasBucket = true;
     buckets.borrow(this.name.slot, { milliPerS: 1e6 * part * this.equal.limit.perMs, burst }, fromMs);
-    standings.tellElsewhere(this.name.slot, 'unknown');
+    standings.setElsewhere(this.name.slot, 'unknown');
   }
 
   /** Calls that do not fit are told to wait by its part. One that has none yet will. */

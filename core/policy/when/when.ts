@@ -149,7 +149,7 @@ function parse(source: string): ParseResult {
     nodes.push(...childrenOf(node));
     // Else each error in an evaluation would quote the expression, which takes longer than all else.
     Object.defineProperty(node, 'input', { value: '' });
-    refuseLeftOut(node);
+    denyLeftOut(node);
   }
   const { type, error } = expression.check();
   if (error !== undefined) throw error;
@@ -161,7 +161,7 @@ function parse(source: string): ParseResult {
 }
 
 /** Throws for what the library has and expressions have not. */
-function refuseLeftOut(node: ASTNode): void {
+function denyLeftOut(node: ASTNode): void {
   const { op, args } = node;
   if ((op === 'call' || op === 'rcall') && !FUNCTIONS.includes(args[0]))
     throw new ParseError(`there is no ${args[0]}(), only ${FUNCTIONS.join(', ')}`, node);

@@ -13,7 +13,7 @@ import type { JsonPatchOperation } from '../../inject/json-patch.ts';
 import type { Resource } from '../api/resource.ts';
 import type { KeyPair } from '../certificates/certificate-authority.ts';
 import type { OPERATOR_METRICS, OperatorMetrics } from '../metrics.ts';
-import { RequestRoom } from './request-memory.ts';
+import { RequestMemory } from './request-memory.ts';
 
 /** What is asked: https://kubernetes.io/docs/reference/config-api/apiserver-admission.v1/ */
 export type AdmissionRequest = {
@@ -59,7 +59,7 @@ const IDLE_MS = 120_000;
 export class AdmissionServer {
   readonly #options: AdmissionServerOptions;
   readonly #server: Server;
-  readonly #room = new RequestRoom();
+  readonly #room = new RequestMemory();
 
   constructor(options: AdmissionServerOptions) {
     this.#options = options;

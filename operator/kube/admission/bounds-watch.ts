@@ -10,16 +10,16 @@ import {
 } from '../../inject/namespace-bounds.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import type { Resource } from '../api/resource.ts';
-import { ResourceFollower } from '../api/resource-watcher.ts';
+import { ResourceWatcher } from '../api/resource-watcher.ts';
 
 /** Follows from its making until it is closed. Without the right to, it knows of none, and the log says so. */
 export class BoundsWatch {
-  readonly #ranges: ResourceFollower<LimitRange>;
-  readonly #quotas: ResourceFollower<ResourceQuota>;
+  readonly #ranges: ResourceWatcher<LimitRange>;
+  readonly #quotas: ResourceWatcher<ResourceQuota>;
 
   constructor(client: Pick<ApiClient, 'send' | 'watch'>, log: Log) {
-    this.#ranges = new ResourceFollower({ client, log, path: '/api/v1/limitranges', toItem: keepSpec });
-    this.#quotas = new ResourceFollower({ client, log, path: '/api/v1/resourcequotas', toItem: keepSpec });
+    this.#ranges = new ResourceWatcher({ client, log, path: '/api/v1/limitranges', toItem: keepSpec });
+    this.#quotas = new ResourceWatcher({ client, log, path: '/api/v1/resourcequotas', toItem: keepSpec });
   }
 
   boundsOf(namespace: string): NamespaceBounds {

@@ -9,7 +9,7 @@ import { Problem } from '../../../runtime/problem.ts';
  */
 const MAX_OPEN_BYTES = 8 * 2 ** 20;
 
-export class RequestRoom {
+export class RequestMemory {
   /** Bytes of each, the oldest first. */
   readonly #open = new Map<Readable, number>();
   #sum = 0;

@@ -5,7 +5,7 @@ import { createHealthServer, type ReadinessCheck } from '../../../runtime/health
 import type { Lifecycle } from '../../../runtime/lifecycle.ts';
 import type { Log } from '../../../runtime/log.ts';
 import type { HostPort } from '../../../runtime/setting-parsers.ts';
-import type { ResourceFollower } from './resource-watcher.ts';
+import type { ResourceWatcher } from './resource-watcher.ts';
 
 const UNKNOWN = { name: 'cluster', ok: false, detail: 'the API server has not told yet what there is' };
 const STALE =
@@ -13,7 +13,7 @@ const STALE =
 
 /** Ready while every watch is synced and none is stale. */
 export function checkCluster(
-  watches: readonly Pick<ResourceFollower<unknown>, 'isSynced' | 'isStale'>[],
+  watches: readonly Pick<ResourceWatcher<unknown>, 'isSynced' | 'isStale'>[],
 ): ReadinessCheck {
   if (!watches.every(({ isSynced }) => isSynced)) return UNKNOWN;
   const ok = !watches.some(({ isStale }) => isStale);

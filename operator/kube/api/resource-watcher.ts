@@ -53,7 +53,7 @@ const PACE: FollowerPace = {
 };
 
 /** Follows from its making until it is stopped. */
-export class ResourceFollower<Item> {
+export class ResourceWatcher<Item> {
   readonly #options: FollowerOptions<Item>;
   readonly #pace: FollowerPace;
   readonly #stopped = new AbortController();

@@ -3,7 +3,7 @@
 type Answer<T> = { readonly untilMs: number; readonly value: Promise<T> };
 
 /** Whoever asks the same meanwhile gets the same answer, also while it is under way. What went wrong is asked again. */
-export class AnswerMemory<T> {
+export class ResponseCache<T> {
   readonly #keptMs: number;
   readonly #maxAnswers: number;
   readonly #answers = new Map<string, Answer<T>>();

@@ -5,7 +5,7 @@ import type { Log } from '../../../runtime/log.ts';
 import { CA_CONFIG_MAP } from '../../inject/sidecar-container.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import type { Resource } from '../api/resource.ts';
-import { AnswerMemory } from '../api/response-cache.ts';
+import { ResponseCache } from '../api/response-cache.ts';
 import type { Owner } from './owner-reference.ts';
 
 /** Somebody may have deleted it: it is written again after this time. */
@@ -33,7 +33,7 @@ export type TrustBundlesOptions = {
 export class TrustBundles {
   readonly #options: TrustBundlesOptions;
   /** By namespace. */
-  readonly #written = new AnswerMemory<Resource>(SURE_MS, MAX_REMEMBERED);
+  readonly #written = new ResponseCache<Resource>(SURE_MS, MAX_REMEMBERED);
   /** Of the ConfigMaps, by namespace. */
   readonly #uids = new Map<string, unknown>();
   #owner: Owner;

@@ -6,8 +6,8 @@ import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, randomUUID } f
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { Clock } from '../../../runtime/clock.ts';
 import { Problem } from '../../../runtime/problem.ts';
-import { AnswerMemory } from '../api/response-cache.ts';
 import { KEY_PREFIX, type Store } from '../../store/store.ts';
+import { ResponseCache } from '../api/response-cache.ts';
 import type { ClusterUser } from './cluster-user.ts';
 import type { Scope } from './user-rights.ts';
 
@@ -40,7 +40,7 @@ const TAG_BYTES = 16;
 /** Every method rejects with a Problem (UNAVAILABLE) while the store does not answer. */
 export class Passes {
   readonly #options: PassesOptions;
-  readonly #keys = new AnswerMemory<readonly Buffer[]>(SALT_REMEMBERED_MS, 1);
+  readonly #keys = new ResponseCache<readonly Buffer[]>(SALT_REMEMBERED_MS, 1);
 
   constructor(options: PassesOptions) {
     this.#options = options;

@@ -5,7 +5,7 @@ import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { Problem } from '../../../runtime/problem.ts';
 import type { ApiClient } from '../api/api-client.ts';
-import { AnswerMemory } from '../api/response-cache.ts';
+import { ResponseCache } from '../api/response-cache.ts';
 import { type ClusterUser, readClusterUser } from './cluster-user.ts';
 
 const REMEMBERED_MS = 30_000;
@@ -21,7 +21,7 @@ export class TokenUsers {
   readonly #client: Pick<ApiClient, 'send'>;
   readonly #clock: Pick<Clock, 'nowMs'>;
   /** By digest of the token. */
-  readonly #answers = new AnswerMemory<ClusterUser | undefined>(REMEMBERED_MS, MAX_REMEMBERED);
+  readonly #answers = new ResponseCache<ClusterUser | undefined>(REMEMBERED_MS, MAX_REMEMBERED);
   /** Digests of the tokens that were good at their last review, the oldest first: a flood of others does not sign their owners out. */
   readonly #good = new Set<string>();
   /** When the misses so far are paid for. */

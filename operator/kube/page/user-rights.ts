@@ -6,7 +6,7 @@ import type { Reach, Viewer } from '../../../page/server/access.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { Problem, toProblem } from '../../../runtime/problem.ts';
 import type { ApiClient } from '../api/api-client.ts';
-import { AnswerMemory } from '../api/response-cache.ts';
+import { ResponseCache } from '../api/response-cache.ts';
 import { POLICY_PLURALS } from '../policies/policy-resource.ts';
 import type { ClusterUser } from './cluster-user.ts';
 
@@ -40,7 +40,7 @@ const NOWHERE: Reach = new Set();
 
 export class UserRights {
   readonly #options: UserRightsOptions;
-  readonly #answers = new AnswerMemory<Rights>(REMEMBERED_MS, MAX_REMEMBERED);
+  readonly #answers = new ResponseCache<Rights>(REMEMBERED_MS, MAX_REMEMBERED);
   /** What the last search of all namespaces found: until the next one, these alone are asked about. */
   readonly #found = new Map<string, { readonly names: ReadonlySet<string>; readonly untilMs: number }>();
   #searches = 0;

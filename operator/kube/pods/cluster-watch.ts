@@ -6,7 +6,7 @@ import type { Log } from '../../../runtime/log.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import type { Resource } from '../api/resource.ts';
-import { ResourceFollower } from '../api/resource-watcher.ts';
+import { ResourceWatcher } from '../api/resource-watcher.ts';
 import { ADMISSION_WAIT_MS, within } from '../api/within.ts';
 import { type AgentPod, readAgentPod } from './agent-pod.ts';
 
@@ -18,14 +18,14 @@ export class ClusterWatch {
   readonly #client: Pick<ApiClient, 'send'>;
   readonly #log: Log;
   readonly #readings = new Map<string, Promise<Labels>>();
-  readonly #pods: ResourceFollower<AgentPod>;
-  readonly #namespaces: ResourceFollower<Labels>;
+  readonly #pods: ResourceWatcher<AgentPod>;
+  readonly #namespaces: ResourceWatcher<Labels>;
 
   constructor(client: Pick<ApiClient, 'send' | 'watch'>, log: Log) {
     this.#client = client;
     this.#log = log;
-    this.#pods = new ResourceFollower({ client, log, path: '/api/v1/pods', toItem: readAgentPod });
-    this.#namespaces = new ResourceFollower({ client, log, path: '/api/v1/namespaces', toItem: readLabels });
+    this.#pods = new ResourceWatcher({ client, log, path: '/api/v1/pods', toItem: readAgentPod });
+    this.#namespaces = new ResourceWatcher({ client, log, path: '/api/v1/namespaces', toItem: readLabels });
   }
 
   /** Is everything known? */
@@ -33,12 +33,12 @@ export class ClusterWatch {
     return this.#pods.isSynced && this.#namespaces.isSynced;
   }
 
-  /** See `ResourceFollower.isStale`. */
+  /** See `ResourceWatcher.isStale`. */
   get isStale(): boolean {
     return this.#pods.isStale || this.#namespaces.isStale;
   }
 
-  /** See `ResourceFollower.version`. */
+  /** See `ResourceWatcher.version`. */
   get version(): string {
     return `${this.#pods.version} ${this.#namespaces.version}`;
   }

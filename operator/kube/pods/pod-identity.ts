@@ -7,7 +7,7 @@ import { Problem } from '../../../runtime/problem.ts';
 import { TOKEN_AUDIENCE } from '../../inject/sidecar-container.ts';
 import type { ProvenIdentity } from '../../sidecars/sidecar-access.ts';
 import type { ApiClient } from '../api/api-client.ts';
-import { AnswerMemory } from '../api/response-cache.ts';
+import { ResponseCache } from '../api/response-cache.ts';
 
 /** An answer is good for so long: sidecars come back all at once when a replica stops. */
 const REMEMBERED_MS = 10_000;
@@ -23,7 +23,7 @@ const MAX_REMEMBERED = 10_000;
 export class PodIdentities {
   readonly #client: Pick<ApiClient, 'send'>;
   /** By digest of the token. */
-  readonly #answers = new AnswerMemory<ProvenIdentity>(REMEMBERED_MS, MAX_REMEMBERED);
+  readonly #answers = new ResponseCache<ProvenIdentity>(REMEMBERED_MS, MAX_REMEMBERED);
   readonly #waiting: (() => void)[] = [];
   #asked = 0;
 

@@ -4,14 +4,14 @@ import { API_VERSION, type PolicyKind } from '../../../core/policy/description.t
 import type { PolicyLoad, PolicySource } from '../../../core/policy/policy-source.ts';
 import type { Log } from '../../../runtime/log.ts';
 import type { ApiClient } from '../api/api-client.ts';
+import { ResourceWatcher } from '../api/resource-watcher.ts';
 import type { Deletions } from './deletions.ts';
 import { POLICY_PLURALS, type PolicyResource, readPolicyResource } from './policy-resource.ts';
-import { ResourceFollower } from '../api/resource-watcher.ts';
 
 /** Follows from its making until it is closed. */
 export class ClusterPolicies implements PolicySource {
   readonly #deletions: Pick<Deletions, 'authors'>;
-  readonly #followers: readonly ResourceFollower<PolicyResource>[];
+  readonly #followers: readonly ResourceWatcher<PolicyResource>[];
   readonly #first: Promise<void>;
   #resolveFirst: () => void = () => undefined;
   #changed: ((load: PolicyLoad) => void) | undefined;
@@ -30,7 +30,7 @@ export class ClusterPolicies implements PolicySource {
     const kinds = Object.keys(POLICY_PLURALS) as PolicyKind[];
     this.#followers = kinds.map(
       (kind) =>
-        new ResourceFollower({
+        new ResourceWatcher({
           ...{ client, log, path: `/apis/${API_VERSION}/${POLICY_PLURALS[kind]}` },
           toItem: (resource) => readPolicyResource(kind, resource, secrets()),
           changed: () => this.#tell(),
@@ -43,12 +43,12 @@ export class ClusterPolicies implements PolicySource {
     return this.#followers.every(({ isSynced }) => isSynced);
   }
 
-  /** See `ResourceFollower.isStale`. */
+  /** See `ResourceWatcher.isStale`. */
   get isStale(): boolean {
     return this.#followers.some(({ isStale }) => isStale);
   }
 
-  /** See `ResourceFollower.version`. */
+  /** See `ResourceWatcher.version`. */
   get version(): string {
     return this.#followers.map(({ version }) => version).join(' ');
   }

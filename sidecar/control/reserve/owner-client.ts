@@ -8,12 +8,12 @@ import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
 import { type Clock, type ClockReading, readClock, wasSuspended } from '../../../runtime/clock.ts';
 import type { SharedAnswer, SharedLimits } from '../../call/shared-limits.ts';
-import type { AskOutcome } from './reserve-outcome.ts';
-import { AskedCall, type AskedPart } from './reserving-call.ts';
 import type { ReplicaStream } from '../link/replica-stream.ts';
-import { ShardDesk } from './shard-client.ts';
+import type { ReserveOutcome } from './reserve-outcome.ts';
+import { type AskedPart, ReservingCall } from './reserving-call.ts';
+import { ShardClient } from './shard-client.ts';
 
-export type SharedAsksOptions = {
+export type OwnerClientOptions = {
   readonly clock: Clock;
   /** Of the policies in force. */
   readonly revision: () => number;
@@ -23,7 +23,7 @@ export type SharedAsksOptions = {
   /** The stream to the owner of a shard; undefined while there is none. */
   readonly streamOf: (shard: number) => ReplicaStream | undefined;
   /** Told how each call's asking ended. */
-  readonly ended: (outcome: AskOutcome, tookMs: number) => void;
+  readonly ended: (outcome: ReserveOutcome, tookMs: number) => void;
 };
 
 /** How often calls are looked at that may wait for an owner in vain. */
@@ -33,10 +33,10 @@ const LOOK_MS = 100;
 const STANDSTILL_MS = 1_000;
 
 /** The desks of all shards that limits of this process are in. */
-export class SharedAsks implements SharedLimits {
-  readonly #options: SharedAsksOptions;
-  readonly #desks = new Map<number, ShardDesk>();
-  readonly #waiting = new Set<AskedCall>();
+export class OwnerClient implements SharedLimits {
+  readonly #options: OwnerClientOptions;
+  readonly #desks = new Map<number, ShardClient>();
+  readonly #waiting = new Set<ReservingCall>();
   #hasLeft = false;
   #sending: NodeJS.Immediate | undefined;
   #reporter: NodeJS.Timeout | undefined;
@@ -44,7 +44,7 @@ export class SharedAsks implements SharedLimits {
   readonly #ticker: NodeJS.Timeout;
   #ticked: ClockReading;
 
-  constructor(options: SharedAsksOptions) {
+  constructor(options: OwnerClientOptions) {
     this.#options = options;
     this.#ticked = readClock(options.clock);
     this.#ticker = setInterval(() => this.#tick(), TICK_MS).unref();
@@ -56,7 +56,7 @@ export class SharedAsks implements SharedLimits {
     answered: (answer: SharedAnswer) => void,
   ): () => void {
     const { clock, ended } = this.#options;
-    const call = new AskedCall({
+    const call = new ReservingCall({
       clock,
       request,
       parts: this.#partsOf(rules),
@@ -131,11 +131,11 @@ export class SharedAsks implements SharedLimits {
     return [...byShard].map(([shard, own]) => ({ desk: this.#deskOf(shard), rules: own }));
   }
 
-  #deskOf(shard: number): ShardDesk {
+  #deskOf(shard: number): ShardClient {
     const known = this.#desks.get(shard);
     if (known !== undefined) return known;
     const { clock, streamOf, sharesOf } = this.#options;
-    const desk = new ShardDesk(shard, sharesOf(shard), () => this.#sendSoon(), clock.nowMs());
+    const desk = new ShardClient(shard, sharesOf(shard), () => this.#sendSoon(), clock.nowMs());
     desk.connect(streamOf(shard), clock.nowMs());
     this.#desks.set(shard, desk);
     return desk;

@@ -1,5 +1,5 @@
 // How it ended that a call asked for shared limits.
 
-import type { ASK_OUTCOMES } from '../../outcomes.ts';
+import type { RESERVE_OUTCOMES } from '../../outcomes.ts';
 
-export type AskOutcome = (typeof ASK_OUTCOMES)[number];
+export type ReserveOutcome = (typeof RESERVE_OUTCOMES)[number];

@@ -3,31 +3,31 @@
 import type { CostVector } from '../../../core/call/unit.ts';
 import { type DecideRequest, patientWaitMs } from '../../../core/chain/decide-request.ts';
 import { sumsOf } from '../../../core/decide/argument-sum.ts';
-import { refuseOwnerless } from '../../../core/decide/deny.ts';
+import { denyOwnerless } from '../../../core/decide/deny.ts';
 import { UNSENT } from '../../../core/decide/settlement.ts';
-import type { Refusal } from '../../../core/denial/denial.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
 import { GRANT_MS } from '../../../core/lease/protocol/clocks.ts';
 import type { Answer } from '../../../core/lease/protocol/reserve-messages.ts';
 import { toSharedCall } from '../../../core/lease/protocol/shared-call.ts';
-import { toWholeRefusal } from '../../../core/lease/protocol/shared-denial.ts';
+import { toWholeDenial } from '../../../core/lease/protocol/shared-denial.ts';
 import { isSpreadable } from '../../../core/lease/protocol/shared-limit.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Grant, SharedAnswer } from '../../call/shared-limits.ts';
-import type { AskOutcome } from './reserve-outcome.ts';
-import type { ShardDesk } from './shard-client.ts';
+import type { ReserveOutcome } from './reserve-outcome.ts';
+import type { ShardClient } from './shard-client.ts';
 
 /** The limits of a call that are in one shard. */
-export type AskedPart = { readonly desk: ShardDesk; readonly rules: readonly LimitRule[] };
+export type AskedPart = { readonly desk: ShardClient; readonly rules: readonly LimitRule[] };
 
-export type AskedCallOptions = {
+export type ReservingCallOptions = {
   readonly clock: Clock;
   readonly request: DecideRequest;
   readonly parts: readonly AskedPart[];
   /** Called once, later. */
   readonly answered: (answer: SharedAnswer) => void;
   /** Told once, before `answered`. */
-  readonly ended: (outcome: AskOutcome, tookMs: number) => void;
+  readonly ended: (outcome: ReserveOutcome, tookMs: number) => void;
 };
 
 type Part = AskedPart & {
@@ -39,10 +39,10 @@ type Part = AskedPart & {
 };
 
 /** Asks at once. */
-export class AskedCall implements Grant {
+export class ReservingCall implements Grant {
   readonly #clock: Clock;
   /** Until the call is granted: its request holds a body, and what is granted may run for hours. */
-  #undecided: AskedCallOptions | undefined;
+  #undecided: ReservingCallOptions | undefined;
   readonly #sinceMs: number;
   readonly #holdMs: number;
   readonly #parts: readonly Part[];
@@ -53,7 +53,7 @@ export class AskedCall implements Grant {
   #heldMs = 0;
   #isOver = false;
 
-  constructor(options: AskedCallOptions) {
+  constructor(options: ReservingCallOptions) {
     const { clock, request, parts } = options;
     this.#clock = clock;
     this.#undecided = options;
@@ -67,7 +67,7 @@ export class AskedCall implements Grant {
     if (this.#parts.every(({ state }) => state === 'alone')) queueMicrotask(() => this.#grantIfWhole());
   }
 
-  get #options(): AskedCallOptions {
+  get #options(): ReservingCallOptions {
     if (this.#undecided === undefined) throw new Error('a call was granted, and is decided again');
     return this.#undecided;
   }
@@ -155,7 +155,7 @@ export class AskedCall implements Grant {
           part,
           part.rules.every(({ shadow }) => shadow),
         );
-      else this.#refuse('refused', toWholeRefusal(answer, part.rules));
+      else this.#refuse('refused', toWholeDenial(answer, part.rules));
       return;
     }
     part.state = 'granted';
@@ -168,7 +168,7 @@ export class AskedCall implements Grant {
   #goOnWithout(part: Part, isAllowed: boolean): void {
     const { desk, id, rules } = part;
     if (!isAllowed) {
-      this.#refuse('unavailable', refuseOwnerless(rules, this.#options.request.callerHash()));
+      this.#refuse('unavailable', denyOwnerless(rules, this.#options.request.callerHash()));
       return;
     }
     desk.end(id, UNSENT);
@@ -196,13 +196,13 @@ export class AskedCall implements Grant {
     answered({ kind: 'granted', heldMs: this.#heldMs, ...granted });
   }
 
-  #refuse(outcome: AskOutcome, refusal: Refusal): void {
+  #refuse(outcome: ReserveOutcome, denial: Denial): void {
     this.#end(outcome);
-    this.#options.answered({ kind: 'refused', heldMs: this.#heldMs, refusal });
+    this.#options.answered({ kind: 'refused', heldMs: this.#heldMs, denial });
   }
 
   /** Nothing will be sent: whatever was set aside, or is yet to be, is given back. */
-  #end(outcome: AskOutcome): void {
+  #end(outcome: ReserveOutcome): void {
     this.#isOver = true;
     const { ended } = this.#options;
     for (const { desk, id, state } of this.#parts) if (state !== 'alone') desk.end(id, UNSENT);

@@ -3,7 +3,7 @@
 import type { CostVector } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
 import type { Answer, Reply } from '../../../core/lease/protocol/reserve-messages.ts';
-import { Borrower, type Wanted } from '../../../core/lease/sidecar/reserve-client.ts';
+import { ReserveClient, type Wanted } from '../../../core/lease/sidecar/reserve-client.ts';
 import type { ShareHolder } from '../../../core/lease/sidecar/share-holder.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { NORMAL } from '../../../core/policy/priority.ts';
@@ -17,8 +17,8 @@ const PARK_MS = 2_000;
 type OwnerStream = Pick<ReplicaStream, 'isFull' | 'send'>;
 
 /** Times are whole monotonic milliseconds. */
-export class ShardDesk {
-  readonly #borrower: Borrower;
+export class ShardClient {
+  readonly #borrower: ReserveClient;
   /** What the owner gives to this process; undefined where nothing spreads. */
   readonly shares: ShareHolder | undefined;
   readonly #said: () => void;
@@ -33,7 +33,7 @@ export class ShardDesk {
 
   /** `shares`: what the owner gives. `said` is told whenever there is something to `send`. */
   constructor(shard: number, shares: ShareHolder | undefined, said: () => void, nowMs: number) {
-    this.#borrower = new Borrower(shard, shares);
+    this.#borrower = new ReserveClient(shard, shares);
     this.shares = shares;
     this.#said = said;
     this.#missingSinceMs = nowMs;
@@ -80,7 +80,7 @@ export class ShardDesk {
     return id;
   }
 
-  /** See `Borrower.end`. */
+  /** See `ReserveClient.end`. */
   end(id: number, used: CostVector | undefined): void {
     this.#waiting.delete(id);
     this.#borrower.end(id, used);

@@ -22,7 +22,7 @@ const FILE = 'control-parts.json';
 const FORMAT = 2;
 
 /** The file in a folder that one process has to itself. */
-export class KeptParts {
+export class KeptShareFile {
   readonly #folder: string;
   readonly #log: Log;
   #shards = new Map<number, KeptShares>();

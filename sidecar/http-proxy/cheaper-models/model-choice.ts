@@ -13,7 +13,7 @@ import {
 } from '../../../core/decide/cheaper-models.ts';
 import type { FinalDecision, Preview } from '../../../core/decide/decision.ts';
 import { UNSENT } from '../../../core/decide/settlement.ts';
-import { policyLabel, type Refusal } from '../../../core/denial/denial.ts';
+import { type Denial, policyLabel } from '../../../core/denial/denial.ts';
 import { type LimitRule, policyOf } from '../../../core/policy/plan.ts';
 import type { CallRequest, ModelReview } from '../../call/call-request.ts';
 import type { Waited } from '../../call/waited.ts';
@@ -81,7 +81,7 @@ class ModelChoice implements ModelReview {
     const preview = this.#preview(own.metered.request);
     const { chain } = preview;
     // Another model is no way around what forbids the call.
-    if (chain !== undefined && (preview.kind !== 'refuse' || preview.refusal.class !== 'FORBIDDEN')) {
+    if (chain !== undefined && (preview.kind !== 'deny' || preview.denial.class !== 'FORBIDDEN')) {
       this.#ownRules = chain.rules;
       this.#offers = offersFor(asked.model, chain.rules, (at) =>
         this.#context.governor.spentPercent(chain, at),
@@ -90,24 +90,24 @@ class ModelChoice implements ModelReview {
     this.#decide(this.#findDue());
   }
 
-  hasOtherFor(refusal: Refusal): boolean {
-    return this.#find(offersInsteadOf(refusal, this.#offers)) !== undefined;
+  hasOtherFor(denial: Denial): boolean {
+    return this.#find(offersInsteadOf(denial, this.#offers)) !== undefined;
   }
 
   isReplaced(decision: FinalDecision, { heldMs }: Waited): boolean {
     const next =
-      decision.kind === 'admit'
+      decision.kind === 'allow'
         ? this.#lookAgain(decision)
-        : this.#find(offersInsteadOf(decision.refusal, this.#offers));
+        : this.#find(offersInsteadOf(decision.denial, this.#offers));
     if (next === undefined) return false;
-    if (decision.kind === 'admit') this.#context.governor.settle(decision.reservation, UNSENT);
+    if (decision.kind === 'allow') this.#context.governor.settle(decision.reservation, UNSENT);
     this.#heldMs += heldMs;
     this.#decide(next);
     return true;
   }
 
   /** Owners have said with their grant what is spent of the budgets of which this process knew nothing. */
-  #lookAgain({ chain, cap }: Extract<FinalDecision, { kind: 'admit' }>): Offered | undefined {
+  #lookAgain({ chain, cap }: Extract<FinalDecision, { kind: 'allow' }>): Offered | undefined {
     if (this.#offers.every(({ spentPercent }) => spentPercent !== undefined)) return undefined;
     const cost = cap?.cost ?? (this.#taken ?? this.#given.own).metered.request.cost;
     this.#offers = this.#offers.map((offer) => {
@@ -167,8 +167,8 @@ class ModelChoice implements ModelReview {
   /** Forbidden, too large, or for long denied by a limit that its own model does not have. */
   #isBarred(request: CallRequest): boolean {
     const preview = this.#preview(request);
-    if (preview.kind !== 'refuse' || preview.refusal.class === 'THROTTLED') return false;
-    const { class: denyClass, violations } = preview.refusal;
+    if (preview.kind !== 'deny' || preview.denial.class === 'THROTTLED') return false;
+    const { class: denyClass, violations } = preview.denial;
     const isNew = violations.some(
       ({ policy, limit }) =>
         !this.#ownRules.some(

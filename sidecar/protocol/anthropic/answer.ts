@@ -1,7 +1,7 @@
 // A refusal in the words of the Anthropic API: its error envelope, with the Backpressure object beside it.
 
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
-import type { DenyClass, Refusal } from '../../../core/denial/denial.ts';
+import type { Denial, DenyClass } from '../../../core/denial/denial.ts';
 import { httpStatusOf } from '../../../core/denial/deny-class.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import type { Dialect, Header } from '../denial-form.ts';
@@ -34,29 +34,29 @@ const FAMILIES: readonly LimitFamily[] = [
 const OVERLOADED = 529;
 
 /** Renders a refusal for Anthropic SDKs. The body is JSON of at most 2 KiB; nothing in it comes from the caller. */
-export function toAnswer(refusal: Refusal, context: AnswerContext): Answer {
-  return toDialectAnswer(refusal, context, {
-    status: refusal.class === 'UNAVAILABLE' ? OVERLOADED : httpStatusOf(refusal),
+export function toAnswer(denial: Denial, context: AnswerContext): Answer {
+  return toDialectAnswer(denial, context, {
+    status: denial.class === 'UNAVAILABLE' ? OVERLOADED : httpStatusOf(denial),
     contentType: 'application/json',
     // The SDKs show this header as the error's request id.
     headers: [
       ['request-id', context.decisionId],
-      ...readFamilies(refusal, FAMILIES).flatMap((reading) => toFamilyHeaders(reading, context.wallClockMs)),
+      ...readFamilies(denial, FAMILIES).flatMap((reading) => toFamilyHeaders(reading, context.wallClockMs)),
     ],
     toBody: (fitted) => toEnvelope(fitted, context),
   });
 }
 
-function toEnvelope(refusal: Refusal, context: AnswerContext): ReturnType<Dialect['toBody']> {
-  const message = toMessage(refusal);
+function toEnvelope(denial: Denial, context: AnswerContext): ReturnType<Dialect['toBody']> {
+  const message = toMessage(denial);
   return {
     type: 'error',
-    error: { type: ERROR_TYPES[refusal.class], message },
+    error: { type: ERROR_TYPES[denial.class], message },
     request_id: context.decisionId,
     // Without a message at the top the TypeScript SDK shows the whole body as the error's text, names of policies
     // included, and frameworks that search this text would find more in it than we say.
     message,
-    flyball: toBackpressure(refusal, context),
+    flyball: toBackpressure(denial, context),
   };
 }
 

@@ -2,13 +2,13 @@
 // Backpressure object beside them.
 
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
-import type { Refusal } from '../../../core/denial/denial.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
 import { DENY_CLASS_RULES, httpStatusOf } from '../../../core/denial/deny-class.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import { announcedWait } from '../../../core/denial/retry-after.ts';
 import { countedViolations, limitName, toReadingWords } from '../../../core/denial/violation.ts';
-import type { Answer, AnswerContext } from '../protocol.ts';
 import { toDialectAnswer } from '../denial-headers.ts';
+import type { Answer, AnswerContext } from '../protocol.ts';
 
 const TYPE = 'type.googleapis.com/google.rpc.';
 
@@ -16,9 +16,9 @@ const TYPE = 'type.googleapis.com/google.rpc.';
 const FOR_GOOD = 'Spending cap reached.';
 
 /** Renders a refusal for Google's SDKs. The body is JSON of at most 2 KiB; nothing in it comes from the caller. */
-export function toAnswer(refusal: Refusal, context: AnswerContext): Answer {
-  const status = httpStatusOf(refusal);
-  return toDialectAnswer(refusal, context, {
+export function toAnswer(denial: Denial, context: AnswerContext): Answer {
+  const status = httpStatusOf(denial);
+  return toDialectAnswer(denial, context, {
     status,
     contentType: 'application/json',
     headers: [],
@@ -39,11 +39,11 @@ export function toErrorEvent(body: string): string {
   return `${body}\n`;
 }
 
-function toDetails(refusal: Refusal): readonly object[] {
-  const details: object[] = [{ '@type': `${TYPE}ErrorInfo`, reason: refusal.reason, domain: 'flyball.dev' }];
-  const wait = announcedWait(refusal);
+function toDetails(denial: Denial): readonly object[] {
+  const details: object[] = [{ '@type': `${TYPE}ErrorInfo`, reason: denial.reason, domain: 'flyball.dev' }];
+  const wait = announcedWait(denial);
   if (wait !== undefined) details.push({ '@type': `${TYPE}RetryInfo`, retryDelay: `${wait.ms / 1_000}s` });
-  const violations = countedViolations(refusal);
+  const violations = countedViolations(denial);
   if (violations.length > 0)
     details.push({
       '@type': `${TYPE}QuotaFailure`,

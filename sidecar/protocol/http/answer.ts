@@ -1,12 +1,12 @@
 // A refusal for any other HTTP client: problem details (RFC 9457) with the problem types of the RateLimit draft.
 
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
-import type { DenyClass, Refusal } from '../../../core/denial/denial.ts';
+import type { Denial, DenyClass } from '../../../core/denial/denial.ts';
 import { httpStatusOf } from '../../../core/denial/deny-class.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import { countedViolations, limitName } from '../../../core/denial/violation.ts';
-import type { Answer, AnswerContext } from '../protocol.ts';
 import { toDialectAnswer } from '../denial-headers.ts';
+import type { Answer, AnswerContext } from '../protocol.ts';
 
 type Problem = { readonly type: string; readonly title: string };
 
@@ -44,11 +44,11 @@ const PROBLEMS_BY_STATUS: ReadonlyMap<number, Problem> = new Map([
 ]);
 
 /** Renders a refusal as problem+json. The body is JSON of at most 2 KiB; nothing in it comes from the caller. */
-export function toAnswer(refusal: Refusal, context: AnswerContext): Answer {
-  const status = httpStatusOf(refusal);
+export function toAnswer(denial: Denial, context: AnswerContext): Answer {
+  const status = httpStatusOf(denial);
   // Forms are for clients of models, whose errors they show.
   return toDialectAnswer(
-    refusal,
+    denial,
     { ...context, form: undefined },
     {
       status,
@@ -67,7 +67,7 @@ export function toAnswer(refusal: Refusal, context: AnswerContext): Answer {
 }
 
 /** The draft's member: names as they stand in `RateLimit-Policy`, each once. */
-function toViolatedPolicies(refusal: Refusal): { readonly 'violated-policies'?: readonly string[] } {
-  const names = countedViolations(refusal).map(({ policy, limit }) => limitName(policy.name, limit));
+function toViolatedPolicies(denial: Denial): { readonly 'violated-policies'?: readonly string[] } {
+  const names = countedViolations(denial).map(({ policy, limit }) => limitName(policy.name, limit));
   return names.length === 0 ? {} : { 'violated-policies': [...new Set(names)] };
 }

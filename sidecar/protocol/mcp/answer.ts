@@ -2,7 +2,7 @@
 
 import { isMap } from '../../../core/common/plain-value.ts';
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
-import type { Refusal } from '../../../core/denial/denial.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import { toToolResultText } from '../../../core/denial/tool-result.ts';
 import { toAnswer as toHttpAnswer } from '../http/answer.ts';
@@ -18,7 +18,7 @@ const JSON_TYPE = ['content-type', 'application/json'] as const;
 const IN_BATCH =
   'This call was sent in a batch that failed as a whole, so the reason may be that of another call. Send them one at a time.';
 
-export const HEADERS_DIFFER: Refusal = {
+export const HEADERS_DIFFER: Denial = {
   class: 'INVALID',
   reason: 'MALFORMED_REQUEST',
   waitMs: 0,
@@ -34,18 +34,14 @@ export const LISTEN_LATER: Answer = {
 };
 
 /** Denies every request in a body: a tool call by a result with `isError`, others by an error. Without requests it is problem details. */
-export function toMcpAnswer(
-  { isBatch, messages }: McpBody,
-  refusal: Refusal,
-  context: AnswerContext,
-): Answer {
-  const plain = toHttpAnswer(refusal, context);
+export function toMcpAnswer({ isBatch, messages }: McpBody, denial: Denial, context: AnswerContext): Answer {
+  const plain = toHttpAnswer(denial, context);
   const requests = messages.filter(({ id }) => id !== undefined);
   if (requests.length === 0) return plain;
-  const isMismatch = refusal === HEADERS_DIFFER;
-  const data = toBackpressure(refusal, context);
-  const error = { code: isMismatch ? HEADER_MISMATCH : DENIED, message: toMessage(refusal), data };
-  const text = toToolResultText(refusal) + (messages.length > 1 ? `\n${IN_BATCH}` : '');
+  const isMismatch = denial === HEADERS_DIFFER;
+  const data = toBackpressure(denial, context);
+  const error = { code: isMismatch ? HEADER_MISMATCH : DENIED, message: toMessage(denial), data };
+  const text = toToolResultText(denial) + (messages.length > 1 ? `\n${IN_BATCH}` : '');
   // Not in `structuredContent`: clients check that against the tool's schema, on errors too.
   const result = { ...toErrorResult(text), _meta: { 'flyball.dev/backpressure': data } };
   const responses = requests.map(({ id, tool, params }) => {

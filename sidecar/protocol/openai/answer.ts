@@ -3,7 +3,7 @@
 
 import { toTenths } from '../../../core/denial/amount.ts';
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
-import type { DenyClass, Refusal } from '../../../core/denial/denial.ts';
+import type { Denial, DenyClass } from '../../../core/denial/denial.ts';
 import { httpStatusOf } from '../../../core/denial/deny-class.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import type { Header } from '../denial-form.ts';
@@ -34,14 +34,14 @@ const FAMILIES: readonly LimitFamily[] = [
 ];
 
 /** Renders a refusal for OpenAI SDKs. The body is JSON of at most 2 KiB; nothing in it comes from the caller. */
-export function toAnswer(refusal: Refusal, context: AnswerContext): Answer {
-  return toDialectAnswer(refusal, context, {
-    status: httpStatusOf(refusal),
+export function toAnswer(denial: Denial, context: AnswerContext): Answer {
+  return toDialectAnswer(denial, context, {
+    status: httpStatusOf(denial),
     contentType: 'application/json',
     // The SDKs show this header as the error's request id.
     headers: [
       ['x-request-id', context.decisionId],
-      ...readFamilies(refusal, FAMILIES).flatMap(toFamilyHeaders),
+      ...readFamilies(denial, FAMILIES).flatMap(toFamilyHeaders),
     ],
     toBody: (fitted) => ({
       error: {

@@ -1,7 +1,7 @@
 // The text that an agent gets in place of a tool call, and how it is found again in later requests.
 
 import { randomBytes } from 'node:crypto';
-import type { Refusal } from '../../../core/denial/denial.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
 import { toCause } from '../../../core/denial/message.ts';
 import { toToolResultText } from '../../../core/denial/tool-result.ts';
 
@@ -14,15 +14,15 @@ export const NOTICE_MARKER = 'flyball';
 const NOTICE = /\n{0,2}\[The tool [^[\]]{1,2000}\(flyball ([0-9a-f]{24})(?:, decision \w{26})?\)\]\n{0,2}/g;
 
 /** `decisionId` is for `flyball explain`. It can be guessed, so it restores nothing. */
-export function createNotice(tool: string, refusal: Refusal, decisionId: string): Notice {
+export function createNotice(tool: string, denial: Denial, decisionId: string): Notice {
   const id = randomBytes(12).toString('hex');
-  const cause = toCause(refusal).replaceAll(/[[\]]/g, '');
+  const cause = toCause(denial).replaceAll(/[[\]]/g, '');
   return { id, text: `\n\n[${notRun(tool)} ${cause} (${NOTICE_MARKER} ${id}, decision ${decisionId})]\n\n` };
 }
 
 /** What the model reads as the result of the call. */
-export function toErrorText(tool: string, refusal: Refusal): string {
-  return `${notRun(tool)} ${toToolResultText(refusal)}`;
+export function toErrorText(tool: string, denial: Denial): string {
+  return `${notRun(tool)} ${toToolResultText(denial)}`;
 }
 
 /** A name that can stand in a text and in a header, whatever the model or the agent wrote. */

@@ -8,7 +8,7 @@ import type { Call } from '../../../core/call/call.ts';
 import { ArrivalOrder, MAX_KEPT_CALLS, MAX_OPEN_MS } from '../../../core/simulate/arrival-order.ts';
 import { MAX_AGENTS } from '../../../core/simulate/outcome-sums.ts';
 import { createDecisionIds } from '../../../sidecar/call/decision-id.ts';
-import { LedgerFormat } from '../../../sidecar/records/log-format.ts';
+import { LogFormat } from '../../../sidecar/records/log-format.ts';
 import type { Decision } from '../../../sidecar/records/log-line.ts';
 import { expectGolden } from '../../golden-file.ts';
 import { policyOf } from '../../sidecar/governed.ts';
@@ -17,7 +17,7 @@ import { fileOf, replayOf } from './simulated.ts';
 
 const START_MS = Date.UTC(2027, 2, 1, 9);
 const ids = createDecisionIds(START_MS, 1);
-const format = new LedgerFormat();
+const format = new LogFormat();
 
 /** The two lines of a call that was decided so long after the start, ran for a second, and cost a cent. */
 function lines(atMs: number, call: Partial<Call> = {}, decided: Partial<Decision> = {}): string {

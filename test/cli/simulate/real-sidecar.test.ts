@@ -5,7 +5,7 @@ import { SDK_TIMEOUT_MS } from '../../../cli/simulate/client-holds.ts';
 import { toReplayJson, toReplayReport } from '../../../cli/simulate/replay-report.ts';
 import { playRunaway } from '../../../cli/simulate/runaway-agent.ts';
 import { createChoices } from '../../../scripts/corpus/random.ts';
-import { readLedgerLines } from '../../../sidecar/records/log-file.ts';
+import { readLogLines } from '../../../sidecar/records/log-file.ts';
 import type { DecisionLine } from '../../../sidecar/records/log-line.ts';
 import { createFolder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
@@ -63,7 +63,7 @@ async function readLog(
 ): Promise<{ decisions: DecisionLine[]; costMicros: Map<string, number> }> {
   const decisions: DecisionLine[] = [];
   const costMicros = new Map<string, number>();
-  for await (const line of readLedgerLines(path))
+  for await (const line of readLogLines(path))
     if (line.event === 'decision') decisions.push(line);
     else costMicros.set(line.id, line.costMicros);
   return { decisions, costMicros };

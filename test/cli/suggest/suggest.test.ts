@@ -69,8 +69,8 @@ function replay(
       now,
     );
     const minute = `${call.agent} ${Math.floor(atMs / 60_000)}`;
-    minutes.set(minute, (minutes.get(minute) ?? false) || decision.kind === 'refuse');
-    if (decision.kind !== 'admit') continue;
+    minutes.set(minute, (minutes.get(minute) ?? false) || decision.kind === 'deny');
+    if (decision.kind !== 'allow') continue;
     const { reservation } = decision;
     const endMs = now + durationMs;
     ends.push({ atMs: endMs, end: () => decider.settle(reservation, amounts(use), endMs) });

@@ -56,5 +56,5 @@ export function deciderOf(...specs: readonly object[]): Decider {
 /** Tells of one call after the other whether these policies allow it. */
 export function allowsUnder(...specs: readonly object[]): (call: Call) => boolean {
   const decider = deciderOf(...specs);
-  return (call) => decider.decide(requestOf(call), 0).kind === 'admit';
+  return (call) => decider.decide(requestOf(call), 0).kind === 'allow';
 }

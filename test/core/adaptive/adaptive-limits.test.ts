@@ -297,7 +297,7 @@ describe('Retry-After', () => {
 
   it('denies calls with the rest of the wait, and holds those for which that is short', () => {
     const [early, late, after] = afterPause(10_000, [1_000, 9_000, 11_000]);
-    expect(early).toMatchObject({ refusal: { class: 'THROTTLED' }, waitMs: expect.closeTo(9_000, -3.5) });
+    expect(early).toMatchObject({ denial: { class: 'THROTTLED' }, waitMs: expect.closeTo(9_000, -3.5) });
     expect([late, after]).toEqual([expect.closeTo(10_001, -0.5), 11_000]);
   });
 

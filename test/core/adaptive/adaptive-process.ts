@@ -6,7 +6,7 @@ import type { Adaptation } from '../../../core/adaptive/target-watch.ts';
 import type { Call } from '../../../core/call/call.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
-import type { Refusal } from '../../../core/denial/denial.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
 import { parsePolicy } from '../../../core/policy/parse.ts';
 import { type PolicySet, planPolicySet, type Reach } from '../../../core/policy/plan.ts';
 import type { HeldCall } from '../../../core/queue/hold-queue.ts';
@@ -15,7 +15,7 @@ import { amounts, costOf, createCall } from '../sample-rules.ts';
 import type { Surroundings, Target } from './targets.ts';
 
 /** What a caller gets: the status of the target, or 429 with a refusal. */
-export type Outcome = { readonly status: number; readonly waitMs: number; readonly refusal?: Refusal };
+export type Outcome = { readonly status: number; readonly waitMs: number; readonly denial?: Denial };
 
 /** Of every call. */
 const USED = { Requests: 1, Concurrency: 1, TotalTokens: 1_000 };
@@ -68,9 +68,9 @@ export class AdaptiveProcess {
     const hash = choices.between(0, 1e9);
     const decided = (decision: Decision): void => {
       if (decision.kind === 'hold') this.#held.set(decision.held, decided);
-      else if (decision.kind === 'refuse')
-        done({ status: 429, waitMs: decision.refusal.waitMs, refusal: decision.refusal });
-      else if (decision.kind === 'admit') {
+      else if (decision.kind === 'deny')
+        done({ status: 429, waitMs: decision.denial.waitMs, denial: decision.denial });
+      else if (decision.kind === 'allow') {
         if (decision.shadow !== undefined) this.shadowed += 1;
         const watched = this.adaptive.watch(call, decision.chain, COST, agenda.nowMs);
         target.take((answer) => {

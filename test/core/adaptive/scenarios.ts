@@ -71,8 +71,8 @@ export function runServers(trial: Trial, servers: readonly Partial<ServerOptions
       counts.wanted += 1;
       world.choices
         .pick(processes)
-        .call({ upstream: `db${at}`, ...toCall?.(world) }, target, ({ refusal }) => {
-          if (refusal !== undefined) counts.denied += 1;
+        .call({ upstream: `db${at}`, ...toCall?.(world) }, target, ({ denial }) => {
+          if (denial !== undefined) counts.denied += 1;
         });
     });
     return target;

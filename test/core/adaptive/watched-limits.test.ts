@@ -51,7 +51,7 @@ class Process {
   send(given: Partial<Call> = {}): WatchedCall | undefined {
     const call = createCall(given);
     const decision = this.decide(call);
-    if (decision.kind !== 'admit') throw new Error('it was not allowed');
+    if (decision.kind !== 'allow') throw new Error('it was not allowed');
     return this.limits.watch(call, decision.chain, COST, this.nowMs);
   }
 
@@ -81,7 +81,7 @@ describe('a call is watched', () => {
   it('not where a model asks for it in an answer', () => {
     const process = new Process(adapting());
     const decision = process.decide();
-    if (decision.kind !== 'admit') throw new Error('it was not allowed');
+    if (decision.kind !== 'allow') throw new Error('it was not allowed');
     expect(process.limits.watch(createCall({ isFromModel: true }), decision.chain, COST, 0)).toBeUndefined();
   });
 
@@ -139,9 +139,9 @@ describe('a pause', () => {
     for (const [at, ms] of askedMs.entries()) ask(calls[at], ms, 0);
     process.nowMs = pauseMs - 1;
     process.limits.step(process.nowMs);
-    expect(process.decide().kind).toBe('refuse');
+    expect(process.decide().kind).toBe('deny');
     process.nowMs = pauseMs + 1;
-    expect(process.decide().kind).toBe('admit');
+    expect(process.decide().kind).toBe('allow');
     process.limits.step(process.nowMs);
     expect(process.enforced).toEqual(['limit 2000']);
   });
@@ -154,6 +154,6 @@ describe('a pause', () => {
     const open = process.send();
     process.apply(rule);
     ask(open, 2_000, 0);
-    expect(process.decide().kind).toBe('admit');
+    expect(process.decide().kind).toBe('allow');
   });
 });

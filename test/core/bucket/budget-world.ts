@@ -48,11 +48,11 @@ export class BudgetWorld {
   passHours(hours: number): void {
     this.#hour += hours;
     for (let hour = this.#hour - hours + 1; hour <= this.#hour; hour++) this.#highest[hour] = this.#limit;
-    this.tellTime(this.#hour * HOUR_MS);
+    this.setWallClock(this.#hour * HOUR_MS);
   }
 
-  tellTime(wallMs: number): void {
-    this.table.tellTime(0, wallMs);
+  setWallClock(wallMs: number): void {
+    this.table.setWallClock(0, wallMs);
   }
 
   setLimit(limit: number): void {

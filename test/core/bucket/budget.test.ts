@@ -67,7 +67,7 @@ describe('a budget', () => {
   it('begins anew with its period, and gets nothing back before', () => {
     const world = new BudgetWorld(10);
     world.reserve(10);
-    world.tellTime(HOUR_MS - 1);
+    world.setWallClock(HOUR_MS - 1);
     expect(world.level).toBe(0);
     world.passHours(1);
     expect(world.level).toBe(10);
@@ -77,11 +77,11 @@ describe('a budget', () => {
     const world = new BudgetWorld(10);
     world.passHours(1);
     world.reserve(10);
-    world.tellTime(30 * 60_000);
+    world.setWallClock(30 * 60_000);
     expect(world.level).toBe(0);
-    world.tellTime(HOUR_MS + 1);
+    world.setWallClock(HOUR_MS + 1);
     expect(world.level).toBe(0);
-    world.tellTime(2 * HOUR_MS);
+    world.setWallClock(2 * HOUR_MS);
     expect(world.level).toBe(10);
   });
 
@@ -134,7 +134,7 @@ describe('a budget', () => {
   it('is waited for to the end of its period, and of as many as a debt needs', () => {
     const world = new BudgetWorld(10);
     world.reserve(10);
-    world.table.tellTime(0, 20 * 60_000);
+    world.table.setWallClock(0, 20 * 60_000);
     expect(world.table.waitMs(world.slot, 1, 0)).toBe(40 * 60_000);
     expect(world.table.waitMs(world.slot, 1, 60_000)).toBe(39 * 60_000);
     world.reserve(15);
@@ -148,6 +148,6 @@ describe('a budget', () => {
     const slot = table.allocate(shapeOf(3, { period: 'Total', timeZone: 'UTC' }), 3, 0);
     table.charge(slot, 3);
     expect(table.waitMs(slot, 1, 0)).toBe(Number.POSITIVE_INFINITY);
-    expect(table.nextTurnWallMs).toBe(Number.POSITIVE_INFINITY);
+    expect(table.nextResetWallMs).toBe(Number.POSITIVE_INFINITY);
   });
 });

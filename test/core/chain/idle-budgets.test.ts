@@ -25,7 +25,7 @@ beforeEach(() => {
 function start(rule = RULE): void {
   nowMs = 0;
   decider = new Decider(BOUNDS, { saved: disk.records });
-  decider.tellTime(nowMs, wallMs);
+  decider.setWallClock(nowMs, wallMs);
   decider.apply({ revision: 1, rules: [rule], tools: [] }, nowMs);
 }
 
@@ -39,7 +39,7 @@ function pass(ms: number): void {
   for (const step of [1_000, ms - 1_000]) {
     nowMs += step;
     wallMs += step;
-    decider.tellTime(nowMs, wallMs);
+    decider.setWallClock(nowMs, wallMs);
     decider.sweep(nowMs);
     save();
   }
@@ -48,9 +48,9 @@ function pass(ms: number): void {
 function spend(tokens: number, user = 'ada'): boolean {
   const request = { call: createCall({ user }), cost: costOf({ TotalTokens: tokens }), maxHoldMs: 0 };
   const decision = decider.decide({ ...request, metering: 'complete', callerHash: () => 0 }, nowMs);
-  if (decision.kind === 'admit') decider.settle(decision.reservation, undefined, nowMs);
+  if (decision.kind === 'allow') decider.settle(decision.reservation, undefined, nowMs);
   save();
-  return decision.kind === 'admit';
+  return decision.kind === 'allow';
 }
 
 describe('a key under resetAfterIdle', () => {

@@ -26,8 +26,8 @@ function start(...limits: string[]) {
 }
 
 const outcomeOf = (decision: Decision): string =>
-  decision.kind === 'refuse'
-    ? `${decision.refusal.reason} ${decision.refusal.violations[0]?.limit}`
+  decision.kind === 'deny'
+    ? `${decision.denial.reason} ${decision.denial.violations[0]?.limit}`
     : decision.kind;
 
 it.each([
@@ -55,7 +55,7 @@ it('reads nothing that a server could take for another amount', () => {
 it('adds decimals exactly, and does not wait for open calls, which give nothing back', () => {
   const { refund } = start(sum('amount', 'budget: {limit: "0.3", period: Total}'));
   expect([0.1, 0.2, 0.000001, 0, 0.31].map((amount) => outcomeOf(refund({ amount })))).toEqual([
-    ...['admit', 'admit', 'BUDGET_EXHAUSTED amount', 'admit', 'REQUEST_EXCEEDS_LIMIT amount'],
+    ...['allow', 'allow', 'BUDGET_EXHAUSTED amount', 'allow', 'REQUEST_EXCEEDS_LIMIT amount'],
   ]);
 });
 
@@ -69,7 +69,7 @@ it('sums two arguments of one call apart, and charges neither where one does not
     [0, undefined],
   ];
   expect(calls.map(([amount, items]) => outcomeOf(refund({ amount, items })))).toEqual([
-    ...['admit', 'BUDGET_EXHAUSTED items', 'admit', 'BUDGET_EXHAUSTED amount', 'ARGUMENT_NOT_SUMMED items'],
+    ...['allow', 'BUDGET_EXHAUSTED items', 'allow', 'BUDGET_EXHAUSTED amount', 'ARGUMENT_NOT_SUMMED items'],
   ]);
 });
 
@@ -78,7 +78,7 @@ it('keeps what a call added that was sent, however it went, and gives back that 
   decider.settle(admittedOf(refund({ amount: 10 })).reservation, UNSENT, 0);
   decider.settle(admittedOf(refund({ amount: 6 })).reservation, actualOf({ kind: 'failed' }), 0);
   decider.topUp(admittedOf(refund({ amount: 0 })).reservation, actualOf({ kind: 'counted' }), 0);
-  expect([4.000001, 4].map((amount) => refund({ amount }).kind)).toEqual(['refuse', 'admit']);
+  expect([4.000001, 4].map((amount) => refund({ amount }).kind)).toEqual(['deny', 'allow']);
 });
 
 it('holds a call until a rate has room for its argument, also where limits change meanwhile', () => {
@@ -89,7 +89,7 @@ it('holds a call until a rate has room for its argument, also where limits chang
   expect(refund({ amount: 10, items: 1 }).kind).toBe('hold');
   apply(sum('items', total(1)), rate);
   expect(decider.wake(999)).toEqual([]);
-  expect(decider.wake(1_000).map(({ decision }) => decision.kind)).toEqual(['admit']);
+  expect(decider.wake(1_000).map(({ decision }) => decision.kind)).toEqual(['allow']);
 });
 
 it('in Shadow only says what it would deny', () => {

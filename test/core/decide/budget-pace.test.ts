@@ -43,7 +43,7 @@ class Process {
 
   pass(ms: number): void {
     this.nowMs += ms;
-    this.decider.tellTime(this.nowMs, this.#startMs + this.nowMs);
+    this.decider.setWallClock(this.nowMs, this.#startMs + this.nowMs);
   }
 
   open(tokens: number, given: Partial<DecideRequest> = {}): Decision {
@@ -55,14 +55,14 @@ class Process {
   /** True if it is allowed; it ends at once. */
   spend(tokens: number, used = tokens): boolean {
     const decision = this.open(tokens);
-    if (decision.kind !== 'admit') return false;
+    if (decision.kind !== 'allow') return false;
     return this.decider.settle(decision.reservation, amounts({ OutputTokens: used }), this.nowMs);
   }
 
-  refusalOf(tokens: number, given: Partial<DecideRequest> = {}) {
+  denialOf(tokens: number, given: Partial<DecideRequest> = {}) {
     const decision = this.open(tokens, given);
-    if (decision.kind !== 'refuse') throw new Error(`the call was not refused: ${decision.kind}`);
-    return decision.refusal;
+    if (decision.kind !== 'deny') throw new Error(`the call was not refused: ${decision.kind}`);
+    return decision.denial;
   }
 }
 
@@ -70,9 +70,9 @@ describe('a budget with a pace', () => {
   it('allows its head start at once, and tells the next call when it is due and why', () => {
     const process = new Process(pacedOf());
     expect(process.spend(600)).toBe(true);
-    const refusal = process.refusalOf(50);
-    expect(refusal).toMatchObject({ class: 'THROTTLED', reason: 'PACE_EXCEEDED', waitMs: 30_000 });
-    expect(toMessage(refusal)).toContain('left 0, requested 50. That is the pace of the limit');
+    const denial = process.denialOf(50);
+    expect(denial).toMatchObject({ class: 'THROTTLED', reason: 'PACE_EXCEEDED', waitMs: 30_000 });
+    expect(toMessage(denial)).toContain('left 0, requested 50. That is the pace of the limit');
   });
 
   it('keeps what was not spent for later in the period, and not for the next one', () => {
@@ -87,15 +87,15 @@ describe('a budget with a pace', () => {
     const process = new Process(pacedOf());
     process.pass(59 * MINUTE_MS);
     expect(process.spend(6_000)).toBe(true);
-    expect(process.refusalOf(700)).toMatchObject({ reason: 'BUDGET_EXHAUSTED', waitMs: 2 * MINUTE_MS });
+    expect(process.denialOf(700)).toMatchObject({ reason: 'BUDGET_EXHAUSTED', waitMs: 2 * MINUTE_MS });
   });
 
   it('is not used up while open calls may give back enough', () => {
     const process = new Process(pacedOf({ reserve: 'Strict' }));
     const unknown = (tokens: number) => ({ cost: costOf({ OutputTokens: tokens }, {}) });
     process.spend(100);
-    expect(process.open(500, unknown(500)).kind).toBe('admit');
-    expect(process.refusalOf(5_500)).toMatchObject({ reason: 'PACE_EXCEEDED', waitMs: 50 * MINUTE_MS });
+    expect(process.open(500, unknown(500)).kind).toBe('allow');
+    expect(process.denialOf(5_500)).toMatchObject({ reason: 'PACE_EXCEEDED', waitMs: 50 * MINUTE_MS });
   });
 
   it('has an extra amount due at once, and takes it for no debt when it is spent', () => {
@@ -109,7 +109,7 @@ describe('a budget with a pace', () => {
     expect(process.spend(3_000)).toBe(true);
     process.pass(59 * MINUTE_MS);
     expect(process.spend(5_400)).toBe(true);
-    expect(process.refusalOf(600).waitMs).toBe(MINUTE_MS);
+    expect(process.denialOf(600).waitMs).toBe(MINUTE_MS);
   });
 
   it.each([1, 2, 3])('tells waits that are true to the millisecond, with debts too: seed %i', (seed) => {
@@ -119,7 +119,7 @@ describe('a budget with a pace', () => {
     for (let i = 0; i < 300; i++) {
       const tokens = between(1, i % 5 === 0 ? 6_000 : 500);
       if (process.spend(tokens, between(0, i % 7 === 0 ? 15_000 : tokens))) continue;
-      process.pass(process.refusalOf(tokens).waitMs - 1);
+      process.pass(process.denialOf(tokens).waitMs - 1);
       expect(process.spend(tokens)).toBe(false);
       process.pass(1);
       expect(process.spend(tokens)).toBe(true);
@@ -133,7 +133,7 @@ describe('a budget with a pace', () => {
     ['2026-10-24T22:00Z', 25],
   ])('spreads the day that begins at %s over its %i hours', (start, hours) => {
     const process = new Process(pacedOf({}, { period: 'Day', timeZone: 'Europe/Paris' }), Date.parse(start));
-    expect(process.refusalOf(3_600).waitMs).toBe((hours * HOUR_MS) / 2);
+    expect(process.denialOf(3_600).waitMs).toBe((hours * HOUR_MS) / 2);
   });
 
   it('holds a call until it is due', () => {
@@ -141,37 +141,37 @@ describe('a budget with a pace', () => {
     process.spend(600);
     expect(process.open(10).kind).toBe('hold');
     expect(process.decider.nextWakeMs()).toBe(6_000);
-    expect(process.decider.wake(6_000)).toMatchObject([{ decision: { kind: 'admit' } }]);
+    expect(process.decider.wake(6_000)).toMatchObject([{ decision: { kind: 'allow' } }]);
   });
 
   it('lets a call that holds more than it typically uses wait for the typical amount', () => {
     const process = new Process(pacedOf());
     process.spend(600);
     const cost = Array.from(costOf({ OutputTokens: 400 }, {})).with(TYPICAL + UNIT_INDEX.OutputTokens, 100);
-    expect(process.refusalOf(0, { cost }).waitMs).toBe(MINUTE_MS);
+    expect(process.denialOf(0, { cost }).waitMs).toBe(MINUTE_MS);
     process.pass(MINUTE_MS);
-    expect(process.open(0, { cost }).kind).toBe('admit');
+    expect(process.open(0, { cost }).kind).toBe('allow');
   });
 
   it('lowers a strict cap to what is due, but not to the least that would do at the end of a budget', () => {
     const process = new Process(pacedOf({ reserve: 'Strict' }));
     const price = { inputMicros: 0, outputMicrosPerMTok: 0 };
     const output = { tokens: 4_000, least: 100, leastBeside: 700, isKept: true, price };
-    expect(process.refusalOf(4_000, { output }).waitMs).toBe(MINUTE_MS);
+    expect(process.denialOf(4_000, { output }).waitMs).toBe(MINUTE_MS);
     process.pass(2 * MINUTE_MS);
-    expect(process.open(4_000, { output })).toMatchObject({ kind: 'admit', cap: { tokens: 800 } });
+    expect(process.open(4_000, { output })).toMatchObject({ kind: 'allow', cap: { tokens: 800 } });
   });
 
   it('shows percentages of the whole budget', () => {
     const process = new Process(pacedOf());
     const decision = process.open(600);
-    const standings = decision.kind === 'admit' ? process.decider.standings(decision.chain, 0) : [];
+    const standings = decision.kind === 'allow' ? process.decider.standings(decision.chain, 0) : [];
     expect(standings).toMatchObject([{ usedPercent: 10, remaining: 5_400 }]);
   });
 
   it('in Shadow allows the call, and says what it would have done', () => {
     const decision = new Process(pacedOf({ shadow: true })).open(700);
-    expect(decision).toMatchObject({ kind: 'admit', shadow: { reason: 'PACE_EXCEEDED', waitMs: MINUTE_MS } });
+    expect(decision).toMatchObject({ kind: 'allow', shadow: { reason: 'PACE_EXCEEDED', waitMs: MINUTE_MS } });
   });
 
   it('goes on after a restart, also where the pace is new', () => {
@@ -179,7 +179,7 @@ describe('a budget with a pace', () => {
     const before = new Process(unpaced);
     before.spend(2_000);
     const after = new Process(pacedOf(), 10 * MINUTE_MS, before.decider.exactUse(0)?.records);
-    expect(after.refusalOf(100).waitMs).toBe(5 * MINUTE_MS);
+    expect(after.denialOf(100).waitMs).toBe(5 * MINUTE_MS);
   });
 });
 

@@ -166,11 +166,11 @@ class BudgetRun {
       callerHash: () => number,
     } as const;
     const decided = (decision: Decision): void => {
-      if (decision.kind === 'admit') {
+      if (decision.kind === 'allow') {
         this.#run(caller, this.#cap(drawn, decision.cap), { input, reservation: decision.reservation });
         return;
       }
-      const waitMs = decision.kind === 'refuse' ? decision.refusal.waitMs : 0;
+      const waitMs = decision.kind === 'deny' ? decision.denial.waitMs : 0;
       if (waitMs > 0) this.#after(waitMs, () => this.#ask(caller, drawn));
       else if (this.#limit - this.#spent - this.#open >= Math.max(typicalOf(request), costOf(drawn)))
         this.#falseDenials += 1;

@@ -22,10 +22,10 @@ it('a call that a learned budget denies fits in the next period, though it would
     callerHash: () => 0,
   } as const;
   const first = decider.decide(request, 0);
-  if (first.kind !== 'admit') throw new Error('an empty budget has room');
+  if (first.kind !== 'allow') throw new Error('an empty budget has room');
   const used = createCostVector();
   used[UNIT_INDEX.TotalTokens] = 101;
   decider.settle(first.reservation, used, 1);
   const denied = decider.decide(request, 1);
-  expect(denied).toMatchObject({ kind: 'refuse', refusal: { waitMs: HOUR_MS - 1 } });
+  expect(denied).toMatchObject({ kind: 'deny', denial: { waitMs: HOUR_MS - 1 } });
 });

@@ -138,7 +138,7 @@ describe('a limit on compute time', () => {
     decider.settle(second.reservation, ran(9_000, 19_000), 9_001);
     const refused = decider.decide(toolRequest(), 9_001);
     expect(refused).toMatchObject({
-      refusal: { reason: 'COMPUTE_RATE_EXCEEDED', violations: [{ unit: 'ComputeSeconds', quota: 2_000 }] },
+      denial: { reason: 'COMPUTE_RATE_EXCEEDED', violations: [{ unit: 'ComputeSeconds', quota: 2_000 }] },
     });
   });
 
@@ -160,7 +160,7 @@ describe('a limit on compute time', () => {
     admittedOf(decider.decide(toolRequest({ cost: slow }), 0));
     expect(leftOf(decider, rule, 0)).toBe(0);
     const strict = timeRule({ limit: 60, window: '1m', burst: 20, strict: true });
-    expect(createDecider([strict]).decide(toolRequest({ cost: slow }), 0).kind).toBe('admit');
+    expect(createDecider([strict]).decide(toolRequest({ cost: slow }), 0).kind).toBe('allow');
   });
 
   it('has charged, when all have ended, exactly the time that tools ran, in whatever order and between ticks', () => {

@@ -81,7 +81,7 @@ export class CrashingProcess {
       },
       this.#nowMs,
     );
-    if (decision.kind !== 'admit') return false;
+    if (decision.kind !== 'allow') return false;
     if (!this.#save() && this.#decider.isBudgetUnsaved(decision.chain)) {
       this.#decider.settle(decision.reservation, amounts({}), this.#nowMs);
       return false;
@@ -102,7 +102,7 @@ export class CrashingProcess {
   pass(ms: number): void {
     this.#nowMs += ms;
     this.#wallMs += ms;
-    this.#decider.tellTime(this.#nowMs, this.#wallMs);
+    this.#decider.setWallClock(this.#nowMs, this.#wallMs);
     this.#decider.sweep(this.#nowMs);
     this.#save();
   }
@@ -111,7 +111,7 @@ export class CrashingProcess {
   crash(downMs: number): { readonly before: Map<string, Standing>; readonly after: Map<string, Standing> } {
     this.#nowMs += downMs;
     this.#wallMs += downMs;
-    this.#decider.tellTime(this.#nowMs, this.#wallMs);
+    this.#decider.setWallClock(this.#nowMs, this.#wallMs);
     const before = this.standings();
     for (const call of this.#open) this.#record(call, call.amount);
     this.#restart();
@@ -148,7 +148,7 @@ export class CrashingProcess {
 
   #start(): Decider {
     const decider = new Decider(BOUNDS, { saved: this.disk.records });
-    decider.tellTime(this.#nowMs, this.#wallMs);
+    decider.setWallClock(this.#nowMs, this.#wallMs);
     decider.apply({ revision: 1, rules: this.rules, tools: [] }, this.#nowMs);
     return decider;
   }

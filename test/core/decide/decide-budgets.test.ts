@@ -28,7 +28,7 @@ beforeEach(() => {
 /** Time passes. The wall clock began at an hour, so it is the time itself. */
 function pass(ms: number): void {
   nowMs += ms;
-  decider.tellTime(nowMs, nowMs);
+  decider.setWallClock(nowMs, nowMs);
 }
 
 function apply(...rules: LimitRule[]): void {
@@ -47,28 +47,28 @@ function call(tokens: number, given: Partial<DecideRequest> = {}): Decision {
   return decider.decide(request, nowMs);
 }
 
-function refusalOf(decision: Decision) {
-  if (decision.kind !== 'refuse') throw new Error(`the call was not refused: ${decision.kind}`);
-  return decision.refusal;
+function denialOf(decision: Decision) {
+  if (decision.kind !== 'deny') throw new Error(`the call was not refused: ${decision.kind}`);
+  return decision.denial;
 }
 
 describe('a call beyond a budget', () => {
   it('is told to wait for the end of the period, and passes then', () => {
     apply(budgetOf(100));
     pass(HOUR_MS - 30_000);
-    expect(call(100).kind).toBe('admit');
-    const refusal = refusalOf(call(1));
-    expect(refusal).toMatchObject({ class: 'THROTTLED', reason: 'BUDGET_EXHAUSTED', waitMs: 30_000 });
-    pass(refusal.waitMs - 1);
-    expect(call(1).kind).toBe('refuse');
+    expect(call(100).kind).toBe('allow');
+    const denial = denialOf(call(1));
+    expect(denial).toMatchObject({ class: 'THROTTLED', reason: 'BUDGET_EXHAUSTED', waitMs: 30_000 });
+    pass(denial.waitMs - 1);
+    expect(call(1).kind).toBe('deny');
     pass(1);
-    expect(call(1).kind).toBe('admit');
+    expect(call(1).kind).toBe('allow');
   });
 
   it('is DEFERRED where that is long', () => {
     apply(budgetOf(100));
     call(100);
-    expect(refusalOf(call(1))).toMatchObject({
+    expect(denialOf(call(1))).toMatchObject({
       class: 'DEFERRED',
       reason: 'BUDGET_EXHAUSTED',
       waitMs: HOUR_MS,
@@ -78,26 +78,26 @@ describe('a call beyond a budget', () => {
   it('is EXHAUSTED where the budget never begins anew', () => {
     apply(budgetOf(100, {}, { period: 'Total', timeZone: 'UTC' }));
     call(100);
-    expect(refusalOf(call(1))).toMatchObject({ class: 'EXHAUSTED', reason: 'BUDGET_EXHAUSTED', waitMs: 0 });
+    expect(denialOf(call(1))).toMatchObject({ class: 'EXHAUSTED', reason: 'BUDGET_EXHAUSTED', waitMs: 0 });
     pass(1_000 * HOUR_MS);
-    expect(refusalOf(call(1)).class).toBe('EXHAUSTED');
+    expect(denialOf(call(1)).class).toBe('EXHAUSTED');
   });
 
   it('is too large where no period can hold it, and forbidden by a budget of nothing', () => {
     apply(budgetOf(100));
-    expect(refusalOf(call(101))).toMatchObject({ class: 'TOO_LARGE' });
+    expect(denialOf(call(101))).toMatchObject({ class: 'TOO_LARGE' });
     apply(budgetOf(0));
-    expect(refusalOf(call(1))).toMatchObject({ class: 'FORBIDDEN', reason: 'LIMIT_IS_ZERO' });
+    expect(denialOf(call(1))).toMatchObject({ class: 'FORBIDDEN', reason: 'LIMIT_IS_ZERO' });
   });
 
   it('is told with others a time of its own within five seconds, the same each time', () => {
     apply(budgetOf(100));
     call(100);
     const waits = [0, 2 ** 30, 2 ** 31, 2 ** 32 - 1].map(
-      (hash) => refusalOf(call(1, { callerHash: () => hash })).waitMs,
+      (hash) => denialOf(call(1, { callerHash: () => hash })).waitMs,
     );
     expect(waits).toEqual([HOUR_MS, HOUR_MS + 1_250, HOUR_MS + 2_500, HOUR_MS + 4_999]);
-    expect(refusalOf(call(1, { callerHash: () => 2 ** 31 })).waitMs).toBe(HOUR_MS + 2_500);
+    expect(denialOf(call(1, { callerHash: () => 2 ** 31 })).waitMs).toBe(HOUR_MS + 2_500);
   });
 
   it('is held to the end of the period where its limit allows that, behind those who came first', () => {
@@ -112,8 +112,8 @@ describe('a call beyond a budget', () => {
     pass(1);
     // Nothing comes back to the second one before the next period: it does not wait in vain.
     expect(decider.wake(nowMs).map(({ decision }) => decision)).toMatchObject([
-      { kind: 'admit' },
-      { kind: 'refuse', refusal: { reason: 'BUDGET_EXHAUSTED' } },
+      { kind: 'allow' },
+      { kind: 'deny', denial: { reason: 'BUDGET_EXHAUSTED' } },
     ]);
   });
 
@@ -125,10 +125,10 @@ describe('a call beyond a budget', () => {
     });
     apply(budgetOf(15), rate);
     call(10);
-    expect(refusalOf(call(5))).toMatchObject({ reason: 'TOKEN_RATE_EXCEEDED' });
+    expect(denialOf(call(5))).toMatchObject({ reason: 'TOKEN_RATE_EXCEEDED' });
     pass(1_000);
     call(5);
-    expect(refusalOf(call(10)).violations.map(({ limit, period }) => [limit, period])).toEqual([
+    expect(denialOf(call(10)).violations.map(({ limit, period }) => [limit, period])).toEqual([
       ['budget', 'Hour'],
       ['rate', undefined],
     ]);
@@ -139,7 +139,7 @@ describe('a call beyond a budget', () => {
     call(100);
     const decision = call(1);
     expect(decision).toMatchObject({
-      kind: 'admit',
+      kind: 'allow',
       shadow: { class: 'DEFERRED', reason: 'BUDGET_EXHAUSTED' },
     });
   });
@@ -153,7 +153,7 @@ describe('a call that a learned budget has no room for beside what open calls ho
     return call(0, { cost, isPatient: true, ...given });
   };
   const settle = (decision: Decision, tokens: number): void => {
-    if (decision.kind !== 'admit') throw new Error('it was not admitted');
+    if (decision.kind !== 'allow') throw new Error('it was not admitted');
     decider.settle(decision.reservation, amounts({ TotalTokens: tokens }), nowMs);
   };
   const woken = (): readonly string[] => decider.wake(nowMs).map(({ decision }) => decision.kind);
@@ -165,7 +165,7 @@ describe('a call that a learned budget has no room for beside what open calls ho
     pass(59_999);
     expect(woken()).toEqual([]);
     settle(first, 20);
-    expect(woken()).toEqual(['admit']);
+    expect(woken()).toEqual(['allow']);
   });
 
   it('waits as long as the limit says where its client does not say how long it can', () => {
@@ -173,15 +173,15 @@ describe('a call that a learned budget has no room for beside what open calls ho
     learned();
     expect(learned({ isPatient: false }).kind).toBe('hold');
     pass(2_000);
-    expect(woken()).toEqual(['refuse']);
+    expect(woken()).toEqual(['deny']);
   });
 
   it('is told to come back when one may have ended, and never that the budget is used up', () => {
     apply(budgetOf(100, { maxWaitMs: 0 }));
     learned();
-    const refusal = refusalOf(learned());
-    expect(refusal).toMatchObject({ class: 'THROTTLED', reason: 'TOKEN_RATE_EXCEEDED' });
-    expect(refusal.waitMs).toBeLessThanOrEqual(30_000);
+    const denial = denialOf(learned());
+    expect(denial).toMatchObject({ class: 'THROTTLED', reason: 'TOKEN_RATE_EXCEEDED' });
+    expect(denial.waitMs).toBeLessThanOrEqual(30_000);
   });
 
   it('is told a wait in whole milliseconds: an owner can send no other', () => {
@@ -192,32 +192,32 @@ describe('a call that a learned budget has no room for beside what open calls ho
       settle(ended, 1);
     }
     learned();
-    expect(refusalOf(learned()).waitMs).toBe(761);
+    expect(denialOf(learned()).waitMs).toBe(761);
   });
 
   it('is denied until the next period once they have used what a typical call needs', () => {
     apply(budgetOf(100, { maxWaitMs: 2_000 }));
     const first = learned();
-    if (first.kind !== 'admit') throw new Error('it fits');
+    if (first.kind !== 'allow') throw new Error('it fits');
     decider.topUp(first.reservation, amounts({ TotalTokens: 81 }), nowMs, amounts({ TotalTokens: 95 }));
-    expect(refusalOf(learned())).toMatchObject({ reason: 'BUDGET_EXHAUSTED', waitMs: HOUR_MS });
+    expect(denialOf(learned())).toMatchObject({ reason: 'BUDGET_EXHAUSTED', waitMs: HOUR_MS });
   });
 
   it('passes where nobody else is open and a typical call fits: so a budget ends one call at a time', () => {
     apply(budgetOf(100, { maxWaitMs: 2_000 }));
     settle(learned(), 60);
     const last = learned();
-    expect(last.kind).toBe('admit');
+    expect(last.kind).toBe('allow');
     expect(learned().kind).toBe('hold');
     settle(last, 15);
     // The 60 tokens that it holds do not fit into 25, a typical call does.
-    expect(woken()).toEqual(['admit']);
+    expect(woken()).toEqual(['allow']);
   });
 
   it('never passes under Strict', () => {
     apply(budgetOf(100, { reserve: 'Strict' }));
     settle(learned(), 75);
-    expect(refusalOf(learned())).toMatchObject({ reason: 'BUDGET_EXHAUSTED' });
+    expect(denialOf(learned())).toMatchObject({ reason: 'BUDGET_EXHAUSTED' });
   });
 
   it('does not count what calls of the last period hold', () => {
@@ -225,7 +225,7 @@ describe('a call that a learned budget has no room for beside what open calls ho
     const old = learned();
     pass(HOUR_MS);
     settle(learned(), 60);
-    expect(learned().kind).toBe('admit');
+    expect(learned().kind).toBe('allow');
     settle(old, 20);
     expect(learned().kind).toBe('hold');
   });
@@ -236,7 +236,7 @@ describe('a stream that runs over the end of a period', () => {
     const rule = budgetOf(100);
     apply(rule);
     const decision = call(40);
-    if (decision.kind !== 'admit') throw new Error('it fits');
+    if (decision.kind !== 'allow') throw new Error('it fits');
     pass(HOUR_MS);
     decider.topUp(decision.reservation, amounts({ TotalTokens: 90 }), nowMs);
     expect(remaining(rule)).toBe(100);

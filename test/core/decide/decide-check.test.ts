@@ -78,7 +78,7 @@ class Conversation {
     const { held } = this.decider.counts;
     const seen = this.decider.check(requestOf(next), this.nowMs);
     expect(this.decider.counts.held).toBe(held);
-    return seen.kind === 'refuse' ? seen.refusal : seen.kind;
+    return seen.kind === 'deny' ? seen.denial : seen.kind;
   }
 
   levels(rule: LimitRule): unknown[] {
@@ -113,9 +113,9 @@ class Conversation {
   }
 
   #keep(decision: Decision): unknown {
-    if (decision.kind === 'admit') this.#open.push(decision.reservation);
+    if (decision.kind === 'allow') this.#open.push(decision.reservation);
     if (decision.kind === 'hold') this.#held.push(decision.held);
-    return decision.kind === 'refuse' ? decision.refusal : decision.kind;
+    return decision.kind === 'deny' ? decision.denial : decision.kind;
   }
 }
 
@@ -152,7 +152,7 @@ describe('a look at a decision', () => {
       kind: 'hold',
       waitMs: 1_000,
     });
-    expect(decider.check(tokenRequest(5, 2, { maxHoldMs: 60_000 }), 0)).toMatchObject({ kind: 'refuse' });
+    expect(decider.check(tokenRequest(5, 2, { maxHoldMs: 60_000 }), 0)).toMatchObject({ kind: 'deny' });
     expect(decider.counts.held).toBe(0);
   });
 
@@ -161,15 +161,15 @@ describe('a look at a decision', () => {
     admittedOf(decider.decide(tokenRequest(19, 1), 0));
     expect(decider.decide(tokenRequest(3, 2, { maxHoldMs: 60_000 }), 0).kind).toBe('hold');
     const seen = [60_000, 0].map((maxHoldMs) => decider.check(tokenRequest(1, 3, { maxHoldMs }), 0).kind);
-    expect(seen).toEqual(['hold', 'refuse']);
+    expect(seen).toEqual(['hold', 'deny']);
   });
 
   it('before any policies is a refusal without limits', () => {
     const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 });
     expect(decider.check(tokenRequest(1, 0), 0)).toMatchObject({
-      kind: 'refuse',
+      kind: 'deny',
       chain: undefined,
-      refusal: { reason: 'POLICIES_MISSING', waitMs: 1_000 },
+      denial: { reason: 'POLICIES_MISSING', waitMs: 1_000 },
     });
   });
 });

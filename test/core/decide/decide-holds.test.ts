@@ -106,7 +106,7 @@ class Conversation {
     const decision = this.decider.decide(asked, this.nowMs);
     // A newcomer passes exactly when nobody is held and the bucket holds its cost.
     const fits = this.held.size === 0 && this.bucket.level(this.nowMs) >= amount;
-    expect(decision.kind === 'admit').toBe(fits);
+    expect(decision.kind === 'allow').toBe(fits);
     if (decision.kind === 'hold') {
       expect(decision.held.deadlineMs).toBe(this.nowMs + Math.min(maxHoldMs, 2_000));
       this.held.set(decision.held, amount);
@@ -115,7 +115,7 @@ class Conversation {
   }
 
   #decided(decision: Decision, amount: number): void {
-    if (decision.kind !== 'admit') return;
+    if (decision.kind !== 'allow') return;
     expect(this.bucket.level(this.nowMs)).toBeGreaterThanOrEqual(amount);
     this.#open.push({ id: decision.reservation, call: this.bucket.charge(amount, this.nowMs) });
   }
@@ -147,9 +147,9 @@ class Conversation {
 
   #wake(): void {
     for (const { held, decision } of this.decider.wake(this.nowMs)) {
-      if (decision.kind === 'admit') expect(held).toBe(this.queue.order()[0]);
+      if (decision.kind === 'allow') expect(held).toBe(this.queue.order()[0]);
       else expect(held.deadlineMs).toBeLessThanOrEqual(this.nowMs);
-      this.#decided(decision, this.#left(held, decision.kind === 'admit'));
+      this.#decided(decision, this.#left(held, decision.kind === 'allow'));
     }
     const head = this.queue.order()[0];
     if (head === undefined) return;
@@ -215,7 +215,7 @@ describe('held calls', () => {
     expect(decider.decide(request(1), 20).kind).toBe('hold');
     expect(decider.nextWakeMs()).toBeLessThanOrEqual(20);
     const woken = decider.wake(20);
-    expect(woken.map((one) => [one.held === held, one.decision.kind])).toEqual([[true, 'admit']]);
+    expect(woken.map((one) => [one.held === held, one.decision.kind])).toEqual([[true, 'allow']]);
   });
 
   it('are tried again when a reservation is settled at its deadline', () => {
@@ -223,7 +223,7 @@ describe('held calls', () => {
     decider.decide(request(1), 0);
     decider.decide(request(1), 15 * 60_000 - 1);
     decider.sweep(15 * 60_000);
-    expect(kinds(decider, 15 * 60_000)).toEqual(['admit']);
+    expect(kinds(decider, 15 * 60_000)).toEqual(['allow']);
   });
 
   it('behind one whose deadline has come are tried in the same step', () => {
@@ -234,7 +234,7 @@ describe('held calls', () => {
     // The first call used more than it reserved: the big one cannot be served in time, the small one can.
     decider.topUp(first.reservation, amounts({ TotalTokens: 21 }), 500);
     expect(kinds(decider, 1_000)).toEqual([]);
-    expect(kinds(decider, 2_000)).toEqual(['refuse', 'admit']);
+    expect(kinds(decider, 2_000)).toEqual(['deny', 'allow']);
   });
 
   it('wait for the bucket that is short last, wherever they began', () => {
@@ -245,7 +245,7 @@ describe('held calls', () => {
     expect(kinds(decider, 1_000)).toEqual([]);
     decider.settle(first.reservation, undefined, 1_500);
     expect(decider.wake(1_500).map((one) => [one.held === held, one.decision.kind])).toEqual([
-      [true, 'admit'],
+      [true, 'allow'],
     ]);
   });
 
@@ -254,7 +254,7 @@ describe('held calls', () => {
     decider.decide(request(10), 0);
     decider.decide(request(10), 0);
     expect(decider.counts.held).toBe(1);
-    expect(decider.decide({ ...request(0), cost: costOf({ Requests: 1 }) }, 0).kind).toBe('admit');
+    expect(decider.decide({ ...request(0), cost: costOf({ Requests: 1 }) }, 0).kind).toBe('allow');
   });
 
   it('do not turn a call that can never fit into one that waits', () => {
@@ -262,22 +262,22 @@ describe('held calls', () => {
     decider.decide(request(10), 0);
     decider.decide(request(10), 0);
     expect(decider.decide(request(11), 0)).toMatchObject({
-      kind: 'refuse',
-      refusal: { class: 'TOO_LARGE', waitMs: 0, violations: [{ requested: 11, maxPerCall: 10 }] },
+      kind: 'deny',
+      denial: { class: 'TOO_LARGE', waitMs: 0, violations: [{ requested: 11, maxPerCall: 10 }] },
     });
   });
 
   it('give way to nobody under Shadow rules, which hold no one', () => {
     const decider = createDecider([{ ...RULE, shadow: true }]);
-    for (let i = 0; i < 3; i++) expect(decider.decide(request(10), 0).kind).toBe('admit');
+    for (let i = 0; i < 3; i++) expect(decider.decide(request(10), 0).kind).toBe('allow');
   });
 });
 
 describe('a call is held', () => {
   it.each([
     { amount: 10, maxHoldMs: 1_000, kind: 'hold' },
-    { amount: 10, maxHoldMs: 999, kind: 'refuse' },
-    { amount: 10, maxHoldMs: 0, kind: 'refuse' },
+    { amount: 10, maxHoldMs: 999, kind: 'deny' },
+    { amount: 10, maxHoldMs: 0, kind: 'deny' },
   ])('when its wait fits what its client allows: $maxHoldMs', ({ amount, maxHoldMs, kind }) => {
     const decider = createDecider([RULE]);
     decider.decide(request(10), 0);
@@ -288,7 +288,7 @@ describe('a call is held', () => {
     const denying = createRule({ limit: 'deny', unit: 'TotalTokens', shape: SHAPE });
     const decider = createDecider([RULE, denying]);
     decider.decide(request(10), 0);
-    expect(decider.decide(request(1), 0).kind).toBe('refuse');
+    expect(decider.decide(request(1), 0).kind).toBe('deny');
     const holding = createDecider([RULE, { ...denying, shape: { ...SHAPE, capacity: 100 } }]);
     holding.decide(request(10), 0);
     expect(holding.decide(request(1), 0).kind).toBe('hold');
@@ -300,7 +300,7 @@ describe('a call is held', () => {
     decider.decide(request(10), 0);
     expect(decider.decide(request(10), 0).kind).toBe('hold');
     expect(decider.decide(request(10), 0).kind).toBe('hold');
-    expect(decider.decide(request(1), 0)).toMatchObject({ kind: 'refuse', refusal: { waitMs: 2_100 } });
+    expect(decider.decide(request(1), 0)).toMatchObject({ kind: 'deny', denial: { waitMs: 2_100 } });
   });
 
   it('only when it will be served in time: a full bucket earns nothing for the rest of a millisecond', () => {
@@ -308,7 +308,7 @@ describe('a call is held', () => {
     const decider = createDecider([createRule({ ...HOLD, maxWaitMs: 1_001, shape })]);
     decider.decide(request(1), 0);
     // They are served at 334 and 668, so the next one could be at 1,002.
-    expect([1, 2, 3].map(() => decider.decide(request(1), 0).kind)).toEqual(['hold', 'hold', 'refuse']);
+    expect([1, 2, 3].map(() => decider.decide(request(1), 0).kind)).toEqual(['hold', 'hold', 'deny']);
   });
 
   it('never in vain: everybody who is held behind others of one session is served', () => {
@@ -326,7 +326,7 @@ describe('a call is held', () => {
           decider.decide(request(shape.capacity), 0);
           for (const amount of calls) decider.decide(request(amount), 0);
           while (decider.counts.held > 0)
-            expect(new Set(kinds(decider, Math.max(0, decider.nextWakeMs())))).not.toContain('refuse');
+            expect(new Set(kinds(decider, Math.max(0, decider.nextWakeMs())))).not.toContain('deny');
         },
       ),
       { numRuns: 500 },
@@ -339,7 +339,7 @@ describe('a call is held', () => {
     expect(flood.filter((kind) => kind === 'hold')).toHaveLength(20);
     const modest = heldOf(decider.decide(request(1, 'modest'), 0));
     const served = Array.from({ length: 3 }, (_, at) => decider.wake(100 * (at + 1))).flat();
-    expect(served.find(({ held }) => held === modest)?.decision.kind).toBe('admit');
+    expect(served.find(({ held }) => held === modest)?.decision.kind).toBe('allow');
   });
 
   it.each([
@@ -379,7 +379,7 @@ describe('a call is held', () => {
     ]);
     decider.decide(request(1), 0);
     for (let i = 0; i < MAX_HELD; i++) expect(decider.decide(request(1, `s${i}`), 0).kind).toBe('hold');
-    expect(decider.decide(request(1), 0).kind).toBe('refuse');
+    expect(decider.decide(request(1), 0).kind).toBe('deny');
     expect(decider.counts.held).toBe(MAX_HELD);
     // Another agent would go before nearly all of them.
     const other = { ...request(1), call: createCall({ agent: 'other' }) };
@@ -399,13 +399,13 @@ describe('a held call under new policies', () => {
     const decider = hold();
     decider.apply({ revision: 2, rules: [], tools: [] }, 1);
     expect(decider.nextWakeMs()).toBeLessThanOrEqual(1);
-    expect(kinds(decider, 1)).toEqual(['admit']);
+    expect(kinds(decider, 1)).toEqual(['allow']);
   });
 
   it('passes at once when its limit has become wide enough', () => {
     const decider = hold();
     decider.apply({ revision: 2, rules: [{ ...RULE, shape: { ...SHAPE, capacity: 20 } }], tools: [] }, 1);
-    expect(kinds(decider, 1)).toEqual(['admit']);
+    expect(kinds(decider, 1)).toEqual(['allow']);
   });
 
   const requests = createRule({ maxWaitMs: 2_000, shape: { capacity: 1, limit: 1, windowMs: 1_000 } });
@@ -445,7 +445,7 @@ describe('a held call under new policies', () => {
     decider.decide({ ...request(9), call, metering }, 0);
     heldOf(decider.decide({ ...request(9), call, metering }, 0));
     decider.apply({ revision: 2, rules: [requests, ...rules], tools }, 500);
-    expect(decider.wake(500)).toMatchObject([{ decision: { kind: 'refuse', refusal: { reason } } }]);
+    expect(decider.wake(500)).toMatchObject([{ decision: { kind: 'deny', denial: { reason } } }]);
     expect(decider.counts.held).toBe(0);
   });
 
@@ -463,7 +463,7 @@ describe('a held call under new policies', () => {
     decider.decide(request(25, 'other'), 0);
     decider.apply({ revision: 4, rules: [wide, denying], tools: [] }, 0);
     expect(decider.counts.held).toBe(1);
-    expect(kinds(decider, 0)).toEqual(['refuse']);
+    expect(kinds(decider, 0)).toEqual(['deny']);
   });
 
   it('never waits beyond its deadline, whatever the policies become', () => {
@@ -516,9 +516,9 @@ describe('a held call that has become short of a limit which does not hold', () 
     ]);
     const ask = (user: string, tokens: number) =>
       decider.decide(tokenRequest(tokens, 1, { call: createCall({ user }), maxHoldMs: 60_000 }), 0);
-    expect([ask('u', 1).kind, ask('u', 5).kind, ask('v', 9).kind]).toEqual(['admit', 'hold', 'admit']);
+    expect([ask('u', 1).kind, ask('u', 5).kind, ask('v', 9).kind]).toEqual(['allow', 'hold', 'allow']);
     const [woken] = decider.wake(1_000);
-    expect(woken?.decision).toMatchObject({ kind: 'refuse', refusal: { violations: [{ limit: 'denies' }] } });
+    expect(woken?.decision).toMatchObject({ kind: 'deny', denial: { violations: [{ limit: 'denies' }] } });
     expect(decider.counts.held).toBe(0);
   });
 });

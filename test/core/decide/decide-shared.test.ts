@@ -13,7 +13,7 @@ describe('a call under a shared limit', () => {
   it('asks for it first, and charges nothing meanwhile', () => {
     const decider = createDecider([own, shared]);
     expect(decider.decide(tokenRequest(60, 1), 0)).toEqual({ kind: 'ask', rules: [shared] });
-    expect(decider.decide(tokenRequest(60, 1, { terms: granted }), 0).kind).toBe('admit');
+    expect(decider.decide(tokenRequest(60, 1, { terms: granted }), 0).kind).toBe('allow');
   });
 
   it('is charged to the limits of this process alone once it is granted, and settled there', () => {
@@ -32,12 +32,12 @@ describe('a call under a shared limit', () => {
   ])('is refused without asking where a limit of this process %s', (_why, rules, tools) => {
     const decider = createDecider([...rules, shared], tools);
     const call = createCall({ toolNames: ['delete'], tool: 'delete' });
-    expect(decider.decide(tokenRequest(60, 1, { call }), 0).kind).toBe('refuse');
+    expect(decider.decide(tokenRequest(60, 1, { call }), 0).kind).toBe('deny');
   });
 
   it('is refused without asking where the shared limit itself allows nothing', () => {
     const decider = createDecider([createRule({ ...shared, shape: { ...shape, capacity: 0 } })]);
-    expect(decider.decide(tokenRequest(60, 1), 0)).toMatchObject({ refusal: { reason: 'LIMIT_IS_ZERO' } });
+    expect(decider.decide(tokenRequest(60, 1), 0)).toMatchObject({ denial: { reason: 'LIMIT_IS_ZERO' } });
   });
 
   it('is held with what it was granted, and asks for a limit that came meanwhile', () => {
@@ -58,8 +58,8 @@ describe('a call under a shared limit', () => {
     expect(decider.standings(chain, 0)).toMatchObject([{ remaining: 20, usedPercent: 80 }]);
     expect(decider.standings(chain, 100)).toMatchObject([{ remaining: 30 }]);
     expect(decider.check(tokenRequest(50, 1), 100)).toMatchObject({
-      kind: 'refuse',
-      refusal: { waitMs: 200 },
+      kind: 'deny',
+      denial: { waitMs: 200 },
     });
   });
 });
@@ -78,7 +78,7 @@ describe('a shared limit without an owner, enforced by this process alone', () =
     const { chain } = admittedOf(decider.decide(tokenRequest(60, 1, { terms }), 0));
     expect(decider.standings(chain, 0).map(({ remaining }) => remaining)).toEqual([40, 100]);
     expect(decider.decide(tokenRequest(60, 2, { terms }), 0)).toMatchObject({
-      refusal: { class: 'THROTTLED', waitMs: 200, violations: [{ limit: 'shared' }] },
+      denial: { class: 'THROTTLED', waitMs: 200, violations: [{ limit: 'shared' }] },
     });
   });
 
@@ -94,7 +94,7 @@ describe('a shared limit without an owner, enforced by this process alone', () =
     decider.noteShared(createCall(), new Map([[shared.id, 20]]), 0);
     const request = tokenRequest(50, 1, { terms: alone(shared) });
     expect(waitOf(decider.decide(request, 0))).toBe(300);
-    expect(decider.decide(request, 300).kind).toBe('admit');
+    expect(decider.decide(request, 300).kind).toBe('allow');
   });
 
   it.each([
@@ -110,7 +110,7 @@ describe('a shared limit without an owner, enforced by this process alone', () =
     const kinds = [1, 2, 3].map(
       (hash) => decider.decide(tokenRequest(1, hash, { terms: alone(rule) }), 1_000).kind,
     );
-    expect(kinds).toEqual(['admit', 'admit', 'refuse']);
+    expect(kinds).toEqual(['allow', 'allow', 'deny']);
   });
 
   it('keeps count of its open calls when an owner comes back', () => {

@@ -72,7 +72,7 @@ function withRoomForAll(rule: LimitRule, costs: readonly number[]): LimitRule {
   return { ...rule, shape: { capacity, limit: times * limit, windowMs: times * windowMs } };
 }
 
-function mostRefusals(journeys: readonly Journey[]): number {
+function mostDenials(journeys: readonly Journey[]): number {
   return Math.max(...journeys.map(({ refusals }) => refusals));
 }
 
@@ -103,7 +103,7 @@ describe('callers refused together', () => {
     fc.assert(
       fc.property(everybodyRefused, (crowd) => {
         const journeys = send(crowd, (waitMs) => waitMs);
-        expect(mostRefusals(journeys)).toBe(1);
+        expect(mostDenials(journeys)).toBe(1);
         expectPassed(crowd, journeys, 0);
       }),
       { numRuns: 250 },
@@ -120,7 +120,7 @@ describe('callers refused together', () => {
         const journeys = send(crowd, (waitMs, at) =>
           at % 3 === 0 ? Math.ceil(waitMs / 1_000) * 1_000 : waitMs,
         );
-        expect(mostRefusals(journeys)).toBe(1);
+        expect(mostDenials(journeys)).toBe(1);
         expectPassed(crowd, journeys, 1_000);
       }),
       { numRuns: 250 },
@@ -138,7 +138,7 @@ describe('callers refused together', () => {
           (waitMs, at) =>
             waitMs + Math.floor((lateMs * (crowd.latePermille[at % crowd.latePermille.length] ?? 0)) / 1_000),
         );
-        expect(mostRefusals(journeys)).toBe(1);
+        expect(mostDenials(journeys)).toBe(1);
         expectPassed(crowd, journeys, lateMs);
       }),
       { numRuns: 250 },
@@ -150,7 +150,7 @@ describe('callers refused together', () => {
       fc.property(everybodyRefused, fc.constantFrom(100, 2_000, 60_000), (given, maxWaitMs) => {
         const crowd = { ...given, rule: withRoomForAll({ ...given.rule, maxWaitMs }, given.amounts) };
         const journeys = send(crowd, (waitMs) => waitMs);
-        expect(mostRefusals(journeys)).toBeLessThanOrEqual(2);
+        expect(mostDenials(journeys)).toBeLessThanOrEqual(2);
         expectPassed(crowd, journeys, 0);
       }),
       { numRuns: 250 },
@@ -161,7 +161,7 @@ describe('callers refused together', () => {
     fc.assert(
       fc.property(anyCrowd, (crowd) => {
         const journeys = send(crowd, (waitMs) => waitMs);
-        expect(mostRefusals(journeys)).toBeLessThanOrEqual(2);
+        expect(mostDenials(journeys)).toBeLessThanOrEqual(2);
         expectPassed(crowd, journeys, 0);
       }),
       { numRuns: 250 },
@@ -240,16 +240,16 @@ describe('an announced wait', () => {
               tokenRequest(cost, i, { call: createCall({ user: `u${user}` }) }),
               nowMs,
             );
-            if (decision.kind !== 'admit' || usedPercent === null) continue;
+            if (decision.kind !== 'allow' || usedPercent === null) continue;
             decider.settle(decision.reservation, amounts({ TotalTokens: (cost * usedPercent) / 100 }), nowMs);
           }
           const ask = () =>
             decider.decide(tokenRequest(amount, 77, { call: createCall({ user: 'u0' }) }), nowMs);
           const first = ask();
-          if (first.kind !== 'refuse' || first.refusal.class === 'TOO_LARGE') return;
-          expect(Number.isSafeInteger(first.refusal.waitMs)).toBe(true);
-          nowMs += first.refusal.waitMs;
-          expect(ask().kind).toBe('admit');
+          if (first.kind !== 'deny' || first.denial.class === 'TOO_LARGE') return;
+          expect(Number.isSafeInteger(first.denial.waitMs)).toBe(true);
+          nowMs += first.denial.waitMs;
+          expect(ask().kind).toBe('allow');
         },
       ),
       { numRuns: 500 },
@@ -266,8 +266,8 @@ describe('an announced wait', () => {
     decider.decide(tokenRequest(1, 0), 0);
     const decision = decider.decide(tokenRequest(1, 0), 0);
     expect(decision).toMatchObject({
-      kind: 'refuse',
-      refusal: { class: denyClass, waitMs, reason: 'TOKEN_RATE_EXCEEDED' },
+      kind: 'deny',
+      denial: { class: denyClass, waitMs, reason: 'TOKEN_RATE_EXCEEDED' },
     });
   });
 
@@ -309,15 +309,15 @@ describe('an announced wait', () => {
       decider.decide(tokenRequest(10, 0), 0);
       expect(waitOf(come(decider, 1, 0))).toBe(5_000);
       // Somebody takes what it counted on, and somebody else is held for what would be there at 6 s.
-      expect(decider.decide(tokenRequest(3, 2), 3_000).kind).toBe('admit');
+      expect(decider.decide(tokenRequest(3, 2), 3_000).kind).toBe('allow');
       expect(decider.decide(tokenRequest(3, 3, { maxHoldMs: 60_000 }), 4_000).kind).toBe('hold');
       expect(come(decider, 1, 5_000).kind).toBe('hold');
       expect(decider.wake(6_999)).toEqual([]);
       expect(decider.wake(7_000).map(({ held, decision }) => [held.callerHash, decision.kind])).toEqual([
-        [3, 'refuse'],
+        [3, 'deny'],
       ]);
       expect(decider.wake(8_000).map(({ held, decision }) => [held.callerHash, decision.kind])).toEqual([
-        [1, 'admit'],
+        [1, 'allow'],
       ]);
     });
   });
@@ -330,7 +330,7 @@ describe('an announced wait', () => {
     expect(waitOf(decider.decide(tokenRequest(1, 9), 0))).toBe(1_000);
     const waitMs = waitOf(decider.decide(tokenRequest(50, 9), 500)) ?? 0;
     expect(waitMs).toBeGreaterThanOrEqual(49_500);
-    expect(decider.decide(tokenRequest(50, 9), 500 + waitMs).kind).toBe('admit');
+    expect(decider.decide(tokenRequest(50, 9), 500 + waitMs).kind).toBe('allow');
   });
 
   it('is forgotten once the caller was served: its next call stands at the end of the line', () => {
@@ -340,7 +340,7 @@ describe('an announced wait', () => {
     decider.decide(tokenRequest(1, 1), 0);
     const waits = [1, 2, 3].map((hash) => waitOf(decider.decide(tokenRequest(1, hash), 0)) ?? 0);
     const firstMs = waits[0] ?? 0;
-    expect(decider.decide(tokenRequest(1, 1), firstMs).kind).toBe('admit');
+    expect(decider.decide(tokenRequest(1, 1), firstMs).kind).toBe('allow');
     const secondWaitMs = waitOf(decider.decide(tokenRequest(1, 1), firstMs)) ?? 0;
     expect(firstMs + secondWaitMs).toBeGreaterThanOrEqual((waits[2] ?? 0) + 1_000);
   });

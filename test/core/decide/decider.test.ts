@@ -21,7 +21,7 @@ describe('a decision', () => {
     const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 });
     const waits = [0, 2 ** 31, 2 ** 32 - 1].map((hash) => {
       const decision = decider.decide(tokenRequest(1, hash), 0);
-      expect(decision).toMatchObject({ refusal: { class: 'UNAVAILABLE', reason: 'POLICIES_MISSING' } });
+      expect(decision).toMatchObject({ denial: { class: 'UNAVAILABLE', reason: 'POLICIES_MISSING' } });
       return waitOf(decision);
     });
     expect(waits).toEqual([1_000, 3_000, 4_999]);
@@ -29,7 +29,7 @@ describe('a decision', () => {
 
   it('without matching limits is admit', () => {
     const decider = createDecider([]);
-    expect(decider.decide(tokenRequest(1e15, 0), 0)).toMatchObject({ kind: 'admit', shadow: undefined });
+    expect(decider.decide(tokenRequest(1e15, 0), 0)).toMatchObject({ kind: 'allow', shadow: undefined });
   });
 
   it('under several policies charges all of them or none', () => {
@@ -40,8 +40,8 @@ describe('a decision', () => {
     const decider = createDecider(rules);
     admitted(decider, 8, 0, { user: 'u' });
     expect(decider.decide(tokenRequest(5, 0, { call: createCall({ user: 'u' }) }), 0)).toMatchObject({
-      kind: 'refuse',
-      refusal: { violations: [{ limit: 'user', remaining: 2, requested: 5, quota: 10, windowSeconds: 60 }] },
+      kind: 'deny',
+      denial: { violations: [{ limit: 'user', remaining: 2, requested: 5, quota: 10, windowSeconds: 60 }] },
     });
     const remaining = rules.flatMap((rule) =>
       [...decider.standingsByKey(rule, 0)].map(({ standing }) => standing.remaining),
@@ -56,7 +56,7 @@ describe('a decision', () => {
     ]);
     admitted(decider, 10, 0);
     expect(decider.decide(tokenRequest(10, 0), 0)).toMatchObject({
-      refusal: {
+      denial: {
         reason: 'REQUEST_RATE_EXCEEDED',
         waitMs: 60_000,
         violations: [{ limit: 'long' }, { limit: 'short' }],
@@ -65,17 +65,17 @@ describe('a decision', () => {
   });
 
   it.each([
-    { name: 'delete_file', set: createToolRule({ restricted: ['delete_*'] }), kind: 'refuse' },
-    { name: 'search', set: createToolRule({ restricted: ['delete_*'] }), kind: 'admit' },
-    { name: 'search', set: createToolRule({ allowed: ['mail'] }), kind: 'refuse' },
-    { name: 'delete_file', set: createToolRule({ restricted: ['delete_*'], shadow: true }), kind: 'admit' },
+    { name: 'delete_file', set: createToolRule({ restricted: ['delete_*'] }), kind: 'deny' },
+    { name: 'search', set: createToolRule({ restricted: ['delete_*'] }), kind: 'allow' },
+    { name: 'search', set: createToolRule({ allowed: ['mail'] }), kind: 'deny' },
+    { name: 'delete_file', set: createToolRule({ restricted: ['delete_*'], shadow: true }), kind: 'allow' },
   ])('about the tool $name is $kind', ({ name, set, kind }) => {
     const decider = createDecider([], [set]);
     const call = createCall({ kind: 'HTTP', tool: name, toolNames: [name] });
     const decision = decider.decide(tokenRequest(0, 0, { call }), 0);
     expect(decision.kind).toBe(kind);
-    if (decision.kind === 'refuse') {
-      expect(decision.refusal).toMatchObject({ class: 'FORBIDDEN', reason: 'TOOL_RESTRICTED', waitMs: 0 });
+    if (decision.kind === 'deny') {
+      expect(decision.denial).toMatchObject({ class: 'FORBIDDEN', reason: 'TOOL_RESTRICTED', waitMs: 0 });
     }
   });
 
@@ -91,7 +91,7 @@ describe('a decision', () => {
     const { unit, shadow, metering, reason } = given;
     const decider = createDecider([createRule({ unit, shadow, shape: MINUTE })]);
     const decision = decider.decide(tokenRequest(1, 0, { metering }), 0);
-    expect(decision.kind === 'refuse' ? decision.refusal.reason : undefined).toBe(reason);
+    expect(decision.kind === 'deny' ? decision.denial.reason : undefined).toBe(reason);
   });
 
   it('under a limit of 0 forbids exactly what costs its unit', () => {
@@ -102,9 +102,9 @@ describe('a decision', () => {
       ...tokenRequest(0, 0),
       cost: costOf({ Requests: 1, ToolCalls }),
     });
-    expect(decider.decide(request(0), 0).kind).toBe('admit');
+    expect(decider.decide(request(0), 0).kind).toBe('allow');
     expect(decider.decide(request(1), 0)).toMatchObject({
-      refusal: { class: 'FORBIDDEN', reason: 'LIMIT_IS_ZERO', violations: [{ requested: 1, remaining: 0 }] },
+      denial: { class: 'FORBIDDEN', reason: 'LIMIT_IS_ZERO', violations: [{ requested: 1, remaining: 0 }] },
     });
   });
 
@@ -129,8 +129,8 @@ describe('a decision', () => {
       return decider.decide({ ...tokenRequest(row.cost, 0), metering }, 0);
     };
     const [trial, enforced] = [decide(true), decide(false)];
-    if (trial.kind !== 'admit' || enforced.kind !== 'refuse') throw new Error('one admits, one refuses');
-    const { class: denyClass, reason, violations } = enforced.refusal;
+    if (trial.kind !== 'allow' || enforced.kind !== 'deny') throw new Error('one admits, one refuses');
+    const { class: denyClass, reason, violations } = enforced.denial;
     expect(trial.shadow).toMatchObject({ class: denyClass, reason, violations });
   });
 
@@ -139,7 +139,7 @@ describe('a decision', () => {
     const decider = createDecider([shadow]);
     admitted(decider, 10, 0);
     expect(decider.decide(tokenRequest(1, 0), 0)).toMatchObject({
-      kind: 'admit',
+      kind: 'allow',
       shadow: {
         class: 'THROTTLED',
         waitMs: 6_000,
@@ -171,7 +171,7 @@ describe('a settlement', () => {
     expect(decider.settle(reservation, amounts({ TotalTokens: 4 }), 0)).toBe(true);
     expect(decider.settle(reservation, amounts({}), 0)).toBe(false);
     admitted(decider, 6, 0);
-    expect(decider.decide(tokenRequest(1, 0), 0).kind).toBe('refuse');
+    expect(decider.decide(tokenRequest(1, 0), 0).kind).toBe('deny');
   });
 
   it('of what nobody settled charges as reserved at its deadline, never before', () => {
@@ -183,7 +183,7 @@ describe('a settlement', () => {
     decider.sweep(RESERVATION_DEADLINE_MS);
     expect(decider.counts.reservations).toBe(0);
     expect(decider.settle(reservation, amounts({}), RESERVATION_DEADLINE_MS)).toBe(false);
-    expect(decider.decide(tokenRequest(1, 0), RESERVATION_DEADLINE_MS).kind).toBe('refuse');
+    expect(decider.decide(tokenRequest(1, 0), RESERVATION_DEADLINE_MS).kind).toBe('deny');
   });
 
   it('of a call under an older policy set reaches the buckets that it charged', () => {
@@ -193,9 +193,9 @@ describe('a settlement', () => {
     decider.apply({ revision: 2, rules: [], tools: [] }, 1);
     decider.sweep(2_000);
     decider.apply({ revision: 3, rules: [rule], tools: [] }, 3_000);
-    expect(decider.decide(tokenRequest(10, 0), 3_000).kind).toBe('refuse');
+    expect(decider.decide(tokenRequest(10, 0), 3_000).kind).toBe('deny');
     decider.settle(reservation, amounts({}), 3_000);
-    expect(decider.decide(tokenRequest(10, 0), 3_000).kind).toBe('admit');
+    expect(decider.decide(tokenRequest(10, 0), 3_000).kind).toBe('allow');
   });
 });
 
@@ -366,8 +366,8 @@ class Life {
   }
 
   #decided(decision: Decision): void {
-    if (decision.kind === 'refuse') this.refused += 1;
-    if (decision.kind === 'admit') {
+    if (decision.kind === 'deny') this.refused += 1;
+    if (decision.kind === 'allow') {
       expect(this.#ids.has(decision.reservation)).toBe(false);
       this.#ids.add(decision.reservation);
       this.open.push(decision.reservation);

@@ -23,10 +23,10 @@ function ruleOf(calendar: Calendar, given: Partial<LimitRule> = {}): LimitRule {
 /** A process that began at `startMs` with what an earlier one saved. */
 function start(rule: LimitRule, startMs: number, saved: readonly UseRecord[] = []) {
   const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 }, { saved });
-  decider.tellTime(0, startMs);
+  decider.setWallClock(0, startMs);
   decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
   const at = (wallMs: number): number => {
-    decider.tellTime(wallMs - startMs, wallMs);
+    decider.setWallClock(wallMs - startMs, wallMs);
     decider.sweep(wallMs - startMs);
     return wallMs - startMs;
   };
@@ -39,7 +39,7 @@ function start(rule: LimitRule, startMs: number, saved: readonly UseRecord[] = [
         callerHash: () => 0,
       };
       const decision = decider.decide({ ...request, metering: 'complete' }, at(wallMs));
-      if (decision.kind === 'admit')
+      if (decision.kind === 'allow')
         decider.settle(decision.reservation, amounts({ OutputTokens: tokens }), at(wallMs));
       return decision;
     },
@@ -82,7 +82,7 @@ function play(calendar: Calendar, steps: readonly Step[]): void {
       left.set(name, had + units);
     }
     if (kind !== 'spend') continue;
-    expect(process.spend(units, wallMs).kind === 'admit').toBe(units <= had);
+    expect(process.spend(units, wallMs).kind === 'allow').toBe(units <= had);
     if (units <= had) left.set(name, had - units);
   }
 }
@@ -106,9 +106,9 @@ describe('a budget of a quarter or a year', () => {
   it('with a pace comes due over the 366 days of a leap year', () => {
     const newYearMs = Date.UTC(2028, 0);
     const process = start(ruleOf({ period: 'Year', timeZone: 'UTC' }, { headStartPercent: 1 }), newYearMs);
-    expect(process.spend(366, newYearMs).kind).toBe('admit');
-    expect(process.spend(100, newYearMs + DAY_MS - 1).kind).toBe('refuse');
-    expect(process.spend(100, newYearMs + DAY_MS).kind).toBe('admit');
+    expect(process.spend(366, newYearMs).kind).toBe('allow');
+    expect(process.spend(100, newYearMs + DAY_MS - 1).kind).toBe('deny');
+    expect(process.spend(100, newYearMs + DAY_MS).kind).toBe('allow');
   });
 
   it('tells a call to wait for its end, however far that is', () => {
@@ -116,11 +116,11 @@ describe('a budget of a quarter or a year', () => {
     const process = start(ruleOf({ period: 'Year', timeZone: 'UTC' }), newYearMs);
     process.spend(LIMIT, newYearMs);
     const decision = process.spend(1, newYearMs);
-    const refusal = decision.kind === 'refuse' ? decision.refusal : undefined;
-    expect(refusal).toMatchObject({
+    const denial = decision.kind === 'deny' ? decision.denial : undefined;
+    expect(denial).toMatchObject({
       class: 'DEFERRED',
       violations: [{ period: 'Year', windowSeconds: 366 * 86_400 }],
     });
-    expect(Math.floor((refusal?.waitMs ?? 0) / DAY_MS)).toBe(366);
+    expect(Math.floor((denial?.waitMs ?? 0) / DAY_MS)).toBe(366);
   });
 });

@@ -42,7 +42,7 @@ it(`${USERS} users a day are each let through up to their limit per hour and the
       { call, cost, metering: 'complete', maxHoldMs: 0, callerHash: () => user },
       nowMs,
     );
-    if (decision.kind === 'admit') decider.settle(decision.reservation, undefined, nowMs);
+    if (decision.kind === 'allow') decider.settle(decision.reservation, undefined, nowMs);
     return decision.kind;
   };
   const answers = new Set<string>();
@@ -59,8 +59,8 @@ it(`${USERS} users a day are each let through up to their limit per hour and the
   expect(keys.claimed).toBeGreaterThan(USERS);
   expect(overflow.claimed).toBe(0);
   expect(grownBytes).toBeLessThan(MOST_BYTES);
-  expect(ask(0, DAY_MS - 1)).toBe('admit');
-  expect(ask(0, DAY_MS - 1)).toBe('refuse');
+  expect(ask(0, DAY_MS - 1)).toBe('allow');
+  expect(ask(0, DAY_MS - 1)).toBe('deny');
 });
 
 it('a call that is denied because users share a limit is told so, and the bound', () => {
@@ -73,9 +73,9 @@ it('a call that is denied because users share a limit is told so, and the bound'
       { call, cost, metering: 'complete', maxHoldMs: 0, callerHash: () => 1 },
       0,
     );
-    return decision.kind === 'refuse' ? toMessage(decision.refusal) : decision.kind;
+    return decision.kind === 'deny' ? toMessage(decision.denial) : decision.kind;
   };
-  expect(['ann', 'ben', 'cem'].map(ask)).toEqual(['admit', 'admit', 'admit']);
+  expect(['ann', 'ben', 'cem'].map(ask)).toEqual(['allow', 'allow', 'allow']);
   expect(ask('ann')).not.toContain('Others share');
   expect(ask('dan')).toContain('Others share this limit');
 });

@@ -50,15 +50,15 @@ export function tokenRequest(
 }
 
 /** What was admitted; throws at any other decision. */
-export function admittedOf(decision: Decision): Extract<Decision, { kind: 'admit' }> {
-  if (decision.kind !== 'admit') throw new Error(`not admitted but ${decision.kind}`);
+export function admittedOf(decision: Decision): Extract<Decision, { kind: 'allow' }> {
+  if (decision.kind !== 'allow') throw new Error(`not admitted but ${decision.kind}`);
   return decision;
 }
 
 /** The announced wait; undefined when the call was admitted. */
 export function waitOf(decision: Decision): number | undefined {
-  if (decision.kind === 'refuse') return decision.refusal.waitMs;
-  if (decision.kind !== 'admit') throw new Error(`neither admitted nor refused but ${decision.kind}`);
+  if (decision.kind === 'deny') return decision.denial.waitMs;
+  if (decision.kind !== 'allow') throw new Error(`neither admitted nor refused but ${decision.kind}`);
   return undefined;
 }
 
@@ -115,7 +115,7 @@ class Crowd {
 
   #decided(at: number, decision: Decision, nowMs: number): void {
     const journey = this.journeys[at] as Journey;
-    if (decision.kind === 'admit') {
+    if (decision.kind === 'allow') {
       journey.passedMs = nowMs;
       return;
     }

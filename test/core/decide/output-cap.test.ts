@@ -78,7 +78,7 @@ describe('the cap of a call under a strict budget', () => {
     const last = admittedOf(decider.decide(requestOf(), 0));
     expect(last.cap?.tokens).toBe(50);
     decider.settle(last.reservation, amounts({ TotalTokens: 1 }), 0);
-    expect(decider.decide(requestOf(), 0)).toMatchObject({ refusal: { reason: 'BUDGET_EXHAUSTED' } });
+    expect(decider.decide(requestOf(), 0)).toMatchObject({ denial: { reason: 'BUDGET_EXHAUSTED' } });
   });
 
   it('is what the smallest of all strict limits leaves', () => {
@@ -100,7 +100,7 @@ describe('the cap of a call under a strict budget', () => {
 
   it('makes the call too large only where the least that helps never fits', () => {
     expect(createDecider([budgetOf(59)]).decide(requestOf(), 0)).toMatchObject({
-      refusal: { class: 'TOO_LARGE', violations: [{ requested: 60 }] },
+      denial: { class: 'TOO_LARGE', violations: [{ requested: 60 }] },
     });
     expect(capOf(createDecider([budgetOf(60)]).decide(requestOf(), 0))).toBe(50);
   });
@@ -114,7 +114,7 @@ describe('the cap of a call', () => {
   ] as const)('is not touched by %s', (_, given) => {
     const decider = createDecider([budgetOf(500, given)]);
     const request = requestOf({ cost: costOf({ TotalTokens: 1_010 }, { TotalTokens: 10 }) });
-    expect(decider.decide(request, 0)).toMatchObject({ kind: 'admit', cap: undefined, shadow: undefined });
+    expect(decider.decide(request, 0)).toMatchObject({ kind: 'allow', cap: undefined, shadow: undefined });
   });
 });
 
@@ -122,9 +122,9 @@ describe('a call that no cap bounds', () => {
   it('is forbidden by strict limits on tokens and dollars alone', () => {
     const decide = (given: Partial<LimitRule>): Decision =>
       createDecider([budgetOf(5_000, given)]).decide(requestOf({ isUnbounded: true }), 0);
-    expect(decide({})).toMatchObject({ refusal: { class: 'FORBIDDEN', reason: 'COST_NOT_BOUNDED' } });
-    expect(decide({ unit: 'Requests' }).kind).toBe('admit');
-    expect(decide({ reserve: 'Learned' }).kind).toBe('admit');
-    expect(decide({ shadow: true })).toMatchObject({ kind: 'admit', shadow: { reason: 'COST_NOT_BOUNDED' } });
+    expect(decide({})).toMatchObject({ denial: { class: 'FORBIDDEN', reason: 'COST_NOT_BOUNDED' } });
+    expect(decide({ unit: 'Requests' }).kind).toBe('allow');
+    expect(decide({ reserve: 'Learned' }).kind).toBe('allow');
+    expect(decide({ shadow: true })).toMatchObject({ kind: 'allow', shadow: { reason: 'COST_NOT_BOUNDED' } });
   });
 });

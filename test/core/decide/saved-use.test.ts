@@ -126,7 +126,7 @@ describe('use that outlives the process', () => {
         shape: { capacity, limit: 100, windowMs: 60_000 },
       });
     decider.apply({ revision: 1, rules: [ruleWith(100)], tools: [] }, 0);
-    expect(decider.decide(ALL_OF_100, 0).kind).toBe('admit');
+    expect(decider.decide(ALL_OF_100, 0).kind).toBe('allow');
     expect(decider.dueUse(0)).toBeUndefined();
     decider.apply({ revision: 2, rules: [ruleWith(1_000)], tools: [] }, 0);
     expect(decider.dueUse(0)?.records).toMatchObject([{ ruleId: 'r', used: 108 }]);
@@ -145,7 +145,7 @@ describe('use that outlives the process', () => {
     };
     const first = new Decider(BOUNDS, { saved: [] });
     limitTo(first, 1_000);
-    for (let i = 0; i < 10; i++) expect(first.decide(ALL_OF_100, 0).kind).toBe('admit');
+    for (let i = 0; i < 10; i++) expect(first.decide(ALL_OF_100, 0).kind).toBe('allow');
     const left = capacities.map((capacity, i) =>
       limitTo(i === 0 ? first : new Decider(BOUNDS, { saved: disk.records }), capacity),
     );
@@ -187,19 +187,19 @@ describe('use that outlives the process', () => {
     const rule = ruleOf('budget', budgetOf(100));
     const start = (wallMs: number): Decider => {
       const decider = new Decider(BOUNDS, { saved: disk.records });
-      decider.tellTime(0, wallMs);
+      decider.setWallClock(0, wallMs);
       decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
       return decider;
     };
     const first = start(8 * HOUR_MS);
-    expect(first.decide(ALL_OF_100, 0).kind).toBe('admit');
+    expect(first.decide(ALL_OF_100, 0).kind).toBe('allow');
     disk.save(first.dueUse(0) as DueUse);
     const second = start(7 * HOUR_MS);
-    expect(second.decide(ALL_OF_100, 0).kind).toBe('refuse');
-    second.tellTime(HOUR_MS, 8 * HOUR_MS);
-    expect(second.decide(ALL_OF_100, HOUR_MS).kind).toBe('refuse');
-    second.tellTime(2 * HOUR_MS, 9 * HOUR_MS);
-    expect(second.decide(ALL_OF_100, 2 * HOUR_MS).kind).toBe('admit');
+    expect(second.decide(ALL_OF_100, 0).kind).toBe('deny');
+    second.setWallClock(HOUR_MS, 8 * HOUR_MS);
+    expect(second.decide(ALL_OF_100, HOUR_MS).kind).toBe('deny');
+    second.setWallClock(2 * HOUR_MS, 9 * HOUR_MS);
+    expect(second.decide(ALL_OF_100, 2 * HOUR_MS).kind).toBe('allow');
   });
 
   it.each([
@@ -210,18 +210,18 @@ describe('use that outlives the process', () => {
     const start = (zone: string, saved: readonly UseRecord[]): Decider => {
       const calendar = { period: 'Day', timeZone: zone } as const;
       const decider = new Decider(BOUNDS, { saved });
-      decider.tellTime(0, wallMs);
+      decider.setWallClock(0, wallMs);
       decider.apply({ revision: 1, rules: [ruleOf('day', { ...budgetOf(100), calendar })], tools: [] }, 0);
       return decider;
     };
     const first = start('UTC', []);
-    expect(first.decide(ALL_OF_100, 0).kind).toBe('admit');
+    expect(first.decide(ALL_OF_100, 0).kind).toBe('allow');
     const second = start(timeZone, first.exactUse(0)?.records ?? []);
-    expect(second.decide(ALL_OF_100, 0).kind).toBe('refuse');
-    second.tellTime(HOUR_MS, wallMs + HOUR_MS);
-    expect(second.decide(ALL_OF_100, HOUR_MS).kind).toBe('refuse');
-    second.tellTime(2 * HOUR_MS, wallMs + 2 * HOUR_MS);
-    expect(second.decide(ALL_OF_100, 2 * HOUR_MS).kind).toBe('admit');
+    expect(second.decide(ALL_OF_100, 0).kind).toBe('deny');
+    second.setWallClock(HOUR_MS, wallMs + HOUR_MS);
+    expect(second.decide(ALL_OF_100, HOUR_MS).kind).toBe('deny');
+    second.setWallClock(2 * HOUR_MS, wallMs + 2 * HOUR_MS);
+    expect(second.decide(ALL_OF_100, 2 * HOUR_MS).kind).toBe('allow');
   });
 
   it.each([
@@ -231,27 +231,27 @@ describe('use that outlives the process', () => {
     const rule = createRule({ shape: budgetOf(100), per: ['agent'], unit: 'TotalTokens' });
     const start = (saved: readonly UseRecord[]): Decider => {
       const decider = new Decider(BOUNDS, { saved });
-      decider.tellTime(0, 7 * HOUR_MS);
+      decider.setWallClock(0, 7 * HOUR_MS);
       decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
       return decider;
     };
     const ask = (decider: Decider, agentListed: boolean): string =>
       decider.decide({ ...ALL_OF_100, call: createCall({ agentListed }) }, 0).kind;
     const first = start([]);
-    expect(ask(first, wasListed)).toBe('admit');
+    expect(ask(first, wasListed)).toBe('allow');
     const second = start(first.exactUse(0)?.records ?? []);
-    expect(ask(second, !wasListed)).toBe('refuse');
+    expect(ask(second, !wasListed)).toBe('deny');
     const third = start(second.exactUse(0)?.records ?? []);
-    expect([ask(third, wasListed), ask(third, !wasListed)]).toEqual(['refuse', 'refuse']);
-    third.tellTime(HOUR_MS, 8 * HOUR_MS);
-    expect(ask(third, !wasListed)).toBe('admit');
+    expect([ask(third, wasListed), ask(third, !wasListed)]).toEqual(['deny', 'deny']);
+    third.setWallClock(HOUR_MS, 8 * HOUR_MS);
+    expect(ask(third, !wasListed)).toBe('allow');
   });
 
   it('waits for the policy that it belongs to, and outlives its deletion', () => {
     const world = new CrashingProcess([ruleOf('budget', budgetOf(100))]);
     world.call('ada', 100);
     const decider = new Decider(BOUNDS, { saved: world.disk.records });
-    decider.tellTime(0, 7 * HOUR_MS);
+    decider.setWallClock(0, 7 * HOUR_MS);
     decider.apply({ revision: 1, rules: [], tools: [] }, 0);
     decider.sweep(0);
     decider.apply({ revision: 2, rules: world.rules, tools: [] }, 0);

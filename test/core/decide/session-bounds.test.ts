@@ -12,7 +12,7 @@ function boundsOf(sessions: string) {
   apply(sessions);
   const call = (wallMs: number, given: Partial<Call> = {}): string | undefined => {
     bounds.begin(createCall(given), wallMs);
-    return bounds.refusalOf(createCall(given), 'Enforce', wallMs)?.reason;
+    return bounds.denialOf(createCall(given), 'Enforce', wallMs)?.reason;
   };
   return { apply, call };
 }

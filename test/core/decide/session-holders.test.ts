@@ -25,7 +25,7 @@ function start(policySet: PolicySet, saved: readonly UseRecord[] = []) {
     const request = { call: createCall(given), cost: createRequestCost(), maxHoldMs: 0, callerHash: () => 0 };
     return Array.from({ length: calls }).filter(() => {
       const decision = decider.decide({ ...request, metering: 'complete' }, 0);
-      return decision.kind === 'admit' && decider.settle(decision.reservation, undefined, 0);
+      return decision.kind === 'allow' && decider.settle(decision.reservation, undefined, 0);
     }).length;
   };
   return { spend, save: () => decider.exactUse(0)?.records ?? [] };

@@ -86,10 +86,10 @@ class World {
     this.#nowMs += elapsedMs;
     const hasRoom = this.active.has(session) || this.active.size < this.#limit;
     // Asking beforehand says the same, and makes nobody active.
-    expect(this.#decider.check(requestOf(session), this.#nowMs).kind).toBe(hasRoom ? 'admit' : 'refuse');
+    expect(this.#decider.check(requestOf(session), this.#nowMs).kind).toBe(hasRoom ? 'allow' : 'deny');
     const decision = this.#decider.decide(requestOf(session), this.#nowMs);
-    expect(decision.kind).toBe(hasRoom ? 'admit' : 'refuse');
-    if (decision.kind === 'admit') {
+    expect(decision.kind).toBe(hasRoom ? 'allow' : 'deny');
+    if (decision.kind === 'allow') {
       this.twin.admitted.push({ atMs: this.#nowMs, session });
       this.#open.push(decision.reservation);
     }
@@ -119,14 +119,14 @@ describe('a limit on sessions', () => {
     decider.decide(requestOf('a'), 2_000);
     const refused = decider.decide(requestOf('c'), 3_000);
     expect(refused).toMatchObject({
-      refusal: {
+      denial: {
         reason: 'SESSIONS_EXCEEDED',
         waitMs: 8_000,
         violations: [{ quota: 2, remaining: 0, requested: 1 }],
       },
     });
-    expect(decider.decide(requestOf('c'), 10_999).kind).toBe('refuse');
-    expect(decider.decide(requestOf('c'), 11_000).kind).toBe('admit');
+    expect(decider.decide(requestOf('c'), 10_999).kind).toBe('deny');
+    expect(decider.decide(requestOf('c'), 11_000).kind).toBe('allow');
     // b has gone: it is a newcomer again.
     expect(waitOf(decider.decide(requestOf('b'), 11_000))).toBe(1_000);
   });
@@ -143,7 +143,7 @@ describe('a limit on sessions', () => {
     expect(byTime[0]?.dueMs).toBeGreaterThanOrEqual(10_000);
     expect(byTime[2]?.dueMs).toBeGreaterThanOrEqual(20_000);
     for (const { session, dueMs } of byTime)
-      expect(decider.decide(requestOf(session), dueMs).kind).toBe('admit');
+      expect(decider.decide(requestOf(session), dueMs).kind).toBe('allow');
   });
 
   it('holds a newcomer until a session is inactive, and lets the calls of active ones go first', () => {
@@ -152,33 +152,33 @@ describe('a limit on sessions', () => {
     const mayHold = { maxHoldMs: 60_000 };
     decider.decide(requestOf('a'), 0);
     expect(decider.decide(requestOf('b', {}, mayHold), 6_000).kind).toBe('hold');
-    expect(decider.decide(requestOf('a', {}, mayHold), 7_000).kind).toBe('admit');
+    expect(decider.decide(requestOf('a', {}, mayHold), 7_000).kind).toBe('allow');
     // a stays for ten more seconds, which is longer than b may be held.
     expect(decider.wake(10_000)).toEqual([]);
-    expect(decider.wake(11_000)).toMatchObject([{ decision: { kind: 'refuse' } }]);
+    expect(decider.wake(11_000)).toMatchObject([{ decision: { kind: 'deny' } }]);
     expect(decider.decide(requestOf('b', {}, mayHold), 13_000).kind).toBe('hold');
-    expect(decider.wake(17_000)).toMatchObject([{ decision: { kind: 'admit' } }]);
+    expect(decider.wake(17_000)).toMatchObject([{ decision: { kind: 'allow' } }]);
   });
 
   it('takes a session that comes back just when it is inactive for a newcomer, whoever comes in the same moment', () => {
     const decider = createDecider([sessionRule(1)]);
     decider.decide(requestOf('a'), 0);
-    expect(decider.decide(requestOf('a'), WINDOW_MS).kind).toBe('admit');
-    expect(decider.decide(requestOf('b'), WINDOW_MS).kind).toBe('refuse');
+    expect(decider.decide(requestOf('a'), WINDOW_MS).kind).toBe('allow');
+    expect(decider.decide(requestOf('b'), WINDOW_MS).kind).toBe('deny');
   });
 
   it('counts the sessions of each key apart', () => {
     const decider = createDecider([sessionRule(1, { per: ['user'] })]);
-    expect(decider.decide(requestOf('s', { user: 'ada' }), 0).kind).toBe('admit');
-    expect(decider.decide(requestOf('s', { user: 'bob' }), 0).kind).toBe('admit');
-    expect(decider.decide(requestOf('t', { user: 'bob' }), 0).kind).toBe('refuse');
+    expect(decider.decide(requestOf('s', { user: 'ada' }), 0).kind).toBe('allow');
+    expect(decider.decide(requestOf('s', { user: 'bob' }), 0).kind).toBe('allow');
+    expect(decider.decide(requestOf('t', { user: 'bob' }), 0).kind).toBe('deny');
   });
 
   it('makes no session active that another limit refuses', () => {
     const calls = createRule({ limit: 'calls', shape: { capacity: 1, limit: 1, windowMs: 60_000 } });
     const decider = createDecider([sessionRule(2), calls]);
     decider.decide(requestOf('a'), 0);
-    for (const session of ['b', 'c', 'd']) expect(decider.decide(requestOf(session), 0).kind).toBe('refuse');
+    for (const session of ['b', 'c', 'd']) expect(decider.decide(requestOf(session), 0).kind).toBe('deny');
     const [active] = [...decider.standingsByKey(sessionRule(2), 0)];
     expect(active?.standing.remaining).toBe(1);
   });
@@ -196,7 +196,7 @@ describe('a limit on sessions', () => {
   it('of 0 forbids', () => {
     const rule = sessionRule(0, { onLimit: undefined, warnAt: [] });
     expect(createDecider([rule]).decide(requestOf('a'), 0)).toMatchObject({
-      refusal: { class: 'FORBIDDEN', reason: 'LIMIT_IS_ZERO' },
+      denial: { class: 'FORBIDDEN', reason: 'LIMIT_IS_ZERO' },
     });
   });
 
@@ -204,11 +204,11 @@ describe('a limit on sessions', () => {
     const decider = createDecider([sessionRule(3)]);
     for (const session of ['a', 'b', 'c']) decider.decide(requestOf(session), 0);
     decider.apply({ revision: 2, rules: [sessionRule(1)], tools: [] }, 1);
-    expect(decider.decide(requestOf('a'), 5_000).kind).toBe('admit');
+    expect(decider.decide(requestOf('a'), 5_000).kind).toBe('allow');
     expect(waitOf(decider.decide(requestOf('d'), 5_000))).toBe(10_000);
     decider.apply({ revision: 3, rules: [sessionRule(4)], tools: [] }, 5_000);
-    expect(decider.decide(requestOf('d'), 5_000).kind).toBe('admit');
-    expect(decider.decide(requestOf('e'), 5_000).kind).toBe('refuse');
+    expect(decider.decide(requestOf('d'), 5_000).kind).toBe('allow');
+    expect(decider.decide(requestOf('e'), 5_000).kind).toBe('deny');
   });
 
   it('takes a key that leaves a shared bucket for one with as many active sessions as that', () => {
@@ -220,7 +220,7 @@ describe('a limit on sessions', () => {
     decider.decide(requestOf('y', { user: 'late' }), 9_000);
     decider.sweep(WINDOW_MS);
     // The bucket of `first` was forgotten, so `late` gets one of its own.
-    expect(decider.decide(requestOf('z', { user: 'late' }), WINDOW_MS).kind).toBe('admit');
+    expect(decider.decide(requestOf('z', { user: 'late' }), WINDOW_MS).kind).toBe('allow');
     expect(waitOf(decider.decide(requestOf('w', { user: 'late' }), WINDOW_MS))).toBe(WINDOW_MS);
   });
 
@@ -233,7 +233,7 @@ describe('a limit on sessions', () => {
     const decider = createDecider([sessionRule(3)]);
     for (let i = 0; i < 5_000; i++) {
       const decision = decider.decide(requestOf(`s${i}`), 0);
-      if (decision.kind === 'admit') decider.settle(decision.reservation, undefined, 0);
+      if (decision.kind === 'allow') decider.settle(decision.reservation, undefined, 0);
     }
     const [full] = [...decider.standingsByKey(sessionRule(3), 0)];
     expect(full?.standing.remaining).toBe(0);

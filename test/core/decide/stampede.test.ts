@@ -24,10 +24,10 @@ function stampede(client: Partial<DecideRequest>) {
   const seen = { allowedMs: [] as number[], denials: 0 };
   const goOn = (agent: number, decision: Decision): void => {
     if (decision.kind === 'hold') held.set(decision.held, agent);
-    if (decision.kind === 'admit') seen.allowedMs.push(agenda.nowMs);
-    if (decision.kind !== 'refuse') return;
+    if (decision.kind === 'allow') seen.allowedMs.push(agenda.nowMs);
+    if (decision.kind !== 'deny') return;
     seen.denials += 1;
-    agenda.at(agenda.nowMs + decision.refusal.waitMs, () => call(agent));
+    agenda.at(agenda.nowMs + decision.denial.waitMs, () => call(agent));
   };
   const call = (agent: number): void => {
     const given = { call: createCall({ agent: `a${agent}` }), maxHoldMs: 60_000, ...client };

@@ -57,14 +57,14 @@ describe('callers refused together on a strict limit', () => {
   };
 
   const lastOf = (journeys: ReturnType<typeof send>) => Math.max(...journeys.map(({ passedMs }) => passedMs));
-  const mostRefusals = (journeys: ReturnType<typeof send>) =>
+  const mostDenials = (journeys: ReturnType<typeof send>) =>
     Math.max(...journeys.map(({ refusals }) => refusals));
 
   it('all pass when they were told, none is refused again, and they take no longer than the limit takes', () => {
     fc.assert(
       fc.property(anyCrowd, (crowd) => {
         const journeys = send(crowd, (waitMs) => waitMs);
-        expect(mostRefusals(journeys)).toBeLessThanOrEqual(1);
+        expect(mostDenials(journeys)).toBeLessThanOrEqual(1);
         const rounds = Math.ceil(crowd.count / crowd.limit);
         // A place is a window shared by the limit; each may come later by a tenth of it, and be told a tenth more.
         expect(lastOf(journeys)).toBeLessThanOrEqual(
@@ -82,7 +82,7 @@ describe('callers refused together on a strict limit', () => {
         const late = (at: number) =>
           Math.floor((lateMs * (latePermille[at % latePermille.length] ?? 0)) / 1_000);
         const journeys = send({ ...crowd, maxWaitMs: 0 }, (waitMs, at) => waitMs + late(at));
-        expect(mostRefusals(journeys)).toBeLessThanOrEqual(1);
+        expect(mostDenials(journeys)).toBeLessThanOrEqual(1);
       }),
       { numRuns: 200 },
     );
@@ -97,8 +97,8 @@ function expectToPass(
   const request = tokenRequest(0, 7);
   const decision = decider.decide(request, nowMs);
   const laterMs = nowMs + (waitOf(decision) ?? 0);
-  const passed = decision.kind === 'admit' ? decision : decider.decide(request, laterMs);
-  expect(passed.kind).toBe('admit');
+  const passed = decision.kind === 'allow' ? decision : decider.decide(request, laterMs);
+  expect(passed.kind).toBe('allow');
   return { nowMs: laterMs, reservation: admittedOf(passed).reservation };
 }
 

@@ -134,7 +134,7 @@ class World {
       { ...tokenRequest(0, 1), cost: this.#traffic.costOf(amount) },
       this.nowMs,
     );
-    if (decision.kind !== 'admit') {
+    if (decision.kind !== 'allow') {
       this.refused.push(decision);
       return;
     }
@@ -214,7 +214,7 @@ describe('a strict limit', () => {
       { kind: 'call', amount: 21, times: 1 },
       { kind: 'call', amount: 20, times: 1 },
     ]);
-    expect(refused).toMatchObject([{ kind: 'refuse', refusal: { class: 'TOO_LARGE' } }]);
+    expect(refused).toMatchObject([{ kind: 'deny', denial: { class: 'TOO_LARGE' } }]);
     expect(calls.length).toBe(1);
   });
 
@@ -222,7 +222,7 @@ describe('a strict limit', () => {
     const rule = strictRule('TotalTokens', 100, { burst: 40 });
     expect(rule).toMatchObject({ quota: 100, shape: { capacity: 40, limit: 60 }, reserve: 'Strict' });
     const { refused } = playTokens(rule, [{ kind: 'call', amount: 41, times: 1 }]);
-    expect(refused).toMatchObject([{ refusal: { violations: [{ quota: 100, maxPerCall: 40 }] } }]);
+    expect(refused).toMatchObject([{ denial: { violations: [{ quota: 100, maxPerCall: 40 }] } }]);
   });
 
   it('keeps what was used when it becomes strict while policies are in force, and when it grows beyond a log', () => {
@@ -231,8 +231,8 @@ describe('a strict limit', () => {
     const request = tokenRequest(0, 1);
     for (let i = 0; i < 30; i++) decider.decide(request, 0);
     decider.apply({ revision: 2, rules: [strictRule('Requests', 50)], tools: [] }, 0);
-    for (let i = 0; i < 20; i++) expect(decider.decide(request, 500).kind).toBe('admit');
-    expect(decider.decide(request, 500).kind).toBe('refuse');
+    for (let i = 0; i < 20; i++) expect(decider.decide(request, 500).kind).toBe('allow');
+    expect(decider.decide(request, 500).kind).toBe('deny');
     decider.apply({ revision: 3, rules: [strictRule('Requests', 200)], tools: [] }, 500);
     // A bucket of 40 that lacks 50: ten more than it holds come back in 63 ms.
     expect(waitOf(decider.decide(request, 500))).toBe(Math.ceil((11 * 1_000) / 160));

@@ -46,7 +46,7 @@ function play(limits: readonly Limit[], parties: readonly Party[]): number[] {
   let running: { readonly reservation: ReservationId; readonly endMs: number }[] = [];
   const take = (at: number, decision: Decision, nowMs: number): void => {
     if (decision.kind !== 'hold') idle[at] = (idle[at] ?? 0) + 1;
-    if (decision.kind !== 'admit') return;
+    if (decision.kind !== 'allow') return;
     allowed[at] = (allowed[at] ?? 0) + 1;
     const lastsMs = parties[at]?.needs.find(({ unit }) => unit === 'Concurrency')?.everyMs ?? 0;
     running.push({ reservation: decision.reservation, endMs: nowMs + lastsMs });

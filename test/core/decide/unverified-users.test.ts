@@ -97,8 +97,8 @@ class World {
       { call, cost: COST, metering: 'complete', maxHoldMs: 0, callerHash: () => hashString(`${number}`) },
       this.nowMs,
     );
-    if (decision.kind === 'admit') this.decider.settle(decision.reservation, undefined, this.nowMs);
-    return decision.kind === 'admit';
+    if (decision.kind === 'allow') this.decider.settle(decision.reservation, undefined, this.nowMs);
+    return decision.kind === 'allow';
   }
 
   flood(from: number, count: number): void {

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { KeyPart } from '../../../core/call/call.ts';
 import { MAX_SIGNAL_BYTES, scopeOf, toBackpressure } from '../../../core/denial/backpressure.ts';
-import { anyRefusal, CARRIED, refusalOf, sampleRefusal, sampleViolation } from './denials.ts';
+import { anyDenial, CARRIED, denialOf, sampleDenial, sampleViolation } from './denials.ts';
 
 const CONTEXT = { decisionId: '01J9ZK3Q6V7N2M5R8T0W4X1Y3B', attempt: 2 };
 
@@ -19,7 +19,7 @@ describe('toBackpressure', () => {
   it('says who refused, why, for how long and by which numbers', () => {
     const policy = { namespace: 'agents', name: 'code-review', limit: 'output', revision: 7 };
     const limit = { unit: 'output_tokens', quota: 50_000, windowSeconds: 60, remaining: 200, requested: 900 };
-    expect(toBackpressure(sampleRefusal(), CONTEXT)).toEqual({
+    expect(toBackpressure(sampleDenial(), CONTEXT)).toEqual({
       v: 1,
       decisionId: CONTEXT.decisionId,
       class: 'THROTTLED',
@@ -38,37 +38,37 @@ describe('toBackpressure', () => {
   });
 
   it('always has the same keys, null where there is nothing to say', () => {
-    const full = Object.keys(toBackpressure(sampleRefusal(), CONTEXT));
+    const full = Object.keys(toBackpressure(sampleDenial(), CONTEXT));
     for (const [denyClass, reason] of CARRIED) {
-      const bare = toBackpressure(refusalOf(denyClass, reason, 0), CONTEXT);
+      const bare = toBackpressure(denialOf(denyClass, reason, 0), CONTEXT);
       expect(Object.keys(bare)).toEqual(full);
       expect([bare.scope, bare.policy, bare.limit, bare.violations]).toEqual([null, null, null, []]);
     }
   });
 
   it('names the limit but not its numbers where these are not the cause', () => {
-    const object = toBackpressure(refusalOf('FORBIDDEN', 'MODEL_WITHOUT_PRICE', 1), CONTEXT);
+    const object = toBackpressure(denialOf('FORBIDDEN', 'MODEL_WITHOUT_PRICE', 1), CONTEXT);
     expect(object.policy?.limit).toBe('output');
     expect([object.limit, object.violations]).toEqual([null, []]);
   });
 
   it('tells a too large call the size that fits: the bucket, or else the quota', () => {
-    const inBucket = refusalOf('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', 1);
+    const inBucket = denialOf('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', 1);
     expect(toBackpressure(inBucket, CONTEXT).alternatives).toEqual([{ kind: 'reduce', maxUnits: 10_000 }]);
     const inQuota = { ...inBucket, violations: [sampleViolation({ requested: 60_000 })] };
     expect(toBackpressure(inQuota, CONTEXT).alternatives).toEqual([{ kind: 'reduce', maxUnits: 50_000 }]);
-    expect(toBackpressure(sampleRefusal(), CONTEXT).alternatives).toEqual([]);
+    expect(toBackpressure(sampleDenial(), CONTEXT).alternatives).toEqual([]);
   });
 
   it('does not promise "not executed" where the upstream had the call', () => {
-    expect(toBackpressure(refusalOf('UPSTREAM_FAILED', 'UPSTREAM_BROKEN', 0), CONTEXT).executed).toBeNull();
-    expect(toBackpressure(refusalOf('UPSTREAM_FAILED', 'UPSTREAM_UNREACHABLE', 0), CONTEXT).executed).toBe(
+    expect(toBackpressure(denialOf('UPSTREAM_FAILED', 'UPSTREAM_BROKEN', 0), CONTEXT).executed).toBeNull();
+    expect(toBackpressure(denialOf('UPSTREAM_FAILED', 'UPSTREAM_UNREACHABLE', 0), CONTEXT).executed).toBe(
       false,
     );
   });
 
   it('shows the longest legal names uncut when one limit was violated', () => {
-    const object = toBackpressure(sampleRefusal({ violations: [sampleViolation(LONGEST)] }), CONTEXT);
+    const object = toBackpressure(sampleDenial({ violations: [sampleViolation(LONGEST)] }), CONTEXT);
     expect(object.policy).toEqual({ ...LONGEST.policy, limit: LONGEST.limit });
   });
 
@@ -78,7 +78,7 @@ describe('toBackpressure', () => {
         sampleViolation({ policy: { namespace: 'agents', name: 'p'.repeat(nameLength), revision: 7 } }),
       );
     const shown = [10, 100, 250].map((nameLength) => {
-      const object = toBackpressure(sampleRefusal({ violations: many(nameLength) }), CONTEXT);
+      const object = toBackpressure(sampleDenial({ violations: many(nameLength) }), CONTEXT);
       return [object.violations.length, object.policy?.name.length];
     });
     expect(shown).toEqual([
@@ -90,13 +90,13 @@ describe('toBackpressure', () => {
 
   it('marks a cut name', () => {
     const violations = [sampleViolation({ limit: 'l'.repeat(300) })];
-    expect(toBackpressure(sampleRefusal({ violations }), CONTEXT).policy?.limit).toBe(`${'l'.repeat(252)}~`);
+    expect(toBackpressure(sampleDenial({ violations }), CONTEXT).policy?.limit).toBe(`${'l'.repeat(252)}~`);
   });
 
   it('is ASCII JSON of at most 2 KiB whatever the names and numbers are', () => {
     fc.assert(
-      fc.property(anyRefusal, (refusal) => {
-        const json = JSON.stringify(toBackpressure(refusal, CONTEXT));
+      fc.property(anyDenial, (denial) => {
+        const json = JSON.stringify(toBackpressure(denial, CONTEXT));
         expect(json).toMatch(/^[\x20-\x7e]*$/);
         expect(Buffer.byteLength(json)).toBeLessThanOrEqual(MAX_SIGNAL_BYTES);
       }),
@@ -106,8 +106,8 @@ describe('toBackpressure', () => {
 
   it('holds whole numbers only', () => {
     fc.assert(
-      fc.property(anyRefusal, (refusal) => {
-        const { limit, retryAfterMs, attempt } = toBackpressure(refusal, { ...CONTEXT, attempt: Number.NaN });
+      fc.property(anyDenial, (denial) => {
+        const { limit, retryAfterMs, attempt } = toBackpressure(denial, { ...CONTEXT, attempt: Number.NaN });
         const { unit: _, ...numbers } = limit ?? { unit: '', none: 0 };
         for (const number of Object.values(numbers)) {
           expect(Number.isSafeInteger(number) && number >= 0).toBe(true);

@@ -6,10 +6,10 @@ import { UNITS, type Unit } from '../../../core/call/unit.ts';
 import { PERIODS } from '../../../core/common/calendar.ts';
 import {
   DENY_CLASSES,
+  type Denial,
   type DenyClass,
   REASONS,
   type Reason,
-  type Refusal,
   type Violation,
 } from '../../../core/denial/denial.ts';
 import { mayCarry } from '../../../core/denial/deny-class.ts';
@@ -33,7 +33,7 @@ export function sampleViolation(changes: Partial<Violation> = {}): Violation {
   };
 }
 
-export function sampleRefusal(changes: Partial<Refusal> = {}): Refusal {
+export function sampleDenial(changes: Partial<Denial> = {}): Denial {
   return {
     class: 'THROTTLED',
     reason: 'TOKEN_RATE_EXCEEDED',
@@ -108,7 +108,7 @@ const LIMITS: Readonly<Partial<Record<Reason, Partial<Violation>>>> = {
 };
 
 /** One refusal of this kind: with one limit, with three, or with none. */
-export function refusalOf(denyClass: DenyClass, reason: Reason, limits: 0 | 1 | 3): Refusal {
+export function denialOf(denyClass: DenyClass, reason: Reason, limits: 0 | 1 | 3): Denial {
   const binding = sampleViolation(LIMITS[reason] ?? {});
   const others = [
     sampleViolation({
@@ -176,7 +176,7 @@ export const anyWaitMs = fc.oneof(
 );
 
 /** Any consistent refusal, with amounts, names and waits that no sane engine would give. */
-export const anyRefusal: fc.Arbitrary<Refusal> = fc
+export const anyDenial: fc.Arbitrary<Denial> = fc
   .record({
     kind: fc.constantFrom(...CARRIED),
     waitMs: anyWaitMs,

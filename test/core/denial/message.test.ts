@@ -5,7 +5,7 @@ import type { DenyClass, Reason } from '../../../core/denial/denial.ts';
 import { executedOf } from '../../../core/denial/deny-class.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import { announcedWait } from '../../../core/denial/retry-after.ts';
-import { anyRefusal, CARRIED, refusalOf, sampleRefusal, sampleViolation } from './denials.ts';
+import { anyDenial, CARRIED, denialOf, sampleDenial, sampleViolation } from './denials.ts';
 
 /** What LangChain.js looks for in the text of a 429: a wait, and words after which it never tries again. */
 const WAIT = /(?:try again in|retry after)\s+(\d+(?:\.\d+)?)\s*s\b/i;
@@ -75,7 +75,7 @@ describe('toMessage', () => {
       'No policies have been received yet, so nothing may be admitted. The call was not executed. Please try again in 2.5s.',
     ],
   ])('%s %s says what happened and what to do', (denyClass, reason, text) => {
-    expect(toMessage(refusalOf(denyClass, reason, 1))).toBe(text);
+    expect(toMessage(denialOf(denyClass, reason, 1))).toBe(text);
   });
 
   it.each([
@@ -86,14 +86,14 @@ describe('toMessage', () => {
     ['Total', 0, 'dollars in total'],
   ] as const)('names the period of a budget of one %s, not its seconds', (period, windowSeconds, words) => {
     const budget = sampleViolation({ limit: 'budget', unit: 'USD', period, windowSeconds });
-    expect(toMessage(sampleRefusal({ class: 'DEFERRED', violations: [budget] }))).toContain(
+    expect(toMessage(sampleDenial({ class: 'DEFERRED', violations: [budget] }))).toContain(
       `code-review/budget (${words}): `,
     );
   });
 
   it('says the detail, as a sentence, where numbers are not the cause', () => {
     const text = toMessage({
-      ...refusalOf('INVALID', 'MALFORMED_REQUEST', 0),
+      ...denialOf('INVALID', 'MALFORMED_REQUEST', 0),
       detail: 'messages is missing',
     });
     expect(text).toMatch(/^messages is missing\. The call was not executed\. /);
@@ -101,7 +101,7 @@ describe('toMessage', () => {
 
   it.each(CARRIED)('%s %s says whether anything ran, with limits and without', (denyClass, reason) => {
     for (const limits of [0, 1, 3] as const) {
-      const text = toMessage(refusalOf(denyClass, reason, limits));
+      const text = toMessage(denialOf(denyClass, reason, limits));
       expect(text.includes('The call was not executed.')).toBe(executedOf(reason) === false);
       expect(WAIT.test(text)).toBe(denyClass === 'THROTTLED' || denyClass === 'UNAVAILABLE');
     }
@@ -109,12 +109,12 @@ describe('toMessage', () => {
 
   it('makes a reader of the text wait long enough, and never stop, when THROTTLED', () => {
     fc.assert(
-      fc.property(anyRefusal, ({ waitMs, violations }) => {
-        const refusal = sampleRefusal({ waitMs, violations });
-        const text = toMessage(refusal);
+      fc.property(anyDenial, ({ waitMs, violations }) => {
+        const denial = sampleDenial({ waitMs, violations });
+        const text = toMessage(denial);
         const seconds = Number(WAIT.exec(text)?.[1]);
         // The text is a decimal of whole milliseconds; times 1000 a double may miss it by its last bit.
-        expect(Math.round(seconds * 1000)).toBeGreaterThanOrEqual(announcedWait(refusal)?.ms ?? Number.NaN);
+        expect(Math.round(seconds * 1000)).toBeGreaterThanOrEqual(announcedWait(denial)?.ms ?? Number.NaN);
         expect(text).not.toMatch(STOP);
       }),
       { numRuns: 2000 },
@@ -127,14 +127,14 @@ describe('toMessage', () => {
     'credit-balance',
   ])('does not say the name of policy %s while waiting helps, and says it otherwise', (name) => {
     const violations = [sampleViolation({ policy: { namespace: 'agents', name, revision: 1 } })];
-    expect(toMessage(sampleRefusal({ violations }))).toMatch(
+    expect(toMessage(sampleDenial({ violations }))).toMatch(
       /^Rate limit reached for this call \(output tokens/,
     );
-    expect(toMessage(sampleRefusal({ class: 'DEFERRED', violations }))).toContain(name);
+    expect(toMessage(sampleDenial({ class: 'DEFERRED', violations }))).toContain(name);
   });
 
   it('does not say a detail while waiting helps, for it may hold a word that ends the waiting', () => {
-    const text = toMessage(sampleRefusal({ violations: [], detail: 'The quota is exhausted.' }));
+    const text = toMessage(sampleDenial({ violations: [], detail: 'The quota is exhausted.' }));
     expect(text).toBe('Rate limit reached. The call was not executed. Please try again in 3.2s.');
   });
 
@@ -146,7 +146,7 @@ describe('toMessage', () => {
     [172_800_000, '172800 s (2 days):'],
     [2_592_000_000, '2592000 s (30 days):'],
   ])('says a deferred wait of %d ms as %j', (waitMs, words) => {
-    expect(toMessage(sampleRefusal({ class: 'DEFERRED', waitMs }))).toContain(`It fits again in ${words}`);
+    expect(toMessage(sampleDenial({ class: 'DEFERRED', waitMs }))).toContain(`It fits again in ${words}`);
   });
 
   it.each<[Unit, number, string]>([
@@ -158,7 +158,7 @@ describe('toMessage', () => {
     ['Requests', 3, '3'],
     ['TotalTokens', 7.9, '7'],
   ])('says %s %d as %s', (unit, quota, words) => {
-    expect(toMessage(sampleRefusal({ violations: [sampleViolation({ unit, quota })] }))).toContain(
+    expect(toMessage(sampleDenial({ violations: [sampleViolation({ unit, quota })] }))).toContain(
       `limit ${words}, `,
     );
   });
@@ -170,7 +170,7 @@ describe('toMessage', () => {
     ['ToolCalls', 'at most 10 tool calls.'],
   ])('says how a call is made to fit a limit of %s', (unit, advice) => {
     const violations = [sampleViolation({ unit, quota: 10 })];
-    const text = toMessage({ ...refusalOf('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', 1), violations });
+    const text = toMessage({ ...denialOf('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', 1), violations });
     expect(text).toContain(advice);
   });
 });

@@ -24,7 +24,7 @@ beforeEach(() => {
 /** As after a crash. */
 function start(rule: LimitRule = RULE): void {
   decider = new Decider(BOUNDS, { saved: disk.records });
-  decider.tellTime(nowMs, nowMs);
+  decider.setWallClock(nowMs, nowMs);
   decider.apply({ revision: 1, rules: [rule], tools: [] }, nowMs);
 }
 
@@ -35,7 +35,7 @@ function save(): void {
 
 function pass(ms: number): void {
   nowMs += ms;
-  decider.tellTime(nowMs, nowMs);
+  decider.setWallClock(nowMs, nowMs);
   decider.sweep(nowMs);
   save();
 }
@@ -47,9 +47,9 @@ function decide(tokens: number, user = 'ada', maxHoldMs = 0) {
 
 function spend(tokens: number, user = 'ada', used = tokens): boolean {
   const decision = decide(tokens, user);
-  if (decision.kind === 'admit') decider.settle(decision.reservation, amounts({ TotalTokens: used }), nowMs);
+  if (decision.kind === 'allow') decider.settle(decision.reservation, amounts({ TotalTokens: used }), nowMs);
   save();
-  return decision.kind === 'admit';
+  return decision.kind === 'allow';
 }
 
 const bucketOf = (user: string) => bucketOfCall(RULE, createCall({ user }));
@@ -133,13 +133,13 @@ describe('an extra amount', () => {
     decide(100);
     expect(decide(40, 'ada', 1_000).kind).toBe('hold');
     add(40);
-    expect(decider.wake(nowMs).map(({ decision }) => decision.kind)).toEqual(['admit']);
+    expect(decider.wake(nowMs).map(({ decision }) => decision.kind)).toEqual(['allow']);
   });
 
   it('does not keep a caller from being told the end of the period', () => {
     add(50);
     spend(150);
-    expect(decide(120)).toMatchObject({ refusal: { class: 'DEFERRED', waitMs: HOUR_MS } });
+    expect(decide(120)).toMatchObject({ denial: { class: 'DEFERRED', waitMs: HOUR_MS } });
   });
 
   it('is refused with its cause where it cannot hold', () => {
@@ -167,7 +167,7 @@ describe('a reset', () => {
     spend(30);
     const open = decide(70);
     act({ kind: 'reset' });
-    if (open.kind === 'admit') decider.settle(open.reservation, amounts({ TotalTokens: 10 }), nowMs);
+    if (open.kind === 'allow') decider.settle(open.reservation, amounts({ TotalTokens: 10 }), nowMs);
     expect(standing()?.remaining).toBe(90);
   });
 });

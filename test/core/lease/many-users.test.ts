@@ -4,8 +4,8 @@ import { expect, it } from 'vitest';
 import { toMessage } from '../../../core/denial/message.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import type { Answer } from '../../../core/lease/protocol/reserve-messages.ts';
-import { toWholeRefusal } from '../../../core/lease/protocol/shared-denial.ts';
-import { Borrower } from '../../../core/lease/sidecar/reserve-client.ts';
+import { toWholeDenial } from '../../../core/lease/protocol/shared-denial.ts';
+import { ReserveClient } from '../../../core/lease/sidecar/reserve-client.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { heapBytes } from '../heap-bytes.ts';
 import { costOf, createCall } from '../sample-rules.ts';
@@ -23,7 +23,7 @@ function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
   const start = { shard: 0, epoch: 1, isFirst: true, saved: [], expected: new Set<string>(), spreads: true };
   const owner = new ShardOwner({ ...start, bucketsElsewhere: () => elsewhere }, { nowMs: 0, wallMs: 0 });
   owner.apply({ revision: 1, rules, tools: [] }, 0);
-  const borrower = new Borrower(0);
+  const borrower = new ReserveClient(0);
   const wanted = { rules: rules.map(({ id }) => id), cost: COST, maxHoldMs: 0, callerHash: 1 };
   let nowMs = 0;
   const talk = (more = {}): Answer[] => {
@@ -48,7 +48,7 @@ function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
     const answers: Answer[] = [];
     while (answers.length < count) answers.push(...talk(more));
     for (const { id } of answers) borrower.end(id, undefined);
-    return answers.flatMap((each) => (each.kind === 'refused' ? toMessage(toWholeRefusal(each, rules)) : []));
+    return answers.flatMap((each) => (each.kind === 'refused' ? toMessage(toWholeDenial(each, rules)) : []));
   };
   /** Calls of so many users, with a pause after each hundred. */
   const callAll = (users: number, pauseMs: number): void => {

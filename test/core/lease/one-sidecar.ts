@@ -4,7 +4,7 @@ import type { Unit } from '../../../core/call/unit.ts';
 import type { UseRecord } from '../../../core/key/durable-use.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import type { Answer } from '../../../core/lease/protocol/reserve-messages.ts';
-import { Borrower } from '../../../core/lease/sidecar/reserve-client.ts';
+import { ReserveClient } from '../../../core/lease/sidecar/reserve-client.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { Disk } from '../decide/crashing-process.ts';
 import { costOf, createCall } from '../sample-rules.ts';
@@ -14,7 +14,7 @@ const SETTLED_MS = 2_000;
 
 /** Begins with an owner that grants. */
 export class OneSidecar {
-  readonly borrower = new Borrower(0);
+  readonly borrower = new ReserveClient(0);
   readonly disk = new Disk();
   /** Nothing that the owner says arrives. */
   isDeaf = false;

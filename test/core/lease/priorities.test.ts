@@ -1,7 +1,7 @@
 // Who gets how much of a shared rate that is full.
 
 import { describe, expect, it } from 'vitest';
-import { BelievedPriority } from '../../../core/lease/owner/capped-priority.ts';
+import { CappedPriority } from '../../../core/lease/owner/capped-priority.ts';
 import { Parties } from '../../../core/lease/owner/parties.ts';
 import { recalledUpTo } from '../../../core/lease/owner/recall.ts';
 import { toSharedLimit } from '../../../core/lease/protocol/shared-limit.ts';
@@ -110,7 +110,7 @@ describe('shares are called back', () => {
 });
 
 it('an owner believes no priority that its policies give to nobody in the namespace, and any lower one', () => {
-  const believed = new BelievedPriority([
+  const believed = new CappedPriority([
     { namespace: 'team', selector: [], namespaceSelector: [], priority: 'High' },
   ]);
   const limit = createRate(100, 1_000);

@@ -4,7 +4,7 @@
 import { type CallCost, NOTHING } from '../../../core/call/cost.ts';
 import { createCostVector, UNIT_INDEX } from '../../../core/call/unit.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
-import { Borrower } from '../../../core/lease/sidecar/reserve-client.ts';
+import { ReserveClient } from '../../../core/lease/sidecar/reserve-client.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
 import { Disk, HOUR_MS } from '../decide/crashing-process.ts';
@@ -40,7 +40,7 @@ const STEP_MS = 5;
 const TAKEOVER_MS = 5_000;
 
 type SimulatedSidecar = {
-  borrower: Borrower;
+  borrower: ReserveClient;
   /** Its clock: not that of others, and not as fast. */
   readonly offsetMs: number;
   readonly rate: number;
@@ -72,7 +72,7 @@ export class AskWorld {
     this.#choices = createChoices(options.seed);
     this.#network = new LossyNetwork(this.#choices, options.faults);
     this.#sidecars = Array.from({ length: options.sidecars }, () => ({
-      borrower: new Borrower(0),
+      borrower: new ReserveClient(0),
       offsetMs: this.#choices.between(0, 1e6),
       rate: 1 + this.#choices.between(-800, 800) / 1e6,
       waiting: new Map(),

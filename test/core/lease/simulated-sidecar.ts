@@ -13,8 +13,8 @@ import type { Priorities } from '../../../core/policy/priority.ts';
 import type { HeldCall } from '../../../core/queue/hold-queue.ts';
 import type { ShardReport } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { WaitingCall } from '../../../sidecar/call/waiting-call.ts';
-import { AskedCall } from '../../../sidecar/control/reserve/reserving-call.ts';
-import { ShardDesk } from '../../../sidecar/control/reserve/shard-client.ts';
+import { ReservingCall } from '../../../sidecar/control/reserve/reserving-call.ts';
+import { ShardClient } from '../../../sidecar/control/reserve/shard-client.ts';
 import { readReport } from '../../../wire/report-message.ts';
 import { createDecider } from '../decide/obedient-callers.ts';
 import { createCall } from '../sample-rules.ts';
@@ -61,8 +61,8 @@ export class SimulatedSidecar {
   readonly #start: SidecarStart;
   readonly #decider: Decider<SidecarShares>;
   readonly #shares: ShareHolder;
-  readonly #desk: ShardDesk;
-  readonly #asked = new Set<AskedCall>();
+  readonly #desk: ShardClient;
+  readonly #asked = new Set<ReservingCall>();
   readonly #held = new Map<HeldCall, OpenCall>();
   readonly #wakeAt: (atMs: number) => void;
   #calledMs: number;
@@ -82,7 +82,7 @@ export class SimulatedSidecar {
       this.writes += 1;
     });
     this.#wakeAt = agenda.createTimer(() => this.#wake());
-    this.#desk = new ShardDesk(0, this.#shares, () => this.#wakeAt(agenda.nowMs), this.#nowMs);
+    this.#desk = new ShardClient(0, this.#shares, () => this.#wakeAt(agenda.nowMs), this.#nowMs);
     this.#wakeAt(agenda.nowMs);
   }
 
@@ -125,7 +125,7 @@ export class SimulatedSidecar {
     const { waiting, decided, hasAsked } = call;
     if (decision.kind === 'ask') this.#ask(call, decision.rules);
     else if (decision.kind === 'hold') this.#held.set(decision.held, call);
-    else if (decision.kind === 'refuse') decided({ reason: decision.refusal.reason, hasAsked });
+    else if (decision.kind === 'deny') decided({ reason: decision.denial.reason, hasAsked });
     else {
       const warn = (): void => {
         this.warnings.push(...this.#decider.warnings(decision.chain, this.#nowMs).map(({ band }) => band));
@@ -144,14 +144,14 @@ export class SimulatedSidecar {
     call.hasAsked = true;
     const { waiting } = call;
     waiting.asks(this.#nowMs);
-    const asked: AskedCall = new AskedCall({
+    const asked: ReservingCall = new ReservingCall({
       clock: { nowMs: () => this.#nowMs, wallMs: () => this.#nowMs },
       request: waiting.request,
       parts: [{ desk: this.#desk, rules }],
       ended: () => this.#asked.delete(asked),
       answered: (answer) => {
         waiting.answered(answer, rules, this.#nowMs);
-        if (answer.kind === 'refused') this.#goOn(call, { kind: 'refuse', refusal: answer.refusal });
+        if (answer.kind === 'refused') this.#goOn(call, { kind: 'deny', denial: answer.denial });
         else this.#goOn(call, this.#decider.decide(waiting.request, this.#nowMs));
       },
     });

@@ -42,7 +42,7 @@ describe('restrictedCalls', () => {
   ])('says where unreadable arguments are the cause: %s %j', (tool, args, isSaid) => {
     const decider = deciderOf({ ...LARGE, restrictedActions: ['DeleteFiles'] });
     const decision = decider.decide(requestOf({ ...arriving(tool), args }), 0);
-    expect(decision.kind === 'refuse' && decision.refusal.detail.includes('without readable arguments')).toBe(
+    expect(decision.kind === 'deny' && decision.denial.detail.includes('without readable arguments')).toBe(
       isSaid,
     );
   });
@@ -57,7 +57,7 @@ describe('restrictedCalls', () => {
     // Its chain is that of the next call.
     decider.decide(requestOf(arriving('refund', { n: 200 })), 0);
     expect(decider.decide(requestOf(arriving('refund', args)), 0)).toMatchObject({
-      refusal: { detail: expect.stringContaining(cause) },
+      denial: { detail: expect.stringContaining(cause) },
     });
   });
 
@@ -65,7 +65,7 @@ describe('restrictedCalls', () => {
     const when = 'call.args.n > 1'.padEnd(MAX_SOURCE_LENGTH);
     const decider = deciderOf({ restrictedCalls: [{ tools: ['a'], when }] });
     expect(decider.decide(requestOf(arriving('a', { n: 2 })), 0)).toMatchObject({
-      refusal: { detail: expect.stringContaining('(restrictedCalls[0]).') },
+      denial: { detail: expect.stringContaining('(restrictedCalls[0]).') },
     });
   });
 
@@ -75,7 +75,7 @@ describe('restrictedCalls', () => {
       0,
     );
     expect(decision).toMatchObject({
-      kind: 'admit',
+      kind: 'allow',
       shadow: { detail: expect.stringContaining('these arguments') },
     });
   });
@@ -171,10 +171,10 @@ describe.each([
   ])('allows a %s that names nobody, and denies any other as a rule that is true', (copy) => {
     const decide = (value: unknown) =>
       deciderOf(spec).decide(requestOf(callOf('send_email', { to, [copy]: value })), 0);
-    for (const nobody of [null, '', []]) expect(decide(nobody).kind).toBe('admit');
+    for (const nobody of [null, '', []]) expect(decide(nobody).kind).toBe('allow');
     for (const other of ['x@other.test', ['x@other.test'], 'x'.repeat(300)])
-      expect(decide(other)).toMatchObject({ refusal: { detail: expect.stringContaining('is true') } });
-    expect(decide({ address: 'x@other.test' }).kind).toBe('refuse');
+      expect(decide(other)).toMatchObject({ denial: { detail: expect.stringContaining('is true') } });
+    expect(decide({ address: 'x@other.test' }).kind).toBe('deny');
   });
 });
 

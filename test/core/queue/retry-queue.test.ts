@@ -6,7 +6,7 @@ import {
   MAX_ALL_PROMISES,
   MAX_PROMISES,
   PROMISE_EXPIRY_MS,
-  WaitLine,
+  RetryQueue,
 } from '../../../core/queue/retry-queue.ts';
 import type { WantedPlace } from '../../../core/queue/retry-time.ts';
 
@@ -21,26 +21,28 @@ const [A, B, C, D] = [1, 2, 3, 4];
 
 describe('a line of promises', () => {
   it('tells the first caller when the bucket holds its cost, and the next ones what is earned behind', () => {
-    const line = new WaitLine();
+    const line = new RetryQueue();
     expect(line.promise(0, want(A, 5, 0), 0)).toBe(5_000);
     expect(line.promise(0, want(B, 5, 0), 0)).toBe(5_000 + 5_500);
     expect(line.promise(1, want(C, 5, 0), 0)).toBe(5_000);
   });
 
   it('spreads callers by their number, upward and by at most a tenth of their place', () => {
-    const dues = [0, 2 ** 31, 2 ** 32 - 1].map((hash) => new WaitLine().promise(0, want(hash, 5, 0), 0));
+    const dues = [0, 2 ** 31, 2 ** 32 - 1].map((hash) => new RetryQueue().promise(0, want(hash, 5, 0), 0));
     expect(dues).toEqual([5_000, 5_250, 5_499]);
-    expect(new WaitLine().promise(0, { ...want(2 ** 32 - 1, 5, 0), msPerUnit: 1e9 }, 0)).toBe(5_000 + 4_999);
+    expect(new RetryQueue().promise(0, { ...want(2 ** 32 - 1, 5, 0), msPerUnit: 1e9 }, 0)).toBe(
+      5_000 + 4_999,
+    );
   });
 
   it('tells whoever only looks what a promise would say, and awaits nobody for it', () => {
-    const line = new WaitLine();
+    const line = new RetryQueue();
     expect([line.preview(0, want(A, 2, 0), 0), line.size]).toEqual([2_000, 0]);
     line.promise(0, want(A, 2, 0), 0);
     line.promise(0, want(B, 5, 0), 0);
     for (const wanted of [want(A, 2, 0), want(B, 5, 0), want(B, 8, 0), want(C, 1, 0)]) {
       const looked = [line.preview(0, wanted, 500), line.preview(0, wanted, 500)];
-      const twin = new WaitLine();
+      const twin = new RetryQueue();
       twin.promise(0, want(A, 2, 0), 0);
       twin.promise(0, want(B, 5, 0), 0);
       const promised = twin.promise(0, wanted, 500);
@@ -54,7 +56,7 @@ describe('a line of promises', () => {
   });
 
   it('tells a caller that was put off the first gap that is wide enough', () => {
-    const line = new WaitLine();
+    const line = new RetryQueue();
     line.promise(0, want(A, 2, 0), 0);
     line.promise(0, want(B, 5, 0), 0);
     // Somebody without a promise took what A counted on: B, who was not put off yet, comes at 7,500. The bucket holds
@@ -63,14 +65,14 @@ describe('a line of promises', () => {
   });
 
   it('sends a caller that was put off to the end where no gap is wide enough', () => {
-    const line = new WaitLine();
+    const line = new RetryQueue();
     line.promise(0, want(A, 5, 0), 0);
     line.promise(0, want(B, 2, 0), 0);
     expect(line.promise(0, want(A, 5, 5_000), 5_000)).toBe(7_000 + 5_500);
   });
 
   it('never puts off a caller a second time for another one', () => {
-    const line = new WaitLine();
+    const line = new RetryQueue();
     line.promise(0, want(A, 5, 0), 0);
     expect(line.promise(0, want(B, 2, 0), 0)).toBe(7_200);
     expect(line.promise(0, want(A, 5, 5_000), 5_000)).toBe(12_500);
@@ -85,7 +87,7 @@ describe('a line of promises', () => {
       const bucket = { emptyAtMs, msPerUnit: 1.4, capacityMs: 1.4 };
       return { callerHash, amount: 1, leastMs: earliestMs, earliestMs, ...bucket };
     };
-    const line = new WaitLine();
+    const line = new RetryQueue();
     expect([A, B].map((hash) => line.promise(0, wantOne(hash, 0), 0))).toEqual([2, 4]);
     expect(line.promise(0, wantOne(A, 2), 2)).toBe(6);
     // B could pass at 5. The bucket is full at 4.3 and earns nothing until then: at 6 it would lack something for A.
@@ -93,7 +95,7 @@ describe('a line of promises', () => {
   });
 
   it('forgets a caller that did not come, and one that was served', () => {
-    const line = new WaitLine();
+    const line = new RetryQueue();
     line.promise(0, want(A, 5, 0), 0);
     line.promise(0, want(B, 5, 0), 0);
     line.keep(0, A);
@@ -122,14 +124,14 @@ describe('a line of promises at a bucket whose units come back one by one', () =
   };
 
   it('tells each caller when the next unit comes back, and behind them when theirs do, which may be a tenth late', () => {
-    const line = new WaitLine();
+    const line = new RetryQueue();
     expect([A, B, C, D].map((hash) => line.promise(0, wantOne(hash), 5_000))).toEqual([
       10_000, 14_000, 20_500, 24_500,
     ]);
   });
 
   it('lets a caller that was put off go before those who were not', () => {
-    const line = new WaitLine();
+    const line = new RetryQueue();
     for (const hash of [A, B, C]) line.promise(0, wantOne(hash), 5_000);
     // Somebody without a promise took what A came for, and it is used until 20,000.
     const taken = {
@@ -180,7 +182,7 @@ describe('a flood of refused callers', () => {
     });
     fc.assert(
       fc.property(fc.array(anyAsk, { minLength: 2, maxLength: 10 }), (asks) => {
-        const line = new WaitLine();
+        const line = new RetryQueue();
         const promised = Array.from({ length: MAX_PROMISES }, (_, n) => {
           const amount = 1 + (n % 5);
           return { amount, dueMs: line.promise(0, smallWant(n, amount, 0), 0) };
@@ -200,7 +202,7 @@ describe('a flood of refused callers', () => {
   });
 
   it('is remembered in bounds over all buckets, and leaves every bucket a few places', () => {
-    const line = new WaitLine();
+    const line = new RetryQueue();
     const slots = MAX_ALL_PROMISES / MAX_PROMISES + 10;
     for (let slot = 0; slot < slots; slot++) {
       for (let n = 0; n < MAX_PROMISES + 1; n++) line.promise(slot, newcomer(n, 1, 0), 0);

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { toMessage } from '../../../core/denial/message.ts';
 import { parsePolicy } from '../../../core/policy/parse.ts';
 import type { StopTarget } from '../../../core/policy/stop-rule.ts';
-import { findStop, refuseStopped } from '../../../core/stop/stop.ts';
+import { denyStopped, findStop } from '../../../core/stop/stop.ts';
 import {
   activeAt,
   applyAct,
@@ -50,10 +50,10 @@ describe('a stop', () => {
 
   it('tells the agent who, until when and why, and whether the call ran', () => {
     const stop = actOf({}, { untilMs: Date.UTC(2027, 0, 31, 18), reason: 'it loops' });
-    expect(toMessage(refuseStopped(stop, 'STOPPED'))).toBe(
+    expect(toMessage(denyStopped(stop, 'STOPPED'))).toBe(
       'Stopped by ann until 2027-01-31T18:00:00Z: it loops. The call was not executed. Do not repeat it while the stop lasts: report it.',
     );
-    expect(toMessage(refuseStopped(stop, 'INTERRUPTED'))).toContain('may have executed');
+    expect(toMessage(denyStopped(stop, 'INTERRUPTED'))).toContain('may have executed');
   });
 });
 

@@ -3,7 +3,7 @@
 import { createRequestCost } from '../../../core/call/cost.ts';
 import { type CostVector, createCostVector } from '../../../core/call/unit.ts';
 import type { Answer } from '../../../core/lease/protocol/reserve-messages.ts';
-import { Borrower } from '../../../core/lease/sidecar/reserve-client.ts';
+import { ReserveClient } from '../../../core/lease/sidecar/reserve-client.ts';
 import type { Owners } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { readReply } from '../../../wire/reply-message.ts';
 import { toReportMessage } from '../../../wire/report-message.ts';
@@ -19,7 +19,7 @@ export class AskingSidecar {
   /** Sent so far. */
   reports = 0;
   readonly #shard: number;
-  readonly #borrower: Borrower;
+  readonly #borrower: ReserveClient;
   readonly #hello: { readonly instance: string; readonly name: string; readonly place?: string };
   readonly #ways = new Map<string, Way>();
   readonly #waiting = new Map<number, (answer: Answer) => void>();
@@ -33,7 +33,7 @@ export class AskingSidecar {
   ) {
     this.#hello = { name: instance, ...hello, instance };
     this.#shard = shard;
-    this.#borrower = new Borrower(shard);
+    this.#borrower = new ReserveClient(shard);
   }
 
   /** Connects to one more replica, by its address. */

@@ -4,8 +4,8 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
-import { EtcdFollower, type FollowerPace } from '../../../operator/store/etcd-watcher.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
+import { EtcdWatcher, type FollowerPace } from '../../../operator/store/etcd-watcher.ts';
 import type { Reading, Store } from '../../../operator/store/store.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { startRelay } from '../../sidecar/grpc-api/relay.ts';
@@ -142,7 +142,7 @@ describe('one etcd', () => {
     await put(store, '/cut/a', '1');
     const pace: FollowerPace = { relistMs: 60_000, probeMs: 50, silenceMs: 500 };
     const seen: Reading[] = [];
-    const follower = new EtcdFollower(
+    const follower = new EtcdWatcher(
       { reads: connect(etcd.url), watches: far, readTerms: TERMS, pace },
       '/cut/',
       (reading) => seen.push(reading),
@@ -181,7 +181,7 @@ describe('one etcd', () => {
     const [store, client] = [open(etcd.url), connect(etcd.url)];
     const seen: Reading[] = [];
     let watches = 0;
-    const follower = new EtcdFollower(
+    const follower = new EtcdWatcher(
       {
         reads: client,
         watches: {

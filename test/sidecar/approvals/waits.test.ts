@@ -39,7 +39,7 @@ function startGate(spec: object) {
   const results: [string, number][] = [];
   const send = (hold = holdWith({ 'x-stainless-timeout': '600' }), call: Call = arriving('pay')): void => {
     const decided: Parameters<ApprovalGate['decide']>[1] = (decision) =>
-      results.push([decision.kind === 'admit' ? 'allowed' : decision.refusal.reason, clock.nowMs() / 1_000]);
+      results.push([decision.kind === 'allow' ? 'allowed' : decision.denial.reason, clock.nowMs() / 1_000]);
     const atOnce = gate.decide({ ...requestOf(call), ...hold }, decided);
     if ('kind' in atOnce) decided(atOnce, { heldMs: 0, askedMs: 0 });
   };

@@ -4,9 +4,9 @@ import { UNSENT } from '../../../core/decide/settlement.ts';
 import type { AllowedCall } from '../../../sidecar/call/allowed-call.ts';
 import { digestArguments } from '../../../sidecar/call/argument-digest.ts';
 import { MATCH_MS, MAX_COUNTED_CALLS } from '../../../sidecar/call/counted-calls.ts';
+import { DeniedCallers } from '../../../sidecar/call/denied-callers.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { PendingCall } from '../../../sidecar/call/pending-call.ts';
-import { RefusedCallers } from '../../../sidecar/call/denied-callers.ts';
 import { ToolMeter } from '../../../sidecar/meter/tool-meter.ts';
 import { arriving, BOUNDS, fromModel, planOf, requestOf } from '../../core/action/tool-calls.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
@@ -30,7 +30,7 @@ function afterAsking(limits: readonly object[] = [ONE, ALONE]) {
   governor.apply(planOf({ limits }));
   const ignore = (): void => undefined;
   const context = {
-    ...{ governor, clock, workload: WORKLOAD, tools: new ToolMeter(), refusedCallers: new RefusedCallers() },
+    ...{ governor, clock, workload: WORKLOAD, tools: new ToolMeter(), deniedCallers: new DeniedCallers() },
     observer: { decided: ignore, abandoned: ignore, settled: ignore },
     nextDecisionId: () => 'id',
   };
@@ -57,7 +57,7 @@ describe('a call that was counted in the answer of a model', () => {
     ],
   ])('passes a used-up limit once when it arrives %s', (_name, call) => {
     const { governor, allows } = afterAsking([ONE]);
-    expect(governor.check(requestOf(call)).kind).toBe('admit');
+    expect(governor.check(requestOf(call)).kind).toBe('allow');
     expect([call, call].map(allows)).toEqual([true, false]);
   });
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { RefusedCallers } from '../../../sidecar/call/denied-callers.ts';
+import { DeniedCallers } from '../../../sidecar/call/denied-callers.ts';
 
 const OPEN = { id: 1, isOpen: true };
 const OTHER = { id: 2, isOpen: true };
@@ -9,11 +9,11 @@ const FIRST = { digest: 1, connection: OPEN, repeats: 0 };
 const REPEAT = { digest: 1, connection: OTHER, repeats: 1 };
 
 /** A caller that was refused at 0 and told to come back at 20 s. */
-function refused(call: Parameters<RefusedCallers['numberOf']>[0]): {
-  callers: RefusedCallers;
+function refused(call: Parameters<DeniedCallers['numberOf']>[0]): {
+  callers: DeniedCallers;
   number: number;
 } {
-  const callers = new RefusedCallers();
+  const callers = new DeniedCallers();
   const number = callers.numberOf(call, 0);
   callers.expect(call, number, { nowMs: 0, dueMs: 20_000 });
   return { callers, number };
@@ -38,7 +38,7 @@ describe('a caller that counts its repeats', () => {
   });
 
   it('is whoever is due first where several make the same call', () => {
-    const callers = new RefusedCallers();
+    const callers = new DeniedCallers();
     callers.expect(FIRST, 10, { nowMs: 0, dueMs: 900 });
     callers.expect(FIRST, 20, { nowMs: 0, dueMs: 500 });
     callers.expect(FIRST, 30, { nowMs: 0, dueMs: 700 });
@@ -52,7 +52,7 @@ describe('a caller that counts its repeats', () => {
   });
 
   it('is a newcomer when it comes more than 5 s late', () => {
-    const callers = new RefusedCallers();
+    const callers = new DeniedCallers();
     callers.expect(FIRST, 10, { nowMs: 0, dueMs: 500 });
     callers.expect(FIRST, 20, { nowMs: 0, dueMs: 501 });
     expect(callers.numberOf(REPEAT, 5_501)).toBe(20);
@@ -95,7 +95,7 @@ describe('a caller that does not count', () => {
 
 describe('the memory of refused callers', () => {
   it('is bounded', () => {
-    const callers = new RefusedCallers();
+    const callers = new DeniedCallers();
     for (let digest = 0; digest < 10_000; digest += 1) {
       callers.expect({ ...FIRST, digest }, digest, { nowMs: 0, dueMs: 500 });
       expect(callers.size).toBeLessThanOrEqual(4_096);
@@ -111,7 +111,7 @@ describe('the memory of refused callers', () => {
     });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
-        const callers = new RefusedCallers();
+        const callers = new DeniedCallers();
         const list = new PlainList();
         let nowMs = 0;
         for (const { digest, repeats, waitMs, passedMs } of steps) {

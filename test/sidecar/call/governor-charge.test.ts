@@ -7,8 +7,8 @@ import { createClock } from '../../../runtime/clock.ts';
 import { createTelemetry } from '../../../runtime/telemetry.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { ControlPlane } from '../../../sidecar/control/control-plane.ts';
-import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
 import { createMetrics } from '../../../sidecar/metrics.ts';
+import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
 import { BOUNDS, fromModel, planOf, requestOf } from '../../core/action/tool-calls.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
@@ -49,7 +49,7 @@ async function search(governor: Governor, pod = WORKLOAD.pod): Promise<string> {
     const atOnce = governor.decide({ ...SEARCH, call: { ...SEARCH.call, pod } }, resolve);
     if ('kind' in atOnce) resolve(atOnce);
   });
-  if (decision.kind === 'refuse') return decision.refusal.reason;
+  if (decision.kind === 'deny') return decision.denial.reason;
   governor.settle(decision.reservation, undefined);
   return 'allowed';
 }

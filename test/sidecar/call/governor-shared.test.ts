@@ -68,7 +68,7 @@ describe('a call that an owner has granted', () => {
     expect(hold.giveUp()).toBeUndefined();
     expect(settled).toEqual([]);
     const [decision] = decided[0] ?? [];
-    if (decision?.kind !== 'admit') throw new Error('it was not admitted');
+    if (decision?.kind !== 'allow') throw new Error('it was not admitted');
     const used = amounts({ Requests: 1 });
     governor.settle(decision.reservation, used);
     governor.settle(decision.reservation, used);
@@ -80,7 +80,7 @@ describe('a call that an owner has granted', () => {
     // Another call took the room meanwhile.
     governor.apply({ revision: 2, rules: [{ ...own, shape: { ...shape, capacity: 0 } }, shared], tools: [] });
     grant();
-    expect([decided[0]?.[0].kind, settled]).toEqual(['refuse', [UNSENT]]);
+    expect([decided[0]?.[0].kind, settled]).toEqual(['deny', [UNSENT]]);
   });
 
   it('is given back while it is held here, and asked for once more when it has its place', () => {
@@ -94,11 +94,11 @@ describe('a call that an owner has granted', () => {
     grant();
     expect([decided.length, settled]).toEqual([1, [UNSENT]]);
     const [first] = decided[0] ?? [];
-    if (first?.kind !== 'admit') throw new Error('it was not admitted');
+    if (first?.kind !== 'allow') throw new Error('it was not admitted');
     governor.settle(first.reservation, undefined);
     expect([decided.length, settled]).toEqual([1, [UNSENT, undefined]]);
     grant();
-    expect(decided[1]?.[0].kind).toBe('admit');
+    expect(decided[1]?.[0].kind).toBe('allow');
     expect(settled).toHaveLength(2);
   });
 
@@ -112,7 +112,7 @@ describe('a call that an owner has granted', () => {
   it('is enforced here where it has no owner', () => {
     const { governor, decided, grant } = ask(shared);
     grant(0, [shared]);
-    expect(decided[0]?.[0].kind).toBe('admit');
+    expect(decided[0]?.[0].kind).toBe('allow');
     expect([...governor.standingsByKey(shared)]).toMatchObject([{ standing: { remaining: 0 } }]);
   });
 });

@@ -29,10 +29,10 @@ afterEach(() => governor.close());
 describe('a look at a decision', () => {
   it('sees that the period of a budget has ended, though nobody has called since', () => {
     governor.apply({ revision: 1, rules: [SPENT_BY_ONE], tools: [] });
-    expect(governor.check(REQUEST).kind).toBe('admit');
+    expect(governor.check(REQUEST).kind).toBe('allow');
     governor.decide(REQUEST, () => undefined);
-    expect(governor.check(REQUEST).kind).toBe('refuse');
+    expect(governor.check(REQUEST).kind).toBe('deny');
     clock.advance(HOUR_MS);
-    expect(governor.check(REQUEST).kind).toBe('admit');
+    expect(governor.check(REQUEST).kind).toBe('allow');
   });
 });

@@ -6,9 +6,9 @@ import { actualOf } from '../../../core/decide/settlement.ts';
 import type { AllowedCall, CallUse } from '../../../sidecar/call/allowed-call.ts';
 import type { CallContext } from '../../../sidecar/call/call-context.ts';
 import type { CallObserver } from '../../../sidecar/call/call-observer.ts';
+import { DeniedCallers } from '../../../sidecar/call/denied-callers.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { type CallsResult, PendingCalls } from '../../../sidecar/call/pending-calls.ts';
-import { RefusedCallers } from '../../../sidecar/call/denied-callers.ts';
 import { ToolMeter } from '../../../sidecar/meter/tool-meter.ts';
 import { createCall, createRule } from '../../core/sample-rules.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
@@ -32,8 +32,8 @@ beforeEach(() => {
   records = [];
   recorded = [];
   const observer: CallObserver = {
-    decided: ({ refusal, call }) => {
-      records.push(`${refusal === undefined ? 'allowed' : 'denied'} ${call.tool}`);
+    decided: ({ denial, call }) => {
+      records.push(`${denial === undefined ? 'allowed' : 'denied'} ${call.tool}`);
       recorded.push(call);
     },
     abandoned: ({ call }) => void records.push(`abandoned ${call.tool}`),
@@ -41,7 +41,7 @@ beforeEach(() => {
   };
   let ids = 0;
   context = {
-    ...{ observer, clock, workload: WORKLOAD, tools: new ToolMeter(), refusedCallers: new RefusedCallers() },
+    ...{ observer, clock, workload: WORKLOAD, tools: new ToolMeter(), deniedCallers: new DeniedCallers() },
     governor: new Governor({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 }, clock),
     nextDecisionId: () => `id-${++ids}`,
   };
@@ -97,7 +97,7 @@ describe('the calls of one request', () => {
     records = [];
     const { results } = request('search', 'mail', 'search');
     expect(results).toMatchObject([
-      { kind: 'denied', denial: { refusal: { reason: 'TOOL_RATE_EXCEEDED' } } },
+      { kind: 'denied', recorded: { denial: { reason: 'TOOL_RATE_EXCEEDED' } } },
     ]);
     expect(records).toEqual(['denied mail', 'abandoned search']);
     expect(allowedOf(request('search', 'search'))).toHaveLength(2);
@@ -106,7 +106,7 @@ describe('the calls of one request', () => {
   it('are told to wait, not that they are too many, by a limit that is shrunk', () => {
     context.governor.apply({ revision: 2, rules: [toShrunkRule(TWO_OF_EACH, 'openai', 1)], tools: [] });
     expect(request('mail', 'search').results).toMatchObject([
-      { denial: { refusal: { class: 'THROTTLED' } } },
+      { recorded: { denial: { class: 'THROTTLED' } } },
     ]);
   });
 

@@ -1,6 +1,6 @@
 // What a sidecar says about its calls: limits, gauges and the ledger. The provider's meter is the judge of it.
 
-import type { LedgerEntry } from '../../../sidecar/records/decision-log.ts';
+import type { LogEntry } from '../../../sidecar/records/decision-log.ts';
 import type { LimitsView } from '../../../sidecar/views/limits-view.ts';
 import { parsePrometheusText } from '../../runtime/prometheus-text.ts';
 import type { Governed } from '../governed.ts';
@@ -96,18 +96,18 @@ export async function untilClear(governed: Governed): Promise<void> {
 export function readRecord(
   governed: Pick<Governed, 'url'>,
   { headers }: Pick<Response, 'headers'> | Pick<RawAnswer, 'headers'>,
-): Promise<LedgerEntry> {
+): Promise<LogEntry> {
   const name = 'flyball-decision';
   const id = headers instanceof Headers ? headers.get(name) : headerOf({ headers }, name);
   return readEntry(governed, id ?? '');
 }
 
 /** The ledger's entry of a decision, once the call is settled. */
-export async function readEntry({ url }: Pick<Governed, 'url'>, decisionId: string): Promise<LedgerEntry> {
-  const read = async (): Promise<LedgerEntry | undefined> => {
+export async function readEntry({ url }: Pick<Governed, 'url'>, decisionId: string): Promise<LogEntry> {
+  const read = async (): Promise<LogEntry | undefined> => {
     const response = await fetch(`${url}/v1/decisions/${decisionId}`);
     if (response.status !== 200) throw new Error(`the decision was answered ${response.status}`);
-    return (await response.json()) as LedgerEntry; // As above.
+    return (await response.json()) as LogEntry; // As above.
   };
   const entry = await until(
     read,

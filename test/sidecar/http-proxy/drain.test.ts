@@ -2,7 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { parseLedgerLine } from '../../../sidecar/records/log-line.ts';
+import { parseLogLine } from '../../../sidecar/records/log-line.ts';
 import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
@@ -72,7 +72,7 @@ async function openStream(
 
 /** What the ledger's file says about every call in the end: `allow aborted`, `deny`, … in the order of decisions. */
 async function readEnds(): Promise<readonly string[]> {
-  const lines = (await readFile(folder.pathOf('ledger'), 'utf8')).split('\n').map(parseLedgerLine);
+  const lines = (await readFile(folder.pathOf('ledger'), 'utf8')).split('\n').map(parseLogLine);
   const ends = new Map<string, string>();
   for (const line of lines) {
     if (line !== undefined) ends.set(line.id, `${ends.get(line.id) ?? ''} ${line.outcome}`.trim());
@@ -130,7 +130,7 @@ describe('a sidecar that stops', () => {
     await body.closed;
     await call.closed;
     expect(await readEnds()).toEqual(['allow aborted', 'allow aborted']);
-    const lines = (await readFile(folder.pathOf('ledger'), 'utf8')).split('\n').map(parseLedgerLine);
+    const lines = (await readFile(folder.pathOf('ledger'), 'utf8')).split('\n').map(parseLogLine);
     const settled = lines.find((line) => line?.event === 'settle' && line.inputTokens > 0);
     expect(settled).toMatchObject({ estimated: true, outputTokens: Math.ceil('one two three'.length / 3) });
     const [totals] = governed.sidecar.usage().filter(({ upstream: name }) => name === 'openai');

@@ -9,7 +9,7 @@ import type {
 } from 'openai/resources/responses/responses';
 import type { Stream } from 'openai/streaming';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { LedgerEntry } from '../../../sidecar/records/decision-log.ts';
+import type { LogEntry } from '../../../sidecar/records/decision-log.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { until } from '../until.ts';
 import { readEntry, readGauges, readMetric, readUsed, untilClear } from './books.ts';
@@ -54,7 +54,7 @@ function billed(): Readonly<Record<string, number>> {
 }
 
 /** The ledger's entry of the call that an answer of the SDK belongs to. */
-async function recordOf(response: Response): Promise<LedgerEntry> {
+async function recordOf(response: Response): Promise<LogEntry> {
   return readEntry(governed, response.headers.get('flyball-decision') ?? '');
 }
 

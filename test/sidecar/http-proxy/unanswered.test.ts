@@ -2,7 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { LedgerEntry } from '../../../sidecar/records/decision-log.ts';
+import type { LogEntry } from '../../../sidecar/records/decision-log.ts';
 import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { flyball } from '../../cli/flyball.ts';
 import { createFolder } from '../../folder.ts';
@@ -58,7 +58,7 @@ describe('a held call whose caller leaves', () => {
     const [aborted] = lines.filter(
       (line) => line.includes('"event":"decision","id"') && line.includes('"outcome":"aborted"'),
     );
-    const { id } = JSON.parse(aborted ?? '{}') as LedgerEntry['decision']; // Written by the sidecar above.
+    const { id } = JSON.parse(aborted ?? '{}') as LogEntry['decision']; // Written by the sidecar above.
     expect(JSON.parse(aborted ?? '{}')).toMatchObject({ class: '', reason: '', upstream: 'raw', limits: [] });
     const explained = await flyball(['explain', id, '--from', decisionLog]);
     expect(explained.out).toContain('HTTP call to raw x: held until its caller left\n');
@@ -71,7 +71,7 @@ describe('an upstream that fails', () => {
   const fails: readonly {
     readonly how: string;
     readonly label: string;
-    readonly settle: Partial<LedgerEntry['settle']>;
+    readonly settle: Partial<LogEntry['settle']>;
     readonly settings?: Partial<SidecarSettings>;
     act(): Promise<void>;
   }[] = [

@@ -6,7 +6,7 @@ import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { describeDecision } from '../../../cli/explain/explain.ts';
 import { call, inTurn, say, think } from '../../../examples/provider/script/script.ts';
-import { readLedgerFile } from '../../../sidecar/records/log-file.ts';
+import { readLogFile } from '../../../sidecar/records/log-file.ts';
 import { sumUsage } from '../../../sidecar/records/usage-totals.ts';
 import { temporaryFolder } from '../../temporary-folder.ts';
 import { type Governed, policyOf } from '../governed.ts';
@@ -174,7 +174,7 @@ describe('a withheld call', () => {
     for (const form of FORMS) answer = await ask(governed, form);
     await governed.sidecar.close();
     expect(answer).toContain('(restrictedCalls.0 is true)');
-    const entry = await readLedgerFile(decisionLog, /, decision (\w+)\)]/.exec(answer)?.[1] ?? '');
+    const entry = await readLogFile(decisionLog, /, decision (\w+)\)]/.exec(answer)?.[1] ?? '');
     expect(entry && describeDecision(entry)).toContain('(restrictedCalls[0] is true)');
     expect(JSON.stringify(logged) + readFileSync(decisionLog, 'utf8')).not.toMatch(/secret|was not run/);
   });

@@ -10,7 +10,7 @@ import type { DenyClass, Reason } from '../../../core/denial/denial.ts';
 import * as anthropic from '../../../sidecar/protocol/anthropic/answer.ts';
 import * as openai from '../../../sidecar/protocol/openai/answer.ts';
 import type { Answer } from '../../../sidecar/protocol/protocol.ts';
-import { refusalOf } from '../../core/denial/denials.ts';
+import { denialOf } from '../../core/denial/denials.ts';
 
 /** A server that refuses the first `refusals` calls and serves the rest. */
 type Refuser = { readonly url: string; readonly arrivalsMs: number[]; close(): Promise<void> };
@@ -101,7 +101,7 @@ describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
     ['INVALID', 'MALFORMED_REQUEST', errors.BadRequestError],
     ['UNAUTHENTICATED', 'IDENTITY_INVALID', errors.AuthenticationError],
   ])('calls once for %s and shows its own error with our text', async (denyClass, reason, errorClass) => {
-    const answer = toAnswer(refusalOf(denyClass, reason, 1), CONTEXT);
+    const answer = toAnswer(denialOf(denyClass, reason, 1), CONTEXT);
     const { outcome, calls } = await callRefused(sdk, answer, Number.POSITIVE_INFINITY);
     expect(calls).toBe(1);
     expect(outcome).toBeInstanceOf(errorClass);
@@ -111,7 +111,7 @@ describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
   });
 
   it('waits as long as THROTTLED says, in milliseconds rather than seconds, and is then served', async () => {
-    const answer = toAnswer({ ...refusalOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 1), waitMs: 1100 }, CONTEXT);
+    const answer = toAnswer({ ...denialOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 1), waitMs: 1100 }, CONTEXT);
     const { outcome, calls, waitedMs } = await callRefused(sdk, answer, 1);
     expect([outcome, calls]).toEqual(['served', 2]);
     expect(waitedMs).toBeGreaterThanOrEqual(1099);
@@ -119,21 +119,21 @@ describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
   });
 
   it('gives up on THROTTLED after three calls', async () => {
-    const answer = toAnswer({ ...refusalOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 1), waitMs: 50 }, CONTEXT);
+    const answer = toAnswer({ ...denialOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 1), waitMs: 50 }, CONTEXT);
     const { outcome, calls } = await callRefused(sdk, answer, Number.POSITIVE_INFINITY);
     expect(calls).toBe(3);
     expect(outcome).toBeInstanceOf(errors.RateLimitError);
   });
 
   it('waits at least a second on UNAVAILABLE and is then served', async () => {
-    const answer = toAnswer({ ...refusalOf('UNAVAILABLE', 'POLICIES_MISSING', 0), waitMs: 0 }, CONTEXT);
+    const answer = toAnswer({ ...denialOf('UNAVAILABLE', 'POLICIES_MISSING', 0), waitMs: 0 }, CONTEXT);
     const { outcome, calls, waitedMs } = await callRefused(sdk, answer, 1);
     expect([outcome, calls]).toEqual(['served', 2]);
     expect(waitedMs).toBeGreaterThanOrEqual(999);
   });
 
   it('repeats UPSTREAM_FAILED at its own pace and is then served', async () => {
-    const answer = toAnswer(refusalOf('UPSTREAM_FAILED', 'UPSTREAM_UNREACHABLE', 0), CONTEXT);
+    const answer = toAnswer(denialOf('UPSTREAM_FAILED', 'UPSTREAM_UNREACHABLE', 0), CONTEXT);
     const { outcome, calls } = await callRefused(sdk, answer, 1);
     expect([outcome, calls]).toEqual(['served', 2]);
   });

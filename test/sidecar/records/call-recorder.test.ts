@@ -26,7 +26,7 @@ const SETTLED: Omit<SettledCall, 'id'> = {
 const DECIDED = {
   call: CALL,
   revision: 1,
-  refusal: undefined,
+  denial: undefined,
   charged: undefined,
   shadow: undefined,
   decidingMs: 0,
@@ -37,7 +37,7 @@ function record(): { recorder: CallRecorder; lines: string[] } {
   const clock = createClock();
   const lines: string[] = [];
   const recorder = new CallRecorder({
-    ledger: {
+    decisionLogger: {
       decide: ({ id, outcome }) => lines.push(`${outcome} ${id}`),
       settle: ({ id }) => lines.push(`settle ${id}`),
       find: () => undefined,

@@ -3,17 +3,15 @@ import { describe, expect, it } from 'vitest';
 import { describeDecision } from '../../../cli/explain/explain.ts';
 import { observeLog } from '../../../cli/simulate/observed-log.ts';
 import { renderUsageTable } from '../../../cli/terminal/usage-table.ts';
-import { LedgerFormat } from '../../../sidecar/records/log-format.ts';
-import { type DecisionLine, parseLedgerLine } from '../../../sidecar/records/log-line.ts';
+import { LogFormat } from '../../../sidecar/records/log-format.ts';
+import { type DecisionLine, parseLogLine } from '../../../sidecar/records/log-line.ts';
 import { UsageTotals } from '../../../sidecar/records/usage-totals.ts';
 import { fromModel } from '../../core/action/tool-calls.ts';
 import { CALL, decisionOf } from './ledger-samples.ts';
 
 const call = fromModel('Bash', { command: 'secret' });
-const line = new LedgerFormat().decision(
-  decisionOf('01JD8ZK3Q6V7N2M5R8T0W4X1Y3', { call, outcome: 'allow' }),
-);
-const decision = parseLedgerLine(line) as DecisionLine;
+const line = new LogFormat().decision(decisionOf('01JD8ZK3Q6V7N2M5R8T0W4X1Y3', { call, outcome: 'allow' }));
+const decision = parseLogLine(line) as DecisionLine;
 
 describe('a tool call in the answer of a model', () => {
   it('is explained as one, and logged without its arguments', () => {

@@ -1,7 +1,7 @@
 // Decisions and settlements for the tests of the ledger.
 
 import type { Call } from '../../../core/call/call.ts';
-import type { Refusal, Violation } from '../../../core/denial/denial.ts';
+import type { Denial, Violation } from '../../../core/denial/denial.ts';
 import { AT_ONCE } from '../../../sidecar/call/waited.ts';
 import type { Decision, Settlement } from '../../../sidecar/records/log-line.ts';
 
@@ -36,7 +36,7 @@ export const VIOLATION: Violation = {
   requested: 500,
 };
 
-export const REFUSAL: Refusal = {
+export const DENIAL: Denial = {
   class: 'THROTTLED',
   reason: 'TOKEN_RATE_EXCEEDED',
   waitMs: 7_412,
@@ -51,7 +51,7 @@ export function decisionOf(id: string, change: Partial<Decision> = {}): Decision
     revision: 12,
     outcome: 'allow',
     call: CALL,
-    refusal: undefined,
+    denial: undefined,
     tightest: VIOLATION,
     waited: AT_ONCE,
     ...change,

@@ -1,12 +1,12 @@
 import { appendFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDecisionIds } from '../../../sidecar/call/decision-id.ts';
-import { readLedgerFile } from '../../../sidecar/records/log-file.ts';
-import { LedgerFormat } from '../../../sidecar/records/log-format.ts';
+import { readLogFile } from '../../../sidecar/records/log-file.ts';
+import { LogFormat } from '../../../sidecar/records/log-format.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { CALL, decisionOf, settlementOf } from './ledger-samples.ts';
 
-const format = new LedgerFormat();
+const format = new LogFormat();
 let folder: Folder;
 let file: string;
 
@@ -39,7 +39,7 @@ describe('a ledger file', () => {
     });
     for (const at of [0, ...near, 2_994, 2_995, 2_999]) {
       const id = made[at] ?? '';
-      const entry = await readLedgerFile(file, id);
+      const entry = await readLogFile(file, id);
       expect(entry?.decision.id).toBe(id);
       expect(entry?.settle?.id).toBe(at < 2_995 ? id : undefined);
     }
@@ -48,9 +48,9 @@ describe('a ledger file', () => {
   it('does not have a decision that is not in it', async () => {
     const id = createDecisionIds(0, 1).next();
     writeFileSync(file, format.settlement(settlementOf(id)));
-    expect(await readLedgerFile(file, id)).toBeUndefined();
+    expect(await readLogFile(file, id)).toBeUndefined();
     writeFileSync(file, '');
-    expect(await readLedgerFile(file, id)).toBeUndefined();
+    expect(await readLogFile(file, id)).toBeUndefined();
   });
 
   it('may hold other output, broken lines and overlong ones', async () => {
@@ -68,7 +68,7 @@ describe('a ledger file', () => {
       format.settlement(settlementOf(id)).trimEnd(),
     ];
     writeFileSync(file, parts.join(''));
-    const entry = await readLedgerFile(file, id);
+    const entry = await readLogFile(file, id);
     expect(entry).toMatchObject({ decision: { id, revision: 12 }, settle: { id } });
   });
 
@@ -83,15 +83,15 @@ describe('a ledger file', () => {
     const watch = setInterval(() => {
       most = Math.max(most, process.memoryUsage().arrayBuffers - before);
     }, 1);
-    expect((await readLedgerFile(file, id))?.decision.id).toBe(id);
+    expect((await readLogFile(file, id))?.decision.id).toBe(id);
     clearInterval(watch);
     expect(most).toBeLessThan(128 * 2 ** 20);
   });
 
   it('that cannot be read, and a text that is no id, say so', async () => {
     const id = createDecisionIds(0, 1).next();
-    await expect(readLedgerFile(folder.pathOf('none'), id)).rejects.toMatchObject({ code: 'NOT_FOUND' });
-    await expect(readLedgerFile(folder.path, id)).rejects.toMatchObject({ code: 'NOT_FOUND' });
-    await expect(readLedgerFile(file, 'abc')).rejects.toMatchObject({ code: 'INVALID' });
+    await expect(readLogFile(folder.pathOf('none'), id)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    await expect(readLogFile(folder.path, id)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    await expect(readLogFile(file, 'abc')).rejects.toMatchObject({ code: 'INVALID' });
   });
 });

@@ -1,18 +1,18 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createDecisionIds } from '../../../sidecar/call/decision-id.ts';
-import { LedgerFormat } from '../../../sidecar/records/log-format.ts';
-import { type DecisionLine, parseLedgerLine } from '../../../sidecar/records/log-line.ts';
-import { CALL, decisionOf, REFUSAL, settlementOf, VIOLATION } from './ledger-samples.ts';
+import { LogFormat } from '../../../sidecar/records/log-format.ts';
+import { type DecisionLine, parseLogLine } from '../../../sidecar/records/log-line.ts';
+import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from './ledger-samples.ts';
 
 const ID = createDecisionIds(1_764_000_000_000, 7).next();
 
 describe('the line of a decision', () => {
   it('holds who, what and which limit with its numbers', () => {
-    const line = new LedgerFormat().decision(
+    const line = new LogFormat().decision(
       decisionOf(ID, {
         outcome: 'deny',
-        refusal: REFUSAL,
+        denial: DENIAL,
         tightest: undefined,
         waited: { heldMs: 250, askedMs: 3 },
       }),
@@ -64,21 +64,21 @@ describe('the line of a decision', () => {
     { what: 'no limit where none matched', change: { tightest: undefined }, limits: 0 },
     {
       what: 'no limit where none was the cause',
-      change: { refusal: { ...REFUSAL, violations: [] } },
+      change: { denial: { ...DENIAL, violations: [] } },
       limits: 0,
     },
     {
       what: 'all of two violated limits',
-      change: { refusal: { ...REFUSAL, violations: Array(2).fill(VIOLATION) } },
+      change: { denial: { ...DENIAL, violations: Array(2).fill(VIOLATION) } },
       limits: 2,
     },
     {
       what: 'at most eight limits',
-      change: { refusal: { ...REFUSAL, violations: Array(50).fill(VIOLATION) } },
+      change: { denial: { ...DENIAL, violations: Array(50).fill(VIOLATION) } },
       limits: 8,
     },
   ])('holds $what', ({ change, limits }) => {
-    const line = parseLedgerLine(new LedgerFormat().decision(decisionOf(ID, change)));
+    const line = parseLogLine(new LogFormat().decision(decisionOf(ID, change)));
     expect(line?.event === 'decision' && line.limits).toHaveLength(limits);
   });
 
@@ -89,9 +89,9 @@ describe('the line of a decision', () => {
       session: 's'.repeat(500),
       model: 'é'.repeat(500),
     };
-    const line = new LedgerFormat().decision(decisionOf(ID, { call }));
+    const line = new LogFormat().decision(decisionOf(ID, { call }));
     // A decision was written, so a decision is read.
-    const parsed = parseLedgerLine(line) as DecisionLine;
+    const parsed = parseLogLine(line) as DecisionLine;
     expect(line.indexOf('\n')).toBe(line.length - 1);
     expect(parsed.user).toMatch(/^a"\\\[2Ju+…$/);
     expect([parsed.user.length, parsed.session.length, parsed.model.length]).toEqual([64, 64, 128]);
@@ -99,7 +99,7 @@ describe('the line of a decision', () => {
 
   it('never names the paths of a call', () => {
     const call = { ...CALL, toolNames: ['v1', 'secret-segment'] };
-    expect(new LedgerFormat().decision(decisionOf(ID, { call }))).not.toContain('secret-segment');
+    expect(new LogFormat().decision(decisionOf(ID, { call }))).not.toContain('secret-segment');
   });
 
   it('stays below 16 KiB, whatever callers send', () => {
@@ -117,13 +117,13 @@ describe('the line of a decision', () => {
     };
     const policy = { namespace: wide, name: wide, revision: 1 };
     const violations = Array(50).fill({ ...VIOLATION, policy, limit: wide });
-    const line = new LedgerFormat().decision(decisionOf(ID, { call, refusal: { ...REFUSAL, violations } }));
+    const line = new LogFormat().decision(decisionOf(ID, { call, denial: { ...DENIAL, violations } }));
     expect(Buffer.byteLength(line)).toBeLessThan(16_384);
-    expect(parseLedgerLine(line)?.id).toBe(ID);
+    expect(parseLogLine(line)?.id).toBe(ID);
   });
 
   it('says the same of the same text, also after thousands of others', () => {
-    const format = new LedgerFormat();
+    const format = new LogFormat();
     const first = format.decision(decisionOf(ID));
     for (let n = 0; n < 3_000; n += 1)
       format.decision(decisionOf(ID, { call: { ...CALL, user: `user-${n}` } }));
@@ -133,7 +133,7 @@ describe('the line of a decision', () => {
 
 describe('the line of a settlement', () => {
   it('holds what was used and charged', () => {
-    expect(JSON.parse(new LedgerFormat().settlement(settlementOf(ID, { estimated: true })))).toEqual({
+    expect(JSON.parse(new LogFormat().settlement(settlementOf(ID, { estimated: true })))).toEqual({
       event: 'settle',
       id: ID,
       ts: 1_764_000_000_900,
@@ -153,16 +153,14 @@ describe('the line of a settlement', () => {
   });
 
   it('is readable even if a number is none', () => {
-    const line = new LedgerFormat().settlement(
-      settlementOf(ID, { costMicros: Number.NaN, durationMs: 1 / 0 }),
-    );
-    expect(parseLedgerLine(line)).toMatchObject({ costMicros: -1, durationMs: -1 });
+    const line = new LogFormat().settlement(settlementOf(ID, { costMicros: Number.NaN, durationMs: 1 / 0 }));
+    expect(parseLogLine(line)).toMatchObject({ costMicros: -1, durationMs: -1 });
   });
 });
 
 describe('reading a line', () => {
-  const decision = new LedgerFormat().decision(decisionOf(ID));
-  const settlement = new LedgerFormat().settlement(settlementOf(ID));
+  const decision = new LogFormat().decision(decisionOf(ID));
+  const settlement = new LogFormat().settlement(settlementOf(ID));
 
   it('takes back what was written, whatever the texts', () => {
     const anyText = fc
@@ -170,15 +168,15 @@ describe('reading a line', () => {
       .map((units) => String.fromCharCode(...units));
     fc.assert(
       fc.property(anyText, anyText, (user, model) => {
-        const line = new LedgerFormat().decision(decisionOf(ID, { call: { ...CALL, user, model } }));
+        const line = new LogFormat().decision(decisionOf(ID, { call: { ...CALL, user, model } }));
         // The twin: the same line by JSON alone.
-        expect(parseLedgerLine(line)).toEqual(JSON.parse(line));
+        expect(parseLogLine(line)).toEqual(JSON.parse(line));
       }),
     );
   });
 
   it('passes over the prefix of a log collector', () => {
-    expect(parseLedgerLine(`2026-11-24T10:00:00Z stdout F ${decision}`)?.id).toBe(ID);
+    expect(parseLogLine(`2026-11-24T10:00:00Z stdout F ${decision}`)?.id).toBe(ID);
   });
 
   it.each([
@@ -196,16 +194,16 @@ describe('reading a line', () => {
     ['a list', '[]'],
     ['null', 'null'],
   ])('refuses %s', (_, line) => {
-    expect(parseLedgerLine(line)).toBeUndefined();
+    expect(parseLogLine(line)).toBeUndefined();
   });
 
   it('keeps out what is unknown, and control characters that somebody wrote into a file', () => {
     const edited = decision.replace('"reviewer"', '"\\u001b[2Jreviewer","prompt":"my prompt"');
-    expect(parseLedgerLine(edited)).toEqual({ ...JSON.parse(decision), agent: '[2Jreviewer' });
+    expect(parseLogLine(edited)).toEqual({ ...JSON.parse(decision), agent: '[2Jreviewer' });
   });
 
   it('never throws', () => {
-    fc.assert(fc.property(fc.string(), (text) => parseLedgerLine(text) === undefined));
-    fc.assert(fc.property(fc.json(), (text) => parseLedgerLine(text) === undefined));
+    fc.assert(fc.property(fc.string(), (text) => parseLogLine(text) === undefined));
+    fc.assert(fc.property(fc.json(), (text) => parseLogLine(text) === undefined));
   });
 });

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createDecisionIds } from '../../../sidecar/call/decision-id.ts';
-import { LedgerFormat } from '../../../sidecar/records/log-format.ts';
-import { mergeLedgerFiles } from '../../../sidecar/records/log-merge.ts';
+import { LogFormat } from '../../../sidecar/records/log-format.ts';
+import { mergeLogFiles } from '../../../sidecar/records/log-merge.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { decisionOf } from './ledger-samples.ts';
 
@@ -14,13 +14,13 @@ afterAll(() => folder.remove());
 
 async function merged(paths: readonly string[]): Promise<string[]> {
   const ids: string[] = [];
-  for await (const { id, ts } of mergeLedgerFiles(paths)) ids.push(`${ts} ${id}`);
+  for await (const { id, ts } of mergeLogFiles(paths)) ids.push(`${ts} ${id}`);
   return ids;
 }
 
 describe('several ledger files', () => {
   it('are read as one in the order of their times, of one time in the order of their names', async () => {
-    const format = new LedgerFormat();
+    const format = new LogFormat();
     const ids = createDecisionIds(0, 1);
     await fc.assert(
       fc.asyncProperty(fc.array(fc.array(fc.nat(50), { maxLength: 12 }), { maxLength: 4 }), async (files) => {
@@ -42,7 +42,7 @@ describe('several ledger files', () => {
   });
 
   it('are read once each, however often they are named', async () => {
-    folder.write('twice', new LedgerFormat().decision(decisionOf(createDecisionIds(0, 2).next())));
+    folder.write('twice', new LogFormat().decision(decisionOf(createDecisionIds(0, 2).next())));
     expect(await merged([folder.pathOf('twice'), folder.pathOf('twice')])).toHaveLength(1);
   });
 

@@ -2,7 +2,7 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { describeDecision } from '../../../cli/explain/explain.ts';
-import type { LedgerEntry } from '../../../sidecar/records/decision-log.ts';
+import type { LogEntry } from '../../../sidecar/records/decision-log.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { startControlled } from '../control/controlled.ts';
 import { type Governed, policyOf } from '../governed.ts';
@@ -85,7 +85,7 @@ it('records neither an argument nor what is left, from which it could be told', 
   const world = await startWorld(policyOf([sum('amount')]), { upstreams });
   for (const amount of [61.25, 47.75, 813.5]) {
     const answer = await refund(world, { amount });
-    const entry = (await world.decision(answer.headers.get('flyball-decision') ?? '')) as LedgerEntry;
+    const entry = (await world.decision(answer.headers.get('flyball-decision') ?? '')) as LogEntry;
     expect(entry.decision.limits).toMatchObject([{ quota: 100_000_000, remaining: 0, requested: 0 }]);
     expect(describeDecision(entry)).toContain('100 ArgumentSum');
     if (!answer.ok) expect(await answer.json()).toMatchObject({ flyball: { limit: { requested: 0 } } });

@@ -3,7 +3,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { describeDecision } from '../../../cli/explain/explain.ts';
 import { Families, REMEMBERED_SUBAGENTS } from '../../../sidecar/identity/families.ts';
-import type { LedgerEntry } from '../../../sidecar/records/decision-log.ts';
+import type { LogEntry } from '../../../sidecar/records/decision-log.ts';
 import { call } from '../control/controlled.ts';
 import { type Governed, policyOf } from '../governed.ts';
 import { askChat, chatBody } from '../http-proxy/chat.ts';
@@ -45,7 +45,7 @@ async function reasonsOf(governed: Governed, all: readonly Headers[]): Promise<(
 
 async function explain({ url }: Governed, headers: globalThis.Headers): Promise<string> {
   const entry = await fetch(`${url}/v1/decisions/${headers.get('flyball-decision')}`);
-  return describeDecision((await entry.json()) as LedgerEntry);
+  return describeDecision((await entry.json()) as LogEntry);
 }
 
 describe.each(Object.entries(CLIENTS))('%s', (_, as) => {

@@ -84,7 +84,7 @@ class Process {
 
   call(amount: number, user = 'ada'): number | undefined {
     const decision = this.governor.decide(requestOf(amount, user), () => undefined);
-    return 'kind' in decision && decision.kind === 'admit' ? decision.reservation : undefined;
+    return 'kind' in decision && decision.kind === 'allow' ? decision.reservation : undefined;
   }
 
   end(): void {
@@ -248,7 +248,7 @@ describe('a budget that several processes spend', () => {
       expect(hold).toHaveProperty('giveUp');
     });
     first.governor.settle(running, amounts({ TotalTokens: 10 }));
-    expect(await decided).toBe('admit');
+    expect(await decided).toBe('allow');
   });
 
   it('is looked at anew for a call that was held so long that its unused budget was forgotten here', () => {
@@ -264,7 +264,7 @@ describe('a budget that several processes spend', () => {
     vi.advanceTimersByTime(5_000);
     first.governor.settle(first.call(60) ?? -1, amounts({ TotalTokens: 60 }));
     second.governor.settle(running, amounts({}));
-    expect(decided).toEqual(['refuse']);
+    expect(decided).toEqual(['deny']);
     expect(savedUse()).toContain(60);
   });
 
@@ -274,7 +274,7 @@ describe('a budget that several processes spend', () => {
     first.call(90);
     const reasonOf = (): unknown => {
       const decision = second.governor.decide(requestOf(50), () => undefined);
-      return 'kind' in decision && decision.kind === 'refuse' ? decision.refusal.class : decision;
+      return 'kind' in decision && decision.kind === 'deny' ? decision.denial.class : decision;
     };
     expect(reasonOf()).toBe('THROTTLED');
     clock.advance(20_000);
@@ -294,7 +294,7 @@ describe('a budget that several processes spend', () => {
       const decision = governor.decide(request, () => undefined);
       return 'kind' in decision && decision.kind;
     });
-    expect(kinds).toEqual(['admit', 'refuse']);
+    expect(kinds).toEqual(['allow', 'deny']);
   });
 
   it.each([
@@ -372,7 +372,7 @@ describe('a budget that several processes spend', () => {
     const stopped = new DatabaseSync(folder.pathOf('state/use.db'));
     stopped.exec('BEGIN IMMEDIATE');
     const decision = second.governor.decide(requestOf(50), () => undefined);
-    expect(decision).toMatchObject({ kind: 'refuse', refusal: { reason: 'STATE_NOT_SAVED' } });
+    expect(decision).toMatchObject({ kind: 'deny', denial: { reason: 'STATE_NOT_SAVED' } });
     stopped.close();
     expect([second.call(50), second.call(10)]).toEqual([undefined, expect.any(Number)]);
     expect(failures.splice(0).length).toBeGreaterThan(0);
@@ -399,7 +399,7 @@ describe('a budget that several processes spend', () => {
     damaged.exec('UPDATE bucket_use SET used = -1');
     damaged.close();
     const decision = second.governor.decide(requestOf(10), () => undefined);
-    expect(decision).toMatchObject({ kind: 'refuse', refusal: { reason: 'STATE_NOT_SAVED' } });
+    expect(decision).toMatchObject({ kind: 'deny', denial: { reason: 'STATE_NOT_SAVED' } });
     expect(failures.splice(0).length).toBeGreaterThan(0);
   });
 

@@ -1,14 +1,14 @@
 // Moments that a whole sidecar cannot be brought to: the test plays the exchange, and moves the time.
 
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { Refusal } from '../../../core/denial/denial.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
 import { LEASE_MS } from '../../../core/task/task.ts';
 import { createTelemetry } from '../../../runtime/telemetry.ts';
 import { stopping } from '../../../sidecar/call/denials.ts';
-import { sendAnswer, toJsonAnswer } from '../../../sidecar/response/answer-sender.ts';
 import type { RequestHead } from '../../../sidecar/http1/head.ts';
 import type { Messages } from '../../../sidecar/http1/request-handler.ts';
 import { createMetrics } from '../../../sidecar/metrics.ts';
+import { sendAnswer, toJsonAnswer } from '../../../sidecar/response/answer-sender.ts';
 import { KeptResponse } from '../../../sidecar/tasks/kept-response.ts';
 import { RunningTask } from '../../../sidecar/tasks/running-task.ts';
 import { Spool } from '../../../sidecar/tasks/store/spool.ts';
@@ -19,7 +19,7 @@ import { sampleTask, WORKER } from '../../core/task/sample-task.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
 
-const WAIT: Refusal = { ...stopping(1), waitMs: 500 };
+const WAIT: Denial = { ...stopping(1), waitMs: 500 };
 
 const REQUEST: TaskRequest = {
   tool: 'report',
@@ -33,7 +33,7 @@ const REQUEST: TaskRequest = {
 };
 
 /** `denials` answer the first attempts, and the tool the next. */
-async function run(denials: readonly Refusal[], { freeBytes = 1_000, isOpen = true } = {}) {
+async function run(denials: readonly Denial[], { freeBytes = 1_000, isOpen = true } = {}) {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const clock = createFakeClock();
@@ -46,7 +46,7 @@ async function run(denials: readonly Refusal[], { freeBytes = 1_000, isOpen = tr
   let attempts = 0;
   const startCall = ({ response }: Messages) => {
     sendAnswer(response, toJsonAnswer(200, {}));
-    return { isHeld: false, refusal: denials[attempts++], stoppedBy: undefined };
+    return { isHeld: false, denial: denials[attempts++], stoppedBy: undefined };
   };
   const task = sampleTask(1, clock.wallMs());
   const connection = { id: 1, isOpen };

@@ -31,13 +31,13 @@ describe('an upstream that gave no answer', () => {
     // A connection that was used before may be refused only now: what was sent on it is not known.
     ['a refusal after the request', { code: 'ECONNREFUSED' }, 'UPSTREAM_BROKEN', 'broke off'],
   ])('is named by its cause: %s', (_cause, fields, reason, text) => {
-    const refusal = upstreamFailed(failure(fields), reason !== 'UPSTREAM_UNREACHABLE');
-    expect(refusal).toMatchObject({
+    const denial = upstreamFailed(failure(fields), reason !== 'UPSTREAM_UNREACHABLE');
+    expect(denial).toMatchObject({
       class: 'UPSTREAM_FAILED',
       reason,
       detail: expect.stringContaining(text),
     });
-    expect(refusal.detail).not.toContain('SECRET');
+    expect(denial.detail).not.toContain('SECRET');
   });
 
   it('may fail with anything', () => {

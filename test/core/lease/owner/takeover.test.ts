@@ -5,7 +5,7 @@ import { ShardOwner } from '../../../../core/lease/owner/shard-owner.ts';
 import type { OwnerStart } from '../../../../core/lease/owner/takeover.ts';
 import { atOwnerMs, GRANT_MS } from '../../../../core/lease/protocol/clocks.ts';
 import type { Reply } from '../../../../core/lease/protocol/reserve-messages.ts';
-import { Borrower, type Wanted } from '../../../../core/lease/sidecar/reserve-client.ts';
+import { ReserveClient, type Wanted } from '../../../../core/lease/sidecar/reserve-client.ts';
 import type { LimitRule } from '../../../../core/policy/plan.ts';
 import { costOf, createCall, createRule } from '../../sample-rules.ts';
 
@@ -16,10 +16,10 @@ const slotsOf = (max: number, failureMode: LimitRule['failureMode'] = 'Share') =
 
 let nowMs: number;
 let owner: ShardOwner;
-let sidecars: Map<string, Borrower>;
+let sidecars: Map<string, ReserveClient>;
 beforeEach(() => {
   nowMs = 0;
-  sidecars = new Map(['one', 'two'].map((name) => [name, new Borrower(0)]));
+  sidecars = new Map(['one', 'two'].map((name) => [name, new ReserveClient(0)]));
 });
 
 function begin(rule: LimitRule, epoch: number, start: Partial<OwnerStart> = {}): void {
@@ -32,7 +32,7 @@ function begin(rule: LimitRule, epoch: number, start: Partial<OwnerStart> = {}):
   for (const sidecar of sidecars.values()) sidecar.repeat();
 }
 
-function report(name: string, sidecar: Borrower): void {
+function report(name: string, sidecar: ReserveClient): void {
   const said = sidecar.takeReport(1, nowMs);
   if (said !== undefined) owner.take(name, said, nowMs);
 }
@@ -59,7 +59,7 @@ function ask(name: string, rule: LimitRule, calls = 1): number[] {
     ...{ rules: [rule.id], call: createCall(), metering: 'complete', maxHoldMs: 0, callerHash: 1 },
     cost: Array.from(costOf({ Concurrency: 1 })),
   };
-  return Array.from({ length: calls }, () => (sidecars.get(name) as Borrower).ask(wanted, nowMs));
+  return Array.from({ length: calls }, () => (sidecars.get(name) as ReserveClient).ask(wanted, nowMs));
 }
 
 describe('a new owner', () => {

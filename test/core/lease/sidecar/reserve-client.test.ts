@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { createRequestCost } from '../../../../core/call/cost.ts';
 import { REPORT_BOUNDS } from '../../../../core/lease/protocol/reserve-messages.ts';
-import { Borrower, type Wanted } from '../../../../core/lease/sidecar/reserve-client.ts';
+import { ReserveClient, type Wanted } from '../../../../core/lease/sidecar/reserve-client.ts';
 import { createCall } from '../../sample-rules.ts';
 
 const WANTED: Wanted = {
@@ -10,7 +10,7 @@ const WANTED: Wanted = {
 };
 
 it('says in several reports at once what is too much for one', () => {
-  const borrower = new Borrower(0);
+  const borrower = new ReserveClient(0);
   const ids = Array.from({ length: 2.5 * REPORT_BOUNDS.asks }, () => borrower.ask(WANTED, 0));
   const reports = [0, 0, 0].map((nowMs) => borrower.takeReport(1, nowMs));
   expect(reports.map((report) => report?.asks.length)).toEqual([100, 100, 50]);
@@ -19,7 +19,7 @@ it('says in several reports at once what is too much for one', () => {
 });
 
 it('says of long asks as many as fit one report, and one at least', () => {
-  const borrower = new Borrower(0);
+  const borrower = new ReserveClient(0);
   const rules = Array(40).fill('r'.repeat(500));
   for (let i = 0; i < 7; i++) borrower.ask({ ...WANTED, rules }, 0);
   borrower.ask({ ...WANTED, rules: Array(200).fill('r'.repeat(500)) }, 0);

@@ -1,6 +1,6 @@
 import { PassThrough } from 'node:stream';
 import { expect, it } from 'vitest';
-import { RequestRoom } from '../../../../operator/kube/admission/request-memory.ts';
+import { RequestMemory } from '../../../../operator/kube/admission/request-memory.ts';
 
 const MIB = 2 ** 20;
 const read = async (body: string): Promise<string> => body;
@@ -12,7 +12,7 @@ function bodyOf(bytes: number): PassThrough {
 }
 
 it('bodies that do not come whole are cut off, the oldest first, before they take too much memory together', async () => {
-  const room = new RequestRoom();
+  const room = new RequestMemory();
   const stalled = Array.from({ length: 6 }, () => bodyOf(3 * MIB));
   const cut = stalled.map((request) => expect(room.use(request, read)).rejects.toThrow('did not come whole'));
   // Two of them fit.
@@ -26,7 +26,7 @@ it('bodies that do not come whole are cut off, the oldest first, before they tak
 });
 
 it('a body that has been arriving for longest makes room for others, also when it sends more', async () => {
-  const room = new RequestRoom();
+  const room = new RequestMemory();
   const slow = bodyOf(5 * MIB);
   const refused = expect(room.use(slow, read)).rejects.toMatchObject({ code: 'EXHAUSTED' });
   const good = bodyOf(2 * MIB);
@@ -40,7 +40,7 @@ it('a body that has been arriving for longest makes room for others, also when i
 });
 
 it('what is being answered keeps its room, and what finds none may try again', async () => {
-  const room = new RequestRoom();
+  const room = new RequestMemory();
   let finish = (): void => undefined;
   const answered = new Promise<void>((resolve) => {
     finish = resolve;

@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
 import { checkCluster } from '../../../../operator/kube/api/probes.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
-import { type FollowerPace, ResourceFollower } from '../../../../operator/kube/api/resource-watcher.ts';
+import { type FollowerPace, ResourceWatcher } from '../../../../operator/kube/api/resource-watcher.ts';
 import { Problem } from '../../../../runtime/problem.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
@@ -22,8 +22,8 @@ function follow(
   api: FakeApi,
   pace: Partial<FollowerPace> = HASTE,
   changed?: () => void,
-): ResourceFollower<unknown> {
-  const follower = new ResourceFollower({
+): ResourceWatcher<unknown> {
+  const follower = new ResourceWatcher({
     ...{ client: api, log: SILENT, path: PODS, toItem: versionOf, pace },
     ...(changed && { changed }),
   });
@@ -33,8 +33,8 @@ function follow(
 
 /** What the follower should know. */
 const truthOf = (api: FakeApi): unknown[] => api.in(PODS).map(versionOf).sort();
-const knownBy = (follower: ResourceFollower<unknown>): unknown[] => [...follower.items.values()].sort();
-const synced = (follower: ResourceFollower<unknown>) => until(() => follower.isSynced, Boolean);
+const knownBy = (follower: ResourceWatcher<unknown>): unknown[] => [...follower.items.values()].sort();
+const synced = (follower: ResourceWatcher<unknown>) => until(() => follower.isSynced, Boolean);
 const listsOf = (api: FakeApi): number => api.requests.length;
 
 const ends = fc.array(
@@ -54,7 +54,7 @@ describe('whoever follows resources', () => {
         api.before = () => {
           if (answers.shift() === true) throw new Problem('UNAVAILABLE', 'etcd leader changed');
         };
-        const follower = new ResourceFollower({
+        const follower = new ResourceWatcher({
           ...{ client: api, log: SILENT, path: PODS, toItem: versionOf, pace: HASTE },
         });
         for (const place of places) {
@@ -139,7 +139,7 @@ describe('whoever follows resources', () => {
 
 describe('a replica', () => {
   /** Changes a pod all the time: on a slow machine one event could be stale before anybody looks. */
-  const untilReady = (api: FakeApi, follower: ResourceFollower<unknown>) =>
+  const untilReady = (api: FakeApi, follower: ResourceWatcher<unknown>) =>
     until(
       () => api.put(podAt(1), {}) && checkCluster([follower]),
       ({ ok }) => ok,

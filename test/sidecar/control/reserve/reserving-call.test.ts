@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { UNSENT } from '../../../../core/decide/settlement.ts';
 import type { Answer } from '../../../../core/lease/protocol/reserve-messages.ts';
-import { AskedCall } from '../../../../sidecar/control/reserve/reserving-call.ts';
-import type { ShardDesk } from '../../../../sidecar/control/reserve/shard-client.ts';
+import { ReservingCall } from '../../../../sidecar/control/reserve/reserving-call.ts';
+import type { ShardClient } from '../../../../sidecar/control/reserve/shard-client.ts';
 import { costOf, createCall, createRule } from '../../../core/sample-rules.ts';
 import { createFakeClock } from '../../../runtime/fake-clock.ts';
 
@@ -18,13 +18,13 @@ class Owner {
   readonly ended: unknown[] = [];
   #answer: (answer: Answer) => void = () => undefined;
 
-  get desk(): ShardDesk {
+  get desk(): ShardClient {
     const ask = ({ maxHoldMs }: { readonly maxHoldMs: number }, answer: (answer: Answer) => void): number => {
       this.#answer = answer;
       return this.asked.push(maxHoldMs);
     };
     const end = (id: number, used: unknown): unknown => this.ended.push([id, used]);
-    return { ask, end, isLost: () => false } as unknown as ShardDesk;
+    return { ask, end, isLost: () => false } as unknown as ShardClient;
   }
 
   grant(): void {
@@ -36,7 +36,7 @@ it('asks an owner once more whose grant has waited for that of another one', () 
   const clock = createFakeClock();
   const [quick, slow] = [new Owner(), new Owner()];
   const answers: string[] = [];
-  new AskedCall({
+  new ReservingCall({
     clock,
     request: {
       ...{ call: createCall(), cost: costOf({ Requests: 1 }), metering: 'complete', maxHoldMs: 30_000 },
@@ -56,8 +56,8 @@ it('asks an owner once more whose grant has waited for that of another one', () 
 
 it('tells the owner that a denied call of its client is lost', () => {
   const wanted: unknown[] = [];
-  const desk = { ask: (ask: unknown) => wanted.push(ask), isLost: () => false } as unknown as ShardDesk;
-  new AskedCall({
+  const desk = { ask: (ask: unknown) => wanted.push(ask), isLost: () => false } as unknown as ShardClient;
+  new ReservingCall({
     clock: createFakeClock(),
     request: {
       ...{ call: createCall(), cost: costOf({ Requests: 1 }), metering: 'complete', maxHoldMs: 30_000 },

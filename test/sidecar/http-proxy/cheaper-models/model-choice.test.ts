@@ -7,15 +7,15 @@ import OpenAI from 'openai';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { describeDecision } from '../../../../cli/explain/explain.ts';
 import { call, inTurn, say } from '../../../../examples/provider/script/script.ts';
-import { parseLedgerLine } from '../../../../sidecar/records/log-line.ts';
+import { parseLogLine } from '../../../../sidecar/records/log-line.ts';
 import { sumUsage } from '../../../../sidecar/records/usage-totals.ts';
 import { middayZone } from '../../../midday-zone.ts';
 import { ControlWorld } from '../../../operator/control-world.ts';
 import { startControlled } from '../../control/controlled.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
-import { readMetric, readRecord, readUsed, untilArrived, untilOpen } from '../books.ts';
 import { ask as askIn, noDeletes, PLAIN } from '../../model-tools/forms.ts';
 import { until } from '../../until.ts';
+import { readMetric, readRecord, readUsed, untilArrived, untilOpen } from '../books.ts';
 
 const OPUS = 'claude-opus-4-6';
 const SONNET = 'claude-sonnet-4-5';
@@ -169,7 +169,7 @@ describe('a call under a budget with cheaper models', () => {
     const answer = await ask(governed, OPUS);
     expect(answer.headers.get('flyball-model')).toBe(SONNET);
     const record = await readRecord(governed, answer);
-    expect(parseLedgerLine(JSON.stringify(record.decision))).toEqual(record.decision);
+    expect(parseLogLine(JSON.stringify(record.decision))).toEqual(record.decision);
     expect(describeDecision(record)).toContain(
       `the call gets ${SONNET} in place of ${OPUS}: 35 % of the budget default/test all is spent (cheaperModels, from 30 %)`,
     );

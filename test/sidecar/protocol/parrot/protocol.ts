@@ -2,7 +2,7 @@
 // answers are binary frames, and one request may call several tools.
 
 import type { Usage } from '../../../../core/call/usage.ts';
-import type { Refusal } from '../../../../core/denial/denial.ts';
+import type { Denial } from '../../../../core/denial/denial.ts';
 import { toModelCall } from '../../../../sidecar/protocol/model-call.ts';
 import type {
   Answer,
@@ -23,7 +23,7 @@ function route(method: string, path: string): Route | undefined {
   return method === 'POST' && path === '/tools' ? { kind: 'metered', endpoint: tools } : undefined;
 }
 
-function toAnswer({ reason }: Refusal): Answer {
+function toAnswer({ reason }: Denial): Answer {
   return { status: 418, headers: [['content-type', 'text/parrot']], body: `Squawk! ${reason}` };
 }
 
