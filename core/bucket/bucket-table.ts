@@ -5,7 +5,7 @@
 
 import { periodAt } from '../common/calendar.ts';
 import { BUDGET_WINDOW_MS, type BucketShape, type Slot } from './bucket-shape.ts';
-import { BudgetTable } from './budget-table.ts';
+import { BudgetTable } from './wall-clock.ts';
 import type { Extras } from './extras.ts';
 import { ForgivenUse } from './forgiven-use.ts';
 import { EXACT_PRODUCT, msToRefill } from './refill.ts';

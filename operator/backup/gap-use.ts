@@ -1,7 +1,7 @@
 // What budgets count as used after a restore: what the backup knows, a stated share for the time since, and what
 // sidecars may hold.
 
-import { BudgetPeriods } from '../../core/bucket/budget-periods.ts';
+import { BudgetPeriods } from '../../core/bucket/budget.ts';
 import { periodAt } from '../../core/common/calendar.ts';
 import type { UseRecord } from '../../core/key/durable-use.ts';
 import { toBucketName } from '../../core/key/key-name.ts';

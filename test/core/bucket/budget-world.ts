@@ -2,7 +2,7 @@
 
 import { BUDGET_WINDOW_MS, type BucketShape } from '../../../core/bucket/bucket-shape.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
-import { MAX_CLOSED } from '../../../core/bucket/budget-periods.ts';
+import { MAX_CLOSED } from '../../../core/bucket/budget.ts';
 import type { Calendar } from '../../../core/common/calendar.ts';
 
 export const HOUR_MS = 3_600_000;

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
-import { MAX_CLOSED } from '../../../core/bucket/budget-periods.ts';
+import { MAX_CLOSED } from '../../../core/bucket/budget.ts';
 import { BudgetWorld, HOUR_MS, shapeOf } from './budget-world.ts';
 
 type Step = (world: BudgetWorld) => void;

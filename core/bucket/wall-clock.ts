@@ -3,7 +3,7 @@
 
 import { type Calendar, periodAt } from '../common/calendar.ts';
 import type { Slot } from './bucket-shape.ts';
-import { BudgetPeriods } from './budget-periods.ts';
+import { BudgetPeriods } from './budget.ts';
 import type { SavedUse } from './saved-use.ts';
 
 /** Periods that a wait may be long; a debt that needs more of them to be paid is waited for as if for good. */
