@@ -1,11 +1,13 @@
-// What a bucket enforces: its numbers, and of which of four kinds it is (token bucket, gauge, budget, or one with a side).
+// What a bucket enforces: its numbers, and its kind (token bucket, gauge, budget, window log or session set).
 
 import { type Calendar, NOMINAL_SECONDS } from '../common/calendar.ts';
-import type { SideKind } from './side-bucket.ts';
+
+/** Log: each charge is used for one window. Sessions: each active session uses one unit. */
+export type WindowKind = 'Log' | 'Sessions';
 
 /**
- * What a bucket enforces. `windowMs: 0` makes a gauge (concurrency): no refill, only what is given back. A calendar makes
- * a budget: no refill until its period ends, and a window of BUDGET_WINDOW_MS.
+ * `windowMs: 0` makes a gauge (concurrency), which has no refill. A `calendar` makes a budget, whose window is
+ * BUDGET_WINDOW_MS. A `side` makes a window log or a session set. Any other shape is a token bucket.
  */
 export type BucketShape = {
   /** Bucket size in units: burst, the maximum of a gauge, or the limit of a budget. */
@@ -14,22 +16,22 @@ export type BucketShape = {
   readonly limit: number;
   readonly windowMs: number;
   readonly calendar?: Calendar;
-  /** What keeps its level; absent for token buckets, gauges and budgets. */
-  readonly side?: SideKind;
+  /** Absent for token buckets, gauges and budgets. */
+  readonly side?: WindowKind;
 };
 
-/** Time as such brings nothing back to a budget. */
+/** A budget never refills by monotonic time. */
 export const BUDGET_WINDOW_MS = Number.POSITIVE_INFINITY;
 
 /** Index of a bucket in the table. */
 export type Slot = number;
 
-/** Seconds of its window, of a budget the usual length of its period; 0 where it has none. */
+/** The window in seconds. For a budget it is the usual length of its period, and for a gauge 0. */
 export function windowSecondsOf({ windowMs, calendar }: BucketShape): number {
   return calendar === undefined ? windowMs / 1_000 : NOMINAL_SECONDS[calendar.period];
 }
 
-/** Do two shapes of one rule enforce the same? The period is part of a rule's identity, so it is not compared. */
+/** True if two shapes of one rule enforce the same. The period is part of a rule's identity, so it is not compared. */
 export function isSameShape(a: BucketShape, b: BucketShape): boolean {
   const isSameKind = a.side === b.side && a.calendar?.timeZone === b.calendar?.timeZone;
   return a.capacity === b.capacity && a.limit === b.limit && a.windowMs === b.windowMs && isSameKind;

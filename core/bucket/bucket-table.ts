@@ -1,25 +1,28 @@
-// The state of every bucket: a row of numbers in one typed array, so that a decision touches one cache line for each
-// bucket and no objects. Arithmetic is exact: levels are whole numbers, and the part of a unit that is not yet
-// earned is kept as a whole-number numerator over the window, so nothing is gained or lost by rounding however often one
-// asks.
+// The state of all buckets. Each is a row of numbers in one typed array, so a decision reads one cache line for each
+// bucket and no objects. Token buckets and gauges need only their row; the other kinds also have a `SideBucket`.
+//
+// The arithmetic is exact. Levels are whole numbers, and a partly refilled unit is a whole numerator over the window.
+// So rounding gains and loses nothing, however often a bucket is read.
 
-import { periodAt } from '../common/calendar.ts';
-import { BUDGET_WINDOW_MS, type BucketShape, type Slot } from './bucket-shape.ts';
-import { BudgetTable } from './wall-clock.ts';
+import { type Calendar, periodAt } from '../common/calendar.ts';
+import { BUDGET_WINDOW_MS, type BucketShape, type Slot, type WindowKind } from './bucket-shape.ts';
+import { Budget } from './budget.ts';
 import type { Extras } from './extras.ts';
 import { ForgivenUse } from './forgiven-use.ts';
 import { EXACT_PRODUCT, msToRefill } from './refill.ts';
 import { RefundHistory } from './refund-history.ts';
-import { type IdleEnd, isOutdated, regained, type SavedUse } from './saved-use.ts';
+import { type IdleEnd, regained, type SavedUse } from './saved-use.ts';
 import { SessionSet } from './session-set.ts';
-import { releasesOf, type SideBucket, type SideKind } from './side-bucket.ts';
+import type { BucketRow, SideBucket } from './side-bucket.ts';
+import { WallClock } from './wall-clock.ts';
+import { WindowBucket } from './window-bucket.ts';
 import { WindowLog } from './window-log.ts';
-import { roomAtMs, type WindowRoom } from './window-room.ts';
+import type { WindowRoom } from './window-room.ts';
 
-/** Which buckets are asked, and where each finds its amount in a cost. */
+/** The buckets that a call is charged to, and for each the position of its amount in the call's cost. */
 export type Asked = { readonly slots: Int32Array; readonly chargeAt: Uint16Array };
 
-/** What other processes do with a budget: see `useElsewhere`. */
+/** The use of a budget by other processes: see `useElsewhere`. */
 type ElsewhereUse = {
   readonly before: SavedUse | undefined;
   readonly saved: SavedUse | undefined;
@@ -28,66 +31,70 @@ type ElsewhereUse = {
 
 const INITIAL_SLOTS = 256;
 
-/** A part earns millionths of units a second: so many units in so long. */
+/** The window of a share, in which its limit counts millionths of a unit per second. */
 const MICRO_WINDOW_MS = 1e9;
 
-/** Thousandths of a unit per second. `periodEndMs`: of a budget, when its period ends by the wall clock; 0 for others. */
+/**
+ * The rate at which an owner is expected to lease, in thousandths of a unit per second. `periodEndMs` is 0 except for
+ * budgets.
+ */
 type ExpectedUnits = { readonly milliPerS: number; readonly periodEndMs: number };
 
-/** A part of a token bucket: thousandths of a unit that it earns per second, and the most units that it holds. */
-type BucketPart = { readonly milliPerS: number; readonly burst: number };
+/** The refill rate of a share, in thousandths of a unit per second, and its capacity. */
+type ShareShape = { readonly milliPerS: number; readonly burst: number };
 
-/** A token bucket of which others have something. */
-type LentBucket = {
-  /** Units a window by which it still refills, and by which the whole limit does. */
+/** A token bucket at its owner, while sidecars hold shares or fallback allowances of it. */
+type LeasedBucket = {
+  /** Units per window: those that still refill here, and those of the whole limit. */
   readonly limit: number;
   readonly wholeLimit: number;
-  /** Units by which it may not fill. */
+  /** The bucket stays this many units below its capacity. */
   readonly held: number;
-  /** Units that were taken from it, and do not count as used. */
+  /** Units that were taken from the bucket, but do not count as used. */
   readonly aside: number;
 };
 
-// Where the numbers of a bucket stand in its row.
+// The fields of a row.
 /** Units left; below 0 is debt. Valid as of UPDATED_AT. */
 const LEVEL = 0;
 const UPDATED_AT = 1;
 const CAPACITY = 2;
 const LIMIT = 3;
 const WINDOW = 4;
-/** Numerator over the window of the unit that is being earned, in [0, window). */
+/** The partly refilled unit, as a numerator over the window, in [0, window). */
 const FRACTION = 5;
-/** The bucket has not risen since reservations with this mark and later ones; those before are in the refund history. */
+/** The level has not risen since the reservations with this mark or a later one. Earlier ones are "old". */
 const FRESH_MARK = 6;
-/** Open reservations that are in the refund history, or have nothing to expect from it. */
+/** How many old reservations are open. The refund history or the side decides their refunds. */
 const SEEN = 7;
 const ROW_SHIFT = 3;
 
 /**
- * Buckets of every kind in slots; grows by doubling (the key table bounds how many there are).
- * Time is whole monotonic milliseconds, and a bucket's time never goes back.
+ * Buckets of every kind, by slot. The table grows by doubling; the key table bounds its size. Time is whole monotonic
+ * milliseconds, and the time of a bucket never goes back.
  */
 export class BucketTable {
   #state = new Float64Array(INITIAL_SLOTS << ROW_SHIFT);
-  /** What was charged to each bucket under a mark and not closed yet. */
+  /** The number of open reservations of each bucket. */
   #open = new Int32Array(INITIAL_SLOTS);
-  /** Units by which a token bucket may not fill. */
+  /** A token bucket stays this many units below its capacity. */
   #withheld = new Float64Array(INITIAL_SLOTS);
-  readonly #lent = new Map<Slot, LentBucket>();
-  /** Buckets that have the numbers of a part of somebody else's. */
-  readonly #borrowed = new Set<Slot>();
-  /** What comes to them from their owners. */
+  readonly #leased = new Map<Slot, LeasedBucket>();
+  /** The buckets that hold this sidecar's share of a shared bucket. */
+  readonly #shares = new Set<Slot>();
+  /** How fast their owners are expected to lease more. */
   readonly #expected = new Map<Slot, ExpectedUnits>();
   readonly #history = new RefundHistory(INITIAL_SLOTS);
-  readonly #budgets = new BudgetTable();
+  readonly #clock = new WallClock();
   readonly #forgiven = new ForgivenUse();
-  /** Units that open calls of other processes may give back to a budget; no entry where they have none open. */
+  /** Units that open calls of other processes may refund to a budget. No entry if they have no call open. */
   readonly #heldElsewhere = new Map<Slot, number>();
-  /** What keeps the level of a bucket in place of an even refill; only buckets whose units come back one by one have one. */
+  /** Undefined for token buckets and gauges. */
   readonly #sides: (SideBucket | undefined)[] = [];
   readonly #free: Slot[] = [];
   #used = 0;
   #nextMark = 0;
+  #nextResetWallMs = Number.POSITIVE_INFINITY;
 
   /** Slots in use. */
   get size(): number {
@@ -108,30 +115,33 @@ export class BucketTable {
     this.#open[slot] = 0;
     this.#withheld[slot] = 0;
     this.#begin(slot, shape);
-    if (shape.calendar !== undefined) {
-      // Never brought to now: time as such changes nothing.
-      state[row + UPDATED_AT] = Number.POSITIVE_INFINITY;
-      this.#budgets.add(slot, shape.calendar, nowMs);
-    }
+    if (shape.calendar !== undefined) this.#beginBudget(slot, shape.calendar, nowMs);
     return slot;
   }
 
   /**
-   * Tells the wall clock, by which budgets turn: those whose period has ended begin a new one. Before the first time the
-   * wall clock is taken to be `nowMs`.
+   * Sets the wall clock, and resets each budget whose period has ended. Until the first call, the wall clock equals
+   * `nowMs`.
    */
   setWallClock(nowMs: number, wallMs: number): void {
-    this.#budgets.setWallClock(nowMs, wallMs, (slot) => this.#turn(slot, wallMs));
+    this.#clock.set(nowMs, wallMs);
+    if (wallMs < this.#nextResetWallMs) return;
+    this.#nextResetWallMs = Number.POSITIVE_INFINITY;
+    for (const [slot, side] of this.#sides.entries()) {
+      if (!(side instanceof Budget)) continue;
+      if (side.endMs <= wallMs) this.#advanceSide(slot, side, nowMs);
+      this.#expectReset(side);
+    }
   }
 
-  /** When `setWallClock` has something to do, by the wall clock: no period of a budget ends before. Infinity for none. */
+  /** No budget resets before this wall-clock time; Infinity without budgets. */
   get nextResetWallMs(): number {
-    return this.#budgets.nextResetWallMs;
+    return this.#nextResetWallMs;
   }
 
   /**
-   * Somebody else may yet use units of this token bucket that were taken from it: until as much is given back by a negative
-   * `amount`, the bucket fills by so much less. Does nothing to buckets that do not refill evenly.
+   * Keeps a token bucket `amount` units further below its capacity, because a sidecar may still spend units that were
+   * taken from it. A negative `amount` ends that. Does nothing to other kinds.
    */
   withhold(slot: Slot, amount: number, nowMs: number): void {
     if (!this.isEven(slot)) return;
@@ -139,104 +149,103 @@ export class BucketTable {
     this.#withheld[slot] = (this.#withheld[slot] as number) + amount;
   }
 
-  /** Others have something of this token bucket, until this is called again. What it holds beyond is lost. It must have been refilled. */
-  lend(slot: Slot, lent: LentBucket): void {
+  /** Says how much of a token bucket is leased, until the next call. Units above the rest are lost. Refill it first. */
+  lend(slot: Slot, leased: LeasedBucket): void {
     const state = this.#state;
     const row = slot << ROW_SHIFT;
-    state[row + LIMIT] = lent.limit;
-    this.#withheld[slot] = (this.#withheld[slot] as number) + lent.held - (this.#lent.get(slot)?.held ?? 0);
-    this.#lent.set(slot, lent);
+    state[row + LIMIT] = leased.limit;
+    this.#withheld[slot] =
+      (this.#withheld[slot] as number) + leased.held - (this.#leased.get(slot)?.held ?? 0);
+    this.#leased.set(slot, leased);
     state[row + LEVEL] = this.levelOf(slot) + Math.min(0, this.missingOf(slot));
   }
 
-  /** Units come back from those who held a part, as far as there is room. */
+  /** Takes back units that were leased, as far as the bucket has room. */
   giveBack(slot: Slot, units: number): void {
     const row = slot << ROW_SHIFT;
     this.#state[row + LEVEL] = this.levelOf(slot) + Math.min(units, this.missingOf(slot));
     if (this.missingOf(slot) <= 0) this.roundDown(slot);
   }
 
-  /** The bucket was full a moment ago, and so has nothing of its next unit. */
+  /** Drops the partly refilled unit, because the bucket was full a moment ago. */
   roundDown(slot: Slot): void {
     this.#state[(slot << ROW_SHIFT) + FRACTION] = 0;
   }
 
   /**
-   * This process may use a part of somebody else's bucket: from now on the bucket has these numbers. What it held under an
-   * earlier part stays as far as it fits; a first part is empty.
+   * Makes the bucket hold this sidecar's share, with this rate and capacity. A new share starts empty. An existing one
+   * keeps its units as far as they fit.
    */
-  borrow(slot: Slot, part: BucketPart, nowMs: number): void {
+  borrow(slot: Slot, part: ShareShape, nowMs: number): void {
     const row = slot << ROW_SHIFT;
     const state = this.#state;
-    // A bucket that does not refill keeps room for all that open calls give back.
-    const isStill = this.#borrowed.has(slot) && state[row + LIMIT] === 0 && part.milliPerS === 0;
-    if (this.#borrowed.has(slot)) this.refill(slot, nowMs);
+    // A share that does not refill must keep room for the refunds of all open calls.
+    const staysWithoutRefill = this.#shares.has(slot) && state[row + LIMIT] === 0 && part.milliPerS === 0;
+    if (this.#shares.has(slot)) this.refill(slot, nowMs);
     else {
-      this.#budgets.remove(slot);
+      if (this.isBudget(slot)) this.#sides[slot] = undefined;
       state[row + LEVEL] = 0;
       state[row + FRACTION] = 0;
       state[row + UPDATED_AT] = nowMs;
     }
-    this.#borrowed.add(slot);
-    state[row + CAPACITY] = isStill ? Math.max(part.burst, this.capacityOf(slot)) : part.burst;
+    this.#shares.add(slot);
+    state[row + CAPACITY] = staysWithoutRefill ? Math.max(part.burst, this.capacityOf(slot)) : part.burst;
     state[row + LIMIT] = Math.floor(1_000 * part.milliPerS);
     state[row + WINDOW] = MICRO_WINDOW_MS;
-    if (!isStill) this.#forgetReserved(slot);
+    if (!staysWithoutRefill) this.#forgetReserved(slot);
     this.#forgiven.forget(slot);
     state[row + LEVEL] = Math.min(this.levelOf(slot), part.burst);
-    // Its owner counts whole units that are earned under a part.
+    // The owner counts only the whole units that a share has refilled.
     if (part.milliPerS === 0) state[row + FRACTION] = 0;
   }
 
-  /** Its owner gives units to this borrowed bucket. Waits are told by that. */
+  /** Says how fast the owner will lease more to this share. Announced waits are computed from that. */
   expect(slot: Slot, expected: ExpectedUnits): void {
     this.#expected.set(slot, expected);
   }
 
-  /** Does this bucket have the numbers of a part that this process may use? */
+  /** True if the bucket holds this sidecar's share of a shared bucket. */
   isShare(slot: Slot): boolean {
-    return this.#borrowed.has(slot);
+    return this.#shares.has(slot);
   }
 
-  /** The part is over: the bucket is only a picture of that of its owner again, and has these numbers. */
+  /** Ends a share. The bucket gets this shape, and only mirrors the owner's bucket again. */
   endShare(slot: Slot, { capacity, limit, windowMs, calendar }: BucketShape): void {
-    if (!this.#borrowed.delete(slot)) return;
+    if (!this.#shares.delete(slot)) return;
     this.#expected.delete(slot);
     const row = slot << ROW_SHIFT;
     this.#state[row + CAPACITY] = capacity;
     this.#state[row + LIMIT] = limit;
     this.#state[row + WINDOW] = windowMs;
     this.#state[row + FRACTION] = 0;
-    if (calendar === undefined) return;
-    this.#budgets.add(slot, calendar, this.#at(slot, UPDATED_AT));
-    this.#state[row + UPDATED_AT] = Number.POSITIVE_INFINITY;
+    if (calendar !== undefined) this.#beginBudget(slot, calendar, this.#at(slot, UPDATED_AT));
   }
 
-  /** Somebody else keeps this bucket, and said how much is left of it. What is open here counts for more until it has ended. */
+  /** Copies the level that the owner has reported. Does nothing while the bucket has open reservations here. */
   mirror(slot: Slot, level: number, nowMs: number): void {
     if (this.isOpen(slot)) return;
     this.refill(slot, nowMs);
     // A side knows only what was charged here.
-    if (this.#sides[slot] !== undefined) this.#begin(slot, this.shapeOf(slot));
+    if (this.#windowOf(slot) !== undefined) this.#begin(slot, this.shapeOf(slot));
     this.#state[(slot << ROW_SHIFT) + LEVEL] = Math.min(level, this.capacityOf(slot));
   }
 
   /**
-   * The bucket is kept here from now on. It goes on from what was said of it; but what calls of others hold of a gauge would
-   * never come back here, so that is forgotten.
+   * This process enforces the bucket from now on, starting at the mirrored level. A gauge without open reservations
+   * starts full instead, because the calls of other sidecars would never release their units here.
    */
   takeOver(slot: Slot): void {
     if (this.isGauge(slot) && !this.isOpen(slot))
       this.#state[(slot << ROW_SHIFT) + LEVEL] = this.capacityOf(slot);
   }
 
-  /** What is used of a bucket now. It must have been refilled. */
+  /** The use of a bucket now, as it is saved. Refill it first. */
   useOf(slot: Slot, nowMs: number): SavedUse {
     const capacity = this.capacityOf(slot);
-    const used = capacity - this.levelOf(slot) - (this.#lent.get(slot)?.aside ?? 0);
-    const wallMs = this.#budgets.wallMs(nowMs);
+    const used = capacity - this.levelOf(slot) - (this.#leased.get(slot)?.aside ?? 0);
+    const wallMs = this.#clock.at(nowMs);
     if (this.isBudget(slot)) {
-      const { endMs, lowered, extras, idleEnd } = this.#budgets.of(slot);
+      const { endMs, lowered, extras, idleEnd } = this.#budgetOf(slot);
       const use = { used, wallMs, mostAllowed: this.limitOf(slot) + lowered, periodEndMs: endMs };
       return (extras ?? idleEnd) === undefined ? use : { ...use, extras, idleEnd };
     }
@@ -244,41 +253,41 @@ export class BucketTable {
     return { used: used + forgiven, wallMs, mostAllowed: capacity + forgiven, periodEndMs: 0 };
   }
 
-  /** Units that are still used now of what was saved: all that has come back since, by the wall clock, is not. */
+  /** The units of saved use that still count, less those that have come back since by the wall clock. */
   usedSince(slot: Slot, saved: SavedUse, nowMs: number): number {
-    const wallMs = this.#budgets.wallMs(nowMs);
-    if (this.isBudget(slot)) return this.#budgets.of(slot).usedSince(saved, this.limitOf(slot), wallMs);
-    return Math.max(0, saved.used - regained(saved, this.shapeOf(slot), wallMs).units);
+    const wallMs = this.#clock.at(nowMs);
+    return (
+      this.#sides[slot]?.usedSince(saved, this.limitOf(slot), wallMs) ??
+      Math.max(0, saved.used - regained(saved, this.shapeOf(slot), wallMs).units)
+    );
   }
 
-  /**
-   * Would a process that resumes from `saved` forget what was charged since? Of a bucket with a side only the time of
-   * saving is known, and everything used lasts from then.
-   */
+  /** True if a process that resumed from `saved` would forget charges that were made since. */
   isStale(slot: Slot, saved: SavedUse, nowMs: number): boolean {
-    const side = this.#sides[slot];
-    return side !== undefined && isOutdated(saved, side.lastsMs, this.#budgets.wallMs(nowMs));
+    return this.#sides[slot]?.isStale(saved, this.#clock.at(nowMs)) === true;
   }
 
   /** Takes over the use of an earlier run, right after `allocate`. */
   resume(slot: Slot, saved: SavedUse, nowMs: number): void {
     const row = slot << ROW_SHIFT;
     const capacity = this.limitOf(slot);
-    // First: by another calendar the saved period may seem to be over before its end.
-    if (this.isBudget(slot)) this.#budgets.resume(slot, saved, capacity, nowMs);
+    // This comes first: after a change of the calendar, the saved period may seem to have ended early.
+    if (this.isBudget(slot)) {
+      this.#budgetOf(slot).resume(saved, capacity, nowMs);
+      this.#expectReset(this.#budgetOf(slot));
+    }
     const used = this.usedSince(slot, saved, nowMs);
     if (this.isBudget(slot)) this.#adoptSaved(slot, saved);
     this.#state[row + LEVEL] = this.capacityOf(slot) - used;
     if (this.isEven(slot)) this.#forgive(slot, Math.max(0, saved.mostAllowed - capacity));
-    if (!this.isBudget(slot) && used > 0) {
-      this.#state[row + FRACTION] = regained(saved, this.shapeOf(slot), this.#budgets.wallMs(nowMs)).part;
-    }
+    if (this.#sides[slot] === undefined && used > 0)
+      this.#state[row + FRACTION] = regained(saved, this.shapeOf(slot), this.#clock.at(nowMs)).part;
   }
 
   /**
-   * Other processes spend this budget too: `before` is what was saved of it when this one last looked, `saved` what is now. What
-   * was used there meanwhile is used here, and `held` units may come back when calls end there; undefined: none is open there.
-   * True if that changes anything.
+   * Applies what other processes have spent of a budget: the difference between the use that was saved `before` and is
+   * `saved` now. Their open calls may refund `held` units; undefined if they have none open. Returns true if anything
+   * changed.
    */
   useElsewhere(slot: Slot, { before, saved, held }: ElsewhereUse, nowMs: number): boolean {
     const usedOf = (use: SavedUse | undefined): number =>
@@ -294,45 +303,45 @@ export class BucketTable {
     return used !== 0 || held !== heldBefore || capacity !== this.capacityOf(slot);
   }
 
-  /** Somebody has reset this budget: it is as new, and nothing comes back of what was reserved before. */
+  /** Starts a budget from zero. Earlier reservations get no refund. */
   restart(slot: Slot, nowMs: number): void {
     this.setExtras(slot, undefined);
-    this.#budgets.add(slot, this.#budgets.of(slot).calendar, nowMs);
+    this.#beginBudget(slot, this.#budgetOf(slot).calendar, nowMs);
     this.#state[(slot << ROW_SHIFT) + LEVEL] = this.capacityOf(slot);
     this.#forgetReserved(slot);
   }
 
-  /** What was given to a budget beyond its limit; undefined for other buckets. */
+  /** The extra amounts of a budget; undefined for other buckets. */
   extrasOf(slot: Slot): Extras | undefined {
-    return this.isBudget(slot) ? this.#budgets.of(slot).extras : undefined;
+    return this.isBudget(slot) ? this.#budgetOf(slot).extras : undefined;
   }
 
-  /** Until its period ends a budget is larger by these. What is used of it stays. */
+  /** Enlarges a budget by these amounts until its period ends. Its use stays. */
   setExtras(slot: Slot, extras: Extras | undefined): void {
     const more = this.limitOf(slot) + (extras?.units ?? 0) - this.capacityOf(slot);
-    this.#budgets.of(slot).extras = extras;
+    this.#budgetOf(slot).extras = extras;
     this.#state[(slot << ROW_SHIFT) + CAPACITY] = this.capacityOf(slot) + more;
     this.chargeMore(slot, -more);
   }
 
   #adoptSaved(slot: Slot, saved: SavedUse | undefined): void {
-    const isRunning = saved !== undefined && saved.periodEndMs >= this.#budgets.of(slot).endMs;
+    const isRunning = saved !== undefined && saved.periodEndMs >= this.#budgetOf(slot).endMs;
     this.setExtras(slot, isRunning ? saved.extras : undefined);
     this.setIdleEnd(slot, saved?.idleEnd);
   }
 
-  /** Of a budget: see IdleBudgets. */
+  /** When a budget resets for lack of calls: see `IdleBudgets`. */
   idleEndOf(slot: Slot): IdleEnd | undefined {
-    return this.#budgets.of(slot).idleEnd;
+    return this.#budgetOf(slot).idleEnd;
   }
 
   setIdleEnd(slot: Slot, end: IdleEnd | undefined): void {
-    this.#budgets.of(slot).idleEnd = end;
+    this.#budgetOf(slot).idleEnd = end;
   }
 
-  /** The wall clock at a monotonic time, as it was told last. */
+  /** The wall clock at a monotonic time, by the last `setWallClock`. */
   wallMs(nowMs: number): number {
-    return this.#budgets.wallMs(nowMs);
+    return this.#clock.at(nowMs);
   }
 
   /** The size of a bucket without extras. */
@@ -340,9 +349,9 @@ export class BucketTable {
     return this.#at(slot, this.isBudget(slot) ? LIMIT : CAPACITY);
   }
 
-  /** When the period of a budget began that runs now, by the wall clock. */
+  /** The start of a budget's running period, by the wall clock. */
   periodStartMs(slot: Slot, nowMs: number): number {
-    return periodAt(this.#budgets.of(slot).calendar, this.#budgets.wallMs(nowMs)).startMs;
+    return periodAt(this.#budgetOf(slot).calendar, this.#clock.at(nowMs)).startMs;
   }
 
   /** Units that may come back to a budget when calls of other processes end. */
@@ -350,35 +359,34 @@ export class BucketTable {
     return this.#heldElsewhere.get(slot) ?? 0;
   }
 
-  /** Gives a slot back. Only a bucket that `isForgettable` may be released: anything else would reset a limit. */
+  /** Frees a slot. Release only a bucket that `isForgettable`: anything else would reset a limit. */
   release(slot: Slot): void {
     if (this.isOpen(slot)) throw new Error(`bucket ${slot} released with open reservations`);
-    this.#budgets.remove(slot);
     this.#forgiven.forget(slot);
     this.#heldElsewhere.delete(slot);
-    this.#lent.delete(slot);
-    this.#borrowed.delete(slot);
+    this.#leased.delete(slot);
+    this.#shares.delete(slot);
     this.#expected.delete(slot);
     this.#sides[slot] = undefined;
     this.#free.push(slot);
   }
 
-  /** Full, and no reservation can still change it: forgetting it and starting a full one anew is the same. */
+  /** True if the bucket is full and no reservation can change it. A new bucket would then be the same. */
   isForgettable(slot: Slot, nowMs: number): boolean {
-    if (this.isOpen(slot) || this.#borrowed.has(slot) || this.extrasOf(slot) !== undefined) return false;
+    if (this.isOpen(slot) || this.#shares.has(slot) || this.extrasOf(slot) !== undefined) return false;
     this.refill(slot, nowMs);
     return (
       this.levelOf(slot) >= this.capacityOf(slot) && this.#forgiven.of(slot, this.#at(slot, WINDOW)) === 0
     );
   }
 
-  /** What the bucket enforces, whoever has parts of it. */
+  /** The whole limit that the bucket enforces, including what is leased. */
   shapeOf(slot: Slot): BucketShape {
     const capacity = this.limitOf(slot);
-    const limit = this.#lent.get(slot)?.wholeLimit ?? this.#at(slot, LIMIT);
+    const limit = this.#leased.get(slot)?.wholeLimit ?? this.#at(slot, LIMIT);
     const shape = { capacity, limit, windowMs: this.#at(slot, WINDOW) };
-    if (this.isBudget(slot)) return { ...shape, calendar: this.#budgets.of(slot).calendar };
-    const side = this.#sides[slot]?.kind;
+    if (this.isBudget(slot)) return { ...shape, calendar: this.#budgetOf(slot).calendar };
+    const side = this.#windowOf(slot)?.kind;
     return side === undefined ? shape : { ...shape, side };
   }
 
@@ -392,12 +400,12 @@ export class BucketTable {
     return this.#at(slot, CAPACITY);
   }
 
-  /** Is it a gauge (concurrency), which gets back only what ended calls held? */
+  /** True for a gauge (concurrency). It gets units back only when calls end. */
   isGauge(slot: Slot): boolean {
     return this.#at(slot, WINDOW) === 0;
   }
 
-  /** Is it a budget, which gets nothing back before its period ends? */
+  /** True for a budget. It does not refill before its period ends. */
   isBudget(slot: Slot): boolean {
     return this.#at(slot, WINDOW) === BUDGET_WINDOW_MS;
   }
@@ -406,37 +414,37 @@ export class BucketTable {
   periodEndMs(slot: Slot): number {
     const expected = this.#expected.get(slot);
     if (expected !== undefined) return expected.periodEndMs;
-    return this.isBudget(slot) ? Math.min(this.#budgets.of(slot).endMs, Number.MAX_SAFE_INTEGER) : 0;
+    return this.isBudget(slot) ? Math.min(this.#budgetOf(slot).endMs, Number.MAX_SAFE_INTEGER) : 0;
   }
 
-  /** Milliseconds until then; Infinity for a budget that never begins anew. */
+  /** Milliseconds until the period ends; Infinity for a budget that never resets. */
   periodLeftMs(slot: Slot, nowMs: number): number {
     const endMs = this.periodEndMs(slot);
     if (endMs === Number.MAX_SAFE_INTEGER) return Number.POSITIVE_INFINITY;
-    return Math.max(1, Math.ceil(endMs - this.#budgets.wallMs(nowMs)));
+    return Math.max(1, Math.ceil(endMs - this.#clock.at(nowMs)));
   }
 
-  /** Does it refill evenly, as a token bucket does? */
+  /** True for a token bucket, which refills evenly. */
   isEven(slot: Slot): boolean {
-    return !this.isGauge(slot) && !this.isBudget(slot) && this.#sides[slot] === undefined;
+    return !this.isGauge(slot) && this.#sides[slot] === undefined;
   }
 
-  /** Has a reservation charged this bucket that has not ended? */
+  /** True if the bucket has an open reservation. */
   isOpen(slot: Slot): boolean {
     return this.#open[slot] !== 0;
   }
 
-  /** Is a call open that was charged to this budget in its running period, here or in another process? */
+  /** True if a budget has an open call of its running period, here or in another process. */
   isSpending(slot: Slot): boolean {
     return this.isSpendingHere(slot) || this.#heldElsewhere.has(slot);
   }
 
-  /** The same of this process alone. */
+  /** As `isSpending`, for this process alone. */
   isSpendingHere(slot: Slot): boolean {
     return this.#open[slot] !== this.#at(slot, SEEN);
   }
 
-  /** May what was charged under this mark come back to the bucket? Not to a budget whose period has ended. */
+  /** False if the bucket is a budget, and the period of this mark has ended. */
   isOfPeriod(slot: Slot, mark: number): boolean {
     return !this.isBudget(slot) || mark >= this.#at(slot, FRESH_MARK);
   }
@@ -448,15 +456,15 @@ export class BucketTable {
   }
 
   /**
-   * Position of the first bucket, from `from` on, that holds less than it is asked; the number of buckets when all hold
-   * enough. Refills what it looks at and changes nothing else. What costs nothing fits any level.
+   * The position of the first bucket, from `from` on, that lacks its amount; the number of buckets if none does.
+   * Refills the buckets that it reads, and changes nothing else. An amount of 0 fits any level.
    */
   firstShort(asked: Asked, cost: ArrayLike<number>, nowMs: number, from: number): number {
     const { slots, chargeAt } = asked;
     const state = this.#state;
     const count = slots.length;
     let i = from;
-    // Whatever is not plain leaves the loop: with a call inside, the compiler makes it half as fast.
+    // The rare cases leave the loop: with a function call inside, the compiled loop is half as fast.
     for (; i < count; i++) {
       const row = (slots[i] as number) << ROW_SHIFT;
       if (nowMs > (state[row + UPDATED_AT] as number)) break;
@@ -465,7 +473,7 @@ export class BucketTable {
     return i === count ? count : this.#firstShortFrom(asked, cost, nowMs, i);
   }
 
-  /** Charges every bucket what it is asked. They must have been refilled to now. */
+  /** Charges each bucket its amount. Refill them first. */
   chargeAll({ slots, chargeAt }: Asked, cost: ArrayLike<number>): void {
     const state = this.#state;
     const open = this.#open;
@@ -479,40 +487,32 @@ export class BucketTable {
   }
 
   /**
-   * Least whole milliseconds after which the bucket, which must have been refilled to `nowMs`, holds `amount` if nobody
-   * else takes from it; Infinity if never.
+   * Whole milliseconds until the bucket holds `amount`, if nothing else is charged; Infinity for never. Refill it
+   * first.
    */
   waitMs(slot: Slot, amount: number, nowMs: number): number {
     const missing = amount - this.levelOf(slot);
     if (missing <= 0) return 0;
-    if (this.isBudget(slot)) {
-      const capacity = this.limitOf(slot);
-      // Once its extras are over, no more is asked of it than its limit.
-      const asked = amount > this.capacityOf(slot) ? amount : Math.min(amount, capacity);
-      const wanted = { amount: asked, level: this.levelOf(slot), capacity };
-      return this.#budgets.waitMs(slot, wanted, nowMs);
-    }
-    // A share of one.
+    const side = this.#sides[slot];
+    if (side !== undefined) return side.waitMs(this.#rowOf(slot), amount, nowMs);
+    // It is a share of a budget.
     if (this.periodEndMs(slot) > 0) return this.periodLeftMs(slot, nowMs);
-    const room = this.roomOf(slot);
-    if (room !== undefined) return roomAtMs(room, [], amount) - nowMs;
-    const limit = this.#earnedLimit(slot);
+    const limit = this.#refillLimit(slot);
     if (limit === 0 || amount > this.capacityOf(slot)) return Number.POSITIVE_INFINITY;
     return msToRefill({ limit, windowMs: this.#at(slot, WINDOW) }, missing, this.#at(slot, FRACTION));
   }
 
   /**
-   * Milliseconds, with their fraction, in which `amount` is earned at this bucket's rate; Infinity where nothing is. Not
-   * for budgets.
+   * Milliseconds, with their fraction, in which the bucket refills `amount`; Infinity at a rate of 0. Not for budgets.
    */
   refillMs(slot: Slot, amount: number): number {
-    const limit = this.#earnedLimit(slot);
+    const limit = this.#refillLimit(slot);
     return limit === 0 ? Number.POSITIVE_INFINITY : (amount * this.#at(slot, WINDOW)) / limit;
   }
 
   /**
-   * Since when the bucket would have been empty, had it earned all that it holds since then; later than now for debt.
-   * Milliseconds with their fraction; the bucket must have been refilled to `nowMs`. -Infinity where nothing is earned.
+   * When the bucket would have been empty, had it only refilled since; after `nowMs` if it is in debt. Milliseconds
+   * with their fraction; -Infinity at a rate of 0. Refill it first.
    */
   emptyAtMs(slot: Slot, nowMs: number): number {
     const held = this.levelOf(slot) * this.#at(slot, WINDOW) + this.#at(slot, FRACTION);
@@ -520,14 +520,9 @@ export class BucketTable {
     return limit === 0 ? Number.NEGATIVE_INFINITY : nowMs - held / limit;
   }
 
-  /** When what is used of a bucket with a side comes back; undefined for other buckets. As of the last refill. */
+  /** When the used units of a window log or session set come back, as of the last refill; undefined for other kinds. */
   roomOf(slot: Slot): WindowRoom | undefined {
-    const side = this.#sides[slot];
-    if (side === undefined) return undefined;
-    const capacity = this.capacityOf(slot);
-    const used = capacity - this.levelOf(slot);
-    const nowMs = this.#at(slot, UPDATED_AT);
-    return { nowMs, capacity, used, lastsMs: side.lastsMs, releases: () => releasesOf(side, used, nowMs) };
+    return this.#windowOf(slot)?.roomOf(this.#rowOf(slot));
   }
 
   /** The sessions of a bucket that counts them; undefined for other buckets. */
@@ -537,36 +532,37 @@ export class BucketTable {
   }
 
   /**
-   * The mark of what is charged now, under which it must be closed. Every bucket that it charges must have been refilled
-   * to now before the mark is taken. Marks ascend.
+   * A new mark: the ascending number under which a reservation is charged and closed. Refill all buckets of the
+   * reservation first.
    */
   nextMark(): number {
     return this.#nextMark++;
   }
 
-  /** Takes `amount` under a new mark. The bucket must have been refilled to now. */
+  /** Charges `amount` for a new reservation. Refill the bucket first. */
   charge(slot: Slot, amount: number): void {
     this.chargeMore(slot, amount);
     this.#open[slot] = (this.#open[slot] as number) + 1;
   }
 
-  /** Takes `amount` more for an open reservation of a budget, from the period in which it was made. */
+  /** Charges a budget `amount` more for an open reservation, in the period of that reservation. */
   chargeBudgetMore(slot: Slot, mark: number, amount: number): void {
     const isRunning = mark >= this.#at(slot, FRESH_MARK);
-    const change = isRunning ? -amount : this.#budgets.of(slot).chargeMore(mark, amount);
+    const change = isRunning ? -amount : this.#budgetOf(slot).chargeMore(mark, amount);
     this.#state[(slot << ROW_SHIFT) + LEVEL] = this.levelOf(slot) + change;
   }
 
-  /** Takes `amount` more, into debt if need be. */
+  /** Charges `amount` more, into debt if need be. */
   chargeMore(slot: Slot, amount: number): void {
     this.#state[(slot << ROW_SHIFT) + LEVEL] = this.#at(slot, LEVEL) - amount;
   }
 
   /**
-   * Ends a reservation of this bucket. What it used beyond what was reserved is charged, into debt if need be; of what
-   * it did not use a token bucket takes back only what it would still hold had it charged the actual cost at admission.
-   * A gauge takes back all that was reserved; a budget changes the period in which the reservation was made. The bucket
-   * must have been refilled to now.
+   * Closes a reservation. Refill the bucket first. Use beyond the reservation is charged, into debt if need be.
+   *
+   * - A token bucket gets back only what it would still hold, had it been charged the actual cost from the start.
+   * - A gauge gets back all that was reserved.
+   * - A budget changes the period in which the reservation was made.
    */
   close(slot: Slot, mark: number, reserved: number, used: number): void {
     const row = slot << ROW_SHIFT;
@@ -574,16 +570,14 @@ export class BucketTable {
     this.#open[slot] = (this.#open[slot] as number) - 1;
     const unused = state[row + WINDOW] === 0 ? reserved : reserved - used;
     if (mark < (state[row + FRESH_MARK] as number)) this.#closeOld(slot, mark, unused);
-    // The bucket has not risen since: it has room for all of it.
+    // The level has not risen since, so the whole refund fits.
     else state[row + LEVEL] = (state[row + LEVEL] as number) + unused;
   }
 
-  /**
-   * New numbers for a bucket. Its usage (capacity - level) stays, not its level; but no token bucket gets into debt by it.
-   */
+  /** Gives a bucket a new shape. Its use (capacity - level) stays, but a lower limit puts no token bucket into debt. */
   reshape(slot: Slot, shape: BucketShape, nowMs: number): void {
-    // Its owner says which numbers a part has.
-    if (this.#borrowed.has(slot)) return;
+    // The owner sets the shape of a share.
+    if (this.#shares.has(slot)) return;
     if (this.#at(slot, WINDOW) !== shape.windowMs) {
       throw new Error(`bucket ${slot} cannot change its window`);
     }
@@ -592,13 +586,13 @@ export class BucketTable {
     const more = shape.capacity - this.limitOf(slot);
     if (shape.calendar !== undefined) {
       const limit = { before: this.limitOf(slot), now: shape.capacity };
-      this.#budgets.of(slot).reshape(shape.calendar, limit);
+      this.#budgetOf(slot).reshape(shape.calendar, limit);
     }
     this.#state[row + CAPACITY] = this.capacityOf(slot) + more;
     this.#state[row + LIMIT] = shape.limit;
-    const lent = this.#lent.get(slot);
-    if (lent !== undefined) this.#lent.set(slot, { ...lent, wholeLimit: shape.limit });
-    const isOther = this.#sides[slot]?.kind !== shape.side;
+    const leased = this.#leased.get(slot);
+    if (leased !== undefined) this.#leased.set(slot, { ...leased, wholeLimit: shape.limit });
+    const isOther = this.#windowOf(slot)?.kind !== shape.side;
     const takenBack = this.#forgiven.takeBack(
       slot,
       isOther ? Number.POSITIVE_INFINITY : more,
@@ -609,7 +603,7 @@ export class BucketTable {
     else if (this.isEven(slot)) this.#forgive(slot, -more);
   }
 
-  /** Of the debt of a token bucket up to so many units are forgiven. Then nothing comes back of what was reserved before. */
+  /** Forgives up to `most` units of a token bucket's debt. Earlier reservations then get no refund. */
   #forgive(slot: Slot, most: number): void {
     const units = Math.min(most, -this.levelOf(slot));
     if (units <= 0) return;
@@ -629,10 +623,13 @@ export class BucketTable {
     return this.#state[(slot << ROW_SHIFT) + field] as number; // Slots come from allocate(), so the row exists.
   }
 
-  /** The limit by which waits are told. Of a bucket that is lent a tenth comes back as soon as somebody wants it. */
-  #earnedLimit(slot: Slot): number {
-    const lent = this.#lent.get(slot);
-    const tenth = lent === undefined ? 0 : Math.ceil(lent.wholeLimit / 10);
+  /**
+   * The rate from which waits are computed. Of a leased bucket, a tenth of the rate comes back as soon as a call wants
+   * it.
+   */
+  #refillLimit(slot: Slot): number {
+    const leased = this.#leased.get(slot);
+    const tenth = leased === undefined ? 0 : Math.ceil(leased.wholeLimit / 10);
     return Math.max(
       this.#at(slot, LIMIT),
       tenth,
@@ -641,18 +638,18 @@ export class BucketTable {
   }
 
   /**
-   * Units that a token bucket can still earn. Below 0 it holds too much: others have more of it than its limit leaves, now that
-   * that is lower. What they have is no debt of the bucket.
+   * Units that a token bucket can still refill. Negative if it holds too much, because its limit was lowered while
+   * units were leased. Leased units never put the bucket into debt.
    */
   missingOf(slot: Slot): number {
     const level = this.#at(slot, LEVEL);
     const missing = this.#at(slot, CAPACITY) - (this.#withheld[slot] as number) - level;
     if (missing >= 0) return missing;
-    // Its owner has given it what it holds.
-    return this.#borrowed.has(slot) ? 0 : Math.max(missing, Math.min(0, -level));
+    // A share may keep all that its owner has leased.
+    return this.#shares.has(slot) ? 0 : Math.max(missing, Math.min(0, -level));
   }
 
-  /** The bucket at `at` must be refilled, or it is short of its amount. */
+  /** The slow path of `firstShort`: the bucket at `at` needs a refill, or lacks its amount. */
   #firstShortFrom(asked: Asked, cost: ArrayLike<number>, nowMs: number, at: number): number {
     const { slots, chargeAt } = asked;
     const state = this.#state;
@@ -668,27 +665,44 @@ export class BucketTable {
     return this.firstShort(asked, cost, nowMs, at);
   }
 
-  /** The period of a budget has ended: its open reservations stay with it. */
-  #turn(slot: Slot, wallMs: number): void {
-    const row = slot << ROW_SHIFT;
-    const state = this.#state;
-    const open = this.#open[slot] as number;
-    const ended = {
+  #rowOf(slot: Slot): BucketRow {
+    return {
       level: this.levelOf(slot),
-      capacity: this.limitOf(slot),
-      firstMark: this.#at(slot, FRESH_MARK),
-      open: open - this.#at(slot, SEEN),
+      capacity: this.capacityOf(slot),
+      limit: this.limitOf(slot),
+      atMs: this.#at(slot, UPDATED_AT),
+      mark: this.#at(slot, FRESH_MARK),
+      open: (this.#open[slot] as number) - this.#at(slot, SEEN),
     };
-    state[row + LEVEL] = this.#budgets.of(slot).turn(ended, wallMs);
-    state[row + CAPACITY] = ended.capacity;
-    state[row + FRESH_MARK] = this.#nextMark;
-    state[row + SEEN] = open;
   }
 
-  /** The bucket is charged in a new way from now on; of what was reserved before nothing comes back. */
+  #windowOf(slot: Slot): WindowBucket | undefined {
+    const side = this.#sides[slot];
+    return side instanceof WindowBucket ? side : undefined;
+  }
+
+  #budgetOf(slot: Slot): Budget {
+    const side = this.#sides[slot];
+    if (side instanceof Budget) return side;
+    throw new Error(`bucket ${slot} is no budget`);
+  }
+
+  #beginBudget(slot: Slot, calendar: Calendar, nowMs: number): void {
+    const budget = new Budget(calendar, this.#clock, nowMs);
+    this.#sides[slot] = budget;
+    // Only the wall clock advances a budget, so a decision never leaves its loop for one.
+    this.#state[(slot << ROW_SHIFT) + UPDATED_AT] = Number.POSITIVE_INFINITY;
+    this.#expectReset(budget);
+  }
+
+  #expectReset({ endMs }: Budget): void {
+    this.#nextResetWallMs = Math.min(this.#nextResetWallMs, endMs);
+  }
+
+  /** Starts the bucket as this kind. Earlier reservations get no refund. */
   #begin(slot: Slot, { side, windowMs }: BucketShape): void {
     const row = slot << ROW_SHIFT;
-    const created = side === undefined ? undefined : createSide(side, windowMs);
+    const created = side === undefined ? undefined : createWindow(side, windowMs);
     this.#sides[slot] = created;
     this.#state[row + FRACTION] = 0;
     this.#state[row + FRESH_MARK] = created?.freshMark(this.#nextMark) ?? this.#nextMark;
@@ -698,19 +712,17 @@ export class BucketTable {
 
   #closeOld(slot: Slot, mark: number, unused: number): void {
     const row = slot << ROW_SHIFT;
+    this.#state[row + SEEN] = this.#at(slot, SEEN) - 1;
     const side = this.#sides[slot];
     if (side !== undefined) {
-      this.#state[row + LEVEL] = this.levelOf(slot) + side.close(mark, unused);
+      // A refund may pay back a debt that a person has reset since.
+      this.#state[row + LEVEL] = Math.min(
+        this.levelOf(slot) + side.close(mark, unused),
+        this.capacityOf(slot),
+      );
       return;
     }
     const windowMs = this.#at(slot, WINDOW);
-    this.#state[row + SEEN] = this.#at(slot, SEEN) - 1;
-    if (this.isBudget(slot)) {
-      const level = this.levelOf(slot) + this.#budgets.of(slot).close(mark, unused);
-      // The debt that is paid back may have been reset.
-      this.#state[row + LEVEL] = Math.min(level, this.capacityOf(slot));
-      return;
-    }
     if (unused < 0) this.chargeMore(slot, -unused);
     if (!this.#history.end(slot, mark, Math.max(0, unused), windowMs)) return;
     const fraction = this.#at(slot, FRACTION) - this.#history.keptPart;
@@ -718,13 +730,13 @@ export class BucketTable {
     this.#state[row + FRACTION] = fraction < 0 ? fraction + windowMs : fraction;
   }
 
-  /** Time has passed for this bucket: it earns, and its history learns how little room it had. */
+  /** Refills the bucket, and records its new headroom in the refund history. */
   #advance(slot: Slot, nowMs: number): void {
     const state = this.#state;
     const row = slot << ROW_SHIFT;
     const side = this.#sides[slot];
     if (side !== undefined) {
-      this.#advanceSide(row, side, nowMs);
+      this.#advanceSide(slot, side, nowMs);
       return;
     }
     const elapsedMs = nowMs - (state[row + UPDATED_AT] as number);
@@ -733,11 +745,11 @@ export class BucketTable {
     if (windowMs === 0) return;
     const missing = this.missingOf(slot);
     if (!this.#forgiven.isNone) this.#payForgiven(slot, elapsedMs, missing);
-    const earned = elapsedMs * (state[row + LIMIT] as number) + (state[row + FRACTION] as number);
-    // `earned` may be rounded, what it must reach is not.
+    const refilled = elapsedMs * (state[row + LIMIT] as number) + (state[row + FRACTION] as number);
+    // `refilled` may be rounded, but `wanted` is exact.
     const wanted = missing * windowMs;
     const open = this.#open[slot] as number;
-    if (earned >= wanted && wanted <= EXACT_PRODUCT) {
+    if (refilled >= wanted && wanted <= EXACT_PRODUCT) {
       state[row + LEVEL] = (state[row + LEVEL] as number) + missing;
       state[row + FRACTION] = 0;
       state[row + FRESH_MARK] = this.#nextMark;
@@ -745,29 +757,28 @@ export class BucketTable {
       if (open !== 0) this.#history.clear(slot);
       return;
     }
-    if (earned > EXACT_PRODUCT) this.#earnLarge(row, elapsedMs, missing);
-    else this.#earn(row, earned);
+    if (refilled > EXACT_PRODUCT) this.#addLargeRefill(row, elapsedMs, missing);
+    else this.#addRefill(row, refilled);
     if (open !== 0) this.#recordRise(slot, open);
   }
 
-  /** What a full bucket earns and cannot hold. */
+  /** Pays off forgiven use with the refill that a full bucket cannot hold. */
   #payForgiven(slot: Slot, elapsedMs: number, missing: number): void {
-    const earned = BigInt(elapsedMs) * BigInt(this.#at(slot, LIMIT)) + BigInt(this.#at(slot, FRACTION));
-    const surplus = earned - BigInt(missing) * BigInt(this.#at(slot, WINDOW));
+    const refilled = BigInt(elapsedMs) * BigInt(this.#at(slot, LIMIT)) + BigInt(this.#at(slot, FRACTION));
+    const surplus = refilled - BigInt(missing) * BigInt(this.#at(slot, WINDOW));
     if (surplus > 0n) this.#forgiven.pay(slot, surplus);
   }
 
-  #advanceSide(row: number, side: SideBucket, nowMs: number): void {
+  #advanceSide(slot: Slot, side: SideBucket, nowMs: number): void {
     const state = this.#state;
-    const capacity = state[row + CAPACITY] as number;
-    const past = {
-      used: capacity - (state[row + LEVEL] as number),
-      atMs: state[row + UPDATED_AT] as number,
-      mark: state[row + FRESH_MARK] as number,
-    };
-    state[row + LEVEL] = capacity - side.advance(past, nowMs);
-    state[row + UPDATED_AT] = nowMs;
+    const row = slot << ROW_SHIFT;
+    const before = this.#rowOf(slot);
+    state[row + LEVEL] = side.advance(before, nowMs);
+    // The extra amounts of a budget end with its period.
+    state[row + CAPACITY] = before.limit;
+    state[row + UPDATED_AT] = Math.max(before.atMs, nowMs);
     state[row + FRESH_MARK] = side.freshMark(this.#nextMark);
+    state[row + SEEN] = this.#open[slot] as number;
   }
 
   #recordRise(slot: Slot, open: number): void {
@@ -782,25 +793,25 @@ export class BucketTable {
     state[row + SEEN] = open;
   }
 
-  /** Earns what does not fill the bucket: `earned` is the numerator over the window, exact. */
-  #earn(row: number, earned: number): void {
+  /** Adds a refill that leaves the bucket below its capacity. `refilled` is an exact numerator over the window. */
+  #addRefill(row: number, refilled: number): void {
     const state = this.#state;
     const windowMs = state[row + WINDOW] as number;
-    const gained = Math.floor(earned / windowMs);
+    const gained = Math.floor(refilled / windowMs);
     state[row + LEVEL] = (state[row + LEVEL] as number) + gained;
-    state[row + FRACTION] = earned - gained * windowMs;
+    state[row + FRACTION] = refilled - gained * windowMs;
   }
 
-  /** Earns in exact arithmetic what a double does not hold exactly. It may fill the bucket. */
-  #earnLarge(row: number, elapsedMs: number, missing: number): void {
+  /** Adds a refill that is too large for a double, in BigInt. It may fill the bucket. */
+  #addLargeRefill(row: number, elapsedMs: number, missing: number): void {
     const state = this.#state;
     const window = BigInt(state[row + WINDOW] as number);
     const limit = BigInt(state[row + LIMIT] as number);
-    const earned = BigInt(elapsedMs) * limit + BigInt(state[row + FRACTION] as number);
-    const isFull = earned >= BigInt(missing) * window;
-    const gained = isFull ? missing : Number(earned / window);
+    const refilled = BigInt(elapsedMs) * limit + BigInt(state[row + FRACTION] as number);
+    const isFull = refilled >= BigInt(missing) * window;
+    const gained = isFull ? missing : Number(refilled / window);
     state[row + LEVEL] = (state[row + LEVEL] as number) + gained;
-    state[row + FRACTION] = isFull ? 0 : Number(earned % window);
+    state[row + FRACTION] = isFull ? 0 : Number(refilled % window);
   }
 
   #grow(): void {
@@ -818,8 +829,8 @@ export class BucketTable {
   }
 }
 
-/** The side of a new bucket. */
-export function createSide(kind: SideKind, windowMs: number): SideBucket {
+/** The side of a new window log or session set. */
+export function createWindow(kind: WindowKind, windowMs: number): WindowBucket {
   switch (kind) {
     case 'Log':
       return new WindowLog(windowMs);

@@ -1,5 +1,6 @@
-// The pace of a budget: at any time of a period a part of it is not due yet. Calls are decided as if the bucket had so much less. Nothing
-// is kept for that, so what is saved, shown and warned of is the whole budget, and a restart or another owner finds the same pace.
+// `budget.pace`: a budget becomes available bit by bit over its period. Calls are decided as if the bucket lacked the
+// units that are not due yet. The pace has no state, so it is the same after a restart and at another owner. Saved use,
+// views and warnings are about the whole budget.
 
 import { type Calendar, periodAt } from '../common/calendar.ts';
 import type { BucketShape, Slot } from './bucket-shape.ts';
@@ -30,8 +31,8 @@ export class BudgetPace {
   }
 
   /**
-   * Least milliseconds after which so many units of a paced budget are left and due, if nothing is used; Infinity for never. Where they
-   * are only left once open calls have given back `returnable` units, they are taken to do so.
+   * Milliseconds until `amount` units of a paced budget are left and due, if nothing else is charged; Infinity for
+   * never. If the amount needs the refunds of open calls (`returnable`), it assumes that they come.
    */
   waitMs(rule: PacedRule, slot: Slot, wanted: { amount: number; returnable: number }, nowMs: number): number {
     const buckets = this.#buckets;
@@ -48,7 +49,7 @@ export class BudgetPace {
     if (turnMs === Number.POSITIVE_INFINITY) return turnMs;
     const { used, mostAllowed, extras, wallMs } = buckets.useOf(slot, nowMs);
     const { capacity } = rule.shape;
-    // A debt that leaves too little of one period is paid by it.
+    // A period in which the debt leaves too little for the call is skipped.
     const afterDebt = capacity - (Math.max(0, used - mostAllowed - (extras?.units ?? 0)) % capacity);
     const period = periodOf(rule, wallMs + turnMs);
     const spareThen = Math.max(0, (afterDebt < amount ? capacity : afterDebt) - amount);

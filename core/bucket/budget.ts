@@ -1,123 +1,145 @@
-// The periods of one budget: the one that is running, and those before it in which calls are still open.
+// A budget: a limit for each calendar period. This is where a budget resets, and carries its debt into the next period.
 //
-// A budget is not refilled inside a period. When a period ends, the next one begins with the whole limit less the debt
-// of the last. A call belongs to the period in which it was admitted, however late it ends: what it gives back or uses
-// beyond its reservation changes that period, and the later ones only by the debt that they inherited.
+// A budget does not refill within a period. Each period begins with the whole limit, less the debt of the one before.
+// A call belongs to the period in which it was allowed, however late it ends. Its refund or overrun changes that period,
+// and later periods only through the debt that they inherited.
 
 import { type Calendar, leastPeriodsSince, periodAt } from '../common/calendar.ts';
 import type { Extras } from './extras.ts';
 import type { IdleEnd, SavedUse } from './saved-use.ts';
+import type { BucketRow, SideBucket } from './side-bucket.ts';
+import type { WallClock } from './wall-clock.ts';
 
-/** Closed periods kept. Calls of older ones give nothing back, and what they use beyond is charged now. */
+/** How many ended periods are kept. A call of an older period gets no refund, and its overrun is charged now. */
 export const MAX_CLOSED = 4;
 
-type Closed = {
-  /** Reservations with this mark and later ones, up to the next period, belong to it. */
+/** The longest wait, in periods. A debt that takes longer to pay counts as never paid. */
+const MAX_AHEAD = 400;
+
+/** A period that has ended while calls of it, or of an earlier one, were open. */
+type ClosedPeriod = {
+  /** It has the reservations from this mark up to the first mark of the next period. */
   readonly firstMark: number;
-  /** Units left; below 0 where more was used than the limit. */
+  /** Units left; below 0 if more than the limit was used. */
   level: number;
-  /** Units used beyond the limit that are no debt of the next period kept: allowed once, or paid by periods between. */
+  /** Overrun that is no debt of the next kept period: a higher limit allowed it, or the periods between have paid it. */
   readonly cleared: number;
   open: number;
 };
 
-/** The running period as its bucket has it when it ends. */
-export type EndedPeriod = {
-  /** Units left. */
-  readonly level: number;
-  /** The limit now. */
-  readonly capacity: number;
-  readonly firstMark: number;
-  /** Its reservations that have not ended. */
-  readonly open: number;
-};
-
-/** Keeps a budget's calendar and its closed periods; the level of the running period is the bucket's. */
-export class BudgetPeriods {
-  /** Of the running period. They end with it. */
+/** The calendar and the ended periods of one budget. The level of the running period is in the bucket's row. */
+export class Budget implements SideBucket {
+  /** The extra amounts of the running period. They end with it. */
   extras: Extras | undefined;
   idleEnd: IdleEnd | undefined;
+  readonly #clock: WallClock;
   #calendar: Calendar;
   #endMs: number;
-  #lowered: number;
-  readonly #closed: Closed[] = [];
+  #lowered = 0;
+  readonly #closed: ClosedPeriod[] = [];
 
-  /** A budget whose running period ends at `endMs`; `lowered` as below. */
-  constructor(calendar: Calendar, endMs: number, lowered: number) {
+  /** A budget in the period that runs at `nowMs`. */
+  constructor(calendar: Calendar, clock: WallClock, nowMs: number) {
     this.#calendar = calendar;
-    this.#endMs = endMs;
-    this.#lowered = lowered;
+    this.#clock = clock;
+    this.#endMs = periodAt(calendar, clock.at(nowMs)).endMs;
   }
 
   get calendar(): Calendar {
     return this.#calendar;
   }
 
-  /** End of the running period by the wall clock; Infinity for `Total`. A clock that goes back brings no period back. */
+  /** The end of the running period by the wall clock; Infinity for `Total`. Setting the clock back reopens no period. */
   get endMs(): number {
     return this.#endMs;
   }
 
-  /** Units by which more than the present limit was allowed earlier in the period: using them was no debt. */
+  /** By how many units the limit was lowered in this period. Use up to the earlier limit is no debt. */
   get lowered(): number {
     return this.#lowered;
   }
 
-  /** Units of a saved period that are still used: all of them while it runs, then what was debt. */
-  usedSince(saved: SavedUse, capacity: number, wallMs: number): number {
-    if (saved.periodEndMs >= this.#endMs) return saved.used;
-    const begun = leastPeriodsSince(this.#calendar.period, Math.max(0, wallMs - saved.periodEndMs));
-    const allowed = saved.mostAllowed + (saved.extras?.units ?? 0);
-    return Math.max(0, saved.used - allowed - (begun - 1) * capacity);
+  /** Goes on in the period in which the use was saved, unless that has ended. Only for a new budget. */
+  resume(saved: SavedUse, limit: number, nowMs: number): void {
+    if (saved.periodEndMs <= this.#clock.at(nowMs)) return;
+    this.#endMs = saved.periodEndMs;
+    this.#lowered = Math.max(0, saved.mostAllowed - limit);
   }
 
-  /** Another calendar is in force when the running period has ended, another limit at once. */
+  /** A new limit applies at once, a new calendar from the end of the running period. */
   reshape(calendar: Calendar, limit: { readonly before: number; readonly now: number }): void {
     this.#calendar = calendar;
     this.#lowered = Math.max(0, this.#lowered + limit.before - limit.now);
   }
 
+  freshMark(nextMark: number): number {
+    return nextMark;
+  }
+
   /**
-   * The period has ended: the one of `wallMs` begins. Returns its level. Where several have passed, each has paid its
-   * share of a debt; they are counted by the longest that one can be, so that no debt is forgotten.
+   * Resets the budget. Call it only when the period has ended. If several have passed, each has paid one limit of the
+   * debt. They are counted as if each had the greatest possible length, so that no debt is forgotten.
    */
-  turn({ level, capacity, firstMark, open }: EndedPeriod, wallMs: number): number {
+  advance({ level, limit, mark, open }: BucketRow, nowMs: number): number {
+    const wallMs = this.#clock.at(nowMs);
     const begun = leastPeriodsSince(this.#calendar.period, wallMs - this.#endMs);
-    const cleared = this.#lowered + (begun - 1) * capacity;
+    const cleared = this.#lowered + (begun - 1) * limit;
     if (open > 0 || this.#closed.length > 0) {
-      this.#closed.push({ firstMark, level, cleared, open });
+      this.#closed.push({ firstMark: mark, level, cleared, open });
       if (this.#closed.length > MAX_CLOSED) this.#closed.shift();
     }
     this.#endMs = periodAt(this.#calendar, wallMs).endMs;
     this.#lowered = 0;
     this.extras = undefined;
-    return capacity + Math.min(0, level + cleared);
+    return limit + Math.min(0, level + cleared);
   }
 
-  /**
-   * A reservation of a closed period has ended with `unused` units, below 0 for what it used beyond. By how much the
-   * level of the running period changes.
-   */
   close(mark: number, unused: number): number {
     const at = this.#find(mark);
     if (at < 0) return Math.min(0, unused);
-    (this.#closed[at] as Closed).open -= 1;
+    (this.#closed[at] as ClosedPeriod).open -= 1;
     const change = this.#take(at, -unused);
     while (this.#closed[0]?.open === 0) this.#closed.shift();
     return change;
   }
 
-  /** An open reservation of a closed period uses `amount` more. The change as for `close`. */
+  /** Charges more for an open reservation of an ended period. Returns how the level of the running period changes. */
   chargeMore(mark: number, amount: number): number {
     const at = this.#find(mark);
     return at < 0 ? -amount : this.#take(at, amount);
   }
 
-  /** Takes from a closed period; what is debt more or less than before goes on to the next ones. */
+  waitMs({ level, capacity, limit }: BucketRow, amount: number, nowMs: number): number {
+    if (amount > capacity) return Number.POSITIVE_INFINITY;
+    // The extra amounts end with the period. After that, a call needs the whole limit at most.
+    const needed = Math.min(amount, limit);
+    let endMs = this.#endMs;
+    let left = limit + Math.min(0, level + this.#lowered);
+    for (let i = 0; left < needed && i < MAX_AHEAD; i++) {
+      endMs = periodAt(this.#calendar, endMs).endMs;
+      left = limit + Math.min(0, left);
+    }
+    return left < needed ? Number.POSITIVE_INFINITY : Math.max(1, Math.ceil(endMs - this.#clock.at(nowMs)));
+  }
+
+  /** All of them while their period runs; after it, the debt that is not paid yet. */
+  usedSince(saved: SavedUse, limit: number, wallMs: number): number {
+    if (saved.periodEndMs >= this.#endMs) return saved.used;
+    const begun = leastPeriodsSince(this.#calendar.period, Math.max(0, wallMs - saved.periodEndMs));
+    const allowed = saved.mostAllowed + (saved.extras?.units ?? 0);
+    return Math.max(0, saved.used - allowed - (begun - 1) * limit);
+  }
+
+  /** Within a period the time of a charge does not matter. */
+  isStale(): boolean {
+    return false;
+  }
+
+  /** Charges an ended period, and passes the change of its debt on to the next ones. */
   #take(from: number, amount: number): number {
     let change = -amount;
     for (let at = from; at < this.#closed.length && change !== 0; at++) {
-      const period = this.#closed[at] as Closed;
+      const period = this.#closed[at] as ClosedPeriod;
       const debtBefore = Math.min(0, period.level + period.cleared);
       period.level += change;
       change = Math.min(0, period.level + period.cleared) - debtBefore;
@@ -125,7 +147,7 @@ export class BudgetPeriods {
     return change;
   }
 
-  /** Position of the closed period that holds the mark; -1 when it is not kept any more. */
+  /** The position of the ended period that has this mark; -1 if it is no longer kept. */
   #find(mark: number): number {
     return this.#closed.findLastIndex(({ firstMark }) => firstMark <= mark);
   }

@@ -1,6 +1,6 @@
 // The extra amounts that people have given to one key of a budget in its running period.
 
-/** `units`: what it gave or took back. `kept`: what of its gift was not taken back. */
+/** One act. `units`: what it added or took back. `kept`: how many of the added units were not taken back since. */
 export type Entry = {
   readonly id: string;
   readonly isReset: boolean;

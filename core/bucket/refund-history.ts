@@ -1,18 +1,18 @@
 // How much of a refund a token bucket may still take back.
 //
-// Take a reservation of 100 admitted at a, settled at t with nothing used. Had the bucket been charged nothing at a,
+// Take a reservation of 100 allowed at time a, settled at t with nothing used. Had the bucket been charged nothing at a,
 // it would have been fuller by 100 since, but never above its capacity: whatever would have overflowed is lost. So the
 // refund is the least headroom (capacity - level) that the bucket had at any moment in (a, t]. Plain "add it back, cap
-// at capacity" lets calls that hang for a window and are then refunded admit the same amount a second time.
+// at capacity" lets calls that hang for a window and are then refunded spend the same amount a second time.
 //
-// Two reservations with the same least headroom since their admission stay equal for ever: later moments and later
-// refunds touch both alike. They form one class. A later admission has seen fewer moments, so headrooms ascend from the
+// Two reservations with the same least headroom since their start stay equal for ever: later moments and later
+// refunds touch both alike. They form one class. A later reservation has seen fewer moments, so headrooms ascend from the
 // oldest class to the newest, and a low headroom (the bucket was nearly full) makes one class of all that came before.
-// Headroom shrinks only when the bucket earns, so it is recorded then; until it earns for the first time, a reservation
+// Headroom shrinks only when the bucket refills, so it is recorded then. Until it refills for the first time, a reservation
 // needs no class, for the bucket has room for all that it was charged. A refund lowers the headroom of its own and all
 // later classes by what it gave back, because in the corrected past the bucket was that much fuller.
 //
-// A headroom is exact: `units - part / windowMs`, where `part` is the bucket's not yet earned fraction. As
+// A headroom is exact: `units - part / windowMs`, where `part` is the bucket's partly refilled unit. As
 // 0 <= part < windowMs, the smaller headroom is the one with fewer units, then the one with the larger part.
 
 /**
@@ -30,9 +30,9 @@ const ROW = MAX_CLASSES * STRIDE;
 
 const INITIAL_ROWS = 16;
 
-/** The classes of open reservations by bucket. Only buckets with a refund to expect take memory for them. */
+/** The classes of open reservations by bucket. Only buckets that may get a refund take memory for them. */
 export class RefundHistory {
-  /** The answer of the last `end`: `keptUnits - keptPart / windowMs` units come back. */
+  /** The result of the last `end`: `keptUnits - keptPart / windowMs` units come back. */
   keptUnits = 0;
   keptPart = 0;
   #classes = new Float64Array(INITIAL_ROWS * ROW);
@@ -53,7 +53,7 @@ export class RefundHistory {
     this.#count = copyInto(this.#count, new Uint8Array(slots));
   }
 
-  /** The bucket is full: no open reservation has anything to expect any more. */
+  /** The bucket is full: no open reservation can get a refund any more. */
   clear(slot: number): void {
     if (this.#count[slot] === 0) return;
     this.#count[slot] = 0;
@@ -94,7 +94,7 @@ export class RefundHistory {
     if (unused > 0) this.#refund(slot, at, unused, windowMs);
     this.#classes[at + OPEN] = (this.#classes[at + OPEN] as number) - 1;
     const joined = this.#joinEqual(slot, at);
-    // Without members a class says nothing: those before it have a smaller headroom, those after it began later.
+    // An empty class can go: those before it have a smaller headroom, those after it began later.
     if (this.#classes[joined + OPEN] === 0) this.#remove(slot, joined, joined + STRIDE);
     if (this.#count[slot] === 0) this.#freeRows.push(this.#rowOf[slot] as number);
     return unused > 0;

@@ -1,45 +1,51 @@
-// How much of a bucket was used, as it outlives the process, and how much of that is still used later.
+// The use of a bucket as it persists across restarts, and how much of it still counts later.
 
 import type { BucketShape } from './bucket-shape.ts';
 import type { Extras } from './extras.ts';
 import { refilledUnits } from './refill.ts';
 
-/** When a budget starts at 0 unless a call comes, by the wall clock, and under which `resetAfterIdle` that was set. */
+/** `resetAfterIdle` (`afterMs`), and the wall-clock time at which it resets the budget unless a call comes. */
 export type IdleEnd = { readonly afterMs: number; readonly atMs: number };
 
 /** The use of one bucket at one time. */
 export type SavedUse = {
-  /** Units used; below the truth never. */
+  /** Units used. It may be above the true use, but never below. */
   readonly used: number;
   /** When that was, by the wall clock. */
   readonly wallMs: number;
-  /** The highest limit of a budget in its running period, and the end of that by the wall clock; 0 for other buckets. */
+  /**
+   * The highest limit in the running period, and the end of a budget's period by the wall clock (0 for other buckets).
+   */
   readonly mostAllowed: number;
   readonly periodEndMs: number;
-  /** Of a budget: what was given beyond `mostAllowed` in that period. */
+  /** The extra amounts of a budget in that period. */
   readonly extras?: Extras | undefined;
   readonly idleEnd?: IdleEnd | undefined;
 };
 
-/** What was saved of a bucket with a side may be older than what was used by this share of its window. */
-const STALE_SHARE = 1 / 16;
+/** The saved use of a window bucket may be older than its latest charge by this fraction of the window. */
+const STALE_FRACTION = 1 / 16;
 
-/** Is it too old to stand for what such a bucket, with a side, was charged since? */
-export function isOutdated({ wallMs }: SavedUse, lastsMs: number, nowWallMs: number): boolean {
-  return nowWallMs - wallMs > lastsMs * STALE_SHARE;
+/** True if the saved use of a window bucket is too old to cover a charge that is made now. */
+export function isOutdated({ wallMs }: SavedUse, windowMs: number, nowWallMs: number): boolean {
+  return nowWallMs - wallMs > windowMs * STALE_FRACTION;
 }
 
-/**
- * What a bucket that is no budget has got back since: whole units, and the numerator over the window of the one that is
- * being earned. When each unit comes back that a side keeps is not saved.
- */
-export function regained(
+/** True if all saved use of a window bucket has come back. The time of each unit is not saved, so all last alike. */
+export function hasExpired(
   { wallMs }: Pick<SavedUse, 'wallMs'>,
+  windowMs: number,
+  nowWallMs: number,
+): boolean {
+  return nowWallMs - wallMs >= windowMs * (1 + STALE_FRACTION);
+}
+
+/** The whole units that a bucket has got back since, and the numerator of the next unit. Not for budgets. */
+export function regained(
+  saved: Pick<SavedUse, 'wallMs'>,
   shape: BucketShape,
   nowWallMs: number,
 ): { readonly units: number; readonly part: number } {
-  const elapsedMs = Math.max(0, nowWallMs - wallMs);
-  if (shape.side === undefined) return refilledUnits(shape, elapsedMs);
-  const isOver = elapsedMs >= shape.windowMs * (1 + STALE_SHARE);
-  return { units: isOver ? Number.POSITIVE_INFINITY : 0, part: 0 };
+  if (shape.side === undefined) return refilledUnits(shape, Math.max(0, nowWallMs - saved.wallMs));
+  return { units: hasExpired(saved, shape.windowMs, nowWallMs) ? Number.POSITIVE_INFINITY : 0, part: 0 };
 }

@@ -1,54 +1,53 @@
-// The sessions that are active under one limit: those that made an admitted call within the last window. In no window,
-// wherever it begins, have more of them been active: of the sessions with a call in it the last newcomer was counted beside
-// all others. Memory is bounded by the limit, because a session that is refused is not remembered.
+// The sessions that are active under one limit: those with an allowed call within the last window. No window, wherever
+// it begins, has more active sessions than the limit, because each new session is counted beside all others. Denied
+// sessions are not remembered, so the limit also bounds the memory.
 
-import type { Past, Release, SideBucket } from './side-bucket.ts';
+import type { BucketRow } from './side-bucket.ts';
+import { WindowBucket } from './window-bucket.ts';
+import type { Release } from './window-room.ts';
 
-/** When each active session was last admitted. A bucket of `limit` units has at most `limit` of them. */
-export class SessionSet implements SideBucket {
+/** When each active session last had a call allowed. A bucket of `limit` units has at most `limit` sessions. */
+export class SessionSet extends WindowBucket {
   readonly kind = 'Sessions';
-  readonly lastsMs: number;
-  /** By name, least recently active first; those that nobody knows by name are numbered. */
+  /** By name, least recently active first. Sessions whose name is unknown have a number. */
   readonly #activeAtMs = new Map<string | number, number>();
   #unnamed = 0;
 
-  constructor(windowMs: number) {
-    this.lastsMs = windowMs;
-  }
-
-  /** A session stays active although its call was never sent, so the table closes nothing by itself. */
+  /** A session stays active even if its call was never sent, so the table must refund nothing by itself. */
   freshMark(): number {
     return Number.POSITIVE_INFINITY;
   }
 
-  /** Was the session admitted within the window? */
+  /** True if the session had a call allowed within the window. */
   has(session: string, nowMs: number): boolean {
     const atMs = this.#activeAtMs.get(session);
     return atMs !== undefined && atMs + this.lastsMs > nowMs;
   }
 
-  /** A call of this session was admitted. What it was charged as a newcomer is thereby known. */
+  /** Records an allowed call of this session. If the session is new, this names the unit that was charged for it. */
   admit(session: string, nowMs: number): void {
     this.#activeAtMs.delete(session);
     this.#activeAtMs.set(session, nowMs);
   }
 
-  /** What was charged without a name, as when a key comes out of a shared bucket, counts as sessions of its own. */
-  advance({ used, atMs }: Past, nowMs: number): number {
-    for (let known = this.#activeAtMs.size; known < used; known++)
+  /**
+   * Each unit that was charged without a name counts as a session. That happens when a key leaves an overflow bucket.
+   */
+  advance({ level, capacity, atMs }: BucketRow, nowMs: number): number {
+    for (let known = this.#activeAtMs.size; known < capacity - level; known++)
       this.#activeAtMs.set(this.#unnamed++, atMs);
     for (const [session, activeAtMs] of this.#activeAtMs) {
       if (activeAtMs + this.lastsMs > nowMs) break;
       this.#activeAtMs.delete(session);
     }
-    return this.#activeAtMs.size;
+    return capacity - this.#activeAtMs.size;
   }
 
   close(): number {
     return 0;
   }
 
-  *releases(): Iterable<Release> {
+  protected *releases(): Iterable<Release> {
     for (const atMs of this.#activeAtMs.values()) yield { atMs: atMs + this.lastsMs, units: 1 };
   }
 }

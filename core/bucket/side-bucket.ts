@@ -1,48 +1,39 @@
-// What stands beside the row of a bucket that gets its units back one by one, and knows when each comes back. Token
-// buckets, gauges and budgets have none.
+// The kinds of bucket that need more state than their row in the table: budgets, window logs and session sets. That
+// state is the bucket's "side". Token buckets and gauges have none.
 //
-// Decisions read and charge the row alone, as for every bucket. Whatever was charged under its present time is therefore
-// found as the difference between what the row and the side say is used, when time passes for the bucket.
+// A decision reads and charges only the row, whatever the kind. The side learns of those charges when time passes.
 
-/** Which side a bucket has. Log: every charge for one window. Sessions: who is active. */
-export type SideKind = 'Log' | 'Sessions';
+import type { SavedUse } from './saved-use.ts';
 
-/** Units that come back together, if nothing happens before. */
-export type Release = { readonly atMs: number; readonly units: number };
-
-/** The row of a bucket as it was when its time last passed, and what was charged since. */
-export type Past = {
-  /** Units used in all. What the side does not know of was charged at `atMs`. */
-  readonly used: number;
+/** The row of a bucket, as its side reads it. */
+export type BucketRow = {
+  /** Units left; below 0 is debt. */
+  readonly level: number;
+  /** The size of the bucket, with the extra amounts of a budget and without them. */
+  readonly capacity: number;
+  readonly limit: number;
+  /** When the side last advanced. All that the side does not know yet was charged at that time. */
   readonly atMs: number;
-  /** What was charged at `atMs` has this mark and later ones. */
+  /** The first mark of those charges, and how many of their reservations are open. */
   readonly mark: number;
+  readonly open: number;
 };
 
-/** Keeps one bucket. Times are whole monotonic milliseconds. */
+/** The side of one bucket. Times are whole monotonic milliseconds, unless their name says "wall". */
 export interface SideBucket {
-  readonly kind: SideKind;
-  /** Units are used for this long when they are taken. */
-  readonly lastsMs: number;
-  /** The first mark that the table may close by itself: the bucket then takes back all that was not used. */
+  /** The first mark whose reservations the table may close without the side, by refunding all that was not used. */
   freshMark(nextMark: number): number;
-  /** Time passes: how many units are used at `nowMs`. */
-  advance(past: Past, nowMs: number): number;
+  /** Lets time pass, and returns the level at `nowMs`. */
+  advance(row: BucketRow, nowMs: number): number;
   /**
-   * A reservation ends whose mark is below `freshMark`. `unused` is below 0 for one that used more than it reserved.
-   * How much the level rises.
+   * Closes a reservation with a mark below `freshMark`, and returns how much the level rises. `unused` is negative if
+   * the call used more than it reserved.
    */
   close(mark: number, unused: number): number;
-  /** When what it knows of comes back, soonest first. */
-  releases(): Iterable<Release>;
-}
-
-/** When `used` units come back: what the side knows of, then what was charged since, which was at `nowMs`. */
-export function* releasesOf(side: SideBucket, used: number, nowMs: number): Iterable<Release> {
-  let known = 0;
-  for (const release of side.releases()) {
-    known += release.units;
-    yield release;
-  }
-  if (used > known) yield { atMs: nowMs + side.lastsMs, units: used - known };
+  /** Milliseconds until the level reaches `amount`, if nothing else is charged; Infinity for never. */
+  waitMs(row: BucketRow, amount: number, nowMs: number): number;
+  /** The units of saved use that still count at `wallMs`. */
+  usedSince(saved: SavedUse, limit: number, wallMs: number): number;
+  /** True if a process that resumed from `saved` would forget charges that were made since. */
+  isStale(saved: SavedUse, wallMs: number): boolean;
 }

@@ -1,28 +1,26 @@
-// An exact log of what a bucket was charged: each charge is used for one window, to the millisecond. So there is no
-// window, wherever it begins, in which more than the limit was charged. What was charged in one millisecond is one entry;
-// a bucket of `limit` units has at most `limit` of them.
+// A sliding window log, for `strict` limits: each charge is used for exactly one window. So no window, wherever it
+// begins, has more charges than the limit. The charges of one millisecond are one entry, and a bucket of `limit` units
+// has at most `limit` entries.
 
-import type { Past, Release, SideBucket } from './side-bucket.ts';
+import type { BucketRow } from './side-bucket.ts';
+import { WindowBucket } from './window-bucket.ts';
+import type { Release } from './window-room.ts';
 
 type Entry = { readonly atMs: number; readonly mark: number; units: number };
 
 /** The charges of one bucket that are not older than its window. */
-export class WindowLog implements SideBucket {
+export class WindowLog extends WindowBucket {
   readonly kind = 'Log';
-  readonly lastsMs: number;
-  /** Ascending by time and by mark; each holds something. */
+  /** Ascending by time and by mark. None is empty. */
   readonly #entries: Entry[] = [];
   #used = 0;
-
-  constructor(windowMs: number) {
-    this.lastsMs = windowMs;
-  }
 
   freshMark(nextMark: number): number {
     return nextMark;
   }
 
-  advance({ used, atMs, mark }: Past, nowMs: number): number {
+  advance({ level, capacity, atMs, mark }: BucketRow, nowMs: number): number {
+    const used = capacity - level;
     const units = used - this.#used;
     if (units > 0) this.#entries.push({ atMs, mark, units });
     let expired = 0;
@@ -34,10 +32,10 @@ export class WindowLog implements SideBucket {
     }
     if (expired > 0) this.#entries.splice(0, expired);
     this.#used = left;
-    return left;
+    return capacity - left;
   }
 
-  /** What was not used never was: its entry shrinks. Of a charge that has left the window nothing comes back. */
+  /** A refund shrinks the entry of its charge. A charge that has left the window gets no refund. */
   close(mark: number, unused: number): number {
     // What was used beyond the reservation is charged at the time of the row.
     if (unused <= 0) return unused;
@@ -51,7 +49,7 @@ export class WindowLog implements SideBucket {
     return units;
   }
 
-  *releases(): Iterable<Release> {
+  protected *releases(): Iterable<Release> {
     for (const { atMs, units } of this.#entries) yield { atMs: atMs + this.lastsMs, units };
   }
 }

@@ -1,24 +1,25 @@
-// When a bucket whose units are each used for a while has room: the moment at which enough of what is used, and of what
-// others are promised, has come back. Whoever comes at that moment takes nothing that anybody was promised, whether he
-// comes before or after them: of all that is used or promised, no more than the rest of the bucket is still to come back.
+// When a window log or session set has room for a call: as soon as enough units have come back, of those that are used
+// and those that are promised to queued calls. A call that comes at that time takes no unit that was promised to
+// another.
 
-import type { Release } from './side-bucket.ts';
+/** Units that come back together, unless something changes before. */
+export type Release = { readonly atMs: number; readonly units: number };
 
-/** A bucket and what is used of it at a moment. */
+/** A bucket and its use at one moment. */
 export type WindowRoom = {
   readonly nowMs: number;
   readonly capacity: number;
   readonly used: number;
-  /** When what is used comes back, soonest first. */
+  /** When the used units come back, soonest first. */
   releases(): Iterable<Release>;
-  /** How long what is taken is used. */
+  /** How long a charged unit is used. */
   readonly lastsMs: number;
 };
 
-/** Somebody who comes first, and when. */
+/** A call that is ahead in the queue, and when it is due. */
 export type Ahead = { readonly amount: number; readonly dueMs: number };
 
-/** When the bucket has room for the amount beside all those ahead, who stand in the order of their times; Infinity for never. */
+/** When the bucket has room for `amount` beside the calls `ahead`, which are ordered by time; Infinity for never. */
 export function roomAtMs(room: WindowRoom, ahead: readonly Ahead[], amount: number): number {
   let missing = room.used + amount - room.capacity;
   for (const each of ahead) missing += each.amount;
@@ -34,7 +35,7 @@ export function roomAtMs(room: WindowRoom, ahead: readonly Ahead[], amount: numb
   return Number.POSITIVE_INFINITY;
 }
 
-/** The same bucket once it serves `amount` to others first, each unit as soon as there is room. */
+/** The same bucket after it has served `amount` to other calls, each unit as soon as there is room. */
 export function roomBehind(room: WindowRoom, amount: number): WindowRoom {
   if (amount === 0 || room.capacity < 1) return room;
   return {
@@ -43,7 +44,7 @@ export function roomBehind(room: WindowRoom, amount: number): WindowRoom {
     *releases() {
       yield* room.releases();
       let left = amount;
-      // What one round of the bucket does not serve, the next one does, a while later.
+      // Each window serves the capacity once. The rest waits for the next window.
       for (let lastsMs = room.lastsMs; left > 0; lastsMs += room.lastsMs) {
         for (const { atMs, units } of servings(room)) {
           const served = Math.min(left, units);
@@ -55,7 +56,7 @@ export function roomBehind(room: WindowRoom, amount: number): WindowRoom {
   };
 }
 
-/** When the bucket first has room for each unit of its size. */
+/** When each unit of the bucket's capacity is free for the first time. */
 function* servings({ nowMs, capacity, used, releases }: WindowRoom): Iterable<Release> {
   let surplus = used - capacity;
   if (surplus < 0) yield { atMs: nowMs, units: -surplus };
