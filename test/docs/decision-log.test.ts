@@ -1,0 +1,80 @@
+// docs/decision-log.md describes exactly what the sidecar writes.
+
+import { readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import type { ModelChange } from '../../core/cheaper-models.ts';
+import { LedgerFormat } from '../../sidecar/records/ledger-format.ts';
+import {
+  DECISION_OUTCOMES,
+  type Decision,
+  parseLedgerLine,
+  SETTLE_OUTCOMES,
+  type Settlement,
+} from '../../sidecar/records/ledger-line.ts';
+import { CALL, decisionOf, REFUSAL, settlementOf, VIOLATION } from '../sidecar/records/ledger-samples.ts';
+
+const PAGE = readFileSync(new URL('../../docs/decision-log.md', import.meta.url), 'utf8');
+const ID = '01MASJDKQXPNC96JYJ00000000';
+
+// `Required` makes the compiler demand a value for each new optional input, so these lines have every field.
+const MODEL_CHANGE: Required<ModelChange> = {
+  from: 'gpt-4o',
+  to: 'gpt-4o-mini',
+  policy: 'agents/code-review',
+  limit: 'day',
+  fromSpentPercent: 70,
+  spentPercent: 72,
+  isShadow: false,
+};
+const DECISION: Required<Decision> = {
+  ...decisionOf(ID),
+  call: { ...CALL, isFromModel: true },
+  refusal: { ...REFUSAL, policy: VIOLATION.policy },
+  outputCap: 100,
+  modelChange: MODEL_CHANGE,
+  priorities: { namespace: 'High', cluster: 'Normal' },
+};
+const SETTLEMENT: Required<Settlement> = { ...settlementOf(ID), cut: true };
+
+const format = new LedgerFormat();
+const LINES = [
+  { name: 'decision', line: format.decision(DECISION), outcomes: DECISION_OUTCOMES },
+  { name: 'settlement', line: format.settlement(SETTLEMENT), outcomes: SETTLE_OUTCOMES },
+];
+
+it.each(LINES)('the page lists each field of a $name with its type', ({ name, line }) => {
+  expect(Object.fromEntries(rowsOf(`Fields of a ${name}`))).toEqual(
+    Object.fromEntries(fieldsOf(JSON.parse(line))),
+  );
+});
+
+it.each(LINES)('the page lists each outcome of a $name', ({ name, outcomes }) => {
+  expect(rowsOf(`Outcomes of a ${name}`).map(([outcome]) => outcome)).toEqual(outcomes);
+});
+
+it('the sample lines parse, and have no missing or unknown field', () => {
+  const samples = [...PAGE.matchAll(/^```json\n(.+)\n```$/gm)].map(([, line = '']) => line);
+  const parsed = samples.map((line) => parseLedgerLine(line));
+  expect(parsed).toEqual(samples.map((line) => JSON.parse(line)));
+  expect(parsed.map((line) => line?.outcome)).toEqual(['allow', 'ok', 'deny', 'hold']);
+});
+
+/** The first two cells of each row of the table under a heading. */
+function rowsOf(heading: string): [string, string][] {
+  const section = PAGE.split(/^#+ /m).find((text) => text.startsWith(`${heading}\n`)) ?? '';
+  const body = section.slice(section.indexOf('|---'));
+  return [...body.matchAll(/^\| `(.+?)` \| (.+?) \|/gm)].map(([, first = '', second = '']) => [
+    first,
+    second,
+  ]);
+}
+
+/** The path and JSON type of each field, nested fields included: `limits[].unit`, `string`. */
+function fieldsOf(object: object, prefix = ''): [string, string][] {
+  return Object.entries(object).flatMap(([name, value]): [string, string][] => {
+    const path = prefix + name;
+    if (Array.isArray(value)) return [[path, 'array'], ...fieldsOf(value[0], `${path}[].`)];
+    if (typeof value === 'object') return [[path, 'object'], ...fieldsOf(value, `${path}.`)];
+    return [[path, typeof value]];
+  });
+}
