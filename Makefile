@@ -2,7 +2,7 @@
 .DEFAULT_GOAL := help
 SHELL := /bin/sh
 
-# The project brings its own Node: the system's is only used to start npm.
+# The project brings its own Node: the system's Node only starts npm.
 NODE := node_modules/node/bin/node
 BIN := node_modules/.bin
 export PATH := $(CURDIR)/node_modules/.bin:$(PATH)
@@ -11,7 +11,7 @@ export PATH := $(CURDIR)/node_modules/.bin:$(PATH)
 help: ## list the tasks
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-# The packages are there when the lock file of the last install is this one. Old system Nodes only draw warnings.
+# Installs unless the last install used the same lock file. An old system Node only causes warnings.
 node_modules/.installed: package.json package-lock.json .npmrc
 	npm ci --loglevel=error
 	@touch $@
@@ -20,31 +20,31 @@ node_modules/.installed: package.json package-lock.json .npmrc
 install: node_modules/.installed ## install what the project needs, into this folder only
 
 .PHONY: build
-build: node_modules/.installed ## bundle; afterwards bin/flyball runs from anywhere
+build: node_modules/.installed ## build the bundle; afterwards bin/flyball runs from anywhere
 	@$(NODE) scripts/build.ts
 
 .PHONY: demo
-demo: build ## three agents with and without limits, and who spent what
+demo: build ## run three agents with and without limits, and show who spent what
 	@$(NODE) examples/demo/main.ts
 
 .PHONY: demo-cluster
-demo-cluster: build etcd ## eight sidecars share limits while things break: is any exceeded?
+demo-cluster: build etcd ## inject faults while eight sidecars share limits, and check that no limit is exceeded
 	@$(NODE) examples/cluster/main.ts
 
 .PHONY: demo-governor
-demo-governor: build etcd ## important work first while a database weakens, a loop, a stop; with plots, beside the same without Flyball
+demo-governor: build etcd ## show priorities on a degraded database, a runaway loop and a stop; plots with and without Flyball
 	@$(NODE) examples/governor/main.ts
 
 .PHONY: demo-crowd
-demo-crowd: build ## 1,000 agents start at once against a model that takes 100 calls a second
+demo-crowd: build ## start 1,000 agents at once against a model that accepts 100 calls a second
 	@$(NODE) examples/crowd/main.ts
 
 .PHONY: test
-test: check .venv/.installed etcd ## every check: types, style, dead code, generated files, tests, real SDKs; E2E=1: and `make e2e`
+test: check .venv/.installed etcd ## run every check: types, style, dead code, generated files, tests, real SDKs; E2E=1 adds `make e2e`
 	vitest run --project parts $(if $(E2E),--project e2e)
 
 .PHONY: check
-check: build ## types and walls, style, contracts, dead code, generated files
+check: build ## check types, module boundaries, style, protobuf contracts, dead code, generated files
 	tsc -b
 	biome ci --colors=off .
 	buf lint
@@ -52,48 +52,48 @@ check: build ## types and walls, style, contracts, dead code, generated files
 	$(MAKE) --no-print-directory generated
 
 .PHONY: image
-image: node_modules/.installed ## the container image, as flyball.tar; needs no Docker
+image: node_modules/.installed ## build the container image as flyball.tar; needs no Docker
 	@$(NODE) scripts/build-image.ts
 
 .PHONY: plugin
-plugin: node_modules/.installed ## `kubectl flyball` as one file, kubectl-flyball, for machines like this one; needs no Node there
+plugin: node_modules/.installed ## build `kubectl flyball` as one file, kubectl-flyball, for this platform; it runs without Node
 	@$(NODE) scripts/build-plugin.ts
 
 # Needs root and the testbed ($FLYBALL_TESTBED), or Docker and kind.
 .PHONY: e2e
-e2e: build etcd ## the story of a user on a real Kubernetes cluster; KUBE=v1.35.12: on that version
+e2e: build etcd ## run the end-to-end tests on a real Kubernetes cluster; KUBE=v1.35.12 selects the version
 	vitest run --config e2e/vitest.config.ts
 
-# The commit of the last release. It is built from the history, with the packages of its own lock file.
+# The commit of the last release. It is built from the git history, with the packages of its own lock file.
 RELEASED ?= af812ab
 
 .PHONY: e2e-faults
-e2e-faults: build etcd .cache/released/$(RELEASED)/.built ## what breaks in a cluster, under load; takes a while. ONLY=upgrade: that file alone
+e2e-faults: build etcd .cache/released/$(RELEASED)/.built ## inject faults into a cluster under load (slow); ONLY=upgrade runs only that file
 	FLYBALL_FAULTS=1 FLYBALL_RELEASED=$(CURDIR)/.cache/released/$(RELEASED) vitest run --config e2e/vitest.config.ts $(or $(ONLY),e2e/faults e2e/operating)
 
 .PHONY: e2e-up
-e2e-up: build etcd ## a cluster with Flyball and agents on it, to play with
+e2e-up: build etcd ## start a cluster with Flyball and agents, and leave it running
 	@$(NODE) e2e/main.ts
 
 .PHONY: unit
-unit: build etcd ## the tests without the SDK matrix
+unit: build etcd ## run the tests without the SDK matrix
 	vitest run --project parts --exclude 'test/sdk/**'
 
 .PHONY: explore
-explore: build ## the random properties with other cases than `make test`; SEED=7 repeats a run
+explore: build ## run the property tests with other seeds than `make test`; SEED=7 repeats a run
 	@seed=$${SEED:-$$(date +%s)}; echo "SEED=$$seed"; SEED=$$seed vitest run --project parts $$(grep -rl fast-check test --include='*.test.ts')
 
 .PHONY: fuzz
-fuzz: build ## random input for the parsers, ten minutes a file; MINUTES=1, SEED=7, ONLY='mcp gemini': these files alone
+fuzz: build ## fuzz the parsers for ten minutes per file; options: MINUTES=1, SEED=7, ONLY='mcp gemini'
 	@$(NODE) test/fuzz/main.ts
 
-# The control plane is tested on a real etcd. Where none is found, it is built once, which takes minutes.
+# The control plane is tested on a real etcd. If none is found, it is built once, which takes minutes.
 .PHONY: etcd
 etcd:
 	@scripts/etcd >/dev/null
 
 .PHONY: otel-test
-otel-test: build ## the tests of traces and metrics against the OpenTelemetry Collector, which is built once with Go: some minutes
+otel-test: build ## test traces and metrics against the OpenTelemetry Collector; the first run builds it with Go, in some minutes
 	program=$$(scripts/otelcol) && OTELCOL_BIN=$$program vitest run --project parts test/sidecar/otlp
 
 # The Python SDKs for the matrix.
@@ -103,8 +103,8 @@ otel-test: build ## the tests of traces and metrics against the OpenTelemetry Co
 	.venv/bin/pip install --quiet --disable-pip-version-check --requirement test/sdk/requirements.txt
 	@touch $@
 
-# Packages of their own, which no part of Flyball needs. Biome and knip read no folder that begins with a dot.
-# `npm ci` takes no lock file that lacks a package for another platform; `install` takes the locked versions all the same.
+# The clients' packages, which Flyball itself does not need. Biome and knip skip folders that begin with a dot.
+# `npm ci` rejects a lock file that lacks a package for another platform. `install` still uses the locked versions.
 .cache/clients/.installed: test/clients/package-lock.json test/clients/requirements.txt test/clients/constraints.txt
 	mkdir -p .cache/clients
 	cp test/clients/package.json test/clients/package-lock.json .npmrc .cache/clients
@@ -113,9 +113,9 @@ otel-test: build ## the tests of traces and metrics against the OpenTelemetry Co
 	.cache/clients/.venv/bin/pip install --quiet --disable-pip-version-check --requirement test/clients/requirements.txt --constraint test/clients/constraints.txt
 	@touch $@
 
-# CLIENT='Codex' runs that one alone, TABLE=limits or TABLE=tools one of the two tables.
+# CLIENT='Codex' runs only that client. TABLE=limits or TABLE=tools runs only one of the two tables.
 .PHONY: clients
-clients: build .cache/clients/.installed ## run real agents (Claude Code, Codex, ...) under limits and tool rules, with loopback alone; 2 GB, needs Linux
+clients: build .cache/clients/.installed ## run real agents (Claude Code, Codex, ...) under limits and tool rules, on loopback only; 2 GB, needs Linux
 	rm -rf .cache/clients/agents && cp -r test/clients/agents .cache/clients
 	unshare --map-root-user --net sh -c 'ip link set lo up && exec $(NODE) test/clients/main.ts'
 	$(NODE) scripts/generate-signal-docs.ts
@@ -128,32 +128,33 @@ clients: build .cache/clients/.installed ## run real agents (Claude Code, Codex,
 	@touch $@
 
 .PHONY: upgrade-test
-upgrade-test: build etcd .cache/released/$(RELEASED)/.built ## upgrade from the released version under load: is any limit exceeded?
+upgrade-test: build etcd .cache/released/$(RELEASED)/.built ## upgrade from the released version under load, and check that no limit is exceeded
 	@$(NODE) test/upgrade/main.ts .cache/released/$(RELEASED)/bin/flyball
 
-# Decisions live in core/, and its tests start no processes. Other files are named by FILES; the tests are those of the same folder, or TESTS.
+# Mutates core/ by default: it makes the decisions, and its tests start no processes. FILES selects other files. The
+# tests are those of the same folder, or TESTS.
 FILES ?= $(shell git diff --name-only --diff-filter=d $$(git merge-base main HEAD) -- core)
 TESTS ?= $(sort $(foreach file,$(FILES),test/$(dir $(file))*.test.ts))
 LISTED = $$(echo '$(strip $(1))' | tr ' ' ,)
 
 .PHONY: mutate
-mutate: build ## mutation tests of what differs from main in core/: which change of the code does no test notice?
+mutate: build ## run mutation tests on the code in core/ that differs from main
 	$(if $(FILES),stryker run --mutate "$(call LISTED,$(FILES))" --testFiles "$(call LISTED,$(TESTS))",@echo 'core/ is as on main')
 
 .PHONY: sim
-sim: build ## simulate how sidecars share limits, and print how well; some minutes, SEEDS=3: more of each
+sim: build ## simulate how sidecars share limits, and print the results; some minutes, SEEDS=3 sets the number of runs
 	@$(NODE) test/core/share/main.ts
 
 .PHONY: sim-budgets
-sim-budgets: build ## simulate where budgets end that many streams share; SEEDS=200: more of each
+sim-budgets: build ## simulate how exactly a budget holds when many streams share it; SEEDS=200 sets the number of runs
 	@$(NODE) test/core/budgets/main.ts
 
 .PHONY: sim-adaptive
-sim-adaptive: build ## simulate adaptive limits against targets in trouble; SEEDS=30: more of each
+sim-adaptive: build ## simulate adaptive limits against degraded targets; SEEDS=30 sets the number of runs
 	@$(NODE) test/core/adaptive/main.ts
 
 .PHONY: verify
-verify: node_modules/.installed ## search every state of the protocol between sidecars and owners, with and without faults
+verify: node_modules/.installed ## model-check the protocol between sidecars and owners, with and without faults
 	$(NODE) scripts/verify.ts
 
 # Some peers run as compiled code, as flyball does.
@@ -161,7 +162,7 @@ verify: node_modules/.installed ## search every state of the protocol between si
 build-bench: build
 	tsc -b bench
 
-# Where the system has no nginx, Debian's package is unpacked here, which needs no root.
+# If the system has no nginx, Debian's package is unpacked here, which needs no root.
 .cache/nginx/.installed:
 	rm -rf $(@D) && mkdir -p $(@D)
 	cd $(@D) && apt-get download -qq nginx && dpkg-deb --extract nginx_*.deb .
@@ -169,30 +170,30 @@ build-bench: build
 
 BENCH_PEERS = .cache/proof/envoy/.installed $(if $(shell PATH="$$PATH:/usr/sbin" command -v nginx),,.cache/nginx/.installed)
 
-# A peer that does not install is named as left out.
+# A peer that fails to install is reported as left out.
 .PHONY: bench
-bench: build-bench ## measure against Envoy, nginx and Node, and write docs/performance.md; ONLY=proxy: that alone, WRITE=0: only print
+bench: build-bench ## measure against Envoy, nginx and Node, and write docs/performance.md; ONLY=proxy selects one benchmark, WRITE=0 only prints
 	-@$(MAKE) --no-print-directory --silent --keep-going $(BENCH_PEERS)
 	@$(NODE) bench/main.ts $(ONLY) $(if $(filter 0,$(WRITE)),,--write)
 
 .PHONY: bench-compare
-bench-compare: build-bench ## the same here and at BASE=COMMIT in turn, five times; ONLY='proxy streams': these alone
+bench-compare: build-bench ## benchmark this tree and BASE=COMMIT alternately, five times; ONLY='proxy streams' selects benchmarks
 	@$(NODE) bench/compare.ts '$(BASE)' $(or $(RUNS),5) $(ONLY)
 
 .PHONY: bench-control
-bench-control: build-bench etcd ## the same for the control plane, with up to 2,000 sidecars
+bench-control: build-bench etcd ## benchmark the control plane, with up to 2,000 sidecars
 	$(NODE) bench/main.ts control
 
 .PHONY: bench-runaways
-bench-runaways: build-bench ## kinds of runaways with the calls and dollars that they waste, and what the rules cost
+bench-runaways: build-bench ## measure the calls and dollars that each kind of runaway wastes, and the overhead of detection
 	$(NODE) bench/main.ts runaways
 
 .PHONY: bench-cluster
-bench-cluster: build-bench etcd ## what it costs on a Kubernetes cluster
+bench-cluster: build-bench etcd ## measure the overhead on a Kubernetes cluster
 	$(NODE) bench/main.ts cluster
 
 .PHONY: soak
-soak: build ## a day of traffic, with aborts and errors: does a sidecar leak or miscount? CALLS=300000: fewer than 5 million; needs Linux
+soak: build ## check a sidecar for leaks and miscounts over a day's traffic (5 million calls; CALLS=300000 for fewer) with aborts and errors; needs Linux
 	@$(NODE) bench/soak/main.ts
 
 # Each `.installed` lists the versions, for the table.
@@ -217,24 +218,24 @@ RATELIMIT := v1.4.1-0.20260122083618-3fb702589d36
 PROOF_WANTS = $(findstring $(1),$(or $(ONLY),$(1)))
 PROOF_PEERS = $(patsubst %,.cache/proof/%/.installed,$(call PROOF_WANTS,litellm) $(if $(call PROOF_WANTS,envoy),envoy ratelimit))
 
-# A peer that does not install is named as not run.
+# A peer that fails to install is reported as not run.
 .PHONY: proof
-proof: build etcd ## one budget, with faults, through Flyball, LiteLLM and Envoy: who spends more? ONLY='flyball envoy'; 1 GB, needs Linux
+proof: build etcd ## compare how Flyball, LiteLLM and Envoy keep one budget under faults; ONLY='flyball envoy' selects some; 1 GB, needs Linux
 	-@$(MAKE) --no-print-directory --silent --keep-going install $(PROOF_PEERS)
 	@unshare --map-root-user --net sh -c 'ip link set lo up && exec $(NODE) bench/proof/main.ts'
 
 .PHONY: generate
-generate: node_modules/.installed ## write the generated code and pages anew
+generate: node_modules/.installed ## regenerate the generated code and pages
 	buf generate
 	for script in scripts/generate-*.ts; do $(NODE) $$script || exit 1; done
 
 .PHONY: generated
-generated: generate ## fail when generated code or a generated page was not up to date
+generated: generate ## fail if generated code or a generated page was out of date
 	git diff --exit-code -- docs proto/gen crds helm
 
-# Prices change: renew the table before a release. Needs Python with pip.
+# Prices change: update the table before a release. Needs Python with pip.
 .PHONY: prices
-prices: node_modules/.installed ## renew the built-in price table from published price lists
+prices: node_modules/.installed ## update the built-in price table from published price lists
 	python3 scripts/renew-prices.py core/price/prices.ts
 	biome check core/price/prices.ts
 

@@ -1,25 +1,28 @@
 /*
- * What an owner sets aside for a silent sidecar, also of a key that neither has seen: core/share/owner/free-units.ts, limit-book.ts,
- * docs/adr/0021-local-shares.md.
+ * The units that an owner sets aside for a disconnected sidecar, even for a key that neither has seen:
+ * core/share/owner/free-units.ts, limit-book.ts, docs/adr/0021-local-shares.md.
  *
- * Checked for every order of events: `meter` is the limit itself, a bucket that sees every unit when it is used. It is never overdrawn.
+ * Checked for every order of events: `meter` is the limit itself, a bucket that sees every unit when it is used. It is
+ * never overdrawn.
  *
- * One bucket of a rate that takes FILL ticks to fill. One sidecar has half of it as its part, and no share. Everybody else takes from the
- * owner's bucket at once. The owner keeps a book of the bucket only once somebody asks for it. The use is saved, so a new owner goes on
- * with what the last one had, refilled at the whole rate since.
+ * The model has one bucket of a rate that takes FILL ticks to fill. One sidecar has half of the rate as its fallback
+ * allowance, and no share. All others take directly from the owner's bucket. The owner tracks the bucket (`hasBook`)
+ * only after the first request for it. Usage is saved, so a new owner starts with the last owner's level, refilled at
+ * the whole rate since.
  *
- * Left out: leases, and that the owner sets a part aside before its sidecar lives on it, whatever the network does: share.pml.
+ * Left out, and covered by share.pml: leases, and that the owner sets an allowance aside before its sidecar uses it,
+ * whatever the network does.
  */
 
-/* Faults: `-DFAULT=NAME` plants one, and spin must find what it breaks. */
+/* Faults: `-DFAULT=NAME` enables one, and spin must find what it breaks. */
 #ifndef FAULT
 #define FAULT 0
 #endif
 #define NEW_KEY_WHOLE 1    /* nothing is set aside of a key that the owner sees for the first time */
-#define ACKED_UNSETTLED 2  /* a sidecar says that it is back before the owner knows what it refilled */
+#define ACKED_UNSETTLED 2  /* a sidecar reports that it is back before the owner knows what it refilled */
 #define CHARGED_EARLY 3    /* a sidecar is charged while it still refills, and no more once its bucket was full */
 #define DEAD_NOT_CHARGED 4 /* what was set aside for a sidecar comes back when it is dead */
-#define SILENT_FROM_NOW 5  /* a new owner counts the silence of a sidecar from its own start */
+#define SILENT_FROM_NOW 5  /* a new owner counts a sidecar as disconnected only from its own start */
 #define SAVED_WHOLE 6      /* all that is set aside is saved as not used */
 
 #ifndef FILL
@@ -35,14 +38,14 @@ byte meter = BURST;
 
 bit hasOwner = 1, hasBook, isSilent;
 short free = BURST;
-byte aside; /* what the sidecar may have refilled since it fell silent; out of `free` where there is a book */
+byte aside; /* what the sidecar may have refilled since it was last seen; taken out of `free` if `hasBook` */
 
 /* ---- The sidecar ---- */
 
 bit isCutOff, isDead;
 byte level;
-byte refilled; /* in this time without an owner, at most what its bucket holds */
-byte counted;  /* of that, what is in `unknown` or charged */
+byte refilled; /* during this outage, at most what its bucket holds */
+byte counted;  /* how much of `refilled` is in `unknown` or charged */
 byte unknown;  /* what no owner has charged yet */
 
 inline use(units) {

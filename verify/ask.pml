@@ -1,48 +1,50 @@
 /*
- * Sidecars ask the owner of a shard for a shared limit: core/quota/shard-owner.ts, borrower.ts, docs/adr/0014-shared-limits.md.
+ * Sidecars reserve from a shared limit at the owner of its shard: core/quota/shard-owner.ts, borrower.ts,
+ * docs/adr/0014-shared-limits.md. Names in this model call a reserve request an `ask`.
  *
  * Checked for every order of events:
- * - `meter` is the limit itself: a bucket that sees each call at the moment at which its sidecar lets it go. It is never
+ * - `meter` is the limit itself: a bucket that sees each call at the moment when its sidecar starts it. It is never
  *   overdrawn.
- * - An owner charges an ask once, and only while its call waits for an answer or is known to need none.
+ * - An owner charges a reserve request once, and only while its call waits for an answer or is known to need none.
  *
- * One sidecar is modelled. All others are one greedy neighbour that uses whatever the owner's bucket holds, at once: an owner
- * keeps sidecars apart but for that bucket. An owner dies at any time, and another takes over (that no two grant at the same
- * time is shown by claim.pml). The sidecar may die too.
+ * One sidecar is modelled. All others are one greedy neighbour that immediately uses whatever the owner's bucket holds.
+ * That is enough, because sidecars affect each other only through that bucket. An owner can die at any time, and
+ * another takes over; claim.pml shows that two never grant at the same time. The sidecar can die too.
  *
- * The network loses, delays and reorders, and doubles replies: a message lies in its place, to be read at any time or never,
- * until another is written over it. A report counts once, and only if it is newer than those that counted before.
+ * The network loses, delays and reorders messages, and duplicates replies. A message stays in its slot until another
+ * overwrites it, and can be read at any time or never. A report counts once, and only if it is newer than those that
+ * counted before.
  *
- * Time goes by in ticks. Clocks differ: what lasts GOOD ticks for the owner may last GOOD + ERROR for the sidecar. In place of
- * the number of a report stands what a sidecar knows by it: how long ago it was sent.
+ * Time passes in ticks. Clocks drift: GOOD ticks at the owner may be GOOD + ERROR at the sidecar. The number of a
+ * report is replaced by what a sidecar derives from it: how long ago the report was sent.
  *
  * Left out: slots and budgets, calls that use less than they reserved, and several limits for one call.
  */
 
-/* Faults: `-DFAULT=NAME` plants one, and spin must find what it breaks. */
+/* Faults: `-DFAULT=NAME` enables one, and spin must find what it breaks. */
 #ifndef FAULT
 #define FAULT 0
 #endif
-#define REPEATED_AS_NEW 1     /* a grant that is said again is good for longer */
+#define REPEATED_AS_NEW 1     /* a repeated grant is valid for longer */
 #define GOOD_FOR_EVER 2       /* a sidecar uses a grant however late it comes */
 #define NO_ROOM 3             /* what is granted and not used yet takes no room in the bucket */
 #define NO_MARGIN 4           /* the owner counts no longer than the sidecar, whose clock may be slower */
-#define CHARGED_AGAIN 5       /* an ask that is repeated is charged again */
-#define REFUSAL_FORGOTTEN 6   /* an ask that was refused is decided anew when it is repeated */
-#define GIVEN_BACK_TWICE 7    /* an end that is repeated gives back again */
-#define OLDER_COUNTS 8        /* a report counts although a newer one has: it asks for a call that is over */
-#define EPOCH_IGNORED 9       /* a new owner believes what was said to the one before */
-#define SESSION_IGNORED 10    /* an owner that buried a sidecar believes what it said while it lived */
-#define GRANTS_AT_ONCE 11     /* a new owner does not wait for the grants of the one before to be over */
-#define EARNS_AT_ONCE 12      /* a new owner's bucket earns while it waits */
+#define CHARGED_AGAIN 5       /* a repeated request is charged again */
+#define REFUSAL_FORGOTTEN 6   /* a denied request is decided again when it is repeated */
+#define GIVEN_BACK_TWICE 7    /* a repeated end is refunded again */
+#define OLDER_COUNTS 8        /* a report counts although a newer one has: it reserves for a call that has ended */
+#define EPOCH_IGNORED 9       /* a new owner accepts reports that were sent to its predecessor */
+#define SESSION_IGNORED 10    /* an owner accepts old reports of a sidecar that it knows to be dead */
+#define GRANTS_AT_ONCE 11     /* a new owner does not wait for its predecessor's grants to expire */
+#define EARNS_AT_ONCE 12      /* a new owner's bucket refills while it waits */
 #define STARTS_FULL 13        /* a new owner's bucket is full */
 
-/* How much there is of everything. `make verify` searches other numbers too. */
+/* Bounds of the model. `make verify` also searches other ones. */
 #ifndef ASKS
 #define ASKS 1
 #endif
 #ifndef BURST
-#define BURST 3 /* units that the bucket holds; it earns one a tick */
+#define BURST 3 /* units that the bucket holds; it refills one a tick */
 #endif
 #ifndef COST
 #define COST 3 /* units of a call */
@@ -60,15 +62,15 @@
 
 /* How long ago a report was sent. */
 #define NEVER 0
-#define TOO_LONG 1 /* what answers it must not be used any more */
+#define TOO_LONG 1 /* answers to it have expired */
 #define NOW (TOO_LONG + GOOD + ERROR)
 
-/* A call at its sidecar: waits for an answer, goes on, has ended and used what was granted or nothing, is over for good. */
+/* A call at its sidecar: waiting, running, ended with its grant used or unused, or finished and acknowledged. */
 mtype = { WAITS, RUNS, USED, UNUSED, OVER }
-/* An ask at the owner: not decided, granted, refused; then OVER. */
+/* A reserve request at the owner: undecided, granted or denied; then OVER. */
 mtype = { HELD, GRANTED, REFUSED }
 
-/* Messages and fields are those of proto/flyball/v1/control_service.proto. Asks are told by their place. */
+/* Messages and fields are those of proto/flyball/v1/control_service.proto. A request's id is its index. */
 typedef ShardReport {
   byte epoch;
   byte session;
@@ -86,7 +88,7 @@ typedef AskAnswer {
 typedef ShardReply {
   byte epoch;
   byte session;
-  bit in_reply_to; /* 0: the report was not believed */
+  bit in_reply_to; /* 0: the report was rejected */
   AskAnswer answers[ASKS + 1];
   bit ended[ASKS + 1]
 }
@@ -95,7 +97,7 @@ bit taken[2]; /* it has counted, or a newer one has */
 bit latest;   /* which was sent last */
 ShardReply reply;
 
-/* What is true, whoever knows it. */
+/* The true state, which no party sees completely. */
 byte meter = BURST;
 bit charged[ASKS + 1]; /* by the present owner */
 bit isDead;
@@ -147,7 +149,7 @@ inline hear() {
           meter = meter - COST;
           call[ask] = RUNS
         :: call[ask] == WAITS && IS_GRANTED(reply.answers[ask]) && !IS_GOOD(reply.answers[ask]) ->
-          /* It may ask again, which is another ask. */
+          /* The call may reserve again, as a new request. */
           call[ask] = UNUSED
         :: call[ask] == WAITS && reply.answers[ask].refused_class -> call[ask] = OVER
         :: (call[ask] == USED || call[ask] == UNUSED) && reply.ended[ask] -> call[ask] = OVER
@@ -182,7 +184,7 @@ active proctype Sidecar() {
   od
 }
 
-/* ---- The owner, and whoever takes over ---- */
+/* ---- The owner, and its successors ---- */
 
 byte ownEpoch = 1, known, sessions, seen, waits;
 byte level = BURST; /* the first owner begins with a full bucket */
@@ -230,7 +232,7 @@ inline take(at) {
 inline takeAsk(from) {
   if
   :: from.ends[ask] && (book[ask] != OVER || FAULT == GIVEN_BACK_TWICE && charged[ask]) ->
-    /* Once it takes no room any more, the engine gives back less: what the bucket would still hold. Here it is nothing. */
+    /* Once the grant takes no room, the engine refunds only what the bucket would still hold. Here that is 0. */
     level = (from.ends[ask] == UNUSED && (room[ask] || book[ask] == OVER) -> level + COST : level);
     level = (level > BURST -> BURST : level);
     room[ask] = 0;
@@ -264,7 +266,7 @@ inline refuse(which) {
   d_step { book[which] == HELD -> book[which] = REFUSED; printf("owner %d: refuses ask %d\n", ownEpoch, which) }
 }
 
-/* What became of asks, perhaps not for the first time, and which are over; or only what to adopt. */
+/* Sends or resends the result of each request, and which have ended; or only the epoch and session to adopt. */
 inline answer(isBelieved) {
   d_step {
     known && (!isBelieved || seen != NEVER) ->

@@ -3,20 +3,20 @@
  *
  * Checked for every order of events: two replicas never both use a claim.
  *
- * Two replicas, one claim and the store. A claim goes with the lease of its replica: the store forgets both TTL ticks after it
- * received the last keepalive, or later. The replica counts from when it sent that, and stops by itself. Whatever the store
- * answers arrives at any time, several times, or never.
+ * Two replicas, one claim and the store (etcd). A claim is attached to the lease of its replica. The store deletes both
+ * TTL ticks after it received the last keepalive, or later. The replica counts from when it sent that keepalive, and
+ * stops by itself. A response of the store can arrive at any time, several times, or never.
  *
- * Clocks differ: what lasts a tick less than TTL for a replica may last ERROR ticks longer for the store.
+ * Clocks drift: a time of TTL - 1 ticks at a replica may be ERROR ticks longer at the store.
  */
 
-/* Faults: `-DFAULT=NAME` plants one, and spin must find what it breaks. */
+/* Faults: `-DFAULT=NAME` enables one, and spin must find what it breaks. */
 #ifndef FAULT
 #define FAULT 0
 #endif
 #define NO_MARGIN 1            /* a replica counts as long as the store does, with a clock that may be slower */
 #define COUNTED_FROM_ANSWER 2  /* a replica counts from the answer to its keepalive */
-#define OLDER_LEASE_COUNTS 3   /* a claim is used although the lease that it went with is gone */
+#define OLDER_LEASE_COUNTS 3   /* a claim is used although its lease has expired */
 #define GIVEN_IS_TAKEN 4       /* a late answer brings back a claim that was given up */
 #define GIVEN_BEFORE_STOPPED 5 /* a replica stops after others can have the claim */
 
@@ -35,14 +35,14 @@ byte left[3]; /* ticks for which the lease of a replica lives */
 /* ---- The replicas, 1 and 2 ---- */
 
 byte lease[3];  /* number; 0 for none */
-byte safe[3];   /* ticks for which nobody else can have what goes with it */
+byte safe[3];   /* ticks for which no other replica can have the lease's claim */
 byte own[3];    /* epoch of the claim; 0 for none */
 byte given[3];  /* epochs up to this one were given up */
 
 /* What was sent and may arrive at any time. */
 byte keepalive[3];                /* ticks for which the replica may rely on it */
 byte renewal[3];                  /* the same, answered */
-byte claimed[3], claimedLease[3]; /* the epoch of a claim, and the lease that it goes with */
+byte claimed[3], claimedLease[3]; /* the epoch of a claim, and the lease that it is attached to */
 
 inline enter(me) {
   d_step {

@@ -1,34 +1,38 @@
 /*
- * Sidecars spend shares of a limit by themselves, and live on their parts of it while nobody answers: core/share/,
- * docs/adr/0021-local-shares.md.
+ * Sidecars spend their shares of a limit locally, and use their fallback allowances while the owner is unavailable:
+ * core/share/, docs/adr/0021-local-shares.md. Names in this model call an allowance a `part`.
  *
- * Checked for every order of events: `meter` is the limit itself, a bucket that sees every unit when it is used. It is never overdrawn.
+ * Checked for every order of events: `meter` is the limit itself, a bucket that sees every unit when it is used. It is
+ * never overdrawn.
  *
- * A limit has LIMIT parts: each earns one unit a tick, and holds one. What a sidecar holds is out of the owner's bucket. An answer of the
- * owner is good for GOOD ticks from its receipt, less for a clock that is fast; after that the sidecar earns by its part. The owner
- * sets that aside a tick earlier. One sidecar is modelled. Everybody else takes from the owner's bucket at once; when an owner has
- * died they live on the parts that it had not given to this sidecar, until the next owner has heard them.
+ * A limit has LIMIT parts. Each refills one unit a tick, and holds one. Units leased to a sidecar leave the owner's
+ * bucket. An answer of the owner is valid for GOOD ticks from its receipt, or less on a fast clock. After that the
+ * sidecar refills by its allowance. The owner sets those units aside one tick earlier.
  *
- * Network: a report or an answer is lost, late or overtaken by the next one. Doubles have no effect, since numbers ascend.
+ * One sidecar is modelled. All others take directly from the owner's bucket. After an owner dies, they use the parts
+ * that it had not given to this sidecar, until they have reported to the next owner.
  *
- * Left out: how large parts and shares are, and who waits, which are no matters of safety; budgets, whose parts earn nothing. ASKS 0:
- * a sidecar never holds more than its part would save. What an owner grants to a call beyond that, and is under way when it dies, may be
- * spent on top of the limit, once for each sidecar.
+ * Network: a report or an answer can be lost, late, or overtaken by the next one. Duplicates have no effect, since
+ * numbers ascend.
+ *
+ * Left out: the sizes of allowances and shares, and which calls wait, which do not affect safety; and budgets, whose
+ * allowances refill nothing. With ASKS 0, a sidecar never holds more than its allowance could save up. A grant beyond
+ * that, if it is in transit when the owner dies, may be spent on top of the limit, once for each sidecar.
  */
 
-/* Faults: `-DFAULT=NAME` plants one, and spin must find what it breaks. */
+/* Faults: `-DFAULT=NAME` enables one, and spin must find what it breaks. */
 #ifndef FAULT
 #define FAULT 0
 #endif
-#define NO_MARGIN 1         /* the owner sets a part aside no earlier than its sidecar lives on it */
-#define FREED_WHEN_SENT 2   /* a smaller part frees the difference when it is sent */
-#define GROWN_UNHEARD 3     /* a new owner enlarges a part before it has heard all who may live on theirs */
+#define NO_MARGIN 1         /* the owner sets an allowance aside only when its sidecar starts to use it */
+#define FREED_WHEN_SENT 2   /* a reduced allowance frees the difference when it is sent */
+#define GROWN_UNHEARD 3     /* a new owner raises an allowance before all sidecars that may use theirs have reported */
 #define FROM_REPORT 4       /* a new owner counts the time of a sidecar from its report, not from the hello before */
-#define LENT_TO_SILENT 5    /* an owner lends to a sidecar that may be living on its part */
-#define SILENT_GIVES_BACK 6 /* what such a one gave back before is there for others, though it may have earned it anew */
-#define SESSION_GOES_ON 7   /* who has lived on its part goes on with what was sent to it before */
+#define LENT_TO_SILENT 5    /* an owner leases to a sidecar that may be using its allowance */
+#define SILENT_GIVES_BACK 6 /* units that such a sidecar returned go to others, though it may have refilled them */
+#define SESSION_GOES_ON 7   /* a sidecar that has used its allowance still accepts earlier answers */
 
-/* How much there is of everything. `make verify` searches more. */
+/* Bounds of the model. `make verify` also searches larger ones. */
 #ifndef LIMIT
 #define LIMIT 2
 #endif
@@ -49,8 +53,8 @@
 #define MINUS(a, b) ((a) > (b) -> (a) - (b) : 0)
 
 /*
- * What was lent, given back, and spent or given back (`gone`) are totals. They are kept as differences from what the sidecar was lent
- * and gave back, modulo 8: so many more states are alike.
+ * Units leased, returned, and spent or returned (`gone`) are totals. They are stored modulo 8, as differences from the
+ * sidecar's own totals of leased and returned units. That makes many more states equal.
  */
 #define PLUS(a, b) (((a) + (b)) & 7)
 #define SINCE(a, b) (((a) + 8 - (b)) & 7)
@@ -58,7 +62,7 @@
 
 byte meter = LIMIT;
 
-/* ---- Under way: the last two reports, and the last answer. `isOwn`: of the session that the sidecar is in. ---- */
+/* ---- In transit: the last two reports, and the last answer. `isOwn`: of the sidecar's current session. ---- */
 
 bit latest;
 bit isReport[2], reportIsOwn[2];
@@ -76,13 +80,13 @@ bit isKnown = 1, isOwn = 1, othersKnown = 1;
 byte lent, goneSeen, backSeen;
 /* Answers by number: from `acked` to `last` the sidecar may have any. */
 byte acked, last;
-byte sentPart[ANSWERS + 1], left[ANSWERS + 1]; /* ticks until it may live on that part */
-byte unheard; /* parts on which sidecars may live that this owner has not heard */
+byte sentPart[ANSWERS + 1], left[ANSWERS + 1]; /* ticks until it may use that allowance */
+byte unheard; /* allowances of sidecars that have not reported to this owner */
 
 byte i, most; /* 0 between steps */
 bit isSilent;
 
-/* The largest part that the sidecar may have, and whether it may be living on it. */
+/* The largest allowance that the sidecar may have, and whether it may be using it. */
 inline count() {
   most = 0;
   isSilent = 0;
@@ -99,7 +103,7 @@ inline counted() { most = 0; isSilent = 0 }
 /* ---- The sidecar ---- */
 
 byte epoch = 1, ack, gone, part, hello;
-byte good; /* ticks until it lives on its part; 0: it does */
+byte good; /* ticks until it uses its allowance; 0: it is using it */
 #define HOLDS SINCE(0, gone)
 
 inline report(at) {
@@ -178,10 +182,10 @@ active proctype Sidecar() {
   od
 }
 
-/* ---- Everybody else ---- */
+/* ---- All other sidecars ---- */
 
-byte kept;     /* parts that an earlier owner had given them */
-byte keptGood; /* ticks until they live on these */
+byte kept;     /* allowances that an earlier owner had given them */
+byte keptGood; /* ticks until they use these */
 byte others;   /* units that they hold */
 
 inline use(units) {
@@ -201,7 +205,7 @@ active proctype Others() {
   od
 }
 
-/* ---- The owner, and whoever takes over ---- */
+/* ---- The owner, and its successors ---- */
 
 inline erase(at) {
   isReport[at] = 0;
@@ -225,7 +229,7 @@ inline clear() {
   last = 0
 }
 
-/* The first report of a sidecar, or of one that has lived on its part. */
+/* The first report of a sidecar, or of one that has used its allowance. */
 inline meet(at) {
   clear();
   lent = reportLent[at];

@@ -1,4 +1,5 @@
-# Alerts for the PrometheusRule of the chart, and for any other Prometheus. The chart puts notices.runbookUrl in place of docs/notices.md.
+# Alerts for the PrometheusRule of the chart, and for any other Prometheus. The chart replaces docs/notices.md with
+# notices.runbookUrl.
 groups:
 - name: flyball
   rules:
@@ -11,7 +12,7 @@ groups:
       description: Sidecars live on their parts of rates and budgets; calls under strict windows, sessions and concurrency are denied until it answers. Look at the pods of etcd and their volumes.
       runbook_url: docs/notices.md#flyballwithoutetcd
   - alert: FlyballShardsWithoutOwner
-    # Where no replica runs there is no series to sum.
+    # If no replica runs, there is no series to sum.
     expr: 64 - (sum(flyball_control_shards{state="serving"}) or vector(0)) > 0
     for: 2m
     labels: {severity: critical}
@@ -28,7 +29,7 @@ groups:
       description: They stay ready and live on their parts of rates and budgets; failureMode decides about other calls. kubectl flyball doctor says why.
       runbook_url: docs/notices.md#flyballsidecarswithoutowner
   - alert: FlyballAgentsDenied
-    # A takeover is over within the window, and so before the alert fires.
+    # A takeover ends within the window, so it does not fire the alert.
     expr: sum by (namespace) (rate(flyball_decisions_total{outcome="deny",class="UNAVAILABLE"}[2m])) > 0
     for: 3m
     labels: {severity: critical}
@@ -45,7 +46,7 @@ groups:
       description: Agents may run without its limits. kubectl describe of the policy names the pods and the fix.
       runbook_url: docs/notices.md#flyballpolicynotenforced
   - alert: FlyballCallsPastSidecar
-    # A sidecar reports a sighting for ten minutes, so one connection is enough.
+    # A sidecar reports a direct connection for ten minutes, so one connection is enough.
     expr: count by (namespace, upstream) (flyball_past_sidecar{certainty="sure"} > 0)
     for: 1m
     labels: {severity: warning}
@@ -62,7 +63,7 @@ groups:
       description: That is its fullest key, whose calls are denied once it is used up. kubectl flyball top says whose it is.
       runbook_url: docs/notices.md#flyballbudgetnearlyspent
   - alert: FlyballWebhookFailing
-    # Attempts come up to five minutes apart. A notice that was dropped is not tried again, so one is enough.
+    # Retries are up to five minutes apart. A dropped notice is not retried, so one drop fires the alert.
     expr: >-
       sum by (receiver) (increase(flyball_notices_total{outcome="failed"}[10m])) > 0
       or sum by (receiver) (increase(flyball_notices_total{outcome="dropped"}[30m])) > 0
@@ -128,11 +129,11 @@ groups:
       summary: 'The etcd {{ $labels.pod }} has used {{ $value | humanizePercentage }} of what it may keep'
       description: Once it is full, policies and budgets cannot be written.
       runbook_url: docs/notices.md#flyballetcdnearlyfull
-# Low and slow use over all sidecars: docs/runaways.md.
+# Slow growth of usage across all sidecars: docs/runaways.md.
 - name: flyball-creep
   interval: 15m
   rules:
-  # Of models by agent, in thousands of tokens; of other upstreams by pod, in calls.
+  # Models: thousands of tokens by agent. Other upstreams: calls by pod.
   - record: subject:flyball_use:increase1d
     expr: >-
       sum by (upstream, model, namespace, agent) (increase(flyball_tokens_total[1d])) / 1000
@@ -142,7 +143,7 @@ groups:
       sum by (upstream, model) (subject:flyball_use:increase1d)
       - sum by (upstream, model) (topk by (upstream, model) (2, subject:flyball_use:increase1d))
   - alert: FlyballUseCreeps
-    # The usual is of the week before last, and needs five days of samples.
+    # The baseline is the week before last, and needs five days of samples.
     expr: >-
       sum by (upstream, model) (subject:flyball_use:increase1d)
       - sum by (upstream, model) (topk by (upstream, model) (4, subject:flyball_use:increase1d))

@@ -1,10 +1,10 @@
-# For clusters that must not stop: any node can be lost. Use it with -f when you install; etcd does not grow later.
+# High availability: survives the loss of any one node. Pass it with -f when you install; etcd cannot grow later.
 replicas: 3
 
 etcd:
   replicas: 3
 
-# Never two on one node while another one has none.
+# Never put two pods of a component on one node while another node has none.
 topologySpreadConstraints:
 - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, nodeTaintsPolicy: Honor, matchLabelKeys: [pod-template-hash]}
 - {maxSkew: 1, topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: ScheduleAnyway}

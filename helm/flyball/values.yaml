@@ -1,74 +1,78 @@
-# Replicas of the control plane. Each takes over from one that stops. [1..15]
+# Number of control plane replicas. If one stops, the others take over. [1..15]
 replicas: 2
 
 image:
-  # Image of the control plane and of injected sidecars: the name without a tag.
+  # Image of the control plane and of injected sidecars, without a tag.
   repository: flyball.dev/flyball
-  # Its tag; by default the chart's appVersion.
+  # Image tag; by default the chart's appVersion.
   tag: ''
-  # Its digest, such as sha256:4f53...; wins over the tag.
+  # Image digest, such as sha256:4f53...; overrides the tag.
   digest: ''
-  # When it is pulled. [IfNotPresent|Always|Never]
+  # Image pull policy. [IfNotPresent|Always|Never]
   pullPolicy: IfNotPresent
 
-# Secrets to pull the images of control plane and etcd with, such as [{name: registry}]. Pods of agents need their own. [references]
+# Image pull secrets for the control plane and etcd, such as [{name: registry}]. Pods of agents need their own.
+# [references]
 imagePullSecrets: []
 
-# What a replica of the control plane asks for and may use. [resources]
+# Resource requests and limits of each control plane replica. [resources]
 resources:
   requests: {cpu: 100m, memory: 288Mi}
   limits: {memory: 2Gi}
 
-# Labels of nodes on which control plane and etcd may run; likewise the five below are for both. [strings]
+# Node selector for the pods of the control plane and etcd. [strings]
 nodeSelector: {}
 
-# Taints of nodes that they tolerate. [tolerations]
+# Tolerations for the pods of the control plane and etcd. [tolerations]
 tolerations: []
 
-# Where they run, in the words of Kubernetes. [affinity]
+# Affinity for the pods of the control plane and etcd. [affinity]
 affinity: {}
 
-# How replicas are spread, and members of etcd. A constraint without a labelSelector gets that of its own component. [spread]
+# How replicas and etcd members are spread. A constraint without a labelSelector selects the pods of its own component.
+# [spread]
 topologySpreadConstraints:
 - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway}
 
-# Annotations of their pods. [strings]
+# Annotations for the pods of the control plane and etcd. [strings]
 podAnnotations: {}
 
-# Labels of their pods, beside our own. [strings]
+# Extra labels for the pods of the control plane and etcd. [strings]
 podLabels: {}
 
-# PriorityClass of their pods, such as system-cluster-critical.
+# PriorityClass for the pods of the control plane and etcd, such as system-cluster-critical.
 priorityClassName: ''
 
-# More environment variables for the control plane: see docs/settings.md. [env]
+# Extra environment variables for the control plane: see docs/settings.md. [env]
 extraEnv: []
 
 serviceAccount:
-  # Without it, the account below must be there; it gets the rights all the same.
+  # Create the service account. If false, the account must already exist; the chart still binds its roles to it.
   create: true
-  # Name of the account of the control plane; by default that of the release.
+  # Name of the control plane's service account; by default the release name.
   name: ''
-  # Annotations of the account. [strings]
+  # Annotations for the service account. [strings]
   annotations: {}
 
-# What every injected sidecar gets. Pods that run already keep what they have.
+# Settings of injected sidecars. Running pods keep their resources and user id. Prices and the settings for user tokens
+# also reach running sidecars.
 sidecar:
-  # CPU that it asks for. [quantity]
+  # CPU request. [quantity]
   cpu: 50m
-  # CPU that it may use; by default there is a limit only where every container of the pod has one: see docs/resources.md. [limit]
+  # CPU limit. By default a sidecar gets one only if every container of the pod has one: see docs/resources.md. [limit]
   cpuLimit: ''
-  # Memory that it asks for. [quantity]
+  # Memory request. [quantity]
   memory: 128Mi
-  # Memory at which it is ended and started anew. [quantity]
+  # Memory limit. A sidecar that exceeds it is killed and restarted. [quantity]
   memoryLimit: 512Mi
-  # Its user id. No container of an agent should have it. [1..2147483647]
+  # User id of the sidecar. No container of an agent should use it. [1..2147483647]
   uid: 15580
-  # A price table in JSON, as `--set-file sidecar.prices=prices.json` gives it: see docs/prices.md. Sidecars that run get it too, as the values below.
+  # A price table in JSON. Set it with `--set-file sidecar.prices=prices.json`: see docs/prices.md.
   prices: ''
-  # What limits in dollars make of a model without a price: it costs as much as the dearest of its family, or is denied. [family|deny]
+  # How limits in dollars treat a model without a price. family: charge the price of the most expensive model of its
+  # family. deny: deny the call. [family|deny]
   unpricedModels: family
-  # Public keys that user tokens are verified with, as a JSON Web Key Set or in PEM: see docs/identity.md.
+  # Public keys for verifying user tokens, as a JSON Web Key Set or in PEM: see docs/identity.md.
   userKeys: ''
   # Issuer (iss) that user tokens must have; by default any.
   userIssuer: ''
@@ -79,95 +83,105 @@ sidecar:
   # Header that carries the token; by default flyball-user-token.
   userTokenHeader: ''
 
-# Traces and metrics of sidecars, and the metrics of operators, to an OpenTelemetry collector: see docs/opentelemetry.md.
+# Export of the traces and metrics of sidecars, and the metrics of operators, to an OpenTelemetry collector: see
+# docs/opentelemetry.md.
 otlp:
-  # Its address for OTLP over HTTP, such as http://collector.monitoring:4318. Pods that run already keep what they have.
+  # The collector's URL for OTLP over HTTP, such as http://collector.monitoring:4318. Running pods keep their old value.
   endpoint: ''
-  # What is exported. [all|traces|metrics]
+  # Signals to export. [all|traces|metrics]
   signals: all
-  # The share of calls without a traceparent that are traced; others follow their caller. [ratio]
+  # Fraction of the calls without a traceparent that are traced. For other calls, the caller's sampling decision
+  # applies. [ratio]
   traceRatio: 1
 
 webhook:
-  # Ignore: pods start without a sidecar while no replica answers. Fail: they do not start. [Ignore|Fail]
+  # What happens to new pods while no replica is available. Ignore: they start without a sidecar. Fail: they are not
+  # created. [Ignore|Fail]
   failurePolicy: Ignore
-  # How long the API server waits for an answer. [1..30]
+  # Seconds that the API server waits for the webhook. [1..30]
   timeoutSeconds: 5
-  # Port of the replicas that the API server calls. Where it reaches only 443 and 10250, as in some private clusters, take 10250. [1..65535]
+  # Port at which the API server calls the replicas. Use 10250 if it can reach only 443 and 10250, as in some private
+  # clusters. [1..65535]
   port: 15594
 
-# The page, on port 15598 of the Service: see docs/page-access.md.
+# The web page, on port 15598 of the Service: see docs/page-access.md.
 page:
-  # Where your Ingress or proxy offers it, such as https://flyball.example.com. Links begin with it, and the network policy opens the port. [address]
+  # URL at which your Ingress or proxy serves the page, such as https://flyball.example.com. Links begin with it. If it
+  # is set, the NetworkPolicy opens the port. [address]
   url: ''
 
 # The webhook for approval requests: see docs/approvals.md.
 approvals:
-  # A Secret whose entry `keys` signs requests and answers. With it the Service takes signed answers on port 15596.
+  # Name of a Secret whose entry `keys` signs requests and answers. If it is set, the Service accepts signed answers on
+  # port 15596.
   keySecret: ''
-  # For keySecret: where each new request is sent.
+  # URL to which each new approval request is sent. Needs keySecret.
   url: ''
 
 # Notices of budgets, runaways and stops: see docs/notices.md.
 notices:
-  # A Secret with the entries `slack` and `alertmanager`, each URLs with commas, and `keys` to sign with. Any may be missing.
+  # Name of a Secret with the entries `slack` and `alertmanager` (comma-separated URLs) and `keys` (signing keys). Each
+  # entry is optional.
   secret: ''
-  # Where notices say that they come from, such as the name of the cluster.
+  # The source that notices show, such as the name of the cluster.
   source: ''
-  # Where people read docs/notices.md, or your own version of it. Notices and alerts link to its sections.
+  # URL of docs/notices.md, or of your own version of it. Notices and alerts link to its sections.
   runbookUrl: ''
-  # For networkPolicy: the ports of these receivers. [ports]
+  # Ports of the receivers, which the NetworkPolicy allows. [ports]
   ports: [443, 9093]
 
 crds:
-  # Without them, somebody else must apply those of the folder crds/.
+  # Install the CRDs. If false, apply the files in crds/ yourself.
   enabled: true
-  # Uninstalling leaves the CRDs, and with them every policy.
+  # Keep the CRDs, and so every policy, when the chart is uninstalled.
   keep: true
 
 etcd:
-  # An etcd of your own in place of the one below, such as [https://etcd.example:2379]. [texts]
+  # Endpoints of your own etcd, which replaces the chart's etcd, such as [https://etcd.example:2379]. [texts]
   endpoints: []
-  # For endpoints: a Secret with ca.crt, tls.crt and tls.key, read anew while running.
+  # With endpoints: name of a Secret with ca.crt, tls.crt and tls.key. Changes are picked up without a restart.
   tlsSecret: ''
-  # For endpoints: a Secret with username and password in place of a certificate; of tlsSecret only ca.crt is then used.
+  # With endpoints: name of a Secret with username and password, instead of a client certificate. Only ca.crt of
+  # tlsSecret is then used.
   userSecret: ''
-  # Members: 3 survive the loss of a node. It cannot be changed later. [1|3]
+  # Number of etcd members; 3 survive the loss of a node. Cannot be changed later. [1|3]
   replicas: 1
   image:
     # Any image with etcd 3.6 in its PATH.
     repository: flyball.dev/etcd
-    # Its tag.
+    # Image tag.
     tag: 3.6.18
-    # Its digest; wins over the tag.
+    # Image digest; overrides the tag.
     digest: ''
-    # When it is pulled. [IfNotPresent|Always|Never]
+    # Image pull policy. [IfNotPresent|Always|Never]
     pullPolicy: IfNotPresent
   persistence:
-    # Without it etcd forgets budgets and audit record with its pod, so upgrades do not restart it. It cannot be changed later.
+    # Give each member a persistent volume. If false, the usage of budgets and the audit record are lost with the pod,
+    # so upgrades do not restart etcd. Cannot be changed later.
     enabled: true
-    # Of the volume of each member. One that is there already keeps its size. [quantity]
+    # Size of each member's volume. An existing volume keeps its size. [quantity]
     size: 8Gi
-    # StorageClass of the volumes; by default that of the cluster.
+    # StorageClass of the volumes; by default the cluster's default class.
     storageClassName: ''
-  # What a member asks for and may use. [resources]
+  # Resource requests and limits of each member. [resources]
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 1Gi}
 
 networkPolicy:
-  # Allows control plane and etcd what they need, and nothing else.
+  # Create NetworkPolicies that allow only the traffic that the control plane and etcd need.
   enabled: false
-  # Ports of the API server, behind its Service too. [ports]
+  # Ports of the API server: both that of its Service and the target port. [ports]
   apiServerPorts: [443, 6443]
 
-# For the Prometheus operator and Grafana, where they are.
+# Objects for the Prometheus operator and Grafana, if you run them.
 monitoring:
-  # PodMonitors for control plane, etcd and every sidecar.
+  # Create PodMonitors for the control plane, etcd and every sidecar.
   podMonitors: false
-  # A PrometheusRule with alerts.
+  # Create a PrometheusRule with alerts.
   alerts: false
-  # A ConfigMap with a Grafana dashboard, labelled grafana_dashboard.
+  # Create a ConfigMap with a Grafana dashboard, labelled grafana_dashboard.
   dashboard: false
-  # More labels for all of these, by which yours are chosen, such as {release: prometheus}. [strings]
+  # Extra labels for these objects, so that your Prometheus and Grafana select them, such as {release: prometheus}.
+  # [strings]
   labels: {}

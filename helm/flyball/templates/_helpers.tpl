@@ -1,4 +1,4 @@
-{{- /* Of the objects: what they belong to, and their component where one is given. */}}
+{{- /* Common labels of the chart's objects. */}}
 {{- define "flyball.labels" -}}
 {{ include "flyball.selector" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
@@ -6,7 +6,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 app.kubernetes.io/part-of: flyball
 {{- end }}
 
-{{- /* Selectors cannot be changed once they are there. */}}
+{{- /* Selectors cannot be changed after they are created. */}}
 {{- define "flyball.selector" -}}
 app.kubernetes.io/name: flyball
 app.kubernetes.io/instance: {{ .Release.Name }}
@@ -16,7 +16,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ .Values.serviceAccount.name | default .Release.Name }}
 {{- end }}
 
-{{- /* An image of the values, with the tag that holds without one there. */}}
+{{- /* An image reference from the values. `tag` is the default, used if the values have none. */}}
 {{- define "flyball.image" -}}
 {{- $tag := .image.tag | default .tag -}}
 {{ .image.repository }}{{ if .image.digest }}@{{ .image.digest }}{{ else }}:{{ $tag }}{{ end }}
@@ -42,7 +42,7 @@ capabilities: {drop: [ALL]}
 seccompProfile: {type: RuntimeDefault}
 {{- end }}
 
-{{- /* Labels and annotations of the pods of a component. No version: etcd need not restart with each one of ours. */}}
+{{- /* Labels and annotations of the pods of a component. No version label, so etcd does not restart on upgrades. */}}
 {{- define "flyball.podMetadata" -}}
 {{- $own := dict "app.kubernetes.io/component" .component "flyball.dev/inject" "disabled" -}}
 labels: {{- merge $own (include "flyball.selector" .root | fromYaml) .root.Values.podLabels | toYaml | nindent 2 }}
@@ -51,7 +51,7 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
 
-{{- /* What the pods of a component have in common with those of the others. */}}
+{{- /* The fields of the pod spec that all components share. */}}
 {{- define "flyball.podSpec" -}}
 {{- $selector := dict "matchLabels" (merge (dict "app.kubernetes.io/component" .component) (include "flyball.selector" .root | fromYaml)) -}}
 enableServiceLinks: false

@@ -1,5 +1,5 @@
-# Namespaces with the label flyball.dev/enforce=true take no pod that is not governed. The API server sees to it alone, whether a
-# replica of ours runs or not.
+# Namespaces with the label flyball.dev/enforce=true reject pods without a valid sidecar. The API server enforces that
+# by itself, even while no replica runs.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -17,7 +17,7 @@ spec:
   variables:
   - name: inits
     expression: object.spec.?initContainers.orValue([])
-  # What operator/inject/ tells a sidecar, beside numbered variables.
+  # The variables that operator/inject/ sets on a sidecar, except for the numbered ones.
   - name: names
     expression: >-
       '^FLYBALL_(CONTROL|CONTROL_CA|CONTROL_TOKEN|POD_STATE|POD|NAMESPACE|NAMESPACE_LABELS|HEALTH_HOST|PORT|GRPC_PORT|HEALTH_PORT|AGENT|AGENTS|' +
@@ -26,9 +26,10 @@ spec:
   - name: labels
     expression: >-
       namespaceObject.metadata.labels.map(k, k != 'kubernetes.io/metadata.name', k + '=' + namespaceObject.metadata.labels[k])
-  # Of any version, so that replicas of the old and of the new one can serve during an upgrade. Clouds put variables and tokens of
-  # their own into every container; what would make the sidecar run other code is refused. Numbered variables, of which there
-  # may be thousands, are not looked at further: that would spend the cost budget of the expression, and they may hold anything.
+  # Accepts a sidecar of any version, so that old and new replicas can both serve during an upgrade. Cloud providers add
+  # their own variables and tokens to every container, so only what would make the sidecar run other code is rejected.
+  # Numbered variables may hold anything, and are not checked further: thousands of them would exceed the cost budget of
+  # the expression.
   - name: isGoverned
     expression: >-
       variables.inits.exists(c, c.name == 'flyball' &&
@@ -39,7 +40,7 @@ spec:
       c.?env.orValue([]).filter(e, e.name.startsWith('FLYBALL_') && !e.name.matches('^FLYBALL_[0-9]+_'))
       .all(e, e.name.matches(variables.names) && c.env.exists_one(other, other.name == e.name)) &&
       c.?volumeMounts.orValue([]).all(m, m.mountPath.startsWith('/var/run/') && !m.mountPath.contains('..')))
-  # Else a pod could choose which policies of the cluster hold for it, or whose.
+  # Otherwise a pod could choose which cluster policies, or which namespace's policies, apply to it.
   - name: isOfHere
     expression: >-
       variables.inits.exists(c, c.name == 'flyball' && c.?env.orValue([]).exists(e, e.name == 'FLYBALL_NAMESPACE_LABELS' &&
@@ -47,12 +48,12 @@ spec:
       variables.labels.all(l, l in e.?value.orValue('').split(',')))) &&
       !object.spec.?hostAliases.orValue([]).exists(a, a.?hostnames.orValue([]).exists(h,
       h.startsWith('{{ .Release.Name }}.{{ .Release.Namespace }}.svc')))
-  # Where the sidecar keeps its policies.
+  # The volume in which the sidecar saves its policies.
   - name: state
     expression: >-
       object.spec.?volumes.orValue([]).filter(v, variables.inits.exists(c, c.name == 'flyball' &&
       c.?volumeMounts.orValue([]).exists(m, m.name == v.name && m.mountPath.startsWith('/var/run/flyball-state'))))
-  # Else a pod could bring policies of its own for it to start with.
+  # Otherwise a pod could supply its own saved policies for the sidecar to start with.
   - name: isStateOwn
     expression: >-
       variables.inits.filter(c, c.name == 'flyball').all(c, c.?env.orValue([]).all(e, e.name != 'FLYBALL_POD_STATE' ||
@@ -61,7 +62,7 @@ spec:
       variables.state.all(v, has(v.emptyDir)) &&
       (object.spec.containers + variables.inits.filter(c, c.name != 'flyball'))
       .all(c, c.?volumeMounts.orValue([]).all(m, !variables.state.exists(v, v.name == m.name)))
-  # A pod that runs already stays as it is; only its images can change.
+  # A running pod is left alone; only its images can change.
   - name: isUnchanged
     expression: >-
       request.operation == 'UPDATE' &&

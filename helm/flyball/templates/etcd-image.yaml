@@ -1,4 +1,5 @@
-{{- /* An upgrade stops here, with nothing changed, where an image of a member cannot be pulled: a member would end and not come back. */}}
+{{- /* If an image of etcd's pods cannot be pulled, the upgrade fails here before it changes anything.
+Otherwise a member would stop and not start again. */}}
 {{- if not .Values.etcd.endpoints }}
 {{- $image := include "flyball.image" .Values.etcd }}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-etcd" .Release.Name) | default dict }}
@@ -17,7 +18,7 @@ metadata:
   annotations: {helm.sh/hook: pre-upgrade, helm.sh/hook-delete-policy: 'before-hook-creation,hook-succeeded'}
 spec:
   backoffLimit: 0
-  # Less than Helm waits by default, so that its error names this Job.
+  # Shorter than Helm's default timeout, so that Helm's error names this Job.
   activeDeadlineSeconds: 240
   ttlSecondsAfterFinished: 3600
   template:

@@ -50,7 +50,7 @@ spec:
   {{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name $i) | default dict }}
   {{- if ne (dig "status" "phase" "" $pod) "Pending" }}{{ $partition = $members }}{{ end }}
   {{- end }}
-  # The data goes with the pod, so an upgrade replaces only members of which none has started.
+  # The data is lost with the pod, so an upgrade replaces the members only if none of them has started.
   updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: {{ $partition }}}}
   {{- end }}
   selector:
@@ -108,7 +108,7 @@ spec:
       {{- if $several }}
       - {name: config, emptyDir: {medium: Memory}}
       {{- end }}
-      # Made by the first operator: members wait for it.
+      # The first operator creates this Secret; members wait for it.
       - name: tls
         secret:
           secretName: {{ $name }}
@@ -120,7 +120,7 @@ spec:
   {{- if .Values.etcd.persistence.enabled }}
   volumeClaimTemplates:
   - metadata: {name: data}
-    {{- /* It cannot be changed: what runs keeps its own. */}}
+    {{- /* Volume claim templates are immutable, so a running StatefulSet keeps its own. */}}
     {{- with dig "spec" "volumeClaimTemplates" (list) $running | first }}
     spec: {{- toYaml .spec | nindent 6 }}
     {{- else }}

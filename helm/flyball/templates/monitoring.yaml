@@ -16,7 +16,7 @@ spec:
   - {port: health}
   - {port: metrics}
 ---
-# Every pod with a sidecar, wherever it is: no other one has a port of this name.
+# Scrapes every pod with a sidecar, in any namespace. No other pod has a port of this name.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:

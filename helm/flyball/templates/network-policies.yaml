@@ -83,7 +83,7 @@ spec:
     ports: [{port: 2380}, {port: 2379}]
   {{- end }}
 ---
-# What `helm test` starts.
+# For the pod of `helm test`.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -11,7 +11,7 @@ metadata:
     app.kubernetes.io/component: operator
 spec:
   replicas: {{ .Values.replicas }}
-  # One after the other: each hands over what it owns.
+  # Replace one replica at a time, so that each can hand over its shards.
   strategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}
   selector:
     matchLabels: {{- include "flyball.selector" . | nindent 6 }}
@@ -21,10 +21,10 @@ spec:
     spec:
       {{- include "flyball.podSpec" (dict "root" . "component" "operator") | nindent 6 }}
       serviceAccountName: {{ include "flyball.account" . }}
-      # 5 s below, and 30 s to hand over and to close.
+      # Covers the 5 s of preStop, and 30 s to hand over shards and shut down.
       terminationGracePeriodSeconds: 40
       {{- if lt $webhookPort 1024 }}
-      # It runs without root and without capabilities.
+      # Lets the operator bind a low port without root or capabilities.
       securityContext: {sysctls: [{name: net.ipv4.ip_unprivileged_port_start, value: '{{ $webhookPort }}'}]}
       {{- end }}
       containers:
@@ -33,7 +33,7 @@ spec:
         imagePullPolicy: {{ .Values.image.pullPolicy }}
         args: [operator]
         env:
-        # Policies that were sent to thousands of sidecars go back to the system, and are no longer counted as used.
+        # Returns large buffers to the system, such as those for sending policies to thousands of sidecars.
         - {name: MALLOC_MMAP_THRESHOLD_, value: '65536'}
         - {name: MALLOC_TRIM_THRESHOLD_, value: '1048576'}
         - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
@@ -108,7 +108,8 @@ spec:
         {{- if (.Values.approvals).keySecret }}
         - {name: approvals, containerPort: 15596}
         {{- end }}
-        # Each probe that fails is a Warning event. This one holds the two below back until the replica is ready, or for 50 s.
+        # Each failed probe causes a Warning event. This probe delays the two below until the replica is ready, or for
+        # 50 s.
         startupProbe:
           exec:
             command:
@@ -123,7 +124,7 @@ spec:
           timeoutSeconds: 90
         readinessProbe: {httpGet: {path: /readyz, port: health}, periodSeconds: 2}
         livenessProbe: {httpGet: {path: /healthz, port: health}, periodSeconds: 10, failureThreshold: 6}
-        # Until the API server knows that this replica ends, it goes on asking it about pods.
+        # The API server keeps calling this replica's webhook until it learns that the replica is terminating.
         lifecycle: {preStop: {sleep: {seconds: 5}}}
         resources: {{- toYaml .Values.resources | nindent 10 }}
         securityContext: {{- include "flyball.restricted" . | nindent 10 }}

@@ -11,7 +11,7 @@ metadata:
   {{- end }}
 ---
 {{- end }}
-# What the control plane may do: operator/kube/rights.ts asks for the same, and a test compares them.
+# The rights of the control plane. operator/kube/rights.ts lists the same, and a test compares them.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -31,11 +31,11 @@ rules:
 - apiGroups: ['']
   resources: [limitranges, resourcequotas]
   verbs: [list, watch]
-# A pod that was deleted by force may run on while its node is not Ready.
+# A pod that was deleted by force may keep running while its node is not Ready.
 - apiGroups: ['']
   resources: [nodes]
   verbs: [get]
-# What sidecars trust the control plane by. Names of what is created cannot be restricted.
+# The CA bundle with which sidecars verify the control plane. RBAC cannot restrict `create` by name.
 - apiGroups: ['']
   resources: [configmaps]
   verbs: [create]
@@ -49,7 +49,7 @@ rules:
 - apiGroups: [authentication.k8s.io]
   resources: [tokenreviews]
   verbs: [create]
-# Which namespaces somebody may see on the page.
+# To check which namespaces a user may see on the page.
 - apiGroups: [authorization.k8s.io]
   resources: [subjectaccessreviews]
   verbs: [create]
@@ -57,7 +57,7 @@ rules:
   resources: [mutatingwebhookconfigurations]
   resourceNames: [{{ .Release.Name }}]
   verbs: [get, patch]
-# Whatever the control plane makes belongs to this role, and goes with it.
+# This role owns the objects that the control plane creates, so they are deleted with it.
 - apiGroups: [rbac.authorization.k8s.io]
   resources: [clusterroles]
   resourceNames: [{{ .Release.Name }}]
@@ -86,7 +86,7 @@ rules:
   resources: [secrets]
   resourceNames: [flyball-authority{{ if not .Values.etcd.endpoints }}, {{ .Release.Name }}-etcd{{ end }}]
   verbs: [get, update, patch, delete]
-# Proves that Helm uninstalls.
+# To verify that Helm is really uninstalling the release.
 - apiGroups: ['']
   resources: [configmaps]
   resourceNames: [{{ .Release.Name }}-uninstall]
@@ -102,7 +102,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ .Release.Nam
 subjects:
 - {kind: ServiceAccount, name: {{ $account }}, namespace: {{ .Release.Namespace }}}
 ---
-# Whoever may see or edit what is in a namespace sees its policies, and the namespace on the page.
+# Users who may view or edit a namespace can read its policies, and see it on the page.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -116,7 +116,7 @@ rules:
   resources: [ratelimitpolicies, clusterratelimitpolicies]
   verbs: [get, list, watch]
 ---
-# Limits are set by administrators, not by everybody who deploys an agent. They have the buttons of the page too.
+# Administrators set limits, not everyone who deploys an agent. They can also use the buttons of the page.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,5 +1,5 @@
-{{- /* `helm test`: can a sidecar do what it must? It finds the control plane, trusts it, proves who it is, and gets policies. */}}
-{{- /* One that fails stays, for its log. */}}
+{{- /* `helm test` checks that a sidecar finds the control plane, verifies it, authenticates, and gets policies. */}}
+{{- /* A failed test pod is kept, so that you can read its log. */}}
 {{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 apiVersion: v1
 kind: Pod

@@ -1,5 +1,5 @@
-{{- /* Helm creates and deletes this before it removes anything. The webhook uninstall.flyball.dev reports that to an operator, which sets the
-status of policies to Unknown. A Job would make the uninstall hang wherever its pod cannot start. */}}
+{{- /* Helm creates and deletes this object before it removes anything. The webhook uninstall.flyball.dev reports that
+to an operator, which sets the status of policies to Unknown. A Job would hang the uninstall if its pod cannot start. */}}
 apiVersion: v1
 kind: ConfigMap
 metadata:

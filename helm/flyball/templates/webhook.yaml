@@ -1,4 +1,4 @@
-{{- /* The operator adds the certificates to trust. */}}
+{{- /* The operator fills in caBundle. */}}
 {{- define "flyball.webhook" -}}
 admissionReviewVersions: [v1]
 sideEffects: NoneOnDryRun
@@ -12,7 +12,7 @@ metadata:
   name: {{ .Release.Name }}
   labels: {{- include "flyball.labels" . | nindent 4 }}
 webhooks:
-# Every pod of namespaces that ask for it.
+# Injects the pods of namespaces that opt in.
 - name: namespaces.flyball.dev
   {{- include "flyball.webhook" . | nindent 2 }}
   failurePolicy: {{ .Values.webhook.failurePolicy }}
@@ -22,7 +22,7 @@ webhooks:
     matchLabels: {flyball.dev/inject: enabled}
     matchExpressions:
     - {key: kubernetes.io/metadata.name, operator: NotIn, values: [kube-system, {{ .Release.Namespace }}]}
-# Pods that ask for it themselves, wherever they are.
+# Injects pods that opt in themselves, in any namespace.
 - name: pods.flyball.dev
   {{- include "flyball.webhook" . | nindent 2 }}
   failurePolicy: {{ .Values.webhook.failurePolicy }}
@@ -37,7 +37,7 @@ webhooks:
     expression: >-
       (has(object.metadata.labels) && 'flyball.dev/inject' in object.metadata.labels) ||
       (has(object.metadata.annotations) && 'flyball.dev/inject' in object.metadata.annotations)
-# Policies are checked, and who changes them is written into them.
+# Validates policies, and records in each one who changed it.
 - name: policies.flyball.dev
   {{- include "flyball.webhook" . | nindent 2 }}
   failurePolicy: Ignore
@@ -47,7 +47,7 @@ webhooks:
     operations: [CREATE, UPDATE, DELETE]
     resources: [ratelimitpolicies, clusterratelimitpolicies]
   clientConfig: {service: {namespace: {{ .Release.Namespace }}, name: {{ .Release.Name }}, path: /policies}}
-# The hook of `helm uninstall`: policies must not go on saying that they are enforced.
+# The hook of `helm uninstall`: policies must stop reporting that they are enforced.
 - name: uninstall.flyball.dev
   admissionReviewVersions: [v1]
   sideEffects: NoneOnDryRun
