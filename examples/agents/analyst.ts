@@ -1,6 +1,6 @@
 // An agent of `make demo-governor`, on the unchanged `openai` SDK. Each job asks the database at DATABASE_URL, and every fifth then
 // asks the model. Jobs begin on time whatever became of those before, and none is repeated. The SDK reads OPENAI_BASE_URL and
-// OPENAI_API_KEY. Its parent gives the orders, and is told of each job.
+// OPENAI_API_KEY. Its parent gives the orders, and is notified of each job.
 
 import OpenAI from 'openai';
 import type { Job, Outcome } from '../governor/books.ts';

@@ -1,5 +1,6 @@
 // A crowd of agents that start at once, each with a connection of its own, and ask the model once. They do as the official SDKs do:
-// announce their deadline, and repeat a refused call twice, when they are told to. A thousand clients of a real SDK would take one
+// announce their deadline, and retry a denied call twice, at the announced time. A thousand clients of a real SDK would
+// take one
 // process longer than a second to start. NAME in CROWD_BASE_URL stands for the name of an agent. Prints a Crowd as JSON.
 
 import type { IncomingMessage } from 'node:http';

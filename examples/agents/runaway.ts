@@ -1,5 +1,5 @@
 // An agent gone wrong, on the unchanged `openai` SDK: several loops that call as fast as they can and ignore every
-// refusal, until the calls or the seconds run out. The SDK reads OPENAI_BASE_URL and OPENAI_API_KEY.
+// denial, until the calls or the seconds run out. The SDK reads OPENAI_BASE_URL and OPENAI_API_KEY.
 
 import OpenAI from 'openai';
 import { createTally } from './tally.ts';
@@ -37,7 +37,7 @@ async function loop(): Promise<void> {
   }
 }
 
-/** Hundreds of refusals are one event: only the first with the same status is told. */
+/** Hundreds of denials are one event: only the first with each status is printed. */
 function sayOnce(call: number, line: string): void {
   const kind = line.slice(0, 'refused: 429'.length);
   if (!seen.has(kind)) tally.say(`call ${call} ${line}`);

@@ -1,4 +1,4 @@
-// What an agent believes it used: it knows only what its SDK told it.
+// What an agent believes it used: it knows only what its SDK reported.
 
 export interface Tally {
   /** Prints one plain line about a notable event. */

@@ -14,7 +14,7 @@ async function work(): Promise<void> {
   try {
     const { usage } = await client.chat.completions.create(
       { model, max_completion_tokens: 8, messages: [{ role: 'user', content: 'What next?' }] },
-      // For whoever judges at the provider how long calls were under way.
+      // Lets a test measure at the provider how long calls were in transit.
       { headers: { 'x-sent-ms': String(Date.now()) } },
     );
     tally.ok(usage?.prompt_tokens ?? 0, usage?.completion_tokens ?? 0);

@@ -106,7 +106,7 @@ export async function until(isSo: () => Promise<boolean>): Promise<void> {
 
 type Listening = Replica & { readonly address: string; readonly healthUrl: string };
 
-/** Sidecars are told an address at which nobody listens: the one that is cut off must not find a way around its relay. */
+/** Sidecars get an address without a listener, so that the disconnected one cannot bypass its relay. */
 async function startReplica(name: string, nowhere: number, words: readonly string[]): Promise<Listening> {
   const address = `127.0.0.1:${await findFreePort()}`;
   const member = await startMember(
@@ -120,7 +120,7 @@ async function startReplica(name: string, nowhere: number, words: readonly strin
   return { ...member, name, address, healthUrl: member.said[1] ?? '' };
 }
 
-/** One that nobody gets by chance before the replica takes it: the system gives none of these to those who ask for any port. */
+/** A port outside the ephemeral range, so that no other process gets it before the replica binds it. */
 export async function findFreePort(): Promise<number> {
   for (;;) {
     const port = randomInt(20_000, 32_000);

@@ -1,6 +1,6 @@
 // What each agent would have got if what came through had been shared fairly.
 
-/** Wants, and the shares: nobody gets more than it wants, and nobody less than another one who got more (max-min). */
+/** Max-min fair division: no party gets more than it wants, and none that wants more gets less than another. */
 export function shareFairly(wanted: readonly number[], amount: number): readonly number[] {
   const shares = wanted.map(() => 0);
   const hungry = [...wanted.keys()].sort((a, b) => (wanted[a] ?? 0) - (wanted[b] ?? 0));

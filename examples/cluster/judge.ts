@@ -7,7 +7,7 @@ export type Term = { readonly fromMs: number; readonly perSecond: number };
 export type Period = {
   readonly terms: readonly [Term, ...Term[]];
   readonly endMs: number;
-  /** So much earlier than it arrived a call may have been admitted. */
+  /** The longest time between allowing a call and its arrival. */
   readonly travelMs: number;
 };
 
@@ -30,7 +30,7 @@ export function judge(arrivalsMs: readonly number[], { terms, endMs, travelMs }:
   return { allowed, over: Math.max(0, Math.floor(over)) };
 }
 
-/** A bucket that goes into debt instead of refusing: its deepest debt is what the worst stretch had too much. */
+/** A bucket that goes into debt instead of denying: its deepest debt is what the worst stretch had too much. */
 function deepestDebt(arrivalsMs: readonly number[], terms: Period['terms']): number {
   const [{ fromMs, perSecond }] = terms;
   const bucket = { nowMs: fromMs, perSecond, left: perSecond };

@@ -1,4 +1,5 @@
-// What agents want: calls at a steady pace, whatever becomes of them. A call that is refused is not made again, so that what is
+// What agents want: calls at a steady pace, whatever becomes of them. A call that is denied is not made again, so that
+// what is
 // offered does not depend on the answers.
 
 import type { Sidecar } from './cluster.ts';
@@ -56,6 +57,6 @@ export async function call(sidecar: Sidecar, { path }: Limit, signal?: AbortSign
     });
     await response.arrayBuffer();
   } catch {
-    // A frozen sidecar answers nobody.
+    // A frozen sidecar never responds.
   }
 }

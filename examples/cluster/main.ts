@@ -78,7 +78,7 @@ function judgeable({ lowered, ...played }: Played, { sidecars }: Cluster, { mete
       travelMs: longestTravelMs(readAdmissions(logs, limit), arrivedMs),
     };
   });
-  // Calls that were under way at the end were admitted before they arrived.
+  // Calls that were in transit at the end were allowed before they arrived.
   const endMs = Math.max(played.endMs, arrivals.at(-1)?.atMs ?? 0);
   return { ...played, agents, arrivals, limits, endMs };
 }

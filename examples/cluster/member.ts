@@ -28,7 +28,7 @@ process.once('exit', () => {
   for (const child of running) child.kill('SIGKILL');
 });
 
-/** Starts a program, and resolves once its standard error matches `ready`. It never outlives this process. */
+/** Starts a program, and resolves once its standard error matches `ready`. It ends when this process ends. */
 export async function startMember(program: string, words: readonly string[], ready: RegExp): Promise<Member> {
   const child = spawn(program, words, { stdio: ['ignore', 'ignore', 'pipe'] });
   running.add(child);

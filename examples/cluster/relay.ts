@@ -19,7 +19,7 @@ export async function startRelay(target: string): Promise<Relay> {
   let isCut = false;
   const keep = (socket: Socket): void => {
     sockets.add(socket);
-    // Whatever goes wrong with one end, the other one hears that it is over.
+    // If one end fails, the other end is closed too.
     socket.on('error', () => undefined).once('close', () => sockets.delete(socket));
   };
   const cut = (): void => {

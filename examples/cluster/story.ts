@@ -5,7 +5,7 @@ import { type Cluster, type Sidecar, until } from './cluster.ts';
 import { type Limit, MODELS, TOOLS } from './limits.ts';
 import type { Absence } from './report.ts';
 
-/** How long the parts of the story last. */
+/** How long the parts of the scenario last. */
 export type Plan = {
   /** Between two events, so that everything is as before. */
   readonly calmMs: number;
@@ -17,7 +17,7 @@ export type Plan = {
 /** Who watches. */
 export type Audience = {
   nowMs(): number;
-  /** Told of every event, in one line. */
+  /** Receives every event, as one line. */
   say(event: string): void;
   /** Agents that are absent, with the reason, are shown as long as they stand here. */
   readonly absent: Map<string, string>;

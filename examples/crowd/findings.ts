@@ -5,7 +5,7 @@ import { mostInASecond } from './busiest-second.ts';
 
 export const NAMES = Array.from({ length: 1_000 }, (_, i) => `agent-${i}`);
 
-/** The model refuses a call that comes within a second of so many that it took. */
+/** The model rejects a call if it has accepted this many in the last second. */
 export const CALLS_PER_S = 100;
 const DONE_WITHIN_MS = 15_000;
 

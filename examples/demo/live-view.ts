@@ -5,7 +5,7 @@ const PLAIN_INTERVAL_MS = 2_000;
 
 /** Shows a state until `stop`. */
 export type LiveView = {
-  /** Tells of an event, in a line that stays. */
+  /** Prints an event, in a line that stays. */
   say(event: string): void;
   /** Shows the last state, which stays. */
   stop(): void;

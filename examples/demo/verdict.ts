@@ -7,7 +7,7 @@ export type Finding = {
   readonly what: string;
   readonly governed: string;
   readonly without: string;
-  /** What must hold of the governed run. A figure without it is only told. */
+  /** What must hold of the governed run. A figure without it is only shown. */
   readonly demand?: { readonly text: string; readonly isMet: boolean };
 };
 

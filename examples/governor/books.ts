@@ -19,7 +19,7 @@ export type Job = {
 /** What the model had billed to the conversation that loops. */
 export type Bill = { readonly atMs: number; readonly calls: number; readonly costMicros: number };
 
-/** Times count from the beginning of the story. */
+/** Times count from the beginning of the scenario. */
 export type Books = {
   readonly jobs: readonly Job[];
   readonly queries: readonly Query[];
@@ -29,7 +29,7 @@ export type Books = {
   readonly stop: { readonly atMs: number; readonly openStreams: number } | undefined;
 };
 
-/** The same story twice. */
+/** The same scenario twice. */
 export type Runs = { readonly governed: Books; readonly without: Books };
 
 export type Span = { readonly fromMs: number; readonly toMs: number };

@@ -113,7 +113,7 @@ const FIGURES: readonly Figure[] = [
   },
 ];
 
-/** Of a story that was played to its end. */
+/** The findings of a scenario that was played to its end. */
 export function findingsOf({ governed, without }: Runs): readonly Finding[] {
   return FIGURES.map(({ what, of, show, demand }) => ({
     what,

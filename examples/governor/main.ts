@@ -1,5 +1,5 @@
 // `make demo-governor`: a Critical and a Background agent share a model and a database, while the database weakens, one agent loops,
-// and somebody stops it. The story is played twice at once, with and without Flyball. Nothing leaves this machine.
+// and a person stops it. The scenario is played twice at once, with and without Flyball. Nothing leaves this machine.
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -1,4 +1,4 @@
-// One curve over the whole story, as SVG. Its colours are those of the page's classes.
+// One curve over the whole scenario, as SVG. Its colours are those of the page's classes.
 
 import { type Books, secondsOf } from './books.ts';
 import type { Curve } from './curves.ts';

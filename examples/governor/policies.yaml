@@ -1,11 +1,11 @@
-# The policies of `make demo-governor`. Both agents share the limits of the first one.
+# The policies of `make demo-governor`. Both agents share the limits of the first policy.
 apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
 metadata:
   name: shared
 spec:
   limits:
-    # A healthy database serves 100 queries a second. Nobody tells Flyball when it is not healthy.
+    # A healthy database serves 100 queries a second. Flyball detects by itself when it is degraded.
     - name: queries
       match: { upstreams: [database] }
       unit: Requests

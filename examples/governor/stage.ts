@@ -1,4 +1,4 @@
-// One run of the story: a model, a database and both agents, each agent a process of its own.
+// One run of the scenario: a model, a database and both agents, each agent a process of its own.
 
 import { fork } from 'node:child_process';
 import { join } from 'node:path';
@@ -11,9 +11,9 @@ import type { Addresses, Flyball } from './flyball.ts';
 import { AGENTS, type Agent, LOOP, MEMES, type Phase, STOPPED } from './story.ts';
 
 export type Stage = {
-  /** As they are now. Empty until the story begins. */
+  /** As they are now. Empty until the scenario begins. */
   books(): Books;
-  /** Lets a phase begin. `startMs`: when the story began, in milliseconds since 1970. */
+  /** Lets a phase begin. `startMs`: when the scenario began, in milliseconds since 1970. */
   play(phase: Phase, startMs: number): Promise<void>;
 };
 
@@ -34,7 +34,7 @@ export async function startStage(flyball: Flyball | undefined): Promise<Stage> {
       eventDelayMs: account === MEMES ? MEME_EVENT_MS : 0,
     }),
   });
-  // Until the story begins every time lies before it.
+  // Until the scenario begins every time lies before it.
   let zeroMs = Number.MAX_SAFE_INTEGER;
   const nowMs = (): number => Date.now() - zeroMs;
   const database = await startDatabase(nowMs);

@@ -1,4 +1,5 @@
-# A tool that is no HTTP call asks before it runs and reports after it: Python, with grpcio and grpcio-tools.
+# Limits a tool that is not an HTTP call: reserve before it runs, and settle afterwards. Python, with grpcio and
+# grpcio-tools.
 # Run: flyball run --policies policies/ --grpc-port 15581 -- python examples/grpc/agent.py
 import os
 import pathlib

@@ -1,4 +1,5 @@
-// A tool that is no HTTP call asks before it runs and reports after it: Node, with @grpc/grpc-js and @grpc/proto-loader.
+// Limits a tool that is not an HTTP call: reserve before it runs, and settle afterwards. Node, with @grpc/grpc-js and
+// @grpc/proto-loader.
 // Run: flyball run --policies policies/ --grpc-port 15581 -- node examples/grpc/node.mjs
 import grpc from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';

@@ -1,4 +1,4 @@
-// Were more calls admitted than a limit allows? The judge looks at both ends of each call and at nothing in between.
+// Were more calls allowed than a limit allows? The judge looks at both ends of each call and at nothing in between.
 
 /** A call that reached the provider, in milliseconds of one clock: when its caller sent it, and when it arrived. */
 export type Arrived = { readonly sentMs: number; readonly arrivedMs: number };
@@ -11,7 +11,7 @@ const CLOCK_MS = 1;
 
 /**
  * By how many calls the limit was surely exceeded, in the worst of all spans of time; 0 where it was kept. A call was
- * admitted somewhere between its two times, so those that were sent and arrived within a span were admitted within it.
+ * allowed somewhere between its two times, so those that were sent and arrived within a span were allowed within it.
  */
 export function excessOf(calls: readonly Arrived[], { burst, perSecond }: Allowed): number {
   const byArrival = calls.toSorted((a, b) => a.arrivedMs - b.arrivedMs);

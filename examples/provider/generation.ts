@@ -1,4 +1,4 @@
-// What one call generates and what it costs: decided once, then told in the words of either provider.
+// What one call generates and what it costs: decided once, then rendered in each provider's format.
 
 import type { Behaviour } from './behaviour.ts';
 import { type Output, toFixedOutput } from './output.ts';

@@ -1,4 +1,4 @@
-// The provider's own books: what really arrived, was answered and was generated, whoever sits in between.
+// The provider's own records: what really arrived, was answered and was generated, regardless of any proxy.
 
 import { type Price, toCostPicos } from './prices.ts';
 import type { Charge } from './reply.ts';

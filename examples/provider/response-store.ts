@@ -1,4 +1,4 @@
-// The responses that the mock keeps for whoever asks later, or goes on from one.
+// The responses that the mock stores, so that clients can fetch or continue them later.
 
 import type { Generation } from './generation.ts';
 

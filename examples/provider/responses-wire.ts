@@ -1,4 +1,4 @@
-// The words of OpenAI's responses: at once, as a stream, or later for whoever asks.
+// The wire format of OpenAI's Responses API: plain, streamed, or fetched later.
 
 import type { Fields } from './fields.ts';
 import type { Generation } from './generation.ts';
@@ -30,7 +30,7 @@ export function toResponseReply(prompt: ResponsePrompt, generation: Generation):
   };
 }
 
-/** The answer to whoever asks for it, plain or as its stream. It costs nothing. */
+/** A stored response that a client fetches, plain or as a stream. It costs nothing. */
 export function toStoredReply(stored: StoredResponse, stream: boolean, number: number): Reply {
   const { generation, isCancelled, pendingPolls } = stored;
   const pending: Status = pendingPolls > 0 ? 'in_progress' : finalStatusOf(generation);
