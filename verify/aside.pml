@@ -67,7 +67,7 @@ inline closeBook() {
 
 active proctype Sidecar() {
   do
-  :: d_step { isSilent && !isCutOff && !isDead && unknown <= FILL -> isCutOff = 1; printf("sidecar: lives on its part\n") }
+  :: d_step { isSilent && !isCutOff && !isDead && unknown <= FILL -> isCutOff = 1; printf("sidecar: uses its fallback allowance\n") }
   :: d_step { level > 0 -> printf("sidecar: "); use(level) }
   :: d_step { FAULT == CHARGED_EARLY && isCutOff -> unknown = unknown + refilled - counted; counted = refilled }
   :: d_step {

@@ -251,7 +251,7 @@ inline takeAsk(from) {
 inline grant(which) {
   d_step {
     book[which] == HELD && !waits && level >= COST ->
-    printf("owner %d: grants ask %d\n", ownEpoch, which);
+    printf("owner %d: grants request %d\n", ownEpoch, which);
     assert(!charged[which]);
     assert(call[which] == WAITS || call[which] == UNUSED);
     charged[which] = 1;
@@ -263,7 +263,7 @@ inline grant(which) {
 }
 
 inline refuse(which) {
-  d_step { book[which] == HELD -> book[which] = REFUSED; printf("owner %d: refuses ask %d\n", ownEpoch, which) }
+  d_step { book[which] == HELD -> book[which] = REFUSED; printf("owner %d: denies request %d\n", ownEpoch, which) }
 }
 
 /* Sends or resends the result of each request, and which have ended; or only the epoch and session to adopt. */
@@ -280,7 +280,7 @@ inline answer(isBelieved) {
       reply.ended[ask] = (isBelieved && book[ask] == OVER)
     }
     ask = 0;
-    printf("owner %d: answers session %d; ask 1 %e\n", ownEpoch, known, book[1])
+    printf("owner %d: answers session %d; request 1 %e\n", ownEpoch, known, book[1])
   }
 }
 
@@ -310,7 +310,7 @@ active proctype Owner() {
   :: grant(2)
   :: refuse(2)
 #endif
-  :: d_step { isDead && known -> forget(); printf("owner %d: buries the sidecar\n", ownEpoch) }
+  :: d_step { isDead && known -> forget(); printf("owner %d: forgets the dead sidecar\n", ownEpoch) }
   :: takeOver()
   od
 }

@@ -127,7 +127,7 @@ inline giveBack(units) {
   LESS(isReport[1], reportBack[1], units);
   LESS(isKnown, backSeen, units);
   gone = PLUS(gone, units);
-  printf("sidecar: gives back %d\n", units)
+  printf("sidecar: returns %d\n", units)
 }
 
 inline takeLent() {
@@ -279,7 +279,7 @@ inline lend() {
     :: !isSilent || FAULT == LENT_TO_SILENT ->
       free--;
       lent = PLUS(lent, 1);
-      printf("owner %d: lends a unit\n", ownEpoch)
+      printf("owner %d: leases a unit\n", ownEpoch)
     :: else
     fi;
     counted()
@@ -352,7 +352,7 @@ inline hearOthers() {
     free = free + others;
     kept = 0;
     others = 0;
-    printf("owner %d: has heard all others\n", ownEpoch)
+    printf("owner %d: all others have reported\n", ownEpoch)
   }
 }
 

@@ -50,7 +50,7 @@ async function play({ sidecars, ...rest }: Cluster, plan: Plan, { meter }: Provi
     const seconds = ((meter.nowMs() - startMs) / 1_000).toFixed(1);
     view.say(`${seconds.padStart(5)} s  ${event}`);
   };
-  say(`all agents call, for ${OVERLOAD} times what the limits allow`);
+  say(`agents offer ${OVERLOAD} times the load that the limits allow`);
   const events = await tellStory({ sidecars, ...rest }, plan, {
     nowMs: meter.nowMs,
     say,

@@ -35,9 +35,9 @@ type Share = {
 const HEAD = [
   'limit',
   'offered',
-  'admitted',
-  'allowed',
-  'over-admission',
+  'arrived',
+  'capacity',
+  'over the limit',
   'utilisation',
   'longest pause',
   'least served',
@@ -65,7 +65,7 @@ export function reportRun(run: Run): Report {
     describeLeast(shares),
   ]);
   const travelMs = Math.ceil(Math.max(...run.limits.map((limit) => limit.travelMs)));
-  const title = `By the provider's own meter, at which calls arrived up to ${travelMs} ms after they were admitted:`;
+  const title = `Counted by the provider, where calls arrived up to ${travelMs} ms after they were allowed:`;
   return {
     text: [title, renderColumns([], [HEAD, ...rows]), renderShares(limits)].join('\n\n'),
     isKept: limits.every(({ over }) => over === 0),
@@ -88,7 +88,7 @@ function renderShares(
   limits: readonly { readonly name: string; readonly shares: readonly Share[] }[],
 ): string {
   const groups = limits.map(({ name }, i) => ({ title: name, fromColumn: 2 + 4 * i }));
-  const head = ['agent', ...limits.flatMap(() => ['  ', 'offered', 'admitted', 'fair share'])];
+  const head = ['agent', ...limits.flatMap(() => ['  ', 'offered', 'arrived', 'fair share'])];
   const rows = (limits[0]?.shares ?? []).map(({ agent }, i) => [
     agent,
     ...limits.flatMap(({ shares }) => {

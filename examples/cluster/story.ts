@@ -36,7 +36,7 @@ const LOWERING_MS = 1_500;
 /** Kills the owner of a limit, freezes a sidecar, cuts another one off, and lowers a limit. */
 export async function tellStory(cluster: Cluster, plan: Plan, audience: Audience): Promise<Events> {
   const [frozen, cut] = cluster.sidecars.slice(-2);
-  if (frozen === undefined || cut === undefined) throw new Error('the story needs two sidecars');
+  if (frozen === undefined || cut === undefined) throw new Error('the scenario needs two sidecars');
   await pause(plan.calmMs);
   await killOwner(cluster, audience);
   await pause(plan.calmMs);
@@ -52,7 +52,7 @@ export async function tellStory(cluster: Cluster, plan: Plan, audience: Audience
 async function killOwner(cluster: Cluster, { say }: Audience): Promise<void> {
   const name = await cluster.ownerOf(MODELS);
   const owner = cluster.replicas.find((replica) => replica.name === name);
-  if (owner === undefined) throw new Error(`nobody owns the limit ${MODELS.policy}`);
+  if (owner === undefined) throw new Error(`no replica owns the limit ${MODELS.policy}`);
   say(`${name}, which owns the limit "${MODELS.policy}", is killed (SIGKILL)`);
   await owner.kill();
   let heir: string | undefined;
@@ -68,7 +68,7 @@ async function freeze(sidecar: Sidecar, forMs: number, audience: Audience): Prom
   sidecar.freeze();
   const absence = await awaitReturn(sidecar, 'frozen', forMs, audience);
   sidecar.resume();
-  audience.say(`the sidecar of ${sidecar.agent} goes on (SIGCONT)`);
+  audience.say(`the sidecar of ${sidecar.agent} resumes (SIGCONT)`);
   return absence;
 }
 
@@ -78,7 +78,7 @@ async function cutOff(
   forMs: number,
   audience: Audience,
 ): Promise<Absence> {
-  audience.say(`the sidecar of ${sidecar.agent} is cut off from the control plane`);
+  audience.say(`the sidecar of ${sidecar.agent} is disconnected from the control plane`);
   for (const relay of relays) relay.cut();
   const absence = await awaitReturn(sidecar, 'cut off', forMs, audience);
   for (const relay of relays) relay.mend();
@@ -101,7 +101,7 @@ async function awaitReturn(
 
 async function lower(cluster: Cluster, { say, nowMs }: Audience): Promise<Events['lowered']> {
   const limit = { ...MODELS, perSecond: MODELS.perSecond / 2 };
-  say(`the policy file says ${limit.perSecond} calls/s for "${limit.policy}" now, not ${MODELS.perSecond}`);
+  say(`the policy file sets ${limit.perSecond} calls/s for "${limit.policy}" now, not ${MODELS.perSecond}`);
   await cluster.setLimits([limit, TOOLS]);
   await pause(LOWERING_MS);
   say('the lower limit is active');

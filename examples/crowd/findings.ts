@@ -35,7 +35,7 @@ export function findingsOf(governed: Books, without: Books): readonly Finding[] 
       `${CALLS_PER_S} or fewer`,
       (calls) => calls <= CALLS_PER_S,
     ]),
-    find('that it refused', ({ refused }) => refused, String),
+    find('rejected by the model', ({ refused }) => refused, String),
     find('agents that gave up', ({ doneMs }) => NAMES.length - doneMs.length, String),
     find(
       'all were done after',

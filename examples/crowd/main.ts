@@ -16,7 +16,7 @@ const THINK_MS = 100;
 const write = (text: string): void => void process.stdout.write(text);
 
 usePrivateFolder();
-write(`${NAMES.length} agents start in the same second. The model takes ${CALLS_PER_S} calls a second.\n`);
+write(`${NAMES.length} agents start in the same second. The model accepts ${CALLS_PER_S} calls a second.\n`);
 write('\n1. Without Flyball\n');
 const plain = await startModel();
 const without = await runCrowd(plain, plain.openaiBaseUrl);
@@ -34,7 +34,7 @@ const sidecar = await startMember(
 const governed = await runCrowd(spared, `${sidecar.said[1]}/@NAME/openai/v1`).finally(sidecar.stop);
 
 const findings = findingsOf(governed, without);
-write(`\nBy the books of the mock model and the agents:\n\n${renderVerdict(findings)}\n`);
+write(`\nAs counted by the mock model and the agents:\n\n${renderVerdict(findings)}\n`);
 process.exitCode = isPassed(findings) ? 0 : 1;
 
 function startModel(): Promise<Provider> {

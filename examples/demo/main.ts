@@ -35,7 +35,7 @@ if (!(await showForbiddenTool((line) => say(`  ${line}`)))) process.exitCode = 1
 
 async function compare(upstream: Provider): Promise<number> {
   say('Three agents on the official SDKs: a researcher (openai), a reviewer (@anthropic-ai/sdk),');
-  say('and a runaway loop that ignores every refusal. The provider is a mock on this machine.\n');
+  say('and a runaway loop that ignores every denial. The provider is a mock on this machine.\n');
   say('1. Without flyball');
   await runCrew(upstream, [process.execPath, pathOf('./crew.ts')]);
   const without = readSpending(upstream.meter);
@@ -69,7 +69,7 @@ async function compare(upstream: Provider): Promise<number> {
     flyball: usage.get(agent) ?? { agent, ...NO_USAGE },
   }));
 
-  say(`\nWho spent what, by the provider's own books:\n\n${renderComparison(rows)}\n`);
+  say(`\nWho spent what, as counted by the provider:\n\n${renderComparison(rows)}\n`);
   const differences = findDifferences(rows);
   for (const difference of differences) say(`DIFFERENT: ${difference}`);
   if (differences.length === 0) say("Flyball's own figures agree with the provider's, agent by agent.");
@@ -102,7 +102,7 @@ async function runCrew(upstream: Provider, [file = '', ...args]: readonly string
   await upstream.meter.idle();
   for (const line of lines.split('\n').filter((text) => text !== '' && !text.startsWith('{')))
     say(`  ${line}`);
-  if (code !== 0) throw new Error(`the agents ended with ${code}:\n${errors}`);
+  if (code !== 0) throw new Error(`the agents exited with ${code}:\n${errors}`);
   return errors;
 }
 

@@ -60,7 +60,7 @@ const HEAD = [
   '',
   'calls',
   'held',
-  'refused',
+  'denied',
   'input tokens',
   'output tokens',
   'USD',

@@ -43,7 +43,7 @@ export const CURVES: readonly Curve[] = [
     of: latencyMsOf,
     show: (ms) => `${(ms / 1_000).toFixed(1)} s`,
     top: 1.2 * PATIENCE_MS,
-    mark: { name: 'three times the usual', of: () => SLOW_MS },
+    mark: { name: 'three times the usual latency', of: () => SLOW_MS },
   },
   {
     name: 'cost of the loop',

@@ -47,7 +47,7 @@ const seconds = (value: number): string => (Number.isFinite(value) ? `${value} s
 
 const FIGURES: readonly Figure[] = [
   {
-    what: 'Critical: goodput in its worst phase, of that alone',
+    what: 'Critical: worst goodput, relative to running alone',
     of: (books) =>
       Math.min(...LOADED.map((phase) => jobsPerS(books, FRAUD, 'done', phase))) /
       (jobsPerS(books, FRAUD, 'done', ALONE) || Number.NaN),
@@ -55,14 +55,14 @@ const FIGURES: readonly Figure[] = [
     demand: ['95 % or more', (part) => part >= 0.95],
   },
   {
-    what: 'Background: jobs shed while there is too little',
+    what: 'Background: jobs shed during overload',
     of: (books) =>
       Math.min(...SCARCE.map((phase) => jobsPerS(books, MEMES, 'shed', phase) / phase.jobsPerS[MEMES])),
     show: percent,
     demand: ['some', (part) => part > 0],
   },
   {
-    what: `Background: jobs done in its worst ${STARVED_S} s of that`,
+    what: `Background: jobs done in its worst ${STARVED_S} s of overload`,
     of: (books) =>
       Math.min(
         ...SCARCE.flatMap(stretchesOf).map((span) =>
@@ -73,7 +73,7 @@ const FIGURES: readonly Figure[] = [
     demand: ['some', (jobs) => jobs > 0],
   },
   {
-    what: `database: p95 above ${SLOW_MS} ms, from its loss to the rush`,
+    what: `database: p95 above ${SLOW_MS} ms, from degradation to the rush`,
     of: (books) =>
       secondsOf({ fromMs: WEAK.fromMs, toMs: RUSH.fromMs }).filter(
         (second) => latencyMsOf(books, second) > SLOW_MS,
@@ -82,12 +82,12 @@ const FIGURES: readonly Figure[] = [
     demand: ['4 s or less', (slowS) => slowS <= 4],
   },
   {
-    what: 'database: served, of what it could at 40 %',
+    what: 'database: utilisation at 40 % capacity',
     of: (books) => servedPerS(books, WEAK) / capacityOf(WEAK),
     show: percent,
   },
   {
-    what: 'database: serves all again after',
+    what: 'database: serves all jobs again after',
     of: backS,
     show: seconds,
     demand: ['15 s or less', (afterS) => afterS <= 15],
@@ -99,10 +99,10 @@ const FIGURES: readonly Figure[] = [
     demand: ['1 to 9 calls', (calls) => calls >= 1 && calls <= 9],
   },
   {
-    what: 'stop: from typing it to the last byte',
+    what: 'stop: from the command to the last byte',
     of: lastByteMs,
     show: (ms, { stop }) =>
-      stop === undefined ? 'goes on' : `${Math.round(ms)} ms, ${stop.openStreams} streams`,
+      stop === undefined ? 'not stopped' : `${Math.round(ms)} ms, ${stop.openStreams} streams`,
     demand: ['1 s or less', (ms, { stop }) => ms <= 1_000 && stop?.openStreams !== 0],
   },
   {

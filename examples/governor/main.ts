@@ -25,13 +25,13 @@ const write = (text: string): void => void process.stdout.write(text);
 const { isTTY } = process.stdout;
 
 write(
-  'Starting an etcd, a control replica and two sidecars; and twice a mock model, a mock database and two agents ...\n',
+  'Starting an etcd, a control replica and two sidecars, and two sets of mock model, mock database and two agents ...\n',
 );
 const [governed, without] = await Promise.all([
   startFlyball(usePrivateFolder()).then(startStage),
   startStage(undefined),
 ]);
-if (!isTTY) write('Figures are with Flyball, and in brackets without.\n');
+if (!isTTY) write('Figures are with Flyball; those in brackets are without it.\n');
 
 const runs = (): Runs => ({ governed: governed.books(), without: without.books() });
 const delays = monitorEventLoopDelay();
@@ -47,10 +47,10 @@ await pause(Math.max(0, startMs + END_MS + LAG_MS - Date.now()));
 view.stop();
 const stallMs = Math.round(delays.max / 1e6);
 if (stallMs > STALL_MS)
-  write(`This machine is busy: the mocks stood still for up to ${stallMs} ms, which is in the figures.\n`);
+  write(`This machine is busy: the mocks stalled for up to ${stallMs} ms, which affects the figures.\n`);
 
 const findings = findingsOf(runs());
 mkdirSync(dirname(REPORT), { recursive: true });
 writeFileSync(REPORT, renderPage(runs(), findings, readFileSync(POLICIES, 'utf8')));
-const text = `\nBy the books of the mock model, the mock database and the agents:\n\n${renderVerdict(findings)}\nPlots: ${REPORT}\n`;
+const text = `\nAs counted by the mock model, the mock database and the agents:\n\n${renderVerdict(findings)}\nPlots: ${REPORT}\n`;
 process.stdout.write(text, () => process.exit(isPassed(findings) ? 0 : 1));

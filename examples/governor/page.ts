@@ -34,7 +34,7 @@ export function renderPage(runs: Runs, findings: readonly Finding[], policies: s
 <style>${STYLE}</style>
 <h1>Two agents, with and without Flyball</h1>
 <p>${FRAUD} and ${MEMES} share a model and a database. Each job is a query, and every fifth a model call too. A job whose answers
-have not begun after ${PATIENCE_MS / 1_000} s is given up, and none is repeated. All figures are from the books of the mock model, the mock database and the agents.</p>
+have not begun after ${PATIENCE_MS / 1_000} s is abandoned, and no job is retried. All figures were counted by the mock model, the mock database and the agents.</p>
 <h2 class="${isPassed(findings) ? 'passed' : 'failed'}">${toHtml(sumUp(findings))}</h2>
 <div class="wide"><table>
 <tr>${cells('th', head)}</tr>

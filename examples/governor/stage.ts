@@ -88,7 +88,7 @@ function startAgent(
   const env = { ...process.env, OPENAI_BASE_URL: openai, OPENAI_API_KEY: agent, DATABASE_URL: database };
   const child = fork(join(import.meta.dirname, '../agents/analyst.ts'), { env });
   return new Promise((resolve, reject) => {
-    child.once('exit', (code) => reject(new Error(`${agent} ended with ${code}`)));
+    child.once('exit', (code) => reject(new Error(`${agent} exited with ${code}`)));
     child.on('message', (told: Told) =>
       told === 'ready' ? resolve((order) => void child.send(order)) : ended(told),
     );

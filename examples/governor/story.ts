@@ -59,7 +59,7 @@ export const LOOP = after(RUSH, 11, {
 });
 export const STOPPED = after(LOOP, 4, {
   name: 'stop',
-  event: `somebody types: flyball stop --agent ${MEMES} --control URL`,
+  event: `a person runs: flyball stop --agent ${MEMES} --control URL`,
 });
 
 export const STORY: readonly Phase[] = [ALONE, BOTH, WEAK, RECOVERED, RUSH, LOOP, STOPPED];

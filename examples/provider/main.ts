@@ -3,7 +3,7 @@
 import { parseArgs } from 'node:util';
 import { createProvider } from './provider.ts';
 
-const HELP = `A mock of the APIs of OpenAI, Anthropic and Gemini that keeps its own books.
+const HELP = `A mock of the APIs of OpenAI, Anthropic and Gemini that counts every call and its usage.
 
   node_modules/.bin/node examples/provider/main.ts [--port 4010] [--host 127.0.0.1]
 

@@ -8,8 +8,8 @@ groups:
     for: 1m
     labels: {severity: critical}
     annotations:
-      summary: etcd does not answer the control plane of Flyball
-      description: Sidecars live on their parts of rates and budgets; calls under strict windows, sessions and concurrency are denied until it answers. Look at the pods of etcd and their volumes.
+      summary: The control plane of Flyball cannot reach etcd
+      description: Sidecars use their fallback allowances for rates, and their shares of budgets. Calls under strict windows, sessions and concurrency are denied until etcd is back. Check the pods of etcd and their volumes.
       runbook_url: docs/notices.md#flyballwithoutetcd
   - alert: FlyballShardsWithoutOwner
     # If no replica runs, there is no series to sum.
@@ -17,16 +17,16 @@ groups:
     for: 2m
     labels: {severity: critical}
     annotations:
-      summary: '{{ $value }} of 64 parts of the shared limits are served by no replica'
-      description: Sidecars live on their parts of rates and budgets; calls under strict windows, sessions and concurrency are denied. Look at the pods of the control plane.
+      summary: '{{ $value }} of 64 shards of the shared limits have no owner'
+      description: Sidecars use their fallback allowances for rates, and their shares of budgets. Calls under strict windows, sessions and concurrency are denied. Check the pods of the control plane.
       runbook_url: docs/notices.md#flyballshardswithoutowner
   - alert: FlyballSidecarsWithoutOwner
     expr: count(count by (instance) (flyball_ownerless_limits)) > 0
     for: 2m
     labels: {severity: warning}
     annotations:
-      summary: '{{ $value }} sidecars reach no owner of a shared limit'
-      description: They stay ready and live on their parts of rates and budgets; failureMode decides about other calls. kubectl flyball doctor says why.
+      summary: '{{ $value }} sidecars cannot reach the owner of a shared limit'
+      description: They stay ready, and use their fallback allowances for rates and their shares of budgets. failureMode decides about other calls. Run kubectl flyball doctor for the cause.
       runbook_url: docs/notices.md#flyballsidecarswithoutowner
   - alert: FlyballAgentsDenied
     # A takeover ends within the window, so it does not fire the alert.
@@ -35,7 +35,7 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: 'Agents in {{ $labels.namespace }} are denied because their limits cannot be checked'
-      description: No limit is reached. A shared limit has no owner, a sidecar has no policies, or use cannot be saved. kubectl flyball doctor says which.
+      description: The cause is not an exceeded limit. A shared limit has no owner, a sidecar has no policies, or usage cannot be saved. Run kubectl flyball doctor to see which.
       runbook_url: docs/notices.md#flyballagentsdenied
   - alert: FlyballPolicyNotEnforced
     expr: max by (policy, reason) (flyball_operator_unready_policies) > 0
@@ -43,7 +43,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: 'The policy {{ $labels.policy }} is not enforced: {{ $labels.reason }}'
-      description: Agents may run without its limits. kubectl describe of the policy names the pods and the fix.
+      description: Agents may run without its limits. Run kubectl describe on the policy to see the pods and the fix.
       runbook_url: docs/notices.md#flyballpolicynotenforced
   - alert: FlyballCallsPastSidecar
     # A sidecar reports a direct connection for ten minutes, so one connection is enough.
@@ -52,7 +52,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: '{{ $value }} pods in {{ $labels.namespace }} call {{ $labels.upstream }} past their sidecar'
-      description: No limit or budget counts these calls. kubectl flyball doctor names the pods and the fix.
+      description: No limit or budget counts these calls. Run kubectl flyball doctor to see the pods and the fix.
       runbook_url: docs/notices.md#flyballcallspastsidecar
   - alert: FlyballBudgetNearlySpent
     expr: max by (policy, limit) (flyball_budget_used_ratio) >= 0.9
@@ -60,7 +60,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: '{{ $value | humanizePercentage }} of the budget {{ $labels.policy }}/{{ $labels.limit }} is spent'
-      description: That is its fullest key, whose calls are denied once it is used up. kubectl flyball top says whose it is.
+      description: This is the budget's most used key. Its calls are denied once it is used up. Run kubectl flyball top to see the key.
       runbook_url: docs/notices.md#flyballbudgetnearlyspent
   - alert: FlyballWebhookFailing
     # Retries are up to five minutes apart. A dropped notice is not retried, so one drop fires the alert.
@@ -72,8 +72,8 @@ groups:
     for: 15m
     labels: {severity: warning}
     annotations:
-      summary: 'Messages of Flyball do not reach the receiver for {{ $labels.receiver }}'
-      description: Limits hold, but nobody may be notified. The log line "was not delivered" has the host and the status.
+      summary: 'Flyball cannot deliver messages to the receiver for {{ $labels.receiver }}'
+      description: Limits are still enforced, but notifications may be lost. The log line "was not delivered" has the host and the status.
       runbook_url: docs/notices.md#flyballwebhookfailing
   - alert: FlyballAdmissionFailing
     # Only the API server knows of requests that never arrive. A series begins with its first failure, which increase() does not see.
@@ -86,15 +86,15 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: The admission webhook of Flyball fails
-      description: New pods start without a sidecar, or with failurePolicy Fail not at all. kubectl flyball doctor says why, and names the pods to restart.
+      description: New pods start without a sidecar, or are not created if failurePolicy is Fail. Run kubectl flyball doctor for the cause and the pods to restart.
       runbook_url: docs/notices.md#flyballadmissionfailing
   - alert: FlyballSidecarsNotScraped
     expr: max(flyball_control_sidecars) > 0 and absent(flyball_control_replicas)
     for: 10m
     labels: {severity: warning}
     annotations:
-      summary: Sidecars run, and Prometheus scrapes none of them
-      description: Limits hold, but the alerts on denied agents and on sidecars without an owner cannot fire. Look at the PodMonitor and at network policies for port 15582.
+      summary: Sidecars are running, but Prometheus scrapes none of them
+      description: Limits are still enforced, but the alerts on denied agents and on sidecars without an owner cannot fire. Check the PodMonitor, and the network policies for port 15582.
       runbook_url: docs/notices.md#flyballsidecarsnotscraped
   - alert: FlyballWithoutPublisher
     expr: (sum(flyball_control_publisher) or vector(0)) < 1
@@ -102,7 +102,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: No replica publishes policies
-      description: Changes of policies wait; those that are active stay so. Look at the pods of the control plane and of etcd.
+      description: Changes to policies do not take effect. Active policies stay active. Check the pods of the control plane and of etcd.
       runbook_url: docs/notices.md#flyballwithoutpublisher
   - alert: FlyballSidecarsBehind
     # Every replica counts every sidecar.
@@ -111,22 +111,22 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: '{{ $value }} sidecars do not enforce the newest policies'
-      description: kubectl get ratelimitpolicies.flyball.dev -A says which policies are concerned.
+      description: Run kubectl get ratelimitpolicies.flyball.dev -A to see the affected policies.
       runbook_url: docs/notices.md#flyballsidecarsbehind
   - alert: FlyballUseNotSaved
     expr: sum(increase(flyball_control_use_writes_total{outcome="failed"}[5m])) > 0
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: The use of budgets cannot be saved
-      description: Calls under budgets are denied meanwhile. Is etcd full?
+      summary: The usage of budgets cannot be saved
+      description: Calls under budgets are denied meanwhile. Check whether etcd is full.
       runbook_url: docs/notices.md#flyballusenotsaved
   - alert: FlyballEtcdNearlyFull
     expr: etcd_mvcc_db_total_size_in_bytes{pod=~".+-etcd-[0-9]+"} / etcd_server_quota_backend_bytes{pod=~".+-etcd-[0-9]+"} > 0.8
     for: 10m
     labels: {severity: warning}
     annotations:
-      summary: 'The etcd {{ $labels.pod }} has used {{ $value | humanizePercentage }} of what it may keep'
+      summary: 'The etcd {{ $labels.pod }} has used {{ $value | humanizePercentage }} of its storage quota'
       description: Once it is full, policies and budgets cannot be written.
       runbook_url: docs/notices.md#flyballetcdnearlyfull
 # Slow growth of usage across all sidecars: docs/runaways.md.
@@ -153,5 +153,5 @@ groups:
     labels: {severity: info}
     annotations:
       summary: 'Many callers together use {{ $labels.upstream }} {{ $labels.model }} far more than a week ago'
-      description: The 4 heaviest are left out, so no single one explains it. The series subject:flyball_use:increase1d says who uses how much.
+      description: The 4 heaviest callers are left out, so no single caller explains the growth. The series subject:flyball_use:increase1d shows the usage of each caller.
       runbook_url: docs/notices.md#flyballusecreeps

@@ -34,7 +34,7 @@ const ONCE = '0x5 9x35';
 const GONE = '_x5';
 const webhook = (receiver: string) =>
   ({
-    FlyballWebhookFailing: [`Messages of Flyball do not reach the receiver for ${receiver}`, { receiver }],
+    FlyballWebhookFailing: [`Flyball cannot deliver messages to the receiver for ${receiver}`, { receiver }],
   }) as const;
 
 type Fired = Record<string, readonly [summary: string, labels?: Record<string, string>]>;
@@ -58,19 +58,19 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
     'everything is gone',
     Object.fromEntries(Object.keys(WELL).map((name) => [name, GONE])),
     {
-      FlyballShardsWithoutOwner: ['64 of 64 parts of the shared limits are served by no replica'],
+      FlyballShardsWithoutOwner: ['64 of 64 shards of the shared limits have no owner'],
       FlyballWithoutPublisher: ['No replica publishes policies'],
     },
   ],
   [
     'etcd is away',
     { [SILENCE]: '0+60x40' },
-    { FlyballWithoutEtcd: ['etcd does not answer the control plane of Flyball'] },
+    { FlyballWithoutEtcd: ['The control plane of Flyball cannot reach etcd'] },
   ],
   [
     'a sidecar is cut off',
     { [OWNERLESS]: '1x40' },
-    { FlyballSidecarsWithoutOwner: ['1 sidecars reach no owner of a shared limit'] },
+    { FlyballSidecarsWithoutOwner: ['1 sidecars cannot reach the owner of a shared limit'] },
   ],
   [
     'agents are denied',
@@ -141,15 +141,15 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
   [
     'the series of all sidecars are gone',
     { [SCRAPED]: GONE },
-    { FlyballSidecarsNotScraped: ['Sidecars run, and Prometheus scrapes none of them'] },
+    { FlyballSidecarsNotScraped: ['Sidecars are running, but Prometheus scrapes none of them'] },
   ],
-  ['writes fail', { [UNSAVED]: '0+1x40' }, { FlyballUseNotSaved: ['The use of budgets cannot be saved'] }],
+  ['writes fail', { [UNSAVED]: '0+1x40' }, { FlyballUseNotSaved: ['The usage of budgets cannot be saved'] }],
   [
     'etcd fills up',
     { [ETCD]: '81x40' },
     {
       FlyballEtcdNearlyFull: [
-        'The etcd flyball-etcd-0 has used 81% of what it may keep',
+        'The etcd flyball-etcd-0 has used 81% of its storage quota',
         { pod: 'flyball-etcd-0' },
       ],
     },

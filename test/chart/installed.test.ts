@@ -138,8 +138,8 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('a namespace that enforces', () 
       injected(podOf(), { image: 'flyball.dev/flyball@sha256:12' }),
       undefined,
     ],
-    ['a pod without a sidecar', podOf(), 'takes only pods with the sidecar of Flyball'],
-    ['a container that has only its name', podOf({ name: 'flyball' }), 'takes only pods with the sidecar'],
+    ['a pod without a sidecar', podOf(), 'accepts only pods with the sidecar of Flyball'],
+    ['a container that has only its name', podOf({ name: 'flyball' }), 'accepts only pods with the sidecar'],
     ['another image', injected(podOf(), { image: 'example.com/flyball:0.1.0' }), 'not as it is injected'],
     ['other arguments', injected(podOf(), { args: ['--version'] }), 'not as it is injected'],
     ['another command', injected(podOf(), { command: ['sleep'] }), 'not as it is injected'],
@@ -197,14 +197,18 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('a namespace that enforces', () 
     [
       'a container that takes the user id',
       injected(podOf(other)),
-      `the user id ${UID} is that of the sidecar`,
+      `the user id ${UID} is reserved for the sidecar`,
     ],
     [
       'containers that see its processes',
       injected(podOf({}, { shareProcessNamespace: true })),
       'leave shareProcessNamespace and hostPID out',
     ],
-    ['a pod that takes the user id', injected(podOf({}, other)), `the user id ${UID} is that of the sidecar`],
+    [
+      'a pod that takes the user id',
+      injected(podOf({}, other)),
+      `the user id ${UID} is reserved for the sidecar`,
+    ],
   ])('%s', async (_, pod, problem) => {
     const { status, body } = await create(pod);
     expect({ status, message: body.message }).toEqual(
@@ -253,9 +257,9 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('a namespace that enforces', () 
     expect(await debug({ targetContainerName: 'agent' })).toMatchObject({ status: 200 });
     expect(await debug({ targetContainerName: 'flyball' })).toMatchObject({ status: 422 });
     const volumeMounts = [{ name: 'flyball-state', mountPath: '/state' }];
-    expect((await debug({ volumeMounts })).body.message).toContain('nor look into it');
+    expect((await debug({ volumeMounts })).body.message).toContain('or mount its volumes');
     const identity = [{ name: 'flyball-identity', mountPath: '/token' }];
-    expect((await debug({ volumeMounts: identity })).body.message).toContain('nor look into it');
+    expect((await debug({ volumeMounts: identity })).body.message).toContain('or mount its volumes');
     expect(await debug(other)).toMatchObject({ status: 422 });
   });
 });

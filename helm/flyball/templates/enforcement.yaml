@@ -72,13 +72,14 @@ spec:
   validations:
   - expression: variables.isUnchanged || variables.isGoverned && (request.operation == 'UPDATE' || variables.isOfHere && variables.isStateOwn)
     message: >-
-      this namespace takes only pods with the sidecar of Flyball (label flyball.dev/enforce), and this one has none, or not as it is
-      injected. Is the pod or its namespace labelled flyball.dev/inject=enabled, and does the control plane run?
+      this namespace accepts only pods with the sidecar of Flyball (label flyball.dev/enforce). This pod has no sidecar,
+      or a modified one. Check that the pod or its namespace is labelled flyball.dev/inject=enabled, and that the
+      control plane is running.
   - expression: >-
       request.operation == 'UPDATE' ||
       (object.spec.containers + variables.inits.filter(c, c.name != 'flyball'))
       .all(c, c.?securityContext.?runAsUser.orValue(variables.uid) != {{ .Values.sidecar.uid | int }})
-    message: the user id {{ .Values.sidecar.uid | int }} is that of the sidecar of Flyball; containers need another one (runAsUser)
+    message: the user id {{ .Values.sidecar.uid | int }} is reserved for the sidecar of Flyball; give the containers another one (runAsUser)
   - expression: >-
       request.operation == 'UPDATE' || !object.spec.?shareProcessNamespace.orValue(false) && !object.spec.?hostPID.orValue(false)
     message: >-
@@ -88,7 +89,7 @@ spec:
       c.?securityContext.?runAsUser.orValue(variables.uid) != {{ .Values.sidecar.uid | int }} &&
       c.?targetContainerName.orValue('') != 'flyball' &&
       c.?volumeMounts.orValue([]).all(m, !m.name.matches('^flyball-(keys|identity)') && !variables.state.exists(v, v.name == m.name)))
-    message: a container for debugging may not run as the sidecar of Flyball, nor look into it
+    message: a debug container may not use the user id of Flyball's sidecar, target it, or mount its volumes
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -25,7 +25,7 @@ it('no limit is exceeded while an owner dies, sidecars freeze or are cut off, an
   // The verdict stands last, and a report of failures has room for a few lines.
   const verdict = printed.match(/^(models|tools) .*|^\w*Error.*/gm)?.join('\n');
   expect(failed, `${verdict}\n${printed}`).toBe(false);
-  const events = ['is killed', 'is frozen', 'is cut off', 'the lower limit is active'];
+  const events = ['is killed', 'is frozen', 'is disconnected', 'the lower limit is active'];
   for (const event of events) expect(printed).toContain(event);
   expect(printed).toMatch(/^models +\d+ +[1-9]\d* +\d+ +0 /m);
   expect(printed).toMatch(/^tools +\d+ +[1-9]\d* +\d+ +0 /m);
