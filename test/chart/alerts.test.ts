@@ -181,7 +181,7 @@ function toTest([name, series, fired]: (typeof CASES)[number]): object {
   };
 }
 
-it('each alert fires for its cause, names it, and stays silent for what passes by itself', async () => {
+it('each alert fires for its cause, names it, and does not fire for transient problems', async () => {
   expect(await playRules('flyball', '1m', CASES.map(toTest))).toContain('SUCCESS');
   const played = new Set([...CASES.flatMap(([, , fired]) => Object.keys(fired)), 'FlyballUseCreeps']);
   expect(played).toEqual(new Set(RULES.map(({ alert }) => alert)));

@@ -133,7 +133,7 @@ describe.skipIf(!hasKubernetes() || !hasHelm())(
     }, 600_000);
     afterAll(() => server?.stop());
 
-    it('names a cluster without a default StorageClass, and then has nothing to say', async () => {
+    it('names a cluster without a default StorageClass, and reports nothing once it has one', async () => {
       await create(
         '{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: disks}, provisioner: example.com/disks}',
       );

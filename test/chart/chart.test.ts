@@ -81,7 +81,7 @@ describe.skipIf(!hasHelm())('the chart', () => {
     expect(() => render('page.url=flyball.example.com')).toThrow('page');
   });
 
-  it('has pods that the restricted Pod Security Standard admits', () => {
+  it('has pods that the restricted Pod Security Standard accepts', () => {
     const pods = podsOf(render(...EVERYTHING));
     expect([...pods.keys()].sort()).toEqual(PODS);
     for (const { spec } of pods.values()) {
@@ -97,7 +97,7 @@ describe.skipIf(!hasHelm())('the chart', () => {
     }
   });
 
-  it('takes images from where it is told, all of them, each of a version', () => {
+  it('takes every image from the configured repository, each with a version', () => {
     const own = ['image.repository=registry.bank/flyball', 'etcd.image.repository=registry.bank/etcd'];
     const imagesOf = (...values: string[]): string[] =>
       [...podsOf(render(...EVERYTHING, ...own, ...values)).values()]
@@ -147,7 +147,7 @@ describe.skipIf(!hasHelm())('the chart', () => {
     expect([name, `*:${containerPort}`]).toEqual(['webhook', OPERATOR_SETTINGS.webhook.default]);
   });
 
-  // Kubernetes refuses to change them: an upgrade would fail.
+  // Kubernetes rejects changes to them: an upgrade would fail.
   it('selects pods by labels that no version and no value changes', () => {
     for (const [kind, name, component] of [
       ['Deployment', 'limits', 'operator'],
@@ -192,7 +192,7 @@ describe.skipIf(!hasHelm())('the chart', () => {
     expect([strategyOf(), strategyOf('etcd.persistence.enabled=false')]).toEqual([undefined, 1]);
   });
 
-  it('limits the CPU of sidecars where it is told, and of the pod that tests one', () => {
+  it('limits the CPU of sidecars and of the test pod if a value sets a limit', () => {
     const limitsOf = (...values: string[]): readonly unknown[] => {
       const pods = podsOf(render(...values));
       const env = pods.get('limits')?.spec.containers[0]?.env as { name: string; value: string }[];
@@ -247,7 +247,7 @@ describe.skipIf(!hasHelm())('the chart', () => {
     });
   });
 
-  it('speaks to an etcd that is there already, as it is told', () => {
+  it('connects to an existing etcd as configured', () => {
     const environmentOf = (...values: string[]): Readonly<Record<string, unknown>> => {
       const manifests = render('etcd.endpoints={https://a:2379,https://b:2379}', ...values);
       expect(manifests.filter(({ kind }) => kind === 'StatefulSet')).toEqual([]);
@@ -356,7 +356,7 @@ describe.skipIf(!hasHelm())('the chart', () => {
     ['sidecar.memory=128MB', "at '/sidecar/memory'"],
     ['sidecar.cpuLimit=1core', "at '/sidecar/cpuLimit'"],
     ['tolerations[0].efect=NoSchedule', "additional properties 'efect' not allowed"],
-  ])('refuses %s', (value, problem) => {
+  ])('rejects %s', (value, problem) => {
     expect(() => render(value)).toThrow(problem);
   });
 });

@@ -1,4 +1,4 @@
-// The chart on a real API server without any node: what its rules refuse, and what the control plane may do.
+// The chart on a real API server without any node: what its rules reject, and what the control plane may do.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Labels } from '../../core/policy/selector.ts';
@@ -86,7 +86,7 @@ let folder: Folder;
 
 beforeAll(async () => {
   if (!hasKubernetes() || !hasHelm()) return;
-  // Some clusters ask for more rights from who says whom something belongs to.
+  // Some clusters require extra rights for setting owner references.
   const strict = ['--enable-admission-plugins', 'OwnerReferencesPermissionEnforcement'];
   server = await startApiServer(['--disable-admission-plugins', 'ServiceAccount', ...strict]);
   folder = createFolder({ 'chart.yaml': template('--no-hooks') });

@@ -78,7 +78,7 @@ async function startScraped() {
   return { replica, governed, ask, query };
 }
 
-it('every query of the dashboard and of the alerts finds its series, and alerts begin when the control plane is gone', async () => {
+it('every query of the dashboard and of the alerts finds its series, and alerts fire when the control plane is unavailable', async () => {
   const { replica, governed, ask, query } = await startScraped();
   const targets = DASHBOARD.panels.flatMap(({ targets }) => targets);
   const findEmpty = async (): Promise<string[]> => {

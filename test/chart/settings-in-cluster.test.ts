@@ -1,4 +1,4 @@
-// What a sidecar can be told on a laptop it can be told in a cluster, or the manual says why not.
+// Every setting of a sidecar can also be set in a cluster, or the manual explains why not.
 
 import { describe, expect, it } from 'vitest';
 import { injectSidecar } from '../../operator/inject/injection.ts';
@@ -94,7 +94,7 @@ describe.skipIf(!hasHelm())('in a cluster', () => {
     expect(reached.sort()).toEqual(promised.sort());
   });
 
-  it('sidecars read what annotations and values say', () => {
+  it('sidecars read the settings from annotations and values', () => {
     const { sidecar, sent } = install(VALUES, ANNOTATIONS);
     expect(read(SIDECAR_SETTINGS, sidecar)).toMatchObject({
       ...{ strictCaps: 'keep', maxBody: 2 ** 26, upstreamTimeout: 1_000, streamTimeout: 2_000 },
@@ -110,7 +110,7 @@ describe.skipIf(!hasHelm())('in a cluster', () => {
     expect(parseClusterSettings(install({}, {}).sent)).toEqual(parseClusterSettings(''));
   });
 
-  it('prices that no process could be started with are denied by helm', () => {
+  it('prices that no process could be started with are rejected by helm', () => {
     expect(() => renderWith({ sidecar: { prices: ' '.repeat(2 ** 17) } })).toThrow('exceed 127 KiB');
   });
 });

@@ -23,7 +23,7 @@ const types = readdirSync(FOLDER)
   });
 
 describe('the models of the protocol', () => {
-  it('speak of messages', () => expect(types.length).toBeGreaterThan(2));
+  it('declare messages', () => expect(types.length).toBeGreaterThan(2));
 
   it.each(types)('call the fields of $name as the contract does ($model)', ({ name, fields }) => {
     expect(fields.length).toBeGreaterThan(0);
@@ -45,7 +45,7 @@ describe('the models of the protocol', () => {
     expect((await search('SAVED_WHOLE')).counterexample?.at(-1)).toBe('broken: assert((meter>0))');
   });
 
-  it('show how a fault breaks a promise', async () => {
+  it('show how a fault breaks an invariant', async () => {
     const { counterexample } = await searchModel(`${FOLDER}share.pml`, { FAULT: 'FREED_WHEN_SENT' });
     expect(counterexample?.at(-1)).toBe('broken: assert((meter>0))');
   });

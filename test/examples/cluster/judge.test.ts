@@ -25,7 +25,7 @@ describe('a limit', () => {
     expect(judge(calls(10, 6_000, 0), lowered)).toEqual({ allowed: 85, over: 5 });
   });
 
-  it('is not exceeded by calls that were admitted in time and travelled', () => {
+  it('is not exceeded by calls that were allowed in time and arrived late', () => {
     expect(judge(calls(13, 5_000, 0), { ...PERIOD, travelMs: 200 }).over).toBe(1);
   });
 });

@@ -1,4 +1,4 @@
-// The whole story of `make demo-cluster` in small: real processes, and the provider's meter as the judge.
+// A short end-to-end run of `make demo-cluster`: real processes, and the provider's meter as the judge.
 
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -18,7 +18,7 @@ function play(): Promise<{ readonly failed: boolean; readonly printed: string }>
   });
 }
 
-it('no limit is exceeded while an owner dies, sidecars freeze or are cut off, and a limit is lowered', {
+it('no limit is exceeded while an owner dies, sidecars freeze or are disconnected, and a limit is lowered', {
   timeout: LONGEST_MS,
 }, async () => {
   const { failed, printed } = await play();

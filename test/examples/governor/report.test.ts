@@ -1,4 +1,4 @@
-// Verdict, page and picture of `make demo-governor`, on books that are made up.
+// Verdict, page and picture of `make demo-governor`, on invented data.
 
 import { describe, expect, it } from 'vitest';
 import { sumUp } from '../../../examples/demo/verdict.ts';
@@ -103,7 +103,7 @@ describe('the verdict', () => {
     ['there was no loop', { bills: [] }, 'loop'],
     ['a byte comes late', withJobs(MEMES, first(1, LOOP), { lastByteMs: STOPPED.fromMs + 1_001 }), 'stop'],
     ['no stream was open to be stopped', { stop: { atMs: STOPPED.fromMs, openStreams: 0 } }, 'stop'],
-    ['nobody stopped', { stop: undefined }, 'stop'],
+    ['no stop was issued', { stop: undefined }, 'stop'],
     ['a job breaks', withJobs(MEMES, first(1, LOOP), { outcome: 'failed' }), 'jobs that failed'],
   ])('fails for that alone where %s', (_, change, what) => {
     expect(verdictOf(change)).toMatch(new RegExp(`^FAILED: ${what}[^;]*$`));

@@ -92,7 +92,7 @@ test.each([
   [{ ...ASKED, model: '' }, 400],
   [{ ...ASKED, max_output_tokens: 0 }, 400],
   [{ ...ASKED, previous_response_id: 'resp_unknown' }, 400],
-])('is refused: %j', async (asked, status) => {
+])('is rejected: %j', async (asked, status) => {
   await expect(fixture.openai.responses.create(asked)).rejects.toMatchObject({ status });
 });
 

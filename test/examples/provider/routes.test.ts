@@ -1,4 +1,4 @@
-// The other routes, and every way to be refused.
+// The other routes, and every way to be rejected.
 
 import Anthropic from '@anthropic-ai/sdk';
 import OpenAI from 'openai';
