@@ -268,7 +268,7 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('the control plane', () => {
   });
   afterAll(() => client?.close());
 
-  it('has the rights that it asks for at its start, and says which are missing', async () => {
+  it('has the rights that it asks for at its start, and reports which are missing', async () => {
     await checkRights(client, installed);
     await expect(checkRights(client, { ...installed, ownEtcd: 'other' })).rejects.toThrow(
       'the service account may not get secrets/other, update secrets/other, patch secrets/other, delete secrets/other',
@@ -285,7 +285,7 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('the control plane', () => {
     const { trusted } = certificates;
     const namespaces = (): string[] => ['governance', 'agents'];
     const bundles = new TrustBundles({ client, log: SILENT, owner, trusted: () => trusted, namespaces });
-    // An older version has left one that belongs to nobody.
+    // An older version has left one without an owner reference.
     server.kubectl('create', 'configmap', 'flyball-ca', '--namespace', 'agents');
     await bundles.spread(0);
     const path = 'jsonpath={range .items[*]}{.metadata.name} {.metadata.ownerReferences[*].name};{end}';

@@ -1,5 +1,6 @@
 {{- /* Helm creates and deletes this object before it removes anything. The webhook uninstall.flyball.dev reports that
-to an operator, which sets the status of policies to Unknown. A Job would hang the uninstall if its pod cannot start. */}}
+to an operator, which sets the status of policies to Unknown.
+A Job would hang the uninstall if its pod cannot start. */}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
