@@ -50,7 +50,7 @@ async function play({ sidecars, ...rest }: Cluster, plan: Plan, { meter }: Provi
     const seconds = ((meter.nowMs() - startMs) / 1_000).toFixed(1);
     view.say(`${seconds.padStart(5)} s  ${event}`);
   };
-  say(`all agents call, for ${OVERLOAD} times what the limits allow`);
+  say(`agents offer ${OVERLOAD} times the load that the limits allow`);
   const events = await tellStory({ sidecars, ...rest }, plan, {
     nowMs: meter.nowMs,
     say,
@@ -78,7 +78,7 @@ function judgeable({ lowered, ...played }: Played, { sidecars }: Cluster, { mete
       travelMs: longestTravelMs(readAdmissions(logs, limit), arrivedMs),
     };
   });
-  // Calls that were under way at the end were admitted before they arrived.
+  // Calls that were in transit at the end were allowed before they arrived.
   const endMs = Math.max(played.endMs, arrivals.at(-1)?.atMs ?? 0);
   return { ...played, agents, arrivals, limits, endMs };
 }

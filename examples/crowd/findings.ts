@@ -5,7 +5,7 @@ import { mostInASecond } from './busiest-second.ts';
 
 export const NAMES = Array.from({ length: 1_000 }, (_, i) => `agent-${i}`);
 
-/** The model refuses a call that comes within a second of so many that it took. */
+/** The model rejects a call if it has accepted this many in the last second. */
 export const CALLS_PER_S = 100;
 const DONE_WITHIN_MS = 15_000;
 
@@ -35,7 +35,7 @@ export function findingsOf(governed: Books, without: Books): readonly Finding[] 
       `${CALLS_PER_S} or fewer`,
       (calls) => calls <= CALLS_PER_S,
     ]),
-    find('that it refused', ({ refused }) => refused, String),
+    find('rejected by the model', ({ refused }) => refused, String),
     find('agents that gave up', ({ doneMs }) => NAMES.length - doneMs.length, String),
     find(
       'all were done after',

@@ -1,4 +1,4 @@
-// The chart on a real API server without any node: what its rules refuse, and what the control plane may do.
+// The chart on a real API server without any node: what its rules reject, and what the control plane may do.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Labels } from '../../core/policy/value/selector.ts';
@@ -86,7 +86,7 @@ let folder: Folder;
 
 beforeAll(async () => {
   if (!hasKubernetes() || !hasHelm()) return;
-  // Some clusters ask for more rights from who says whom something belongs to.
+  // Some clusters require extra rights for setting owner references.
   const strict = ['--enable-admission-plugins', 'OwnerReferencesPermissionEnforcement'];
   server = await startApiServer(['--disable-admission-plugins', 'ServiceAccount', ...strict]);
   folder = createFolder({ 'chart.yaml': template('--no-hooks') });
@@ -138,73 +138,69 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('a namespace that enforces', () 
       injected(podOf(), { image: 'flyball.dev/flyball@sha256:12' }),
       undefined,
     ],
-    ['a pod without a sidecar', podOf(), 'takes only pods with the sidecar of Flyball'],
-    ['a container that has only its name', podOf({ name: 'flyball' }), 'takes only pods with the sidecar'],
-    ['another image', injected(podOf(), { image: 'example.com/flyball:0.1.0' }), 'not as it is injected'],
-    ['other arguments', injected(podOf(), { args: ['--version'] }), 'not as it is injected'],
-    ['another command', injected(podOf(), { command: ['sleep'] }), 'not as it is injected'],
-    ['a sidecar that ends', injected(podOf(), ENDS), 'not as it is injected'],
+    ['a pod without a sidecar', podOf(), 'accepts only pods with the sidecar of Flyball'],
+    ['a container that has only its name', podOf({ name: 'flyball' }), 'accepts only pods with the sidecar'],
+    ['another image', injected(podOf(), { image: 'example.com/flyball:0.1.0' }), 'or a modified one'],
+    ['other arguments', injected(podOf(), { args: ['--version'] }), 'or a modified one'],
+    ['another command', injected(podOf(), { command: ['sleep'] }), 'or a modified one'],
+    ['a sidecar that ends', injected(podOf(), ENDS), 'or a modified one'],
     [
       'another control plane',
       injected(podOf(), { env: [{ name: 'FLYBALL_CONTROL', value: 'https://evil.example' }] }),
-      'not as it is injected',
+      'or a modified one',
     ],
-    ['other code', withVariable('NODE_OPTIONS', '--import=/tmp/other.js'), 'not as it is injected'],
-    ['another library', withVariable('LD_PRELOAD', '/tmp/other.so'), 'not as it is injected'],
+    ['other code', withVariable('NODE_OPTIONS', '--import=/tmp/other.js'), 'or a modified one'],
+    ['another library', withVariable('LD_PRELOAD', '/tmp/other.so'), 'or a modified one'],
     [
       'variables from elsewhere',
       injected(podOf(), { envFrom: [{ configMapRef: { name: 'other' } }] }),
-      'not as it is injected',
+      'or a modified one',
     ],
-    ['settings of a library', withVariable('OPENSSL_CONF', '/var/run/other.cnf'), 'not as it is injected'],
-    ['another place for what it keeps', keepingAt('/var/run/other'), 'not as it is injected'],
-    [
-      'policies that it did not keep itself',
-      keepingIn({ configMap: { name: 'free' } }),
-      'not as it is injected',
-    ],
+    ['settings of a library', withVariable('OPENSSL_CONF', '/var/run/other.cnf'), 'or a modified one'],
+    ['another place for what it keeps', keepingAt('/var/run/other'), 'or a modified one'],
+    ['policies that it did not keep itself', keepingIn({ configMap: { name: 'free' } }), 'or a modified one'],
     [
       'a container that writes what the sidecar keeps',
       injected(podOf({ volumeMounts: [{ name: 'flyball-state', mountPath: '/state' }] })),
-      'not as it is injected',
+      'or a modified one',
     ],
-    ['other prices', withVariable('FLYBALL_PRICES', '/var/run/free.json'), 'not as it is injected'],
-    ['other user keys', withVariable('FLYBALL_USER_KEYS', '/var/run/own.json'), 'not as it is injected'],
-    [
-      'a CA for every connection',
-      withVariable('NODE_EXTRA_CA_CERTS', '/var/run/ca'),
-      'not as it is injected',
-    ],
-    ['a variable that is there twice', withVariable('FLYBALL_AGENT', 'other'), 'not as it is injected'],
-    ['labels of another namespace', injected(podOf(), {}, { team: 'other' }), 'not as it is injected'],
+    ['other prices', withVariable('FLYBALL_PRICES', '/var/run/free.json'), 'or a modified one'],
+    ['other user keys', withVariable('FLYBALL_USER_KEYS', '/var/run/own.json'), 'or a modified one'],
+    ['a CA for every connection', withVariable('NODE_EXTRA_CA_CERTS', '/var/run/ca'), 'or a modified one'],
+    ['a variable that is there twice', withVariable('FLYBALL_AGENT', 'other'), 'or a modified one'],
+    ['labels of another namespace', injected(podOf(), {}, { team: 'other' }), 'or a modified one'],
     [
       'another address of the control plane',
       injected(podOf({}, { hostAliases: [{ ip: '10.0.0.1', hostnames: ['limits.governance.svc'] }] })),
-      'not as it is injected',
+      'or a modified one',
     ],
-    ['other files', injected(podOf(), { volumeMounts: mountsAt('/app') }), 'not as it is injected'],
+    ['other files', injected(podOf(), { volumeMounts: mountsAt('/app') }), 'or a modified one'],
     [
       'other files by a detour',
       injected(podOf(), { volumeMounts: mountsAt('/var/run/../../app') }),
-      'not as it is injected',
+      'or a modified one',
     ],
     [
       'a command beside it',
       injected(podOf(), { lifecycle: { postStart: { exec: { command: ['sleep'] } } } }),
-      'not as it is injected',
+      'or a modified one',
     ],
     ['what clouds put into every container', withVariable('AWS_REGION', 'eu-north-1'), undefined],
     [
       'a container that takes the user id',
       injected(podOf(other)),
-      `the user id ${UID} is that of the sidecar`,
+      `the user id ${UID} is reserved for the sidecar`,
     ],
     [
       'containers that see its processes',
       injected(podOf({}, { shareProcessNamespace: true })),
       'leave shareProcessNamespace and hostPID out',
     ],
-    ['a pod that takes the user id', injected(podOf({}, other)), `the user id ${UID} is that of the sidecar`],
+    [
+      'a pod that takes the user id',
+      injected(podOf({}, other)),
+      `the user id ${UID} is reserved for the sidecar`,
+    ],
   ])('%s', async (_, pod, problem) => {
     const { status, body } = await create(pod);
     expect({ status, message: body.message }).toEqual(
@@ -253,9 +249,9 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('a namespace that enforces', () 
     expect(await debug({ targetContainerName: 'agent' })).toMatchObject({ status: 200 });
     expect(await debug({ targetContainerName: 'flyball' })).toMatchObject({ status: 422 });
     const volumeMounts = [{ name: 'flyball-state', mountPath: '/state' }];
-    expect((await debug({ volumeMounts })).body.message).toContain('nor look into it');
+    expect((await debug({ volumeMounts })).body.message).toContain('or mount its volumes');
     const identity = [{ name: 'flyball-identity', mountPath: '/token' }];
-    expect((await debug({ volumeMounts: identity })).body.message).toContain('nor look into it');
+    expect((await debug({ volumeMounts: identity })).body.message).toContain('or mount its volumes');
     expect(await debug(other)).toMatchObject({ status: 422 });
   });
 });
@@ -272,7 +268,7 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('the control plane', () => {
   });
   afterAll(() => client?.close());
 
-  it('has the rights that it asks for at its start, and says which are missing', async () => {
+  it('has the rights that it asks for at its start, and reports which are missing', async () => {
     await checkRights(client, installed);
     await expect(checkRights(client, { ...installed, ownEtcd: 'other' })).rejects.toThrow(
       'the service account may not get secrets/other, update secrets/other, patch secrets/other, delete secrets/other',
@@ -289,7 +285,7 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('the control plane', () => {
     const { trusted } = certificates;
     const namespaces = (): string[] => ['governance', 'agents'];
     const bundles = new TrustBundles({ client, log: SILENT, owner, trusted: () => trusted, namespaces });
-    // An older version has left one that belongs to nobody.
+    // An older version has left one without an owner reference.
     server.kubectl('create', 'configmap', 'flyball-ca', '--namespace', 'agents');
     await bundles.spread(0);
     const path = 'jsonpath={range .items[*]}{.metadata.name} {.metadata.ownerReferences[*].name};{end}';

@@ -1,4 +1,4 @@
-// The whole story of `make demo-cluster` in small: real processes, and the provider's meter as the judge.
+// A short end-to-end run of `make demo-cluster`: real processes, and the provider's meter as the judge.
 
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -18,14 +18,14 @@ function play(): Promise<{ readonly failed: boolean; readonly printed: string }>
   });
 }
 
-it('no limit is exceeded while an owner dies, sidecars freeze or are cut off, and a limit is lowered', {
+it('no limit is exceeded while an owner dies, sidecars freeze or are disconnected, and a limit is lowered', {
   timeout: LONGEST_MS,
 }, async () => {
   const { failed, printed } = await play();
   // The verdict stands last, and a report of failures has room for a few lines.
   const verdict = printed.match(/^(models|tools) .*|^\w*Error.*/gm)?.join('\n');
   expect(failed, `${verdict}\n${printed}`).toBe(false);
-  const events = ['is killed', 'is frozen', 'is cut off', 'the lower limit is active'];
+  const events = ['is killed', 'is frozen', 'is disconnected', 'the lower limit is active'];
   for (const event of events) expect(printed).toContain(event);
   expect(printed).toMatch(/^models +\d+ +[1-9]\d* +\d+ +0 /m);
   expect(printed).toMatch(/^tools +\d+ +[1-9]\d* +\d+ +0 /m);
