@@ -76,8 +76,8 @@ e2e-up: build etcd ## start a cluster with Flyball and agents, and leave it runn
 	@$(NODE) e2e/main.ts
 
 .PHONY: unit
-unit: build etcd ## run the tests without the SDK matrix
-	vitest run --project parts --exclude 'test/sdk/**'
+unit: build etcd ## run the tests without the SDK matrix; ONLY=test/core/bucket selects files, TEST=words selects tests by name
+	vitest run --project parts $(or $(ONLY),--exclude 'test/sdk/**') $(if $(TEST),-t '$(TEST)')
 
 .PHONY: explore
 explore: build ## run the property tests with other seeds than `make test`; SEED=7 repeats a run

@@ -1,0 +1,65 @@
+// The layout within each part of the source. Imports of types count like any other.
+
+import { globSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, it } from 'vitest';
+
+const ROOT = join(import.meta.dirname, '..');
+const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
+
+const SOURCES = globSync('{core,runtime,wire,history,page,sidecar,operator,cli}/**/*.{ts,tsx}', { cwd: ROOT });
+
+/** An import between two files or folders that lie side by side in `folder`. */
+type Arrow = { readonly folder: string; readonly from: string; readonly to: string; readonly text: string };
+
+const ARROWS = SOURCES.flatMap((file) =>
+  [...read(file).matchAll(/(?:from |import\()'(\.[^']+)'/g)].map(([, path = '']): Arrow => {
+    const imported = join(dirname(file), path);
+    const [from, to] = [file.split('/'), imported.split('/')];
+    const depth = from.findIndex((name, at) => name !== to[at]);
+    const folder = from.slice(0, depth).join('/');
+    return { folder, from: from[depth] ?? '', to: to[depth] ?? '', text: `${file} imports ${imported}` };
+  }),
+);
+
+/** The arrows that remain when those from and to dead ends are taken away, again and again. */
+function inCircles(arrows: readonly Arrow[]): readonly Arrow[] {
+  const starts = new Set(arrows.map(({ folder, from }) => join(folder, from)));
+  const ends = new Set(arrows.map(({ folder, to }) => join(folder, to)));
+  const kept = arrows.filter(({ folder, from, to }) => ends.has(join(folder, from)) && starts.has(join(folder, to)));
+  return kept.length === arrows.length ? kept : inCircles(kept);
+}
+
+/** The folders in the first column of the table under this folder's heading, in their order. */
+function layersOf(folder: string): readonly string[] {
+  const section = read('docs/architecture.md').split(`\n### \`${folder}/\`\n`)[1]?.split('\n#')[0] ?? '';
+  const cells = section.match(/^\| `[^|]+/gm) ?? [];
+  return cells.flatMap((cell) => cell.match(/[\w-]+(?=\/`)/g) ?? []);
+}
+
+it('no files and no folders import each other in a circle', () => {
+  expect(ARROWS.length).toBeGreaterThan(SOURCES.length);
+  expect(inCircles(ARROWS).map(({ text }) => text)).toEqual([]);
+});
+
+it.each(['core', 'sidecar', 'operator', 'operator/kube', 'cli'])(
+  'each folder in %s is listed in docs/architecture.md, and imports none that is listed after it',
+  (folder) => {
+    const layers = layersOf(folder);
+    const found = globSync('*/', { cwd: join(ROOT, folder) });
+    expect(layers.toSorted()).toEqual(found.toSorted());
+    const upwards = ARROWS.filter(
+      (arrow) =>
+        arrow.folder === folder && layers.includes(arrow.from) && layers.indexOf(arrow.to) > layers.indexOf(arrow.from),
+    );
+    expect(upwards.map(({ text }) => text)).toEqual([]);
+  },
+);
+
+it('the name of an exported type or class has one meaning', () => {
+  const exported = SOURCES.flatMap((file) =>
+    [...read(file).matchAll(/^export (?:abstract )?(?:type|interface|class) (\w+)/gm)].map(([, name]) => ({ name, file })),
+  );
+  const repeated = [...Map.groupBy(exported, ({ name }) => name).values()].filter((same) => same.length > 1);
+  expect(repeated.flat()).toEqual([]);
+});
