@@ -1,7 +1,8 @@
 // What budgets count as used after a restore: what the backup knows, a stated share for the time since, and what
 // sidecars may hold.
 
-import { BudgetPeriods } from '../../core/bucket/budget.ts';
+import { Budget } from '../../core/bucket/budget.ts';
+import { WallClock } from '../../core/bucket/wall-clock.ts';
 import { periodAt } from '../../core/common/calendar.ts';
 import type { UseRecord } from '../../core/key/durable-use.ts';
 import { toBucketName } from '../../core/key/key-name.ts';
@@ -30,10 +31,10 @@ export function countGapUse(
   const records = saved.filter(({ ruleId }) => ruleId === rule.id);
   if (records.length === 0 && rule.per.length === 0)
     records.push({ ...toBucketName(rule, { kind: 'key', trust: 'trusted', key: ONLY_KEY }), ...unused });
-  const periods = new BudgetPeriods(calendar, endMs, 0);
+  const budget = new Budget(calendar, new WallClock(), wallMs);
   return records.map((record) => {
     const running = record.periodEndMs >= endMs ? record : { ...record, ...unused, extras: undefined };
-    const known = periods.usedSince(record, capacity, wallMs);
+    const known = budget.usedSince(record, capacity, wallMs);
     const allowed = capacity + (running.extras?.units ?? 0);
     // Shares that were leased after the backup are in no bill yet, and sidecars go on spending them.
     const held =

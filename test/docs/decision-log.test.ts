@@ -3,15 +3,10 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
-import { LedgerFormat } from '../../sidecar/records/log-format.ts';
-import {
-  DECISION_OUTCOMES,
-  type Decision,
-  parseLedgerLine,
-  SETTLE_OUTCOMES,
-  type Settlement,
-} from '../../sidecar/records/log-line.ts';
-import { CALL, decisionOf, REFUSAL, settlementOf, VIOLATION } from '../sidecar/records/ledger-samples.ts';
+import { DECISION_OUTCOMES, SETTLE_OUTCOMES } from '../../sidecar/outcomes.ts';
+import { LogFormat } from '../../sidecar/records/log-format.ts';
+import { type Decision, parseLogLine, type Settlement } from '../../sidecar/records/log-line.ts';
+import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from '../sidecar/records/ledger-samples.ts';
 
 const PAGE = readFileSync(new URL('../../docs/decision-log.md', import.meta.url), 'utf8');
 const ID = '01MASJDKQXPNC96JYJ00000000';
@@ -29,14 +24,14 @@ const MODEL_CHANGE: Required<ModelChange> = {
 const DECISION: Required<Decision> = {
   ...decisionOf(ID),
   call: { ...CALL, isFromModel: true },
-  refusal: { ...REFUSAL, policy: VIOLATION.policy },
+  denial: { ...DENIAL, policy: VIOLATION.policy },
   outputCap: 100,
   modelChange: MODEL_CHANGE,
   priorities: { namespace: 'High', cluster: 'Normal' },
 };
 const SETTLEMENT: Required<Settlement> = { ...settlementOf(ID), cut: true };
 
-const format = new LedgerFormat();
+const format = new LogFormat();
 const LINES = [
   { name: 'decision', line: format.decision(DECISION), outcomes: DECISION_OUTCOMES },
   { name: 'settlement', line: format.settlement(SETTLEMENT), outcomes: SETTLE_OUTCOMES },
@@ -54,7 +49,7 @@ it.each(LINES)('the page lists each outcome of a $name', ({ name, outcomes }) =>
 
 it('the sample lines parse, and have no missing or unknown field', () => {
   const samples = [...PAGE.matchAll(/^```json\n(.+)\n```$/gm)].map(([, line = '']) => line);
-  const parsed = samples.map((line) => parseLedgerLine(line));
+  const parsed = samples.map((line) => parseLogLine(line));
   expect(parsed).toEqual(samples.map((line) => JSON.parse(line)));
   expect(parsed.map((line) => line?.outcome)).toEqual(['allow', 'ok', 'deny', 'hold']);
 });
