@@ -1,5 +1,5 @@
-// Time as a port. Decisions use monotonic time only; the wall clock is for display, calendars, and for noticing that
-// the machine slept (on Linux monotonic time stands still during suspend, the wall clock does not).
+// Time as a port. Decisions use only monotonic time. The wall clock serves for display, calendars and detecting a
+// suspend: on Linux, monotonic time stops during a suspend and the wall clock does not.
 
 import { performance } from 'node:perf_hooks';
 

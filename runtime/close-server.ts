@@ -1,8 +1,8 @@
-// The end of an HTTP server.
+// Shuts down an HTTP server gracefully.
 
 import type { Server } from 'node:http';
 
-/** Stops at once for idle connections and after `graceMs` for the others. Never rejects, never hangs. */
+/** Closes idle connections at once and the others after `graceMs`. Never rejects, never hangs. */
 export function closeServer(
   server: Pick<Server, 'close' | 'closeAllConnections'>,
   graceMs: number,

@@ -1,4 +1,4 @@
-// How late the event loop runs, from the first time somebody asks: a process that nobody scrapes has no timer for it.
+// Measures event loop delay. Sampling starts at the first reading, so a process that is never scraped runs no timer.
 
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 

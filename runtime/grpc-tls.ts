@@ -6,15 +6,15 @@ import { type ChannelCredentials, type ChannelOptions, credentials } from '@grpc
 
 /** Certificates in PEM. */
 export type TlsFiles = {
-  /** Who is trusted; undefined = the usual authorities. */
+  /** The CAs to trust; undefined = the default CAs. */
   readonly ca: Buffer | undefined;
-  /** Who we are, for servers that ask. */
+  /** The client certificate, for servers that request one. */
   readonly own: { readonly cert: Buffer; readonly key: Buffer } | undefined;
 };
 
 /**
- * What a channel to this host is made with. grpc-js sends the host as server name, which an address may not be, and Node
- * refuses to connect then: for an address a name is sent that means nothing, and the certificate must still be for the address.
+ * Credentials and options for a channel to this host. grpc-js sends the host as the TLS server name, and Node rejects
+ * an IP address there. So for an IP address a dummy name is sent, and the certificate is checked against the address.
  */
 export function createTlsChannel(
   host: string,

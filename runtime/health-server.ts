@@ -1,5 +1,5 @@
-// The port for kubelet and Prometheus: /healthz, /readyz, /metrics, and nothing else for other machines. It listens on all
-// addresses of the pod, so it takes no input but a path, and every wait on a client is short.
+// The port for kubelet and Prometheus. Other machines get only /healthz, /readyz and /metrics. The server may listen on
+// all addresses of the pod, so it takes no request bodies and has short timeouts.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from './clock.ts';
@@ -10,7 +10,7 @@ import { Problem } from './problem.ts';
 import { requestProblem } from './request-problem.ts';
 import { writeHostPort } from './setting-parsers.ts';
 
-/** One thing that must hold before calls may come. */
+/** One condition for the process to be ready. */
 export type ReadinessCheck = {
   readonly name: string;
   readonly ok: boolean;
@@ -24,22 +24,22 @@ export type HealthServerOptions = {
   readonly host: string;
   /** 0 asks the system for a free one. */
   readonly port: number;
-  /** Ready when all are ok that are not advisory; called for each `/readyz`. */
+  /** Called for each `/readyz`. The process is ready if all checks that are not advisory are ok. */
   readonly readiness: () => readonly ReadinessCheck[];
   /** The text of `/metrics`. */
   readonly scrape: () => Promise<string>;
-  /** What programs of this machine alone may read, by path: answered as JSON. A promise is waited for. */
+  /** GET routes for programs on this machine only, by path. The result is awaited and returned as JSON. */
   readonly views?: Readonly<Record<string, (query: URLSearchParams) => unknown>>;
-  /** What they may tell this process to do, by path: sent with POST, without a body, and answered as JSON. */
+  /** POST routes for programs on this machine only, by path. They take no body and return JSON. */
   readonly actions?: Readonly<Record<string, (query: URLSearchParams) => Promise<unknown>>>;
   readonly clock: Clock;
-  /** Told what went wrong behind an answer of 500, and of errors of the sockets. */
+  /** Called with the cause of each 500 response, and with socket errors. */
   readonly onError: (error: unknown) => void;
 };
 
 export type PrivateRoutes = Pick<HealthServerOptions, 'views' | 'actions'>;
 
-/** The routes of all of them. */
+/** Merges several sets of routes into one. */
 export function joinRoutes(...all: readonly PrivateRoutes[]): PrivateRoutes {
   return {
     views: Object.fromEntries(all.flatMap(({ views = {} }) => Object.entries(views))),
@@ -50,19 +50,19 @@ export function joinRoutes(...all: readonly PrivateRoutes[]): PrivateRoutes {
 export interface HealthServer {
   /** The port it listens on. */
   readonly port: number;
-  /** Stops at once for idle connections and after `graceMs` for the others. Never rejects, never hangs. */
+  /** Closes idle connections at once and the others after `graceMs`. Never rejects, never hangs. */
   close(graceMs: number): Promise<void>;
 }
 
 const MAX_CONNECTIONS = 128;
 const MAX_HEADER_BYTES = 8 * 1_024;
 const TIMEOUT_MS = 5_000;
-/** A scrape is repeated to others for this many times as long as it took, so scraping costs at most a tenth of a core. */
+/** A scrape is cached for this many times its duration, so scraping costs at most a tenth of a core. */
 const REUSE_FACTOR = 10;
-/** And no longer than this: a scrape that took so long has waited, for a busy machine or for the library that the first one loads. */
+/** The longest cache time. A very slow scrape has mostly waited, for a busy machine or for the library to load. */
 const MAX_REUSE_MS = 1_000;
 
-/** Listens before it resolves. Rejects with a Problem (UNAVAILABLE) when the address is taken or not ours. */
+/** Resolves once it listens. Rejects with a Problem (UNAVAILABLE) if the address is in use or not on this machine. */
 export async function createHealthServer(options: HealthServerOptions): Promise<HealthServer> {
   const { readiness } = options;
   const scrape = reuseWhileCheap(options.scrape, options.clock);
@@ -81,13 +81,13 @@ export async function createHealthServer(options: HealthServerOptions): Promise<
         options.onError(error);
         return refuse(500, 'this could not be read; the log says why');
       });
-      // Whatever is wrong with a request, its connection may hold more of it; and a stopping server keeps none.
+      // After a bad request, the connection may hold more of its bytes. A stopping server keeps no connection either.
       if (reply.isDenial || !server.listening) response.setHeader('connection', 'close');
       send(response, reply);
     },
   );
   server.maxConnections = MAX_CONNECTIONS;
-  // Whoever fills the port with idle connections loses them to the next probe of the kubelet.
+  // If a client fills the port with idle connections, they are closed to make room for the kubelet's probes.
   server.on('drop', () => server.closeIdleConnections());
   const port = await listen(server, options.host, options.port).catch((error: unknown) => {
     throw new Problem(
@@ -104,13 +104,13 @@ type Reply = {
   readonly status: number;
   readonly contentType: string;
   readonly body: string;
-  /** True when the request was not one of those that we answer. */
+  /** True if the request was rejected or failed. */
   readonly isDenial: boolean;
   /** Methods that the path takes, with a status of 405. */
   readonly allow?: string;
 };
 
-/** For programs of this machine alone. */
+/** A route for programs on this machine only. */
 type PrivatePath = { readonly methods: readonly string[]; answer(query: URLSearchParams): unknown };
 
 type Sources = Pick<HealthServerOptions, 'readiness' | 'scrape'> & {

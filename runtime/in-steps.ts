@@ -1,8 +1,8 @@
-// Long work on the event loop, between whose steps calls go on.
+// Runs long work in steps, so that the event loop can serve calls in between.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 
-/** Does the first step at once, and each further one in a turn of its own. */
+/** Runs the first step at once, and each further step in its own turn of the event loop. */
 export async function inSteps<Result>(steps: Generator<undefined, Result>): Promise<Result> {
   for (;;) {
     const { done, value } = steps.next();

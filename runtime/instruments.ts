@@ -18,7 +18,7 @@ export type Instruments<Table extends MetricsTable> = {
   readonly [Name in keyof Table]: InstrumentOf<Table[Name]>;
 };
 
-/** Defines every metric of a table. Once per Telemetry. */
+/** Defines every metric of a table. Call it once per Telemetry. */
 export function createInstruments<Table extends MetricsTable>(
   table: Table,
   telemetry: Telemetry,

@@ -1,5 +1,5 @@
-// Stopping in order: what was started last is stopped first, each within its own grace and all within one.
-// Signals are wired by `main.ts`; this file knows nothing of them.
+// Graceful shutdown. Components stop in the reverse order of their start, each within its own grace period and all
+// within an overall one. `main.ts` handles signals; this file does not.
 
 import type { Clock } from './clock.ts';
 
@@ -7,7 +7,7 @@ import type { Clock } from './clock.ts';
 type StopFailure = { readonly name: string; readonly error: unknown };
 
 export interface Lifecycle {
-  /** True from the first call of `stop` on: `/readyz` says no, new work is refused. */
+  /** True from the first call of `stop` on. `/readyz` then fails, and new work is rejected. */
   readonly stopping: boolean;
   /**
    * Registers how to stop a part that has just been started. `stop` waits for it at most `graceMs`.
@@ -15,9 +15,9 @@ export interface Lifecycle {
    */
   onStop(name: string, stop: () => void | Promise<void>, graceMs: number): void;
   /**
-   * Stops every part in the reverse order of registration and returns what went wrong; never rejects. A part that
-   * hangs is left behind; once `graceMs` is used up the rest is still asked to stop, but not waited for.
-   * Further calls return the promise of the first.
+   * Stops every part in the reverse order of registration and returns what went wrong; never rejects. A part that hangs
+   * is abandoned. After `graceMs`, the remaining parts are still stopped but not awaited. Further calls return the
+   * promise of the first.
    */
   stop(graceMs: number): Promise<readonly StopFailure[]>;
 }
@@ -36,7 +36,7 @@ export function createLifecycle(clock: Clock): Lifecycle {
       parts.push({ name, stop, graceMs });
     },
     stop(graceMs) {
-      // Starts in a later microtask, so that a part which asks while it is stopped already sees `stopping`.
+      // Starts in a later microtask, so that every part's stop function already sees `stopping`.
       stopped ??= Promise.resolve().then(() => stopAll(parts, clock, clock.nowMs() + graceMs));
       return stopped;
     },

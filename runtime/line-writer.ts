@@ -1,6 +1,5 @@
-// Lines to a file or descriptor without waiting: buffered, written asynchronously, flushed by a timer that does not
-// keep the process alive and once more on exit. When the disk is slower than the lines come, lines are dropped and
-// counted: a log must not eat the memory of the process beside it.
+// Writes lines to a file or descriptor without blocking. The buffer is flushed on exit, and by a timer that does not
+// keep the process alive. If the disk is too slow, lines are dropped and counted, so that a log cannot exhaust memory.
 
 import { openSync } from 'node:fs';
 import { pino } from 'pino';
@@ -13,24 +12,24 @@ export type LineWriterOptions = {
   readonly bufferBytes: number;
   /** Longest time in milliseconds that a line stays in the buffer. */
   readonly flushMs: number;
-  /** Bytes that may wait for a slow disk; what comes beyond is dropped. Default 8 MiB. */
+  /** The most bytes that may wait for a slow disk; further lines are dropped. Default 8 MiB. */
   readonly maxPendingBytes?: number;
 };
 
-/** Whole lines in, in order; each call is written without another call's bytes inside it. */
+/** Writes whole lines in order. The bytes of two calls are never interleaved. */
 export interface LineWriter {
   /**
    * Takes one or more whole lines, each with its line break. Returns false when they were dropped, because the
    * destination is too slow, broken or closed. Never throws and never waits.
    */
   write(lines: string): boolean;
-  /** Writes what is buffered before it returns: for the last moments of a process, which may not wait. Never throws. */
+  /** Writes the buffer synchronously, for a process that is about to exit. Never throws. */
   flushSync(): void;
   /** Writes what is buffered and closes the file (not descriptors 1 and 2). Resolves within `graceMs` in any case. */
   close(graceMs: number): Promise<void>;
 }
 
-/** What goes to the system in one call: each costs about the same, whatever its size. */
+/** The most bytes per system call. Each call costs about the same, whatever its size. */
 const MAX_WRITE_BYTES = 64 * 2 ** 10;
 const DEFAULT_PENDING_BYTES = 8 * 2 ** 20;
 
@@ -49,8 +48,8 @@ export function createLineWriter(options: LineWriterOptions): LineWriter {
   stream.on('drop', () => {
     dropped = true;
   });
-  // Without a listener an unwritable log would end the process. What could not be written stays buffered and is
-  // tried again, except for a pipe that nobody reads any more.
+  // Without a listener, a write error would crash the process. Unwritten data stays buffered and is retried, unless the
+  // reader of a pipe has closed it.
   stream.on('error', (error: NodeJS.ErrnoException) => {
     closed ||= error.code === 'EPIPE';
   });

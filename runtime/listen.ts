@@ -3,7 +3,7 @@
 import type { AddressInfo, Server } from 'node:net';
 
 /**
- * Resolves to the port in use; port 0 asks the system for a free one. The host * is every address, of IPv6 too where there is any.
+ * Resolves to the port in use; port 0 picks a free one. The host * means every address, including IPv6 if available.
  * Rejects with the system's error (EADDRINUSE, EACCES).
  */
 export function listen(server: Server, host: string, port: number): Promise<number> {

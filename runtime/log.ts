@@ -60,18 +60,18 @@ export interface Log {
 }
 
 export type LogOptions = {
-  /** Which process speaks: `sidecar`, `operator`. */
+  /** The process that logs: `sidecar`, `operator`. */
   readonly process: string;
   readonly level: LogLevel;
   readonly writer: LineWriter;
 };
 
-/** What may be told of an error: never the message of a foreign one. */
+/** The loggable parts of an error. The message of a third-party error is never among them. */
 export type ErrorDescription = {
   readonly name: string;
   readonly code?: string;
   readonly message?: string;
-  /** Where it was made: the frames of the stack without the message above them. */
+  /** The stack frames, without the message above them. */
   readonly frames?: string;
   readonly cause?: ErrorDescription;
 };
@@ -81,7 +81,7 @@ const MAX_FRAMES = 1_024;
 const MAX_CAUSES = 4;
 const FRAME = /^ {4}at .*:\d+:\d+\)?$/;
 
-/** A log that writes to `writer`. Whoever made the writer closes it. */
+/** A log that writes to `writer`. The caller closes the writer. */
 export function createLog(options: LogOptions): Log {
   const at = (level: LogLevel): Log[LogLevel] => {
     if (LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(options.level)) return () => undefined;
@@ -93,7 +93,7 @@ export function createLog(options: LogOptions): Log {
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') };
 }
 
-/** One moment twice: `time` in milliseconds since 1970, and `timestamp` by ISO 8601 in UTC. */
+/** The current time in two forms: `time` in milliseconds since 1970, and `timestamp` in ISO 8601 (UTC). */
 function readTimes(): { readonly time: number; readonly timestamp: string } {
   const now = new Date();
   return { time: now.getTime(), timestamp: now.toISOString() };
@@ -111,8 +111,8 @@ function keepListed(fields: LogFields): Record<string, unknown> {
 }
 
 /**
- * Name, code, place and causes of an error. The message is told for our own Problems and for errors of the system
- * (`connect ECONNREFUSED …`) alone: others quote their input (`JSON.parse` shows the text it failed on).
+ * The name, code, stack and causes of an error. The message is included only for Problems and system errors (`connect
+ * ECONNREFUSED …`). Other errors may quote their input, as `JSON.parse` does.
  */
 export function describeError(error: unknown, depth = 0): ErrorDescription {
   if (!(error instanceof Error)) return { name: typeof error };

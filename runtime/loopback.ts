@@ -1,4 +1,4 @@
-// What is not encrypted stays on this machine.
+// Recognises loopback hosts, the only ones to which unencrypted connections are allowed.
 
 import { isIPv4 } from 'node:net';
 

@@ -1,4 +1,4 @@
-// Our numbers as the metric data of OpenTelemetry. Only loaded by a scrape or an export.
+// Converts metric snapshots to OpenTelemetry's metric data. Loaded only by a scrape or an export.
 
 import { ValueType } from '@opentelemetry/api';
 import {

@@ -1,8 +1,8 @@
-// A metric as data: the table of a process is made of these, and instruments and reference page come from it.
+// The definition of a metric as data. Instruments and the reference page are made from a table of these.
 
 /**
- * The labels of a metric. A list closes the values of a label; `'open'` leaves them to policies and configuration.
- * No label ever carries a user, a session, a path or text of a prompt.
+ * The labels of a metric. A closed label lists its values; an `'open'` label takes them from policies and
+ * configuration. No label ever carries a user, a session, a path or text of a prompt.
  */
 export type Labels = Readonly<Record<string, 'open' | readonly string[]>>;
 
@@ -28,13 +28,13 @@ export type GaugeDefinition<L extends Labels = Labels> = Definition<L> & { reado
 
 export type HistogramDefinition<L extends Labels = Labels> = Definition<L> & {
   readonly type: 'histogram';
-  /** Inclusive upper bounds, ascending and finite; a last bucket for everything above comes by itself. */
+  /** Inclusive upper bounds, ascending and finite. A last bucket for larger values is added automatically. */
   readonly buckets: readonly number[];
 };
 
 export type MetricDefinition = CounterDefinition | GaugeDefinition | HistogramDefinition;
 
-/** The value of every open label of the series that stands for all those beyond the bound. */
+/** The value of every open label in the overflow series, which collects all series beyond MAX_SERIES. */
 export const OTHER = 'other';
 
 /** Series of one metric before further label values share the series OTHER. */

@@ -25,7 +25,7 @@ export class HistogramSeries {
   }
 }
 
-/** One metric as it stands now. */
+/** The current values of one metric. */
 export type MetricSnapshot = {
   readonly definition: MetricDefinition;
   readonly points: readonly {

@@ -1,8 +1,8 @@
-// The reference page of a metrics table.
+// Renders the reference page of a metrics table.
 
 import { MAX_SERIES, type MetricDefinition, OTHER } from './metric-definition.ts';
 
-/** A Markdown page: how to read it, then one row per metric in the order of the table, which stands in `file`. */
+/** A Markdown page with an introduction and one row per metric, in table order. `file` is the table's source file. */
 export function renderMetricsReference(
   title: string,
   file: string,

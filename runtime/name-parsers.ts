@@ -1,11 +1,11 @@
-// Names, and lists of what is named: agents, labels, upstreams.
+// Setting parsers for names and for lists of agents, labels and upstreams.
 
 import type { SettingParser } from './setting-parsers.ts';
 
-/** A name that may stand in a base URL: of an agent or an upstream. */
+/** The name of an agent or an upstream. It is safe to use in a base URL. */
 export const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 
-/** A name that may stand in a base URL. */
+/** Parses a name that matches NAME. */
 export function name(): SettingParser<string> {
   return {
     form: 'NAME',
@@ -76,7 +76,7 @@ export function upstreams(): SettingParser<ReadonlyMap<string, URL>> {
   };
 }
 
-/** Reads the address of an upstream; a sentence that names the fix when it is none. */
+/** Parses the URL of an upstream. If it is invalid, `problem` says how to fix it. */
 export function parseUpstreamUrl(
   text: string,
 ): { kind: 'valid'; url: URL } | { kind: 'invalid'; problem: string } {

@@ -1,3 +1,4 @@
-// What a sidecar needs of node:http. An `import` of it reads every export, and `WebSocket` loads Node's own undici, which takes memory.
+// The parts of node:http that a sidecar needs. An `import` would read every export, including `WebSocket`, which loads
+// Node's own undici and takes memory.
 
 export const { createServer, METHODS, STATUS_CODES } = process.getBuiltinModule('node:http');

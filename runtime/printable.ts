@@ -1,4 +1,4 @@
-// Text of others, made fit for a log line, a label or a message: one line, no control characters, bounded.
+// Sanitises untrusted text for a log line, a label or a message: one line, no control characters, bounded length.
 
 const PLAIN = /^[\x20-\x7e]*$/;
 

@@ -1,7 +1,7 @@
-// The one error type that crosses the border of a module: a code from a closed table, a sentence for the person
-// who reads it, and the cause, which is for logs alone. A call that is refused is not a Problem but a result.
+// The one error type that crosses module boundaries. It has a code from a closed table, a message for people, and a
+// cause for logs only. A denied call is a result, not a Problem.
 
-/** What a code means to the three kinds of reader: gRPC clients, HTTP clients, and whoever might try again. */
+/** What a code means for gRPC clients, for HTTP clients and for retries. */
 export type ProblemMeaning = {
   /** Canonical status code of gRPC (google.rpc.Code). */
   readonly grpcCode: number;
@@ -13,12 +13,18 @@ export type ProblemMeaning = {
 /**
  * The closed table of codes.
  *
- * - INVALID: the input is wrong; the message names the field and the fix. - TOO_LARGE: the input exceeds a bound.
- * - UNAUTHENTICATED: identity missing or contradictory. - FORBIDDEN: not allowed, whoever repeats it.
- * - NOT_FOUND: no such thing. - CONFLICT: somebody else changed it first; read again. - EXHAUSTED: a bound of this
- *   process is reached. - CANCELLED: the caller went away. - TIMEOUT: no answer in time.
- * - UNSUPPORTED: valid, but this version cannot do it. - UNAVAILABLE: a neighbour or this process is not ready.
- * - INTERNAL: a fault of ours.
+ * - INVALID: the input is wrong; the message names the field and the fix.
+ * - TOO_LARGE: the input exceeds a bound.
+ * - UNAUTHENTICATED: the identity is missing or contradictory.
+ * - FORBIDDEN: not allowed; a retry does not help.
+ * - NOT_FOUND: no such thing.
+ * - CONFLICT: another writer changed it first; read it again.
+ * - EXHAUSTED: a bound of this process is reached.
+ * - CANCELLED: the caller disconnected.
+ * - TIMEOUT: no response in time.
+ * - UNSUPPORTED: valid, but this version cannot do it.
+ * - UNAVAILABLE: a dependency or this process is not ready.
+ * - INTERNAL: a bug in Flyball.
  */
 export const PROBLEMS = {
   INVALID: { grpcCode: 3, httpStatus: 400, retryable: false },
@@ -38,8 +44,8 @@ export const PROBLEMS = {
 export type ProblemCode = keyof typeof PROBLEMS;
 
 /**
- * A failure that somebody outside the module must hear of. `message` may be shown to any caller, so it holds no
- * secret and no text of a prompt; `cause` stays in logs: it is neither serialised nor part of the message.
+ * A failure that is reported outside the module. `message` may be shown to any caller, so it holds no secret and no
+ * text of a prompt. `cause` is for logs only: it is neither serialised nor part of the message.
  */
 export class Problem extends Error {
   readonly code: ProblemCode;
@@ -65,8 +71,8 @@ export class Problem extends Error {
 }
 
 /**
- * Turns anything that was thrown into a Problem. A Problem stays the same object; whatever else becomes INTERNAL
- * with a message that tells nothing, because the text of a foreign error may quote its input.
+ * Converts anything that was thrown into a Problem. A Problem is returned as it is. Anything else becomes INTERNAL with
+ * a generic message, because a third-party error may quote its input.
  */
 export function toProblem(thrown: unknown): Problem {
   return thrown instanceof Problem ? thrown : new Problem('INTERNAL', 'internal error', thrown);

@@ -11,7 +11,7 @@ import type { MetricSnapshot } from './metric-snapshot.ts';
 
 const SCOPE = { name: 'flyball' };
 
-/** A producer has to name a resource and the reader then ignores it: the provider's own counts. */
+/** A producer must name a resource, but the reader ignores it and uses the provider's. */
 const IGNORED_RESOURCE: Resource = {
   attributes: {},
   merge: () => IGNORED_RESOURCE,

@@ -1,8 +1,8 @@
-// What is wrong with a request before its path is looked at: only programs of this machine may call.
+// Checks the headers of a request before routing, so that only programs on this machine can call.
 
 const MAX_HEADERS = 200;
 
-/** One sentence for the caller; undefined where nothing is. `rawHeaders` are alternating names and values. */
+/** One sentence that explains why the request is rejected, or undefined. `rawHeaders` alternates names and values. */
 export function requestProblem(rawHeaders: readonly string[]): string | undefined {
   const hosts = valuesOf('host', rawHeaders);
   if (!isOwnHost(hosts[0])) return 'The Host header must name this machine: localhost or 127.0.0.1.';
@@ -15,12 +15,12 @@ export function requestProblem(rawHeaders: readonly string[]): string | undefine
   return undefined;
 }
 
-/** Names of this machine: anything else is a page in a browser that was rebound to us, or a mistake. */
+/** Whether the host names this machine. Any other name means DNS rebinding in a browser, or a misconfiguration. */
 function isOwnHost(host: string | undefined): boolean {
   return host !== undefined && /^(?:localhost|127\.0\.0\.1|\[::1\])(?::\d{1,5})?$/i.test(host);
 }
 
-/** A browser says which page calls. Programs say nothing. */
+/** A browser sends the calling page's origin. Other programs send no Origin header. */
 function isOwnOrigin(origin: string): boolean {
   return isOwnHost(origin.replace(/^https?:\/\//i, ''));
 }

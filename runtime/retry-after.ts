@@ -1,6 +1,6 @@
 // The header `Retry-After` of a response.
 
-/** Of seconds, or of a date (RFC 9110, 10.2.3). 0 where it is absent, over or cannot be read. */
+/** Parses seconds or a date (RFC 9110, 10.2.3). Returns 0 if the value is absent, in the past or invalid. */
 export function parseRetryAfterMs(value: string | undefined, wallMs: number): number {
   if (value === undefined) return 0;
   if (/^\d{1,15}(\.\d+)?$/.test(value)) return 1_000 * Number(value);

@@ -23,7 +23,7 @@ export class SeriesTable<L extends Labels, S> {
   readonly #root: Node<S> = { children: undefined, series: undefined };
   readonly #entries: { readonly labels: Readonly<Record<string, string>>; readonly series: S }[] = [];
 
-  /** `createSeries` is told whether the series is one that stands for many. */
+  /** The argument of `createSeries` is true for an overflow series. */
   constructor(labels: L, maxSeries: number, createSeries: (shared: boolean) => S) {
     this.#names = Object.keys(labels);
     this.#labels = labels;

@@ -1,12 +1,12 @@
-// The forms a setting may take. Each parser knows its name and how to write a value, so that help, reference and
-// problems speak with one voice. Quantities carry their unit in the text and in the name of what they become.
+// Parsers for the forms that a setting may take. Each has a name and a hint, which help, reference and error messages
+// all use. A quantity carries its unit in the text, and in the name of the parsed value.
 
 import { isIPv4, isIPv6 } from 'node:net';
 import { Secret } from './secret.ts';
 
 type ParsedSetting<T> =
   | { readonly kind: 'valid'; readonly value: T }
-  /** One clause that fits behind "the value": what is wrong and what to write instead. */
+  /** A clause that follows "the value": what is wrong and what to write instead. */
   | { readonly kind: 'invalid'; readonly problem: string };
 
 export type SettingParser<T> = {
@@ -99,8 +99,9 @@ export function port(): SettingParser<number> {
 }
 
 /**
- * A host and a port: `127.0.0.1:15580`, `[::1]:15580`, `sidecar.local:0`; the host `*` is every address of this machine. Brackets are
- * not part of the host. They may be missing where nothing else can be meant: Kubernetes writes `$(POD_IP):15590` without.
+ * A host and a port: `127.0.0.1:15580`, `[::1]:15580`, `sidecar.local:0`. The host `*` is every address of this
+ * machine. Brackets are not part of the host. They are optional if the text is unambiguous, because Kubernetes expands
+ * `$(POD_IP):15590` without them.
  */
 export function hostPort(): SettingParser<HostPort> {
   const hint = 'a host and a port, such as 127.0.0.1:15580 or [::1]:15580; the host * is every address';
@@ -115,7 +116,7 @@ export function hostPort(): SettingParser<HostPort> {
   return { form: 'HOST:PORT', hint, secret: false, parse };
 }
 
-/** As `hostPort` reads it, and everybody else: an IPv6 address stands in brackets. */
+/** Formats a host and port in the standard form, with an IPv6 address in brackets. */
 export function writeHostPort({ host, port }: HostPort): string {
   return `${isIPv6(host) ? `[${host}]` : host}:${port}`;
 }
@@ -144,7 +145,7 @@ export function boolean(): SettingParser<boolean> {
   return { form: 'BOOLEAN', hint, secret: false, parse };
 }
 
-/** An absolute http or https URL. User and password are refused: a credential belongs into a `secret` setting. */
+/** An absolute http or https URL. A user or password is rejected: credentials belong in a `secret` setting. */
 export function url(example = 'https://api.example.com/v1'): SettingParser<URL> {
   const hint = `an http or https URL without user and password, such as ${example}`;
   const parse = (text: string): ParsedSetting<URL> => {
@@ -158,7 +159,7 @@ export function url(example = 'https://api.example.com/v1'): SettingParser<URL> 
   return { form: 'URL', hint, secret: false, parse };
 }
 
-/** Several of them, with commas. */
+/** Comma-separated URLs. */
 export function urls(example: string): SettingParser<readonly URL[]> {
   const single = url(example);
   const parse = (text: string): ParsedSetting<readonly URL[]> => {
@@ -184,7 +185,7 @@ export function string(form = 'TEXT'): SettingParser<string> {
   return { form, hint, secret: false, parse };
 }
 
-/** Text of any length that a program has written, and that its reader checks. */
+/** Program-generated text of any length. The code that uses the setting validates it. */
 export function longText(form: string, hint: string): SettingParser<string> {
   return { form, hint, secret: false, parse: valid };
 }

@@ -1,4 +1,4 @@
-// What a settings table looks like to a person: the options part of `--help`, and the reference page.
+// Renders a settings table as the options of `--help` and as the reference page.
 
 import { boolean } from './setting-parsers.ts';
 import type { SettingRow, SettingsTable } from './settings.ts';
@@ -21,7 +21,7 @@ export function renderSettingsHelp(table: SettingsTable): string {
   return lines.join('\n');
 }
 
-/** As it is typed; a flag that switches something on is typed alone. */
+/** The flag as the user types it. A boolean flag has no value. */
 function headOf({ flag = '', short, parser }: SettingRow<unknown>): string {
   const typed = short === undefined ? flag : `${short}, ${flag}`;
   return parser.form === BOOLEAN_FORM ? typed : `${typed} ${parser.form}`;
@@ -54,7 +54,7 @@ export function renderSettingsReference(table: SettingsTable): string {
   ].join('\n');
 }
 
-/** A line for each form, or for each of its settings where they take it differently. */
+/** One line per form, or one per setting if the settings of a form have different hints. */
 function hintLines(table: SettingsTable): string[] {
   const rows = Object.entries(table);
   const lines = rows.map(([name, { parser }]) => {

@@ -1,11 +1,11 @@
-// The settings of a process are a table: reader, help and reference all come from its rows, so none can be forgotten
-// in one of them. A flag wins over an environment variable, which wins over the default.
+// Reads the settings of a process from a table. Help and reference are made from the same rows, so they cannot miss
+// one. A flag overrides an environment variable, which overrides the default.
 
 import { toPrintable } from './printable.ts';
 import { HIDDEN } from './secret.ts';
 import type { SettingParser } from './setting-parsers.ts';
 
-/** One setting. At least one of `flag` and `env` is there; a secret should have no flag (others can read those). */
+/** One setting, with a `flag`, an `env` or both. A secret should have no flag, because other users can read flags. */
 export type SettingRow<T> = {
   /** With its dashes: `--hold-max`. */
   readonly flag?: string;
@@ -50,7 +50,7 @@ export type ReadSettings<Table extends SettingsTable> =
       /** Every setting that is set, defaults included, in the order of the table. */
       readonly inUse: readonly SettingInUse[];
     }
-  /** All that is wrong, each one sentence that names flag or variable, value and fix. */
+  /** Every problem, each as one sentence that names the flag or variable, the value and the fix. */
   | { readonly kind: 'invalid'; readonly problems: readonly string[] };
 
 const MAX_SHOWN = 80;
@@ -88,7 +88,7 @@ export function readSettings<const Table extends SettingsTable>(
 
 const DEFAULT = 'default';
 
-/** Did somebody give this setting, by flag or variable? */
+/** Whether the setting was given by a flag or a variable. */
 export function isGiven({ origin }: SettingInUse): boolean {
   return origin !== DEFAULT;
 }

@@ -1,6 +1,7 @@
-// Work for a call that is mostly short and sometimes long: it ends at once where it can, and else shares the event loop.
+// Time slicing for a call's work that is usually short. Short work finishes synchronously; long work shares the event
+// loop.
 
-/** Work that yields wherever it may be paused, after well under a millisecond. */
+/** Work that yields at each point where it may be paused. A step takes well under a millisecond. */
 export type Steps<Result = void> = Generator<undefined, Result, undefined>;
 
 const SLICE_MS = 1;
@@ -9,13 +10,13 @@ const SLICE_MS = 1;
 const SHORT_SLICES = 32;
 
 type Paused = {
-  /** Does one slice; true where the work is over. */
+  /** Runs one slice. Returns true if the work is finished. */
   readonly advance: () => boolean;
   slices: number;
 };
 
-// Only the first of each queue advances, so that few results are half built at a time. The queues take turns, with one slice in a
-// turn of the event loop: much work blocks no longer than a little.
+// Only the head of each queue advances, so few results are half built at a time. The queues take turns, with one slice
+// per turn of the event loop. So more work does not block the loop for longer.
 const short: Paused[] = [];
 const long: Paused[] = [];
 let servedLast = long;
@@ -30,8 +31,8 @@ export function atOnce<Result>(steps: Steps<Result>): Result {
 }
 
 /**
- * Does the steps for a millisecond now, and the rest in later turns of the event loop. Calls `done` once, within this call if it can;
- * never, if the work is paused while `owner` is closed.
+ * Runs the steps for a millisecond now, and the rest in later turns of the event loop. Calls `done` once, synchronously
+ * if possible. If `owner` closes while the work is paused, `done` is never called.
  */
 export function inSlices<Result>(
   steps: Steps<Result>,
@@ -62,7 +63,7 @@ function resume(): void {
   const other = servedLast === short ? long : short;
   if (other.length > 0) servedLast = other;
   const work = servedLast.shift();
-  // Before the slice, so that one that throws does not strand the others.
+  // Scheduled before the slice runs, so that a slice that throws does not strand the other work.
   schedule();
   if (work === undefined || work.advance()) return;
   work.slices += 1;

@@ -1,20 +1,24 @@
 // Frees the buffers of large bodies while that is cheap.
 //
-// V8 collects the young generation when its objects fill it, and the bytes of a Buffer lie outside. Large bodies make few objects, so their
-// buffers pile up until 64 MiB of them start a full collection: 10 to 30 ms, where a young one takes a third of one.
+// V8 collects the young generation when objects fill it, but a Buffer's bytes are outside the heap. Large bodies create
+// few objects, so their buffers pile up until 64 MiB trigger a full collection. That takes 10 to 30 ms; a young
+// collection takes a third of a millisecond.
 
-/** So much may pile up, beside copies of it. Less would promote bodies that are still on their way. */
+/** The bytes that may pile up, not counting copies. A lower value would promote bodies that are still in transit. */
 const MAX_UNCOLLECTED_BYTES = 4 * 2 ** 20;
 
-/** Smaller buffers come with enough objects. */
+/** Smaller buffers come with enough objects to trigger collections by themselves. */
 const MIN_COUNTED_BYTES = 8 * 1_024;
 
 let uncollectedBytes = 0;
 let collect: NodeJS.GCFunction | undefined;
 
-/** Counts a buffer that was read from a socket, and is kept with so many bytes before it. Now and then it collects the young generation. */
+/**
+ * Counts a buffer read from a socket, and sometimes collects the young generation. `keptBytes`: the bytes of the same
+ * body that are already buffered.
+ */
 export function countBuffer({ length }: Buffer, keptBytes: number): void {
-  // A larger body survives young collections, and one that meets a full collection under way ends that in a single pause.
+  // A larger body survives young collections. A young collection during a full one also finishes that in one pause.
   if (length < MIN_COUNTED_BYTES || keptBytes > MAX_UNCOLLECTED_BYTES) return;
   uncollectedBytes += length;
   if (uncollectedBytes < MAX_UNCOLLECTED_BYTES) return;
@@ -23,7 +27,10 @@ export function countBuffer({ length }: Buffer, keptBytes: number): void {
   collect({ type: 'minor' });
 }
 
-/** Node offers it only to contexts that are made under this flag. Cached code is valid only under the flags of before. */
+/**
+ * Node exposes `gc` only to contexts created under this flag. The flag is reset, because cached code is valid only
+ * under the original flags.
+ */
 function exposeCollector(): NodeJS.GCFunction {
   const { setFlagsFromString } = process.getBuiltinModule('node:v8');
   setFlagsFromString('--expose-gc');

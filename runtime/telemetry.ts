@@ -1,6 +1,6 @@
-// Metrics whose recording costs nanoseconds: counters and buckets are plain numbers of ours, and OpenTelemetry sees
-// them only at a scrape or an export (otlp/). They reach its MetricReader through a MetricProducer (prometheus-exposition.ts),
-// which is loaded at the first scrape, so that a process nobody scrapes never pays for the SDK.
+// Metrics that cost nanoseconds to record. Counters and buckets are plain numbers, which OpenTelemetry sees only at a
+// scrape or an export (otlp/). The SDK is loaded at the first scrape (prometheus-exposition.ts), so a process that is
+// never scraped does not pay for it.
 
 import type { Clock } from './clock.ts';
 import {
@@ -35,13 +35,13 @@ export interface Histogram<L extends Labels> {
 }
 
 /**
- * Reports one value. The last one counts where labels come twice; values of series beyond the bound are summed up in
- * the series OTHER.
+ * Reports one value. If the same labels are set twice, the last value wins. Values of series beyond the bound are
+ * summed in the series OTHER.
  */
 export type SetGauge<L extends Labels> = (values: LabelValues<L>, value: number) => void;
 
 export interface Gauge<L extends Labels> {
-  /** Says how to read the gauge; called at each scrape and must not throw. One reader per gauge, or it throws. */
+  /** Registers the gauge's reader, which is called at each scrape and must not throw. A second registration throws. */
   observe(read: (set: SetGauge<L>) => void): void;
 }
 
@@ -55,7 +55,7 @@ export interface Telemetry {
    * between metrics, so that a full table does not block calls. Rejects only if the SDK cannot be loaded.
    */
   scrape(): Promise<string>;
-  /** The metrics as they stand now, without the one of this name. Histograms are not copied: read them at once. */
+  /** The current metrics, except the one named `without`. Histograms are not copied, so read them at once. */
   snapshot(without?: string): MetricSnapshot[];
 }
 
@@ -126,7 +126,7 @@ function createGauge<L extends Labels>(
 ): Gauge<L> {
   let readGauge: ((set: SetGauge<L>) => void) | undefined;
   register(definition, () => {
-    // A fresh table per scrape: a limit that is gone takes its series with it.
+    // A fresh table per scrape, so that the series of a removed limit disappears.
     const table = new SeriesTable(definition.labels, maxSeries, (isShared) => ({ isShared, value: 0 }));
     readGauge?.((values, value) => {
       const series = table.at(values);

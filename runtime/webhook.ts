@@ -1,10 +1,10 @@
-// One message to a webhook, signed as Standard Webhooks 1.0 says: https://www.standardwebhooks.com
+// Signs and posts one webhook message by Standard Webhooks 1.0: https://www.standardwebhooks.com
 
 import { createHmac } from 'node:crypto';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 
-/** What came of one attempt. `status` is 0 where no response came, and `error` says why. */
+/** The result of one attempt. If no response came, `status` is 0 and `error` has the cause. */
 export type WebhookResult = {
   readonly isDelivered: boolean;
   readonly status: number;
@@ -20,7 +20,7 @@ export type WebhookRequest = {
   readonly signal: AbortSignal;
 };
 
-/** A signature for each key, so that one can be replaced. `seconds`: as in the header `webhook-timestamp`. */
+/** One signature per key, so that keys can be rotated. `seconds` is the value of the header `webhook-timestamp`. */
 export function toSignatures(keys: readonly Buffer[], id: string, seconds: string, body: string): string[] {
   return keys.map(
     (key) => `v1,${createHmac('sha256', key).update(`${id}.${seconds}.${body}`).digest('base64')}`,
@@ -42,7 +42,7 @@ export function signWebhook(
   };
 }
 
-/** Posts it, and follows no redirect. Never rejects. */
+/** Posts the message without following redirects. Never rejects. */
 export async function postWebhook(
   url: URL | string,
   { headers, body, timeoutMs, signal: closed }: WebhookRequest,
@@ -59,7 +59,7 @@ export async function postWebhook(
         .on('close', () => reject(new Error('the connection ended without a response')))
         .end(body);
     });
-    // Its body may have no end.
+    // The response body could be endless.
     response.destroy();
     const { statusCode: status = 0 } = response;
     return {

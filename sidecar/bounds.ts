@@ -1,6 +1,6 @@
-// How much one sidecar keeps of what callers can make many of.
+// Memory bounds of one sidecar for the things that callers can create in any number.
 
-/** docs/threat-model.md says what these come to in memory. */
+/** docs/threat-model.md gives the memory that these bounds add up to. */
 export const DECIDER_BOUNDS = {
   maxBuckets: 163_840,
   maxKeysPerAgent: 131_072,

@@ -1,5 +1,5 @@
 // Every metric of the sidecar in one table. docs/metrics.md is made from it (scripts/generate-metrics-docs.ts).
-// A policy is written `namespace/name`, one for the cluster `/name`; a model is named without platform, owner and date.
+// In labels, a policy is `namespace/name` and a cluster policy is `/name`. A model name has no platform, owner or date.
 
 import { TROUBLES } from '../core/adaptive/pace.ts';
 import { CALL_KINDS } from '../core/call/call.ts';
@@ -17,10 +17,10 @@ import type { Telemetry } from '../runtime/telemetry.ts';
 import { NOTICE_METRICS } from '../wire/notices/notice-metrics.ts';
 import { DECISION_OUTCOMES, RESERVE_OUTCOMES, SETTLE_OUTCOMES } from './outcomes.ts';
 
-/** `none`: no answer was sent, because the caller had gone. */
+/** `none`: no response was sent, because the caller had disconnected. */
 const STATUS_CLASSES = ['2xx', '3xx', '4xx', '5xx', 'none'] as const;
 
-/** Reasons of refusals that no limit caused, but what was sent. */
+/** Denial reasons that are caused by the request itself, not by a limit. */
 export const BAD_INPUT_REASONS = [
   'MALFORMED_REQUEST',
   'UPGRADE_NOT_FORWARDED',
@@ -336,12 +336,12 @@ export const METRICS = {
 /** An instrument for each row of the table, under the name of its row. */
 export type Metrics = Instruments<typeof METRICS>;
 
-/** Defines every metric of the table. Once per Telemetry. */
+/** Defines every metric of the table. Call it once per Telemetry. */
 export function createMetrics(telemetry: Telemetry): Metrics {
   return createInstruments(METRICS, telemetry);
 }
 
-/** The label value for an HTTP status; 0 stands for no answer. */
+/** The label value for an HTTP status; status 0 means that no response was sent. */
 export function toStatusClass(status: number): (typeof STATUS_CLASSES)[number] {
   return STATUS_CLASSES[Math.floor(status / 100) - 2] ?? 'none';
 }

@@ -1,4 +1,4 @@
-// The part of a sidecar that decides: the governor, what acts on it, and the policies that it follows.
+// Sets up the part of a sidecar that decides: the governor, stops, runaway detection, approvals and the policy watch.
 
 import { planPolicySet, planStops } from '../core/policy/plan.ts';
 import type { PolicyLoad } from '../core/policy/policy-source.ts';
@@ -27,7 +27,7 @@ import type { KeptUse } from './usage-store/kept-use.ts';
 import { OwnBudgets } from './usage-store/own-budgets.ts';
 import { PolicyEdits } from './views/policy-edits.ts';
 
-/** The governor with the stops of this machine, and the control plane that it follows. It has no policies yet. */
+/** Creates the governor, with this machine's stops and the control plane client. It has no policies yet. */
 export async function openGovernor(
   settings: SidecarSettings,
   parts: SidecarParts,
@@ -58,7 +58,7 @@ export async function openGovernor(
   return { governor, control, stops, runaways, approvals, person, metrics, budgets, edits };
 }
 
-/** Nothing is connected yet; undefined where the policies are this process's own. */
+/** Creates the control plane client without connecting it. Undefined for a standalone sidecar. */
 async function openControl(
   settings: SidecarSettings,
   { workload, version, log }: SidecarParts,
@@ -68,14 +68,14 @@ async function openControl(
   const { control, state } = settings;
   if (control === undefined) return undefined;
   if (state !== undefined) lifecycle.onStop('state lock', lockState(state), 0);
-  // The library of gRPC takes memory, so only who wants it loads it.
+  // The gRPC library takes memory, so it is loaded only when needed.
   const { ControlPlane } = await import('./control/control-plane.ts');
   const plane = new ControlPlane({ control, settings, workload, version, clock, log, ...told });
   lifecycle.onStop('control plane', () => plane.close(), CLOSE_GRACE_MS);
   return plane;
 }
 
-/** Puts the first policies into force and every later good reading of them. */
+/** Activates the first policies, and then every later valid version of them. */
 export async function followPolicies(
   settings: SidecarSettings,
   { source, policiesChanged, log }: SidecarParts,
@@ -98,7 +98,7 @@ export async function followPolicies(
     if (load.kind === 'loaded') {
       const planned = planPolicySet(load.policies, agent, revision, reach);
       kept.prepare(planned.rules, governor.revision === 0);
-      // First: new limits may let in a held call.
+      // Stops are applied first, because the new limits may allow a held call.
       stops.set('policies', planStops(load.policies, agent, revision, reach));
       const before = governor.priorities;
       followers.approvals.apply(planned);

@@ -1,16 +1,24 @@
-// The outcomes that metrics and the decision log name.
+// The outcome values that appear in metrics and in the decision log.
 
 /**
- * granted: by all owners. alone: limits without an owner were left to this process. refused: by an owner. unavailable: an owner was
- * missing. abandoned: the caller left.
+ * The outcomes of reserving at the owners of shared limits.
+ * - granted: all owners allowed the call.
+ * - alone: this process enforced the limits whose owner was unavailable.
+ * - refused: an owner denied the call.
+ * - unavailable: the call was denied because an owner was unavailable.
+ * - abandoned: the caller disconnected.
  */
 export const RESERVE_OUTCOMES = ['granted', 'alone', 'refused', 'unavailable', 'abandoned'] as const;
 
 /**
- * allow = admitted at once, hold = admitted after it was held, deny = refused, shadow = admitted, though an enforced
- * limit would have refused it, aborted = its caller left while it was held.
+ * The outcomes of a decision.
+ * - allow: allowed at once.
+ * - hold: allowed after it was held.
+ * - deny: denied.
+ * - shadow: allowed, but a Shadow policy would have denied it.
+ * - aborted: the caller disconnected while the call was held.
  */
 export const DECISION_OUTCOMES = ['allow', 'hold', 'deny', 'shadow', 'aborted'] as const;
 
-/** What is said of one call in the end. */
+/** How an allowed call ended. */
 export const SETTLE_OUTCOMES = ['ok', 'failed', 'aborted'] as const;

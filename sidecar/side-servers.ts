@@ -1,4 +1,4 @@
-// What a sidecar serves beside its proxy: the gRPC API, the page, and probes and metrics.
+// Starts the servers that a sidecar runs beside its proxy: the gRPC API, the page, and the health server.
 
 import { resolve } from 'node:path';
 import { createHealthServer } from '../runtime/health-server.ts';
@@ -15,7 +15,7 @@ import { CLOSE_GRACE_MS, type Foundation, type SidecarParts } from './sidecar-pa
 import type { KeptUse } from './usage-store/kept-use.ts';
 import type { PageParts, PageWish } from './views/own-page.ts';
 
-/** Serves the gRPC API where it is asked for; its library is loaded only then, for it takes memory. */
+/** Serves the gRPC API if a port or socket is set. The gRPC library takes memory, so it is loaded only then. */
 export async function serveGrpc(
   { grpcPort, grpcSocket, grace }: SidecarSettings,
   lifecycle: Lifecycle,
@@ -31,7 +31,7 @@ export async function serveGrpc(
   return { target, openCalls: () => server.openCalls };
 }
 
-/** Its code is loaded only now. */
+/** Serves the page and resolves to its port. The page's code is loaded only now. */
 export async function servePage(
   wish: PageWish,
   lifecycle: Lifecycle,
@@ -75,8 +75,8 @@ export async function serveHealth(
     host: settings.healthHost,
     port: settings.healthPort,
     clock,
-    // A pod that is not ready loses its place behind its Services, and so do routes of the agent that call no model. It is
-    // ready once there are policies to decide by; all else is reported.
+    // A pod that is not ready is removed from its Services, which also cuts off agent routes that call no model. So the
+    // sidecar is ready once it has policies. All other checks are only reported.
     readiness: () => [
       proxy.isTakingCalls
         ? { name: 'calls', ok: true, detail: 'Calls are taken.' }

@@ -1,4 +1,4 @@
-// What a sidecar is given, and what its parts share.
+// The dependencies and callbacks that a sidecar is started with.
 
 import type { Approval, Question } from '../core/approval/approval.ts';
 import type { BudgetAct, BudgetDone } from '../core/extra/budget-act.ts';
@@ -14,43 +14,46 @@ import type { Provider } from './protocol/providers.ts';
 import type { LimitedCall } from './records/call-recorder.ts';
 import type { BudgetFolder } from './usage-store/kept-use.ts';
 
-/** What a sidecar is made of beside its settings. */
+/** Everything that a sidecar needs besides its settings. */
 export type SidecarParts = {
-  /** Of this build. */
+  /** The version of this build. */
   readonly version: string;
-  /** Of a sidecar that follows no control plane. */
+  /** The source of policies. Undefined if they come from a control plane. */
   readonly source: PolicySource | undefined;
   readonly workload: Workload;
   readonly log: Log;
   readonly providers: readonly Provider[];
-  /** Where the built-in upstreams are, by name; settings may replace them. */
+  /** The URLs of the built-in upstreams, by name. Settings may replace them. */
   readonly upstreams: ReadonlyMap<string, URL>;
-  /** Where budgets are kept that every `flyball run` of this user spends, unless settings have a `state`; undefined = nowhere. */
+  /**
+   * The folder of the budgets that all `flyball run` processes of this user share, unless the setting `state` is given.
+   * Undefined: budgets are not saved.
+   */
   readonly budgets?: BudgetFolder | undefined;
-  /** Told when a bucket reaches a band of `warnAt`, once per band. */
+  /** Called when a bucket reaches a band of `warnAt`, once per band. */
   limitWarned(warning: Warning): void;
-  /** Told of each call that was not allowed at once, or by a Shadow policy would not have been. */
+  /** Called for each call that was not allowed at once, or that a Shadow policy would have limited. */
   callLimited?(call: LimitedCall): void;
-  /** The state folder of this user, where `flyball stop` writes; undefined = none is read. */
+  /** The user's state folder, to which `flyball stop` writes. Undefined: no stops are read from disk. */
   readonly stopFolder?: string | undefined;
-  /** What a person shows to lift a stop or to allow more here; undefined = there are no routes for that. */
+  /** How a person proves their presence to lift a stop or allow more. Undefined: those routes are not served. */
   readonly confirmation?: Confirmation | undefined;
-  /** Told of each stop that a command has made or lifted, and at the start of those that are active. */
+  /** Called for each stop that a command makes or lifts, and at startup for each active stop. */
   stopChanged?(stop: StopAct, isLifted: boolean): void;
-  /** Told of each extra amount, reset and undo that was done here. */
+  /** Called for each extra amount, reset and undo that this process applies. */
   budgetChanged?(act: BudgetAct, done: BudgetDone): void;
-  /** Told once of each runaway, and again when it is stopped: sentences for people. */
+  /** Called once for each runaway, and again when it is stopped, with a message for people. */
   runawayNoticed?(sentences: string): void;
-  /** Told once of each approval request that a call waits for, without its arguments. */
+  /** Called once for each approval request that a call waits for. The call's arguments are left out. */
   approvalAsked?(asked: Question & { readonly id: string }): void;
-  /** Told of each answer that is given here. */
+  /** Called for each approval request that is answered at this sidecar. */
   approvalAnswered?(approval: Approval): void;
-  /** Told after every change of policies, and when one was refused. */
+  /** Called after every change of policies, including a rejected one. */
   policiesChanged(load: PolicyLoad, revision: number): void;
 };
 
-/** What every part is opened on. Parts are stopped in the reverse of the order in which they were opened. */
+/** The clock and lifecycle that all components share. Components stop in the reverse order of their start. */
 export type Foundation = { readonly clock: Clock; readonly lifecycle: Lifecycle };
 
-/** Extra time for parts that only write down what is left. */
+/** The shutdown time for components that only have to flush their data. */
 export const CLOSE_GRACE_MS = 2_000;

@@ -1,4 +1,4 @@
-// One sidecar, put together: policies in, calls through, records out.
+// Assembles and starts one sidecar: policies, governor, proxy, records and servers.
 
 import { resolve } from 'node:path';
 import type { HistoryReader } from '../core/history/usage-history.ts';
@@ -40,24 +40,27 @@ import { createOwnViews } from './views/own-views.ts';
 export type Sidecar = {
   readonly port: number;
   readonly healthPort: number;
-  /** Where the gRPC API is, as gRPC libraries write it; undefined where it is not served. */
+  /** The target of the gRPC API, in the form that gRPC libraries take. Undefined if the API is off. */
   readonly grpcTarget: string | undefined;
-  /** Calls in progress: those being read or held, and those sent and not answered to their end. */
+  /** Calls in progress: being read, held, or waiting for the end of their response. */
   readonly openCalls: number;
-  /** Who spent what so far. */
+  /** The usage so far, by agent, upstream and model or tool. */
   usage(): readonly UsageRow[];
   limits(query: ViewQuery): LimitsView;
   /** One of the last 10,000 decisions, and how its call ended. */
   decision(id: string): LogEntry | undefined;
-  /** Serves the page until it is closed, and resolves to its port. Rejects with a Problem: also under a control plane. */
+  /**
+   * Serves the page until the sidecar closes, and resolves to its port. Rejects with a Problem, always so under a
+   * control plane.
+   */
   servePage(wish: PageWish): Promise<number>;
-  /** Drains within the grace of its settings and writes everything down. */
+  /** Drains open calls within the grace period of its settings, and flushes all records. */
   close(): Promise<void>;
 };
 
 /**
- * Starts a sidecar with the policies that its source has now. Throws a Problem (INVALID) when they are broken, when a
- * file cannot be read, and the system's error when a port is taken.
+ * Starts a sidecar with the current policies of its source. Throws a Problem (INVALID) if they are invalid or a file
+ * cannot be read. Throws the system's error if a port is in use.
  */
 export async function startSidecar(settings: SidecarSettings, parts: SidecarParts): Promise<Sidecar> {
   const clock = createClock();
@@ -139,7 +142,7 @@ function withHistory(person: PersonRoutes | undefined, history: HistoryReader | 
   return person && history ? { ...person, ...joinRoutes(person, historyRoutes(history)) } : person;
 }
 
-/** A control plane keeps the use of its limits itself. */
+/** Where usage is saved. Nowhere under a control plane, which stores the usage of its limits itself. */
 function placeOfUse(
   { control, state }: SidecarSettings,
   { budgets }: SidecarParts,
@@ -147,19 +150,21 @@ function placeOfUse(
   return control === undefined ? (state ?? budgets) : undefined;
 }
 
-/** The usage history lies beside what is kept of budgets, and is a control plane's where those are. */
+/** The usage history is saved beside the budgets. Under a control plane, the control plane stores both. */
 function toRecordPlaces({ decisionLog, control, state }: SidecarSettings, parts: SidecarParts) {
   const historyPlace = control === undefined ? { folder: state ?? parts.budgets?.path } : undefined;
   return { decisionLog, historyPlace, namespace: parts.workload.tenant, log: parts.log, told: parts };
 }
 
-/** Under `flyball run` they are kept for a later run, which may resume the session. */
+/**
+ * The folder for records of withheld tool calls. `flyball run` saves them because a later run may resume the session.
+ */
 function placeOfWithheld({ state }: SidecarSettings, { budgets }: SidecarParts): string | undefined {
   const folder = state ?? budgets?.path;
   return folder === undefined ? undefined : resolve(folder, 'withheld');
 }
 
-/** What calls share, however they come. */
+/** The dependencies that the HTTP proxy and the gRPC API share. */
 type SharedForCalls = Pick<
   GrpcContext,
   'governor' | 'clock' | 'observer' | 'workload' | 'tools' | 'roster' | 'nextDecisionId' | 'approvals'

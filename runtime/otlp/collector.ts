@@ -1,4 +1,4 @@
-// The way to an OpenTelemetry collector: where it is, who reports to it, and how long it may take.
+// The connection to an OpenTelemetry collector: endpoint, resource attributes and timeouts.
 
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ import {
 import type { Log } from '../log.ts';
 import { Problem } from '../problem.ts';
 
-/** Short, because the timers of an exporter's retries keep a process alive for so long. */
+/** Short, because an exporter's retry timers keep the process alive for this long. */
 const USUAL_TIMEOUT_MS = 2_000;
 const MAX_TIMEOUT_MS = 60_000;
 const MIN_MS = 100;
@@ -22,7 +22,7 @@ const INSTANCE_ID = randomUUID();
 
 export type Signal = 'traces' | 'metrics';
 
-/** Resolves to whether the collector took it; never rejects. */
+/** Resolves to whether the collector accepted the data; never rejects. */
 export type Send<Data> = (data: Data) => Promise<boolean>;
 
 type Exporter<Data> = { export(data: Data, done: (result: ExportResult) => void): void };
@@ -33,9 +33,11 @@ type ExporterClass<Data> = new (config: {
 }) => Exporter<Data>;
 
 export class Collector {
-  /** OTEL_RESOURCE_ATTRIBUTES, under the name and instance of this process: OTEL_SERVICE_NAME may be that of an agent. */
+  /**
+   * OTEL_RESOURCE_ATTRIBUTES plus this process's name and instance. These win, as OTEL_SERVICE_NAME may be the agent's.
+   */
   readonly resource: Resource;
-  /** For one export with its retries, and for all that is left at the end: OTEL_EXPORTER_OTLP_TIMEOUT. */
+  /** OTEL_EXPORTER_OTLP_TIMEOUT: the timeout for one export with its retries, and for the final flush. */
   readonly timeoutMs = readMs('OTEL_EXPORTER_OTLP_TIMEOUT', USUAL_TIMEOUT_MS, MAX_TIMEOUT_MS);
   readonly #endpoint: URL;
   readonly #log: Pick<Log, 'warn'>;
@@ -48,7 +50,10 @@ export class Collector {
     this.resource = detectResources({ detectors: [envDetector] }).merge(own);
   }
 
-  /** The first of the failures in a row is logged. Throws a Problem (INVALID) when a certificate or key cannot be read. */
+  /**
+   * Creates a sender, which logs only the first of consecutive failures. Throws a Problem (INVALID) if a certificate or
+   * key cannot be read.
+   */
   open<Data>(signal: Signal, Exporter: ExporterClass<Data>): Send<Data> {
     const url = `${this.#endpoint.href.replace(/\/+$/, '')}/v1/${signal}`;
     const httpAgentOptions = {
@@ -78,7 +83,7 @@ export class Collector {
     };
   }
 
-  /** Waits for these last exports, `timeoutMs` at most, and ends every connection. */
+  /** Waits at most `timeoutMs` for these last exports, then closes every connection. */
   async close(last: readonly (Promise<void> | undefined)[]): Promise<void> {
     let timer: NodeJS.Timeout | undefined;
     const timeUp = new Promise((resolve) => {
@@ -90,7 +95,10 @@ export class Collector {
   }
 }
 
-/** A standard variable in milliseconds, within bounds. One that is no positive number counts as not set, as the standard demands. */
+/**
+ * Reads a standard variable in milliseconds, clamped. A value that is not a positive number counts as unset, as the
+ * standard requires.
+ */
 export function readMs(variable: string, usualMs: number, maxMs: number): number {
   const givenMs = getNumberFromEnv(variable) ?? 0;
   return givenMs > 0 ? Math.min(Math.max(givenMs, MIN_MS), maxMs) : usualMs;
@@ -100,13 +108,15 @@ function toFailure(error: Error): ExportResult {
   return { code: ExportResultCode.FAILED, error };
 }
 
-/** An HTTP status or the system's code. Not the collector's own words, which may quote a key. */
+/** An HTTP status or the system's error code. Never the collector's message, which may quote a key. */
 function causeOf(error: (Error & { readonly code?: number | string }) | undefined): string {
   const { code = 'ABORT_ERR' } = error ?? {};
   return code === 'ABORT_ERR' ? 'no answer in time, or one that says to try later' : String(code);
 }
 
-/** Options for the connections replace those that an exporter makes of these variables. */
+/**
+ * Reads a PEM file from the standard variables, because our agent options replace those that the exporter would build.
+ */
 function readPem(signal: Signal, kind: string): Buffer | undefined {
   for (const variable of [
     `OTEL_EXPORTER_OTLP_${signal.toUpperCase()}_${kind}`,

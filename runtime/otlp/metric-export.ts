@@ -1,4 +1,5 @@
-// The metrics of a process to its collector, at intervals. They are cumulative: an export that fails loses nothing.
+// Exports the metrics of a process to its collector periodically. They are cumulative, so a failed export loses
+// nothing.
 
 import { OTLPMetricExporter } from '@opentelemetry/exporter-metrics-otlp-proto';
 import type { ResourceMetrics } from '@opentelemetry/sdk-metrics';
@@ -12,13 +13,13 @@ import { type Collector, readMs } from './collector.ts';
 const USUAL_INTERVAL_MS = 60_000;
 const MAX_INTERVAL_MS = 24 * 60 * 60_000;
 
-/** Reading it resets it: a scrape would miss what came before an export. */
+/** This gauge resets when it is read. If it were exported, a scrape would miss the time before the export. */
 const ONLY_SCRAPED = PROCESS_METRICS.eventLoopDelay.name;
 
-/** As OpenTelemetry writes them (UCUM). */
+/** Units as OpenTelemetry writes them (UCUM). */
 const UNITS: Readonly<Record<string, string>> = { seconds: 's', bytes: 'By' };
 
-/** Exports them every OTEL_METRIC_EXPORT_INTERVAL. Returns what ends that with one last export. */
+/** Exports the metrics every OTEL_METRIC_EXPORT_INTERVAL. Returns a function that stops after one last export. */
 export function exportMetrics(
   collector: Collector,
   sources: readonly Telemetry[],
@@ -49,7 +50,7 @@ export function exportMetrics(
   };
 }
 
-/** An empty label is an attribute that is absent, as it is to Prometheus. */
+/** Converts the unit and drops empty labels, which Prometheus also treats as absent. */
 function forOtlp({ definition, points }: MetricSnapshot): MetricSnapshot {
   return {
     definition: { ...definition, unit: UNITS[definition.unit] ?? definition.unit },

@@ -1,4 +1,5 @@
-// The settings of the export to an OpenTelemetry collector. No OTEL_ variable switches it on: under `flyball run` those are the agent's.
+// The settings for exporting to an OpenTelemetry collector. No OTEL_ variable enables the export, because under
+// `flyball run` those variables belong to the agent.
 
 import { oneOf, type SettingParser, url } from '../setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../settings.ts';
@@ -15,7 +16,7 @@ export function ratio(): SettingParser<number> {
   };
 }
 
-/** What `/v1/traces` and `/v1/metrics` are appended to. */
+/** Parses the base URL to which `/v1/traces` and `/v1/metrics` are appended. */
 function collectorUrl(): SettingParser<URL> {
   const inner = url('http://localhost:4318');
   return {

@@ -1,4 +1,4 @@
-// Stands before the governor while a policy may ask a person.
+// The gate that calls pass before the governor while any policy may ask a person for approval.
 
 import type { Question } from '../../core/approval/approval.ts';
 import { type ApprovalRule, approvalRulesOf } from '../../core/approval/approval-rules.ts';
@@ -21,7 +21,7 @@ export type GateParts = {
   readonly governor: Governor;
   readonly clock: Clock;
   readonly desk: ApprovalDesk;
-  /** Told once of each open request that a call here waits for. */
+  /** Called once for each open approval request that a call here waits for. */
   opened(question: Question, id: string): void;
 };
 
@@ -44,7 +44,7 @@ export class ApprovalGate implements Gate, ApprovalPort {
     return this.#rules.length > 0 || this.#asksForBudgets;
   }
 
-  /** Takes over other policies, for parked calls too. */
+  /** Applies new policies, also to parked calls. */
   apply({ rules, tools }: PolicySet): void {
     this.#rules = approvalRulesOf(tools);
     this.#asksForBudgets = rules.some(({ needsApproval, shadow }) => needsApproval && !shadow);

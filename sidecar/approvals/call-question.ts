@@ -1,4 +1,4 @@
-// What a person is asked about one tool call.
+// Builds the approval question for one tool call.
 
 import type { Question } from '../../core/approval/approval.ts';
 import type { ApprovalRule } from '../../core/approval/approval-rules.ts';
@@ -8,7 +8,7 @@ import { policyLabel } from '../../core/denial/denial.ts';
 import { digestArguments } from '../call/argument-digest.ts';
 import { toPlainName } from '../protocol/tool-calls/notice.ts';
 
-/** Undefined where its arguments cannot be shown. `target`: path and query of a plain HTTP call. */
+/** Undefined if the call's arguments cannot be shown. `target` is the path and query of a plain HTTP call. */
 export function toCallQuestion(
   call: Call,
   target: string | undefined,

@@ -1,4 +1,5 @@
-// One call under rules that may ask a person: about the tool before any limit sees it, and about a budget that has denied it.
+// Decides one call under rules that may ask a person. The person is asked about the tool before any limit is checked,
+// and about a budget after it has denied the call.
 
 import type { Question, Verdict } from '../../core/approval/approval.ts';
 import type { ApprovalRule } from '../../core/approval/approval-rules.ts';
@@ -25,22 +26,25 @@ export type Gate = {
   readonly governor: Governor;
   readonly clock: Clock;
   readonly parked: ParkedCalls;
-  /** Tool calls that a person has allowed in the answer of a model, and that may still arrive. */
+  /** Tool calls that a person approved in a model's response, and that the agent may still make. */
   readonly allowedCalls: CountedCalls;
   ruleOf(call: Call): ApprovalRule | undefined;
 };
 
-/** For a client that is not known and announces no deadline: all that were tried wait so long. */
+/** The wait for an unknown client that announces no deadline. All tested clients wait at least this long. */
 const USUAL_PATIENCE_MS = 20_000;
 
-/** A budget may also have room without a yes: by a new period, a changed policy, or an extra amount. */
+/**
+ * How often a budget is retried. It may get room without an approval: by a new period, a policy change or an extra
+ * amount.
+ */
 const RETRY_MS = 1_000;
 
 const FULL: Verdict = { kind: 'full', id: '', by: '' };
 
 type Parking = {
   readonly asker: Asker;
-  /** Of the budget that it waits for. */
+  /** The denial of the budget that the call waits for. Undefined for a tool approval. */
   readonly denial: Denial | undefined;
   readonly sinceMs: number;
   /** When the period of that budget ends, by the wall clock. */
@@ -61,12 +65,12 @@ export class GatedCall implements Hold, ParkedCall {
   #decided: ((decision: GatedDecision, waited: Waited) => void) | undefined;
   #hold: Hold | undefined;
   #parking: Parking | undefined;
-  /** What the keeper said last. */
+  /** The latest verdict of the approval keeper. */
   #verdict: Verdict | undefined;
-  /** Also a call that may not be held waits until the keeper has said whether there is an answer, or has failed to. */
+  /** Even a call that may not be held waits until the first lookup at the keeper has returned or failed. */
   #hasHeard = false;
   #wasParked = false;
-  /** Undefined unless it has the yes for a tool call. */
+  /** Returns the tool approval to the keeper. Undefined unless this call holds one. */
   #giveBack: (() => void) | undefined;
   #allowedBy: Cause | undefined;
   #shadow: Denial | undefined;
@@ -77,7 +81,7 @@ export class GatedCall implements Hold, ParkedCall {
     this.#sinceMs = gate.clock.nowMs();
   }
 
-  /** As `Governor.decide`. To be called once. */
+  /** Has the contract of `Governor.decide`. Call it once. */
   start(decided: (decision: GatedDecision, waited: Waited) => void): GatedDecision | Hold {
     let atOnce: GatedDecision | undefined;
     this.#decided = (decision) => {
@@ -127,7 +131,7 @@ export class GatedCall implements Hold, ParkedCall {
     return this.#gate.clock.nowMs() - this.#sinceMs;
   }
 
-  /** Without an answer. */
+  /** Whether the call should be decided again although its request has no answer. */
   #mayPass({ denial, sinceMs, endMs = Number.POSITIVE_INFINITY }: Parking): boolean {
     const { clock } = this.#gate;
     if (denial === undefined) return this.#gate.ruleOf(this.#request.call)?.isShadow !== false;
@@ -142,7 +146,7 @@ export class GatedCall implements Hold, ParkedCall {
     else this.#askAbout(rule);
   }
 
-  /** Nobody is asked about a call that no yes would let pass. */
+  /** Requests approval, unless the call would be denied even with it. */
   #askAbout(rule: ApprovalRule): void {
     const { call, target } = this.#request;
     const preview = this.#gate.governor.check(this.#request);
@@ -155,7 +159,10 @@ export class GatedCall implements Hold, ParkedCall {
     else this.#park(question, { policy: rule.policy, violations: [] }, undefined);
   }
 
-  /** The yes was for its arguments, so it is for no call that says more in a query, or that comes without them. */
+  /**
+   * Uses an approval given in a model's response. It covers only those arguments, so not a call with a query or without
+   * arguments.
+   */
   #takeEarlierYes({ policy }: ApprovalRule): boolean {
     const { call, target } = this.#request;
     const match =
@@ -193,13 +200,16 @@ export class GatedCall implements Hold, ParkedCall {
     const { governor, clock } = this.#gate;
     const question = toBudgetQuestion(governor.rules, this.#request.call, denial, clock.wallMs());
     const [binding] = denial.violations;
-    // Nobody is asked while a cheaper model may fit.
+    // No approval is requested while a cheaper model may fit.
     if (question === undefined || binding === undefined || this.#request.review?.hasOtherFor(denial))
       this.#refuse(denial, waited);
     else this.#park(question, { policy: binding.policy, violations: [binding] }, denial);
   }
 
-  /** Where a model asked for the call, nobody is asked again when the agent makes it. Returns what undoes the use of the yes. */
+  /**
+   * Remembers the approval of a model's tool call, so that the agent's call needs no second one. Returns a function
+   * that undoes the use of the approval.
+   */
   #keepYes(): (() => void) | undefined {
     const giveBack = this.#giveBack;
     if (giveBack === undefined) return undefined;

@@ -1,4 +1,5 @@
-// The requests of a process without a control plane. They are in its memory: a file could be written by an agent that runs as the user.
+// Stores the approval requests of a standalone process. They are kept in memory, because an agent that runs as the same
+// user could write to a file.
 
 import { appendFile, mkdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -11,7 +12,10 @@ import { parseJson } from '../protocol/json/json.ts';
 
 const RECORD = 'approvals.jsonl';
 
-/** Every answer that processes of this user have recorded in the state folder, the oldest first. It allows nothing. Never rejects. */
+/**
+ * Every answer that this user's processes recorded in the state folder, oldest first. The record is only a history and
+ * approves nothing. Never rejects.
+ */
 export async function readAnswers(folder: string | undefined): Promise<Approval[]> {
   const text = folder === undefined ? '' : await readFile(join(folder, RECORD), 'utf8').catch(() => '');
   return parseApprovals(text.split('\n').map((line) => parseJson(Buffer.from(line))));

@@ -1,4 +1,4 @@
-// Approvals in a sidecar, put together: kept by its control plane, or else by itself.
+// Sets up approvals in a sidecar. The control plane stores the requests if there is one, otherwise the sidecar does.
 
 import type { Clock } from '../../runtime/clock.ts';
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
@@ -16,7 +16,7 @@ type Foundation = Pick<KeeperParts, 'budgets'> & {
   readonly metrics: Metrics;
 };
 
-/** Under a control plane there are no `routes`: nobody answers at a sidecar. */
+/** Under a control plane `routes` is empty, because requests are not answered at a sidecar. */
 export function openApprovals(
   parts: Pick<SidecarParts, 'log' | 'stopFolder' | 'approvalAsked' | 'approvalAnswered'>,
   { governor, clock, metrics, budgets }: Foundation,

@@ -1,25 +1,28 @@
-// The calls that wait for a person. Those with the same question wait together, and the keeper is consulted once for all of them.
+// The calls that wait for a person's approval. Calls with the same question form a group, which polls the keeper once.
 
 import { randomUUID } from 'node:crypto';
 import type { Question, Verdict } from '../../core/approval/approval.ts';
 import { MAX_OPEN } from '../../core/approval/approval-book.ts';
 import { type ApprovalDesk, subjectOf } from '../../wire/approvals/approval-keeper.ts';
 
-/** Time between two looks at stops, deadlines and answers. */
+/** The interval for checking stops, deadlines and answers. */
 const LOOK_MS = 250;
 
 export type ParkedCall = {
   look(): void;
-  /** Undefined: the keeper did not answer. `giveBack`: of the yes for a tool call, which this call alone gets. */
+  /**
+   * `verdict` is undefined if the keeper did not respond. `giveBack` returns a tool approval, which only this call
+   * gets.
+   */
   hear(verdict: Verdict | undefined, giveBack?: () => void): void;
 };
 
 type Group = {
-  /** As the newest call has asked it: the period of a budget may have changed. */
+  /** The question of the newest call, because the period of a budget may have changed. */
   question: Question;
-  /** In the order in which they came. */
+  /** In order of arrival. */
   readonly calls: Set<ParkedCall>;
-  /** Stays until it has taken a yes: one whose reply was lost is then found again. */
+  /** Stays the same until it has claimed an approval, so that a retry finds an approval whose reply was lost. */
   claim: string;
   isConsulting: boolean;
 };
@@ -28,13 +31,13 @@ export class ParkedCalls {
   readonly #desk: ApprovalDesk;
   readonly #opened: (question: Question, id: string) => void;
   readonly #groups = new Map<string, Group>();
-  /** Of the requests that `opened` was told of, the newest. */
+  /** The newest request ids for which `opened` was called. */
   readonly #toldIds = new Set<string>();
-  /** A repeat must not come before the yes that it is to have. */
+  /** Lookups wait for this, so that a retried call finds the approval that was returned for it. */
   #givingBack: Promise<unknown> = Promise.resolve();
   #timer: NodeJS.Timeout | undefined;
 
-  /** `opened` is told once of each open request that a call here waits for. */
+  /** `opened` is called once for each open approval request that a call here waits for. */
   constructor(desk: ApprovalDesk, opened: (question: Question, id: string) => void) {
     this.#desk = desk;
     this.#opened = opened;
@@ -44,7 +47,10 @@ export class ParkedCalls {
     return [...this.#groups.values()].reduce((sum, { calls }) => sum + calls.size, 0);
   }
 
-  /** Returns how the call leaves; undefined where calls wait for too many other questions. It hears nothing before this returns. */
+  /**
+   * Parks a call and returns a function that removes it. Undefined if too many other questions are open. The call gets
+   * no verdict before this returns.
+   */
   park(question: Question, call: ParkedCall): (() => void) | undefined {
     const subject = subjectOf(question);
     const known = this.#groups.get(subject);
@@ -81,14 +87,15 @@ export class ParkedCalls {
     const isRaised = verdict?.kind === 'yes' && question.budget !== undefined;
     if (verdict?.kind === 'yes' && !isRaised) this.#handOver(group, verdict);
     else forEach(calls, (call) => call.hear(verdict));
-    // After a yes for a budget its calls may come back at once, and must not consult in a loop.
+    // After a budget approval, its calls may be parked again at once. Keeping the group prevents a busy loop of
+    // lookups.
     if (calls.size === 0 && !isRaised) this.#groups.delete(subject);
   }
 
   #handOver(group: Group, yes: Verdict): void {
     const { question, claim, calls } = group;
     group.claim = randomUUID();
-    // Where this fails the person is asked again.
+    // If this fails, the person is asked again.
     const giveBack = (): void => {
       const given = this.#desk.giveBack(question.namespace, claim).catch(() => undefined);
       this.#givingBack = this.#givingBack.then(() => given);
@@ -107,7 +114,7 @@ export class ParkedCalls {
   }
 }
 
-/** Each once, although calls leave and come back meanwhile. */
+/** Visits each call once, even if calls leave and are added again meanwhile. */
 function forEach(calls: ReadonlySet<ParkedCall>, visit: (call: ParkedCall) => void): void {
   for (const call of [...calls]) if (calls.has(call)) visit(call);
 }

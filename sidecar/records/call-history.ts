@@ -1,4 +1,4 @@
-// What the usage history and the page learn of each call: its amounts in the sums of its hour, and the last denials and holds of its agent.
+// Collects data for the usage history and the page: hourly sums of calls, and each agent's latest denials and holds.
 
 import type { Call } from '../../core/call/call.ts';
 import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
@@ -8,14 +8,14 @@ import type { AgentActivity, LimitedDecision } from '../../core/page/agent-activ
 import type { DecidedCall, SettledCall } from '../call/call-observer.ts';
 import type { OpenCount } from '../call/open-calls.ts';
 
-/** What decided: a limit, or a policy without one. */
+/** The limit that decided a call, or only the policy if no limit did. */
 export type Binding = { readonly policy: PolicyName; readonly limit?: string };
 
 type Agent = { lastAllowedMs: number; readonly decisions: LimitedDecision[] };
 
 const MAX_DECISIONS = 50;
 
-/** See above. The roster bounds the number of agents. */
+/** Hourly sums and recent decisions of one sidecar. The agent roster bounds the number of agents. */
 export class CallHistory {
   readonly sums = new HourSums();
   readonly #namespace: string;
@@ -47,7 +47,7 @@ export class CallHistory {
     amounts.spendMicros += spendMicros;
   }
 
-  /** Of each agent that has called, or does now. */
+  /** The activity of each agent that has made a call or has one open. */
   activity(openByAgent: ReadonlyMap<string, OpenCount>): AgentActivity[] {
     return [...new Set([...this.#agents.keys(), ...openByAgent.keys()])].map((agent) => {
       const { lastAllowedMs = 0, decisions = [] } = this.#agents.get(agent) ?? {};

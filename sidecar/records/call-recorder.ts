@@ -1,5 +1,5 @@
-// Writes down what happens to calls: a line in the ledger, the metrics, and the totals of the usage table. No call waits
-// for it: what happened in one turn of the event loop is written at the end of the turn.
+// Records what happens to calls in the decision log, the metrics and the usage totals. No call waits for this: the
+// events of one turn of the event loop are recorded at the end of that turn.
 
 import type { Call } from '../../core/call/call.ts';
 import type { Chain } from '../../core/chain/chain.ts';
@@ -26,25 +26,25 @@ import type { DecisionOutcome, SettleOutcome } from './log-line.ts';
 import { ModelCounters } from './model-counters.ts';
 import type { UsageTotals } from './usage-totals.ts';
 
-/** A call that was not allowed at once and as it came, or by a Shadow policy would not have been. */
+/** A call that was held, denied or given another model, or that a Shadow policy would have treated so. */
 export type LimitedCall = {
-  /** Of the decision. */
+  /** The id of the decision. */
   readonly id: string;
   readonly wallMs: number;
   readonly agent: string;
   readonly tool: string;
   readonly outcome: DecisionOutcome;
-  /** Undefined for one that was allowed. */
+  /** Undefined if the call was allowed. */
   readonly reason: Reason | undefined;
-  /** What decided; undefined where that was no policy. */
+  /** The limit or policy that decided. Undefined if no policy did. */
   readonly binding: Binding | undefined;
-  /** The wait that it was told; 0 = none. */
+  /** The wait that the denial asked of the caller; 0 = none. */
   readonly waitMs: number;
   readonly heldMs: number;
   readonly modelChange?: ModelChange | undefined;
 };
 
-/** Where it is written. */
+/** The destinations that the recorder writes to, and the state that it reads. */
 export type Records = {
   readonly decisionLogger: DecisionLogger;
   readonly metrics: Metrics;
@@ -53,13 +53,13 @@ export type Records = {
   readonly clock: Clock;
   /** The limits of a chain that have newly reached a band of their `warnAt`. */
   warnings(chain: Chain): readonly Warning[];
-  /** Told about each of them. Must not throw, and must not ask for what was recorded. */
+  /** Called for each such warning. Must not throw, and must not read the records. */
   warned(warning: Warning): void;
-  /** Told of each of them. Must not throw. */
+  /** Called for each limited call. Must not throw. */
   limited(call: LimitedCall): void;
-  /** Told of each call that is allowed. Must not throw. */
+  /** Called for each allowed call. Must not throw. */
   allowed?: ((call: Call) => void) | undefined;
-  /** Of the agents of this process. */
+  /** The priorities of this process's agents. */
   priorities(): Priorities;
   /** The limit of the chain with the least room. */
   tightest(chain: Chain): { readonly at: number; readonly standing: Standing } | undefined;
@@ -81,7 +81,7 @@ const UPSTREAM_FAILURES = [
   { reason: 'UPSTREAM_BROKEN', label: 'broken' },
 ] as const satisfies readonly { readonly reason: Reason; readonly label: string }[];
 
-/** An observer that records. */
+/** A call observer that records every decision and settlement. */
 export class CallRecorder implements CallObserver {
   readonly #records: Records;
   readonly #counters: ModelCounters;
@@ -96,7 +96,7 @@ export class CallRecorder implements CallObserver {
     const records = this.#records;
     const { charged } = decided;
     const wallMs = records.clock.wallMs();
-    // As the buckets stand now.
+    // Read now, because the buckets may change before the decision is recorded.
     const tightest = charged && toTightest(records, charged);
     this.#later(() => recordDecision(records, decided, { wallMs, tightest }));
   }
@@ -109,7 +109,7 @@ export class CallRecorder implements CallObserver {
   settled(settled: SettledCall): void {
     const records = this.#records;
     const wallMs = records.clock.wallMs();
-    // As the buckets stand now: only now it is known what the call used.
+    // Read now: the buckets have just been charged with the call's actual usage.
     const warnings = records.warnings(settled.chain);
     this.#later(() => {
       recordSettlement(records, this.#counters, { settled, wallMs });
@@ -117,7 +117,7 @@ export class CallRecorder implements CallObserver {
     });
   }
 
-  /** Writes down now what has happened so far. */
+  /** Records all pending events now. */
   flush(): void {
     const pending = this.#pending;
     this.#pending = [];
@@ -130,7 +130,7 @@ export class CallRecorder implements CallObserver {
   }
 }
 
-/** When a decision was made, and the limit with the least room then. */
+/** The time of a decision, and the limit with the least room at that time. */
 type Moment = { readonly wallMs: number; readonly tightest: Violation | undefined };
 
 function recordDecision(records: Records, decided: DecidedCall, { wallMs, tightest }: Moment): void {
@@ -194,15 +194,15 @@ function recordAbandoned(records: Records, abandoned: AbandonedCall, wallMs: num
   });
 }
 
-/** What a decision came to, as metrics and ledger name it. */
+/** The result of a decision, as the metrics and the decision log name it. */
 type Outcome = {
-  /** The refusal, or the one that was not enforced. */
+  /** The denial, whether it was enforced or not. */
   readonly denial: Denial | undefined;
   readonly outcome: DecisionOutcome;
   readonly binding: Binding | undefined;
 };
 
-/** Undefined where no limit and no policy applies. */
+/** The limit or policy that decided a call. Undefined if none applies. */
 export function bindingOf(
   denial: Denial | undefined,
   { heldBy, heldFor }: Waited,
@@ -245,14 +245,14 @@ function recordWarning(records: Records, warning: Warning): void {
   records.warned(warning);
 }
 
-/** `refused`: it has a refusal, enforced or not. */
+/** The outcome of a decision. `hasDenial`: there is a denial, enforced or not. */
 export function outcomeOf(decided: DecidedCall, refused: boolean): DecisionOutcome {
   if (decided.denial !== undefined) return 'deny';
   if (refused) return 'shadow';
   return decided.waited.heldMs > 0 ? 'hold' : 'allow';
 }
 
-/** The limit of an allowed call with the least room now. */
+/** The limit of an allowed call that now has the least room. */
 export function toTightest(
   records: Pick<Records, 'tightest'>,
   charged: NonNullable<DecidedCall['charged']>,

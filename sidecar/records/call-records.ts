@@ -1,4 +1,4 @@
-// Where calls are recorded: the decision log, the metrics and the totals, behind one recorder.
+// Sets up the decision log, the usage totals and the usage history behind one call recorder.
 
 import type { HourSums } from '../../core/history/hour-sums.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
@@ -21,24 +21,24 @@ import { type UsageRow, UsageTotals } from './usage-totals.ts';
 const REMEMBERED_DECISIONS = 10_000;
 const DECISION_LOG_FLUSH_MS = 200;
 
-/** The recorder, and what can be read of it: all that has happened. */
+/** The recorder, and read access to its records. Reads include events that were still pending. */
 export type CallRecords = {
   readonly recorder: CallRecorder;
   usage(): readonly UsageRow[];
   decision(id: string): LogEntry | undefined;
-  /** Sums per hour that no store has yet. Under a control plane it is for the reporter to take them. */
+  /** Hourly sums that are not stored yet. Under a control plane, the usage reporter takes them. */
   readonly sums: HourSums;
-  /** With every call so far; undefined where a control plane keeps it. */
+  /** The usage history, including every call so far. Undefined if a control plane stores it. */
   readonly history: HistoryReader | undefined;
-  /** Of each agent that has called. */
+  /** The activity of each agent that has made a call. */
   activity(openByAgent: ReadonlyMap<string, OpenCount>): AgentActivity[];
 };
 
-/** What records are made with. */
+/** The dependencies of `openCallRecords`. */
 export type RecordsContext = {
-  /** Undefined = decisions are remembered, and not written down. */
+  /** The path of the decision log. Undefined: decisions are kept only in memory. */
   readonly decisionLog: string | undefined;
-  /** Undefined where a control plane keeps the history. */
+  /** Undefined if a control plane stores the history. */
   readonly historyPlace: HistoryPlace | undefined;
   readonly namespace: string;
   readonly clock: Clock;
@@ -46,18 +46,18 @@ export type RecordsContext = {
   readonly governor: Governor;
   readonly metrics: Metrics;
   readonly lifecycle: Lifecycle;
-  /** Time for what is left to be written when the process stops. */
+  /** The time allowed for flushing at shutdown. */
   readonly closeGraceMs: number;
   readonly allowed: Records['allowed'];
   readonly told: {
-    /** When a bucket reaches a band of `warnAt`, once per band. */
+    /** Called when a bucket reaches a band of `warnAt`, once per band. */
     limitWarned(warning: Warning): void;
-    /** Of each call that was not allowed at once, or by a Shadow policy would not have been. */
+    /** Called for each call that was not allowed at once, or that a Shadow policy would have limited. */
     callLimited?(call: LimitedCall): void;
   };
 };
 
-/** Opens them; the lifecycle closes them, with everything written down. */
+/** Opens the records. The lifecycle flushes and closes them. */
 export function openCallRecords(context: RecordsContext): CallRecords {
   const { clock, governor, metrics, lifecycle } = context;
   const decisionLogger = openDecisionLogger(context);
@@ -102,7 +102,7 @@ function openDecisionLogger({
   lifecycle,
   closeGraceMs,
 }: RecordsContext): DecisionLogger {
-  // The user of a container may not open what its runtime has given it as standard output.
+  // A container's user may lack permission to open its standard output by path, so the descriptor is used.
   const writer =
     decisionLog === undefined
       ? undefined

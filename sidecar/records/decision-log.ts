@@ -1,5 +1,5 @@
-// The ledger: one line when a call is decided, one when it is settled, and the last decisions at hand for `explain`.
-// The id of a decision says its slot, so there is no index to maintain; lines go to the file in batches.
+// The decision log: one line when a call is decided and one when it is settled. The latest decisions stay in memory for
+// `explain`. A decision's id determines its slot, so no index is needed. Lines are written in batches.
 
 import { toSequence } from '../call/decision-id.ts';
 import { LinePlaces, LineRing } from './line-ring.ts';
@@ -14,13 +14,13 @@ import {
 import { SettlementTable } from './settlement-table.ts';
 
 export type DecisionLoggerOptions = {
-  /** Takes one or more whole lines. False = they were dropped. Undefined: they are only remembered. */
+  /** Writes one or more whole lines, and returns false if it dropped them. Undefined: lines stay only in memory. */
   readonly write: ((lines: string) => boolean) | undefined;
-  /** How many decisions `find` can look back, at 768 bytes each; longer lines shorten it. */
+  /** How many decisions `find` can look back, at 768 bytes each. With longer lines it finds fewer. */
   readonly capacity: number;
   /** Longest time in milliseconds before a line is handed to `write`. */
   readonly flushMs: number;
-  /** Told how many lines `write` dropped. */
+  /** Called with the number of lines that `write` dropped. */
   readonly onDropped: (lines: number) => void;
 };
 
@@ -28,7 +28,7 @@ export type DecisionLoggerOptions = {
 export type LogEntry = { readonly decision: DecisionLine; readonly settle: SettleLine | undefined };
 
 export interface DecisionLogger {
-  /** Appends the line of a decision. Every decision exactly once. */
+  /** Appends the line of a decision. Call it exactly once per decision. */
   decide(decision: Decision): void;
   /** Appends the line of a settlement, after the decision of the same id. */
   settle(settlement: Settlement): void;
@@ -36,11 +36,11 @@ export interface DecisionLogger {
   find(id: string): LogEntry | undefined;
   /** Hands everything to `write` now. */
   flush(): void;
-  /** Flushes; lines that still come are handed to `write` at once. */
+  /** Flushes. Later lines are passed to `write` at once. */
   close(): void;
 }
 
-/** Bytes kept per decision. One with one limit takes about 550. */
+/** Bytes kept per decision. A decision with one limit takes about 550. */
 const BYTES_PER_DECISION = 768;
 
 export function createDecisionLogger(options: DecisionLoggerOptions): DecisionLogger {
@@ -74,7 +74,7 @@ export function createDecisionLogger(options: DecisionLoggerOptions): DecisionLo
   };
 }
 
-/** Handing on costs about 10 us whatever the size, so lines travel together. */
+/** A write costs about 10 us whatever its size, so lines are batched. */
 const BATCH_LENGTH = 32 * 1_024;
 
 type BatchOptions = DecisionLoggerOptions & { readonly write: NonNullable<DecisionLoggerOptions['write']> };

@@ -1,4 +1,4 @@
-// Brings the sums of a sidecar without a control plane into its usage history. No call waits for that, or fails with it.
+// Saves the hourly sums of a standalone sidecar to its usage history. No call waits for a save or fails because of one.
 
 import { resolve } from 'node:path';
 import type { HourSums } from '../../core/history/hour-sums.ts';
@@ -8,18 +8,21 @@ import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import type { Log } from '../../runtime/log.ts';
 import { toProblem } from '../../runtime/problem.ts';
 
-/** Without a folder it ends with the process. */
+/** Where the history is stored. Without a folder it is in memory and ends with the process. */
 export type HistoryPlace = { readonly folder: string | undefined };
 
 type Context = { readonly lifecycle: Lifecycle; readonly log: Log; readonly closeGraceMs: number };
 
-/** What a crash loses. */
+/** The interval between saves, and so the most that a crash loses. */
 const SAVE_MS = 2_000;
 
-/** A history in memory takes a thread, which is not started before somebody reads or so many rows wait. */
+/** An in-memory history needs a thread. That starts only at the first read, or when this many rows are waiting. */
 const WAITING_ROWS = 1_000;
 
-/** `record` adds to `sums` what has happened and is not in them yet. Sums that cannot be saved are kept, and tried again. */
+/**
+ * Saves `sums` periodically and before each read. `record` adds pending events to `sums`. If a save fails, the sums are
+ * kept and retried.
+ */
 export function keepHistory(
   sums: HourSums,
   { folder }: HistoryPlace,

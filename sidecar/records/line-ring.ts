@@ -1,10 +1,10 @@
-// The newest lines of text in a fixed block of bytes outside the garbage-collected heap: however many calls pass,
-// nothing is allocated, and memory that was never needed is never touched.
+// A ring buffer for the newest lines of text, in a fixed block outside the garbage-collected heap. It allocates nothing
+// per call, and never touches memory that it does not need.
 
 /** Longest UTF-8 form of one UTF-16 unit. */
 const MAX_UNIT_BYTES = 3;
 
-/** Where the line of each sequence number stands, by slot: sequence modulo capacity. */
+/** The position of each sequence number's line in the ring. The slot is the sequence modulo the capacity. */
 export class LinePlaces {
   readonly sequences: Float64Array;
   /** Position in the ring, counted in bytes ever put. */
@@ -18,10 +18,10 @@ export class LinePlaces {
   }
 }
 
-/** Lines by sequence number, in as many LinePlaces as there are kinds of line. */
+/** Stores lines by sequence number. Each kind of line has its own index. */
 export class LineRing {
   readonly #block: Buffer;
-  /** Bytes ever put, gaps included; a position modulo the size is its place in the block. */
+  /** Bytes ever put, gaps included. A position modulo the block's size is its offset in the block. */
   #head = 0;
 
   constructor(sizeBytes: number) {
@@ -29,8 +29,8 @@ export class LineRing {
   }
 
   /**
-   * Keeps a line. It is found until `capacity` newer sequences came or about a block of newer bytes, whichever is
-   * first. A line that comes after a newer one of its slot, or that could not fit, is left out.
+   * Stores a line. It is evicted after `capacity` newer sequences or about one block of newer bytes, whichever comes
+   * first. The line is dropped if its slot has a newer one, or if it may not fit in the block.
    */
   put(line: string, sequence: number, places: LinePlaces): void {
     const slot = sequence % places.sequences.length;
@@ -38,7 +38,7 @@ export class LineRing {
     const roomBytes = line.length * MAX_UNIT_BYTES;
     if ((places.sequences[slot] ?? 0) > sequence || roomBytes > size) return;
     const offset = this.#head % size;
-    // A line is in one piece: what is left at the end of the block is skipped.
+    // A line never wraps around, so the rest of the block is skipped.
     if (offset + roomBytes > size) this.#head += size - offset;
     const start = this.#head;
     const length = this.#block.write(line, start % size);
@@ -48,7 +48,7 @@ export class LineRing {
     places.lengths[slot] = length;
   }
 
-  /** The line of that sequence; '' when it is not here, or no longer. */
+  /** The line of that sequence; '' if it was never stored or has been evicted. */
   get(sequence: number, places: LinePlaces): string {
     const slot = sequence % places.sequences.length;
     const start = places.starts[slot] ?? 0;

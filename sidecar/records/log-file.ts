@@ -1,5 +1,5 @@
-// Reads ledger files: one decision for `flyball explain ID --from FILE`, or all lines. Files may be huge, still be written,
-// and hold other output: memory stays at one block and one line, and what is not a ledger line is passed over.
+// Reads decision log files: one decision for `flyball explain ID --from FILE`, or all lines. A file may be huge, still
+// growing, and mixed with other output, which is skipped. Memory use stays at one block and one line.
 
 import { createReadStream } from 'node:fs';
 import { Problem } from '../../runtime/problem.ts';
@@ -8,14 +8,13 @@ import type { LogEntry } from './decision-log.ts';
 import { type DecisionLine, type LogLine, parseLogLine, type SettleLine } from './log-line.ts';
 
 const BLOCK_BYTES = 256 * 1_024;
-/** No ledger line is longer; of a longer line nothing is kept. */
+/** No decision log line is longer than this. Longer lines are skipped. */
 const MAX_LINE_BYTES = 64 * 1_024;
 const LINE_BREAK = 0x0a;
 
 /**
- * The decision of that id and its settlement, if the file has them; undefined when it has no such decision. Reads up
- * to the settlement, or to the end. Throws a Problem: INVALID for what is no id, NOT_FOUND for a file that cannot be
- * read.
+ * Finds the decision with that id and its settlement, if any. Undefined if the file has no such decision. Reads up to
+ * the settlement, or to the end. Throws a Problem: INVALID for a malformed id, NOT_FOUND for an unreadable file.
  */
 export async function readLogFile(path: string, id: string): Promise<LogEntry | undefined> {
   if (!isDecisionId(id)) {
@@ -33,12 +32,12 @@ export async function readLogFile(path: string, id: string): Promise<LogEntry | 
   return decision === undefined ? undefined : { decision, settle };
 }
 
-/** How a line of ours begins. */
+/** How a decision log line begins. */
 const LINE_START = /"event":"(?:decision|settle)"/;
 
 /**
- * Every line of ours in a file, in its order. `broken` is told of each that begins like one and cannot be read. Throws a Problem (NOT_FOUND)
- * for a file that cannot be read.
+ * Yields every decision log line of a file, in order. `broken` is called for each line that begins like one but cannot
+ * be parsed. Throws a Problem (NOT_FOUND) for an unreadable file.
  */
 export async function* readLogLines(path: string, broken?: () => void): AsyncGenerator<LogLine> {
   for await (const line of linesWith(path, '"event":"')) {
@@ -48,10 +47,10 @@ export async function* readLogLines(path: string, broken?: () => void): AsyncGen
   }
 }
 
-/** The lines that hold a text, each without its line break. */
+/** Yields the lines that contain `text`, without their line breaks. */
 async function* linesWith(path: string, text: string): AsyncGenerator<string> {
   const needle = Buffer.from(text);
-  /** The line that a block broke off; undefined while an overlong line is skipped. */
+  /** The unfinished line at the end of the previous block. Undefined while an overlong line is skipped. */
   let rest: Buffer | undefined = Buffer.alloc(0);
   for await (const block of readBlocks(path)) {
     const data: Buffer = rest === undefined ? afterLineBreak(block) : Buffer.concat([rest, block]);

@@ -1,19 +1,20 @@
-// How a ledger line is written: by hand, because it happens twice per call and JSON.stringify takes longer.
+// Formats decision log lines. It builds the JSON by hand, because this runs twice per call and JSON.stringify is
+// slower.
 
 import { rememberLast } from '../../core/common/remember-last.ts';
 import { policyLabel, type Violation } from '../../core/denial/denial.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { Decision, Settlement } from './log-line.ts';
 
-/** Users and sessions are chosen by callers: enough of them to recognise one, no more. */
+/** Callers choose user and session names, so only enough to recognise one is logged. */
 const MAX_CALLER_TEXT = 64;
 const MAX_NAME = 128;
 const MAX_LIMITS = 8;
 const MAX_CACHED = 1_000;
 
 /**
- * A text field as it stands in a line, `,"agent":"reviewer"`, remembered by value: most calls of a sidecar carry the
- * same few names, and a lookup costs a third of looking at every character.
+ * Formats one text field, such as `,"agent":"reviewer"`, and caches it by value. Most calls of a sidecar carry the same
+ * few names, and a lookup costs a third as much as checking every character.
  */
 class TextField {
   readonly #head: string;
@@ -28,16 +29,16 @@ class TextField {
   of(value: string): string {
     const known = this.#known.get(value);
     if (known !== undefined) return known;
-    // Joined, it is one piece in memory; added, it would be two in every line.
+    // `join` makes one flat string. With `+`, every line would hold two pieces in memory.
     const field = [this.#head, JSON.stringify(toPrintable(value, this.#maxLength))].join('');
-    // Callers may send a new user with every call: what is remembered is bounded in number and length.
+    // Callers may send a new user with every call, so the cache is bounded in entries and in their length.
     if (this.#known.size >= MAX_CACHED) this.#known.clear();
     if (value.length <= this.#maxLength) this.#known.set(value, field);
     return field;
   }
 }
 
-/** Writes the lines of one ledger. */
+/** Formats the lines of one decision log. */
 export class LogFormat {
   readonly #tenant = new TextField('tenant', MAX_NAME);
   readonly #agent = new TextField('agent', MAX_NAME);
@@ -52,7 +53,7 @@ export class LogFormat {
   readonly #detail = new TextField('detail', 2 * MAX_NAME);
   readonly #policy = new TextField('policy', MAX_NAME);
   readonly #limit = new TextField('limit', MAX_NAME);
-  // Each piece of a line costs its time, and these are mostly as in the line before.
+  // Each concatenation costs time, and these groups of fields are usually the same as in the previous line.
   readonly #callerPart = rememberLast((tenant: string, agent: string, user: string, isVerified: boolean) =>
     [
       this.#tenant.of(tenant),
@@ -123,7 +124,7 @@ export class LogFormat {
 
   #limitLine(violation: Violation): string {
     const { policy } = violation;
-    // Two lines with what is left of a sum would tell an argument.
+    // The remainder of a sum is hidden, because the difference between two lines would reveal an argument.
     const remaining = violation.unit === 'ArgumentSum' ? 0 : violation.remaining;
     return (
       this.#namePart(policy.revision, policy.namespace ?? '', policy.name, violation.limit) +
@@ -154,7 +155,7 @@ function priorities({ priorities: given }: Decision): string {
   return `,"priorities":{"namespace":"${given.namespace}","cluster":"${given.cluster}"}`;
 }
 
-/** Each piece of a line costs its time, and of most calls all of these are 0. */
+/** Each concatenation costs time, and for most calls all of these fields are 0. */
 function restraints({ denial, waited: { heldMs, askedMs }, outputCap = 0 }: Decision): string {
   const waitMs = denial?.waitMs ?? 0;
   if (waitMs === 0 && heldMs === 0 && askedMs === 0 && outputCap === 0)
@@ -162,7 +163,7 @@ function restraints({ denial, waited: { heldMs, askedMs }, outputCap = 0 }: Deci
   return `,"waitMs":${number(waitMs)},"heldMs":${number(heldMs)},"askedMs":${number(askedMs)},"outputCap":${number(outputCap)}`;
 }
 
-/** A number that is none would make the line unreadable; it is written as -1, which no amount of ours can be. */
+/** NaN or infinity would make the line invalid JSON. They are written as -1, which no real amount can be. */
 function number(value: number): string | number {
   return Number.isFinite(value) ? value : -1;
 }

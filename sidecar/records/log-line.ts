@@ -1,5 +1,5 @@
-// One line of the ledger: what goes in, what it holds, and how it is read back. What a line may hold is listed here:
-// never a prompt, a tool argument, a key or a path. `log-format.ts` writes it.
+// The types of decision log lines, and their parser. Every field of a line is listed here; none holds a prompt, a tool
+// argument, a key or a path. `log-format.ts` writes the lines.
 
 import type { Call, CallKind } from '../../core/call/call.ts';
 import type { Usage } from '../../core/call/usage.ts';
@@ -23,39 +23,39 @@ export type Decision = {
   readonly revision: number;
   readonly outcome: DecisionOutcome;
   readonly call: Call;
-  /** The refusal (deny), or the one that was not enforced (shadow); undefined when admitted. */
+  /** The denial, enforced (deny) or not (shadow). Undefined for other outcomes. */
   readonly denial: Denial | undefined;
-  /** For admitted calls: the limit with the least room, if any limit matched. */
+  /** For an allowed call: the limit with the least room, if any limit matched. */
   readonly tightest: Violation | undefined;
   readonly waited: Waited;
-  /** Output tokens that a strict limit left it; undefined where its cap is its own. */
+  /** The cap on output tokens that a strict limit imposed. Undefined if the call kept its own cap. */
   readonly outputCap?: number | undefined;
   readonly modelChange?: ModelChange | undefined;
-  /** Of its agent; left out for a call that was allowed at once. */
+  /** The priorities of its agent. Left out for a call that was allowed at once. */
   readonly priorities?: Priorities | undefined;
 };
 
 export type SettleOutcome = (typeof SETTLE_OUTCOMES)[number];
 
-/** What the proxy knows when an admitted call is over. */
+/** What the proxy knows when an allowed call has ended. */
 export type Settlement = {
   readonly id: string;
   readonly wallMs: number;
   readonly outcome: SettleOutcome;
   /** Status that the caller got; 0 when none was sent. */
   readonly status: number;
-  /** Why the upstream failed; undefined where it did not. */
+  /** Why the upstream failed. Undefined if it did not. */
   readonly reason: Reason | undefined;
   /** What was charged; zeros for calls without tokens. */
   readonly usage: Usage;
   readonly costMicros: number;
   /** True when the provider reported no usage and the estimate was charged. */
   readonly estimated: boolean;
-  /** The answer ended at the cap that a strict limit left it. */
+  /** The response ended at the cap that a strict limit imposed. */
   readonly cut?: boolean | undefined;
-  /** From the parsed request to the end of the answer. */
+  /** From the parsed request to the end of the response. */
   readonly durationMs: number;
-  /** Who made the answer. */
+  /** Who produced the response. */
   readonly origin: 'upstream' | 'flyball';
 };
 
@@ -71,7 +71,7 @@ export type LimitLine = {
   readonly per: string;
   readonly quota: number;
   readonly windowSeconds: number;
-  /** Of a budget its calendar period, else ''. */
+  /** The calendar period of a budget; '' for other limits. */
   readonly period: PeriodName | '';
   readonly remaining: number;
   readonly requested: number;
@@ -85,14 +85,17 @@ export type DecisionLine = {
   readonly outcome: DecisionOutcome;
   readonly class: DenyClass | '';
   readonly reason: Reason | '';
-  /** The policy that forbids the tool or has met a runaway, `namespace/name` or `/name`; '' where the limits say why. */
+  /**
+   * The policy that forbids the tool or detected a runaway, as `namespace/name` or `/name`. '' if `limits` gives the
+   * cause.
+   */
   readonly policy: string;
-  /** What that policy does not allow, and by which rule. Other lines do not have it, nor do those of earlier versions. */
+  /** What that policy does not allow, and by which rule. Absent if `policy` is '', and in lines of earlier versions. */
   readonly detail?: string;
   readonly tenant: string;
   readonly agent: string;
   readonly user: string;
-  /** Whether the user was proven, or only named. */
+  /** True if the user was verified, false if the name is client-supplied. */
   readonly userVerified: boolean;
   readonly session: string;
   readonly pod: string;
@@ -100,19 +103,19 @@ export type DecisionLine = {
   readonly upstream: string;
   readonly model: string;
   readonly tool: string;
-  /** A tool call in the answer of a model, and no request. Other lines do not have it. */
+  /** Present only if this is a tool call in a model's response, not a request. */
   readonly fromModel?: true;
-  /** Of a call that got a cheaper model, which is `model`, or in Shadow would have. */
+  /** Present if the call got a cheaper model (then in `model`), or would have under a Shadow policy. */
   readonly modelChange?: ModelChange;
-  /** Of a call that was held or denied, unless they are Normal. */
+  /** Present if the call was not allowed at once and a priority is not Normal. */
   readonly priorities?: Priorities;
   readonly waitMs: number;
   readonly heldMs: number;
-  /** How long it waited for owners of shared limits to answer. */
+  /** How long the call waited for its reserve requests to the owners of shared limits. */
   readonly askedMs: number;
-  /** Output tokens that a strict limit left it; 0 where its cap is its own. */
+  /** The cap on output tokens that a strict limit imposed; 0 if the call kept its own cap. */
   readonly outputCap: number;
-  /** Refused: the violated limits, the binding one first. Admitted: the tightest one. At most 8. */
+  /** For a denial: the violated limits, the binding one first, at most 8. For an allowed call: the tightest limit. */
   readonly limits: readonly LimitLine[];
 };
 
@@ -136,7 +139,7 @@ export type SettleLine = {
 
 export type LogLine = DecisionLine | SettleLine;
 
-/** More than any writer of ours lets through. */
+/** The longest text that the parser keeps. Flyball writes no longer one. */
 const MAX_TEXT = 256;
 
 type FieldType = 'string' | 'number' | 'boolean';
@@ -213,23 +216,23 @@ const SETTLE_FIELDS: Readonly<Record<keyof SettleLine, FieldType>> = {
 };
 
 /**
- * Reads a line with every field checked and every text made printable, because files are edited, cut and mixed with
- * other output. What stands before the first brace (the prefix of a log collector) is skipped. Undefined for anything
- * that is not a whole ledger line; unknown fields are kept out of the result. Never throws.
+ * Parses a line. It checks every field and makes every text printable, because files get edited, truncated and mixed
+ * with other output. Text before the first brace (a log collector's prefix) is skipped, and unknown fields are dropped.
+ * Returns undefined for anything but a complete decision log line. Never throws.
  */
 export function parseLogLine(line: string): LogLine | undefined {
   const raw = parseObject(line.slice(Math.max(0, line.indexOf('{'))));
   if (raw === undefined || typeof raw.id !== 'string' || !isDecisionId(raw.id)) return undefined;
   if (raw.event === 'settle') {
-    // Each field has the type that the table gives it; its words are those of the process that wrote them.
+    // `pick` checked each field's type. Values of enumerations are accepted as the writing process wrote them.
     return pick({ cut: false, ...raw }, SETTLE_FIELDS) as SettleLine | undefined;
   }
   if (raw.event !== 'decision' || !Array.isArray(raw.limits)) return undefined;
-  // Lines of earlier versions do not say these.
+  // Lines of earlier versions lack these fields.
   const decision = pick({ askedMs: 0, outputCap: 0, ...raw }, DECISION_FIELDS);
   const limits = raw.limits.map((limit: unknown) => (isMap(limit) ? pick(limit, LIMIT_FIELDS) : undefined));
   if (decision === undefined || limits.includes(undefined)) return undefined;
-  // As above.
+  // The cast is safe for the same reason as for a settlement.
   return {
     ...decision,
     ...(raw.fromModel === true && { fromModel: true }),

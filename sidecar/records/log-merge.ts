@@ -1,5 +1,4 @@
-// Several ledger files as one: parts of one log, in whatever order they were named, or logs of processes that ran side by
-// side.
+// Merges several decision log files by time: parts of one log in any order, or the logs of concurrent processes.
 
 import { readLogLines } from './log-file.ts';
 import type { LogLine } from './log-line.ts';
@@ -8,8 +7,8 @@ import type { LogLine } from './log-line.ts';
 type Head = { readonly lines: AsyncGenerator<LogLine>; line: LogLine };
 
 /**
- * The lines of all files in the order of their times, each file being in order by itself. Throws a Problem (NOT_FOUND) for
- * a file that cannot be read. `broken`: see `readLogLines`.
+ * Yields the lines of all files in time order; each file must itself be in order. Throws a Problem (NOT_FOUND) for an
+ * unreadable file. For `broken`, see `readLogLines`.
  */
 export async function* mergeLogFiles(paths: readonly string[], broken?: () => void): AsyncGenerator<LogLine> {
   const heads: Head[] = [];
@@ -32,7 +31,7 @@ export async function* mergeLogFiles(paths: readonly string[], broken?: () => vo
   }
 }
 
-/** Of several at one time the one that was named first. */
+/** The file with the earliest next line. On a tie, the file that was named first. */
 function earliestOf(heads: readonly Head[]): Head | undefined {
   let earliest = heads[0];
   for (const head of heads) if (earliest !== undefined && head.line.ts < earliest.line.ts) earliest = head;

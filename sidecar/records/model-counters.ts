@@ -1,4 +1,4 @@
-// The counters of one agent, upstream and model: found once per call, not once per number.
+// Caches the counters of each agent, upstream and model, so that a call needs one lookup instead of one per counter.
 
 import type { Call } from '../../core/call/call.ts';
 import type { Usage } from '../../core/call/usage.ts';
@@ -7,7 +7,7 @@ import { modelName } from '../../core/estimate/model-family.ts';
 import type { CounterSeries } from '../../runtime/telemetry.ts';
 import type { Metrics } from '../metrics.ts';
 
-/** Callers choose model names: what is remembered is bounded. */
+/** Callers choose model names, so the cache is bounded. */
 const MAX_REMEMBERED = 1_000;
 
 type ModelSeries = {
@@ -15,7 +15,7 @@ type ModelSeries = {
   readonly cacheRead: CounterSeries;
   readonly cacheWrite: CounterSeries;
   readonly output: CounterSeries;
-  /** Made with the first dollar: a model without a price has none. */
+  /** Created at the first priced call, so a model without a price has no such series. */
   spend: CounterSeries | undefined;
 };
 
@@ -28,7 +28,7 @@ export class ModelCounters {
     this.#metrics = metrics;
   }
 
-  /** Adds what a call used. `spendMicros` is undefined where the model has no price. */
+  /** Adds what a call used. `spendMicros` is undefined if the model has no price. */
   add(call: Call, usage: Usage, spendMicros: number | undefined): void {
     const series = this.#seriesOf(call);
     series.input.add(usage.inputTokens);

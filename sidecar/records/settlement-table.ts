@@ -1,4 +1,4 @@
-// The newest settlements as rows of numbers: few are ever looked at, so none is made into text before.
+// Keeps the newest settlements as rows of numbers. Few are ever read, so they are formatted only on demand.
 
 import type { Settlement } from './log-line.ts';
 
@@ -14,12 +14,12 @@ const DURATION_MS = 8;
 const ENDING = 9;
 const COLUMNS = 10;
 
-/** What a settlement says beside its numbers. There are few different ones. */
+/** The non-numeric fields of a settlement. There are few distinct combinations. */
 type Ending = Pick<Settlement, 'outcome' | 'reason' | 'estimated' | 'cut' | 'origin'>;
 
 /** A row for each sequence number modulo the capacity. Memory that was never needed is never touched. */
 export class SettlementTable {
-  /** Sequences count from 1 here, so that an empty row is none. */
+  /** Sequences are stored plus 1, so that 0 marks an empty row. */
   readonly #rows: Float64Array;
   readonly #capacity: number;
   readonly #endings: Ending[] = [];
@@ -29,7 +29,7 @@ export class SettlementTable {
     this.#capacity = capacity;
   }
 
-  /** One that comes after a newer one of its row is left out. */
+  /** Stores a settlement, unless its row already has a newer one. */
   put(sequence: number, settlement: Settlement): void {
     const rows = this.#rows;
     const at = (sequence % this.#capacity) * COLUMNS;
@@ -46,7 +46,7 @@ export class SettlementTable {
     rows[at + ENDING] = this.#indexOf(settlement);
   }
 
-  /** As far as its line tells of it; undefined when it is not here, or no longer. */
+  /** The fields that the settlement's line shows. Undefined if it was never stored or has been evicted. */
   get(sequence: number): Omit<Settlement, 'id'> | undefined {
     const cell = (column: number): number => this.#rows[(sequence % this.#capacity) * COLUMNS + column] ?? 0;
     const ending = this.#endings[cell(ENDING)];

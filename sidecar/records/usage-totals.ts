@@ -1,4 +1,4 @@
-// Who spent what: the totals behind the table at the end of `flyball run`.
+// Usage totals by agent, upstream and model, for the table at the end of `flyball run`.
 
 import type { Call } from '../../core/call/call.ts';
 import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
@@ -12,18 +12,18 @@ export type UsageRow = {
   readonly upstream: string;
   /** The model; for calls without one the tool. */
   readonly subject: string;
-  /** Tool calls in the answers of a model, and no requests. Other rows do not have it. */
+  /** Present only if the row counts tool calls in a model's responses, not requests. */
   readonly fromModel?: true;
   readonly admitted: number;
-  /** How many of the admitted were held first, and for how long together. */
+  /** How many of the allowed calls were held first, and their total hold time. */
   readonly held: number;
   readonly heldMs: number;
   readonly refused: number;
-  /** Refusals by class; only classes that occurred. */
+  /** Denials by class; only classes that occurred. */
   readonly refusals: Readonly<Partial<Record<DenyClass, number>>>;
-  /** Admitted calls that a Shadow policy would have refused. */
+  /** Allowed calls that a Shadow policy would have denied. */
   readonly wouldRefuse: number;
-  /** The last call that was refused, or would have been. */
+  /** The last call that was denied, or would have been. */
   readonly lastRefusal?: RefusedCall | undefined;
   /** Cached input included. */
   readonly inputTokens: number;
@@ -31,7 +31,7 @@ export type UsageRow = {
   readonly spendMicros: number;
 };
 
-/** Why a call was refused, and the id of that decision. */
+/** Why a call was denied, and the id of that decision. */
 export type RefusedCall = { readonly reason: Reason; readonly id: string };
 
 /** The amounts of several rows together. */
@@ -40,7 +40,7 @@ export type UsageSum = Pick<
   'admitted' | 'held' | 'refused' | 'wouldRefuse' | 'inputTokens' | 'outputTokens' | 'spendMicros'
 >;
 
-/** Adds rows up. Tool calls in answers are not added to `admitted`: the call of the model is. */
+/** Adds rows up. Tool calls in a model's response do not count as allowed calls; the model call does. */
 export function sumUsage(rows: readonly UsageRow[]): UsageSum {
   const sum = {
     ...{ admitted: 0, held: 0, refused: 0, wouldRefuse: 0 },
@@ -65,8 +65,8 @@ type Mutable = { -readonly [Key in keyof UsageRow]: UsageRow[Key] } & {
 type RowKey = Pick<UsageRow, 'agent' | 'upstream' | 'subject' | 'fromModel'>;
 
 /**
- * Rows kept; what comes later shares a row per agent, and agents that are not listed one row. Callers choose the names of
- * models and tools, over gRPC of upstreams, and where agents are not listed theirs, so their number must be bounded.
+ * The most rows that are kept. Beyond that, each listed agent gets one row, and all unlisted agents share one. The
+ * bound is needed because callers choose names: of models, tools, upstreams (over gRPC) and unlisted agents.
  */
 const MAX_ROWS = 1_000;
 const OTHER = 'other';
@@ -77,7 +77,7 @@ const FROM_MODEL = { fromModel: true } as const;
 export class UsageTotals {
   readonly #rows = new Map<string, Mutable>();
 
-  /** A decision; `refused` is the class, undefined = admitted after it was held for `heldMs` (0 = at once). */
+  /** Counts a decision. `denyClass` is undefined for a call that was allowed after `heldMs` (0 = at once). */
   decided(call: Call, refused: DenyClass | undefined, heldMs: number): void {
     const row = this.#rowOf(call);
     if (refused === undefined) {
@@ -90,14 +90,14 @@ export class UsageTotals {
     }
   }
 
-  /** The refusal of such a decision; `isShadow`: it was not enforced. */
+  /** Records the denial of such a decision. `isShadow`: it was not enforced. */
   refused(call: Call, denial: RefusedCall, isShadow: boolean): void {
     const row = this.#rowOf(call);
     row.lastRefusal = denial;
     if (isShadow) row.wouldRefuse += 1;
   }
 
-  /** The end of an admitted call. */
+  /** Adds the usage of an allowed call that has ended. */
   settled(call: Call, usage: Usage | undefined, spendMicros: number | undefined): void {
     const row = this.#rowOf(call);
     if (usage !== undefined) {

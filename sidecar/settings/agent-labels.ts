@@ -1,4 +1,4 @@
-// The labels that selectors of policies look at.
+// The labels that policy selectors match against.
 
 import type { Selectable } from '../../core/policy/plan.ts';
 import { NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';

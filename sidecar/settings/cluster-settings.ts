@@ -1,4 +1,5 @@
-// Prices and user keys. A pod that chose its own could make its calls free, or be any user: in a cluster the control plane sends them.
+// Prices and user keys. In a cluster the control plane sends them, because a pod that chose its own could make its
+// calls free or act as any user.
 
 import { isMap } from '../../core/common/plain-value.ts';
 import type { PriceTable } from '../../core/price/price-table.ts';
@@ -17,7 +18,7 @@ const { prices, unpricedModels, userKeys, userTokenHeader, userClaim, userIssuer
   SIDECAR_SETTINGS;
 const WORDS = { unpricedModels, userTokenHeader, userClaim, userIssuer, userAudience };
 
-/** By the names that they have below `sidecar` in the values of the chart. Of a file its text is sent. */
+/** The settings by their names under `sidecar` in the chart's values. For a file setting, the file's text is sent. */
 export const CLUSTER_SETTINGS = { prices, userKeys, ...WORDS };
 
 type ClusterSettings = SettingsOf<typeof WORDS> & {
@@ -26,8 +27,8 @@ type ClusterSettings = SettingsOf<typeof WORDS> & {
 };
 
 /**
- * Reads a JSON object of texts, or '' for none. Names that this version does not know are ignored. Throws a Problem (INVALID) that
- * names the value of the chart.
+ * Parses a JSON object of strings; '' means no settings. Names that this version does not know are ignored. Throws a
+ * Problem (INVALID) that names the chart value.
  */
 export function parseClusterSettings(json: string): ClusterSettings {
   const given = toTexts(json);
@@ -67,15 +68,15 @@ function toTexts(json: string): ReadonlyMap<string, string> {
   return texts;
 }
 
-/** `--user-claim: …` as `sidecar.userClaim: …`. */
+/** Rewrites `--user-claim: …` as `sidecar.userClaim: …`. */
 function toValueName(problem: string): string {
   const [name, row] = Object.entries(WORDS).find(([, { flag }]) => problem.startsWith(`${flag}:`)) ?? [];
   return row === undefined ? problem : `sidecar.${name}${problem.slice(row.flag.length)}`;
 }
 
 /**
- * What calls are priced and verified with: the files of this process, and where it has none what the control plane has sent last.
- * Throws a Problem (INVALID) about those files.
+ * Returns the price lookup and the user token verifier. Each uses this process's own file if there is one, and
+ * otherwise the latest settings from the control plane. Throws a Problem (INVALID) if an own file is invalid.
  */
 export async function followClusterSettings(
   own: SidecarSettings,
@@ -105,7 +106,7 @@ export async function followClusterSettings(
   };
 }
 
-/** Without a table in the built-in one, which is read for the first price: it takes a MiB. */
+/** Without a table, uses the built-in one. That is loaded at the first lookup, because it takes a MiB. */
 function lookUpIn(table: PriceTable | undefined, unpriced: UnpricedModels, log: Log): PriceLookup {
   let priceOf: PriceLookup | undefined;
   return (model, served) => {

@@ -1,13 +1,13 @@
-// Where the control plane is, as a person writes it.
+// Parses the setting `--control`: the addresses of the control plane.
 
 import { isLoopback } from '../../runtime/loopback.ts';
 import { type SettingParser, urls } from '../../runtime/setting-parsers.ts';
 
-/** The replicas to begin with: the others are learned from them. */
+/** The replicas to connect to first. The sidecar discovers the others through them. */
 export type ControlAddresses = {
-  /** HOST:PORT, each. */
+  /** Each is HOST:PORT. */
   readonly addresses: readonly string[];
-  /** All streams are, or none: those that are not stay on this machine. */
+  /** Applies to all streams. Unencrypted streams are allowed only to this machine. */
   readonly isEncrypted: boolean;
 };
 
@@ -43,7 +43,7 @@ function isEncrypted({ protocol }: URL): boolean {
   return protocol === 'https:';
 }
 
-/** A URL leaves out the usual port of its protocol. */
+/** A URL omits the default port of its protocol, so it is added here. */
 function addressOf(each: URL): string {
   return each.port === '' ? `${each.host}:${isEncrypted(each) ? 443 : 80}` : each.host;
 }

@@ -6,7 +6,7 @@ import { KeptFile } from '../state-file/kept-file.ts';
 
 export class SentSettings {
   readonly #log: Log;
-  /** Undefined where nothing persists. */
+  /** Undefined if there is no state directory. */
   readonly #file: KeptFile | undefined;
   #activate: (text: string) => void = () => undefined;
   #text = '';
@@ -17,17 +17,20 @@ export class SentSettings {
       folder === undefined ? undefined : new KeptFile(join(folder, 'control-settings.json'), 'settings', log);
   }
 
-  /** `activate` gets each change, '' for no settings. It throws for what it cannot use. */
+  /** `activate` is called with each change; '' means no settings. It throws if it cannot use the text. */
   follow(activate: (text: string) => void): void {
     this.#activate = activate;
   }
 
-  /** Begins with what an earlier process had. Never rejects. */
+  /** Applies the settings that an earlier process saved. Never rejects. */
   async resume(): Promise<void> {
     await this.#file?.resume((text) => this.#apply(text));
   }
 
-  /** Takes what the connected replicas say. They differ while they are replaced: the old holds as long as one of them says it. */
+  /**
+   * Takes the settings that the connected replicas offer. Replicas differ during a rollout: the current settings stay
+   * active while any replica still offers them.
+   */
   take(offered: readonly string[]): void {
     const [text] = offered;
     if (text !== undefined && !offered.includes(this.#text) && this.#apply(text)) this.#file?.keep(text);

@@ -1,4 +1,4 @@
-// The settings of a sidecar: one table from which the reader, `--help` and docs/settings.md come.
+// The settings of a sidecar. The parser, `--help` and docs/settings.md are all made from this table.
 
 import { NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import { name, names, pairs, upstreams } from '../../runtime/name-parsers.ts';
@@ -23,10 +23,10 @@ import { UNPRICED_MODELS } from '../meter/price-lookup.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../protocol/providers.ts';
 import { controlUrls } from './control-addresses.ts';
 
-/** Where a sidecar is asked that was not told other ports. */
+/** The address of a sidecar that uses the default port. */
 export const DEFAULT_ORIGIN = `http://127.0.0.1:${CALL_PORT}`;
 
-/** Labels of a namespace; its name is not given here. */
+/** Parses the labels of a namespace. The label for its name is rejected, because `--namespace` sets it. */
 function namespaceLabels(): SettingParser<ReadonlyMap<string, string>> {
   const inner = pairs('KEY=VALUE', 'team=payments');
   return {
@@ -42,7 +42,7 @@ function namespaceLabels(): SettingParser<ReadonlyMap<string, string>> {
 
 const KNOWN_HEADERS = createHeaderRoles([...PROVIDERS, OTHER_SERVICE]);
 
-/** A header that has no other meaning, in lower case. */
+/** Parses a header name into lower case. Headers that already have a meaning are rejected. */
 function headerName(): SettingParser<string> {
   return {
     form: 'HEADER',

@@ -1,5 +1,5 @@
-// The stops of one user on one machine: a file with a line for each act, which every flyball of that user follows. Lines are only added, each
-// by one write, so writers need no lock and the file is its own record.
+// The stops of one user on one machine: a file with one line per stop or resume, which all of the user's flyball
+// processes watch. Each line is appended in one write, so writers need no lock and the file is also the history.
 
 import { appendFile, mkdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -8,7 +8,7 @@ import type { Log } from '../../runtime/log.ts';
 import { parseJson } from '../protocol/json/json.ts';
 import { isMissing } from '../state-file/replace-file.ts';
 
-/** Time between two looks at the file. */
+/** The interval for polling the file. */
 const POLL_MS = 200;
 
 export class StopFile {
@@ -19,7 +19,9 @@ export class StopFile {
     this.path = join(folder, 'stops.jsonl');
   }
 
-  /** Every act, the oldest first; none without a file. A damaged line is left out. Rejects with the system's error. */
+  /**
+   * Every act, oldest first; none if the file is missing. Damaged lines are skipped. Rejects with the system's error.
+   */
   async read(): Promise<StopAct[]> {
     return (await this.#text()).split('\n').flatMap((line) => parseAct(parseJson(Buffer.from(line))) ?? []);
   }
@@ -33,8 +35,8 @@ export class StopFile {
   }
 
   /**
-   * Calls `changed` with every act before it resolves, and whenever the file has changed. While the file cannot be read they stay as they
-   * are, which is logged once. Resolves to how to end that.
+   * Calls `changed` with all acts before it resolves, and whenever the file changes. While the file is unreadable the
+   * stops stay unchanged, which is logged once. Resolves to a function that ends the watch.
    */
   async follow(changed: (acts: readonly StopAct[]) => void, log: Pick<Log, 'warn'>): Promise<() => void> {
     let version = 'missing';
@@ -65,7 +67,7 @@ export class StopFile {
   }
 }
 
-/** The stops that these acts leave. Some may have ended since the last one. */
+/** The stops that remain after these acts. Some may have expired since the last act. */
 export function replay(acts: readonly StopAct[]): StopAct[] {
   return acts.reduce(applyAct, []);
 }

@@ -1,4 +1,4 @@
-// Brings the stops of policies, of this machine and of the control plane to the calls of a sidecar.
+// Collects stops from policies, this machine and the control plane, and applies them to a sidecar's governor.
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Stop } from '../../core/policy/stop-rule.ts';
@@ -18,10 +18,10 @@ import { replay, StopFile } from './stop-file.ts';
 
 type StopParts = Pick<SidecarParts, 'workload' | 'log' | 'stopFolder' | 'stopChanged' | 'confirmation'>;
 
-/** Takes a quarantine to the control plane, if that can be reached. */
+/** Sends a quarantine to the control plane, if that is reachable. */
 type Control = { quarantine(quarantine: Quarantine): void; toResume(flags: string): string };
 
-/** Quarantines that one process has at a time: each call is compared with each stop. */
+/** The most active quarantines per process. It is bounded because each call is compared with each stop. */
 const MAX_QUARANTINES = 64;
 
 export class StopSources {
@@ -29,13 +29,13 @@ export class StopSources {
   readonly #clock: Clock;
   readonly #parts: StopParts;
   readonly #control: Control | undefined;
-  /** Those that this process has begun, lifted ones too. */
+  /** The quarantines that this process started, including lifted ones. */
   #quarantines: readonly StopAct[] = [];
-  /** Those of them that no keeper has confirmed. */
+  /** The quarantines that neither the stop file nor the control plane has confirmed. */
   #unconfirmed: readonly StopAct[] = [];
   readonly #acts = new Map<StopSource, readonly StopAct[]>();
   #inFile: readonly StopAct[] = [];
-  /** Those of this machine, where lifting one needs the confirmation code. */
+  /** This machine's stops, if lifting one needs the confirmation code. */
   #guarded: GuardedStops | undefined;
   #changed: (() => void) | undefined;
 
@@ -46,19 +46,19 @@ export class StopSources {
     this.#control = control;
   }
 
-  /** The stops of commands and the quarantines; not those of policies. Some may have ended. */
+  /** The stops from commands and the quarantines, but not the stops from policies. Some may have expired. */
   get acts(): readonly StopAct[] {
     return [...this.#unconfirmed, ...[...this.#acts.values()].flat()];
   }
 
-  /** There is room for one more. */
+  /** Whether there is room for one more quarantine. */
   get mayQuarantine(): boolean {
     return (this.#quarantines.at(-MAX_QUARANTINES)?.untilMs ?? 0) <= this.#clock.wallMs();
   }
 
   /**
-   * Begins it at once, and hands it to the keeper of stops, where `flyball stops` lists it and `resume` lifts it. Where that fails it lasts
-   * here until its end.
+   * Starts a quarantine at once, and sends it to the control plane or the stop file. There `flyball stops` lists it and
+   * `resume` lifts it. If sending fails, it stays active here until it expires.
    */
   quarantine(quarantine: Quarantine): Stop {
     const { workload, stopFolder, log } = this.#parts;
@@ -83,12 +83,12 @@ export class StopSources {
     );
   }
 
-  /** Sets who is told when the governor has other stops. */
+  /** Sets the callback for changes of the governor's stops. */
   onChange(changed: () => void): void {
     this.#changed = changed;
   }
 
-  /** Resolves once the stops of this machine are active. */
+  /** Watches this machine's stop file. Resolves once its stops are active. */
   async followMachine(lifecycle: Lifecycle): Promise<void> {
     const { stopFolder, log, confirmation } = this.#parts;
     if (stopFolder === undefined) return;
@@ -97,7 +97,7 @@ export class StopSources {
     lifecycle.onStop('stops', end, 0);
   }
 
-  /** `GET /v1/stops`: those that only a person can lift here. `POST /v1/resume?act=JSON` lifts one. */
+  /** `GET /v1/stops` lists the stops that only a person can lift here. `POST /v1/resume?act=JSON` lifts one. */
   get routes(): PrivateRoutes {
     return {
       views: {
@@ -120,12 +120,15 @@ export class StopSources {
     };
   }
 
-  /** Every act of this machine as it was last read, the oldest first. */
+  /** Every act in the stop file as last read, oldest first. */
   get machineActs(): readonly StopAct[] {
     return this.#inFile;
   }
 
-  /** Stores the act of a person who has confirmed it. It holds here when this resolves. Rejects with a Problem or the system's error. */
+  /**
+   * Stores an act that a person has confirmed. It is active here when this resolves. Rejects with a Problem or the
+   * system's error.
+   */
   async actConfirmed(act: StopAct): Promise<void> {
     const { stopFolder } = this.#parts;
     if (stopFolder === undefined)
@@ -136,7 +139,9 @@ export class StopSources {
     this.#takeFile(this.#inFile);
   }
 
-  /** A stop that was made a moment ago would else be found only after it was lifted. */
+  /**
+   * Reads the file without waiting for the poll. Otherwise a very recent stop would be seen only after it was lifted.
+   */
   async #readFile(): Promise<void> {
     const { stopFolder } = this.#parts;
     if (stopFolder !== undefined)
@@ -147,7 +152,7 @@ export class StopSources {
     this.#inFile = acts;
     this.#guarded?.follow(acts);
     this.setActs('machine', this.#guarded?.stops.filter((stop) => this.#isMeant(stop)) ?? replay(acts));
-    // One may have been stored and lifted between two looks.
+    // A quarantine may have been stored and lifted between two polls.
     this.#confirm((own) =>
       acts.some(
         (act) => isSameTarget(act.target, own.target) && act.untilMs >= own.untilMs && act.kind === 'stop',
@@ -155,7 +160,7 @@ export class StopSources {
     );
   }
 
-  /** It can meet a call of this process. Nobody should have to type the code of a run that a stop does not concern. */
+  /** Whether the stop can match a call of this process. Lifting it should not need the code of an unaffected run. */
   #isMeant({ target: { namespace = '*', agent = '*' } }: StopAct): boolean {
     const { tenant, agents } = this.#parts.workload;
     return (
@@ -164,13 +169,13 @@ export class StopSources {
     );
   }
 
-  /** Replaces all of one source. */
+  /** Replaces all stops of one source. */
   set(source: StopSource, stops: readonly Stop[]): void {
     this.#governor.applyStops(source, stops);
     this.#changed?.();
   }
 
-  /** The same for those of commands, of which people are told. Those of other namespaces are left out. */
+  /** Like `set`, for stops from commands: also reports each change. Stops for other namespaces are ignored. */
   setActs(source: StopSource, all: readonly StopAct[]): void {
     const { workload, stopChanged } = this.#parts;
     const wallMs = this.#clock.wallMs();
@@ -189,7 +194,9 @@ export class StopSources {
     this.#confirm((own) => find(now, own) !== undefined);
   }
 
-  /** From now on it is up to their keeper whether these hold. */
+  /**
+   * Drops the local copy of confirmed quarantines. From now on the stop file or the control plane decides about them.
+   */
   #confirm(isKept: (own: StopAct) => boolean): void {
     if (!this.#unconfirmed.some(isKept)) return;
     this.#unconfirmed = this.#unconfirmed.filter((own) => !isKept(own));

@@ -1,4 +1,4 @@
-// The extra amounts and resets of one user on one machine: a file with a line for each. It is a record only: no process follows it.
+// The history of one user's extra amounts and resets on one machine, one line each. No process watches this file.
 
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ export function appendBudgetHistory(folder: string, records: readonly BudgetReco
   appendFileSync(join(folder, FILE), lines, { mode: 0o600, flush: true });
 }
 
-/** The oldest first; a damaged line is left out. Throws the system's error. */
+/** All records, oldest first. Damaged lines are skipped. Throws the system's error. */
 export function readBudgetHistory(folder: string): BudgetRecord[] {
   const path = join(folder, FILE);
   const lines = existsSync(path) ? readFileSync(path, 'utf8').split('\n') : [];

@@ -1,5 +1,5 @@
-// What outlives this process: all slow use in a directory of its own, or the budgets that all runs of a user spend. What was
-// learned of answers is kept beside it.
+// Sets up the usage that persists across restarts. With its own directory, a process saves budgets and slow limits.
+// Otherwise it shares budgets with the user's other runs. Learned response lengths are saved in the same folder.
 
 import { resolve } from 'node:path';
 import { Estimator } from '../../core/estimate/estimator.ts';
@@ -15,30 +15,30 @@ import { SharedBudgets } from './shared-budgets.ts';
 import { openSqliteUseStore } from './sqlite-use-store.ts';
 import { type SaverObserver, UseSaver } from './use-saver.ts';
 
-/** Budgets for all runs of this user. It is not touched where no policy has a budget. */
+/** The folder of the budgets that all runs of this user share. It is untouched unless a policy has a budget. */
 export type BudgetFolder = {
-  /** Undefined where the environment names none: nothing is kept then. */
+  /** Undefined if the environment names no folder. Nothing is saved then. */
   readonly path: string | undefined;
-  /** Told when it cannot be used: budgets begin anew with this process. */
+  /** Called if the folder cannot be used. Budgets then start from zero in this process. */
   forgotten(problem: Problem): void;
 };
 
 export type KeptUse = {
   readonly saving: UseSaver | undefined;
   readonly spending: SharedBudgets | undefined;
-  /** With what earlier processes learned, as soon as there is a place where that is kept. */
+  /** Includes what earlier processes learned, once a state folder is open. */
   readonly estimator: Estimator;
   /**
-   * To be called before these rules are enforced. Throws a Problem for a file that has budgets and cannot be read, unless others are
-   * enforced already.
+   * Call this before the rules are enforced. If they are the first rules, it throws a Problem for an unreadable budget
+   * file.
    */
   prepare(rules: readonly LimitRule[], isFirst: boolean): void;
-  /** Where use is saved by now, as an absolute path. */
+  /** The absolute path of the folder in which usage is currently saved. */
   readonly folder: string | undefined;
   readonly checks: readonly ReadinessCheck[];
 };
 
-/** `place`: a directory of its own, or that of the user. Throws a Problem for the first where it cannot be used. */
+/** `place` is the process's own directory or the user's folder. Throws a Problem if an own directory cannot be used. */
 export function openKeptUse(
   place: string | BudgetFolder | undefined,
   { clock, lifecycle, log, metrics }: { clock: Clock; lifecycle: Lifecycle; log: Log; metrics: Metrics },

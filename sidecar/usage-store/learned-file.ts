@@ -1,5 +1,5 @@
-// How long the answers of each agent and model are, as it outlives the process: a file beside the state. Nothing depends on it: without it
-// the first calls hold more than they need, or less.
+// Saves the learned response lengths of each agent and model in a file beside the state. The file is optional: without
+// it, the first calls only reserve too much or too little.
 
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,7 +23,10 @@ export function readLearned(directory: string): LearnedAnswers[] {
   }
 }
 
-/** Adds this to the file, in place of what it says of the same agents and models. A file that cannot be written stays as it is. */
+/**
+ * Merges `answers` into the file, replacing entries for the same agent and model. A write error leaves the file
+ * unchanged.
+ */
 export function writeLearned(directory: string, answers: readonly LearnedAnswers[]): void {
   if (answers.length === 0) return;
   const pairOf = ({ agent, model }: LearnedAnswers): string => JSON.stringify([agent, model]);
@@ -41,7 +44,7 @@ export function writeLearned(directory: string, answers: readonly LearnedAnswers
     writeFileSync(written, JSON.stringify({ format: FORMAT, answers: kept }), { mode: 0o600 });
     renameSync(written, file);
   } catch {
-    // The next process learns anew.
+    // The next process learns the lengths again.
   }
 }
 

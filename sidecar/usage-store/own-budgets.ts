@@ -1,4 +1,5 @@
-// Extra amounts and resets at a sidecar that keeps its budgets itself: alone, or with the other runs of its user.
+// Applies extra amounts and resets at a sidecar that stores its own budgets, alone or shared with the user's other
+// runs.
 
 import {
   type BudgetAct,
@@ -25,7 +26,7 @@ export type OwnBudgetsOptions = {
   readonly kept: Pick<KeptUse, 'folder' | 'spending'>;
   readonly metrics: Pick<Metrics, 'budgetActs'>;
   readonly log: Log;
-  /** The state folder of the user, which has the history; undefined = there is none. */
+  /** The user's state folder, which holds the history. Undefined: no history is written. */
   readonly stopFolder?: string | undefined;
   budgetChanged?(act: BudgetAct, done: BudgetDone): void;
 };
@@ -54,8 +55,9 @@ export class OwnBudgets {
   }
 
   /**
-   * `GET /v1/budgets?limit=NAME&agent=...` answers `FoundBudgets` and the `folder` in which they are saved, '' for none.
-   * `POST /v1/budget?act=JSON` answers a `BudgetResult`, or the outcome `invalid`.
+   * `GET /v1/budgets?limit=NAME&agent=...` returns `FoundBudgets` and the `folder` in which they are saved, '' for
+   * none.
+   * `POST /v1/budget?act=JSON` returns a `BudgetResult`, or the outcome `invalid`.
    */
   get routes(): PrivateRoutes {
     return {

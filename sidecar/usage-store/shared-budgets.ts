@@ -6,7 +6,7 @@ import type { SharedSpending } from '../call/governor.ts';
 import { SharedUseStore } from './shared-use-store.ts';
 import type { SaverObserver } from './use-saver.ts';
 
-/** The spending of a governor, in a folder. */
+/** Stores a governor's budget spending in a shared folder. */
 export class SharedBudgets implements SharedSpending {
   readonly #clock: Clock;
   readonly #observer: SaverObserver;
@@ -27,7 +27,7 @@ export class SharedBudgets implements SharedSpending {
     return this.#isFailing;
   }
 
-  /** From now on budgets are those of the folder. Throws the Problems of `openUseDatabase`. */
+  /** Starts to use the budgets in this folder. Throws the Problems of `openUseDatabase`. */
   open(directory: string): void {
     this.#store ??= new SharedUseStore(directory, this.#clock);
   }
@@ -40,7 +40,7 @@ export class SharedBudgets implements SharedSpending {
     const store = this.#store;
     if (store === undefined) return false;
     let isBegun = false;
-    // Once begun, a step goes on without a budget that cannot be read: its calls are denied.
+    // After the step has begun, an unreadable budget does not abort it. Calls under that budget are denied.
     const find: FindUse = (name) => (isBegun ? this.#try(() => store.find(name)) : store.find(name));
     this.#try(() => {
       store.begin((isChanged) => adopt(find, isChanged));

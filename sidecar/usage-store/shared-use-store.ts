@@ -1,8 +1,8 @@
-// Budgets that several processes spend: each does one step at a time on what all of them have used. Whichever is killed, what it
-// was charged stays, and nobody waits for it.
+// Budgets that several processes share through one SQLite file. One process at a time runs a step on their combined
+// usage. If a process is killed, its charges remain and it blocks no other.
 //
-// The table `bucket_use` has what is used, as for one process. `open_call` adds what open calls of each process may give back, so
-// that the others wait for it and do not take the budget for used up.
+// The table `bucket_use` holds the usage, as for a single process. `open_call` holds what each process's open calls may
+// still refund. Other processes then wait for that refund instead of treating the budget as used up.
 
 import { randomUUID } from 'node:crypto';
 import type { DatabaseSync } from 'node:sqlite';
@@ -22,29 +22,31 @@ import {
   type UseDatabase,
 } from './use-database.ts';
 
-/** What was committed survives the end of any process; after a power failure the last moments may be missing. */
+/** A commit survives the crash of any process. A power failure may lose the latest commits. */
 const TOGETHER = 'PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;';
 
-/** Processes may have different numbers for one limit: what any of them allowed in a period is no debt of the next. */
+/**
+ * Processes may have different quotas for one limit. Usage within the highest of them is no debt in the next period.
+ */
 const UPSERT_MOST = UPSERT.replace(
   'most_allowed = excluded.most_allowed',
   'most_allowed = iif(period_end_ms = excluded.period_end_ms, max(most_allowed, excluded.most_allowed), excluded.most_allowed)',
 );
 
-/** A process that was not seen for so long has gone: what its open calls held counts as used. */
+/** A process that was last seen this long ago counts as gone, and the reservations of its open calls count as used. */
 export const GONE_MS = 15_000;
 const SEEN_EVERY_MS = GONE_MS / 4;
-/** It may only have slept, with the machine, and then its calls still give back. What it left is kept for so long. */
+/** How long its rows are kept. The machine may only have been suspended, and then its calls still refund. */
 const KEPT_MS = 86_400_000;
 
-/** A store that several processes have together. All methods throw a Problem when the file cannot be used. */
+/** A store that several processes share. All methods throw a Problem if the file cannot be used. */
 export class SharedUseStore {
   readonly #clock: Clock;
   readonly #opened: UseDatabase;
   readonly #statements: ReturnType<typeof prepare>;
   readonly #self = randomUUID();
   #version: unknown;
-  /** When the others were looked at, and when this process last showed that it is there. */
+  /** When this process last checked the others, and when it last wrote its own heartbeat. */
   #lookedMs = 0;
   #seenMs = 0;
 
@@ -56,8 +58,8 @@ export class SharedUseStore {
   }
 
   /**
-   * From now until `end` nobody else reads or writes. `look` is called first; `isChanged`: others wrote since the last time, or may have
-   * gone. If it throws, nothing has begun.
+   * Locks out other processes until `end`, and calls `look`. `isChanged`: other processes have written since the last
+   * step, or may be gone. If this throws, no step has begun.
    */
   begin(look: (isChanged: boolean) => void): void {
     this.#opened.checkPlace();
@@ -88,7 +90,7 @@ export class SharedUseStore {
     };
   }
 
-  /** Saves what is due, all or nothing, and lets the others go on. */
+  /** Saves the due records atomically and releases the lock. */
   end(due: Pick<DueUse, 'records'> | undefined): void {
     const nowMs = this.#clock.wallMs();
     this.#try(() => {
@@ -137,14 +139,14 @@ export class SharedUseStore {
 
 function prepare(database: DatabaseSync, wallMs: number) {
   database.exec(OPEN_CALLS);
-  // Of these nothing is used any more.
+  // Deletes budgets that have no usage left to carry.
   database
     .prepare(
       `DELETE FROM bucket_use WHERE period_end_ms > 0 AND ((used = 0 AND extras IS NULL) OR
         (period_end_ms <= ? AND used <= most_allowed + iif(json_valid(extras), ifnull(extras ->> '$.extras.units', 0), 0)))`,
     )
     .run(wallMs);
-  // Runs may be too short to sweep, or have other policies. No idle time is so long.
+  // Runs may be too short to sweep idle buckets, or have other policies. No idle timeout is this long.
   database
     .prepare('DELETE FROM bucket_use WHERE idle_end IS NOT NULL AND wall_ms < ?')
     .run(wallMs - 2 * MOST_IDLE_MS);
