@@ -1,4 +1,4 @@
-// What adaptive limits do, for people: a metric, and a line in the log when a limit shrinks and when it is whole again.
+// Reports adaptive limits in metrics, and logs when a limit shrinks and when it has fully recovered.
 
 import type { Adaptation } from '../../core/adaptive/target-watch.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
@@ -7,7 +7,7 @@ import type { Log } from '../../runtime/log.ts';
 import type { Governor } from '../call/governor.ts';
 import type { Metrics } from '../metrics.ts';
 
-/** From now on it is told how the adaptive limits of this governor stand. */
+/** Starts to report the adaptive limits of this governor. */
 export function reportAdaptations(governor: Governor, metrics: Metrics, log: Log): void {
   metrics.adaptiveLimit.observe((set) => {
     for (const adaptation of governor.adaptive.adaptations)

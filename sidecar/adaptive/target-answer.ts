@@ -1,4 +1,4 @@
-// What the head of an answer says of its target: the wait that it asks for, and what is left of its limits.
+// Parses an upstream's response head for adaptive limits: the wait that it requests and its remaining quota.
 
 import type { ProviderLimit } from '../../core/adaptive/provider-room.ts';
 import type { TargetAnswer } from '../../core/adaptive/watched-call.ts';
@@ -32,7 +32,7 @@ export function toTargetAnswer(status: number, fields: Fields, wallMs: number): 
   return { status, retryAfterMs: numberOf(fields, 'retry-after-ms') ?? retryAfterMs(fields, wallMs), limits };
 }
 
-/** Of `Retry-After`: seconds, or a date (RFC 9110, 10.2.3). 0 where it is absent, over or cannot be read. */
+/** Parses `Retry-After`: seconds, or a date (RFC 9110, 10.2.3). Returns 0 if it is absent, in the past or invalid. */
 export function retryAfterMs(fields: Fields, wallMs: number): number {
   return parseRetryAfterMs(fieldValue(fields, 'retry-after'), wallMs);
 }

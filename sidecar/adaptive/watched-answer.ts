@@ -1,4 +1,4 @@
-// Tells the calls of one forwarded request, whose target is watched, what becomes of its answer.
+// Reports the progress of one forwarded request's response to the adaptive limits that watch its calls.
 
 import type { WatchedCall } from '../../core/adaptive/watched-call.ts';
 import { hashString } from '../../core/common/hash-string.ts';
@@ -19,7 +19,7 @@ export class WatchedAnswer {
   readonly #clock: Clock;
   readonly #isModelStream: boolean;
 
-  /** Undefined where no call is watched. When the request leaves. */
+  /** Call this when the request is sent. Undefined if none of its calls is watched. */
   static of(calls: readonly MaybeWatched[], clock: Clock, isModelStream: boolean): WatchedAnswer | undefined {
     if (!calls.some(isWatched)) return undefined;
     const watched = calls.flatMap(({ allowed }) => allowed.watched ?? []);
@@ -37,18 +37,18 @@ export class WatchedAnswer {
     const answer = toTargetAnswer(status, fields, this.#clock.wallMs());
     const key = hashString(KEY_HEADERS.map((name) => fieldValue(request.fields, name)).join('\n'));
     for (const call of this.#calls) call.answered(answer, key, this.#clock.nowMs());
-    // Who only listens, as clients of MCP do, may get no event for hours.
+    // A client that only listens, as MCP clients do, may get no event for hours.
     if (request.method === 'GET' && fieldValue(fields, 'content-type')?.startsWith('text/event-stream'))
       for (const call of this.#calls) call.served(this.#clock.nowMs());
   }
 
-  /** Bytes have come, and the reader has seen them. The first events of a model come before it has written anything. */
+  /** Call this after the reader has seen new bytes. A model's first events come before any output, and do not count. */
   data(reader: UsageReader | undefined): void {
     if (this.#isModelStream && reader?.outputBytes === 0) return;
     for (const call of this.#calls) call.served(this.#clock.nowMs());
   }
 
-  /** All of it has come, and is read. A model may say within a stream that it is overloaded. */
+  /** Call this when the whole response is read. A model may report overload inside a stream. */
   end(reader: UsageReader | undefined): void {
     if (this.#isModelStream && reader?.ending === 'failed') for (const call of this.#calls) call.fail();
   }

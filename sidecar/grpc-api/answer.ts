@@ -1,5 +1,5 @@
-// A refusal in the words of gRPC: a status without a message, whose trailers carry `google.rpc.Status` with the details that
-// gRPC libraries know (google/rpc/error_details.proto) and the Backpressure object beside them.
+// Encodes a denial as a gRPC error. Its trailers carry a `google.rpc.Status` with the standard details
+// (google/rpc/error_details.proto) and the Backpressure object.
 
 import { create, toBinary } from '@bufbuild/protobuf';
 import { type Any, anyPack } from '@bufbuild/protobuf/wkt';
@@ -28,23 +28,23 @@ import type { FieldProblem } from './field-problems.ts';
 const DOMAIN = 'flyball.dev';
 
 /**
- * Bytes of the details. They travel in a header, in base64, and many libraries refuse a call whose headers are larger than
+ * The size limit of the details. They travel base64-encoded in a header, and many libraries reject headers larger than
  * 8 KiB.
  */
 export const MAX_DETAILS_BYTES = 4_096;
 
-/** What a call is answered with that was not admitted. */
+/** The gRPC error for a denied call or a rejected request. */
 export type GrpcDenial = Required<
   Pick<ServerErrorResponse, 'code' | 'details' | 'metadata' | 'name' | 'message'>
 >;
 
-/** What an answer needs to know beside the refusal. */
+/** What is needed besides the denial to build its gRPC error. */
 export type GrpcAnswerContext = BackpressureContext & {
-  /** Until the caller's deadline, in milliseconds; Infinity where it has none. */
+  /** Milliseconds until the caller's deadline; Infinity if it has none. */
   readonly remainingMs: number;
 };
 
-/** The answer to a refused call. `problems` are the fields that were wrong, where the refusal is INVALID. */
+/** The gRPC error for a denied call. For an INVALID denial, `problems` lists the wrong fields. */
 export function toGrpcDenial(
   denial: Denial,
   context: GrpcAnswerContext,
@@ -64,10 +64,10 @@ export function toGrpcDenial(
   return toError(code, toMessage(denial), metadata);
 }
 
-/** Where a decision is named in the trailers of a refusal. */
+/** The trailer that carries the decision id of a denial. */
 const DECISION_TRAILER = 'flyball-decision';
 
-/** An answer that is no decision about limits: what was asked for is not there, or cannot be done to it. */
+/** An error that is not a decision about limits: the target does not exist, or the operation does not apply to it. */
 export function toGrpcError(code: status, message: string, reason: string): GrpcDenial {
   const metadata = new Metadata();
   const info = create(ErrorInfoSchema, { reason, domain: DOMAIN });
@@ -143,8 +143,9 @@ function toQuotaViolation(violation: Violation): {
 }
 
 /**
- * A whole number of milliseconds, or -1: do not retry. A wait beyond the deadline must not be told, since grpc-js then says
- * DEADLINE_EXCEEDED in place of our status; and whatever is not a whole number makes it retry at once.
+ * The value of `grpc-retry-pushback-ms`: whole milliseconds, or -1 for "do not retry". A wait beyond the deadline would
+ * make grpc-js report DEADLINE_EXCEEDED instead of our status. A value that is not a whole number would make it retry
+ * at once.
  */
 function pushbackMs(denial: Denial, remainingMs: number): number {
   const rule = DENY_CLASS_RULES[denial.class];

@@ -1,4 +1,4 @@
-// The Backpressure object as a message: what `core/denial/backpressure.ts` says, field by field.
+// Converts the Backpressure object of `core/denial/backpressure.ts` to its protobuf message, field by field.
 
 import { create } from '@bufbuild/protobuf';
 import type { Backpressure } from '../../core/denial/backpressure.ts';
@@ -9,7 +9,7 @@ import {
   PolicyReferenceSchema,
 } from '../../proto/gen/flyball/v1/backpressure_pb.ts';
 
-/** The message of an object. Over gRPC nothing is ever executed, so its `executed` is always false. */
+/** The protobuf message. The gRPC API never executes a call, so `executed` is always false. */
 export function toBackpressureMessage(object: Backpressure): Message {
   const { retryAfterMs, policy, violations } = object;
   const reduce = object.alternatives[0];

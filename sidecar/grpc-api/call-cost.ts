@@ -1,4 +1,4 @@
-// What a call costs by what its caller says.
+// Computes the cost of a call from the amounts that its caller declares.
 
 import type { Call } from '../../core/call/call.ts';
 import {
@@ -16,17 +16,17 @@ import { UNIT_INDEX } from '../../core/call/unit.ts';
 import type { Price } from '../../core/price/price-table.ts';
 import { spendOf } from '../../core/price/spend.ts';
 
-/** What a caller says about the cost of a call; undefined where it does not say. */
+/** The amounts that a caller declares for a call. Each is undefined if it is not given. */
 export type SaidAmounts = {
   readonly inputTokens: number | undefined;
   readonly maxOutputTokens: number | undefined;
   readonly computeMs: number | undefined;
   readonly costMicros: number | undefined;
-  /** They are guesses, so they make no call too large. */
+  /** The amounts are estimates, so they never make a call too large. */
   readonly estimated: boolean;
 };
 
-/** The cost of a call, and what could be said about it. `costMicros` is undefined where nobody knows the dollars. */
+/** The cost of a call, and how completely it is metered. `costMicros` is undefined if the price is unknown. */
 export type SaidCost = {
   readonly cost: CallCost;
   readonly metering: Metering;
@@ -36,8 +36,8 @@ export type SaidCost = {
 const COUNTED: SaidCost = { cost: createRequestCost(), metering: 'complete', costMicros: undefined };
 
 /**
- * One request, one slot and what the caller says; of a call of a tool what `tool` costs and what the caller says. A model
- * call that does not say its tokens cannot be metered.
+ * The cost of one request, one slot and the declared amounts. A tool call also costs `tool`. A model call that does not
+ * declare its tokens cannot be metered.
  */
 export function toSaidCost(
   kind: Call['kind'],
@@ -59,7 +59,7 @@ function isSilent({ inputTokens, maxOutputTokens, computeMs, costMicros }: SaidA
   return (inputTokens ?? maxOutputTokens ?? computeMs ?? costMicros) === undefined;
 }
 
-/** The same cost with what a tool adds: one tool call, and the time that is said or else expected. */
+/** Adds a tool's cost: one tool call, and the declared compute time or else the expected one. */
 function withTool(model: CallCost, computeMs: number | undefined, tool: CallCost | undefined): CallCost {
   if (computeMs === undefined && tool === undefined) return model;
   const cost = Array.from(model);

@@ -1,4 +1,4 @@
-// The call that a request describes: who, what, at what cost; or everything that is wrong with it.
+// Parses a gRPC request into a call with its caller and cost, or collects all of its problems.
 
 import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { namesOfTool } from '../../core/call/tool-name.ts';
@@ -18,7 +18,7 @@ import type { ReservedAmounts } from './reservation.ts';
 export type RequestedCall = Pick<SaidCost, 'cost' | 'metering'> & {
   readonly call: Call;
   readonly reserved: ReservedAmounts;
-  /** Of a call of a tool: who is told how long it ran. */
+  /** For a tool call: the meter that is given its run time. */
   readonly tool: MeteredTool | undefined;
 };
 
@@ -28,14 +28,14 @@ const KINDS: ReadonlyMap<number, Call['kind']> = new Map([
   [CallKind.HTTP, 'HTTP'],
 ]);
 
-/** What came of reading a request. What is wrong with its fields stands in the problems that it was read with. */
+/** The result of parsing a request. Field errors are added to the `problems` passed to the parser. */
 export type ReadCall =
   | { readonly kind: 'read'; readonly requested: RequestedCall }
   | { readonly kind: 'invalid' }
-  /** Well-formed, and of an agent that is not governed here. */
+  /** The request is well-formed, but its agent is not governed here. */
   | { readonly kind: 'foreign-agent'; readonly problem: string };
 
-/** Reads the call of a request; `invalid` as well where `problems` were found before. */
+/** Parses the call of a request. The result is also `invalid` if `problems` already has entries. */
 export function readCall(
   request: { readonly call?: CallMessage | undefined },
   { workload, roster, priceOf, tools }: Pick<GrpcContext, 'workload' | 'roster' | 'priceOf' | 'tools'>,
@@ -61,7 +61,7 @@ export function readCall(
   return { kind: 'read', requested: { call, cost, metering, reserved, tool } };
 }
 
-/** Why an agent may not be named here; undefined where it may, and where none is named. */
+/** Why this agent is not governed here. Undefined if it is, or if the request names no agent. */
 export function strangerOf(agent: string, roster: AgentRoster): string | undefined {
   return agent === '' ? undefined : roster.problemOf(agent);
 }
@@ -120,7 +120,7 @@ function readAmounts(message: CallMessage, problems: FieldProblems): SaidAmounts
   };
 }
 
-/** Whose limits a request asks for; undefined where it is no request. */
+/** Parses whose limits a Watch request selects. Undefined if the request could not be decoded. */
 export function readQuery(request: WatchRequest | undefined, problems: FieldProblems): ViewQuery | undefined {
   if (request === undefined) return undefined;
   if (request.agent !== '' && !NAME.test(request.agent)) problems.add('agent', NO_NAME);
@@ -134,14 +134,14 @@ export function readQuery(request: WatchRequest | undefined, problems: FieldProb
   };
 }
 
-/** Of a field without presence an empty text says nothing. */
+/** A field without presence is unset if it is empty. */
 function givenText(text: string): string | undefined {
   return text === '' ? undefined : text;
 }
 
 const NO_NAME = 'is not a name; send letters, digits, ".", "_" and "-", at most 63';
 
-/** The call of a request that could not be read, for its record. */
+/** A placeholder call, used to record a request that could not be parsed. */
 export function unreadCall(workload: Workload): Call {
   return toCall('HTTP', NOTHING_SAID, workload, NO_AMOUNTS);
 }

@@ -1,5 +1,6 @@
-// The connections of gRPC clients. grpc-js does not show its sessions, but it takes sockets from us and says of each call
-// which address it came from: so a socket of ours says its own name in place of an address. Unix sockets have none.
+// Tracks the connections of gRPC clients. grpc-js hides its sessions, but it accepts injected sockets and reports each
+// call's peer address. So each socket gets a unique name as its address. That also works for Unix sockets, which have
+// no peer address.
 
 import type { Socket } from 'node:net';
 import { OpenCalls } from '../call/open-calls.ts';
@@ -11,7 +12,7 @@ export class Connections {
   readonly #closed: (connection: Connection) => void;
   #count = 0;
 
-  /** `closed` is called once for each connection, when nothing more can come on it. */
+  /** `closed` is called once for each connection, when no more calls can arrive on it. */
   constructor(closed: (connection: Connection) => void) {
     this.#closed = closed;
   }
@@ -20,12 +21,12 @@ export class Connections {
     return this.#open.size;
   }
 
-  /** Names a new socket. Before it is given to grpc-js. */
+  /** Names a new socket. Call it before the socket is passed to grpc-js. */
   add(socket: Socket): void {
     const connection: Connection = { id: ++this.#count, isOpen: true, claims: 0, bound: new OpenCalls() };
     const name = `connection-${connection.id}`;
     Object.defineProperty(socket, 'remoteAddress', { value: name });
-    // Else grpc-js would append it to the name.
+    // Otherwise grpc-js would append the port to the name.
     Object.defineProperty(socket, 'remotePort', { value: undefined });
     this.#open.set(name, { connection, socket });
     socket.once('close', () => {
@@ -35,12 +36,12 @@ export class Connections {
     });
   }
 
-  /** The connection that a call came on, by what grpc-js calls its peer; undefined once it has closed. */
+  /** The connection of a call, by the peer name that grpc-js reports. Undefined once it has closed. */
   find(peer: string): Connection | undefined {
     return this.#open.get(peer)?.connection;
   }
 
-  /** Closes all of them at once. */
+  /** Closes all connections at once. */
   destroy(): void {
     for (const { socket } of this.#open.values()) socket.destroy();
   }

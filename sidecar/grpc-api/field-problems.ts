@@ -1,12 +1,12 @@
-// What is wrong with the fields of a request: all of it at once, each with its path and the fix.
+// Validates the fields of a request and collects all problems, each with its path and the fix.
 
-/** One wrong field. `description` says what is wrong and what to send instead; it quotes nothing of the caller's. */
+/** One wrong field. `description` says what is wrong and what to send instead. It never quotes the caller's input. */
 export type FieldProblem = { readonly field: string; readonly description: string };
 
 /** Longest text of a field, in UTF-16 units. */
 const MAX_TEXT = 256;
 
-/** Values in the arguments of a call, those in lists and maps too: each takes a hundred bytes for as long as it is held. */
+/** The most values in a call's arguments, including nested ones. Each takes about 100 bytes while the call is held. */
 const MAX_VALUES = 512;
 
 /** The largest amount: sums of several stay exact in a double. */
@@ -20,18 +20,18 @@ export class FieldProblems {
     this.found.push({ field, description });
   }
 
-  /** A text that is not longer than ids may be. */
+  /** Checks that a text is no longer than an id may be. */
   checkText(field: string, text: string): void {
     if (text.length > MAX_TEXT) this.add(field, `is longer than ${MAX_TEXT} characters; send a shorter name`);
   }
 
-  /** Arguments of a tool call: JSON of a bounded number of values. */
+  /** Checks that a tool call's arguments have a bounded number of values. */
   checkArguments(field: string, args: unknown): void {
     if (hasMoreThan(MAX_VALUES, args))
       this.add(field, `is more than ${MAX_VALUES} values; leave out what no policy looks at`);
   }
 
-  /** An amount as a number; undefined where it is not given. */
+  /** Checks an amount and returns it as a number. Undefined if it is absent or out of range. */
   amount(field: string, amount: bigint | undefined): number | undefined {
     if (amount === undefined) return undefined;
     const value = Number(amount);
@@ -40,14 +40,14 @@ export class FieldProblems {
     return undefined;
   }
 
-  /** A number of milliseconds from 1 to `maxMs`. */
+  /** Checks that a duration is from 1 to `maxMs` milliseconds. */
   checkDuration(field: string, durationMs: number, maxMs: number): void {
     if (durationMs >= 1 && durationMs <= maxMs) return;
     this.add(field, `is outside 1 to ${maxMs} milliseconds`);
   }
 }
 
-/** Are there more values in this JSON than `most`? However deep they lie. */
+/** Whether this JSON has more than `most` values, at any depth. */
 function hasMoreThan(most: number, json: unknown): boolean {
   const found = [json];
   for (const value of found) {

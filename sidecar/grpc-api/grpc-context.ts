@@ -1,4 +1,4 @@
-// What every part of the gRPC API works with.
+// The dependencies that all parts of the gRPC API share.
 
 import type { CallContext } from '../call/call-context.ts';
 import type { AgentRoster } from '../identity/agent-roster.ts';
@@ -8,6 +8,6 @@ import type { OwnStanding, ViewQuery } from '../views/limits-view.ts';
 export type GrpcContext = Omit<CallContext, 'deniedCallers'> & {
   readonly priceOf: PriceLookup;
   readonly roster: AgentRoster;
-  /** The limits of one agent, as they stand. */
+  /** The current status of one agent's limits. */
   standings(query: ViewQuery): OwnStanding[];
 };

@@ -1,6 +1,7 @@
 // The gRPC port of the sidecar: the Limits service and the health service, on loopback and on a Unix socket.
 //
-// grpc-js speaks the protocol; the sockets are ours (connections.ts), because a reservation ends with its connection.
+// grpc-js handles the protocol. The sidecar owns the sockets (connections.ts), because a reservation ends with its
+// connection.
 
 import { createServer, type Server as NetServer, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -20,26 +21,26 @@ import type { ReserveCall } from './reserve-call.ts';
 import { listenOnUnixSocket } from './unix-socket.ts';
 import { Watchers } from './watchers.ts';
 
-/** Streams of one connection at once: as many as every client may count on (RFC 9113, 6.5.2). */
+/** Concurrent streams per connection: the recommended minimum (RFC 9113, 6.5.2). */
 const MAX_STREAMS = 100;
 /**
- * Names take 5 KiB, the rest is for arguments. A message that never ends is kept as far as it has come, so all connections
- * together can make the process keep 400 MiB.
+ * The size limit of a message: 5 KiB for names, the rest for arguments. Unfinished messages are buffered, so all
+ * connections together can take 400 MiB.
  */
 export const MAX_MESSAGE_BYTES = 16 * 1_024;
 const MAX_CONNECTIONS = 256;
 
 /**
- * A silent client is asked for a sign of life after the first, and its connection closed after the second: so a reservation
- * that is bound to a connection holds a slot for at most 10 s after its client has stopped.
+ * An idle client is pinged after KEEPALIVE_MS, and disconnected if it does not reply within KEEPALIVE_TIMEOUT_MS. So a
+ * reservation that is bound to a connection holds its slot for at most 10 s after its client has stopped.
  */
 const KEEPALIVE_MS = 5_000;
 const KEEPALIVE_TIMEOUT_MS = 5_000;
 
-/** Time for the last answers to be sent. */
+/** The time allowed for sending the last responses at shutdown. */
 const LAST_ANSWERS_MS = 500;
 
-/** Where to listen; what is undefined is not listened on. */
+/** Where to listen. An undefined address is not used. */
 export type GrpcAddresses = {
   /** On 127.0.0.1; 0 asks the system for a free one. */
   readonly port: number | undefined;
@@ -103,8 +104,8 @@ export class GrpcServer {
   }
 
   /**
-   * Takes no new calls and refuses held ones, gives reservations `graceMs` to be settled as long as anybody is connected, and
-   * ends the rest as reserved. Resolves when every connection is closed.
+   * Shuts down gracefully. Denies new and held calls, and waits up to `graceMs` for connected clients to settle their
+   * reservations. The remaining ones are charged as reserved. Resolves when every connection is closed.
    */
   async close(graceMs: number): Promise<void> {
     this.#stopping = true;
@@ -133,7 +134,7 @@ export class GrpcServer {
     this.#injector.injectConnection(socket);
   }
 
-  /** Until nothing is claimed, or nobody is connected who could settle, or the time is over. */
+  /** Resolves when no call is open, no client is connected, or `graceMs` has passed. */
   #idle(graceMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, graceMs);

@@ -1,4 +1,4 @@
-// The health service that gRPC libraries and probes know (grpc/health/v1/health.proto).
+// The standard gRPC health service, for libraries and probes (grpc/health/v1/health.proto).
 
 import { create } from '@bufbuild/protobuf';
 import { status } from '@grpc/grpc-js';
@@ -13,7 +13,7 @@ import type { Handlers } from '../../wire/service-definition.ts';
 import { toGrpcError } from './answer.ts';
 import type { Watchers } from './watchers.ts';
 
-/** Its handlers for these services and '', which stands for all of them. `isServing` is asked for every answer. */
+/** The handlers for these services and for '', which means all of them. `isServing` is called for every response. */
 export function createHealthService(
   services: readonly string[],
   isServing: () => boolean,

@@ -1,5 +1,5 @@
-// The service that programs ask before and after their calls: requests are read here, and answered from the book and the
-// governor.
+// The Limits service, which programs call before and after their own calls. It parses requests and answers them from
+// the reservations and the governor.
 
 import { create } from '@bufbuild/protobuf';
 import type { Metadata, ServerUnaryCall, ServerWritableStream, sendUnaryData } from '@grpc/grpc-js';
@@ -48,15 +48,15 @@ import { ReserveCall, type ReserveContext, repeatableOf } from './reserve-call.t
 import { toStandingMessage } from './standing-message.ts';
 import type { Watchers } from './watchers.ts';
 
-/** What the service works with. */
+/** The dependencies of the service. */
 export type LimitsContext = ReserveContext & {
   readonly connections: Connections;
-  /** From the moment at which the process begins to stop. */
+  /** True once the process has begun to shut down. */
   readonly isStopping: () => boolean;
   readonly watchers: Watchers;
 };
 
-/** Its handlers. */
+/** Creates the handlers of the Limits service. */
 export function createLimitsService(context: LimitsContext): Handlers<typeof LimitsService> {
   return {
     reserve: (rpc, reply) => reserve(context, rpc, reply),
@@ -74,7 +74,7 @@ function reserve(
 ): void {
   const request = rpc.request.message;
   const connection = context.connections.find(rpc.getPeer());
-  // Whoever asked is gone.
+  // The caller has disconnected.
   if (connection === undefined) return;
   if (context.isStopping() || request === undefined) {
     reply(refuse(context, context.isStopping() ? stopping(connection.id) : NO_MESSAGE));
@@ -172,7 +172,7 @@ function check(
   }
   const { governor, deniedCallers, clock, connections } = context;
   const { call, cost, metering } = read.requested;
-  // Asked only where the call would be refused.
+  // Called only if the call would be denied.
   const callerHash = (): number => {
     const connection = connections.find(rpc.getPeer()) ?? NO_CONNECTION;
     return deniedCallers.preview(repeatableOf(call, connection, undefined), clock.nowMs()) ?? 0;
@@ -226,7 +226,7 @@ function toCheckResponse(preview: Preview, governor: LimitsContext['governor']):
   return response;
 }
 
-/** Of a caller that has gone meanwhile. */
+/** Stands in for the connection of a caller that has disconnected. */
 const NO_CONNECTION = { id: 0, isOpen: false };
 
 const VERDICTS: Readonly<Record<Preview['kind'], Verdict>> = {
@@ -242,13 +242,13 @@ const OUTCOMES: ReadonlyMap<number, ReportedOutcome> = new Map([
   [Outcome.NOT_SENT, 'not-sent'],
 ]);
 
-/** A call that was refused before it was decided. It is a decision all the same, with an id and a line. */
+/** Denies a call before it reaches the governor. That still counts as a decision, with an id and a log line. */
 function refuse(context: LimitsContext, denial: Denial, problems: readonly FieldProblem[] = []): GrpcDenial {
   const { decisionId } = deny(context, { call: unreadCall(context.workload), denial });
   return toGrpcDenial(denial, { decisionId, attempt: 1, remainingMs: Number.POSITIVE_INFINITY }, problems);
 }
 
-/** How often a gRPC library that retries by itself has sent this call before (gRPC A6). */
+/** How often the gRPC library's automatic retries have sent this call before (gRPC A6). */
 function retriesOf(metadata: Metadata): number {
   const attempts = Number.parseInt(String(metadata.get('grpc-previous-rpc-attempts')[0] ?? ''), 10);
   return attempts >= 0 ? attempts : 0;

@@ -1,4 +1,4 @@
-// What a call is charged when its reservation ends: quota.md section 1, "settle", as far as a client's report tells.
+// Computes what a call is charged when its reservation ends, from the client's report.
 
 import { writeInput, writeTotals } from '../../core/call/cost.ts';
 import { countedTokens } from '../../core/call/counted-tokens.ts';
@@ -13,17 +13,17 @@ import type { PriceLookup } from '../meter/price-lookup.ts';
 import type { FieldProblems } from './field-problems.ts';
 import type { Reservation, ReservedAmounts } from './reservation.ts';
 
-/** How a client says that a call ended. */
+/** How a call ended, according to its client. */
 export type ReportedOutcome = 'complete' | 'failed' | 'not-sent';
 
-/** What it is charged, and what is known of that. */
+/** The final charge of a call, and the usage behind it. */
 export type ReportedUse = {
   readonly outcome: CallOutcome;
-  /** By unit; what is not a number counts as reserved. Undefined = all as reserved. */
+  /** The amounts by unit; NaN means "as reserved". Undefined: all units are charged as reserved. */
   readonly actual: CostVector | undefined;
   readonly usage: Usage | undefined;
   readonly spendMicros: number | undefined;
-  /** True where something counts as reserved that the call could have reported. */
+  /** True if an amount that the client could have reported is charged as reserved. */
   readonly estimated: boolean;
 };
 
@@ -33,7 +33,7 @@ const OUTCOME_OF: Readonly<Record<ReportedOutcome, CallOutcome>> = {
   'not-sent': 'client-abort',
 };
 
-/** Finds what is wrong with a report. */
+/** Validates the amounts of a report. */
 export function checkUsage(usage: UsageMessage | undefined, problems: FieldProblems): void {
   problems.amount('usage.input_tokens', usage?.inputTokens);
   problems.amount('usage.cache_read_tokens', usage?.cacheReadTokens);
@@ -43,7 +43,7 @@ export function checkUsage(usage: UsageMessage | undefined, problems: FieldProbl
   problems.amount('usage.cost_micros', usage?.costMicros);
 }
 
-/** Charged as reserved: nobody reported anything. */
+/** The charge for a call without a report: everything as reserved. */
 export function asReserved({ reserved }: Pick<Reservation, 'reserved'>, outcome: CallOutcome): ReportedUse {
   const { inputTokens, outputTokens, costMicros: spendMicros } = reserved;
   const isMetered = isTokenCall(reserved);
@@ -64,7 +64,10 @@ export type Report = {
   readonly ranMs: number;
 };
 
-/** Charged as reported. A failed call without a report used nothing but the call itself, and of a tool its time. */
+/**
+ * The charge by the client's report. A failed call without usage is charged only the call itself, and a tool's run
+ * time.
+ */
 export function toReportedUse(
   reservation: Pick<Reservation, 'reserved' | 'allowed' | 'tool'>,
   report: Report,
@@ -110,7 +113,7 @@ function computeOf({ computeMs }: UsageMessage, otherwise: number): number {
   return computeMs === undefined ? otherwise : Number(computeMs);
 }
 
-/** All as reserved, since what is not a number counts so, but the compute. */
+/** A cost with only the compute time set. All other units are NaN, and so are charged as reserved. */
 function unknownBut(computeMs: number): CostVector {
   const actual = createCostVector();
   actual.fill(Number.NaN);
@@ -122,7 +125,7 @@ function inputFields(report: UsageMessage): readonly (bigint | undefined)[] {
   return [report.inputTokens, report.cacheReadTokens, report.cacheWriteTokens];
 }
 
-/** The reported tokens, and in place of what was not reported what was reserved. */
+/** The reported tokens. Unreported ones are taken from the reservation. */
 function toUsage(report: UsageMessage, saysInput: boolean, reserved: ReservedAmounts): Usage {
   return {
     inputTokens: saysInput ? Number(report.inputTokens ?? 0) : (reserved.inputTokens ?? 0),

@@ -1,4 +1,4 @@
-// Answers to requests that cannot be read, or that ask for what cannot be done. None of them is a decision.
+// The errors for requests that cannot be parsed or carried out. None of them is a decision.
 
 import { status } from '@grpc/grpc-js';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -8,21 +8,21 @@ import type { ReadCall } from './call-request.ts';
 import type { FieldProblem } from './field-problems.ts';
 import { MAX_OPEN, MAX_OPEN_PER_CONNECTION } from './reservation-book.ts';
 
-/** The bytes of the request are something else. */
+/** The request's bytes are not the expected message. */
 export const NO_MESSAGE = malformed('The request is no such message: use the contracts of proto/flyball/v1.');
 const WRONG_FIELDS = malformed('Fields of the request are wrong.');
 
-/** Why a call was not read, as a refusal. */
+/** The denial for a call that could not be parsed. */
 export function denialOf(read: Exclude<ReadCall, { kind: 'read' }>): Denial {
   return read.kind === 'foreign-agent' ? identityInvalid(read.problem) : WRONG_FIELDS;
 }
 
-/** A refusal of what is no decision: without an id, and not to be tried again. */
+/** The error for a rejected request. It has no decision id and is not to be retried. */
 export function refused(denial: Denial, problems: readonly FieldProblem[] = []): GrpcDenial {
   return toGrpcDenial(denial, { decisionId: '', attempt: 1, remainingMs: 0 }, problems);
 }
 
-/** A request that cannot be read; without problems it is no such message. */
+/** The error for an invalid request. Without `problems`, the message itself could not be decoded. */
 export function invalid(problems: readonly FieldProblem[]): GrpcDenial {
   return refused(problems.length > 0 ? WRONG_FIELDS : NO_MESSAGE, problems);
 }
@@ -39,7 +39,7 @@ export function unknownReservation(): GrpcDenial {
   return toGrpcError(status.NOT_FOUND, text, 'RESERVATION_UNKNOWN');
 }
 
-/** The reservation is over, or ends with its connection. */
+/** The reservation has ended, or it has no ttl and ends with its connection. */
 export function notRenewable(why: 'has-ended' | 'is-bound'): GrpcDenial {
   const text =
     why === 'has-ended'

@@ -1,22 +1,23 @@
-// The reservations of gRPC clients. Each ends exactly once: settled by its client, or as reserved when its ttl is over, its
-// connection closes or the sidecar stops. Whatever comes first wins, and what comes later is told so.
+// The reservations of gRPC clients. Each ends exactly once. Either its client settles it, or it is charged as reserved
+// when its ttl expires, its connection closes or the sidecar stops. The first ending wins, and later requests get it in
+// their response.
 
 import { Ending } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { asReserved, type ReportedUse } from './reported-use.ts';
 import type { Connection, Reservation } from './reservation.ts';
 import { ReservationPlaces } from './reservation-places.ts';
 
-/** The most that may be open at once, and of one connection. A slot is taken before the call is decided. */
+/** The most open reservations in total and per connection. A call claims its room before it is decided. */
 export const MAX_OPEN = 16_384;
 export const MAX_OPEN_PER_CONNECTION = 1_024;
 
-/** Ended ones are remembered until as many others as may be open have been made. */
+/** An ended reservation is remembered until at least MAX_OPEN others have been made. */
 const PLACES = 2 * MAX_OPEN;
 
 /** A reservation without a ttl lives as long as its connection, and no longer than this. */
 export const MAX_TTL_MS = 86_400_000;
 
-/** What the client knows a reservation by, while it is remembered. */
+/** The result of looking up a reservation id. */
 export type FoundReservation =
   | { readonly kind: 'open'; readonly reservation: Reservation }
   | { readonly kind: 'ended'; readonly ending: Ending };
@@ -27,13 +28,13 @@ export type OpenedReservation = Pick<Reservation, 'allowed' | 'reserved' | 'tool
   readonly ttlMs: number | undefined;
 };
 
-/** Open reservations, and those that ended a while ago. */
+/** Open reservations, and recently ended ones. */
 export class ReservationBook {
   readonly #places = new ReservationPlaces<Reservation, Ending>(PLACES);
   readonly #released: () => void;
   #claims = 0;
 
-  /** `released` is called whenever room has become free. */
+  /** `released` is called whenever room becomes free. */
   constructor(released: () => void) {
     this.#released = released;
   }
@@ -43,7 +44,7 @@ export class ReservationBook {
     return this.#claims;
   }
 
-  /** Room for one more on this connection; false where there is none. Ends with `release` or with the reservation. */
+  /** Claims room for one reservation; false if there is none. The claim ends with `release` or with the reservation. */
   claim(connection: Connection): boolean {
     if (this.#claims >= MAX_OPEN || connection.claims >= MAX_OPEN_PER_CONNECTION) return false;
     this.#claims += 1;
@@ -51,14 +52,14 @@ export class ReservationBook {
     return true;
   }
 
-  /** The call that claimed room was not admitted. */
+  /** Releases a claim, such as that of a call that was not allowed. */
   release(connection: Connection): void {
     this.#claims -= 1;
     connection.claims -= 1;
     this.#released();
   }
 
-  /** A new reservation in the room that was claimed. Its id. */
+  /** Opens a reservation in the claimed room and returns its id. */
   open({ ttlMs, allowed, reserved, tool, connection }: OpenedReservation): string {
     allowed.expireAfter(ttlMs ?? MAX_TTL_MS);
     const opened: Reservation = {
@@ -76,7 +77,7 @@ export class ReservationBook {
     return this.#places.idOf(opened.at);
   }
 
-  /** The reservation of this id; undefined where it is not remembered. */
+  /** The reservation with this id; undefined if it is unknown or forgotten. */
   find(id: string): FoundReservation | undefined {
     const at = this.#places.find(id);
     if (at === undefined) return undefined;
@@ -86,7 +87,7 @@ export class ReservationBook {
       : { kind: 'open', reservation };
   }
 
-  /** Its ttl begins anew with this length. False for one that is bound to its connection. */
+  /** Restarts the ttl with this length. False if the reservation is bound to its connection. */
   renew(reservation: Reservation, ttlMs: number): boolean {
     if (reservation.ttlTimer === undefined) return false;
     clearTimeout(reservation.ttlTimer);
@@ -95,18 +96,18 @@ export class ReservationBook {
     return true;
   }
 
-  /** Ends an open one with what its client reported. */
+  /** Ends an open reservation with the usage that its client reported. */
   settle(reservation: Reservation, use: ReportedUse): void {
     this.#end(reservation, Ending.SETTLED, use);
   }
 
-  /** Ends what is bound to a connection that has closed. */
+  /** Ends the reservations that are bound to a closed connection. */
   connectionClosed({ bound }: Connection): void {
     for (const reservation of bound.all())
       this.#end(reservation, Ending.CONNECTION_CLOSED, asReserved(reservation, 'client-abort'));
   }
 
-  /** Ends all that are still open. */
+  /** Ends all reservations that are still open. */
   stop(): void {
     for (const reservation of this.#places.open())
       this.#end(reservation, Ending.STOPPED, asReserved(reservation, 'shutdown'));

@@ -1,11 +1,11 @@
-// Where reservations stand, and the ids that name the places: two times ten bits of place, and six times ten random bits, so
-// that nobody can guess the id of somebody else's. What is kept of one that has ended are numbers in arrays: an object for
-// each would fill the old generation, and with it the collector's time.
+// The slots that hold reservations, and their ids. An id has 20 bits of slot and 60 random bits, so a client cannot
+// guess another's id. Ended reservations are kept as numbers in arrays, because an object for each would fill the old
+// generation and slow the garbage collector.
 
 import { randomFillSync } from 'node:crypto';
 import { fromBase32, PAIRS } from '../../core/common/base32.ts';
 
-/** Random numbers are fetched many at a time: a system call for each would cost more than the rest. */
+/** Random numbers are fetched in batches, because one system call each would be the largest cost. */
 const POOL_NUMBERS = 1_024;
 
 const PLACE_LENGTH = 4;
@@ -14,7 +14,7 @@ const ID_LENGTH = PLACE_LENGTH + 2 * SECRET_LENGTH;
 const SECRET_MASK = 2 ** 30 - 1;
 const PAIR_MASK = 1_023;
 
-/** Open reservations by place, and which ones stood there last. At most 2^20 places. */
+/** Open reservations by slot, and how each slot's last reservation ended. At most 2^20 slots. */
 export class ReservationPlaces<Reservation, Ending extends number> {
   readonly #open: (Reservation | undefined)[];
   readonly #secrets: Int32Array;
@@ -23,16 +23,16 @@ export class ReservationPlaces<Reservation, Ending extends number> {
   #pooled = 0;
   #next = 0;
 
-  /** More places than may be open at once: what is over is for how long ended ones are remembered. */
+  /** Give more slots than may be open at once. The surplus determines how long ended reservations are remembered. */
   constructor(places: number) {
     this.#open = new Array<Reservation | undefined>(places).fill(undefined);
     this.#secrets = new Int32Array(2 * places);
     this.#endings = new Uint8Array(places);
   }
 
-  /** A place for a new one; the one that ended here longest ago is forgotten. */
+  /** Takes the next free slot for a reservation, and forgets the ended one that was there. */
   take(reservation: Reservation): number {
-    // Most places are free, so the next one is near.
+    // Most slots are free, so the search is short.
     while (this.#open[this.#next] !== undefined) this.#next = (this.#next + 1) % this.#open.length;
     const place = this.#next;
     this.#next = (place + 1) % this.#open.length;
@@ -42,14 +42,14 @@ export class ReservationPlaces<Reservation, Ending extends number> {
     return place;
   }
 
-  /** The id of the reservation at this place: 16 characters. */
+  /** The id of the reservation in this slot: 16 characters. */
   idOf(place: number): string {
     const high = this.#secrets[2 * place] as number;
     const low = this.#secrets[2 * place + 1] as number;
     return pair(place >> 10) + pair(place) + triple(high) + triple(low);
   }
 
-  /** The place that an id names; undefined for any other text, and for what has been forgotten. */
+  /** The slot that an id names. Undefined for any other text, and for a forgotten reservation. */
   find(id: string): number | undefined {
     if (id.length !== ID_LENGTH) return undefined;
     const place = fromBase32(id, 0, PLACE_LENGTH);
@@ -61,23 +61,23 @@ export class ReservationPlaces<Reservation, Ending extends number> {
     return isKnown ? place : undefined;
   }
 
-  /** The reservation at a place; undefined where it has ended. */
+  /** The reservation in a slot; undefined if it has ended. */
   openAt(place: number): Reservation | undefined {
     return this.#open[place];
   }
 
-  /** How the one at this place ended. */
+  /** How the reservation in this slot ended. */
   endingAt(place: number): Ending {
     return this.#endings[place] as Ending; // Written by `end` alone.
   }
 
-  /** It has ended in this way, a number from 1 to 255. */
+  /** Marks the reservation in this slot as ended. `ending` is a number from 1 to 255. */
   end(place: number, ending: Ending): void {
     this.#open[place] = undefined;
     this.#endings[place] = ending;
   }
 
-  /** Those that are open. */
+  /** All open reservations. */
   open(): Reservation[] {
     return this.#open.filter((reservation) => reservation !== undefined);
   }

@@ -4,32 +4,32 @@ import type { AllowedCall } from '../call/allowed-call.ts';
 import type { OpenCall, OpenCalls } from '../call/open-calls.ts';
 import type { MeteredTool } from '../meter/tool-meter.ts';
 
-/** What a call was charged for before it ran; undefined where it did not say. */
+/** What a call was charged before it ran. Each amount is undefined if the caller did not declare it. */
 export type ReservedAmounts = {
   readonly inputTokens: number | undefined;
   readonly outputTokens: number | undefined;
   readonly costMicros: number | undefined;
 };
 
-/** What is known of an allowed call. `place` is its place among those bound to its connection. */
+/** The state of an allowed call. `place` is its index among the reservations bound to its connection. */
 export type Reservation = OpenCall & {
-  /** Where it stands in the book. */
+  /** Its slot among all reservations. */
   at: number;
   readonly allowed: AllowedCall;
   readonly reserved: ReservedAmounts;
-  /** Of a call of a tool: who is told how long it ran. */
+  /** For a tool call: the meter that is given its run time. */
   readonly tool: MeteredTool | undefined;
   readonly connection: Connection;
   /** Undefined: it ends with its connection. */
   ttlTimer: NodeJS.Timeout | undefined;
 };
 
-/** One connection and what was asked for on it. */
+/** One client connection and its reservations. */
 export type Connection = {
   readonly id: number;
   isOpen: boolean;
-  /** Reservations that were asked for on it and are not over. */
+  /** The number of its open reservations and undecided calls. */
   claims: number;
-  /** Those that end with it. */
+  /** The reservations that end when it closes. */
   readonly bound: OpenCalls<Reservation>;
 };

@@ -1,4 +1,4 @@
-// One Reserve, from its request to its answer.
+// Handles one Reserve RPC, from its request to its response.
 
 import type { sendUnaryData } from '@grpc/grpc-js';
 import type { Call } from '../../core/call/call.ts';
@@ -19,7 +19,7 @@ import type { Connection } from './reservation.ts';
 import type { ReservationBook } from './reservation-book.ts';
 import { toStandingMessage } from './standing-message.ts';
 
-/** What a Reserve works with. */
+/** The dependencies of a Reserve. */
 export type ReserveContext = GrpcContext &
   CallContext & {
     readonly book: ReservationBook;
@@ -27,19 +27,19 @@ export type ReserveContext = GrpcContext &
     readonly held: OpenCalls<ReserveCall>;
   };
 
-/** A request that was read, and how it is answered. */
+/** A parsed request, and the callback for its response. */
 export type ReserveArguments = {
   readonly connection: Connection;
   readonly request: ReserveRequest;
   readonly requested: RequestedCall;
-  /** Wall-clock milliseconds; Infinity where there is none. */
+  /** The deadline in wall-clock milliseconds; Infinity if there is none. */
   readonly deadlineMs: number;
   /** How often the gRPC library itself has sent this call before. */
   libraryRetries(): number;
   readonly reply: sendUnaryData<ReserveResponse>;
 };
 
-/** A call that claimed room in the book. */
+/** A call that has claimed room for a reservation. */
 export class ReserveCall implements OpenCall {
   place = 0;
   readonly #context: ReserveContext;
@@ -73,7 +73,7 @@ export class ReserveCall implements OpenCall {
     );
   }
 
-  /** Decides, or begins to wait. True while it waits: then `cancelled` is to be called when its caller goes. */
+  /** Decides the call or starts to hold it. Returns true if it is held; then call `cancelled` if the caller leaves. */
   start(): boolean {
     this.#pending.start();
     if (!this.#pending.isHeld) return false;
@@ -82,14 +82,14 @@ export class ReserveCall implements OpenCall {
     return true;
   }
 
-  /** The caller is gone, or has its answer: then there is nothing to give up. */
+  /** The caller has cancelled or disconnected. Does nothing if the call was already answered. */
   cancelled(): void {
     if (!this.#stopWaiting()) return;
     this.#pending.abandon();
     this.#context.book.release(this.#given.connection);
   }
 
-  /** The process stops: nobody is held any longer. */
+  /** Denies the held call, because the process is shutting down. */
   stop(): void {
     this.#stopWaiting();
     const recorded = this.#pending.stop(stopping(this.#given.connection.id));
@@ -142,7 +142,7 @@ export class ReserveCall implements OpenCall {
   }
 }
 
-/** The call as it names its caller. */
+/** The parts of a call by which a retry from the same caller is recognised. */
 export function repeatableOf(
   call: Call,
   connection: CallerConnection,

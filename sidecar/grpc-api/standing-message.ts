@@ -1,4 +1,4 @@
-// How a limit stands, as a message.
+// Converts the status of a limit to its protobuf message.
 
 import { windowSecondsOf } from '../../core/bucket/bucket-shape.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
@@ -7,7 +7,7 @@ import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
 import { type Standing, toKeyByPart } from '../../core/view/standing.ts';
 import type { LimitStanding } from '../../proto/gen/flyball/v1/limit_standing_pb.ts';
 
-/** What is said of a rule in every message. */
+/** The fields of a rule that are the same in every message. */
 type RuleText = Pick<
   LimitStanding,
   'policy' | 'limit' | 'unit' | 'quota' | 'windowSeconds' | 'burst' | 'shadow' | 'period' | 'timeZone'
@@ -17,7 +17,7 @@ const texts = new WeakMap<LimitRule, RuleText>();
 
 const NO_KEY: Record<string, string> = {};
 
-/** The message of a standing. `key` has the values of the parts of `rule.per`, where they are told. */
+/** The message for a limit's status. If given, `key` has the values of the parts in `rule.per`. */
 export function toStandingMessage(standing: Standing, key?: readonly string[]): LimitStanding {
   const { rule, remaining, usedPercent, resetMs } = standing;
   const { policy, limit, unit, quota, windowSeconds, burst, shadow, period, timeZone } = textOf(rule);

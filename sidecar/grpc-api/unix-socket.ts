@@ -1,10 +1,10 @@
-// Where the API listens for programs of the same user: a Unix socket that nobody else may open.
+// Listens on a Unix socket that only the same user may open.
 
 import { chmod, lstat, unlink } from 'node:fs/promises';
 import { connect, type Server } from 'node:net';
 import { Problem } from '../../runtime/problem.ts';
 
-/** Bytes of a path that Linux and macOS both take, without the closing zero. */
+/** The longest path that both Linux and macOS accept, in bytes and without the terminating zero. */
 const MAX_PATH_BYTES = 103;
 
 /** Only its owner may connect. */
@@ -12,8 +12,8 @@ const OWNER_ONLY = 0o600;
 const NOBODY_ELSE = 0o177;
 
 /**
- * Listens on a path. The file of a process that is gone is replaced; where somebody answers, or where something else than a
- * socket is in the way, it is left alone. Throws a Problem that says what to do.
+ * Listens on a path, replacing a stale socket file. A socket that is in use, or a file that is not a socket, is left
+ * alone. Throws a Problem that says what to do.
  */
 export async function listenOnUnixSocket(server: Server, path: string): Promise<void> {
   const bytes = Buffer.byteLength(path);
@@ -24,7 +24,7 @@ export async function listenOnUnixSocket(server: Server, path: string): Promise<
     );
   }
   await clearStale(path);
-  // Between listening and chmod others could connect.
+  // Without the umask, other users could connect between `listen` and `chmod`.
   const before = process.umask(NOBODY_ELSE);
   try {
     await listen(server, path);
@@ -55,7 +55,7 @@ function isAnswered(path: string): Promise<boolean> {
       resolve(answered);
     };
     socket.once('connect', () => tell(true));
-    // Whoever may not connect cannot know that nobody is there.
+    // Any other error, such as a lack of permission, does not prove that the socket is unused.
     socket.once('error', (error: NodeJS.ErrnoException) =>
       tell(error.code !== 'ECONNREFUSED' && error.code !== 'ENOENT'),
     );

@@ -1,19 +1,19 @@
-// Streams of states. Each answer is a whole state, so that what a slow reader has not taken is replaced by what is true when
-// it reads again: one answer at most waits for each reader, however long it does not read.
+// Streams that send a state whenever it changes. Each message is a complete state, so a slow reader skips to the latest
+// one. At most one message is buffered per reader.
 
 import { type DescMessage, equals, type MessageShape } from '@bufbuild/protobuf';
 import { type ServerWritableStream, status } from '@grpc/grpc-js';
 import { toGrpcError } from './answer.ts';
 
-/** Readers at once. */
+/** The most concurrent readers. */
 export const MAX_WATCHERS = 32;
 
-/** How often states are looked at. */
+/** The interval for checking states for changes. */
 const TICK_MS = 1_000;
 
 type Watcher = { look(): void; end(): void };
 
-/** Everybody who reads a stream of states. */
+/** All clients that read a stream of states. */
 export class Watchers {
   readonly #watchers = new Set<Watcher>();
   #ticker: NodeJS.Timeout | undefined;
@@ -22,7 +22,7 @@ export class Watchers {
     return this.#watchers.size;
   }
 
-  /** Sends the state now and whenever it has changed; `read` is asked once a second. */
+  /** Sends the state now and whenever it changes. `read` is called once a second. */
   add<Schema extends DescMessage>(
     schema: Schema,
     stream: ServerWritableStream<unknown, MessageShape<Schema>>,
@@ -55,7 +55,7 @@ export class Watchers {
     watcher.look();
   }
 
-  /** Looks at all states now. */
+  /** Checks all states now, and sends those that changed. */
   look(): void {
     for (const watcher of this.#watchers) watcher.look();
   }

@@ -1,13 +1,13 @@
-// Which agents a sidecar governs. Each name has buckets of its own, so a caller who could make names up without end
-// would have as many limits as it likes: names are listed, or their number is bounded.
+// Which agents a sidecar governs. Each name has its own buckets, so a caller with unlimited names would have unlimited
+// quota. Names are therefore listed, or their number is bounded.
 
-/** Names that may come without being listed, in the life of a process. */
+/** The most unlisted names that one process accepts in its lifetime. */
 export const MAX_UNLISTED_AGENTS = 256;
 
 const UNLISTED = 'This agent is not governed here; name further agents with --agents.';
 const FULL = `This sidecar governs ${MAX_UNLISTED_AGENTS} agents already; list the names that may call with --agents.`;
 
-/** The agents of one sidecar: those of a list, or whoever comes first. */
+/** The agents of one sidecar: the listed ones, or else the first ones that call. */
 export class AgentRoster {
   readonly #listed: ReadonlySet<string> | undefined;
   readonly #taken = new Set<string>();
@@ -17,13 +17,13 @@ export class AgentRoster {
     this.#listed = listed;
   }
 
-  /** Why this name may not call, as a sentence for the caller; undefined when it may. Asking takes no place. */
+  /** Why this name may not call, as a sentence for the caller; undefined if it may. It does not register the name. */
   problemOf(agent: string): string | undefined {
     if (this.#listed !== undefined) return this.#listed.has(agent) ? undefined : UNLISTED;
     return this.#taken.has(agent) || this.#taken.size < MAX_UNLISTED_AGENTS ? undefined : FULL;
   }
 
-  /** The agent calls: from now on its name has a place. Only for a name without a problem. */
+  /** Registers the name of a calling agent. Call it only for a name without a problem. */
   take(agent: string): void {
     if (this.#listed === undefined) this.#taken.add(agent);
   }

@@ -1,14 +1,15 @@
-// Tells the person at a terminal from the agent, which runs as the same user: by a code that is only in the memory of this process and on that screen.
+// The confirmation code, which distinguishes the person at a terminal from an agent that runs as the same user. The
+// code exists only in this process's memory and on that screen.
 
 import { randomInt, timingSafeEqual } from 'node:crypto';
 import { ALPHABET } from '../../core/common/base32.ts';
 
 export const CODE_HEADER = 'flyball-code';
 
-/** 50 bits cannot be guessed, so no wrong code locks anything: an agent could use that to lock the person out. */
+/** 50 bits cannot be guessed, so wrong codes cause no lockout. An agent could abuse a lockout against the person. */
 const CODE_LENGTH = 10;
 
-/** `unseen`: there was no terminal to show a code on, so none is right. `none`: nothing needs a code. */
+/** `unseen`: there was no terminal to show a code on, so every code is wrong. `none`: no code is needed. */
 export type Confirmation =
   | { readonly kind: 'code'; readonly code: string }
   | { readonly kind: 'unseen' | 'none' };

@@ -6,17 +6,22 @@ import { SUBAGENT_HEADERS } from './families.ts';
 
 /**
  * What happens to a header by its name; all others are forwarded.
- * - hop: belongs to one connection (RFC 9110, 7.6.1), or is set anew for the upstream. `expect` is answered by us.
- * - identity: says who is calling; reading: says how to read the request. Two of one name would be read differently by
- *   different parties, so a repeated one is refused.
- * - client: says which program calls, which of its subagents, and what it shows.
+ * - hop: belongs to one connection (RFC 9110, 7.6.1), or is set again for the upstream. The sidecar answers `expect`.
+ * - identity: names the caller.
+ * - reading: determines how the request is parsed.
+ * - client: names the calling program, its subagent, and what it displays.
+ *
+ * A repeated identity or reading header is rejected, because different parties could read it differently.
  */
 export type Role = 'hop' | 'identity' | 'reading' | 'baggage' | 'accept-encoding' | 'client';
 
-/** Says which program calls. */
+/** Names the calling program. */
 export const CLIENT_HEADER = 'user-agent';
 
-/** Marks the calls of a client in this mode; the value is where the upstream wants the key: `x-api-key` or `authorization`. */
+/**
+ * Marks the calls of a client that displays Flyball's limits. Its value is the header in which the upstream expects the
+ * key: `x-api-key` or `authorization`.
+ */
 export const CLIENT_LIMITS = 'flyball-client-limits';
 
 export const ROLES: ReadonlyMap<string, Role> = new Map<string, Role>([
@@ -47,7 +52,7 @@ export const ROLES: ReadonlyMap<string, Role> = new Map<string, Role>([
 /** The headers that have a meaning here. */
 export type HeaderRoles = typeof ROLES;
 
-/** With those that clients of these services send. */
+/** The fixed roles, plus those of the headers that clients of these services send. */
 export function createHeaderRoles(services: Iterable<Service>): HeaderRoles {
   const roles = new Map(ROLES);
   for (const { sessionNames, keyHeaders, timeoutHeaders, repeatsHeader } of services) {

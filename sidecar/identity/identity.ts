@@ -1,14 +1,14 @@
-// Who is calling, from what the process was started with and what the request says.
+// Determines the agent and user of a call, from the process's settings and from the request.
 
 import { type Call, MAX_ID_LENGTH, UNKNOWN } from '../../core/call/call.ts';
 
-/** What the process itself knows: from its flags, or from injection. */
+/** The identity of the process, from its flags or from injection. */
 export type Workload = {
   readonly tenant: string;
   readonly agent: string;
   /**
-   * The names that may stand in a base URL; undefined = any, in bounded number (agent-roster.ts). Each has buckets of
-   * its own, so a command that could make names up could have as many as it likes.
+   * The agent names that a base URL may contain; undefined = any, in bounded number (agent-roster.ts). Each name has
+   * its own buckets, so unlimited names would mean unlimited quota.
    */
   readonly agents: ReadonlySet<string> | undefined;
   /** The user for calls that name none; undefined = unknown. */
@@ -16,15 +16,17 @@ export type Workload = {
   readonly pod: string;
 };
 
-/** The agent that a base URL names, or the one of the process. Callers must have been refused names that may not stand there. */
+/**
+ * The agent that a base URL names, or else the process's agent. Names that are not allowed must already be rejected.
+ */
 export function agentOf(workload: Workload, named: string | undefined): Pick<Call, 'agent' | 'agentListed'> {
   const agent = named ?? workload.agent;
   return { agent, agentListed: workload.agents?.has(agent) ?? agent === workload.agent };
 }
 
 /**
- * The user of a call: whom a token proves, else whom the caller names, who is only said; else the one that the process was
- * given and answers for.
+ * The user of a call. In order of precedence: the user in a verified token, a client-supplied name (unverified), and
+ * the user that the process was started with (verified).
  */
 export function userOf(
   workload: Workload,
@@ -36,8 +38,8 @@ export function userOf(
 }
 
 /**
- * An id as it may stand in a key: without control characters, bounded, `unknown` when empty. Ids that differ only in
- * what is removed share a bucket, which is never laxer.
+ * Makes an id safe for a key: no control characters, bounded length, `unknown` if empty. Ids that differ only in the
+ * removed parts share a bucket, which never loosens a limit.
  */
 export function cleanId(id: string | undefined): string {
   if (id === undefined || id === '') return UNKNOWN;

@@ -1,4 +1,5 @@
-// Who may use the page of `run` and `serve`: everybody on this machine reads, and the person at the terminal acts.
+// Access to the page of `run` and `serve`: anyone on this machine may read, and only the person at the terminal may
+// act.
 
 import type { IncomingMessage } from 'node:http';
 import type { AccessDenial, PageAccess, Viewer } from '../../page/server/access.ts';
@@ -17,7 +18,7 @@ const DENIALS = {
   wrong: { status: 401, detail: 'That is not the code that the terminal shows.' },
 } as const satisfies Record<string, AccessDenial>;
 
-/** `name`: of whoever has the code. */
+/** `name` is recorded as the person who has the code. */
 export function createLoopbackAccess(confirmation: Confirmation, name: string): PageAccess {
   const viewer: Viewer = { name, reads: 'all', acts: confirmation.kind === 'unseen' ? new Set() : 'all' };
   const checkCode = (code: string | string[] | undefined): AccessDenial | undefined => {
@@ -32,7 +33,10 @@ export function createLoopbackAccess(confirmation: Confirmation, name: string): 
   };
 }
 
-/** A site can point its own name at 127.0.0.1 (DNS rebinding), and a browser then sends that name. Any port will do: it may be forwarded. */
+/**
+ * Guards against DNS rebinding, in which a browser sends a site's own name to 127.0.0.1. Any port is accepted, because
+ * the port may be forwarded.
+ */
 function checkHost({ headers: { host = '' } }: IncomingMessage): AccessDenial | undefined {
   const name = host
     .toLowerCase()

@@ -1,4 +1,4 @@
-// Is the user of a request proven?
+// Verifies the user of a request by its token.
 
 import type { UserTokens } from './user-tokens.ts';
 
@@ -15,8 +15,8 @@ const CONTRADICTION: UserProof = {
 };
 
 /**
- * Calls `proven` once: at once for a request without a token and for a token that was verified before, so that such
- * calls wait for nothing; later for a new token.
+ * Calls `proven` once. The call is synchronous if the request has no token or a cached one, so such calls never wait. A
+ * new token is verified asynchronously.
  */
 export function proveUser(
   tokens: UserTokens,

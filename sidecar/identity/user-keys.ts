@@ -1,8 +1,8 @@
-// The public keys that user tokens are verified with, from a file.
+// Reads the public keys with which user tokens are verified.
 
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-// A well-kept library: what a token may claim about how it is to be verified is where home-made readers fail.
+// A maintained library, because home-made verifiers often trust what a token says about its own algorithm.
 import type { JSONWebKeySet, JWK, JWTVerifyGetKey, JWTVerifyOptions, JWTVerifyResult } from 'jose';
 import { isMap } from '../../core/common/plain-value.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -35,13 +35,14 @@ export async function readUserKeys(file: string): Promise<UserKeys> {
   return parseUserKeys(text, file);
 }
 
-/** The same of the text of such a file. `file` says in problems where it is from. */
+/** Like `readUserKeys`, for the text of such a file. `file` names its origin in error messages. */
 export function parseUserKeys(text: string, file: string): UserKeys {
   const read = text.trimStart().startsWith('{')
     ? { set: toKeySet(text, file), algorithms: ALL_ALGORITHMS }
     : toPublicKey(text, file);
   let keys: JWTVerifyGetKey | undefined;
-  // Only who has keys needs it in memory. It is loaded now, since an upgrade may replace its file; `verify` reports a failure.
+  // jose is loaded only if there are keys, and right away, because an upgrade may replace its file. `verify` reports a
+  // failure to load.
   const loading = import('jose');
   loading.catch(() => undefined);
   return {

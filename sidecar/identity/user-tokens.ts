@@ -1,5 +1,5 @@
-// Who a user is, proven by a signed token (RFC 7519) in a header of the call. A token counts or the call is refused: one
-// that cannot be verified is never taken for no token at all.
+// Verifies a user by a signed token (RFC 7519) in a request header. A call whose token cannot be verified is denied; it
+// is never treated as a call without a token.
 
 import { hash } from 'node:crypto';
 import type { JWTPayload, JWTVerifyOptions, JWTVerifyResult } from 'jose';
@@ -8,7 +8,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { readUserKeys, type UserKeys } from './user-keys.ts';
 
-/** What a token proves, or why it proves nothing; `detail` holds no text of the token. */
+/** The user that a token proves, or why it is rejected. `detail` holds no text of the token. */
 export type TokenCheck =
   | { readonly kind: 'verified'; readonly user: string }
   | { readonly kind: 'refused'; readonly detail: string };
@@ -16,7 +16,7 @@ export type TokenCheck =
 export interface UserTokens {
   /** The header that carries a token, in lower case. */
   readonly header: string;
-  /** At once for a token that was verified before, later for another. Never rejects. */
+  /** Synchronous for a cached token, asynchronous for a new one. Never rejects. */
   check(token: string): TokenCheck | Promise<TokenCheck>;
 }
 
@@ -28,13 +28,13 @@ type TokenSettings = {
 };
 type UserSettings = TokenSettings & { readonly userKeys: string | undefined };
 
-/** Between the clocks of an issuer and of this machine. */
+/** The tolerated difference between the issuer's clock and this machine's. */
 const CLOCK_SKEW_MS = 30_000;
 
-/** No issuer makes longer ones. */
+/** No issuer makes longer tokens. */
 const MAX_TOKEN_LENGTH = 8_192;
 
-/** Verified tokens remembered; the one that came first makes room. */
+/** The size of the cache of verified tokens. The oldest entry is evicted first. */
 const MAX_REMEMBERED = 1_000;
 
 /** Reads the keys. Throws a Problem (INVALID) that says what is wrong with them. */
@@ -51,7 +51,7 @@ export async function openUserTokens(settings: UserSettings, clock: Clock): Prom
   return { header: settings.userTokenHeader, check: () => refused };
 }
 
-/** Tokens that these keys verify. */
+/** Creates a token verifier with these keys. */
 export function createUserTokens(settings: TokenSettings, keys: UserKeys, clock: Clock): UserTokens {
   return new VerifiedTokens(settings, keys, clock);
 }
@@ -117,7 +117,7 @@ class VerifiedTokens implements UserTokens {
     this.#known.set(digest, known);
   }
 
-  /** In words of ours alone: messages of errors may quote the token. */
+  /** Uses only fixed texts, because an error's message may quote the token. */
   #reasonOf(error: unknown): string {
     const { code, claim, reason } = error as { code?: unknown; claim?: unknown; reason?: unknown }; // Errors of jose.
     switch (code) {
@@ -153,7 +153,7 @@ function refused(what: string): TokenCheck {
   return { kind: 'refused', detail: `The user token ${what}` };
 }
 
-/** A user that would have to be cut or cleaned could become another one. */
+/** Undefined for a name that would have to be truncated or cleaned, because it could then equal another user's. */
 function userIn(payload: JWTPayload, claim: string): string | undefined {
   const user = Object.hasOwn(payload, claim) ? payload[claim] : undefined;
   return typeof user === 'string' && CLEAN_ID.test(user) ? user : undefined;

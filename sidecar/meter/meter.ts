@@ -1,4 +1,4 @@
-// From what a request says to what it costs: estimates before, usage after.
+// The types for metering a model call: an estimate before it, and the usage after it.
 
 import type { CallCost, Metering, OutputCap } from '../../core/call/cost.ts';
 import type { CountedTokens } from '../../core/call/counted-tokens.ts';
@@ -10,11 +10,13 @@ export type MeteredUse = {
   readonly usage: Usage;
   /** Tokens as limits count them. */
   readonly tokens: CountedTokens;
-  /** Undefined where the model has no price. */
+  /** Undefined if the model has no price. */
   readonly spendMicros: number | undefined;
 };
 
-/** A model call that runs, in what limits count: what it has used for certain, and what it is to hold under learned ones. */
+/**
+ * The progress of a running model call. `used` is its certain usage; `held` is its reservation under learned limits.
+ */
 export type MeteredProgress = {
   readonly used: Pick<MeteredUse, 'tokens' | 'spendMicros'>;
   readonly held: Pick<MeteredUse, 'tokens' | 'spendMicros'>;
@@ -22,10 +24,10 @@ export type MeteredProgress = {
 
 /** How far the estimate of a call was off, each as |estimated - reported| / reported. */
 export type EstimateError = {
-  /** What most of the input was; `unseen` where the body points to input that it does not show. */
+  /** The main kind of input; `unseen` if the body refers to input that it does not contain. */
   readonly text: 'prose' | 'code' | 'non_ascii' | 'unseen';
   readonly input: number;
-  /** Undefined where the provider reported no output. */
+  /** Undefined if the provider reported no output. */
   readonly output: number | undefined;
 };
 
@@ -33,38 +35,38 @@ export type EstimateError = {
 export interface MeteredCall {
   readonly cost: CallCost;
   readonly metering: Metering;
-  /** Its cap, which may be lowered; undefined where its request cannot be changed. */
+  /** Its output cap, which may be lowered. Undefined if its request cannot be changed. */
   readonly output?: OutputCap | undefined;
   /** No cap bounds what it costs, so strict limits must deny it. */
   readonly isUnbounded?: boolean | undefined;
   /**
-   * From the provider's report. Teaches the estimator; `error` is undefined for a report that nobody can learn from. `isCut`: the answer
-   * ended at a cap of ours, and would have been longer.
+   * Meters the provider's report and trains the estimator. `error` is undefined if the estimator cannot learn from the
+   * report. `isCut`: the response ended at a cap that Flyball imposed.
    */
   reported(
     usage: Usage,
     isCut?: boolean,
   ): { readonly use: MeteredUse; readonly error: EstimateError | undefined };
-  /** How the call stands so long after it was allowed, with so much output seen. */
+  /** The progress `ranMs` after the call was allowed, with `outputBytes` of output seen. */
   progress(outputBytes: number, ranMs: number): MeteredProgress;
   /**
-   * Without a whole report: the input that a cut one named, else all of the estimated input (p99, since whoever leaves
-   * before the report must not save by it); the output that it named, or the output that was seen, whichever is more.
-   * An answer that is no stream, or is made in the background, may not show all that was made, so at least the output
-   * that was to be expected.
+   * Estimates the usage of a call without a complete report; `cut` is the partial report, if any.
+   * - Input: as in `cut`, or else the whole estimate (p99), so that a caller gains nothing by leaving early.
+   * - Output: the larger of that in `cut` and that seen. For a non-streaming or background response it is at least the
+   *   expected output, because such a response may not show everything that was generated.
    */
   guessed(outputBytes: number, cut?: Usage): MeteredUse;
 }
 
-/** What of a request tells how much its answer will show, and what it will cost. */
+/** The facts of a request that determine how much output its response shows, and what it costs. */
 export type MeteredRequest = Pick<RequestFacts, 'stream' | 'background' | 'output'> & {
   readonly body: { readonly length: number } | undefined;
-  /** It goes to where calls are kept in one region, for a surcharge. */
+  /** It goes to an endpoint that keeps calls in one region, for a surcharge. */
   readonly isRegional: boolean;
 };
 
 /** Prices and estimates calls. */
 export interface Meter {
-  /** `request`: that makes the call. */
+  /** Starts to meter a call. `request` is the HTTP request that carries it. */
   open(call: CallFacts, request: MeteredRequest, agent: string): MeteredCall;
 }

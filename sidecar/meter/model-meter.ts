@@ -1,4 +1,4 @@
-// The meter for model calls: the estimator before, the provider's report after, prices for both.
+// The meter for model calls. It prices the estimate before a call and the provider's report after it.
 
 import { createModelCost, type OutputCap, type OutputPrice } from '../../core/call/cost.ts';
 import { countedTokens, wholeInputTokens } from '../../core/call/counted-tokens.ts';
@@ -49,7 +49,7 @@ export function createModelMeter(
   };
 }
 
-/** Dollars of one call: the price that is expected, and what its usage cost. */
+/** The pricing of one call: the expected price, and a function that prices its usage. */
 type CallPrice = {
   readonly price: Price | undefined;
   readonly service: Service;
@@ -57,12 +57,12 @@ type CallPrice = {
 };
 
 type CallShape = Pick<MeteredCall, 'isUnbounded'> & {
-  /** All that is written is seen as it comes. */
+  /** All output is visible as it is generated. */
   readonly showsOutput: boolean;
   readonly output: OutputField | undefined;
 };
 
-/** A call in the background is metered long after its exchange has ended: nothing here keeps the body. */
+/** A background call is metered long after its exchange has ended, so nothing here may keep the body. */
 function openCall(
   estimator: Estimator,
   { price, service, toSpend }: CallPrice,
@@ -99,7 +99,7 @@ function openCall(
     },
     progress: (outputBytes, ranMs) => {
       const seen = seenOutputTokens(outputBytes);
-      // Of hidden thinking only the clock speaks.
+      // Hidden thinking can only be estimated from the elapsed time.
       if (outputBytes === 0) silentTokens = estimator.unseenOutput(input, ranMs);
       ranForMs = ranMs;
       return {
@@ -135,8 +135,8 @@ type CappedEstimate = Pick<CallPrice, 'price' | 'service'> & {
 };
 
 /**
- * What is learned, and what it costs, is asked for only where a cap must be lowered. A class, since each call has one: an object with
- * getters of its own takes microseconds to make.
+ * The output cap of a call. Its minimums and price are computed only if the cap must be lowered. It is a class because
+ * each call has one, and an object literal with getters takes microseconds to create.
  */
 class EstimatedCap implements OutputCap {
   readonly tokens: number;

@@ -1,4 +1,4 @@
-// The price table that a sidecar uses: the built-in list prices, a file that adds to them, or a file in their place.
+// Reads a sidecar's price table: the built-in list prices, or a file that extends or replaces them.
 
 import { readFile } from 'node:fs/promises';
 import { parsePriceTable } from '../../core/price/parse-price-table.ts';
@@ -6,10 +6,12 @@ import type { PriceTable } from '../../core/price/price-table.ts';
 import { LIST_PRICES } from '../../core/price/prices.ts';
 import { Problem } from '../../runtime/problem.ts';
 
-/** What editors on Windows write in front of a text. */
+/** Some Windows editors write this at the start of a file. */
 const BYTE_ORDER_MARK = /^\uFEFF/;
 
-/** Reads the table in this file; undefined = the built-in one. Throws a Problem (INVALID) for what is no price table. */
+/**
+ * Reads the table in this file; undefined = the built-in one. Throws a Problem (INVALID) if it is not a price table.
+ */
 export async function readPrices(file: string | undefined): Promise<PriceTable> {
   if (file === undefined) return builtInPrices();
   const text = await readFile(file, 'utf8').catch((error: unknown) => {
@@ -23,7 +25,7 @@ export async function readPrices(file: string | undefined): Promise<PriceTable> 
   return parsePrices(text, file);
 }
 
-/** The same of the text of such a file. `name` says in problems where it is from. */
+/** Like `readPrices`, for the text of such a file. `name` names its origin in error messages. */
 export function parsePrices(text: string, name: string): PriceTable {
   let raw: unknown;
   try {

@@ -1,4 +1,4 @@
-// Prices by the names that callers and providers give a model, remembered.
+// A cached price lookup by the model names that callers and providers use.
 
 import { UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { type Price, type PriceTable, priceOf } from '../../core/price/price-table.ts';
@@ -6,24 +6,27 @@ import { createSimilarPrices } from '../../core/price/similar-price.ts';
 import type { Log } from '../../runtime/log.ts';
 
 /**
- * The price of a call to `model`; once it is answered, of the model that `served` it. Undefined where neither has one. A
- * price of one's own for `model` counts before a built-in one for the other, and any before one that is guessed.
+ * The price of a call to `model`, or of the model that `served` it once that is known. Undefined if neither has a
+ * price. A custom price for `model` wins over a built-in one for `served`, and any listed price wins over a guess.
  */
 export type PriceLookup = (model: string, served?: string) => Price | undefined;
 
-/** What a model costs that is not in the table: as the dearest of its family, or nothing is known and dollars deny it. */
+/**
+ * How a model that is not in the table is priced. `family`: as the most expensive of its family. `deny`: it has no
+ * price, and limits in dollars deny it.
+ */
 export const UNPRICED_MODELS = ['family', 'deny'] as const;
 export type UnpricedModels = (typeof UNPRICED_MODELS)[number];
 
-/** Model names whose price is remembered. */
+/** The most model names whose price is cached. */
 const MAX_REMEMBERED = 1_000;
-/** Names that are told to have no price of their own: callers write them. */
+/** The most unpriced names that are logged. It is bounded because callers choose the names. */
 const MAX_TOLD = 100;
 
 /** `isOwn`: from the file of the user, not from the built-in table that it extends. */
 type Found = { readonly price: Price; readonly isOwn: boolean };
 
-/** Looks prices up in this table. Tells the log once of each model that is counted at the price of another. */
+/** Looks prices up in this table. Logs one warning for each model that is charged at the price of another. */
 export function createPriceLookup(prices: PriceTable, unpriced: UnpricedModels, log: Log): PriceLookup {
   const own = { ...prices, extended: undefined };
   const find = remembered((model): Found | undefined => {
@@ -36,7 +39,7 @@ export function createPriceLookup(prices: PriceTable, unpriced: UnpricedModels, 
   let findSimilar: ReturnType<typeof createSimilarPrices> | undefined;
   const told = new Set<string>();
   const guess = remembered((model): Price | undefined => {
-    // Only its answer will tell which it is.
+    // Only the response will show which model this is.
     if (model === UNREADABLE_MODEL) return dearestOf(prices);
     if (unpriced === 'deny') return undefined;
     findSimilar ??= createSimilarPrices(prices);
@@ -63,7 +66,7 @@ export function createPriceLookup(prices: PriceTable, unpriced: UnpricedModels, 
   };
 }
 
-/** The same function, which is not asked again for what it was asked lately. */
+/** Memoizes a lookup, with a bounded cache. */
 function remembered<T>(ask: (model: string) => T): (model: string) => T {
   const answers = new Map<string, T>();
   return (model) => {
@@ -76,7 +79,7 @@ function remembered<T>(ask: (model: string) => T): (model: string) => T {
   };
 }
 
-/** Undefined for an empty table. */
+/** The price with the highest output rate. Undefined for an empty table. */
 function dearestOf({ models, prefixes, extended }: PriceTable): Price | undefined {
   const prices = [...models.values(), ...prefixes.map(([, price]) => price)];
   const beyond = extended && dearestOf(extended);

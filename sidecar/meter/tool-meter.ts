@@ -1,4 +1,4 @@
-// What calls of tools cost: one tool call, and the time that the tool is expected to run.
+// The cost of a tool call: one call, and the time that the tool is expected to run.
 
 import { type CallCost, createToolCost, type ToolTime } from '../../core/call/cost.ts';
 import { ToolTimes } from '../../core/estimate/tool-times.ts';
@@ -6,7 +6,7 @@ import { ToolTimes } from '../../core/estimate/tool-times.ts';
 /** The cost of one call of a tool. */
 export type MeteredTool = {
   readonly cost: CallCost;
-  /** It has run for so many milliseconds and did not fail: the next call sets aside what such calls take. */
+  /** Reports a successful run of this length. Later calls of the tool reserve time accordingly. */
   ran(ranMs: number): void;
 };
 

@@ -1,4 +1,4 @@
-// The notices of a sidecar. With a control plane they are that one's to send.
+// Sets up the notices of a sidecar. If there is a control plane, it sends them instead.
 
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
@@ -27,7 +27,7 @@ type Context = {
   readonly control: ControlPlane | undefined;
 };
 
-/** Returns who takes reports of runaways; undefined where nobody is notified. */
+/** Returns the function that takes runaway reports. Undefined if notices have no receiver. */
 export function openNotices(
   settings: SidecarSettings,
   { budgets, stopFolder, workload, log }: SidecarParts,
@@ -40,7 +40,7 @@ export function openNotices(
   const folder = stopFolder ?? place;
   const sender = new NoticeSender(settings, {
     ...{ clock, log, metrics, limits: governor, source: hostname() },
-    // Budgets that are kept nowhere begin again with each process.
+    // Unsaved budgets start from zero in each process, so each process gets its own id.
     keeper: place === undefined ? randomUUID() : resolve(place),
     sent: folder === undefined ? new SentInMemory() : new SentFiles(resolve(folder, 'notices'), clock),
     elsewhere: () => new Set(),

@@ -1,4 +1,4 @@
-// The notices that the processes of one machine have sent: a file for each, empty while somebody is sending it.
+// Records which notices the processes of one machine have sent: one file per notice, empty while it is being sent.
 
 import { mkdir, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import {
   type SentNotices,
 } from '../../wire/notices/sent-notices.ts';
 
-/** Where the folder cannot be used, this process knows only what it has sent itself. Never rejects. */
+/** If the folder cannot be used, this process knows only the notices that it has sent itself. Never rejects. */
 export class SentFiles implements SentNotices {
   readonly #folder: string;
   readonly #clock: Pick<Clock, 'wallMs'>;
@@ -47,7 +47,7 @@ export class SentFiles implements SentNotices {
     }
   }
 
-  /** Half of them at once, so that their times are seldom read. */
+  /** Deletes the older half of the files at once, so that their timestamps are seldom read. */
   async #prune(): Promise<void> {
     const paths = (await readdir(this.#folder)).map((name) => join(this.#folder, name));
     if (paths.length <= MAX_SENT) return;

@@ -72,7 +72,8 @@ export class CallSpans implements CallObserver {
     const context = { traceId, spanId, traceFlags, ...(state && { traceState: state }) };
     this.#context.queue.add({
       name,
-      // Who reserves, and who is handed a tool call, makes the call itself.
+      // After a gRPC reservation or a model's tool call, the agent makes the call itself, so the span is not a
+      // client's.
       kind: call.isFromModel || trace.transport.upstream === undefined ? SpanKind.INTERNAL : SpanKind.CLIENT,
       spanContext: () => context,
       ...(parentId && {

@@ -1,4 +1,5 @@
-// The client metrics of the semantic conventions for generative AI, of every allowed model call, sampled or not.
+// The client metrics of the semantic conventions for generative AI. They cover every allowed model call, sampled or
+// not.
 
 import { createInstruments, type Instruments, type MetricsTable } from '../../runtime/instruments.ts';
 import type { Telemetry } from '../../runtime/telemetry.ts';

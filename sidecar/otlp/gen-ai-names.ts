@@ -1,4 +1,4 @@
-// A model call in the words of the semantic conventions for generative AI, which its span and its metrics share.
+// Names for a model call by the semantic conventions for generative AI, shared by spans and metrics.
 
 import { type Call, UNKNOWN } from '../../core/call/call.ts';
 import type { Usage } from '../../core/call/usage.ts';
@@ -7,7 +7,7 @@ import type { Provider } from '../protocol/providers.ts';
 
 export const OPERATIONS = ['chat', 'text_completion', 'generate_content', 'embeddings'] as const;
 
-/** By the end of its path. A reservation does not say, and counts as a chat. */
+/** The operation, by the end of the call's path. A gRPC reservation has no path and counts as a chat. */
 export function operationOf({ path }: Call): (typeof OPERATIONS)[number] {
   if (path.endsWith('/chat/completions')) return 'chat';
   if (path.endsWith('/completions')) return 'text_completion';
@@ -29,7 +29,7 @@ export function inputTokensOf(usage: Usage): number {
   return usage.inputTokens + usage.cacheReadTokens + usage.cacheWriteTokens;
 }
 
-/** `error.type` of an allowed call; undefined where it went well. */
+/** The `error.type` of an allowed call; undefined if it succeeded. */
 export function errorOf({ outcome, status, failure }: SettledCall): string | undefined {
   if (failure !== undefined) return failure;
   if (status >= 400) return String(status);

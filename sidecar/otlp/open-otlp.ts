@@ -1,9 +1,12 @@
-// The switch of the export to an OpenTelemetry collector. While it is off, nothing else of this folder is loaded.
+// Starts the export to an OpenTelemetry collector if one is configured. Otherwise the rest of this folder is not
+// loaded.
 
 import type { OtlpSettings } from '../../runtime/otlp/otlp-settings.ts';
 import type { Observed, OtlpContext, OtlpParts } from './otlp-context.ts';
 
-/** Without an endpoint that is the recorder alone. Throws a Problem (INVALID) for a standard variable that cannot be followed. */
+/**
+ * Without an endpoint, the recorder is the only observer. Throws a Problem (INVALID) for an unusable standard variable.
+ */
 export async function openOtlp(
   settings: OtlpSettings,
   parts: OtlpParts,

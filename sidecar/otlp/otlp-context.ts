@@ -1,4 +1,4 @@
-// What the export over OTLP is started with.
+// The dependencies of the OTLP export.
 
 import type { Clock } from '../../runtime/clock.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
@@ -20,5 +20,5 @@ export type OtlpContext = {
   readonly records: Pick<CallRecords, 'recorder'>;
 };
 
-/** What calls are observed and traced with. */
+/** The observer and the tracing that calls use. */
 export type Observed = Pick<CallContext, 'observer' | 'tracing'>;

@@ -13,17 +13,17 @@ import type { Sampler } from './sampler.ts';
 
 const PARENT = 'traceparent';
 const STATE = 'tracestate';
-/** The least that must be passed on (section 3.3.1.5). The header passes at any length. */
+/** The minimum length that must be propagated (section 3.3.1.5). The header itself is forwarded at any length. */
 const MAX_STATE_LENGTH = 512;
-/** With the one that says that the trace id is random; all others must be 0 (section 3.2.2.5). */
+/** The flags `sampled` and `random trace id`. All others must be 0 (section 3.2.2.5). */
 const KNOWN_FLAGS = 3;
 
-/** Names that MCP could have: the rest is the caller's text. */
+/** The shape of an MCP method name. Anything else is caller-supplied text and is not exported. */
 const MCP_METHOD = /^[a-z]{1,24}(?:\/[a-zA-Z_]{1,24}){0,3}$/;
 
 const IDS = new RandomIdGenerator();
 
-/** What the transport says of a request. */
+/** The transport details of a request. */
 export type Transport = {
   /** Undefined for a reservation. */
   readonly upstream: Pick<Upstream, 'origin' | 'isStdio'> | undefined;
@@ -42,20 +42,22 @@ export type OpenSpan = {
 
 type Caller = { readonly parent: SpanContext | undefined; readonly state: string | undefined };
 
-/** A request that is sampled. It holds none of its bytes, and lives as long as its calls. */
+/** The trace of a sampled request. It holds none of the request's bytes, and lives as long as its calls. */
 export class RequestTrace implements CallTrace {
   readonly traceId: string;
   readonly flags: number;
   readonly state: TraceState | undefined;
   readonly transport: Transport;
-  /** By decision. */
+  /** The open spans, by decision id. */
   readonly open = new Map<string, OpenSpan>();
-  /** When its next call began: with the request, or where a model is asked again, at the end of the call before. */
+  /**
+   * The start of its next call: the start of the request, or the end of the previous call if the model is called again.
+   */
   nextStartMs: number;
   readonly #callerId: string | undefined;
   /** The header `tracestate` belongs to this trace. */
   readonly #keepsState: boolean;
-  /** One clock for all of its spans, which never goes back. */
+  /** The origin of one monotonic clock for all of its spans. */
   readonly #originMs: number;
   #sent: { readonly decisionId: string; readonly spanId: string } | undefined;
 
@@ -90,7 +92,7 @@ export class RequestTrace implements CallTrace {
     return passed;
   }
 
-  /** The ids for the span of a decision. A tool call in the answer of a model is a child of that model call. */
+  /** The ids for the span of a decision. A tool call in a model's response is a child of that model call. */
   idsOf(decisionId: string, isFromModel: boolean): Pick<OpenSpan, 'spanId' | 'parentId'> {
     const sent = this.#sent;
     return {
@@ -100,7 +102,7 @@ export class RequestTrace implements CallTrace {
   }
 }
 
-/** A `traceparent` that is not valid counts as none. That of an MCP message (`params._meta`) wins over the header. */
+/** An invalid `traceparent` is ignored. The one in an MCP message (`params._meta`) wins over the header. */
 export function createTracing(isSampled: Sampler, clock: Clock): CallTracing {
   const begin = (header: Caller, transport: Transport, message?: Caller): RequestTrace | undefined => {
     const caller = message?.parent === undefined ? header : message;
@@ -114,7 +116,7 @@ export function createTracing(isSampled: Sampler, clock: Clock): CallTracing {
       const upstream = { origin, isStdio };
       const header = readCaller((name) => {
         const value = fieldValue(fields, name);
-        // A span may wait long for its collector.
+        // A copy, because a span may wait long for its collector and must not keep the request in memory.
         return value && detached(value);
       });
       const message = mcp?.messages.length === 1 ? mcp.messages[0] : undefined;

@@ -21,7 +21,10 @@ const NAME = {
 };
 const RATIO = { env: 'OTEL_TRACES_SAMPLER_ARG', parser: ratio(), default: '1', doc: 'Its ratio.' };
 
-/** Parent-based with this ratio; without one, what the standard variables say. Throws a Problem (INVALID) where that is unknown here. */
+/**
+ * A parent-based sampler with this ratio, or without one the sampler of the standard variables. Throws a Problem
+ * (INVALID) if that sampler is not supported.
+ */
 export function chooseSampler(givenRatio: number | undefined, env: NodeJS.ProcessEnv): Sampler {
   if (givenRatio !== undefined) return createSampler(givenRatio, true);
   const name = readVariable(NAME, env);

@@ -1,4 +1,5 @@
-// What a span says of its call. Only names and numbers: no text of a request or of an answer, no path, no user and no session.
+// The attributes of a call's span. They hold only names and numbers: no request or response text, path, user or
+// session.
 
 import type { Attributes } from '@opentelemetry/api';
 import type { Call } from '../../core/call/call.ts';
@@ -13,10 +14,12 @@ import { bindingOf, outcomeOf } from '../records/call-recorder.ts';
 import { errorOf, inputTokensOf, known, operationOf, providerOf } from './gen-ai-names.ts';
 import type { Transport } from './request-trace.ts';
 
-/** The tool of a plain HTTP call is the beginning of its path, where some APIs have their key. */
+/**
+ * A plain HTTP call's tool name is the start of its path, where some APIs put their key. Only plain words are exported.
+ */
 const PLAIN_SEGMENT = /^(?=.{1,40}$)[A-Za-z_.-]+\d{0,2}[A-Za-z_.-]*$/;
 
-/** Name and attributes of the span of a call, whatever becomes of it. */
+/** The name and the attributes that a call's span has for every outcome. */
 export function describeCall(
   { id, call, waited }: AbandonedCall,
   transport: Transport,
@@ -59,7 +62,7 @@ export function addDecision(
   if (decided.modelChange?.isShadow === false) attributes['flyball.asked_model'] = decided.modelChange.from;
 }
 
-/** Of a call whose caller left before it was allowed or denied. */
+/** Adds the attributes of a call whose caller left before it was allowed or denied. */
 export function addAbandonment(attributes: Attributes, { waited }: AbandonedCall): void {
   const binding = bindingOf(undefined, waited, undefined);
   attributes['flyball.outcome'] = 'aborted';
@@ -101,7 +104,7 @@ function addServer(attributes: Attributes, call: Call, { upstream }: Transport):
   attributes['http.request.method'] = call.method;
 }
 
-/** Returns the name of the span. */
+/** Adds the attributes of a model call, and returns the name of the span. */
 function addModel(attributes: Attributes, call: Call, providers: readonly Provider[]): string {
   const operation = operationOf(call);
   const model = known(call.model);
@@ -112,7 +115,7 @@ function addModel(attributes: Attributes, call: Call, providers: readonly Provid
   return model === undefined ? operation : `${operation} ${model}`;
 }
 
-/** The same for all other calls. */
+/** Adds the attributes of any other call, and returns the name of the span. */
 function addTool(attributes: Attributes, call: Call, transport: Transport): string {
   const isMcpTool =
     call.pathTool !== undefined || (call.kind === 'Tool' && !call.isFromModel && transport.upstream?.isStdio);

@@ -1,4 +1,4 @@
-// Ended spans until the collector has them. No call waits for it, and it never grows beyond its bound.
+// A bounded queue of ended spans on their way to the collector. No call waits for it.
 
 import type { Send } from '../../runtime/otlp/collector.ts';
 
@@ -9,7 +9,7 @@ const DELAY_MS = 1_000;
 
 export type DropCause = 'queue_full' | 'export_failed';
 
-/** Sends one batch at a time: at once when it is full, else after a second. A batch that fails is given up. */
+/** Sends one batch at a time: at once if it is full, otherwise after a second. A batch that fails is dropped. */
 export class SpanQueue<Span> {
   readonly #send: Send<Span[]>;
   readonly #dropped: (cause: DropCause, spans: number) => void;
@@ -28,7 +28,7 @@ export class SpanQueue<Span> {
     else if (this.#spans.push(span) === 1 || this.#spans.length === BATCH) this.#plan();
   }
 
-  /** Resolves when all is sent or given up. After one failure the rest is given up too: the process is about to end. */
+  /** Resolves when all spans are sent or dropped. After one failure the rest is dropped, as the process is exiting. */
   async flush(): Promise<void> {
     this.#isFlushing = true;
     while (this.#sending !== undefined || this.#spans.length > 0) await this.#start();

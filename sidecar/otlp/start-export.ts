@@ -1,4 +1,4 @@
-// Spans and metrics of a sidecar on their way to a collector, put together.
+// Sets up the export of a sidecar's spans and metrics to a collector.
 
 import { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-proto';
 import type { ReadableSpan } from '@opentelemetry/sdk-trace';
@@ -14,7 +14,7 @@ import { createTracing } from './request-trace.ts';
 import { chooseSampler } from './sampler.ts';
 import { SpanQueue } from './span-queue.ts';
 
-/** One signal while it is exported. `end` sends what is left. */
+/** The running export of one signal. `end` flushes it. */
 type Exported = Observed & { end(): Promise<void> };
 
 /** Starts the signals of the settings; the lifecycle ends them. */
@@ -61,7 +61,7 @@ function startMetrics(
   { providers }: OtlpParts,
   { clock, telemetry }: OtlpContext,
 ): Exported {
-  // A table of their own: /metrics has the same numbers under other names.
+  // A separate table, because /metrics has the same numbers under other names.
   const genAi = createTelemetry(clock);
   const observer = new GenAiMetrics(genAi, providers);
   return { observer, end: exportMetrics(collector, [telemetry, genAi], clock) };

@@ -1,4 +1,4 @@
-// Which upstream is at an address, and whether that is sure.
+// Maps a remote address to an upstream, and rates how certain the match is.
 
 import { BlockList, isIP } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -7,13 +7,13 @@ import type { Sighting } from '../../wire/pod-traffic.ts';
 import type { Destination } from './destinations.ts';
 import { type Endpoint, formatEndpoint, toPlainAddress } from './endpoint.ts';
 
-/** The resolver of the system. Both may reject. */
+/** The system's DNS resolver. Both methods may reject. */
 export type Names = {
   addressesOf(host: string): Promise<readonly string[]>;
   nameOf(address: string): Promise<string>;
 };
 
-/** sure: nobody else is at that address. hint: others may be. */
+/** `sure`: only the upstream is at that address. `hint`: other sites may share it. */
 export type JudgedSighting = Sighting & {
   readonly certainty: 'sure' | 'hint';
   /** The address is in the provider's own network, where it serves more than models. */
@@ -23,23 +23,23 @@ export type JudgedSighting = Sighting & {
 type Entry = {
   readonly destination: Destination;
   readonly networks: BlockList;
-  /** With when each was last in an answer. Large providers answer with other addresses each time. */
+  /** Each address with the time it was last resolved. Large providers return different addresses each time. */
   readonly addresses: Map<string, number>;
-  /** Those of the last answer at which it is alone. */
+  /** The addresses of the last DNS answer that only this destination uses. */
   alone: readonly string[];
   askedMs: number;
 };
 
-/** An answer is good for so long. */
+/** How long a DNS answer is cached. */
 const FRESH_MS = 30_000;
 
-/** An address that answers no longer have stays a hint for so long. */
+/** How long an address stays a hint after DNS has stopped returning it. */
 const REMEMBERED_MS = 600_000;
 
-/** For DNS. What takes longer serves the next judgement. */
+/** How long to wait for DNS. A slower answer is used by the next scan. */
 const PATIENCE_MS = 2_000;
 
-/** It resolves a name only while something is connected to its port. */
+/** Matches addresses to upstreams. A host name is resolved only while there is a connection to its port. */
 export class AddressBook {
   readonly #entries: readonly Entry[];
   readonly #names: Names;
@@ -56,7 +56,7 @@ export class AddressBook {
     this.#clock = clock;
   }
 
-  /** Those of these remote ends at which an upstream is. Never rejects. */
+  /** The sightings among these remote endpoints: those that belong to an upstream. Never rejects. */
   async judge(remotes: readonly Endpoint[]): Promise<readonly JudgedSighting[]> {
     const ports = new Set(remotes.map(({ port }) => port));
     const entries = this.#entries.filter(({ destination }) => ports.has(destination.port));
@@ -80,7 +80,7 @@ export class AddressBook {
     return alone.includes(address) && this.#clock.nowMs() - askedMs <= 2 * FRESH_MS;
   }
 
-  /** One at a time: calls need the same few threads for their own names. */
+  /** Resolves one name at a time, because calls need the same few threads for their own lookups. */
   async #resolve(entries: readonly Entry[]): Promise<void> {
     for (const entry of entries) {
       if (this.#clock.nowMs() - entry.askedMs < FRESH_MS) continue;
@@ -94,7 +94,7 @@ export class AddressBook {
     }
   }
 
-  /** The name of an address tells a Service from an alias, which may lead to an ingress or a CDN. */
+  /** A reverse lookup distinguishes a Service from an alias, which may lead to an ingress or a CDN. */
   async #findAlone({ host, isAlone }: Destination, answer: readonly string[]): Promise<readonly string[]> {
     const [address] = answer;
     if (isAlone !== 'if-service' || address === undefined) return isAlone ? answer : [];

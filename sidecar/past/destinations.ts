@@ -1,4 +1,4 @@
-// Where the calls of a pod are meant to go through its sidecar, and what a connection to there proves.
+// The destinations that a pod should reach only through its sidecar, and what a direct connection to each proves.
 
 import { isIP } from 'node:net';
 import { providerOf } from '../../wire/base-urls.ts';
@@ -13,15 +13,15 @@ export type Destination = {
   /** A name, or a plain address. */
   readonly host: string;
   readonly port: number;
-  /** Is it alone at that address and port? if-service: where its name is that of a Service of the cluster. */
+  /** Whether it is the only site at that address and port. `if-service`: only if its name is a cluster Service's. */
   readonly isAlone: boolean | 'if-service';
-  /** In CIDR notation: where nobody but its provider answers. */
+  /** The networks, in CIDR notation, that only its provider uses. */
   readonly networks: readonly string[];
 };
 
 export type PodRoutes = {
   readonly destinations: readonly Destination[];
-  /** Of proxies and gateways inside the pod. They open connections for the sidecar. */
+  /** The ports of proxies and gateways inside the pod. They open connections on behalf of the sidecar. */
   readonly proxyPorts: readonly number[];
 };
 
@@ -30,7 +30,7 @@ type Configured = Pick<Upstream, 'name' | 'origin' | 'paths' | 'service'>;
 /** Behind these ports a CDN or an ingress tells sites apart by their names. */
 const WEB_PORTS: ReadonlySet<number> = new Set([80, 443, 8_080, 8_443]);
 
-/** The upstreams of a sidecar, and the usual address of each provider even where another one is configured. */
+/** The upstreams of a sidecar, plus each provider's default address even if another one is configured. */
 export function toPodRoutes(
   upstreams: readonly Configured[],
   providers: readonly Provider[],

@@ -1,10 +1,10 @@
-// One end of a TCP connection, in one spelling.
+// One end of a TCP connection, with its address in canonical form.
 
 import { isIPv6, SocketAddress } from 'node:net';
 
 export type Endpoint = { readonly address: string; readonly port: number };
 
-/** The shortest spelling of an IP address. One of IPv4 that is mapped into IPv6 becomes IPv4. */
+/** The canonical form of an IP address. An IPv4 address that is mapped into IPv6 becomes IPv4. */
 export function toPlainAddress(address: string): string {
   if (!isIPv6(address)) return address;
   return new SocketAddress({ address, family: 'ipv6' }).address.replace(/^::ffff:(?=\d+\.)/, '');
@@ -15,7 +15,7 @@ export function formatEndpoint({ address, port }: Endpoint): string {
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
 }
 
-/** Of a plain address, or the name `localhost`. */
+/** Whether a canonical address, or the name `localhost`, is loopback. */
 export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || /^127(?:\.\d+){3}$/.test(host);
 }

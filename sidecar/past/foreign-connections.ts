@@ -1,4 +1,4 @@
-// The connections of a pod that are neither the sidecar's, nor those of a proxy that carries the sidecar's calls.
+// Finds the connections of a pod that belong neither to the sidecar nor to a proxy that carries the sidecar's calls.
 
 import { Problem } from '../../runtime/problem.ts';
 import { type Endpoint, formatEndpoint, isLoopback } from './endpoint.ts';
@@ -9,21 +9,23 @@ export type ForeignOptions = {
   /** Where the tables of sockets are: /proc/net. */
   readonly folder: string;
   readonly own: OwnConnections;
-  /** One that this process listens on. */
+  /** A port that this process listens on. */
   readonly ownPort: number;
   /** Connections to other ports are of no interest. */
   readonly remotePorts: ReadonlySet<number>;
-  /** Where proxies and gateways in the pod listen that the sidecar is configured to use. */
+  /** The ports of the proxies and gateways in the pod that the sidecar is configured to use. */
   readonly proxyPorts: readonly number[];
 };
 
-/** Where the proxies of Istio, also in ambient mode, and of Linkerd receive what leaves a pod. */
+/** The outbound ports of the proxies of Istio (also in ambient mode) and Linkerd. */
 const MESH_PORTS = [15_001, 4_140];
 
-/** When in doubt it leaves a connection out. What is asynchronous rejects where the pod's sockets cannot be seen. */
+/** Finds such connections, and leaves out doubtful ones. `find` rejects if the pod's sockets cannot be read. */
 export class ForeignConnections {
   readonly #options: ForeignOptions;
-  /** User ids of proxies. They stay: the closed connections of a proxy outlast it. */
+  /**
+   * The user ids of proxies. They are never removed, because a proxy's closed connections stay listed after it exits.
+   */
   readonly #proxies = new Set<number>();
   #isFirst = true;
 
@@ -31,7 +33,7 @@ export class ForeignConnections {
     this.#options = options;
   }
 
-  /** The remote ends of those that there are, or were within the last minute; each once. */
+  /** The distinct remote endpoints of the connections that are open or were closed within the last minute. */
   async find(): Promise<readonly Endpoint[]> {
     const { folder, own, ownPort, remotePorts } = this.#options;
     const sockets = await readSocketTable(
@@ -41,11 +43,11 @@ export class ForeignConnections {
         remotePorts.has(remotePort) ||
         (state === 'open' && (own.isOpenFrom(localPort) || own.isOpenFrom(remotePort))),
     );
-    // As the table has it, which in a sandbox need not be that of the process.
+    // The uid is taken from the table, because in a sandbox it may differ from the process's own.
     const ownUid = sockets.find(({ state, local }) => state === 'listening' && local.port === ownPort)?.uid;
     if (ownUid === undefined)
       throw new Problem('UNSUPPORTED', `${folder}/tcp lacks the sidecar's own sockets`);
-    // A sidecar that ran before in this pod has left these.
+    // An earlier sidecar in this pod may have left these closed connections.
     if (this.#isFirst) for (const { state, local } of sockets) if (state === 'closed') own.adopt(local.port);
     this.#isFirst = false;
     this.#findProxies(sockets, ownUid);
@@ -62,7 +64,7 @@ export class ForeignConnections {
     return !this.#proxies.has(socket.uid) && !(socket.uid === ownUid && own.mayOwn(socket));
   }
 
-  /** A proxy is known by its port, or by holding the other end of a connection that the sidecar has opened to the outside. */
+  /** A proxy is recognised by its port, or by holding the other end of one of the sidecar's outbound connections. */
   #findProxies(sockets: readonly TcpSocket[], ownUid: number): void {
     const { own, proxyPorts } = this.#options;
     const open = sockets.filter(({ state }) => state === 'open');

@@ -1,4 +1,5 @@
-// The watch for calls past the sidecar, put together. Only a sidecar in a pod has one: elsewhere the connections around it are anybody's.
+// Sets up the detection of calls that bypass the sidecar. It runs only in a pod: elsewhere, other connections may
+// belong to any program.
 
 import { CLIENTS } from '../../wire/clients.ts';
 import type { ControlPlane } from '../control/control-plane.ts';
@@ -45,7 +46,7 @@ export function openPastWatch(
       if (userAgent.test(said)) excused.add(alsoConnectsTo);
   };
   const start = async ({ upstreams, control, ownPort, hasCalled }: Listening): Promise<void> => {
-    // They take memory, and only a pod needs them.
+    // These modules take memory, and only a pod needs them.
     const { PastWatch } = await import('./past-watch.ts');
     const { TrafficRecord } = await import('./traffic-record.ts');
     const watch = new PastWatch({

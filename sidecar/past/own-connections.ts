@@ -1,4 +1,4 @@
-// The connections that this process has opened. The kernel forgets whose a connection was once it is closed, so they are noted here.
+// Tracks the connections that this process opens, because the kernel forgets a connection's owner once it is closed.
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
@@ -6,10 +6,10 @@ import type { Clock } from '../../runtime/clock.ts';
 import { formatEndpoint, toPlainAddress } from './endpoint.ts';
 import type { TcpSocket } from './socket-table.ts';
 
-/** Node announces every client socket there, whichever library opens it. */
+/** Node announces every client socket on this channel, whichever library opens it. */
 const CHANNEL = 'net.client.socket';
 
-/** From its close until the kernel has dropped a connection: FIN_WAIT2 and TIME_WAIT take a minute each. */
+/** How long the kernel may list a closed connection: FIN_WAIT2 and TIME_WAIT take a minute each. */
 const LINGER_MS = 180_000;
 
 /** Keys that are held, or were a short while ago. */
@@ -50,13 +50,13 @@ class Claims<Key> {
   }
 }
 
-/** Notes them from its making until it is closed. */
+/** Tracks this process's connections from its construction until `close`. */
 export class OwnConnections {
-  /** By local port alone: a network plugin may put a pod's address in place of that of its Service. */
+  /** By local port only, because a network plugin may replace a Service's address with that of a pod. */
   readonly #ports: Claims<number>;
-  /** Remote ends of attempts whose local port is not known. The kernel may have connected them all the same. */
+  /** The remote endpoints of attempts whose local port is unknown. The kernel may still have connected them. */
   readonly #attempts: Claims<string>;
-  // As Node documents the channel.
+  // The cast follows Node's documentation of the channel.
   readonly #listener = (message: unknown): void => this.#follow((message as { socket: Socket }).socket);
 
   constructor(clock: Clock) {
@@ -65,24 +65,24 @@ export class OwnConnections {
     subscribe(CHANNEL, this.#listener);
   }
 
-  /** Has this process a connection from that port now? */
+  /** Whether this process now has a connection from that port. */
   isOpenFrom(port: number): boolean {
     return this.#ports.isHeld(port);
   }
 
-  /** Could this socket be one of this process? */
+  /** Whether this socket could belong to this process. */
   mayOwn({ local, remote }: TcpSocket): boolean {
     return this.#ports.has(local.port) || this.#attempts.has(formatEndpoint(remote));
   }
 
-  /** What is closed at this port counts as our own for a further while. */
+  /** Counts closed connections from this port as our own for another LINGER_MS. */
   adopt(port: number): void {
     this.#ports.linger(port);
   }
 
-  /** Forgets the connections that the kernel has dropped. `listed`: what it has now. */
+  /** Forgets the connections that the kernel has dropped. `listed`: the sockets that it lists now. */
   sweep(listed: readonly TcpSocket[]): void {
-    // It keeps one for longer whose peer does not answer.
+    // The kernel keeps a connection longer if its peer does not respond.
     for (const { state, local } of listed)
       if (state === 'closed' && this.#ports.has(local.port)) this.adopt(local.port);
     this.#ports.sweep();
@@ -107,12 +107,12 @@ export class OwnConnections {
       attempts.push(remote);
       this.#attempts.hold(remote);
     });
-    // First: another listener may destroy the socket, which then has no port.
+    // Prepended, because another listener may destroy the socket, which then has no port.
     socket.prependOnceListener('connect', () => {
       port = socket.localPort;
       if (port === undefined) return;
       this.#ports.hold(port);
-      // Addresses are tried one after the other, so the last one has answered.
+      // Addresses are tried one after the other, so the last attempt is the one that connected.
       this.#attempts.release(attempts.pop() ?? '');
       giveUpAttempts();
     });

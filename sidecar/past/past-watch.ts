@@ -1,4 +1,4 @@
-// Notices calls that go past the sidecar of a pod. It runs on a timer: no call waits for it.
+// Detects calls that bypass the sidecar of a pod. It runs on a timer, so no call waits for it.
 
 import { lookup, lookupService } from 'node:dns/promises';
 import type { Clock } from '../../runtime/clock.ts';
@@ -18,15 +18,15 @@ export type PastWatchOptions = Pick<ForeignOptions, 'folder' | 'own' | 'ownPort'
   readonly log: Log;
   readonly metrics: Pick<Metrics, 'pastSidecar' | 'podSocketsVisible'>;
   callers(): Callers;
-  /** Told after each scan. */
+  /** Called after each scan. */
   report(traffic: PodTraffic): void;
 };
 
-/** Between two scans, at least and at most. A closed connection is listed for 60 s. */
+/** The shortest and longest pause between two scans. A closed connection is listed for 60 s. */
 const SHORTEST_PAUSE_MS = 10_000;
 const LONGEST_PAUSE_MS = 45_000;
 
-/** Within these bounds a pause is so many times as long as reading the table took. */
+/** Within these bounds, the pause is this many times as long as reading the table took. */
 const PAUSE_FACTOR = 100;
 
 const SYSTEM_NAMES: Names = {
@@ -62,12 +62,12 @@ export class PastWatch {
     void this.scan().then(() => {
       if (this.#isClosed) return;
       const pauseMs = Math.min(LONGEST_PAUSE_MS, Math.max(SHORTEST_PAUSE_MS, PAUSE_FACTOR * this.#readMs));
-      // By chance, or an agent on a timer of the same period would never be seen.
+      // With jitter, because an agent on a timer of the same period would otherwise never be seen.
       this.#timer = setTimeout(() => this.start(), pauseMs * (0.8 + 0.4 * Math.random())).unref();
     });
   }
 
-  /** Looks at the connections of the pod once. Never rejects. */
+  /** Scans the connections of the pod once. Never rejects. */
   async scan(): Promise<void> {
     const { record, callers, report } = this.#options;
     const seen = await this.#book.judge(await this.#findForeign());
@@ -76,7 +76,7 @@ export class PastWatch {
     report(record.traffic);
   }
 
-  /** Never rejects. */
+  /** Stops scanning and saves the record. Never rejects. */
   close(): Promise<void> {
     const { record, callers } = this.#options;
     this.#isClosed = true;

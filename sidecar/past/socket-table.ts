@@ -7,7 +7,7 @@ import { isMissing } from '../state-file/replace-file.ts';
 import { type Endpoint, toPlainAddress } from './endpoint.ts';
 
 export type TcpSocket = {
-  /** open: a process has it. closed: only the kernel does, as in TIME_WAIT, and `uid` says nothing. */
+  /** `open`: a process holds it. `closed`: only the kernel does, as in TIME_WAIT, and `uid` is meaningless. */
   readonly state: 'listening' | 'open' | 'closed';
   readonly local: Endpoint;
   readonly remote: Endpoint;
@@ -28,7 +28,7 @@ const UNCONNECTED: ReadonlySet<string> = new Set(['02', '03', '07']);
 /** The most that is parsed between two turns of the event loop. */
 const PIECE_BYTES = 16 * 1_024;
 
-/** The sockets that are wanted, from the tables in `folder`. Rejects with the system's error where they cannot be read. */
+/** The wanted sockets from the tables in `folder`. Rejects with the system's error if they cannot be read. */
 export async function readSocketTable(folder: string, isWanted: SocketFilter): Promise<readonly TcpSocket[]> {
   const ipv4 = await readFamily(join(folder, 'tcp'), isWanted);
   const ipv6 = await readFamily(join(folder, 'tcp6'), isWanted).catch((error: unknown) => {

@@ -1,4 +1,4 @@
-// What a sidecar has seen of the traffic of its pod. It persists across restarts of the sidecar, in the state folder of the pod.
+// What a sidecar has seen of its pod's traffic. It is saved in the pod's state folder and persists across restarts.
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -33,10 +33,10 @@ const KEPT = z.object({
 
 type Kept = z.infer<typeof KEPT>;
 
-/** What is known of the calls that have come to this process. */
+/** What is known about the clients that have called this process. */
 export type Callers = {
   readonly hasCalled: boolean;
-  /** Providers to which one of its clients is known to connect for other things than models. */
+  /** The providers to which one of these clients is known to connect for purposes other than model calls. */
   readonly excused: readonly string[];
 };
 
@@ -45,14 +45,14 @@ const WARNINGS = {
   hint: 'calls may go past the sidecar: the pod connects to the address of an upstream, which other sites may share (docs/past-sidecar.md)',
 };
 
-/** The log says when a sighting begins, and when it is over. */
+/** The sightings of one pod. It logs when a sighting begins and when it expires. */
 export class TrafficRecord {
   readonly #file: KeptFile;
   readonly #clock: Clock;
   readonly #log: Log;
   #kept: Kept;
 
-  /** Goes on with what is kept in the folder; begins empty where that is missing or broken. */
+  /** Loads the record from the folder, or starts empty if the file is missing or damaged. */
   static async open(folder: string, clock: Clock, log: Log): Promise<TrafficRecord> {
     const file = new KeptFile(join(folder, FILE), 'sightings of calls past the sidecar', log);
     const atMs = clock.wallMs();
@@ -83,22 +83,22 @@ export class TrafficRecord {
     return this.#kept.sightings;
   }
 
-  /** For the control plane. */
+  /** The summary for the control plane. */
   get traffic(): PodTraffic {
     return toTraffic(this.#kept);
   }
 
-  /** Adds what is seen now, and forgets what was last seen PAST_MEMORY_MS ago. */
+  /** Adds the current sightings, and forgets those last seen PAST_MEMORY_MS ago. */
   take(seen: readonly JudgedSighting[], callers: Callers): void {
     const before = this.#kept;
     const wallMs = this.#clock.wallMs();
     const excused = [...new Set([...before.excused, ...callers.excused])];
-    // Earlier ones too: a client may connect there before its first call says who it is.
+    // Earlier sightings are excused too, because a client may connect there before its first call identifies it.
     const sightings = new Map(excuse(before.sightings, excused).map((each) => [keyOf(each), each]));
     for (const each of excuse(seen, excused)) {
       const known = sightings.get(keyOf(each));
       if (known === undefined) this.#log.warn(WARNINGS[each.certainty], toSighting(each));
-      // The first address stays: each change is a write to etcd and to the status of policies.
+      // The first address is kept, because each change causes a write to etcd and to the status of policies.
       sightings.set(keyOf(each), { ...(known ?? each), seenAtMs: wallMs });
     }
     for (const [key, each] of sightings) {

@@ -1,4 +1,4 @@
-// A call that a rule for runaways may hold or deny before any limit sees it.
+// The base class for a call that a runaway rule may hold or deny before any limit is checked.
 
 import type { Call } from '../../core/call/call.ts';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -27,10 +27,10 @@ export function longestHoldMs({ maxHoldMs, patienceMs = maxHoldMs }: ClientHold)
 }
 
 export abstract class HeldCall<Host extends HoldHost> implements CallObserver {
-  /** To decide it with: its records then have the hold, and the rules learn what became of it. */
+  /** The context with which to decide the call. Its records then include the hold, and the rules see the outcome. */
   readonly context: CallContext;
   protected readonly watch: RunawayWatch;
-  /** Undefined once it has been told: it keeps the body, and a call in the background keeps this object. */
+  /** Cleared once the host is notified. The host keeps the body in memory, and a background call keeps this object. */
   protected host: Host | undefined;
   readonly #observer: CallObserver;
   #hold: Hold | undefined;
@@ -47,18 +47,18 @@ export abstract class HeldCall<Host extends HoldHost> implements CallObserver {
     return this.#hold !== undefined;
   }
 
-  /** Denies it if it is held. */
+  /** Denies the call if it is held. */
   stop(denial: Denial): void {
     if (this.isHeld) this.deny(denial);
   }
 
-  /** The same where a stop holds for it. */
+  /** Denies the call if it is held and a stop matches it. */
   denyIfStopped(): void {
     const denial = this.#hold && this.host && this.stopOf(this.host.call);
     if (denial !== undefined) this.deny(denial);
   }
 
-  /** The caller has gone. Nothing happens unless the call is held. */
+  /** The caller has disconnected. Nothing happens unless the call is held. */
   abandon(): void {
     const host = this.#hold && this.leave();
     if (host === undefined) return;
@@ -82,7 +82,7 @@ export abstract class HeldCall<Host extends HoldHost> implements CallObserver {
     return this.context.governor.stops.denialOf(call);
   }
 
-  /** `goOn` is called after that time, or as soon as no policy holds calls any more: then `isReleased`. */
+  /** Calls `goOn` after `holdMs`. If policies stop holding calls before that, calls it at once with `isReleased`. */
   protected hold(holdMs: number, cause: Cause, goOn: (isReleased: boolean) => void): void {
     const release = (): void => goOn(true);
     const timer = setTimeout(goOn, holdMs, false);
@@ -95,7 +95,7 @@ export abstract class HeldCall<Host extends HoldHost> implements CallObserver {
     host?.answer(deny(this.context, { call: host.call, denial }));
   }
 
-  /** Ends its hold, if it has one. Returns who is to be told. */
+  /** Ends the hold, if there is one. Returns the host to notify. */
   protected leave(): Host | undefined {
     const [host, hold] = [this.host, this.#hold];
     this.host = undefined;
@@ -108,7 +108,7 @@ export abstract class HeldCall<Host extends HoldHost> implements CallObserver {
     return host;
   }
 
-  /** Once: a model that is asked again was not held again. */
+  /** Adds the hold to the first record only. A repeated call to the model was not held again. */
   #withHold<Told extends { readonly waited: Waited }>(told: Told): Told {
     const { heldMs, heldFor } = this.#waited;
     if (heldFor === undefined) return told;

@@ -1,4 +1,4 @@
-// One model call under the rules for runaways: judged before any limit sees it, maybe held, and followed to its end.
+// Applies the runaway rules to one model call: judges it before any limit, may hold it, and tracks it to its end.
 
 import type { Call } from '../../core/call/call.ts';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -11,13 +11,13 @@ import { toSeenCall } from './seen-call.ts';
 
 type JudgedHost = HoldHost & {
   readonly hold: ClientHold;
-  /** Its limits are to decide it, with this body. */
+  /** Passes the call on to its limits, with this body. */
   goOn(body: Buffer): void;
 };
 
 export class JudgedCall extends HeldCall<JudgedHost> {
   #seen: SeenCall | undefined;
-  /** For the head of the answer. */
+  /** The text for the response header `flyball-runaway`. */
   #said: string | undefined;
 
   /** To be called once, with the decoded body. */
@@ -33,7 +33,7 @@ export class JudgedCall extends HeldCall<JudgedHost> {
     const note = treatment?.note;
     const sent = note === undefined ? body : (turn?.withNote(`[Flyball] ${note}`) ?? body);
     this.#said = treatment?.kind === 'hold' ? (note ?? treatment.cause.detail) : note;
-    // A client that gives up sooner and sends it again would never get through if each hold began anew.
+    // Earlier holds count. Otherwise a client that times out and retries would never get through.
     const longestMs = longestHoldMs(hold);
     if (treatment?.kind !== 'hold' || treatment.waitedMs >= longestMs) this.leave()?.goOn(sent);
     else
@@ -43,7 +43,7 @@ export class JudgedCall extends HeldCall<JudgedHost> {
       });
   }
 
-  /** The provider has answered with this head. Returns the fields for the caller. */
+  /** Takes the provider's response head. Returns the header fields for the caller. */
   answered(status: number, fields: Fields): Fields {
     if (this.#seen !== undefined) this.watch.answered(this.#seen, status, fields);
     return this.#said === undefined ? fields : [...fields, 'flyball-runaway', this.#said];

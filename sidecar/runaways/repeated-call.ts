@@ -1,4 +1,4 @@
-// One call on the ladder for ignored waits: held or denied where it repeats a denied one too early.
+// Applies the ladder for ignored waits to one call: it is held or denied if it repeats a denied call too early.
 
 import { crc32 } from 'node:zlib';
 import type { Call } from '../../core/call/call.ts';
@@ -8,18 +8,20 @@ import { type ClientHold, HeldCall, type HoldHost, longestHoldMs } from './held-
 
 type RepeatHost = HoldHost & {
   readonly hold: ClientHold;
-  /** Its limits are to decide it. */
+  /** Passes the call on to its limits. */
   goOn(context: CallContext): void;
 };
 
-/** What a request says beside its call. The body of an MCP request is left out: a repeat has another id. */
+/**
+ * The parts of a request that identify a repeat. An MCP request's body is left out, because a repeat has another id.
+ */
 export type Sent = { readonly digest: number; readonly target: string; readonly body: Buffer | undefined };
 
 export class RepeatedCall extends HeldCall<RepeatHost> {
-  /** Undefined once the call is decided: it keeps the body. */
+  /** Cleared once the call is decided, because it keeps the body in memory. */
   #toHash: (() => number) | undefined;
 
-  /** To be called once. `toSent` is not called while no wait is open, unless the call is denied. */
+  /** Call this once. `toSent` is called only if some caller has been given a wait, or if this call is denied. */
   start(toSent: () => Sent): void {
     if (this.host === undefined) return;
     const { call, hold } = this.host;

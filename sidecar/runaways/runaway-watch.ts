@@ -1,4 +1,4 @@
-// Watches the calls of a sidecar for runaways, and does what the action of its policies says.
+// Watches the calls of a sidecar for runaways, and applies the action that its policies set.
 
 import type { Call } from '../../core/call/call.ts';
 import { type Denial, policyLabel } from '../../core/denial/denial.ts';
@@ -25,13 +25,13 @@ export type WatchParts = {
   readonly metrics: Pick<Metrics, 'runawayCalls' | 'creeps'>;
   readonly governor: Pick<Governor, 'stops'>;
   readonly stops: Pick<StopSources, 'mayQuarantine' | 'quarantine' | 'toResume'>;
-  /** Tells people. */
+  /** Receives the message for people. */
   readonly noticed: ((sentences: string) => void) | undefined;
-  /** Takes those that are not stopped, for notices: of a quarantine its stop says enough. */
+  /** Receives reports for notices. Quarantined runaways are left out, because their stop already causes a notice. */
   readonly reported: ((report: RunawayReport) => void) | undefined;
 };
 
-/** What becomes of a call that a rule has met. `note` is for the model; `waitedMs` of a hold have passed already. */
+/** What to do with a call that matched a rule. `note` is for the model. `waitedMs` of a hold have already passed. */
 export type Treatment =
   | { readonly kind: 'note'; readonly note: string }
   | {
@@ -43,7 +43,7 @@ export type Treatment =
   | { readonly kind: 'deny'; readonly denial: Denial };
 
 export class RunawayWatch {
-  /** Each lets a held call go on. */
+  /** One function per held call, which releases it. */
   readonly held = new Set<() => void>();
   readonly ladder = new Ladder();
   #plan: AnomalyPlan | undefined;
@@ -55,12 +55,12 @@ export class RunawayWatch {
     this.#parts = parts;
   }
 
-  /** Undefined while no policy asks for it. */
+  /** Undefined while no policy enables runaway detection. */
   get plan(): AnomalyPlan | undefined {
     return this.#plan;
   }
 
-  /** Where it changes no call, those that are held go on. */
+  /** Activates a plan. If the plan is not enforced, all held calls are released. */
   follow(plan: AnomalyPlan | undefined): void {
     this.#plan = plan;
     if (!this.#isEnforced) for (const release of this.held) release();
@@ -70,7 +70,7 @@ export class RunawayWatch {
     return this.#plan !== undefined && this.#plan.action !== 'Alert';
   }
 
-  /** The denial of a call that a quarantine or any other stop holds for. */
+  /** The denial of a call that matches a quarantine or any other stop. */
   stopOf(call: Call, seen: SeenCall): Denial | undefined {
     const { stops } = this.#parts.governor;
     if (stops.active.length === 0) return undefined;
@@ -78,7 +78,7 @@ export class RunawayWatch {
     return stop && denyStopped(stop, 'STOPPED');
   }
 
-  /** Counts a call. Undefined where it goes on as it is. `tool`: see `toNote`. */
+  /** Counts a call and returns its treatment; undefined if it proceeds unchanged. For `tool`, see `toNote`. */
   judge(call: Call, seen: SeenCall, tool: string | undefined): Treatment | undefined {
     const { plan } = this;
     const { clock, stops } = this.#parts;
@@ -109,7 +109,9 @@ export class RunawayWatch {
       : { kind: 'hold', note, cause: { policy, detail }, waitedMs: verdict.waitedMs };
   }
 
-  /** Counts a call of any kind on the ladder. Undefined where it goes on at once, as one does that a stop will deny. */
+  /**
+   * Counts a call of any kind on the ladder. Undefined if it proceeds at once, including a call that a stop will deny.
+   */
   judgeRepeat(
     call: Call,
     toHash: () => number,
@@ -128,7 +130,7 @@ export class RunawayWatch {
     return act === 'hold' ? { forMs, cause } : { denial: denyFor('LOOPING', forMs, cause) };
   }
 
-  /** Counts an allowed call of any kind for low and slow use, which is only ever told. */
+  /** Counts an allowed call of any kind to detect low and slow use. That is only reported, never enforced. */
   allowed(call: Call): void {
     const { plan } = this;
     const { clock, metrics, noticed, reported } = this.#parts;
@@ -142,7 +144,7 @@ export class RunawayWatch {
     reported?.({ rule: 'creep', agent: '', sentences });
   }
 
-  /** The provider has answered a call with this head. */
+  /** Takes the provider's response head for a call. */
   answered(seen: SeenCall, status: number, fields: Fields): void {
     const { clock } = this.#parts;
     const waitMs = status < 400 ? 0 : retryAfterMs(fields, clock.wallMs());
@@ -154,7 +156,7 @@ export class RunawayWatch {
     this.#rules.spent(seen, micros);
   }
 
-  /** Returns the sentences for people; none for a note. */
+  /** Counts and reports a verdict. Returns the message for people, or '' for a note. */
   #report({ agent }: Call, verdict: Verdict, { action, policy }: AnomalyPlan): string {
     const { metrics, clock, stops, noticed, reported } = this.#parts;
     const { rule, act } = verdict;

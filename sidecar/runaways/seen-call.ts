@@ -1,18 +1,18 @@
-// A model call as the rules for runaways see it: hashes of who calls, and of what its client says of subagents.
+// A model call as the runaway rules see it: hashes of the caller and of its client-supplied subagent ids.
 
 import type { Call } from '../../core/call/call.ts';
 import { hashString, mix } from '../../core/common/hash-string.ts';
 import type { Lineage, SeenCall } from '../../core/runaway/runaway-rules.ts';
 import type { ReadTurn } from '../protocol/turns/turn-reader.ts';
 
-/** What its client claims groups calls below an agent and a user, never across them. */
+/** Client-supplied ids group calls only within one agent and user, never across them. */
 export function toSeenCall(call: Call, turn: ReadTurn | undefined): SeenCall {
   const lineage = lineageOf(call);
   const caller = lineage?.agent ?? hashOfSession(call);
   return {
     conversation: mix(caller, turn?.opening ?? 0),
     target: hashString(`${call.upstream}\n${call.model}`),
-    // Not the object that was read, which holds the body.
+    // A copy, because the parsed turn holds the body.
     turn: turn && { length: turn.length, news: turn.news },
     lineage,
   };

@@ -6,17 +6,17 @@ import type { ResponseWriter } from '../http1/request-handler.ts';
 
 export const MAX_RESULT_BYTES = 8 * 2 ** 20;
 
-/** Kept whatever the budget says: a denial must not pass for a result that is too large. */
+/** This much is buffered whatever the budget, so that a denial is never mistaken for an oversized result. */
 const MIN_ROOM_BYTES = 32 * 1_024;
 
 /** What the requests and responses of all open tasks may still take. */
 export type MemoryBudget = { freeBytes: number };
 
-/** Who makes the call. */
+/** The callbacks of the code that makes the call. */
 export type ResponseListener = {
-  /** The response is too large to be kept. Returns where all of it goes instead; undefined = nowhere. */
+  /** The response is too large to buffer. Returns a writer that gets all of it instead; undefined = it is dropped. */
   overflowed(): ResponseWriter | undefined;
-  /** Once. */
+  /** Called once, when the response has ended. */
   ended(how: 'whole' | 'too-large' | 'broken'): void;
 };
 
@@ -48,7 +48,7 @@ export class KeptResponse implements ResponseWriter {
     return this.#relay?.isBehind === true;
   }
 
-  /** What is written now is added to `body`. */
+  /** True while writes are added to `body`. */
   get isKeeping(): boolean {
     return this.#state === 'keeping';
   }
@@ -94,20 +94,20 @@ export class KeptResponse implements ResponseWriter {
     this.#end('broken');
   }
 
-  /** Notifies its writer now that nobody reads it any more. */
+  /** Notifies the writer at once that the response is no longer read. */
   close(): void {
     const listener = this.#listeners.get('close');
     this.#listeners.clear();
     listener?.();
   }
 
-  /** Sends a whole response on, as it was written. */
+  /** Forwards the complete response as it was written. */
   sendTo(response: ResponseWriter): void {
     response.begin(this.status, this.fields, this.#reason);
     response.end(this.body, this.#trailers);
   }
 
-  /** Gives its bytes back to the budget. Once, after its end. */
+  /** Returns its bytes to the budget. Call it once, after the response has ended. */
   release(): void {
     this.#budget.freeBytes += this.#buffer.length;
   }

@@ -1,4 +1,4 @@
-// The tasks of one sidecar, put together.
+// Sets up the tasks of one sidecar: their store, webhooks and periodic sweep.
 
 import { randomUUID } from 'node:crypto';
 import { SWEEP_MS } from '../../core/task/task-store.ts';
@@ -19,10 +19,12 @@ export type OpenedTasks = {
 /** Time for the last writes and webhooks. */
 const CLOSE_GRACE_MS = 2_000;
 
-/** It is stored with each task. */
+/** Bounded because the URL is stored with each task. */
 const MAX_URL_LENGTH = 512;
 
-/** `shared` is the storage of the control plane, where there is one. Throws a Problem (INVALID) about the settings of webhooks. */
+/**
+ * `shared` is the control plane's storage, if there is one. Throws a Problem (INVALID) for invalid webhook settings.
+ */
 export function openTasks(
   { state, namespace, taskWebhooks = [], taskWebhookKeys: keys }: SidecarSettings,
   shared: TaskStorage | undefined,

@@ -1,5 +1,5 @@
-// A task that this process runs: from its first write until its end is stored. Its caller gets the response if that comes in time,
-// and else the task.
+// A task that this process runs, from its first write until its end is stored. The caller gets the tool's response if
+// that comes in time, and otherwise the task.
 
 import { end, isOpen, type ResultHead, renew, type Task } from '../../core/task/task.ts';
 import type { StoredTask } from '../../core/task/task-store.ts';
@@ -13,17 +13,17 @@ import type { Outcome } from './task-request.ts';
 
 export type RunningContext = TaskCallContext & {
   readonly records: TaskRecords;
-  /** Nothing is left to do. Once. */
+  /** Called once, when nothing is left to do. */
   done(): void;
 };
 
 /** answered: with a result of the tool. ended: in any other way. */
 export type UnstoredEnd = 'answered' | 'ended';
 
-/** Between two looks at what is to be stored. */
+/** The interval for checking whether anything must be stored. */
 const SAVE_MS = 1_000;
 
-/** The headers of a result that are stored: no cookie is. */
+/** The result headers that are stored. Cookies are not among them. */
 const STORED_FIELDS = ['content-type', 'content-encoding', 'location', 'flyball-decision'];
 const MAX_FIELD_LENGTH = 512;
 
@@ -32,7 +32,7 @@ export class RunningTask {
   readonly #call: TaskCall;
   readonly #saver = setInterval(() => void this.#save(), SAVE_MS).unref();
   #stored: StoredTask;
-  /** Until it is answered, or has left. */
+  /** The caller's response, until the caller is answered or disconnects. */
   #caller: ResponseWriter | undefined;
   #callerTimer: NodeJS.Timeout | undefined;
   #isAcknowledged = false;
@@ -51,13 +51,13 @@ export class RunningTask {
     });
   }
 
-  /** As it stands here. An end shows only once it is stored. */
+  /** The task's current state in this process. An end shows only once it is stored. */
   get task(): Task {
     const { task } = this.#stored;
     return isOpen(task) ? { ...task, state: this.#call.state } : task;
   }
 
-  /** What is known here of an end that is not stored yet; undefined while the call goes on. */
+  /** How the call ended, even if that is not stored yet. Undefined while the call runs. */
   get unstoredEnd(): UnstoredEnd | undefined {
     if (this.#outcome === undefined) return undefined;
     return this.#outcome.executed === true && this.#outcome.response !== undefined ? 'answered' : 'ended';
@@ -75,7 +75,7 @@ export class RunningTask {
     response.on('close', () => this.#callerLeft());
     this.#call.start();
     if (waitMs === 'never') this.#acknowledge();
-    // Behind a denial that comes at once, and sooner than any timer.
+    // A microtask runs after an immediate denial, and before any timer.
     else if (waitMs === 0) queueMicrotask(() => this.#acknowledge());
     else this.#callerTimer = setTimeout(() => this.#acknowledge(), waitMs);
   }
@@ -87,7 +87,7 @@ export class RunningTask {
     return this.#save();
   }
 
-  /** Fails where a stop has left its call without a response. */
+  /** Fails the task if a stop has left its call without a response. */
   interruptIfStopped(): void {
     if (this.#call.isInterrupted) void this.abort({ state: 'failed', reason: 'INTERRUPTED' });
   }
@@ -97,7 +97,7 @@ export class RunningTask {
     this.#call.drain();
   }
 
-  /** Stores what has changed. Never rejects: what fails is logged by the records, and tried again. */
+  /** Stores any changes. Never rejects: the records log a failure, and the save is retried. */
   #save(): Promise<void> {
     this.#saving ??= this.#write()
       .catch(() => undefined)
@@ -121,7 +121,7 @@ export class RunningTask {
     sendAnswer(caller, this.#context.request.toAccepted(this.task));
   }
 
-  /** A caller with an idempotency key may come back for it. */
+  /** Cancels the call, unless the caller has an idempotency key and so may come back for the task. */
   #callerLeft(): void {
     if (this.#takeCaller() !== undefined && this.#context.request.idempotency === undefined)
       this.#call.abort({ state: 'cancelled' });

@@ -1,4 +1,4 @@
-// The call of a task: an ordinary one that is answered to memory. While its limits announce a wait, it is made again after that wait.
+// The call of a task: an ordinary call whose response is buffered. After a denial with a wait, it is retried.
 
 import type { Denial } from '../../core/denial/denial.ts';
 import { executedOf } from '../../core/denial/deny-class.ts';
@@ -12,18 +12,20 @@ import type { Outcome, Send, StartCall, StartedCall, TaskRequest } from './task-
 export type TaskCallContext = {
   readonly request: TaskRequest;
   readonly startCall: StartCall;
-  /** By which its limits know it again, so that it keeps its place in their queue. */
+  /** Identifies the call to its limits across retries, so that it keeps its position in their queue. */
   readonly connection: Messages['connection'];
   readonly budget: MemoryBudget;
   readonly clock: Clock;
 };
 
 export type CallListener = Pick<ResponseListener, 'overflowed'> & {
-  /** It was denied, and is made again after this time. */
+  /** The call was denied, and will be retried after this time. */
   queued(waitMs: number): void;
-  /** Without one, another sidecar may have said that the task is never run again. */
+  /**
+   * Whether the task's lease is valid. Without it, another sidecar may have declared that the task never runs again.
+   */
   hasLease(): boolean;
-  /** Once. `whole` is what a caller without a task would have got. */
+  /** Called once. `whole` is the response that a caller without a task would have got. */
   ended(outcome: Outcome, whole?: KeptResponse): void;
 };
 
@@ -34,7 +36,7 @@ const WITHOUT_RESULT: Readonly<Record<'too-large' | 'broken', Outcome>> = {
 
 export const SHUTTING_DOWN: Outcome = { state: 'rejected', executed: false, reason: 'SHUTTING_DOWN' };
 
-/** Between two looks at a lease that is over. */
+/** The interval for checking whether an expired lease was renewed. */
 const LEASE_WAIT_MS = 1_000;
 
 const NO_CONNECTION = { askForBody: () => undefined, adjustFlow: () => undefined };
@@ -60,7 +62,9 @@ export class TaskCall {
     return this.#call === undefined || this.#call.isHeld ? 'queued' : 'running';
   }
 
-  /** A stop holds for it, and it has no whole response: that broke off, or is being resumed by requests that are no calls. */
+  /**
+   * A stop matches the call, and its response is incomplete: it broke off, or is being resumed by ungoverned requests.
+   */
   get isInterrupted(): boolean {
     return !this.#hasEnded && this.#response?.isWhole === false && this.#call?.stoppedBy !== undefined;
   }
@@ -76,7 +80,10 @@ export class TaskCall {
     this.#call = this.#send(request.head, request.body, request.follow?.(response, this.#send) ?? response);
   }
 
-  /** The process is stopping: no further attempt is made. One that waits for its next attempt ends with its last denial. */
+  /**
+   * Prevents further attempts, because the process is stopping. A call that waits for a retry ends with its last
+   * denial.
+   */
   drain(): void {
     this.#lastStartMs = Number.NEGATIVE_INFINITY;
     if (this.#call !== undefined || this.#response === undefined) return;
@@ -91,7 +98,7 @@ export class TaskCall {
     const wasSent = this.state === 'running';
     clearTimeout(this.#retry);
     this.#response?.destroy();
-    // At once: a held call could still be allowed in this turn, and is said not to have run.
+    // Closed at once. Otherwise a held call could still be allowed in this turn, after being reported as not run.
     if (!wasSent) this.#response?.close();
     if (wasSent && ending.state === 'cancelled' && cancellation !== undefined) this.#send(head, cancellation);
     this.#end({ ...ending, executed: wasSent ? null : false });
@@ -130,7 +137,7 @@ export class TaskCall {
     }, waitMs);
   }
 
-  /** Only a call that reached no upstream is given a wait. */
+  /** Whether to retry. That is safe, because only a call that reached no upstream is given a wait. */
   #waitsFor({ waitMs }: Denial): boolean {
     return waitMs > 0 && this.#context.clock.nowMs() + waitMs <= this.#lastStartMs;
   }

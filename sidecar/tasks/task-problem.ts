@@ -1,4 +1,4 @@
-// What can be wrong with the task that a caller names.
+// The errors for a task that a caller names.
 
 import { Problem, type ProblemMeaning } from '../../runtime/problem.ts';
 

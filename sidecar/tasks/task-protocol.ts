@@ -1,4 +1,4 @@
-// What a protocol makes of a request to a tool server, where tasks are concerned.
+// The interface by which a protocol recognises task requests to a tool server, and helpers that protocols share.
 
 import { Problem } from '../../runtime/problem.ts';
 import type { Governor } from '../call/governor.ts';
@@ -18,18 +18,21 @@ export type IncomingCall = {
   readonly target: UpstreamTarget;
 };
 
-/** submit: a call that may become a task. query: about a task of ours. Their methods throw Problems for the caller. */
+/**
+ * `submit`: a call that may become a task. `query`: a request about one of our tasks. Methods throw Problems for the
+ * caller.
+ */
 export type ServedIntent = { toProblemAnswer(problem: Problem): Answer } & (
   | { readonly kind: 'submit'; toRequest(): TaskRequest }
   | { readonly kind: 'query'; answer(caller: string): Promise<Answer> }
 );
 
-/** edit: an ordinary call whose response is to say that there are tasks. */
+/** `edit`: an ordinary call whose response must advertise support for tasks. */
 export type TaskIntent = ServedIntent | { readonly kind: 'edit'; readonly edit: MessageEdit };
 
 /**
- * In two steps, so that no body is read where the head says enough. Either yields undefined for an ordinary call. `body` is undefined
- * where it is larger than MAX_REQUEST_BYTES.
+ * Recognises a task request in two steps, so that the body is read only if the head is not enough. Either step returns
+ * undefined for an ordinary call. `body` is undefined if it exceeds MAX_REQUEST_BYTES.
  */
 export type TaskProtocol = (
   call: IncomingCall,
@@ -42,7 +45,7 @@ const KEY = /^[\x20-\x7e]{1,255}$/;
 /** The same request is to be sent elsewhere (RFC 9110, 15.4.8 and 15.4.9). */
 const REDIRECTING = [307, 308];
 
-/** Throws a Problem (INVALID) for what is no key. */
+/** Throws a Problem (INVALID) for a malformed key. */
 export function toIdempotency(
   key: unknown,
   { below, pathAndQuery }: UpstreamTarget,
@@ -58,14 +61,17 @@ export function toIdempotency(
   return { key: below === 'origin' ? `${key}\n${pathAndQuery}` : key, content: toContent() };
 }
 
-/** Undefined unless the server says that it did not take the call: it redirects it, or answers with one of `denying`. */
+/**
+ * The outcome if the server did not take the call: it redirected it or returned a status in `denying`. Otherwise
+ * undefined.
+ */
 export function toNotTaken(response: WholeResponse, denying: readonly number[]): Outcome | undefined {
   const ending = { state: 'failed', executed: false, response } as const;
   if (REDIRECTING.includes(response.status)) return { ...ending, reason: 'UPSTREAM_REDIRECTED' };
   return denying.includes(response.status) ? { ...ending, reason: 'UPSTREAM_DENIED' } : undefined;
 }
 
-/** The head for the upstream: it asks for a response that is not compressed, with `prefer` in place of the caller's preferences. */
+/** The head for the upstream. It requests an uncompressed response, and `prefer` replaces the caller's preferences. */
 export function toCallHead(head: RequestHead, prefer = fieldValue(head.fields, 'prefer') ?? ''): RequestHead {
   const fields = [
     ...withoutFields(head.fields, ['prefer', 'accept-encoding']),

@@ -8,7 +8,7 @@ import type { Messages, ResponseWriter, WholeResponse } from '../http1/request-h
 import type { Answer } from '../protocol/protocol.ts';
 import type { KeptResponse } from './kept-response.ts';
 
-/** What a response makes of a task. Without `response` there is no result. */
+/** The outcome of a task. Without `response` there is no result. */
 export type Outcome = Omit<Ending, 'result'> & { readonly response?: WholeResponse };
 
 /** An ordinary call on its way through the sidecar. */
@@ -21,23 +21,23 @@ export type StartedCall = {
 /** Decides and forwards a request to the upstream that its caller named. */
 export type StartCall = (messages: Messages) => StartedCall;
 
-/** The same for a request that is at hand. Without `response`, its response is dropped. */
+/** Like `StartCall`, for a request that is in memory. Without `response`, its response is dropped. */
 export type Send = (head: RequestHead, body: Buffer, response?: ResponseWriter) => StartedCall;
 
-/** What the protocol says of it. */
+/** A task request as its protocol has parsed it. */
 export type TaskRequest = Pick<TaskPlan, 'tool' | 'ttlMs'> & {
   /** The call as the upstream gets it. */
   readonly head: RequestHead;
   readonly body: Buffer;
-  /** How long its caller waits for the response itself; `never`: it understands nothing but a task. */
+  /** How long the caller waits for the tool's own response. `never`: the caller accepts only a task. */
   readonly waitMs: number | 'never';
   /** `content` is the same for each repeat of the call. */
   readonly idempotency: { readonly key: string; readonly content: string } | undefined;
-  /** The body of a request that cancels the call, where closing its connection does not. */
+  /** The body of a request that cancels the call, if closing its connection does not. */
   readonly cancellation?: Buffer | undefined;
-  /** Where the response is written on its way to `kept`, in a protocol that needs further requests to get all of it. */
+  /** Wraps `kept`, for a protocol that needs further requests to get the whole response. */
   follow?(kept: KeptResponse, send: Send): ResponseWriter;
-  /** The answer that names the task. */
+  /** The response that returns the task to the caller. */
   toAccepted(task: Task): Answer;
   toOutcome(response: WholeResponse): Outcome;
 };

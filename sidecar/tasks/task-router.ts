@@ -1,4 +1,4 @@
-// The requests of the HTTP port that are about tasks: who makes them, and in which protocol.
+// Routes the HTTP requests that concern tasks: identifies the caller and picks the protocol.
 
 import { hash } from 'node:crypto';
 import { Problem, toProblem } from '../../runtime/problem.ts';
@@ -27,7 +27,7 @@ export type TaskRouterOptions = OpenedTasks &
 
 export class TaskRouter {
   readonly #options: TaskRouterOptions;
-  /** A policy has named long tools. Their tasks can be asked for after it has gone. */
+  /** Set once any policy has named long-running tools. It stays set, so that their tasks can still be queried later. */
   #isOn = false;
 
   constructor(options: TaskRouterOptions) {
@@ -86,7 +86,7 @@ export class TaskRouter {
     });
   }
 
-  /** Where no task can be stored, a call that only prefers one is made without. */
+  /** If no task can be stored, a call that only prefers a task is made without one. */
   async #submit(submission: Submission): Promise<void> {
     const { request, callback, messages, startCall } = submission;
     try {
@@ -99,7 +99,7 @@ export class TaskRouter {
     }
   }
 
-  /** A user who is only named is another caller than the same one with a token. */
+  /** An unverified user is a different caller from a verified user of the same name. */
   async #callerOf({ request }: Messages, named: string | undefined): Promise<string> {
     const { workload, userTokens } = this.#options;
     const get = (name: string): string | undefined => fieldValue(request.fields, name);
@@ -129,7 +129,10 @@ export class TaskRouter {
   }
 }
 
-/** Reads a body and leaves it for the next reader. Calls `done` once, unless the caller leaves; without bytes where they are too many. */
+/**
+ * Reads a body and leaves it for the next reader. Calls `done` once, unless the caller leaves. `bytes` is undefined if
+ * the body is too large.
+ */
 function peek(body: IncomingBody, done: (bytes: Buffer | undefined) => void): void {
   body.watch(() => {
     const isTooLarge = body.waitingBytes > MAX_REQUEST_BYTES;

@@ -37,10 +37,10 @@ export type Submission = Pick<TaskPlan, 'caller' | 'upstream' | 'callback'> & {
 const MAX_OPEN = 1_000;
 const MAX_WATCHERS = 1_000;
 
-/** Of the requests and responses of all open tasks. Requests may take half. */
+/** The memory for the requests and responses of all open tasks. Requests may take half. */
 const MEMORY_BYTES = 64 * 2 ** 20;
 
-/** Between two looks at a task that is watched: what other sidecars write is not announced. */
+/** The interval for polling a watched task, because writes by other sidecars are not announced. */
 const LOOK_MS = 1_000;
 
 const UNSTORED_TEXTS: Readonly<Record<UnstoredEnd, string>> = {
@@ -56,7 +56,7 @@ export class Tasks {
   readonly #log: Log;
   readonly #running = new Map<string, RunningTask>();
   readonly #budget: MemoryBudget = { freeBytes: MEMORY_BYTES };
-  /** With those whose first write is under way. */
+  /** Open tasks, including those whose first write is under way. */
   #open = 0;
   #started = 0;
   #watchers = 0;
@@ -73,7 +73,7 @@ export class Tasks {
     return this.#open;
   }
 
-  /** Stores the task, and then makes its call; a repeat is answered with the task of before. Where it rejects, no call was made. */
+  /** Stores the task and then makes its call. A repeat gets the earlier task. If this rejects, no call was made. */
   async submit(submission: Submission): Promise<void> {
     const plan = toPlan(submission);
     if (!this.#running.has(plan.id) && (await this.#start(plan, submission))) return;
@@ -92,7 +92,7 @@ export class Tasks {
     return this.#runningOf(key)?.task ?? this.#kept(await this.#current(await this.#stored(key)));
   }
 
-  /** How a task stands, in words. Its state changes only once an end is stored; the words tell of one that this process knows. */
+  /** The status of a task in words. It mentions an end that this process knows of but has not stored yet. */
   statusMessageOf(task: Task): string {
     const unstored = isOpen(task) ? this.#runningOf(task)?.unstoredEnd : undefined;
     return unstored === undefined
@@ -112,7 +112,7 @@ export class Tasks {
     return tasks.flatMap((task) => (task && retentionOf(task, this.clock.wallMs()) === 'kept' ? task : []));
   }
 
-  /** Resolves to the ended task; one that had ended before stays as it was. */
+  /** Cancels a task and resolves to it. A task that had already ended stays unchanged. */
   async cancel(key: TaskKey): Promise<Task> {
     await this.#runningOf(key)?.abort({ state: 'cancelled' });
     const stored = await this.records.change('end', await this.#stored(key), (task, nowMs) =>
@@ -145,7 +145,7 @@ export class Tasks {
     }
   }
 
-  /** The process is stopping: no call starts any more. Those that are held are the proxy's to deny, as any other. */
+  /** Starts no more calls, because the process is stopping. The proxy denies held calls, like any others. */
   drain(): void {
     this.#isStopping = true;
     for (const running of this.#running.values()) running.drain();
@@ -156,7 +156,7 @@ export class Tasks {
       });
   }
 
-  /** Ends the running tasks for which a stop holds. To be called after the proxy has answered or broken off their open calls. */
+  /** Ends the running tasks that a stop matches. Call it after the proxy has answered or aborted their open calls. */
   interruptStopped(): void {
     for (const running of this.#running.values()) running.interruptIfStopped();
   }
@@ -166,7 +166,7 @@ export class Tasks {
     await Promise.all([...this.#running.values()].map((running) => running.abort(WORKER_LOST)));
   }
 
-  /** False where there is a task of this id. */
+  /** Creates and starts a task. False if a task with this id already exists. */
   async #start(plan: TaskPlan, { request, messages, startCall }: Submission): Promise<boolean> {
     const { records, clock } = this;
     const release = this.#reserve(request.body.length);
@@ -178,7 +178,7 @@ export class Tasks {
       if (stored === undefined) release();
     }
     if (stored === undefined) return false;
-    // Real connections count upwards.
+    // Negative, because real connections have positive ids.
     const connection = { id: -++this.#started, isOpen: true };
     const done = (): void => {
       this.#running.delete(plan.id);
@@ -195,7 +195,7 @@ export class Tasks {
     throw new Problem('UNAVAILABLE', 'the sidecar is stopping; repeat the call');
   }
 
-  /** Takes room for one more task, and returns how to give it back. */
+  /** Reserves room for one more task, and returns a function that releases it. */
   #reserve(bytes: number): () => void {
     if (this.#open >= MAX_OPEN || this.#budget.freeBytes - bytes < MEMORY_BYTES / 2)
       throw new Problem(
@@ -237,7 +237,7 @@ export class Tasks {
       const wake = (): void => {
         clearTimeout(timer);
         this.records.events.off(id, wake);
-        // The writer takes the change over first.
+        // Deferred, so that the writer applies the change first.
         setImmediate(resolve);
       };
       const timer = setTimeout(wake, timeoutMs).unref();

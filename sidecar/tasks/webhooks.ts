@@ -1,5 +1,5 @@
-// Notifies of the end of tasks, at least once: CloudEvents 1.0 in JSON, signed as Standard Webhooks 1.0 says. Any sidecar that allows
-// the URL takes over from one that is dead.
+// Sends a webhook when a task ends, at least once: CloudEvents 1.0 in JSON, signed by Standard Webhooks 1.0. If a
+// sidecar dies, any sidecar that allows the URL takes over.
 
 import { claim, isOpen, MIN_NOTIFY_GAP_MS, notified, type Task } from '../../core/task/task.ts';
 import type { StoredTask } from '../../core/task/task-store.ts';
@@ -11,24 +11,24 @@ import type { Tasks } from './tasks.ts';
 export type WebhookOptions = RecordsContext & {
   /** The only URLs that are called. */
   readonly callbacks: readonly string[];
-  /** Each signs, so that one can be replaced. */
+  /** Each key adds a signature, so that keys can be rotated. */
   readonly keys: Secret<readonly Buffer[]>;
   readonly namespace: string;
 };
 
-/** Over before the next attempt may begin. */
+/** An attempt times out before the next one may begin. */
 const TIMEOUT_MS = MIN_NOTIFY_GAP_MS - 5_000;
 
 const MAX_SENDING = 64;
 
-/** For the last attempts of a process that stops. */
+/** The time allowed for the last attempts at shutdown. */
 const CLOSE_MS = 1_000;
 
 export class Webhooks {
   readonly #tasks: Tasks;
   readonly #options: WebhookOptions;
   readonly #sending = new Set<Promise<void>>();
-  /** For their turn, by id. */
+  /** The tasks whose webhook is queued, by id. */
   readonly #waiting = new Map<string, StoredTask>();
   readonly #closed = new AbortController();
 
@@ -38,7 +38,7 @@ export class Webhooks {
     tasks.records.events.on('ended', (stored) => this.#notify(stored));
   }
 
-  /** Takes up what failed, and what dead workers left. Rejects as the store does. */
+  /** Retries failed webhooks and those that dead workers left. Rejects as the store does. */
   async sweep(): Promise<void> {
     const { store, worker } = this.#tasks.records.storage;
     const due = await store.due({ worker, callbacks: this.#options.callbacks });
@@ -47,7 +47,7 @@ export class Webhooks {
     await Promise.allSettled(due.filter(({ task }) => isOpen(task)).map(({ task }) => this.#tasks.get(task)));
   }
 
-  /** Gives the attempts that are under way or wait a moment, and ends them. */
+  /** Gives running and queued attempts CLOSE_MS to finish, and then aborts them. */
   async close(): Promise<void> {
     const timer = setTimeout(() => this.#closed.abort(), CLOSE_MS);
     while (this.#sending.size > 0) await Promise.all(this.#sending);

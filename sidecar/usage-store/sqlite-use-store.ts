@@ -1,9 +1,9 @@
-// The use store of one process, in SQLite. A write is one transaction that is on the disk before it returns.
+// The SQLite usage store of a single process. Each write is one transaction that is on disk before it returns.
 
 import { DELETE, openUseDatabase, toRecord, toRow, toStateProblem, UPSERT } from './use-database.ts';
 import type { UseStore } from './use-store.ts';
 
-/** Takes the lock, which is held until the end. */
+/** Takes an exclusive lock, which is held until the database is closed. */
 const ALONE = 'PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;';
 
 /** Opens the store in a directory. Throws the Problems of `openUseDatabase`. */

@@ -1,5 +1,5 @@
-// The state file in SQLite, by the module that comes with Node: nothing to install, and the embedded store whose
-// durability is tested best. Format 1 is the table `bucket_use`.
+// Opens the SQLite state file and converts its rows. Node's built-in SQLite needs no installation, and is the embedded
+// store with the best-tested durability. Format 1 is the table `bucket_use`.
 
 import { chmodSync, mkdirSync, type Stats, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -14,13 +14,13 @@ import { Problem } from '../../runtime/problem.ts';
 
 /** "Flyb": marks a file as ours. */
 const APPLICATION_ID = 0x46_6c_79_62;
-/** Of the tables; a file of another version is refused. */
+/** The schema version. A file of another version is rejected. */
 const VERSION = 1;
 
-/** Another process may be about to end and let go of the file. */
+/** How long to wait for the lock. Another process may be about to exit and release it. */
 export const LOCK_WAIT_MS = 1_000;
 
-/** Only the owner may read what is made here: keys hold names of users. */
+/** The umask for new files. Only their owner may read them, because keys contain user names. */
 const OWNER_ONLY = 0o077;
 
 const SCHEMA = `
@@ -39,10 +39,10 @@ const SCHEMA = `
   PRAGMA user_version = ${VERSION};
 `;
 
-/** Columns that came later. Earlier versions leave them as they are, so the format is the same. */
+/** Columns that were added later. Earlier versions ignore them, so the format version is unchanged. */
 const ADDED_COLUMNS: Readonly<Record<string, string>> = { extras: 'TEXT', idle_end: 'TEXT' };
 
-/** What processes that share budgets save of their open calls. */
+/** The table in which processes that share budgets save the reservations of their open calls. */
 export const OPEN_CALLS = `
   CREATE TABLE IF NOT EXISTS open_call (
     rule_id TEXT NOT NULL,
@@ -75,22 +75,26 @@ export type UseDatabase = {
   readonly database: DatabaseSync;
   /** Its path. */
   readonly file: string;
-  /** Throws a Problem (UNAVAILABLE) once it is not at its path any more: what is written then no later run would find. */
+  /**
+   * Throws a Problem (UNAVAILABLE) if the file was moved or deleted, because no later run would find further writes.
+   */
   checkPlace(): void;
 };
 
 /**
- * Opens the state file in a directory, which is made if need be; only its owner can read it. `locking` is run before
- * anything else. Throws a Problem that says the way out: INVALID for a file that is damaged, not ours or of another version,
- * CONFLICT while another process has it, UNAVAILABLE when it cannot be opened at all.
+ * Opens the state file, and creates its directory if needed. Only its owner can read it. `locking` is the SQL that runs
+ * first. Throws a Problem that names the fix:
+ * - INVALID if the file is damaged, not Flyball's or of another version.
+ * - CONFLICT while another process has locked it.
+ * - UNAVAILABLE if it cannot be opened at all.
  */
 export function openUseDatabase(directory: string, locking: string): UseDatabase {
   const file = join(directory, 'use.db');
-  // SQLite makes its log beside the file before we could change its mode.
+  // SQLite creates its write-ahead log before its mode could be changed, so the umask is set instead.
   const before = process.umask(OWNER_ONLY);
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
-    // The module takes memory, so only who opens a file loads it.
+    // The module takes memory, so it is loaded only when a file is opened.
     const { DatabaseSync } = process.getBuiltinModule('node:sqlite');
     const database = new DatabaseSync(file, { timeout: LOCK_WAIT_MS });
     try {
@@ -149,7 +153,7 @@ function isAt(file: string, { dev, ino }: Stats): boolean {
 /** The values of a row, in the order of its columns. */
 export function toRow(record: UseRecord): (string | number | null)[] {
   const { ruleId, kind, key, payer, used, wallMs, mostAllowed, periodEndMs } = record;
-  // An earlier version may move the row to the next period.
+  // Extras are saved with the end of their period, because an earlier version may move the row to the next period.
   const extras = record.extras ? JSON.stringify({ until: String(periodEndMs), extras: record.extras }) : null;
   const savedMs = Math.floor(wallMs);
   const idleEnd = record.idleEnd ? JSON.stringify({ savedMs, end: record.idleEnd }) : null;
@@ -163,7 +167,7 @@ export function toRecord(row: Readonly<Record<string, unknown>>, file: string): 
   return record;
 }
 
-/** Types are the table's. */
+/** Validates a row. The table already enforces the column types. */
 function readRecord(row: Readonly<Record<string, unknown>>): UseRecord | undefined {
   const key = parseKey(String(row.key));
   const numbers = [row.used, row.wall_ms, row.most_allowed, row.period_end_ms].map(Number);
@@ -186,13 +190,15 @@ function readRecord(row: Readonly<Record<string, unknown>>): UseRecord | undefin
   };
 }
 
-/** What cannot be read was not given. */
+/** Extras that are unreadable or belong to another period count as absent. */
 function parseExtras(text: unknown, periodEndMs: number): Extras | undefined {
   const { until, extras } = mapOf(typeof text === 'string' ? parseJson(text) : undefined);
   return until === String(periodEndMs) && isExtras(extras) ? extras : undefined;
 }
 
-/** An earlier version that has written the row since has had calls which this does not know of. */
+/**
+ * Undefined if an earlier version has written the row since: it handled calls that the saved idle end does not reflect.
+ */
 function parseIdleEnd(text: unknown, wallMs: number): IdleEnd | undefined {
   const { savedMs, end } = mapOf(typeof text === 'string' ? parseJson(text) : undefined);
   return savedMs === wallMs && isIdleEnd(end) ? end : undefined;
@@ -220,7 +226,7 @@ function refused(file: string, what: string, wayOut: string): Problem {
   return new Problem('INVALID', `the state file ${file} ${what}; ${wayOut}`);
 }
 
-/** What went wrong with the file, with the way out. */
+/** Converts an error of the state file into a Problem that names the fix. */
 export function toStateProblem(error: unknown, file: string): Problem {
   if (error instanceof Problem) return error;
   const { code } = (error ?? {}) as { readonly code?: unknown };
@@ -252,7 +258,7 @@ export function toStateProblem(error: unknown, file: string): Problem {
   }
 }
 
-/** The primary result code; -1 for errors of others. */
+/** The primary result code; -1 if the error is not from SQLite. */
 function codeOf(error: unknown): number {
   const code = (error as { errcode?: unknown } | undefined)?.errcode; // Errors of node:sqlite carry it.
   return typeof code === 'number' ? code & 0xff : -1;

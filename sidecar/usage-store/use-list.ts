@@ -1,4 +1,4 @@
-// What is saved in a state folder, for a person to see, and to change while no process has to be asked.
+// Lists and changes the usage saved in a state folder directly, without a running process.
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,8 +18,8 @@ import {
 } from './use-database.ts';
 
 /**
- * Everything that is saved; nothing where the folder has no file. Throws the Problems of `openUseDatabase`, CONFLICT also while one process
- * has the folder for itself.
+ * All saved records; none if the folder has no state file. Throws the Problems of `openUseDatabase`, including CONFLICT
+ * while one process has the folder to itself.
  */
 export function listUse(directory: string): UseRecord[] {
   if (!existsSync(join(directory, 'use.db'))) return [];
@@ -31,12 +31,12 @@ export function listUse(directory: string): UseRecord[] {
   );
 }
 
-/** Is it of a budget, and does it still count? */
+/** Whether the record belongs to a budget whose period has not ended. */
 export function isRunning({ periodEndMs, idleEnd }: UseRecord, wallMs: number): boolean {
   return (idleEnd?.atMs ?? periodEndMs) > wallMs;
 }
 
-/** Does these acts on the budgets as they are saved, in one step. Throws as `listUse`. */
+/** Applies these acts to the saved budgets in one transaction. Throws as `listUse` does. */
 export function changeSavedUse(
   directory: string,
   acts: readonly BudgetAct[],

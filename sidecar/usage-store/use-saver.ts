@@ -1,16 +1,16 @@
-// Saves use in a store, and tells when that stops working and when it works again.
+// Saves usage in a store, and reports when saving starts to fail and when it recovers.
 
 import type { Saving } from '../call/governor.ts';
 import type { UseStore } from './use-store.ts';
 
-/** Who is told. */
+/** Receives the failures and recoveries of saving. */
 export type SaverObserver = {
-  /** A write failed; `isFirst` since the last one that did not. */
+  /** A write failed. `isFirst`: it is the first failure since the last success. */
   failed(error: unknown, isFirst: boolean): void;
   recovered(): void;
 };
 
-/** The saving of a governor, on a store. */
+/** Saves a governor's usage in a store. */
 export class UseSaver implements Saving {
   readonly saved: Saving['saved'];
   readonly #store: UseStore;

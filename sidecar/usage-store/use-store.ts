@@ -1,12 +1,12 @@
-// Where use that must outlive the process is kept: the port.
+// The port for storing usage that persists across restarts.
 
 import type { DueUse, UseRecord } from '../../core/key/durable-use.ts';
 
 /** A store that one process has to itself. */
 export interface UseStore {
-  /** All that is saved. Throws a Problem (INVALID) when that is not what a store of this version wrote. */
+  /** All saved records. Throws a Problem (INVALID) if they are not in this version's format. */
   load(): readonly UseRecord[];
-  /** Saves records and removes what is forgotten, all or nothing, durable when it returns. Throws a Problem when it cannot. */
+  /** Saves `records` and deletes `forgotten` atomically; durable when it returns. Throws a Problem on failure. */
   save(due: Pick<DueUse, 'forgotten' | 'records'>): void;
   close(): void;
 }

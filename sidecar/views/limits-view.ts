@@ -11,37 +11,37 @@ import { agentOf, cleanId, userOf, type Workload } from '../identity/identity.ts
 export type LimitsView = {
   readonly agent: string;
   readonly namespace: string;
-  /** Whether the user whose keys are shown is proven. Keys of the same name that are only claimed are other keys. */
+  /** Whether the user whose keys are shown is verified. An unverified user of the same name has other keys. */
   readonly userVerified: boolean;
   readonly revision: number;
   readonly limits: readonly LimitView[];
 };
 
-/** How a limit stands for one key. */
+/** The status of a limit for one key. */
 export type OwnStanding = { readonly key: readonly string[]; readonly standing: Standing };
 
 /** Which agent asks, and for which of its keys. */
 export type ViewQuery = {
   readonly agent: string | undefined;
-  /** The user whom a token proves; undefined without one. */
+  /** The user in a verified token; undefined without one. */
   readonly verifiedUser: string | undefined;
-  /** As the asker says; undefined where it does not. The same for the session. */
+  /** Client-supplied, as is the session. Undefined if not given. */
   readonly user: string | undefined;
   readonly session: string | undefined;
 };
 
-/** Who asks, as a call of its own would say it, and what it has called. */
+/** The requester's identity in the form of a call, and the names that it has called. */
 type Asker = { readonly call: Call; readonly names: ReadonlySet<string> };
 
 /** Buckets shown for each limit. */
 const MAX_KEYS = 100;
 
-/** Parts that say who the asker is; it sees only keys in which they are its own. */
+/** The key parts that identify the requester. It sees only keys in which these match its own. */
 const IDENTITY_PARTS: ReadonlySet<KeyPart> = new Set(['tenant', 'agent', 'user', 'session', 'pod']);
 
 /**
- * The limits of one agent: a view for each of its keys, and one full one where a limit has not been used yet. `names` are
- * the models, tools and upstreams that the agent has called: of keys that agents share it sees only these.
+ * The limits of one agent: one entry per key, or a full bucket for a limit that is still unused. `names` are the
+ * models, tools and upstreams that the agent has called. Among keys shared by agents, it sees only these.
  */
 export function toLimitsView(
   source: LimitsSource,
@@ -61,7 +61,7 @@ export function toLimitsView(
   };
 }
 
-/** The same as they stand. */
+/** The same limits as `toLimitsView`, as raw statuses. */
 export function ownStandings(
   source: LimitsSource,
   workload: Workload,
@@ -72,7 +72,7 @@ export function ownStandings(
   return source.rules.flatMap((rule) => standingsOfRule(source, rule, asker));
 }
 
-/** A call that says nothing but who asks. */
+/** A placeholder call that carries only the requester's identity. */
 function toAsking(workload: Workload, query: ViewQuery): Call {
   return {
     kind: 'HTTP',
@@ -94,16 +94,16 @@ function toAsking(workload: Workload, query: ViewQuery): Call {
 }
 
 /**
- * A key without a bucket of its own spends from the overflow bucket, where there is one, and gets a bucket of its own
- * no fuller than that.
+ * The requester's statuses under one rule. A key without its own bucket spends from the overflow bucket, if there is
+ * one. A bucket that it gets later starts no fuller than that.
  */
 function standingsOfRule(source: LimitsSource, rule: LimitRule, { call, names }: Asker): OwnStanding[] {
   const own: OwnStanding[] = [];
   let overflow: Standing | undefined;
-  // A key as the asker could make it up.
+  // The key that a call with a client-supplied tool and model would have.
   const asker = { call, names, key: keyOf(rule, { ...call, tool: OVERFLOW, model: OVERFLOW }) };
   const isNarrower = rule.per.some((part) => !IDENTITY_PARTS.has(part));
-  // Who asks has one key then, and there may be a hundred thousand others.
+  // If all parts are identity, the requester has just one key. That avoids scanning up to 100,000 others.
   const entries = source.standingsByKey(rule, isNarrower ? undefined : call);
   for (const entry of entries) {
     if (entry.isOverflow) overflow = lowest(overflow, entry, isSharedBy(asker.key, rule, entry));
@@ -113,7 +113,7 @@ function standingsOfRule(source: LimitsSource, rule: LimitRule, { call, names }:
   return [...own, toUnused(rule, call, overflow)];
 }
 
-/** A key that has no bucket of its own yet. */
+/** The status of a key that has no bucket of its own yet. */
 function toUnused(rule: LimitRule, call: Call, overflow: Standing | undefined): OwnStanding {
   const key = rule.per.map((part) =>
     overflow !== undefined && !IDENTITY_PARTS.has(part) ? OVERFLOW : call[part],
@@ -122,7 +122,9 @@ function toUnused(rule: LimitRule, call: Call, overflow: Standing | undefined): 
   return { key, standing: overflow ?? full };
 }
 
-/** Where the agent is no part of the key, a model or tool that only others called would tell of them. */
+/**
+ * Whether the requester may see this key. A key without an agent part could reveal models or tools that others call.
+ */
 function isOwn(
   rule: LimitRule,
   entry: KeyStanding,

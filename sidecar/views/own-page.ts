@@ -1,4 +1,4 @@
-// The page of a sidecar without a control plane. Only a process that serves it loads this.
+// Serves the page of a standalone sidecar. This file is loaded only if the page is served.
 
 import type { HistoryReader } from '../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
@@ -18,7 +18,7 @@ import { readBudgetHistory } from '../usage-store/budget-history.ts';
 import type { OwnBudgets } from '../usage-store/own-budgets.ts';
 import type { PolicyEdits } from './policy-edits.ts';
 
-/** `port`: 0 for any. `person`: in whose name acts are recorded. */
+/** `port`: 0 for any. `person`: the name under which acts are recorded. */
 export type PageWish = { readonly port: number; readonly person: string };
 
 export type PageParts = {
@@ -33,7 +33,7 @@ export type PageParts = {
   activity(): readonly AgentActivity[];
 };
 
-/** On loopback. Rejects as `createPageServer` does. */
+/** Listens on loopback. Rejects as `createPageServer` does. */
 export function serveOwnPage({ port, person }: PageWish, page: PageParts): Promise<PageServer> {
   const { clock, parts } = page;
   const access = createLoopbackAccess(parts.confirmation ?? { kind: 'unseen' }, person);
@@ -57,7 +57,7 @@ function toSource(page: PageParts): PageSource {
     history,
     state: async () => {
       const { active } = governor.stops;
-      // The history has the agents of all runs of this user, and so the page has their stops.
+      // The history includes the agents of all of this user's runs, so the page also shows their stops.
       const ofOthers = replay(stops.machineActs).filter(
         ({ target }) => !active.some((own) => isSameTarget(own.target, target)),
       );

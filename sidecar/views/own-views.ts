@@ -1,4 +1,4 @@
-// What the sidecar tells of itself: to an agent its own limits, use and decisions, to the operator everything.
+// The views that a sidecar serves. An agent sees its own limits, usage and decisions; the operator sees everything.
 
 import { UNKNOWN, UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { toAllLimits } from '../../core/view/limit-view.ts';
@@ -18,13 +18,13 @@ import {
 } from './limits-view.ts';
 import { type TopView, toAgentViews } from './top-view.ts';
 
-/** Who answers here: `GET /v1/about`. */
+/** The identity of this sidecar: `GET /v1/about`. */
 export type AboutView = {
   /** Version of the sidecar. */
   readonly flyball: string;
   readonly agent: string;
   readonly namespace: string;
-  /** Names the process: another one has other buckets and other totals. */
+  /** Identifies the process. Another process has its own buckets and totals. */
   readonly pod: string;
   /** Where calls are forwarded to, by the name of the upstream. No credentials. */
   readonly upstreams: Readonly<Record<string, string>>;
@@ -34,7 +34,7 @@ export type AboutView = {
 export type UsageView = {
   readonly agent: string;
   readonly pod: string;
-  /** Calls of the agent that are in progress, whose use is not in the rows yet. */
+  /** The agent's calls in progress. Their usage is not in the rows yet. */
   readonly openCalls: number;
   readonly usage: readonly UsageRow[];
 };
@@ -55,22 +55,24 @@ export type ViewSources = {
 /** The views of one sidecar. */
 export type OwnViews = OwnRoutes & {
   limits(query: ViewQuery): LimitsView;
-  /** The same limits as they stand. */
+  /** The same limits as `limits`, as raw statuses. */
   standings(query: ViewQuery): OwnStanding[];
 };
 
-/** A view of everything looks at every bucket: it is made at most once in this time, whoever asks how often. */
+/** How long the top view is cached. Building it reads every bucket. */
 const TOP_REUSE_MS = 250;
 
-/** What the endpoints answer from: JSON-ready data. An agent that is undefined was not named in the path. */
+/** The JSON-ready data of the endpoints. `agent` is undefined if the path names none. */
 export interface OwnRoutes {
-  /** Who answers here, and where calls are forwarded to. */
+  /** The identity of this sidecar, and where it forwards calls. */
   about(agent: string | undefined): unknown;
   /** The limits of one agent. `user` and `session` narrow to their keys. */
   limits(query: ViewQuery): unknown;
   /** What one agent used. */
   usage(agent: string | undefined): unknown;
-  /** One decision of the last 10,000, in an agent's path only of its own; undefined when it is not among them. */
+  /**
+   * One of the last 10,000 decisions, or undefined. If the path names an agent, only that agent's decisions are found.
+   */
   decision(id: string, agent: string | undefined): unknown;
   /** Every limit and agent. */
   top(): unknown;

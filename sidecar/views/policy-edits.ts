@@ -1,4 +1,4 @@
-// Which policies have changed since this process began. Files do not say who edited them.
+// Tracks which policies have changed since this process started. Files do not show who edited them.
 
 import { policyLabel } from '../../core/denial/denial.ts';
 import type { PolicyEdit } from '../../core/page/page-source.ts';
@@ -17,7 +17,7 @@ export class PolicyEdits {
     this.#clock = clock;
   }
 
-  /** The first reading is no change. */
+  /** Records the differences from the previous load. The first load is not a change. */
   take({ policies, documents }: PolicyLoad & { kind: 'loaded' }, revision: number): void {
     const atMs = this.#clock.wallMs();
     const now = new Map(policies.map((policy, at) => [policyLabel(policy), documents[at]]));

@@ -1,5 +1,5 @@
-// What an operator sees of a sidecar as it runs: `GET /v1/top`. Every key of every limit and every agent, so it stands
-// in no agent's path; the most used keys first, because only some of very many fit on a screen.
+// The operator's view of a running sidecar: `GET /v1/top`. It covers every limit and agent, so it is not served under
+// an agent's path. The most used keys come first, because few fit on a screen.
 
 import type { MostUsed } from '../../core/view/limit-view.ts';
 import type { OpenCount } from '../call/open-calls.ts';
@@ -8,7 +8,7 @@ import { sumUsage, type UsageRow, type UsageSum } from '../records/usage-totals.
 /** What one agent has done since the sidecar started, and what it does now. */
 export type AgentView = UsageSum & {
   readonly agent: string;
-  /** In progress: being read, held, or sent and not answered to their end. */
+  /** Calls in progress: being read, held, or waiting for the end of their response. */
   readonly openCalls: number;
   readonly heldNow: number;
 };
@@ -21,7 +21,7 @@ export type TopView = MostUsed & {
   /** Monotonic milliseconds of the sidecar, to measure rates between two views. */
   readonly atMs: number;
   readonly agents: readonly AgentView[];
-  /** It answers `GET /v1/history`. Others count that as a call of an agent, and deny it. */
+  /** True if the sidecar serves `GET /v1/history`. Other sidecars count that request as an agent's call and deny it. */
   readonly hasHistory?: boolean;
 };
 

@@ -1,4 +1,4 @@
-// The header Prefer (RFC 7240), as far as it is about tasks.
+// Parses the task-related parts of the Prefer header (RFC 7240).
 
 export type Preferences = {
   /** `respond-async`. */
@@ -16,7 +16,7 @@ const PREFERENCE = /(?:[^,"]|"(?:[^"\\]|\\.)*"?)+/g;
 const ASYNC = /^respond-async\s*(?:;|$)/i;
 const WAIT = /^wait\s*=\s*("?)(\d+)\1\s*(?:;|$)/i;
 
-/** What cannot be read is among the others. Of two waits the first counts. */
+/** Unparsable preferences go into `others`. If there are two waits, the first counts. */
 export function parsePrefer(header = ''): Preferences {
   const all = (header.match(PREFERENCE) ?? []).map((each) => each.trim()).filter((each) => each !== '');
   const [seconds] = all.flatMap((each) => WAIT.exec(each)?.[2] ?? []);

@@ -1,4 +1,4 @@
-// Tasks and their problems as plain HTTP shows them.
+// Renders tasks and their problems as plain HTTP responses.
 
 import { isUtf8 } from 'node:buffer';
 import { isOpen, type ResultHead, type Task } from '../../../core/task/task.ts';
@@ -13,7 +13,7 @@ export const TASKS_PATH = '/v1/tasks';
 /** `agent` is the one that the path of the request names. */
 export type ViewContext = { readonly tasks: Tasks; readonly agent: string | undefined };
 
-/** `body` is that of its result; it is shown where it is text. */
+/** The JSON view of a task. `body` is its result's body, which is included if it is text. */
 export function toView({ tasks, agent }: ViewContext, task: Task, body?: Buffer) {
   const { isDurable } = tasks.records.storage;
   const self = `${agent === undefined ? '' : `/@${agent}`}${TASKS_PATH}/${task.id}`;
@@ -44,7 +44,7 @@ function toResultView({ status, fields, bytes }: ResultHead, body: Buffer | unde
   return { status, headers, bytes, body: body !== undefined && isUtf8(body) ? body.toString() : undefined };
 }
 
-/** When to look again, of a task that is open. */
+/** The Retry-After header that says when to poll an open task again. */
 export function toPollHeaders({ pollIntervalMs: intervalMs }: TaskView): Answer['headers'] {
   return intervalMs === undefined ? [] : [['retry-after', String(intervalMs / 1_000)]];
 }

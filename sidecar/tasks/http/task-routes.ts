@@ -102,7 +102,7 @@ async function cancel(context: ViewContext, { response }: Messages, key: TaskKey
   );
 }
 
-/** Waits for its end as long as the request prefers. */
+/** Reads a task, and waits for its end as long as the request's Prefer header says. */
 function read({ tasks }: ViewContext, { request, connection }: Messages, key: TaskKey): Promise<Task> {
   const { waitMs = 0 } = parsePrefer(fieldValue(request.fields, 'prefer'));
   return waitMs === 0 ? tasks.get(key) : tasks.watch(key, connection, waitMs);

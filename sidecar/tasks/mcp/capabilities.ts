@@ -1,4 +1,4 @@
-// How clients and servers say that they know tasks. Flyball says it in the server's place, and the server never hears of the task.
+// How MCP clients and servers declare support for tasks. Flyball declares it for the server, which never sees the task.
 
 import type { McpMessage } from '../../protocol/mcp/message.ts';
 import { editJson, type JsonMap, mapAt } from './exact-json.ts';
@@ -11,7 +11,7 @@ export const CORE_REVISION = '2025-11-25';
 const EXTENSION = 'io.modelcontextprotocol/tasks';
 const CLIENT_EXTENSIONS = ['_meta', 'io.modelcontextprotocol/clientCapabilities', 'extensions'];
 
-/** By the header MCP-Protocol-Version. Revisions are dates. */
+/** The dialect for the header MCP-Protocol-Version. Revisions are dates. */
 export function dialectOf(revision = ''): Dialect {
   return revision > CORE_REVISION ? 'extension' : 'core';
 }
@@ -20,7 +20,7 @@ export function asksForTask({ params }: McpMessage, dialect: Dialect): boolean {
   return mapAt(params, ...(dialect === 'core' ? ['task'] : [...CLIENT_EXTENSIONS, EXTENSION])) !== undefined;
 }
 
-/** The same call by a client that knows no tasks. */
+/** Rewrites a call as if its client did not support tasks. */
 export function withoutTask(request: Buffer): Buffer {
   return editJson(request, ({ params }) => {
     delete mapAt(params)?.task;

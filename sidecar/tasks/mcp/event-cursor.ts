@@ -1,4 +1,4 @@
-// How far the stream of events of an MCP call has come. It reads the bytes where they are kept, so no event is in memory twice.
+// Tracks the progress of an MCP call's event stream. It reads the buffered bytes in place, so no event is stored twice.
 
 import { type Fields, fieldValue } from '../../http1/fields.ts';
 import { parseJson } from '../../protocol/json/json.ts';
@@ -6,21 +6,21 @@ import { idOf, type McpId } from '../../protocol/mcp/message.ts';
 import { MessageStream } from '../../protocol/mcp/message-stream.ts';
 import { type JsonMap, mapAt } from './exact-json.ts';
 
-/** The end of a line, and an empty one. */
+/** An event ends with a line break followed by an empty line. */
 const EVENT_ENDS = ['\n\n', '\n\r', '\r\r'];
 
 const ID_LINE = /^id: ?(.{0,1024})$/gm;
 const RETRY_LINE = /^retry: ?(\d{1,7})$/gm;
 
 export class EventCursor {
-  /** Of the last whole event that had one; '' for none. */
+  /** The id of the last complete event that had one; '' for none. */
   lastId = '';
   /** How long the server wants a client to wait before it resumes. */
   retryMs = 1_000;
   hasResult = false;
   readonly #callId: McpId;
   readonly #asked: (id: McpId, method: string) => void;
-  /** Where the next event begins, and how far its end was looked for. */
+  /** Where the next event begins, and how far its end has been searched for. */
   #from = 0;
   #searched = 0;
 

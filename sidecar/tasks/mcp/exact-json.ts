@@ -1,4 +1,4 @@
-// JSON that is changed and written again without rounding its numbers: ids and amounts have more digits than a double.
+// Edits JSON without rounding its numbers, because ids and amounts may have more digits than a double.
 
 import { isMap } from '../../../core/common/plain-value.ts';
 import { readJson } from '../../protocol/http/json-body.ts';
@@ -23,13 +23,15 @@ export function parseExact(bytes: Buffer): JsonMap | undefined {
   );
 }
 
-/** The object at this path of keys; undefined where there is none. */
+/** The object at this path of keys; undefined if there is none. */
 export function mapAt(value: unknown, ...[key, ...rest]: readonly string[]): JsonMap | undefined {
   if (!isMap(value) || ExactJson.isRawJSON(value)) return undefined;
   return key === undefined ? value : mapAt(value[key], ...rest);
 }
 
-/** The object as `edit` leaves it. The same bytes where they are no object, or nothing was changed. Never throws. */
+/**
+ * Applies `edit` to a JSON object. Returns the same bytes if they are not an object or nothing changed. Never throws.
+ */
 export function editJson(bytes: Buffer, edit: (json: JsonMap) => void): Buffer {
   const json = parseExact(bytes);
   if (json === undefined) return bytes;

@@ -1,5 +1,6 @@
-// In a task Flyball is the client of the MCP server, and owes it what a client does with a stream of events (Streamable HTTP,
-// revision 2025-11-25): it resumes one that ends before the result, replies to the requests in it, and leaves one that stays open.
+// In a task Flyball is the MCP server's client, and handles its event stream as a client must (Streamable HTTP,
+// revision 2025-11-25). It resumes a stream that ends before the result, replies to the server's requests, and closes a
+// stream that stays open.
 
 import { NO_BYTES } from '../../http1/body-piece.ts';
 import { type Fields, withoutFields } from '../../http1/fields.ts';
@@ -10,15 +11,15 @@ import type { KeptResponse } from '../kept-response.ts';
 import type { Send } from '../task-request.ts';
 import { EventCursor, isEventStream } from './event-cursor.ts';
 
-/** The call that is followed. */
+/** The call whose response may have to be resumed. */
 export type FollowedCall = { readonly id: McpId; readonly head: RequestHead; readonly send: Send };
 
-/** Behind its result a server has so long to end the stream, which keeps the connection. */
+/** How long a server has to end the stream after its result. If it does, the connection can be reused. */
 const LINGER_MS = 500;
 
 const MIN_RETRY_MS = 100;
 
-/** Each is a request of ours. */
+/** The most replies to server requests. It is bounded because each reply is an HTTP request. */
 const MAX_REPLIES = 1_000;
 
 const NO_CLIENT = { code: -32_601, message: 'the tool runs as a task, which cannot ask its client' };
@@ -26,7 +27,7 @@ const NO_CLIENT = { code: -32_601, message: 'the tool runs as a task, which cann
 /** Ends an event that was cut off. */
 const EVENT_END = Buffer.from('\n\n');
 
-/** Takes the response to a call, and then those that resume it, one at a time. `kept` gets them as one. */
+/** Takes the response to a call and then each response that resumes it. `kept` receives them as one response. */
 export class FollowedResponse implements ResponseWriter {
   keepsAlive = true;
   hasBegun = false;
@@ -88,7 +89,7 @@ export class FollowedResponse implements ResponseWriter {
     else if (!this.#resume()) this.#kept.destroy();
   }
 
-  /** Whether the rest will be asked for. */
+  /** Schedules a request for the rest of the stream. Returns false if the stream cannot or need not be resumed. */
   #resume(): boolean {
     const cursor = this.#cursor;
     if (cursor === undefined || cursor.hasResult || cursor.lastId === '' || !this.#kept.isKeeping)

@@ -1,4 +1,4 @@
-// What the response of an MCP server makes of a task. Only the message that answers the call is kept.
+// Derives a task's outcome from an MCP server's response. Only the message that answers the call is kept.
 
 import { fieldValue } from '../../http1/fields.ts';
 import type { WholeResponse } from '../../http1/request-handler.ts';
@@ -11,7 +11,7 @@ import type { Outcome } from '../task-request.ts';
 import { isEventStream, isResponseTo, readMessages } from './event-cursor.ts';
 import { type JsonMap, mapAt } from './exact-json.ts';
 
-/** After these a client renews its token, its scopes or its session, and sends the call again. */
+/** After these statuses a client renews its token, its scopes or its session, and sends the call again. */
 const DENYING = [401, 403, 404];
 
 /** Never throws. */
@@ -22,7 +22,7 @@ export function toOutcome(id: McpId, { status, fields, body }: WholeResponse): O
     'flyball-decision',
     fieldValue(fields, 'flyball-decision') ?? '',
   ];
-  // Some gateways compress whatever they are asked for.
+  // Some gateways compress responses regardless of Accept-Encoding.
   const plain = decodeAnswer(toCoding(fieldValue(fields, 'content-encoding') ?? ''), body, MAX_RESULT_BYTES);
   let outcome: Outcome | undefined;
   readMessages(isEventStream(fields) ? 'events' : 'json', plain ?? body, (message, bytes) => {

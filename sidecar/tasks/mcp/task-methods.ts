@@ -23,7 +23,10 @@ const INTERNAL_ERROR = -32_603;
 
 const COMPLETE = { resultType: 'complete' };
 
-/** The result of a `tools/call` that became this task. It begins as `working`, also for a repeat: `tasks/get` says the rest. */
+/**
+ * The result of a `tools/call` that became this task. Its status is always `working`, even for a repeat; `tasks/get`
+ * returns the real one.
+ */
 export function toCreated(context: MethodContext, task: Task): Reply {
   const view = toView(context, task, undefined);
   if (context.dialect === 'extension') return { result: { resultType: 'task', ...view } };
@@ -55,7 +58,7 @@ export async function callMethod(context: MethodContext, method: string, key: Ta
       await tasks.cancel(key);
       return { result: COMPLETE };
     case 'extension tasks/update':
-      // No input was asked for, and such responses are to be ignored.
+      // Flyball never requests input, and unrequested input is to be ignored.
       await tasks.get(key);
       return { result: COMPLETE };
     default:
@@ -74,7 +77,7 @@ async function describe(context: MethodContext, task: Task): Promise<Reply> {
   return { result: { ...COMPLETE, ...view, ...(task.state !== 'cancelled' && reply) } };
 }
 
-/** What the call of an ended task is answered with. */
+/** The JSON-RPC reply to the call of an ended task. */
 async function replyOf({ records }: Tasks, task: Task): Promise<Reply> {
   const { reason, executed, result: head } = task;
   const toError = (message: string): Reply => ({
@@ -105,7 +108,10 @@ function toView({ tasks, dialect }: MethodContext, task: Task, reply: Reply | un
   };
 }
 
-/** A result with `isError` is `completed` in both dialects: of a `failed` task the official SDK fetches nothing for the model. */
+/**
+ * A result with `isError` is `completed` in both dialects, because the official SDK fetches no result of a `failed`
+ * task.
+ */
 function statusOf({ state }: Task, reply: Reply | undefined): string {
   if (reply === undefined) return 'working';
   if (state === 'cancelled') return state;

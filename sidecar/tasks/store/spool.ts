@@ -1,4 +1,4 @@
-// Results that the store does not take. They stay in the memory of their worker until they expire or newer ones need the room.
+// Holds results that do not fit in the store. They stay in the worker's memory until they expire or are evicted.
 
 const MAX_BYTES = 32 * 2 ** 20;
 

@@ -1,5 +1,5 @@
-// The tasks of a sidecar without a control plane: in `tasks.db` of its state directory, or in memory. A write is one statement, and
-// on the disk before it returns. Nothing is opened before there is a task.
+// Stores the tasks of a standalone sidecar in `tasks.db` in its state directory, or in memory. Each write is one
+// statement and is on disk before it returns. The database is not opened until there is a task.
 
 import { appendFileSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,7 +20,10 @@ import { Problem } from '../../../runtime/problem.ts';
 
 const FORMAT = 1;
 
-/** A row that is replaced gets a revision that no row ever had. One that is no JSON would fail every sweep. */
+/**
+ * A replaced row gets a revision that no row has had before. Rows with invalid JSON are deleted, as they would fail
+ * every sweep.
+ */
 const SCHEMA = `
   PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA secure_delete = ON;
   CREATE TABLE IF NOT EXISTS task (
@@ -49,7 +52,7 @@ export class SqliteTaskStore implements TaskStore {
   #database: DatabaseSync | undefined;
   #hasTasks: boolean;
 
-  /** `directory` exists, and is of this process alone; undefined = in memory. */
+  /** `directory` must exist and belong to this process alone; undefined = in memory. */
   constructor(directory: string | undefined, clock: Clock) {
     this.#file = directory && join(directory, 'tasks.db');
     this.#clock = clock;
@@ -138,7 +141,7 @@ export class SqliteTaskStore implements TaskStore {
 }
 
 function open(file: string | undefined): DatabaseSync {
-  // SQLite gives its log the mode of the file.
+  // SQLite gives its write-ahead log the mode of this file.
   if (file !== undefined) appendFileSync(file, '', { mode: 0o600 });
   const database = new (process.getBuiltinModule('node:sqlite').DatabaseSync)(file ?? ':memory:');
   try {

@@ -1,4 +1,4 @@
-// The stored tasks as one sidecar reads and changes them. Every change is a compare-and-set, so any number of sidecars may try one.
+// Reads and changes stored tasks. Every change is a compare-and-set, so any number of sidecars may attempt it.
 
 import { EventEmitter } from 'node:events';
 import {
@@ -18,7 +18,7 @@ import { NO_BYTES } from '../../http1/body-piece.ts';
 import type { Metrics } from '../../metrics.ts';
 import { Spool } from './spool.ts';
 
-/** A store, and who this process is to it. */
+/** A task store, and this process's identity in it. */
 export type TaskStorage = {
   readonly store: TaskStore;
   readonly worker: WorkerId;
@@ -28,7 +28,7 @@ export type TaskStorage = {
 
 export type RecordsContext = { readonly clock: Clock; readonly log: Log; readonly metrics: Metrics };
 
-/** One of core/task/task.ts. */
+/** A state transition from core/task/task.ts. */
 type Change = (task: Task, nowMs: number) => Task | undefined;
 
 const WARNING_GAP_MS = 60_000;
@@ -36,7 +36,7 @@ const WARNING_GAP_MS = 60_000;
 /** Methods reject as those of the store do. */
 export class TaskRecords {
   readonly storage: TaskStorage;
-  /** Of what this process writes: `ended`, and each change under the id of its task. */
+  /** Events for this process's writes: `ended`, and each change under the id of its task. */
   readonly events = new EventEmitter<Record<string, [StoredTask]>>().setMaxListeners(0);
   readonly #context: RecordsContext;
   readonly #spool = new Spool();
@@ -47,7 +47,9 @@ export class TaskRecords {
     this.#context = context;
   }
 
-  /** Writes a task in place of this revision, or removes that. Undefined where somebody else wrote first. All writes pass here. */
+  /**
+   * Replaces or removes this revision of a task. Undefined if another writer came first. All writes go through here.
+   */
   async write(write: TaskWrite, next: StoredTask, body?: Buffer): Promise<StoredTask | undefined> {
     const { metrics } = this.#context;
     try {
@@ -61,7 +63,7 @@ export class TaskRecords {
     }
   }
 
-  /** Applies a change to the newest state of a task. Resolves to what is stored then; undefined where the task is gone. */
+  /** Applies a change to the newest state of a task. Resolves to the stored result; undefined if the task is gone. */
   async change(
     write: TaskWrite,
     known: StoredTask,
@@ -87,7 +89,7 @@ export class TaskRecords {
     );
   }
 
-  /** The body of its result; undefined where it has none, or none that this process can reach. */
+  /** The body of a task's result. Undefined if there is none, or if this process cannot reach it. */
   async body(task: Task): Promise<Buffer | undefined> {
     if (task.result === undefined) return undefined;
     if (task.result.bytes === 0) return NO_BYTES;
