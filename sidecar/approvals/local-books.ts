@@ -1,14 +1,14 @@
 // Stores the approval requests of a standalone process. They are kept in memory, because an agent that runs as the same
 // user could write to a file.
 
-import { appendFile, mkdir, readFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { Approval } from '../../core/approval/approval.ts';
 import type { Book, Step } from '../../core/approval/approval-book.ts';
 import { parseApprovals } from '../../core/approval/parse-approval.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { BookStore } from '../../wire/approvals/approval-keeper.ts';
-import { parseJson } from '../protocol/json/json.ts';
+import { appendLines, parseJsonLines } from '../state-file/json-lines.ts';
 
 const RECORD = 'approvals.jsonl';
 
@@ -18,7 +18,7 @@ const RECORD = 'approvals.jsonl';
  */
 export async function readAnswers(folder: string | undefined): Promise<Approval[]> {
   const text = folder === undefined ? '' : await readFile(join(folder, RECORD), 'utf8').catch(() => '');
-  return parseApprovals(text.split('\n').map((line) => parseJson(Buffer.from(line))));
+  return parseApprovals(parseJsonLines(text));
 }
 
 export class LocalBooks implements BookStore {
@@ -54,9 +54,8 @@ export class LocalBooks implements BookStore {
 
   async #record(file: string, answered: Approval): Promise<void> {
     try {
-      await mkdir(dirname(file), { recursive: true, mode: 0o700 });
       // A crash may have left a line open.
-      await appendFile(file, `\n${JSON.stringify(answered)}\n`, { mode: 0o600 });
+      await appendLines(file, `\n${JSON.stringify(answered)}\n`, { flush: false });
     } catch (error) {
       this.#log.warn('an answer to an approval request cannot be recorded', { file, error });
     }

@@ -1,11 +1,12 @@
 // The client metrics of the semantic conventions for generative AI. They cover every allowed model call, sampled or
 // not.
 
+import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
 import { createInstruments, type Instruments, type MetricsTable } from '../../runtime/instruments.ts';
 import type { Telemetry } from '../../runtime/telemetry.ts';
 import type { CallObserver, SettledCall } from '../call/call-observer.ts';
 import type { Provider } from '../protocol/providers.ts';
-import { errorOf, inputTokensOf, known, OPERATIONS, operationOf, providerOf } from './gen-ai-names.ts';
+import { errorOf, known, OPERATIONS, operationOf, providerOf } from './gen-ai-names.ts';
 
 const OF_THE_CALL = {
   'gen_ai.operation.name': OPERATIONS,
@@ -63,7 +64,7 @@ export class GenAiMetrics implements CallObserver {
     };
     duration.at(labels).record(settled.durationMs / 1_000);
     if (usage === undefined || settled.estimated) return;
-    tokens.at(labels).record(inputTokensOf(usage));
+    tokens.at(labels).record(wholeInputTokens(usage));
     if (operation === 'embeddings') return;
     labels['gen_ai.token.type'] = 'output';
     tokens.at(labels).record(usage.outputTokens);

@@ -1,7 +1,6 @@
 // Names for a model call by the semantic conventions for generative AI, shared by spans and metrics.
 
 import { type Call, UNKNOWN } from '../../core/call/call.ts';
-import type { Usage } from '../../core/call/usage.ts';
 import type { SettledCall } from '../call/call-observer.ts';
 import type { Provider } from '../protocol/providers.ts';
 
@@ -22,11 +21,6 @@ export function providerOf({ upstream }: Call, providers: readonly Provider[]): 
 /** Undefined for a name that the call does not carry. */
 export function known(name: string): string | undefined {
   return name === UNKNOWN ? undefined : name;
-}
-
-/** The conventions count cached tokens as input. */
-export function inputTokensOf(usage: Usage): number {
-  return usage.inputTokens + usage.cacheReadTokens + usage.cacheWriteTokens;
 }
 
 /** The `error.type` of an allowed call; undefined if it succeeded. */

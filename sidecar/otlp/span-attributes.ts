@@ -3,6 +3,7 @@
 
 import type { Attributes } from '@opentelemetry/api';
 import type { Call } from '../../core/call/call.ts';
+import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
 import { MICROS_PER_USD } from '../../core/call/unit.ts';
 import { policyLabel, type Violation } from '../../core/denial/denial.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
@@ -11,7 +12,7 @@ import type { AbandonedCall, DecidedCall, SettledCall } from '../call/call-obser
 import { cleanId } from '../identity/identity.ts';
 import type { Provider } from '../protocol/providers.ts';
 import { bindingOf, outcomeOf } from '../records/call-recorder.ts';
-import { errorOf, inputTokensOf, known, operationOf, providerOf } from './gen-ai-names.ts';
+import { errorOf, known, operationOf, providerOf } from './gen-ai-names.ts';
 import type { Transport } from './request-trace.ts';
 
 /**
@@ -77,7 +78,8 @@ export function addSettlement(attributes: Attributes, settled: SettledCall): voi
   if (status > 0 && 'http.request.method' in attributes) attributes['http.response.status_code'] = status;
   if (spendMicros !== undefined) attributes['flyball.cost_usd'] = spendMicros / MICROS_PER_USD;
   if (usage === undefined || call.kind !== 'LLM') return;
-  attributes['gen_ai.usage.input_tokens'] = inputTokensOf(usage);
+  // The conventions count cached tokens as input.
+  attributes['gen_ai.usage.input_tokens'] = wholeInputTokens(usage);
   attributes['gen_ai.usage.output_tokens'] = usage.outputTokens;
   set(attributes, 'gen_ai.usage.cache_read.input_tokens', usage.cacheReadTokens || undefined);
   set(attributes, 'gen_ai.usage.cache_creation.input_tokens', usage.cacheWriteTokens || undefined);

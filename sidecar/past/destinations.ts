@@ -1,11 +1,12 @@
 // The destinations that a pod should reach only through its sidecar, and what a direct connection to each proves.
 
 import { isIP } from 'node:net';
+import { isLoopback } from '../../runtime/loopback.ts';
 import { providerOf } from '../../wire/base-urls.ts';
 import type { Provider } from '../protocol/providers.ts';
 import type { UpstreamProxy } from '../upstream/proxy-dispatcher.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import { endpointOf, isLoopback } from './endpoint.ts';
+import { endpointOf } from './endpoint.ts';
 
 export type Destination = {
   /** The name of the upstream, or of its provider. */

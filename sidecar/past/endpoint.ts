@@ -15,11 +15,6 @@ export function formatEndpoint({ address, port }: Endpoint): string {
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
 }
 
-/** Whether a canonical address, or the name `localhost`, is loopback. */
-export function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || /^127(?:\.\d+){3}$/.test(host);
-}
-
 /** Where a URL leads; `address` may be a name. */
 export function endpointOf({ hostname, port, protocol }: URL): Endpoint {
   const usualPort = protocol === 'https:' ? 443 : 80;

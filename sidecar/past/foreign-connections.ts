@@ -1,7 +1,8 @@
 // Finds the connections of a pod that belong neither to the sidecar nor to a proxy that carries the sidecar's calls.
 
+import { isLoopback } from '../../runtime/loopback.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { type Endpoint, formatEndpoint, isLoopback } from './endpoint.ts';
+import { type Endpoint, formatEndpoint } from './endpoint.ts';
 import type { OwnConnections } from './own-connections.ts';
 import { readSocketTable, type TcpSocket } from './socket-table.ts';
 

@@ -4,6 +4,7 @@
 import type { Call, CallKind } from '../../core/call/call.ts';
 import type { Usage } from '../../core/call/usage.ts';
 import type { PeriodName } from '../../core/common/calendar.ts';
+import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import type { Denial, DenyClass, Reason, Violation } from '../../core/denial/denial.ts';
@@ -221,8 +222,8 @@ const SETTLE_FIELDS: Readonly<Record<keyof SettleLine, FieldType>> = {
  * Returns undefined for anything but a complete decision log line. Never throws.
  */
 export function parseLogLine(line: string): LogLine | undefined {
-  const raw = parseObject(line.slice(Math.max(0, line.indexOf('{'))));
-  if (raw === undefined || typeof raw.id !== 'string' || !isDecisionId(raw.id)) return undefined;
+  const raw = parseJsonText(line.slice(Math.max(0, line.indexOf('{'))));
+  if (!isMap(raw) || typeof raw.id !== 'string' || !isDecisionId(raw.id)) return undefined;
   if (raw.event === 'settle') {
     // `pick` checked each field's type. Values of enumerations are accepted as the writing process wrote them.
     return pick({ cut: false, ...raw }, SETTLE_FIELDS) as SettleLine | undefined;
@@ -252,15 +253,6 @@ function readModelChange(raw: unknown): { readonly modelChange?: object } {
   if (!isMap(raw)) return {};
   const change = pick(raw, CHANGE_FIELDS);
   return change === undefined ? {} : { modelChange: { ...change, ...pick(raw, { spentPercent: 'number' }) } };
-}
-
-function parseObject(json: string): Readonly<Record<string, unknown>> | undefined {
-  try {
-    const value: unknown = JSON.parse(json);
-    return isMap(value) ? value : undefined;
-  } catch {
-    return undefined;
-  }
 }
 
 function pick(

@@ -1,11 +1,11 @@
 // The stops of one user on one machine: a file with one line per stop or resume, which all of the user's flyball
 // processes watch. Each line is appended in one write, so writers need no lock and the file is also the history.
 
-import { appendFile, mkdir, readFile, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { readFile, stat } from 'node:fs/promises';
+import { join } from 'node:path';
 import { applyAct, parseAct, type StopAct, toActData } from '../../core/stop/stop-act.ts';
 import type { Log } from '../../runtime/log.ts';
-import { parseJson } from '../protocol/json/json.ts';
+import { appendLines, parseJsonLines } from '../state-file/json-lines.ts';
 import { isMissing } from '../state-file/replace-file.ts';
 
 /** The interval for polling the file. */
@@ -23,15 +23,14 @@ export class StopFile {
    * Every act, oldest first; none if the file is missing. Damaged lines are skipped. Rejects with the system's error.
    */
   async read(): Promise<StopAct[]> {
-    return (await this.#text()).split('\n').flatMap((line) => parseAct(parseJson(Buffer.from(line))) ?? []);
+    return parseJsonLines(await this.#text()).flatMap((value) => parseAct(value) ?? []);
   }
 
   /** Durable when it resolves. Rejects with the system's error. */
   async append(act: StopAct): Promise<void> {
-    await mkdir(dirname(this.path), { recursive: true, mode: 0o700 });
     // A crash or an editor may have left a line open.
     const start = /[^\n]/.test((await this.#text()).slice(-1)) ? '\n' : '';
-    await appendFile(this.path, `${start}${JSON.stringify(toActData(act))}\n`, { mode: 0o600, flush: true });
+    await appendLines(this.path, `${start}${JSON.stringify(toActData(act))}\n`, { flush: true });
   }
 
   /**

@@ -3,9 +3,9 @@
 
 import { end, isOpen, type ResultHead, renew, type Task } from '../../core/task/task.ts';
 import type { StoredTask } from '../../core/task/task-store.ts';
-import { sendAnswer } from '../response/answer-sender.ts';
 import { fieldValue } from '../http1/fields.ts';
 import type { Messages, ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
+import { sendAnswer } from '../response/answer-sender.ts';
 import type { KeptResponse } from './kept-response.ts';
 import type { TaskRecords } from './store/task-records.ts';
 import { TaskCall, type TaskCallContext } from './task-call.ts';

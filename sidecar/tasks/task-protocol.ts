@@ -2,12 +2,12 @@
 
 import { Problem } from '../../runtime/problem.ts';
 import type { Governor } from '../call/governor.ts';
-import type { UpstreamTarget } from '../upstream/target.ts';
 import { fieldValue, withoutFields } from '../http1/fields.ts';
 import type { RequestHead } from '../http1/head.ts';
 import type { Messages, WholeResponse } from '../http1/request-handler.ts';
 import type { MessageEdit } from '../protocol/mcp/message-stream.ts';
 import type { Answer } from '../protocol/protocol.ts';
+import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Outcome, TaskRequest } from './task-request.ts';
 import type { Tasks } from './tasks.ts';
 

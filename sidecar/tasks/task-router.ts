@@ -3,15 +3,15 @@
 import { hash } from 'node:crypto';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import type { CallContext } from '../call/call-context.ts';
-import { sendAnswer } from '../response/answer-sender.ts';
-import { EditedResponse } from '../response/edited-response.ts';
-import type { OwnTarget, UpstreamTarget } from '../upstream/target.ts';
 import { fieldValue } from '../http1/fields.ts';
 import type { IncomingBody } from '../http1/incoming-body.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { agentOf, userOf } from '../identity/identity.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
+import { sendAnswer } from '../response/answer-sender.ts';
+import { EditedResponse } from '../response/edited-response.ts';
+import type { OwnTarget, UpstreamTarget } from '../upstream/target.ts';
 import { httpTasks } from './http/protocol.ts';
 import { toProblemAnswer } from './http/task-answers.ts';
 import { answerTaskRoute } from './http/task-routes.ts';

@@ -7,6 +7,7 @@ import type { DatabaseSync } from 'node:sqlite';
 import type { Extras } from '../../core/bucket/extras.ts';
 import type { IdleEnd } from '../../core/bucket/saved-use.ts';
 import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
+import { parseJsonText } from '../../core/common/json-text.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { isExtras } from '../../core/extra/change-extras.ts';
 import type { BucketName, UseRecord } from '../../core/key/durable-use.ts';
@@ -192,7 +193,7 @@ function readRecord(row: Readonly<Record<string, unknown>>): UseRecord | undefin
 
 /** Extras that are unreadable or belong to another period count as absent. */
 function parseExtras(text: unknown, periodEndMs: number): Extras | undefined {
-  const { until, extras } = mapOf(typeof text === 'string' ? parseJson(text) : undefined);
+  const { until, extras } = mapOf(typeof text === 'string' ? parseJsonText(text) : undefined);
   return until === String(periodEndMs) && isExtras(extras) ? extras : undefined;
 }
 
@@ -200,21 +201,13 @@ function parseExtras(text: unknown, periodEndMs: number): Extras | undefined {
  * Undefined if an earlier version has written the row since: it handled calls that the saved idle end does not reflect.
  */
 function parseIdleEnd(text: unknown, wallMs: number): IdleEnd | undefined {
-  const { savedMs, end } = mapOf(typeof text === 'string' ? parseJson(text) : undefined);
+  const { savedMs, end } = mapOf(typeof text === 'string' ? parseJsonText(text) : undefined);
   return savedMs === wallMs && isIdleEnd(end) ? end : undefined;
 }
 
 function parseKey(text: string): readonly string[] | undefined {
-  const key = parseJson(text);
+  const key = parseJsonText(text);
   return Array.isArray(key) && key.every((part) => typeof part === 'string') ? key : undefined;
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
 
 const MOVE_AWAY = 'put back a copy, or move the file away: budgets then start anew';

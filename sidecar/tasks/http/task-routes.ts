@@ -2,10 +2,10 @@
 
 import { isOpen, type Task, type TaskKey } from '../../../core/task/task.ts';
 import { Problem } from '../../../runtime/problem.ts';
-import { sendAnswer, toJsonAnswer } from '../../response/answer-sender.ts';
 import { NO_BYTES } from '../../http1/body-piece.ts';
 import { fieldValue } from '../../http1/fields.ts';
 import type { Messages } from '../../http1/request-handler.ts';
+import { sendAnswer, toJsonAnswer } from '../../response/answer-sender.ts';
 import { TaskProblem } from '../task-problem.ts';
 import { parsePrefer } from './prefer.ts';
 import { TASKS_PATH, type TaskView, toPollHeaders, toView, type ViewContext } from './task-answers.ts';
