@@ -77,12 +77,12 @@ export async function createHealthServer(options: HealthServerOptions): Promise<
     },
     async (request, response) => {
       response.on('error', options.onError);
-      const reply = await toReply(request, sources).catch((error: unknown): Reply => {
+      const reply = await toReply(request, sources).catch((error: unknown): HealthResponse => {
         options.onError(error);
-        return refuse(500, 'this could not be read; the log says why');
+        return errorResponse(500, 'this could not be read; the log says why');
       });
       // After a bad request, the connection may hold more of its bytes. A stopping server keeps no connection either.
-      if (reply.isDenial || !server.listening) response.setHeader('connection', 'close');
+      if (reply.isError || !server.listening) response.setHeader('connection', 'close');
       send(response, reply);
     },
   );
@@ -100,12 +100,12 @@ export async function createHealthServer(options: HealthServerOptions): Promise<
   return { port, close: (graceMs) => closeServer(server, graceMs) };
 }
 
-type Reply = {
+type HealthResponse = {
   readonly status: number;
   readonly contentType: string;
   readonly body: string;
   /** True if the request was rejected or failed. */
-  readonly isDenial: boolean;
+  readonly isError: boolean;
   /** Methods that the path takes, with a status of 405. */
   readonly allow?: string;
 };
@@ -132,40 +132,46 @@ const JSON_TYPE = 'application/json; charset=utf-8';
 const PROMETHEUS = 'text/plain; version=0.0.4; charset=utf-8';
 const PATHS: readonly string[] = ['/healthz', '/readyz', '/metrics'];
 
-async function toReply(request: IncomingMessage, { readiness, scrape, ...sources }: Sources): Promise<Reply> {
+async function toReply(
+  request: IncomingMessage,
+  { readiness, scrape, ...sources }: Sources,
+): Promise<HealthResponse> {
   const [path = '', query] = (request.url ?? '').split('?', 2);
   const own = sources.private.get(path);
-  if (own === undefined && !PATHS.includes(path)) return refuse(404, `nothing here; try ${PATHS.join(', ')}`);
+  if (own === undefined && !PATHS.includes(path))
+    return errorResponse(404, `nothing here; try ${PATHS.join(', ')}`);
   const { methods } = own ?? { methods: READ };
   if (!methods.includes(request.method ?? ''))
-    return { ...refuse(405, `only ${methods.join(' and ')}`), allow: methods.join(', ') };
-  if (hasBody(request)) return refuse(400, 'no body is expected here');
+    return { ...errorResponse(405, `only ${methods.join(' and ')}`), allow: methods.join(', ') };
+  if (hasBody(request)) return errorResponse(400, 'no body is expected here');
   if (own !== undefined) return toPrivate(request, () => own.answer(new URLSearchParams(query)));
   if (path === '/healthz') return answer(200, TEXT, 'ok\n');
   if (path === '/metrics') return answer(200, PROMETHEUS, await scrape());
   return toReadinessReply(readiness());
 }
 
-function toReadinessReply(checks: readonly ReadinessCheck[]): Reply {
+function toReadinessReply(checks: readonly ReadinessCheck[]): HealthResponse {
   const lines = checks.map((check) => `${JSON.stringify(check)}\n`).join('');
   return answer(checks.every(({ ok, advisory }) => ok || advisory) ? 200 : 503, JSON_LINES, lines);
 }
 
-async function toPrivate(request: IncomingMessage, read: () => unknown): Promise<Reply> {
+async function toPrivate(request: IncomingMessage, read: () => unknown): Promise<HealthResponse> {
   const { remoteAddress = '' } = request.socket;
   const isOwnProgram =
     /^(?:::ffff:)?127\.|^::1$/.test(remoteAddress) && requestProblem(request.rawHeaders) === undefined;
-  return isOwnProgram ? answer(200, JSON_TYPE, `${JSON.stringify(await read())}\n`) : refuse(403, FOREIGN);
+  return isOwnProgram
+    ? answer(200, JSON_TYPE, `${JSON.stringify(await read())}\n`)
+    : errorResponse(403, FOREIGN);
 }
 
 const FOREIGN = 'only for programs of this machine, which ask localhost or 127.0.0.1';
 
-function answer(status: number, contentType: string, body: string): Reply {
-  return { status, contentType, body, isDenial: false };
+function answer(status: number, contentType: string, body: string): HealthResponse {
+  return { status, contentType, body, isError: false };
 }
 
-function refuse(status: number, sentence: string): Reply {
-  return { status, contentType: TEXT, body: `${sentence}\n`, isDenial: true };
+function errorResponse(status: number, sentence: string): HealthResponse {
+  return { status, contentType: TEXT, body: `${sentence}\n`, isError: true };
 }
 
 function hasBody(request: IncomingMessage): boolean {
@@ -173,7 +179,7 @@ function hasBody(request: IncomingMessage): boolean {
   return length !== '0' || request.headers['transfer-encoding'] !== undefined;
 }
 
-function send(response: ServerResponse, reply: Reply): void {
+function send(response: ServerResponse, reply: HealthResponse): void {
   response.setHeader('content-type', reply.contentType);
   response.setHeader('content-length', Buffer.byteLength(reply.body));
   response.setHeader('cache-control', 'no-store');

@@ -10,13 +10,13 @@ import {
 } from '@opentelemetry/sdk-metrics';
 import type { HistogramSeries, MetricSnapshot } from './metric-snapshot.ts';
 
-type Moment = [seconds: number, nanos: number];
+type HrTime = [seconds: number, nanos: number];
 
 /** Cumulative since `startTime`. */
 export function toMetricData(
   { definition, points }: MetricSnapshot,
-  startTime: Moment,
-  endTime: Moment,
+  startTime: HrTime,
+  endTime: HrTime,
 ): MetricData {
   const base = {
     descriptor: {
@@ -57,6 +57,6 @@ function toHistogram(series: HistogramSeries): Histogram {
 }
 
 /** `wallMs` may have fractions. */
-export function toMoment(wallMs: number): Moment {
+export function toHrTime(wallMs: number): HrTime {
   return [Math.floor(wallMs / 1_000), Math.floor((wallMs % 1_000) * 1_000_000)];
 }

@@ -4,14 +4,14 @@
  * The labels of a metric. A closed label lists its values; an `'open'` label takes them from policies and
  * configuration. No label ever carries a user, a session, a path or text of a prompt.
  */
-export type Labels = Readonly<Record<string, 'open' | readonly string[]>>;
+export type MetricLabels = Readonly<Record<string, 'open' | readonly string[]>>;
 
 /** Values for every label of a metric; closed labels are checked by the compiler. */
-export type LabelValues<L extends Labels> = {
+export type LabelValues<L extends MetricLabels> = {
   readonly [Name in keyof L]: L[Name] extends readonly (infer Value extends string)[] ? Value : string;
 };
 
-type Definition<L extends Labels> = {
+type Definition<L extends MetricLabels> = {
   /** Full name as Prometheus shows it: `flyball_…`, counters end in `_total`, units in base units. */
   readonly name: string;
   /** Base unit (`seconds`, `bytes`), or '' where the number has none. */
@@ -22,11 +22,15 @@ type Definition<L extends Labels> = {
   readonly doc: string;
 };
 
-export type CounterDefinition<L extends Labels = Labels> = Definition<L> & { readonly type: 'counter' };
+export type CounterDefinition<L extends MetricLabels = MetricLabels> = Definition<L> & {
+  readonly type: 'counter';
+};
 
-export type GaugeDefinition<L extends Labels = Labels> = Definition<L> & { readonly type: 'gauge' };
+export type GaugeDefinition<L extends MetricLabels = MetricLabels> = Definition<L> & {
+  readonly type: 'gauge';
+};
 
-export type HistogramDefinition<L extends Labels = Labels> = Definition<L> & {
+export type HistogramDefinition<L extends MetricLabels = MetricLabels> = Definition<L> & {
   readonly type: 'histogram';
   /** Inclusive upper bounds, ascending and finite. A last bucket for larger values is added automatically. */
   readonly buckets: readonly number[];

@@ -6,7 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import { PrometheusSerializer } from '@opentelemetry/exporter-prometheus';
 import { type CollectionResult, MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics';
 import type { Clock } from './clock.ts';
-import { toMetricData, toMoment } from './metric-data.ts';
+import { toHrTime, toMetricData } from './metric-data.ts';
 import type { MetricSnapshot } from './metric-snapshot.ts';
 
 const SCOPE = { name: 'flyball' };
@@ -35,9 +35,9 @@ export function createExposition(
   snapshot: () => readonly MetricSnapshot[],
   clock: Clock,
 ): () => Promise<string> {
-  const startedAt = toMoment(clock.wallMs());
+  const startedAt = toHrTime(clock.wallMs());
   const collect = (): CollectionResult => {
-    const now = toMoment(clock.wallMs());
+    const now = toHrTime(clock.wallMs());
     const metrics = snapshot().map((metric) => toMetricData(metric, startedAt, now));
     return {
       resourceMetrics: { resource: IGNORED_RESOURCE, scopeMetrics: [{ scope: SCOPE, metrics }] },

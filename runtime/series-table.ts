@@ -1,7 +1,7 @@
 // The series of one metric by their label values, bounded. Looking up a known series walks one map per label and
 // allocates nothing, so the hot path may do it for every call.
 
-import { type Labels, type LabelValues, OTHER } from './metric-definition.ts';
+import { type LabelValues, type MetricLabels, OTHER } from './metric-definition.ts';
 import { toPrintable } from './printable.ts';
 
 type Node<S> = {
@@ -15,7 +15,7 @@ const MAX_LABEL_VALUE = 128;
  * Series of type S by label values. The first `maxSeries` combinations get a series each; every later one shares
  * the series in which open labels say OTHER and closed labels keep their value.
  */
-export class SeriesTable<L extends Labels, S> {
+export class SeriesTable<L extends MetricLabels, S> {
   readonly #names: readonly (keyof L & string)[];
   readonly #labels: L;
   readonly #createSeries: (shared: boolean) => S;

@@ -7,10 +7,10 @@ import {
   type CounterDefinition,
   type GaugeDefinition,
   type HistogramDefinition,
-  type Labels,
   type LabelValues,
   MAX_SERIES,
   type MetricDefinition,
+  type MetricLabels,
 } from './metric-definition.ts';
 import { HistogramSeries, type MetricSnapshot } from './metric-snapshot.ts';
 import { SeriesTable } from './series-table.ts';
@@ -26,11 +26,11 @@ export class CounterSeries {
 }
 
 /** `at` returns the same series for the same values: hot code keeps it. */
-export interface Counter<L extends Labels> {
+export interface Counter<L extends MetricLabels> {
   at(values: LabelValues<L>): CounterSeries;
 }
 
-export interface Histogram<L extends Labels> {
+export interface Histogram<L extends MetricLabels> {
   at(values: LabelValues<L>): HistogramSeries;
 }
 
@@ -38,18 +38,18 @@ export interface Histogram<L extends Labels> {
  * Reports one value. If the same labels are set twice, the last value wins. Values of series beyond the bound are
  * summed in the series OTHER.
  */
-export type SetGauge<L extends Labels> = (values: LabelValues<L>, value: number) => void;
+export type SetGauge<L extends MetricLabels> = (values: LabelValues<L>, value: number) => void;
 
-export interface Gauge<L extends Labels> {
+export interface Gauge<L extends MetricLabels> {
   /** Registers the gauge's reader, which is called at each scrape and must not throw. A second registration throws. */
   observe(read: (set: SetGauge<L>) => void): void;
 }
 
 export interface Telemetry {
   /** Each name may be defined once; a second time throws. A metric without labels exists from the start with 0. */
-  counter<L extends Labels>(definition: CounterDefinition<L>): Counter<L>;
-  gauge<L extends Labels>(definition: GaugeDefinition<L>): Gauge<L>;
-  histogram<L extends Labels>(definition: HistogramDefinition<L>): Histogram<L>;
+  counter<L extends MetricLabels>(definition: CounterDefinition<L>): Counter<L>;
+  gauge<L extends MetricLabels>(definition: GaugeDefinition<L>): Gauge<L>;
+  histogram<L extends MetricLabels>(definition: HistogramDefinition<L>): Histogram<L>;
   /**
    * Everything in the Prometheus text format 0.0.4. Scrapes that overlap share one result. Yields to other work
    * between metrics, so that a full table does not block calls. Rejects only if the SDK cannot be loaded.
@@ -114,12 +114,15 @@ export function createTelemetry(clock: Clock, maxSeries: number = MAX_SERIES): T
   };
 }
 
-function startAtZero<L extends Labels>(definition: MetricDefinition, table: SeriesTable<L, unknown>): void {
+function startAtZero<L extends MetricLabels>(
+  definition: MetricDefinition,
+  table: SeriesTable<L, unknown>,
+): void {
   // Without labels there is one series, whose values are the empty record whatever L is called.
   if (Object.keys(definition.labels).length === 0) table.at({} as LabelValues<L>);
 }
 
-function createGauge<L extends Labels>(
+function createGauge<L extends MetricLabels>(
   definition: GaugeDefinition<L>,
   maxSeries: number,
   register: (definition: MetricDefinition, read: Source['read']) => void,

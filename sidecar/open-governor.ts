@@ -21,9 +21,9 @@ import { openNotices } from './notices/open-notices.ts';
 import { RunawayWatch } from './runaways/runaway-watch.ts';
 import { agentLabels } from './settings/agent-labels.ts';
 import type { SidecarSettings } from './settings/settings.ts';
-import { CLOSE_GRACE_MS, type Foundation, type SidecarParts } from './sidecar-parts.ts';
+import { CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
 import { StopSources } from './stops/stop-sources.ts';
-import type { KeptUse } from './usage-store/kept-use.ts';
+import type { PersistentUsage } from './usage-store/kept-use.ts';
 import { OwnBudgets } from './usage-store/own-budgets.ts';
 import { PolicyEdits } from './views/policy-edits.ts';
 
@@ -31,7 +31,12 @@ import { PolicyEdits } from './views/policy-edits.ts';
 export async function openGovernor(
   settings: SidecarSettings,
   parts: SidecarParts,
-  { clock, lifecycle, metrics, kept }: Foundation & { readonly metrics: Metrics; readonly kept: KeptUse },
+  {
+    clock,
+    lifecycle,
+    metrics,
+    kept,
+  }: ProcessContext & { readonly metrics: Metrics; readonly kept: PersistentUsage },
 ) {
   const stopsChanged = (all: readonly StopAct[]): void => stops.setActs('control', all);
   const control = await openControl(settings, parts, { clock, lifecycle }, { metrics, stopsChanged });
@@ -39,7 +44,7 @@ export async function openGovernor(
   lifecycle.onStop('governor', () => governor.close(), 0);
   reportAdaptations(governor, metrics, parts.log);
   const stops = new StopSources(governor, clock, parts, control);
-  await stops.followMachine(lifecycle);
+  await stops.watchMachine(lifecycle);
   const reported = openNotices(settings, parts, { clock, lifecycle, metrics, governor, stops, control });
   const runaways = new RunawayWatch({
     clock,
@@ -62,36 +67,36 @@ export async function openGovernor(
 async function openControl(
   settings: SidecarSettings,
   { workload, version, log }: SidecarParts,
-  { clock, lifecycle }: Foundation,
-  told: Pick<ControlPlaneOptions, 'metrics' | 'stopsChanged'>,
+  { clock, lifecycle }: ProcessContext,
+  callbacks: Pick<ControlPlaneOptions, 'metrics' | 'stopsChanged'>,
 ): Promise<ControlPlane | undefined> {
   const { control, state } = settings;
   if (control === undefined) return undefined;
   if (state !== undefined) lifecycle.onStop('state lock', lockState(state), 0);
   // The gRPC library takes memory, so it is loaded only when needed.
   const { ControlPlane } = await import('./control/control-plane.ts');
-  const plane = new ControlPlane({ control, settings, workload, version, clock, log, ...told });
+  const plane = new ControlPlane({ control, settings, workload, version, clock, log, ...callbacks });
   lifecycle.onStop('control plane', () => plane.close(), CLOSE_GRACE_MS);
   return plane;
 }
 
 /** Activates the first policies, and then every later valid version of them. */
-export async function followPolicies(
+export async function watchPolicies(
   settings: SidecarSettings,
   { source, policiesChanged, log }: SidecarParts,
-  followers: {
+  targets: {
     readonly governor: Governor;
     readonly metrics: Metrics;
     readonly lifecycle: Lifecycle;
     readonly control: ControlPlane | undefined;
-    readonly kept: KeptUse;
+    readonly kept: PersistentUsage;
     readonly stops: StopSources;
     readonly runaways: RunawayWatch;
     readonly approvals: ApprovalGate;
     readonly edits: PolicyEdits;
   },
 ): Promise<void> {
-  const { governor, metrics, lifecycle, control, kept, stops } = followers;
+  const { governor, metrics, lifecycle, control, kept, stops } = targets;
   const agent = agentLabels(settings);
   const take = (load: PolicyLoad, revision: number): void => {
     const reach = control === undefined ? 'process' : 'cluster';
@@ -101,10 +106,10 @@ export async function followPolicies(
       // Stops are applied first, because the new limits may allow a held call.
       stops.set('policies', planStops(load.policies, agent, revision, reach));
       const before = governor.priorities;
-      followers.approvals.apply(planned);
+      targets.approvals.apply(planned);
       governor.apply(planned);
-      followers.runaways.follow(planAnomaly(load.policies, agent, revision, reach));
-      followers.edits.take(load, revision);
+      targets.runaways.apply(planAnomaly(load.policies, agent, revision, reach));
+      targets.edits.take(load, revision);
       logPriorities(log, before, governor.priorities);
     } else metrics.policyLoadFailures.at({}).add(1);
     policiesChanged(load, governor.revision);

@@ -11,9 +11,9 @@ import type { GrpcContext } from './grpc-api/grpc-context.ts';
 import type { HttpProxy } from './http-proxy/http-proxy.ts';
 import type { CallRecords } from './records/call-records.ts';
 import type { SidecarSettings } from './settings/settings.ts';
-import { CLOSE_GRACE_MS, type Foundation, type SidecarParts } from './sidecar-parts.ts';
-import type { KeptUse } from './usage-store/kept-use.ts';
-import type { PageParts, PageWish } from './views/own-page.ts';
+import { CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
+import type { PersistentUsage } from './usage-store/kept-use.ts';
+import type { OwnPageOptions, OwnPageParts } from './views/own-page.ts';
 
 /** Serves the gRPC API if a port or socket is set. The gRPC library takes memory, so it is loaded only then. */
 export async function serveGrpc(
@@ -33,18 +33,18 @@ export async function serveGrpc(
 
 /** Serves the page and resolves to its port. The page's code is loaded only now. */
 export async function servePage(
-  wish: PageWish,
+  options: OwnPageOptions,
   lifecycle: Lifecycle,
   {
     records,
     proxy,
     ...page
-  }: Omit<PageParts, 'history' | 'activity'> & { records: CallRecords; proxy: HttpProxy },
+  }: Omit<OwnPageParts, 'history' | 'activity'> & { records: CallRecords; proxy: HttpProxy },
 ): Promise<number> {
   const { history } = records;
   if (history === undefined) throw new Problem('UNSUPPORTED', 'the page is that of the control plane');
   const { serveOwnPage } = await import('./views/own-page.ts');
-  const server = await serveOwnPage(wish, {
+  const server = await serveOwnPage(options, {
     ...page,
     history,
     activity: () => records.activity(proxy.openByAgent()),
@@ -56,7 +56,7 @@ export async function servePage(
 export async function serveHealth(
   settings: SidecarSettings,
   parts: SidecarParts,
-  { clock, lifecycle }: Foundation,
+  { clock, lifecycle }: ProcessContext,
   {
     proxy,
     governor,
@@ -66,7 +66,7 @@ export async function serveHealth(
   }: {
     proxy: HttpProxy;
     governor: Governor;
-    kept: KeptUse;
+    kept: PersistentUsage;
     telemetry: Telemetry;
     control: ControlPlane | undefined;
   },

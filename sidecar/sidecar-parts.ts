@@ -53,7 +53,7 @@ export type SidecarParts = {
 };
 
 /** The clock and lifecycle that all components share. Components stop in the reverse order of their start. */
-export type Foundation = { readonly clock: Clock; readonly lifecycle: Lifecycle };
+export type ProcessContext = { readonly clock: Clock; readonly lifecycle: Lifecycle };
 
 /** The shutdown time for components that only have to flush their data. */
 export const CLOSE_GRACE_MS = 2_000;

@@ -18,22 +18,22 @@ import { createModelMeter } from './meter/model-meter.ts';
 import { ToolMeter } from './meter/tool-meter.ts';
 import { createMetrics, type Metrics } from './metrics.ts';
 import { RecordStore } from './model-tools/record-store.ts';
-import { followPolicies, openGovernor } from './open-governor.ts';
+import { openGovernor, watchPolicies } from './open-governor.ts';
 import { openOtlp } from './otlp/open-otlp.ts';
-import type { Observed, OtlpContext } from './otlp/otlp-context.ts';
+import type { CallObservation, OtlpContext } from './otlp/otlp-context.ts';
 import { openPastWatch } from './past/open-past-watch.ts';
 import { openCallRecords } from './records/call-records.ts';
 import type { LogEntry } from './records/decision-log.ts';
 import type { UsageRow } from './records/usage-totals.ts';
-import { followClusterSettings } from './settings/cluster-settings.ts';
+import { watchClusterSettings } from './settings/cluster-settings.ts';
 import type { SidecarSettings } from './settings/settings.ts';
 import { serveGrpc, serveHealth, servePage } from './side-servers.ts';
-import { CLOSE_GRACE_MS, type Foundation, type SidecarParts } from './sidecar-parts.ts';
+import { CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
 import { openTasks } from './tasks/open-tasks.ts';
 import { openUpstreams } from './upstream/upstream-table.ts';
-import { openKeptUse } from './usage-store/kept-use.ts';
+import { openPersistentUsage } from './usage-store/kept-use.ts';
 import type { LimitsView, ViewQuery } from './views/limits-view.ts';
-import type { PageWish } from './views/own-page.ts';
+import type { OwnPageOptions } from './views/own-page.ts';
 import { createOwnViews } from './views/own-views.ts';
 
 /** A running sidecar. */
@@ -53,7 +53,7 @@ export type Sidecar = {
    * Serves the page until the sidecar closes, and resolves to its port. Rejects with a Problem, always so under a
    * control plane.
    */
-  servePage(wish: PageWish): Promise<number>;
+  servePage(options: OwnPageOptions): Promise<number>;
   /** Drains open calls within the grace period of its settings, and flushes all records. */
   close(): Promise<void>;
 };
@@ -76,21 +76,22 @@ export async function startSidecar(settings: SidecarSettings, parts: SidecarPart
 async function start(
   settings: SidecarSettings,
   parts: SidecarParts,
-  { clock, lifecycle }: Foundation,
+  { clock, lifecycle }: ProcessContext,
 ): Promise<Sidecar> {
+  const { log } = parts;
   const { metrics, telemetry } = createMetricsFor(clock);
   const past = openPastWatch(settings, parts, { clock, lifecycle, metrics });
-  const kept = openKeptUse(placeOfUse(settings, parts), { clock, lifecycle, log: parts.log, metrics });
+  const kept = openPersistentUsage(usageFolder(settings, parts), { clock, lifecycle, log, metrics });
   const governed = await openGovernor(settings, parts, { clock, lifecycle, metrics, kept });
   const { governor, control, stops } = governed;
-  const { priceOf, userTokens } = await followClusterSettings(settings, control?.sent, clock, parts.log);
+  const { priceOf, userTokens } = await watchClusterSettings(settings, control?.sent, clock, log);
   const records = openCallRecords({
     ...{ clock, lifecycle, governor, metrics, closeGraceMs: CLOSE_GRACE_MS },
-    ...toRecordPlaces(settings, parts),
+    ...toRecordOptions(settings, parts),
     allowed: (call) => governed.runaways.allowed(call),
   });
-  await followPolicies(settings, parts, { ...governed, metrics, lifecycle, kept });
-  const { upstreams, close } = openUpstreams(settings, parts.providers, parts.upstreams, parts.log);
+  await watchPolicies(settings, parts, { ...governed, metrics, lifecycle, kept });
+  const { upstreams, close } = openUpstreams(settings, parts.providers, parts.upstreams, log);
   lifecycle.onStop('upstreams', close, CLOSE_GRACE_MS);
   const shared = await shareForCalls(settings, parts, { ...governed, clock, lifecycle, telemetry, records });
   const views = createOwnViews({
@@ -102,12 +103,12 @@ async function start(
   const proxy = new HttpProxy({
     ...shared,
     meter: createModelMeter(kept.estimator, priceOf, settings.strictCaps),
-    ...{ priceOf, userTokens, upstreams, providers: parts.providers, log: parts.log, own: views },
+    ...{ priceOf, userTokens, upstreams, providers: parts.providers, log, own: views },
     maxBodyBytes: settings.maxBody,
     ...{ runaways: governed.runaways, clientSeen: past?.clientSeen },
     person: withHistory(governed.person, records.history),
-    withheld: new RecordStore(placeOfWithheld(settings, parts), clock, parts.log),
-    ...openTasks(settings, control?.tasks, { clock, lifecycle, metrics, log: parts.log }),
+    withheld: new RecordStore(withheldFolder(settings, parts), clock, log),
+    ...openTasks(settings, control?.tasks, { clock, lifecycle, metrics, log }),
     headersTimeoutMs: settings.headersTimeout,
     requestTimeoutMs: settings.requestTimeout,
   });
@@ -128,7 +129,7 @@ async function start(
       return proxy.openCalls + (grpc?.openCalls() ?? 0);
     },
     ...{ usage: records.usage, limits: views.limits, decision: records.decision },
-    servePage: (wish) => servePage(wish, lifecycle, { ...governed, parts, clock, records, proxy }),
+    servePage: (options) => servePage(options, lifecycle, { ...governed, parts, clock, records, proxy }),
     close: () => stop(settings, parts, lifecycle),
   };
 }
@@ -143,23 +144,23 @@ function withHistory(person: PersonRoutes | undefined, history: HistoryReader | 
 }
 
 /** Where usage is saved. Nowhere under a control plane, which stores the usage of its limits itself. */
-function placeOfUse(
+function usageFolder(
   { control, state }: SidecarSettings,
   { budgets }: SidecarParts,
-): Parameters<typeof openKeptUse>[0] {
+): Parameters<typeof openPersistentUsage>[0] {
   return control === undefined ? (state ?? budgets) : undefined;
 }
 
 /** The usage history is saved beside the budgets. Under a control plane, the control plane stores both. */
-function toRecordPlaces({ decisionLog, control, state }: SidecarSettings, parts: SidecarParts) {
-  const historyPlace = control === undefined ? { folder: state ?? parts.budgets?.path } : undefined;
-  return { decisionLog, historyPlace, namespace: parts.workload.tenant, log: parts.log, told: parts };
+function toRecordOptions({ decisionLog, control, state }: SidecarSettings, parts: SidecarParts) {
+  const historyStorage = control === undefined ? { folder: state ?? parts.budgets?.path } : undefined;
+  return { decisionLog, historyStorage, namespace: parts.workload.tenant, log: parts.log, listeners: parts };
 }
 
 /**
  * The folder for records of withheld tool calls. `flyball run` saves them because a later run may resume the session.
  */
-function placeOfWithheld({ state }: SidecarSettings, { budgets }: SidecarParts): string | undefined {
+function withheldFolder({ state }: SidecarSettings, { budgets }: SidecarParts): string | undefined {
   const folder = state ?? budgets?.path;
   return folder === undefined ? undefined : resolve(folder, 'withheld');
 }
@@ -169,7 +170,7 @@ type SharedForCalls = Pick<
   GrpcContext,
   'governor' | 'clock' | 'observer' | 'workload' | 'tools' | 'roster' | 'nextDecisionId' | 'approvals'
 > &
-  Observed;
+  CallObservation;
 
 async function shareForCalls(
   settings: SidecarSettings,

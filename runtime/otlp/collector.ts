@@ -23,7 +23,7 @@ const INSTANCE_ID = randomUUID();
 export type Signal = 'traces' | 'metrics';
 
 /** Resolves to whether the collector accepted the data; never rejects. */
-export type Send<Data> = (data: Data) => Promise<boolean>;
+export type SendToCollector<Data> = (data: Data) => Promise<boolean>;
 
 type Exporter<Data> = { export(data: Data, done: (result: ExportResult) => void): void };
 type ExporterClass<Data> = new (config: {
@@ -54,7 +54,7 @@ export class Collector {
    * Creates a sender, which logs only the first of consecutive failures. Throws a Problem (INVALID) if a certificate or
    * key cannot be read.
    */
-  open<Data>(signal: Signal, Exporter: ExporterClass<Data>): Send<Data> {
+  open<Data>(signal: Signal, Exporter: ExporterClass<Data>): SendToCollector<Data> {
     const url = `${this.#endpoint.href.replace(/\/+$/, '')}/v1/${signal}`;
     const httpAgentOptions = {
       // The timeout of an exporter begins only once it is connected.

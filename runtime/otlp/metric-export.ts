@@ -5,7 +5,7 @@ import { OTLPMetricExporter } from '@opentelemetry/exporter-metrics-otlp-proto';
 import type { ResourceMetrics } from '@opentelemetry/sdk-metrics';
 import type { Clock } from '../clock.ts';
 import { PROCESS_METRICS } from '../instruments.ts';
-import { toMetricData, toMoment } from '../metric-data.ts';
+import { toHrTime, toMetricData } from '../metric-data.ts';
 import type { MetricSnapshot } from '../metric-snapshot.ts';
 import type { Telemetry } from '../telemetry.ts';
 import { type Collector, readMs } from './collector.ts';
@@ -26,9 +26,9 @@ export function exportMetrics(
   clock: Clock,
 ): () => Promise<void> {
   const send = collector.open<ResourceMetrics>('metrics', OTLPMetricExporter);
-  const startTime = toMoment(clock.wallMs());
+  const startTime = toHrTime(clock.wallMs());
   const exportAll = async (): Promise<void> => {
-    const now = toMoment(clock.wallMs());
+    const now = toHrTime(clock.wallMs());
     const metrics = sources
       .flatMap((source) => source.snapshot(ONLY_SCRAPED))
       .filter(({ points }) => points.length > 0)

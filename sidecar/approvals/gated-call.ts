@@ -68,7 +68,7 @@ export class GatedCall implements Hold, ParkedCall {
   /** The latest verdict of the approval keeper. */
   #verdict: Verdict | undefined;
   /** Even a call that may not be held waits until the first lookup at the keeper has returned or failed. */
-  #hasHeard = false;
+  #hasKeeperResult = false;
   #wasParked = false;
   /** Returns the tool approval to the keeper. Undefined unless this call holds one. */
   #giveBack: (() => void) | undefined;
@@ -102,18 +102,18 @@ export class GatedCall implements Hold, ParkedCall {
     return this.#toWaited(waited);
   }
 
-  look(): void {
+  recheck(): void {
     const parking = this.#parking;
     if (parking === undefined) return;
     const stopped = this.#gate.governor.stops.denialOf(this.#request.call);
-    if (stopped !== undefined) this.#refuse(stopped);
-    else if (this.#hasHeard && this.#waitedMs >= longestWaitMs(this.#request))
-      this.#refuse(denyWaiting(parking.asker, this.#verdict));
+    if (stopped !== undefined) this.#deny(stopped);
+    else if (this.#hasKeeperResult && this.#waitedMs >= longestWaitMs(this.#request))
+      this.#deny(denyWaiting(parking.asker, this.#verdict));
     else if (this.#mayPass(parking)) this.#advance();
   }
 
-  hear(verdict: Verdict | undefined, giveBack?: () => void): void {
-    this.#hasHeard = true;
+  receive(verdict: Verdict | undefined, giveBack?: () => void): void {
+    this.#hasKeeperResult = true;
     if (this.#parking === undefined || verdict === undefined) return;
     const { asker, denial } = this.#parking;
     const { policy } = asker;
@@ -122,9 +122,9 @@ export class GatedCall implements Hold, ParkedCall {
       this.#giveBack ??= giveBack;
       this.#allowedBy = { policy, detail: `allowed by ${verdict.by} in the approval request ${verdict.id}` };
       this.#advance();
-    } else if (verdict.kind === 'no') this.#refuse(denyRejected(policy, verdict.id, denial));
+    } else if (verdict.kind === 'no') this.#deny(denyRejected(policy, verdict.id, denial));
     else if (verdict.kind === 'full' || this.#waitedMs >= longestWaitMs(this.#request))
-      this.#refuse(denyWaiting(asker, verdict));
+      this.#deny(denyWaiting(asker, verdict));
   }
 
   get #waitedMs(): number {
@@ -142,20 +142,20 @@ export class GatedCall implements Hold, ParkedCall {
     this.#unpark();
     const rule = this.#giveBack === undefined ? this.#gate.ruleOf(this.#request.call) : undefined;
     if (rule?.isShadow) this.#shadow = denyUnasked(rule.policy);
-    if (rule === undefined || rule.isShadow || this.#takeEarlierYes(rule)) this.#askLimits();
-    else this.#askAbout(rule);
+    if (rule === undefined || rule.isShadow || this.#takeEarlierYes(rule)) this.#decideLimits();
+    else this.#requestApproval(rule);
   }
 
   /** Requests approval, unless the call would be denied even with it. */
-  #askAbout(rule: ApprovalRule): void {
+  #requestApproval(rule: ApprovalRule): void {
     const { call, target } = this.#request;
     const preview = this.#gate.governor.check(this.#request);
     if (preview.kind === 'deny' && ['FORBIDDEN', 'TOO_LARGE'].includes(preview.denial.class)) {
-      this.#refuse(preview.denial);
+      this.#deny(preview.denial);
       return;
     }
     const question = toCallQuestion(call, target, rule);
-    if (question === undefined) this.#refuse(denyUnseen(rule.policy));
+    if (question === undefined) this.#deny(denyUnseen(rule.policy));
     else this.#park(question, { policy: rule.policy, violations: [] }, undefined);
   }
 
@@ -177,7 +177,7 @@ export class GatedCall implements Hold, ParkedCall {
     return true;
   }
 
-  #askLimits(): void {
+  #decideLimits(): void {
     const { maxHoldMs, patienceMs, personWaitMs = 0 } = this.#request;
     const less = (ms: number): number =>
       Math.max(0, Math.min(ms, Math.max(ms, personWaitMs) - this.#waitedMs));
@@ -202,7 +202,7 @@ export class GatedCall implements Hold, ParkedCall {
     const [binding] = denial.violations;
     // No approval is requested while a cheaper model may fit.
     if (question === undefined || binding === undefined || this.#request.review?.hasOtherFor(denial))
-      this.#refuse(denial, waited);
+      this.#deny(denial, waited);
     else this.#park(question, { policy: binding.policy, violations: [binding] }, denial);
   }
 
@@ -224,7 +224,7 @@ export class GatedCall implements Hold, ParkedCall {
   #park(question: Question, asker: Asker, denial: Denial | undefined): void {
     const leave = this.#gate.parked.park(question, this);
     this.#wasParked = true;
-    if (leave === undefined) this.#refuse(denyWaiting(asker, FULL));
+    if (leave === undefined) this.#deny(denyWaiting(asker, FULL));
     else
       this.#parking = {
         asker,
@@ -240,7 +240,7 @@ export class GatedCall implements Hold, ParkedCall {
     this.#parking = undefined;
   }
 
-  #refuse(denial: Denial, waited = AT_ONCE): void {
+  #deny(denial: Denial, waited = AT_ONCE): void {
     this.#unpark();
     this.#giveBack?.();
     this.#finish({ kind: 'deny', denial }, waited);

@@ -10,7 +10,7 @@ import type { SidecarParts } from '../sidecar-parts.ts';
 import { ApprovalGate } from './approval-gate.ts';
 import { LocalBooks } from './local-books.ts';
 
-type Foundation = Pick<KeeperParts, 'budgets'> & {
+type ApprovalsContext = Pick<KeeperParts, 'budgets'> & {
   readonly governor: Governor;
   readonly clock: Clock;
   readonly metrics: Metrics;
@@ -19,7 +19,7 @@ type Foundation = Pick<KeeperParts, 'budgets'> & {
 /** Under a control plane `routes` is empty, because requests are not answered at a sidecar. */
 export function openApprovals(
   parts: Pick<SidecarParts, 'log' | 'stopFolder' | 'approvalAsked' | 'approvalAnswered'>,
-  { governor, clock, metrics, budgets }: Foundation,
+  { governor, clock, metrics, budgets }: ApprovalsContext,
   control: ApprovalDesk | undefined,
 ): ApprovalGate & { readonly routes: PrivateRoutes; readonly keeper: ApprovalKeeper } {
   const own = new ApprovalKeeper({

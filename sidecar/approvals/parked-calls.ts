@@ -6,15 +6,15 @@ import { MAX_OPEN } from '../../core/approval/approval-book.ts';
 import { type ApprovalDesk, subjectOf } from '../../wire/approvals/approval-keeper.ts';
 
 /** The interval for checking stops, deadlines and answers. */
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
 export type ParkedCall = {
-  look(): void;
+  recheck(): void;
   /**
    * `verdict` is undefined if the keeper did not respond. `giveBack` returns a tool approval, which only this call
    * gets.
    */
-  hear(verdict: Verdict | undefined, giveBack?: () => void): void;
+  receive(verdict: Verdict | undefined, giveBack?: () => void): void;
 };
 
 type Group = {
@@ -32,7 +32,7 @@ export class ParkedCalls {
   readonly #opened: (question: Question, id: string) => void;
   readonly #groups = new Map<string, Group>();
   /** The newest request ids for which `opened` was called. */
-  readonly #toldIds = new Set<string>();
+  readonly #announcedIds = new Set<string>();
   /** Lookups wait for this, so that a retried call finds the approval that was returned for it. */
   #givingBack: Promise<unknown> = Promise.resolve();
   #timer: NodeJS.Timeout | undefined;
@@ -59,14 +59,14 @@ export class ParkedCalls {
     this.#groups.set(subject, group);
     group.question = question;
     group.calls.add(call);
-    this.#timer ??= setInterval(() => this.#look(), LOOK_MS).unref();
+    this.#timer ??= setInterval(() => this.#recheck(), POLL_MS).unref();
     if (known === undefined) void this.#consult(subject, group);
     return () => group.calls.delete(call);
   }
 
-  #look(): void {
+  #recheck(): void {
     for (const [subject, group] of this.#groups) {
-      forEach(group.calls, (call) => call.look());
+      forEach(group.calls, (call) => call.recheck());
       if (group.isConsulting) continue;
       if (group.calls.size === 0) this.#groups.delete(subject);
       else void this.#consult(subject, group);
@@ -83,10 +83,10 @@ export class ParkedCalls {
       .then(() => this.#desk.consult(question, claim))
       .catch(() => undefined);
     group.isConsulting = false;
-    if (verdict?.kind === 'open') this.#tell(question, verdict.id);
+    if (verdict?.kind === 'open') this.#announce(question, verdict.id);
     const isRaised = verdict?.kind === 'yes' && question.budget !== undefined;
     if (verdict?.kind === 'yes' && !isRaised) this.#handOver(group, verdict);
-    else forEach(calls, (call) => call.hear(verdict));
+    else forEach(calls, (call) => call.receive(verdict));
     // After a budget approval, its calls may be parked again at once. Keeping the group prevents a busy loop of
     // lookups.
     if (calls.size === 0 && !isRaised) this.#groups.delete(subject);
@@ -102,14 +102,14 @@ export class ParkedCalls {
     };
     const [first] = calls;
     if (first === undefined) giveBack();
-    else first.hear(yes, giveBack);
+    else first.receive(yes, giveBack);
   }
 
-  #tell(question: Question, id: string): void {
-    const told = this.#toldIds;
-    if (told.has(id)) return;
-    const [oldest] = told.add(id);
-    if (oldest !== undefined && told.size > 2 * MAX_OPEN) told.delete(oldest);
+  #announce(question: Question, id: string): void {
+    const announced = this.#announcedIds;
+    if (announced.has(id)) return;
+    const [oldest] = announced.add(id);
+    if (oldest !== undefined && announced.size > 2 * MAX_OPEN) announced.delete(oldest);
     this.#opened(question, id);
   }
 }

@@ -39,7 +39,7 @@ export type GrpcDenial = Required<
 >;
 
 /** What is needed besides the denial to build its gRPC error. */
-export type GrpcAnswerContext = BackpressureContext & {
+export type GrpcDenialContext = BackpressureContext & {
   /** Milliseconds until the caller's deadline; Infinity if it has none. */
   readonly remainingMs: number;
 };
@@ -47,7 +47,7 @@ export type GrpcAnswerContext = BackpressureContext & {
 /** The gRPC error for a denied call. For an INVALID denial, `problems` lists the wrong fields. */
 export function toGrpcDenial(
   denial: Denial,
-  context: GrpcAnswerContext,
+  context: GrpcDenialContext,
   problems: readonly FieldProblem[] = [],
 ): GrpcDenial {
   const { grpcCode } = DENY_CLASS_RULES[denial.class];

@@ -17,7 +17,7 @@ import type { Price } from '../../core/price/price-table.ts';
 import { spendOf } from '../../core/price/spend.ts';
 
 /** The amounts that a caller declares for a call. Each is undefined if it is not given. */
-export type SaidAmounts = {
+export type DeclaredAmounts = {
   readonly inputTokens: number | undefined;
   readonly maxOutputTokens: number | undefined;
   readonly computeMs: number | undefined;
@@ -27,35 +27,35 @@ export type SaidAmounts = {
 };
 
 /** The cost of a call, and how completely it is metered. `costMicros` is undefined if the price is unknown. */
-export type SaidCost = {
+export type DeclaredCost = {
   readonly cost: CallCost;
   readonly metering: Metering;
   readonly costMicros: number | undefined;
 };
 
-const COUNTED: SaidCost = { cost: createRequestCost(), metering: 'complete', costMicros: undefined };
+const COUNTED: DeclaredCost = { cost: createRequestCost(), metering: 'complete', costMicros: undefined };
 
 /**
  * The cost of one request, one slot and the declared amounts. A tool call also costs `tool`. A model call that does not
  * declare its tokens cannot be metered.
  */
-export function toSaidCost(
+export function toDeclaredCost(
   kind: Call['kind'],
-  said: SaidAmounts,
+  declared: DeclaredAmounts,
   price: Price | undefined,
   tool: CallCost | undefined,
-): SaidCost {
-  if (isSilent(said)) {
+): DeclaredCost {
+  if (declaresNothing(declared)) {
     if (tool !== undefined) return { ...COUNTED, cost: tool };
     return kind === 'LLM' ? { ...COUNTED, metering: 'unreadable' } : COUNTED;
   }
-  const estimate = toEstimate(said);
-  const spend = said.costMicros === undefined ? price && spendOf(price, estimate) : exactly(said);
-  const cost = withTool(createModelCost(estimate, spend), said.computeMs, tool);
-  return { cost, metering: meteringOf(kind, said, spend !== undefined), costMicros: spend?.learned };
+  const estimate = toEstimate(declared);
+  const spend = declared.costMicros === undefined ? price && spendOf(price, estimate) : exactly(declared);
+  const cost = withTool(createModelCost(estimate, spend), declared.computeMs, tool);
+  return { cost, metering: meteringOf(kind, declared, spend !== undefined), costMicros: spend?.learned };
 }
 
-function isSilent({ inputTokens, maxOutputTokens, computeMs, costMicros }: SaidAmounts): boolean {
+function declaresNothing({ inputTokens, maxOutputTokens, computeMs, costMicros }: DeclaredAmounts): boolean {
   return (inputTokens ?? maxOutputTokens ?? computeMs ?? costMicros) === undefined;
 }
 
@@ -73,19 +73,19 @@ function withTool(model: CallCost, computeMs: number | undefined, tool: CallCost
   return cost;
 }
 
-function meteringOf(kind: Call['kind'], said: SaidAmounts, hasSpend: boolean): Metering {
+function meteringOf(kind: Call['kind'], declared: DeclaredAmounts, hasSpend: boolean): Metering {
   if (kind !== 'LLM') return 'complete';
-  if (said.inputTokens === undefined || said.maxOutputTokens === undefined) return 'unreadable';
+  if (declared.inputTokens === undefined || declared.maxOutputTokens === undefined) return 'unreadable';
   return hasSpend ? 'complete' : 'without-price';
 }
 
-function toEstimate({ inputTokens = 0, maxOutputTokens = 0, estimated }: SaidAmounts): TokenEstimate {
-  const said = { input: inputTokens, cacheReads: 0, output: maxOutputTokens };
+function toEstimate({ inputTokens = 0, maxOutputTokens = 0, estimated }: DeclaredAmounts): TokenEstimate {
+  const declared = { input: inputTokens, cacheReads: 0, output: maxOutputTokens };
   const known = { input: estimated ? 0 : inputTokens, cacheReads: 0, output: 0 };
-  return { learned: said, typical: said, strict: said, known, outputBounded: !estimated };
+  return { learned: declared, typical: declared, strict: declared, known, outputBounded: !estimated };
 }
 
-function exactly({ costMicros = 0, estimated }: SaidAmounts): ReturnType<typeof spendOf> {
+function exactly({ costMicros = 0, estimated }: DeclaredAmounts): ReturnType<typeof spendOf> {
   const known = estimated ? 0 : costMicros;
   return {
     learned: costMicros,

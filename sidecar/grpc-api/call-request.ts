@@ -9,13 +9,13 @@ import type { AgentRoster } from '../identity/agent-roster.ts';
 import { agentOf, cleanId, userOf, type Workload } from '../identity/identity.ts';
 import type { MeteredTool } from '../meter/tool-meter.ts';
 import type { ViewQuery } from '../views/limits-view.ts';
-import { type SaidAmounts, type SaidCost, toSaidCost } from './call-cost.ts';
+import { type DeclaredAmounts, type DeclaredCost, toDeclaredCost } from './call-cost.ts';
 import type { FieldProblems } from './field-problems.ts';
 import type { GrpcContext } from './grpc-context.ts';
 import type { ReservedAmounts } from './reservation.ts';
 
 /** A call that can be decided. */
-export type RequestedCall = Pick<SaidCost, 'cost' | 'metering'> & {
+export type RequestedCall = Pick<DeclaredCost, 'cost' | 'metering'> & {
   readonly call: Call;
   readonly reserved: ReservedAmounts;
   /** For a tool call: the meter that is given its run time. */
@@ -51,22 +51,22 @@ export function readCall(
   checkNames(message, problems);
   const said = readAmounts(message, problems);
   if (kind === undefined || problems.found.length > 0) return { kind: 'invalid' };
-  const stranger = strangerOf(message.agent, roster);
-  if (stranger !== undefined) return { kind: 'foreign-agent', problem: stranger };
+  const agentProblem = agentProblemOf(message.agent, roster);
+  if (agentProblem !== undefined) return { kind: 'foreign-agent', problem: agentProblem };
   const call = toCall(kind, message, workload, said);
   const tool = kind === 'Tool' ? tools.open(call.upstream, call.tool) : undefined;
   const price = kind === 'LLM' ? priceOf(call.model) : undefined;
-  const { cost, metering, costMicros } = toSaidCost(kind, said, price, tool?.cost);
+  const { cost, metering, costMicros } = toDeclaredCost(kind, said, price, tool?.cost);
   const reserved = { inputTokens: said.inputTokens, outputTokens: said.maxOutputTokens, costMicros };
   return { kind: 'read', requested: { call, cost, metering, reserved, tool } };
 }
 
 /** Why this agent is not governed here. Undefined if it is, or if the request names no agent. */
-export function strangerOf(agent: string, roster: AgentRoster): string | undefined {
+export function agentProblemOf(agent: string, roster: AgentRoster): string | undefined {
   return agent === '' ? undefined : roster.problemOf(agent);
 }
 
-function toCall(kind: Call['kind'], message: CallNames, workload: Workload, said: SaidAmounts): Call {
+function toCall(kind: Call['kind'], message: CallNames, workload: Workload, said: DeclaredAmounts): Call {
   const tool = cleanId(message.tool);
   const { agent, agentListed } = agentOf(workload, givenText(message.agent));
   const { user, userVerified } = userOf(workload, { said: givenText(message.user) });
@@ -110,7 +110,7 @@ function checkNames(message: CallMessage, problems: FieldProblems): void {
   if (message.model === UNREADABLE_MODEL) problems.add('call.model', 'is a word that this program reserves');
 }
 
-function readAmounts(message: CallMessage, problems: FieldProblems): SaidAmounts {
+function readAmounts(message: CallMessage, problems: FieldProblems): DeclaredAmounts {
   return {
     inputTokens: problems.amount('call.input_tokens', message.inputTokens),
     maxOutputTokens: problems.amount('call.max_output_tokens', message.maxOutputTokens),
@@ -143,12 +143,12 @@ const NO_NAME = 'is not a name; send letters, digits, ".", "_" and "-", at most 
 
 /** A placeholder call, used to record a request that could not be parsed. */
 export function unreadCall(workload: Workload): Call {
-  return toCall('HTTP', NOTHING_SAID, workload, NO_AMOUNTS);
+  return toCall('HTTP', NO_NAMES, workload, NO_AMOUNTS);
 }
 
-const NOTHING_SAID = { agent: '', user: '', session: '', tool: '', model: '', upstream: '' };
+const NO_NAMES = { agent: '', user: '', session: '', tool: '', model: '', upstream: '' };
 
-const NO_AMOUNTS: SaidAmounts = {
+const NO_AMOUNTS: DeclaredAmounts = {
   inputTokens: undefined,
   maxOutputTokens: undefined,
   computeMs: undefined,

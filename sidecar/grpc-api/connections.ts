@@ -4,16 +4,16 @@
 
 import type { Socket } from 'node:net';
 import { OpenCalls } from '../call/open-calls.ts';
-import type { Connection } from './reservation.ts';
+import type { GrpcConnection } from './reservation.ts';
 
 /** The open connections by name. */
 export class Connections {
-  readonly #open = new Map<string, { readonly connection: Connection; readonly socket: Socket }>();
-  readonly #closed: (connection: Connection) => void;
+  readonly #open = new Map<string, { readonly connection: GrpcConnection; readonly socket: Socket }>();
+  readonly #closed: (connection: GrpcConnection) => void;
   #count = 0;
 
   /** `closed` is called once for each connection, when no more calls can arrive on it. */
-  constructor(closed: (connection: Connection) => void) {
+  constructor(closed: (connection: GrpcConnection) => void) {
     this.#closed = closed;
   }
 
@@ -23,7 +23,7 @@ export class Connections {
 
   /** Names a new socket. Call it before the socket is passed to grpc-js. */
   add(socket: Socket): void {
-    const connection: Connection = { id: ++this.#count, isOpen: true, claims: 0, bound: new OpenCalls() };
+    const connection: GrpcConnection = { id: ++this.#count, isOpen: true, claims: 0, bound: new OpenCalls() };
     const name = `connection-${connection.id}`;
     Object.defineProperty(socket, 'remoteAddress', { value: name });
     // Otherwise grpc-js would append the port to the name.
@@ -37,7 +37,7 @@ export class Connections {
   }
 
   /** The connection of a call, by the peer name that grpc-js reports. Undefined once it has closed. */
-  find(peer: string): Connection | undefined {
+  find(peer: string): GrpcConnection | undefined {
     return this.#open.get(peer)?.connection;
   }
 

@@ -16,7 +16,7 @@ import { Connections } from './connections.ts';
 import type { GrpcContext } from './grpc-context.ts';
 import { createHealthService } from './health-service.ts';
 import { createLimitsService } from './limits-service.ts';
-import { ReservationBook } from './reservation-book.ts';
+import { ReservationRegistry } from './reservation-book.ts';
 import type { ReserveCall } from './reserve-call.ts';
 import { listenOnUnixSocket } from './unix-socket.ts';
 import { Watchers } from './watchers.ts';
@@ -58,7 +58,7 @@ export class GrpcServer {
   });
   readonly #injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
   readonly #listeners: NetServer[] = [];
-  readonly #book: ReservationBook;
+  readonly #reservations: ReservationRegistry;
   readonly #connections: Connections;
   readonly #held = new OpenCalls<ReserveCall>();
   readonly #watchers = new Watchers();
@@ -66,9 +66,9 @@ export class GrpcServer {
   #onIdle: () => void = () => undefined;
 
   constructor(context: GrpcContext) {
-    this.#book = new ReservationBook(() => this.#onIdle());
+    this.#reservations = new ReservationRegistry(() => this.#onIdle());
     this.#connections = new Connections((connection) => {
-      this.#book.connectionClosed(connection);
+      this.#reservations.connectionClosed(connection);
       this.#onIdle();
     });
     addService(
@@ -76,7 +76,7 @@ export class GrpcServer {
       LimitsService,
       createLimitsService({
         ...context,
-        book: this.#book,
+        reservations: this.#reservations,
         connections: this.#connections,
         deniedCallers: new DeniedCallers(),
         held: this.#held,
@@ -94,7 +94,7 @@ export class GrpcServer {
 
   /** Reservations that are open and calls that are held. */
   get openCalls(): number {
-    return this.#book.claims;
+    return this.#reservations.claims;
   }
 
   /** Listens; resolves to the port in use. Rejects with the system's error, or a Problem about the socket's path. */
@@ -111,10 +111,10 @@ export class GrpcServer {
     this.#stopping = true;
     const closed = this.#listeners.map((listener) => new Promise((resolve) => listener.close(resolve)));
     for (const call of this.#held.all()) call.stop();
-    this.#watchers.look();
-    if (this.#book.claims > 0 && this.#connections.size > 0) await this.#idle(graceMs);
+    this.#watchers.sendChanges();
+    if (this.#reservations.claims > 0 && this.#connections.size > 0) await this.#idle(graceMs);
     this.#watchers.close();
-    this.#book.stop();
+    this.#reservations.stop();
     this.#injector.drain(LAST_ANSWERS_MS);
     await Promise.race([Promise.all(closed), pause(LAST_ANSWERS_MS, undefined, { ref: false })]);
     this.#connections.destroy();
@@ -139,7 +139,7 @@ export class GrpcServer {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, graceMs);
       this.#onIdle = () => {
-        if (this.#book.claims > 0 && this.#connections.size > 0) return;
+        if (this.#reservations.claims > 0 && this.#connections.size > 0) return;
         clearTimeout(timer);
         resolve();
       };

@@ -30,7 +30,7 @@ import { deny } from '../call/deny.ts';
 import { MAX_HOLD_MS } from '../call/hold-bound.ts';
 import { type GrpcDenial, toGrpcDenial } from './answer.ts';
 import { toBackpressureMessage } from './backpressure-message.ts';
-import { readCall, readQuery, strangerOf, unreadCall } from './call-request.ts';
+import { agentProblemOf, readCall, readQuery, unreadCall } from './call-request.ts';
 import type { Connections } from './connections.ts';
 import { type FieldProblem, FieldProblems } from './field-problems.ts';
 import { checkUsage, type ReportedOutcome, toReportedUse } from './reported-use.ts';
@@ -39,7 +39,7 @@ import {
   invalid,
   NO_MESSAGE,
   notRenewable,
-  refused,
+  rejected,
   tooManyOpen,
   unknownReservation,
 } from './request-errors.ts';
@@ -77,17 +77,17 @@ function reserve(
   // The caller has disconnected.
   if (connection === undefined) return;
   if (context.isStopping() || request === undefined) {
-    reply(refuse(context, context.isStopping() ? stopping(connection.id) : NO_MESSAGE));
+    reply(denyEarly(context, context.isStopping() ? stopping(connection.id) : NO_MESSAGE));
     return;
   }
   const problems = new FieldProblems();
   if (request.ttlMs !== undefined) problems.checkDuration('ttl_ms', request.ttlMs, MAX_TTL_MS);
   const read = readCall(request, context, problems);
   if (read.kind !== 'read') {
-    reply(refuse(context, denialOf(read), problems.found));
+    reply(denyEarly(context, denialOf(read), problems.found));
     return;
   }
-  if (!context.book.claim(connection)) {
+  if (!context.reservations.claim(connection)) {
     reply(tooManyOpen());
     return;
   }
@@ -105,7 +105,7 @@ function reserve(
 }
 
 function settle(
-  { book, priceOf }: LimitsContext,
+  { reservations, priceOf }: LimitsContext,
   request: SettleRequest | undefined,
   reply: sendUnaryData<SettleResponse>,
 ): void {
@@ -117,13 +117,13 @@ function settle(
     reply(invalid(problems.found));
     return;
   }
-  const found = book.find(request.reservationId);
+  const found = reservations.find(request.reservationId);
   if (found === undefined) {
     reply(unknownReservation());
     return;
   }
   if (found.kind === 'open')
-    book.settle(
+    reservations.settle(
       found.reservation,
       toReportedUse(
         found.reservation,
@@ -137,7 +137,7 @@ function settle(
 }
 
 function renew(
-  { book }: LimitsContext,
+  { reservations }: LimitsContext,
   request: RenewRequest | undefined,
   reply: sendUnaryData<RenewResponse>,
 ): void {
@@ -147,10 +147,10 @@ function renew(
     reply(invalid(problems.found));
     return;
   }
-  const found = book.find(request.reservationId);
+  const found = reservations.find(request.reservationId);
   if (found === undefined) reply(unknownReservation());
   else if (found.kind === 'ended') reply(notRenewable('has-ended'));
-  else if (book.renew(found.reservation, request.ttlMs)) reply(null, create(RenewResponseSchema));
+  else if (reservations.renew(found.reservation, request.ttlMs)) reply(null, create(RenewResponseSchema));
   else reply(notRenewable('is-bound'));
 }
 
@@ -167,7 +167,7 @@ function check(
   const problems = new FieldProblems();
   const read = readCall(request, context, problems);
   if (read.kind !== 'read') {
-    reply(refused(denialOf(read), problems.found));
+    reply(rejected(denialOf(read), problems.found));
     return;
   }
   const { governor, deniedCallers, clock, connections } = context;
@@ -197,9 +197,9 @@ function watch(
     stream.emit('error', invalid(problems.found));
     return;
   }
-  const stranger = strangerOf(query.agent ?? '', roster);
-  if (stranger !== undefined) {
-    stream.emit('error', refused(identityInvalid(stranger)));
+  const agentProblem = agentProblemOf(query.agent ?? '', roster);
+  if (agentProblem !== undefined) {
+    stream.emit('error', rejected(identityInvalid(agentProblem)));
     return;
   }
   watchers.add(WatchResponseSchema, stream, () =>
@@ -243,7 +243,11 @@ const OUTCOMES: ReadonlyMap<number, ReportedOutcome> = new Map([
 ]);
 
 /** Denies a call before it reaches the governor. That still counts as a decision, with an id and a log line. */
-function refuse(context: LimitsContext, denial: Denial, problems: readonly FieldProblem[] = []): GrpcDenial {
+function denyEarly(
+  context: LimitsContext,
+  denial: Denial,
+  problems: readonly FieldProblem[] = [],
+): GrpcDenial {
   const { decisionId } = deny(context, { call: unreadCall(context.workload), denial });
   return toGrpcDenial(denial, { decisionId, attempt: 1, remainingMs: Number.POSITIVE_INFINITY }, problems);
 }

@@ -57,7 +57,7 @@ export function asReserved({ reserved }: Pick<Reservation, 'reserved'>, outcome:
 }
 
 /** What a client reports. */
-export type Report = {
+export type ClientReport = {
   readonly outcome: ReportedOutcome;
   readonly usage: UsageMessage | undefined;
   /** Milliseconds since the call was allowed. */
@@ -70,7 +70,7 @@ export type Report = {
  */
 export function toReportedUse(
   reservation: Pick<Reservation, 'reserved' | 'allowed' | 'tool'>,
-  report: Report,
+  report: ClientReport,
   priceOf: PriceLookup,
 ): ReportedUse {
   const { outcome, usage, ranMs } = report;
@@ -85,27 +85,27 @@ export function toReportedUse(
 
 function used(
   { reserved, allowed, tool }: Pick<Reservation, 'reserved' | 'allowed' | 'tool'>,
-  { outcome, usage: said, ranMs }: Report & { readonly usage: UsageMessage },
+  { outcome, usage: reportedUsage, ranMs }: ClientReport & { readonly usage: UsageMessage },
   priceOf: PriceLookup,
 ): ReportedUse {
-  const saysInput = inputFields(said).some((tokens) => tokens !== undefined);
-  const saysOutput = said.outputTokens !== undefined;
-  const saysTokens = saysInput || saysOutput;
-  const usage = toUsage(said, saysInput, reserved);
-  const spendMicros = toSpend(said, saysTokens ? priceOf(allowed.call.model) : undefined, usage);
+  const hasInput = inputFields(reportedUsage).some((tokens) => tokens !== undefined);
+  const hasOutput = reportedUsage.outputTokens !== undefined;
+  const hasTokens = hasInput || hasOutput;
+  const usage = toUsage(reportedUsage, hasInput, reserved);
+  const spendMicros = toSpend(reportedUsage, hasTokens ? priceOf(allowed.call.model) : undefined, usage);
   const counted = countedTokens(usage);
-  const actual = unknownBut(computeOf(said, tool === undefined ? Number.NaN : ranMs));
-  if (saysInput) writeInput(actual, 0, counted);
-  if (saysOutput) actual[UNIT_INDEX.OutputTokens] = counted.output;
-  if (saysTokens) writeTotals(actual, 0, counted, counted.output);
+  const actual = unknownBut(computeOf(reportedUsage, tool === undefined ? Number.NaN : ranMs));
+  if (hasInput) writeInput(actual, 0, counted);
+  if (hasOutput) actual[UNIT_INDEX.OutputTokens] = counted.output;
+  if (hasTokens) writeTotals(actual, 0, counted, counted.output);
   actual[UNIT_INDEX.USD] = spendMicros ?? Number.NaN;
-  const isMetered = saysTokens || isTokenCall(reserved);
+  const isMetered = hasTokens || isTokenCall(reserved);
   return {
     outcome: OUTCOME_OF[outcome],
     actual,
     usage: isMetered ? usage : undefined,
     spendMicros: spendMicros ?? reserved.costMicros,
-    estimated: isMetered && !(saysInput && saysOutput),
+    estimated: isMetered && !(hasInput && hasOutput),
   };
 }
 
@@ -126,9 +126,9 @@ function inputFields(report: UsageMessage): readonly (bigint | undefined)[] {
 }
 
 /** The reported tokens. Unreported ones are taken from the reservation. */
-function toUsage(report: UsageMessage, saysInput: boolean, reserved: ReservedAmounts): Usage {
+function toUsage(report: UsageMessage, hasInput: boolean, reserved: ReservedAmounts): Usage {
   return {
-    inputTokens: saysInput ? Number(report.inputTokens ?? 0) : (reserved.inputTokens ?? 0),
+    inputTokens: hasInput ? Number(report.inputTokens ?? 0) : (reserved.inputTokens ?? 0),
     cacheReadTokens: Number(report.cacheReadTokens ?? 0),
     cacheWriteTokens: Number(report.cacheWriteTokens ?? 0),
     outputTokens: Number(report.outputTokens ?? reserved.outputTokens ?? 0),

@@ -18,13 +18,13 @@ export function denialOf(read: Exclude<ReadCall, { kind: 'read' }>): Denial {
 }
 
 /** The error for a rejected request. It has no decision id and is not to be retried. */
-export function refused(denial: Denial, problems: readonly FieldProblem[] = []): GrpcDenial {
+export function rejected(denial: Denial, problems: readonly FieldProblem[] = []): GrpcDenial {
   return toGrpcDenial(denial, { decisionId: '', attempt: 1, remainingMs: 0 }, problems);
 }
 
 /** The error for an invalid request. Without `problems`, the message itself could not be decoded. */
 export function invalid(problems: readonly FieldProblem[]): GrpcDenial {
-  return refused(problems.length > 0 ? WRONG_FIELDS : NO_MESSAGE, problems);
+  return rejected(problems.length > 0 ? WRONG_FIELDS : NO_MESSAGE, problems);
 }
 
 /** The connection or the process has as many reservations as it may have. */

@@ -4,15 +4,15 @@
 
 import { Ending } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { asReserved, type ReportedUse } from './reported-use.ts';
-import type { Connection, Reservation } from './reservation.ts';
-import { ReservationPlaces } from './reservation-places.ts';
+import type { GrpcConnection, Reservation } from './reservation.ts';
+import { ReservationSlots } from './reservation-places.ts';
 
 /** The most open reservations in total and per connection. A call claims its room before it is decided. */
 export const MAX_OPEN = 16_384;
 export const MAX_OPEN_PER_CONNECTION = 1_024;
 
 /** An ended reservation is remembered until at least MAX_OPEN others have been made. */
-const PLACES = 2 * MAX_OPEN;
+const SLOTS = 2 * MAX_OPEN;
 
 /** A reservation without a ttl lives as long as its connection, and no longer than this. */
 export const MAX_TTL_MS = 86_400_000;
@@ -29,8 +29,8 @@ export type OpenedReservation = Pick<Reservation, 'allowed' | 'reserved' | 'tool
 };
 
 /** Open reservations, and recently ended ones. */
-export class ReservationBook {
-  readonly #places = new ReservationPlaces<Reservation, Ending>(PLACES);
+export class ReservationRegistry {
+  readonly #slots = new ReservationSlots<Reservation, Ending>(SLOTS);
   readonly #released: () => void;
   #claims = 0;
 
@@ -45,7 +45,7 @@ export class ReservationBook {
   }
 
   /** Claims room for one reservation; false if there is none. The claim ends with `release` or with the reservation. */
-  claim(connection: Connection): boolean {
+  claim(connection: GrpcConnection): boolean {
     if (this.#claims >= MAX_OPEN || connection.claims >= MAX_OPEN_PER_CONNECTION) return false;
     this.#claims += 1;
     connection.claims += 1;
@@ -53,7 +53,7 @@ export class ReservationBook {
   }
 
   /** Releases a claim, such as that of a call that was not allowed. */
-  release(connection: Connection): void {
+  release(connection: GrpcConnection): void {
     this.#claims -= 1;
     connection.claims -= 1;
     this.#released();
@@ -71,19 +71,19 @@ export class ReservationBook {
       connection,
       ttlTimer: undefined,
     };
-    opened.at = this.#places.take(opened);
+    opened.at = this.#slots.take(opened);
     if (ttlMs === undefined) opened.connection.bound.add(opened);
     else opened.ttlTimer = this.#expireAfter(ttlMs, opened);
-    return this.#places.idOf(opened.at);
+    return this.#slots.idOf(opened.at);
   }
 
   /** The reservation with this id; undefined if it is unknown or forgotten. */
   find(id: string): FoundReservation | undefined {
-    const at = this.#places.find(id);
+    const at = this.#slots.find(id);
     if (at === undefined) return undefined;
-    const reservation = this.#places.openAt(at);
+    const reservation = this.#slots.openAt(at);
     return reservation === undefined
-      ? { kind: 'ended', ending: this.#places.endingAt(at) }
+      ? { kind: 'ended', ending: this.#slots.endingAt(at) }
       : { kind: 'open', reservation };
   }
 
@@ -102,14 +102,14 @@ export class ReservationBook {
   }
 
   /** Ends the reservations that are bound to a closed connection. */
-  connectionClosed({ bound }: Connection): void {
+  connectionClosed({ bound }: GrpcConnection): void {
     for (const reservation of bound.all())
       this.#end(reservation, Ending.CONNECTION_CLOSED, asReserved(reservation, 'client-abort'));
   }
 
   /** Ends all reservations that are still open. */
   stop(): void {
-    for (const reservation of this.#places.open())
+    for (const reservation of this.#slots.open())
       this.#end(reservation, Ending.STOPPED, asReserved(reservation, 'shutdown'));
   }
 
@@ -121,7 +121,7 @@ export class ReservationBook {
 
   #end(reservation: Reservation, ending: Ending, use: ReportedUse): void {
     const { connection, ttlTimer, allowed } = reservation;
-    this.#places.end(reservation.at, ending);
+    this.#slots.end(reservation.at, ending);
     if (ttlTimer === undefined) connection.bound.remove(reservation);
     else clearTimeout(ttlTimer);
     this.release(connection);

@@ -19,13 +19,13 @@ export type Reservation = OpenCall & {
   readonly reserved: ReservedAmounts;
   /** For a tool call: the meter that is given its run time. */
   readonly tool: MeteredTool | undefined;
-  readonly connection: Connection;
+  readonly connection: GrpcConnection;
   /** Undefined: it ends with its connection. */
   ttlTimer: NodeJS.Timeout | undefined;
 };
 
 /** One client connection and its reservations. */
-export type Connection = {
+export type GrpcConnection = {
   readonly id: number;
   isOpen: boolean;
   /** The number of its open reservations and undecided calls. */

@@ -15,21 +15,21 @@ import { PendingCall } from '../call/pending-call.ts';
 import { toGrpcDenial } from './answer.ts';
 import type { RequestedCall } from './call-request.ts';
 import type { GrpcContext } from './grpc-context.ts';
-import type { Connection } from './reservation.ts';
-import type { ReservationBook } from './reservation-book.ts';
+import type { GrpcConnection } from './reservation.ts';
+import type { ReservationRegistry } from './reservation-book.ts';
 import { toStandingMessage } from './standing-message.ts';
 
 /** The dependencies of a Reserve. */
 export type ReserveContext = GrpcContext &
   CallContext & {
-    readonly book: ReservationBook;
+    readonly reservations: ReservationRegistry;
     /** The calls that are held. */
     readonly held: OpenCalls<ReserveCall>;
   };
 
 /** A parsed request, and the callback for its response. */
 export type ReserveArguments = {
-  readonly connection: Connection;
+  readonly connection: GrpcConnection;
   readonly request: ReserveRequest;
   readonly requested: RequestedCall;
   /** The deadline in wall-clock milliseconds; Infinity if there is none. */
@@ -86,7 +86,7 @@ export class ReserveCall implements OpenCall {
   cancelled(): void {
     if (!this.#stopWaiting()) return;
     this.#pending.abandon();
-    this.#context.book.release(this.#given.connection);
+    this.#context.reservations.release(this.#given.connection);
   }
 
   /** Denies the held call, because the process is shutting down. */
@@ -105,15 +105,15 @@ export class ReserveCall implements OpenCall {
   }
 
   #allow(allowed: AllowedCall): void {
-    const { book, governor } = this.#context;
+    const { reservations, governor } = this.#context;
     const { connection, request, requested, reply } = this.#given;
     if (!connection.isOpen) {
-      book.release(connection);
+      reservations.release(connection);
       allowed.abandon();
       return;
     }
     const { reserved, tool } = requested;
-    const reservationId = book.open({ allowed, reserved, tool, connection, ttlMs: request.ttlMs });
+    const reservationId = reservations.open({ allowed, reserved, tool, connection, ttlMs: request.ttlMs });
     const tightest = governor.tightest(allowed.chain);
     const response: ReserveResponse = {
       $typeName: 'flyball.v1.ReserveResponse',
@@ -127,9 +127,9 @@ export class ReserveCall implements OpenCall {
   }
 
   #deny({ denial, decisionId }: RecordedDenial): void {
-    const { clock, book } = this.#context;
+    const { clock, reservations } = this.#context;
     const { deadlineMs, connection, request, reply } = this.#given;
-    book.release(connection);
+    reservations.release(connection);
     const remainingMs = deadlineMs - clock.wallMs();
     const attempt = 1 + Math.max(request.attempt ?? 0, this.#given.libraryRetries());
     reply(toGrpcDenial(denial, { decisionId, attempt, remainingMs }));

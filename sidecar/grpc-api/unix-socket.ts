@@ -50,14 +50,14 @@ async function clearStale(path: string): Promise<void> {
 function isAnswered(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(path);
-    const tell = (answered: boolean): void => {
+    const finish = (answered: boolean): void => {
       socket.destroy();
       resolve(answered);
     };
-    socket.once('connect', () => tell(true));
+    socket.once('connect', () => finish(true));
     // Any other error, such as a lack of permission, does not prove that the socket is unused.
     socket.once('error', (error: NodeJS.ErrnoException) =>
-      tell(error.code !== 'ECONNREFUSED' && error.code !== 'ENOENT'),
+      finish(error.code !== 'ECONNREFUSED' && error.code !== 'ENOENT'),
     );
   });
 }

@@ -11,7 +11,7 @@ export const MAX_WATCHERS = 32;
 /** The interval for checking states for changes. */
 const TICK_MS = 1_000;
 
-type Watcher = { look(): void; end(): void };
+type Watcher = { sendChanges(): void; end(): void };
 
 /** All clients that read a stream of states. */
 export class Watchers {
@@ -36,7 +36,7 @@ export class Watchers {
     let last: MessageShape<Schema> | undefined;
     let isWaiting = false;
     const watcher: Watcher = {
-      look: () => {
+      sendChanges: () => {
         if (isWaiting) return;
         const state = read();
         if (last !== undefined && equals(schema, last, state)) return;
@@ -50,14 +50,14 @@ export class Watchers {
         stream.emit('error', toGrpcError(status.UNAVAILABLE, 'The sidecar is stopping.', 'SHUTTING_DOWN')),
     };
     this.#watchers.add(watcher);
-    this.#ticker ??= setInterval(() => this.look(), TICK_MS).unref();
+    this.#ticker ??= setInterval(() => this.sendChanges(), TICK_MS).unref();
     stream.on('cancelled', () => this.#remove(watcher));
-    watcher.look();
+    watcher.sendChanges();
   }
 
   /** Checks all states now, and sends those that changed. */
-  look(): void {
-    for (const watcher of this.#watchers) watcher.look();
+  sendChanges(): void {
+    for (const watcher of this.#watchers) watcher.sendChanges();
   }
 
   /** Ends all streams. */

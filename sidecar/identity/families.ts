@@ -20,21 +20,21 @@ export const SUBAGENT_HEADERS: readonly string[] = CLIENTS.flatMap(({ id, parent
 export const REMEMBERED_SUBAGENTS = 5_000;
 
 /** The session and subagent that a call belongs to. */
-export type Member = { readonly session: string; readonly subagent: Subagent };
+export type SessionSubagent = { readonly session: string; readonly subagent: Subagent };
 
 /**
  * The subagents that have called through one process. A client names only the parent, so depth and session come from
  * the parent's earlier calls.
  */
 export class Families {
-  readonly #members = new RecentTable<Member, string>(REMEMBERED_SUBAGENTS);
+  readonly #members = new RecentTable<SessionSubagent, string>(REMEMBERED_SUBAGENTS);
 
   /**
    * The subagent of a call; undefined for a main agent. `named` is the session in the request. opencode sends the
    * parent's id there, so the parent's session is used. The headers are unverified, so they apply only within one
    * agent.
    */
-  memberOf(agent: string, named: string, headers: ReadonlyMap<string, string>): Member | undefined {
+  memberOf(agent: string, named: string, headers: ReadonlyMap<string, string>): SessionSubagent | undefined {
     const names = CLIENTS.find((each) => headers.get(each[each.marker]));
     if (names === undefined) return undefined;
     const id = cleanId(headers.get(names.id));

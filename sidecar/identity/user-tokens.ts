@@ -43,12 +43,12 @@ export async function openUserTokens(settings: UserSettings, clock: Clock): Prom
   if (userKeys !== undefined) return createUserTokens(settings, await readUserKeys(userKeys), clock);
   if (userIssuer !== undefined || userAudience !== undefined)
     throw new Problem('INVALID', '--user-issuer and --user-audience have no effect without --user-keys');
-  const refused = {
+  const rejected = {
     kind: 'refused',
     detail:
       'User tokens cannot be verified here: set --user-keys. In a cluster that is the value sidecar.userKeys of the chart.',
   } as const;
-  return { header: settings.userTokenHeader, check: () => refused };
+  return { header: settings.userTokenHeader, check: () => rejected };
 }
 
 /** Creates a token verifier with these keys. */
@@ -84,13 +84,13 @@ class VerifiedTokens implements UserTokens {
 
   check(header: string): TokenCheck | Promise<TokenCheck> {
     const token = header.replace(/^Bearer +/i, '');
-    if (token.length > MAX_TOKEN_LENGTH) return refused(`is longer than ${MAX_TOKEN_LENGTH} characters.`);
+    if (token.length > MAX_TOKEN_LENGTH) return rejected(`is longer than ${MAX_TOKEN_LENGTH} characters.`);
     const digest = hash('sha256', token, 'base64');
     const known = this.#known.get(digest);
     if (known === undefined) return this.#verify(token, digest);
     if (this.#clock.wallMs() < known.endsMs) return { kind: 'verified', user: known.user };
     this.#known.delete(digest);
-    return refused('has expired.');
+    return rejected('has expired.');
   }
 
   async #verify(token: string, digest: string): Promise<TokenCheck> {
@@ -99,11 +99,11 @@ class VerifiedTokens implements UserTokens {
       const currentDate = new Date(this.#clock.wallMs());
       result = await this.#keys.verify(token, { ...this.#options, currentDate });
     } catch (error) {
-      return refused(this.#reasonOf(error));
+      return rejected(this.#reasonOf(error));
     }
     const user = userIn(result.payload, this.#claim);
     if (user === undefined)
-      return refused(`must have in its claim ${this.#claim} a text of 1 to 256 characters.`);
+      return rejected(`must have in its claim ${this.#claim} a text of 1 to 256 characters.`);
     const { exp = 0 } = result.payload;
     this.#remember(digest, { user, endsMs: exp * 1_000 + CLOCK_SKEW_MS });
     return { kind: 'verified', user };
@@ -149,7 +149,7 @@ class VerifiedTokens implements UserTokens {
   }
 }
 
-function refused(what: string): TokenCheck {
+function rejected(what: string): TokenCheck {
   return { kind: 'refused', detail: `The user token ${what}` };
 }
 

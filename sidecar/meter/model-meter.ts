@@ -82,7 +82,7 @@ function openCall(
       cacheWriteTokens: 0,
       outputTokens,
     });
-  let silentTokens = 0;
+  let hiddenTokens = 0;
   let ranForMs = 0;
   return {
     cost: createModelCost(estimate, price && spendOf(price, estimate, service)),
@@ -100,11 +100,11 @@ function openCall(
     progress: (outputBytes, ranMs) => {
       const seen = seenOutputTokens(outputBytes);
       // Hidden thinking can only be estimated from the elapsed time.
-      if (outputBytes === 0) silentTokens = estimator.unseenOutput(input, ranMs);
+      if (outputBytes === 0) hiddenTokens = estimator.unseenOutput(input, ranMs);
       ranForMs = ranMs;
       return {
         used: toLearnedUse(seen),
-        held: toLearnedUse(estimator.heldOutput(input, silentTokens + seen)),
+        held: toLearnedUse(estimator.heldOutput(input, hiddenTokens + seen)),
       };
     },
     guessed: (outputBytes, cut) => {

@@ -21,15 +21,15 @@ export type UnpricedModels = (typeof UNPRICED_MODELS)[number];
 /** The most model names whose price is cached. */
 const MAX_REMEMBERED = 1_000;
 /** The most unpriced names that are logged. It is bounded because callers choose the names. */
-const MAX_TOLD = 100;
+const MAX_LOGGED = 100;
 
 /** `isOwn`: from the file of the user, not from the built-in table that it extends. */
-type Found = { readonly price: Price; readonly isOwn: boolean };
+type FoundPrice = { readonly price: Price; readonly isOwn: boolean };
 
 /** Looks prices up in this table. Logs one warning for each model that is charged at the price of another. */
 export function createPriceLookup(prices: PriceTable, unpriced: UnpricedModels, log: Log): PriceLookup {
   const own = { ...prices, extended: undefined };
-  const find = remembered((model): Found | undefined => {
+  const find = remembered((model): FoundPrice | undefined => {
     const ownPrice = priceOf(own, model);
     if (ownPrice !== undefined) return { price: ownPrice, isOwn: true };
     const price = priceOf(prices, model);
@@ -37,7 +37,7 @@ export function createPriceLookup(prices: PriceTable, unpriced: UnpricedModels, 
   });
 
   let findSimilar: ReturnType<typeof createSimilarPrices> | undefined;
-  const told = new Set<string>();
+  const logged = new Set<string>();
   const guess = remembered((model): Price | undefined => {
     // Only the response will show which model this is.
     if (model === UNREADABLE_MODEL) return dearestOf(prices);
@@ -45,8 +45,8 @@ export function createPriceLookup(prices: PriceTable, unpriced: UnpricedModels, 
     findSimilar ??= createSimilarPrices(prices);
     const similar = findSimilar(model);
     if (similar === undefined) return undefined;
-    if (!told.has(model) && told.size < MAX_TOLD) {
-      told.add(model);
+    if (!logged.has(model) && logged.size < MAX_LOGGED) {
+      logged.add(model);
       log.warn(
         'a model has no price and counts as another one: give its own in a price file (docs/prices.md)',
         {

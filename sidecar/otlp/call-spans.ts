@@ -4,7 +4,7 @@ import { SpanKind, SpanStatusCode } from '@opentelemetry/api';
 import type { Resource } from '@opentelemetry/resources';
 import type { ReadableSpan } from '@opentelemetry/sdk-trace';
 import type { Call } from '../../core/call/call.ts';
-import { toMoment } from '../../runtime/metric-data.ts';
+import { toHrTime } from '../../runtime/metric-data.ts';
 import type { AbandonedCall, CallObserver, DecidedCall, SettledCall } from '../call/call-observer.ts';
 import type { Governor } from '../call/governor.ts';
 import type { Provider } from '../protocol/providers.ts';
@@ -59,11 +59,13 @@ export class CallSpans implements CallObserver {
     if (call.kind === 'LLM') call.trace.nextStartMs = call.trace.nowMs;
   }
 
-  #begin(trace: RequestTrace, told: AbandonedCall): OpenSpan {
-    const { isFromModel = false } = told.call;
-    const { name, attributes } = describeCall(told, trace.transport, this.#context.providers);
-    const { spanId, parentId } = trace.idsOf(told.id, isFromModel);
-    const startMs = isFromModel ? trace.nowMs - told.waited.heldMs - told.waited.askedMs : trace.nextStartMs;
+  #begin(trace: RequestTrace, event: AbandonedCall): OpenSpan {
+    const { isFromModel = false } = event.call;
+    const { name, attributes } = describeCall(event, trace.transport, this.#context.providers);
+    const { spanId, parentId } = trace.idsOf(event.id, isFromModel);
+    const startMs = isFromModel
+      ? trace.nowMs - event.waited.heldMs - event.waited.askedMs
+      : trace.nextStartMs;
     return { name, attributes, spanId, parentId, startMs };
   }
 
@@ -79,9 +81,9 @@ export class CallSpans implements CallObserver {
       ...(parentId && {
         parentSpanContext: { traceId, spanId: parentId, traceFlags, isRemote: !call.isFromModel },
       }),
-      startTime: toMoment(startMs),
-      endTime: toMoment(nowMs),
-      duration: toMoment(nowMs - startMs),
+      startTime: toHrTime(startMs),
+      endTime: toHrTime(nowMs),
+      duration: toHrTime(nowMs - startMs),
       status: 'error.type' in attributes ? FAILED : UNSET,
       attributes,
       links: [],

@@ -2,7 +2,7 @@
 // loaded.
 
 import type { OtlpSettings } from '../../runtime/otlp/otlp-settings.ts';
-import type { Observed, OtlpContext, OtlpParts } from './otlp-context.ts';
+import type { CallObservation, OtlpContext, OtlpParts } from './otlp-context.ts';
 
 /**
  * Without an endpoint, the recorder is the only observer. Throws a Problem (INVALID) for an unusable standard variable.
@@ -11,7 +11,7 @@ export async function openOtlp(
   settings: OtlpSettings,
   parts: OtlpParts,
   context: OtlpContext,
-): Promise<Observed> {
+): Promise<CallObservation> {
   const { otlpEndpoint } = settings;
   if (otlpEndpoint === undefined) return { observer: context.records.recorder };
   const { startExport } = await import('./start-export.ts');

@@ -21,4 +21,4 @@ export type OtlpContext = {
 };
 
 /** The observer and the tracing that calls use. */
-export type Observed = Pick<CallContext, 'observer' | 'tracing'>;
+export type CallObservation = Pick<CallContext, 'observer' | 'tracing'>;

@@ -1,6 +1,6 @@
 // A bounded queue of ended spans on their way to the collector. No call waits for it.
 
-import type { Send } from '../../runtime/otlp/collector.ts';
+import type { SendToCollector } from '../../runtime/otlp/collector.ts';
 
 export const MAX_QUEUED = 2_048;
 /** Encoding a batch blocks calls, so it is small. */
@@ -11,14 +11,14 @@ export type DropCause = 'queue_full' | 'export_failed';
 
 /** Sends one batch at a time: at once if it is full, otherwise after a second. A batch that fails is dropped. */
 export class SpanQueue<Span> {
-  readonly #send: Send<Span[]>;
+  readonly #send: SendToCollector<Span[]>;
   readonly #dropped: (cause: DropCause, spans: number) => void;
   readonly #spans: Span[] = [];
   #timer: NodeJS.Timeout | undefined;
   #sending: Promise<void> | undefined;
   #isFlushing = false;
 
-  constructor(send: Send<Span[]>, dropped: (cause: DropCause, spans: number) => void) {
+  constructor(send: SendToCollector<Span[]>, dropped: (cause: DropCause, spans: number) => void) {
     this.#send = send;
     this.#dropped = dropped;
   }

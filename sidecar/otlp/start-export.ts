@@ -9,20 +9,20 @@ import { createTelemetry } from '../../runtime/telemetry.ts';
 import type { CallObserver } from '../call/call-observer.ts';
 import { CallSpans } from './call-spans.ts';
 import { GenAiMetrics } from './gen-ai-metrics.ts';
-import type { Observed, OtlpContext, OtlpParts } from './otlp-context.ts';
+import type { CallObservation, OtlpContext, OtlpParts } from './otlp-context.ts';
 import { createTracing } from './request-trace.ts';
 import { chooseSampler } from './sampler.ts';
 import { SpanQueue } from './span-queue.ts';
 
 /** The running export of one signal. `end` flushes it. */
-type Exported = Observed & { end(): Promise<void> };
+type Exported = CallObservation & { end(): Promise<void> };
 
 /** Starts the signals of the settings; the lifecycle ends them. */
 export function startExport(
   { otlpEndpoint, otlpSignals, traceRatio }: OtlpSettings & { readonly otlpEndpoint: URL },
   parts: OtlpParts,
   context: OtlpContext,
-): Observed {
+): CallObservation {
   const { version, workload, log } = parts;
   const { recorder } = context.records;
   const reporter = {

@@ -5,10 +5,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Sighting } from '../../wire/pod-traffic.ts';
 import type { Destination } from './destinations.ts';
-import { type Endpoint, formatEndpoint, toPlainAddress } from './endpoint.ts';
+import { formatEndpoint, type TcpEndpoint, toPlainAddress } from './endpoint.ts';
 
 /** The system's DNS resolver. Both methods may reject. */
-export type Names = {
+export type DnsResolver = {
   addressesOf(host: string): Promise<readonly string[]>;
   nameOf(address: string): Promise<string>;
 };
@@ -40,13 +40,13 @@ const REMEMBERED_MS = 600_000;
 const PATIENCE_MS = 2_000;
 
 /** Matches addresses to upstreams. A host name is resolved only while there is a connection to its port. */
-export class AddressBook {
+export class AddressMatcher {
   readonly #entries: readonly Entry[];
-  readonly #names: Names;
+  readonly #names: DnsResolver;
   readonly #clock: Clock;
   #resolving: Promise<void> | undefined;
 
-  constructor(destinations: readonly Destination[], names: Names, clock: Clock) {
+  constructor(destinations: readonly Destination[], names: DnsResolver, clock: Clock) {
     const distinct = new Map(destinations.map((each) => [JSON.stringify(each), each]));
     this.#entries = [...distinct.values()].map((destination) => ({
       ...{ destination, networks: toBlockList(destination.networks) },
@@ -57,7 +57,7 @@ export class AddressBook {
   }
 
   /** The sightings among these remote endpoints: those that belong to an upstream. Never rejects. */
-  async judge(remotes: readonly Endpoint[]): Promise<readonly JudgedSighting[]> {
+  async judge(remotes: readonly TcpEndpoint[]): Promise<readonly JudgedSighting[]> {
     const ports = new Set(remotes.map(({ port }) => port));
     const entries = this.#entries.filter(({ destination }) => ports.has(destination.port));
     this.#resolving ??= this.#resolve(entries).finally(() => {

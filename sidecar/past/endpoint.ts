@@ -2,7 +2,7 @@
 
 import { isIPv6, SocketAddress } from 'node:net';
 
-export type Endpoint = { readonly address: string; readonly port: number };
+export type TcpEndpoint = { readonly address: string; readonly port: number };
 
 /** The canonical form of an IP address. An IPv4 address that is mapped into IPv6 becomes IPv4. */
 export function toPlainAddress(address: string): string {
@@ -11,12 +11,12 @@ export function toPlainAddress(address: string): string {
 }
 
 /** `10.0.0.1:80`, `[fd00::1]:80`. */
-export function formatEndpoint({ address, port }: Endpoint): string {
+export function formatEndpoint({ address, port }: TcpEndpoint): string {
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
 }
 
 /** Where a URL leads; `address` may be a name. */
-export function endpointOf({ hostname, port, protocol }: URL): Endpoint {
+export function endpointOf({ hostname, port, protocol }: URL): TcpEndpoint {
   const usualPort = protocol === 'https:' ? 443 : 80;
   return {
     address: toPlainAddress(hostname.replace(/^\[|\]$/g, '')),

@@ -2,7 +2,7 @@
 
 import { isLoopback } from '../../runtime/loopback.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { type Endpoint, formatEndpoint } from './endpoint.ts';
+import { formatEndpoint, type TcpEndpoint } from './endpoint.ts';
 import type { OwnConnections } from './own-connections.ts';
 import { readSocketTable, type TcpSocket } from './socket-table.ts';
 
@@ -35,7 +35,7 @@ export class ForeignConnections {
   }
 
   /** The distinct remote endpoints of the connections that are open or were closed within the last minute. */
-  async find(): Promise<readonly Endpoint[]> {
+  async find(): Promise<readonly TcpEndpoint[]> {
     const { folder, own, ownPort, remotePorts } = this.#options;
     const sockets = await readSocketTable(
       folder,

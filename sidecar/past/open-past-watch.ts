@@ -5,7 +5,7 @@ import { CLIENTS } from '../../wire/clients.ts';
 import type { ControlPlane } from '../control/control-plane.ts';
 import type { Metrics } from '../metrics.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
-import { CLOSE_GRACE_MS, type Foundation, type SidecarParts } from '../sidecar-parts.ts';
+import { CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from '../sidecar-parts.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { findProxy } from '../upstream/upstream-table.ts';
 import { toPodRoutes } from './destinations.ts';
@@ -34,7 +34,7 @@ const CONNECTING = CLIENTS.flatMap(({ userAgent, alsoConnectsTo }) =>
 export function openPastWatch(
   settings: SidecarSettings,
   { providers, log }: SidecarParts,
-  { clock, lifecycle, metrics }: Foundation & { readonly metrics: Metrics },
+  { clock, lifecycle, metrics }: ProcessContext & { readonly metrics: Metrics },
 ): OpenedPastWatch | undefined {
   const { podState } = settings;
   if (podState === undefined) return undefined;

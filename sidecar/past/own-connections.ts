@@ -57,7 +57,7 @@ export class OwnConnections {
   /** The remote endpoints of attempts whose local port is unknown. The kernel may still have connected them. */
   readonly #attempts: Claims<string>;
   // The cast follows Node's documentation of the channel.
-  readonly #listener = (message: unknown): void => this.#follow((message as { socket: Socket }).socket);
+  readonly #listener = (message: unknown): void => this.#track((message as { socket: Socket }).socket);
 
   constructor(clock: Clock) {
     this.#ports = new Claims(clock);
@@ -93,7 +93,7 @@ export class OwnConnections {
     unsubscribe(CHANNEL, this.#listener);
   }
 
-  #follow(socket: Socket): void {
+  #track(socket: Socket): void {
     const attempts: string[] = [];
     let port: number | undefined;
     const giveUpAttempts = (): void => {

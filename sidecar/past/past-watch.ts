@@ -5,9 +5,9 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { PodTraffic } from '../../wire/pod-traffic.ts';
 import type { Metrics } from '../metrics.ts';
-import { AddressBook, type Names } from './address-book.ts';
+import { AddressMatcher, type DnsResolver } from './address-book.ts';
 import type { PodRoutes } from './destinations.ts';
-import type { Endpoint } from './endpoint.ts';
+import type { TcpEndpoint } from './endpoint.ts';
 import { ForeignConnections, type ForeignOptions } from './foreign-connections.ts';
 import type { Callers, TrafficRecord } from './traffic-record.ts';
 
@@ -29,7 +29,7 @@ const LONGEST_PAUSE_MS = 45_000;
 /** Within these bounds, the pause is this many times as long as reading the table took. */
 const PAUSE_FACTOR = 100;
 
-const SYSTEM_NAMES: Names = {
+const SYSTEM_NAMES: DnsResolver = {
   addressesOf: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
   nameOf: async (address) => (await lookupService(address, 0)).hostname,
 };
@@ -38,7 +38,7 @@ const SYSTEM_NAMES: Names = {
 export class PastWatch {
   readonly #options: PastWatchOptions;
   readonly #foreign: ForeignConnections;
-  readonly #book: AddressBook;
+  readonly #matcher: AddressMatcher;
   #isVisible = true;
   #hasWarned = false;
   #readMs = 0;
@@ -50,7 +50,7 @@ export class PastWatch {
     const remotePorts = new Set(routes.destinations.map(({ port }) => port));
     this.#options = options;
     this.#foreign = new ForeignConnections({ ...options, remotePorts, proxyPorts: routes.proxyPorts });
-    this.#book = new AddressBook(routes.destinations, SYSTEM_NAMES, clock);
+    this.#matcher = new AddressMatcher(routes.destinations, SYSTEM_NAMES, clock);
     metrics.podSocketsVisible.observe((set) => set({}, this.#isVisible ? 1 : 0));
     metrics.pastSidecar.observe((set) => {
       for (const { upstream, certainty } of record.sightings) set({ upstream, certainty }, 1);
@@ -70,7 +70,7 @@ export class PastWatch {
   /** Scans the connections of the pod once. Never rejects. */
   async scan(): Promise<void> {
     const { record, callers, report } = this.#options;
-    const seen = await this.#book.judge(await this.#findForeign());
+    const seen = await this.#matcher.judge(await this.#findForeign());
     if (this.#isClosed) return;
     record.take(seen, callers());
     report(record.traffic);
@@ -85,7 +85,7 @@ export class PastWatch {
     return record.close();
   }
 
-  async #findForeign(): Promise<readonly Endpoint[]> {
+  async #findForeign(): Promise<readonly TcpEndpoint[]> {
     const { clock, log } = this.#options;
     const startMs = clock.nowMs();
     try {

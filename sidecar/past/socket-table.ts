@@ -4,13 +4,13 @@ import { createReadStream } from 'node:fs';
 import { endianness } from 'node:os';
 import { join } from 'node:path';
 import { isMissing } from '../state-file/replace-file.ts';
-import { type Endpoint, toPlainAddress } from './endpoint.ts';
+import { type TcpEndpoint, toPlainAddress } from './endpoint.ts';
 
 export type TcpSocket = {
   /** `open`: a process holds it. `closed`: only the kernel does, as in TIME_WAIT, and `uid` is meaningless. */
   readonly state: 'listening' | 'open' | 'closed';
-  readonly local: Endpoint;
-  readonly remote: Endpoint;
+  readonly local: TcpEndpoint;
+  readonly remote: TcpEndpoint;
   readonly uid: number;
 };
 
@@ -42,7 +42,7 @@ export async function readSocketTable(folder: string, isWanted: SocketFilter): P
 async function readFamily(path: string, isWanted: SocketFilter): Promise<readonly TcpSocket[]> {
   const sockets: TcpSocket[] = [];
   const addresses = new Map<string, string>();
-  const toEndpoint = (hex = '', port: number): Endpoint => {
+  const toEndpoint = (hex = '', port: number): TcpEndpoint => {
     const address = addresses.get(hex) ?? decodeAddress(hex);
     addresses.set(hex, address);
     return { address, port };

@@ -14,7 +14,7 @@ const FILE = 'pod-traffic.json';
 /** In milliseconds since 1970. */
 const TIME = z.int().check(z.nonnegative());
 
-const KEPT = z.object({
+const SAVED_TRAFFIC = z.object({
   format: z.literal(1),
   startedAtMs: TIME,
   changedAtMs: TIME,
@@ -31,7 +31,7 @@ const KEPT = z.object({
   ),
 });
 
-type Kept = z.infer<typeof KEPT>;
+type SavedTraffic = z.infer<typeof SAVED_TRAFFIC>;
 
 /** What is known about the clients that have called this process. */
 export type Callers = {
@@ -50,16 +50,16 @@ export class TrafficRecord {
   readonly #file: KeptFile;
   readonly #clock: Clock;
   readonly #log: Log;
-  #kept: Kept;
+  #kept: SavedTraffic;
 
   /** Loads the record from the folder, or starts empty if the file is missing or damaged. */
   static async open(folder: string, clock: Clock, log: Log): Promise<TrafficRecord> {
     const file = new KeptFile(join(folder, FILE), 'sightings of calls past the sidecar', log);
     const atMs = clock.wallMs();
     const kept = await readFile(file.path, 'utf8')
-      .then((text) => KEPT.parse(JSON.parse(text)))
+      .then((text) => SAVED_TRAFFIC.parse(JSON.parse(text)))
       .catch(
-        (): Kept => ({
+        (): SavedTraffic => ({
           format: 1,
           startedAtMs: atMs,
           changedAtMs: atMs,
@@ -71,7 +71,7 @@ export class TrafficRecord {
     return new TrafficRecord(file, kept, clock, log);
   }
 
-  private constructor(file: KeptFile, kept: Kept, clock: Clock, log: Log) {
+  private constructor(file: KeptFile, kept: SavedTraffic, clock: Clock, log: Log) {
     this.#file = file;
     this.#kept = kept;
     this.#clock = clock;
@@ -129,7 +129,7 @@ function excuse<Seen extends JudgedSighting>(
   );
 }
 
-function toTraffic({ startedAtMs, changedAtMs, hasCalled, sightings }: Kept): PodTraffic {
+function toTraffic({ startedAtMs, changedAtMs, hasCalled, sightings }: SavedTraffic): PodTraffic {
   const [past, mayGoPast] = ['sure', 'hint'].map((wanted) =>
     sightings.find(({ certainty }) => certainty === wanted),
   );

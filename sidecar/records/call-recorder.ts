@@ -45,7 +45,7 @@ export type LimitedCall = {
 };
 
 /** The destinations that the recorder writes to, and the state that it reads. */
-export type Records = {
+export type RecorderContext = {
   readonly decisionLogger: DecisionLogger;
   readonly metrics: Metrics;
   readonly totals: UsageTotals;
@@ -83,11 +83,11 @@ const UPSTREAM_FAILURES = [
 
 /** A call observer that records every decision and settlement. */
 export class CallRecorder implements CallObserver {
-  readonly #records: Records;
+  readonly #records: RecorderContext;
   readonly #counters: ModelCounters;
   #pending: (() => void)[] = [];
 
-  constructor(records: Records) {
+  constructor(records: RecorderContext) {
     this.#records = records;
     this.#counters = new ModelCounters(records.metrics);
   }
@@ -131,9 +131,13 @@ export class CallRecorder implements CallObserver {
 }
 
 /** The time of a decision, and the limit with the least room at that time. */
-type Moment = { readonly wallMs: number; readonly tightest: Violation | undefined };
+type DecisionMoment = { readonly wallMs: number; readonly tightest: Violation | undefined };
 
-function recordDecision(records: Records, decided: DecidedCall, { wallMs, tightest }: Moment): void {
+function recordDecision(
+  records: RecorderContext,
+  decided: DecidedCall,
+  { wallMs, tightest }: DecisionMoment,
+): void {
   const { call, waited } = decided;
   const denial = decided.denial ?? decided.shadow;
   const outcome = outcomeOf(decided, denial !== undefined);
@@ -144,7 +148,7 @@ function recordDecision(records: Records, decided: DecidedCall, { wallMs, tighte
   if (decided.denial === undefined) records.allowed?.(call);
   if (denial !== undefined) {
     const { id, shadow } = decided;
-    records.totals.refused(call, { reason: denial.reason, id }, shadow !== undefined);
+    records.totals.denied(call, { reason: denial.reason, id }, shadow !== undefined);
   }
   records.decisionLogger.decide({
     id: decided.id,
@@ -177,7 +181,7 @@ function recordDecision(records: Records, decided: DecidedCall, { wallMs, tighte
   });
 }
 
-function recordAbandoned(records: Records, abandoned: AbandonedCall, wallMs: number): void {
+function recordAbandoned(records: RecorderContext, abandoned: AbandonedCall, wallMs: number): void {
   const { metrics, decisionLogger } = records;
   const { id, call, revision, waited } = abandoned;
   metrics.decisions.at({ policy: 'none', limit: 'none', outcome: 'aborted', class: 'none' }).add(1);
@@ -195,7 +199,7 @@ function recordAbandoned(records: Records, abandoned: AbandonedCall, wallMs: num
 }
 
 /** The result of a decision, as the metrics and the decision log name it. */
-type Outcome = {
+type DecisionResult = {
   /** The denial, whether it was enforced or not. */
   readonly denial: Denial | undefined;
   readonly outcome: DecisionOutcome;
@@ -213,7 +217,11 @@ export function bindingOf(
   return denial.violations[0] ?? (denial.policy && { policy: denial.policy });
 }
 
-function countDecision(metrics: Metrics, decided: DecidedCall, { denial, outcome, binding }: Outcome): void {
+function countDecision(
+  metrics: Metrics,
+  decided: DecidedCall,
+  { denial, outcome, binding }: DecisionResult,
+): void {
   metrics.decisions
     .at({
       policy: binding === undefined ? 'none' : policyLabel(binding.policy),
@@ -224,13 +232,13 @@ function countDecision(metrics: Metrics, decided: DecidedCall, { denial, outcome
     .add(1);
   const badInput = BAD_INPUT_REASONS.find((reason) => reason === decided.denial?.reason);
   if (badInput !== undefined) metrics.badInput.at({ reason: badInput }).add(1);
-  const isAdmitted = decided.denial === undefined;
-  if (isAdmitted && !decided.call.isFromModel)
+  const isAllowed = decided.denial === undefined;
+  if (isAllowed && !decided.call.isFromModel)
     metrics.addedLatency.at({ kind: decided.call.kind }).record(decided.decidingMs / 1_000);
-  if (isAdmitted && decided.modelChange !== undefined) countModelChange(metrics, decided.modelChange);
+  if (isAllowed && decided.modelChange !== undefined) countModelChange(metrics, decided.modelChange);
   const { heldMs } = decided.waited;
   if (heldMs > 0) {
-    metrics.holdTime.at({ outcome: isAdmitted ? 'admitted' : 'refused' }).record(heldMs / 1_000);
+    metrics.holdTime.at({ outcome: isAllowed ? 'admitted' : 'refused' }).record(heldMs / 1_000);
   }
 }
 
@@ -238,7 +246,7 @@ function countModelChange(metrics: Metrics, { policy, limit, from, to, isShadow 
   metrics.modelChanges.at({ policy, limit, from, to, mode: isShadow ? 'Shadow' : 'Enforce' }).add(1);
 }
 
-function recordWarning(records: Records, warning: Warning): void {
+function recordWarning(records: RecorderContext, warning: Warning): void {
   const { rule } = warning.standing;
   const policy = policyLabel(policyOf(rule));
   records.metrics.warnings.at({ policy, limit: rule.limit, band: String(warning.band) }).add(1);
@@ -246,15 +254,15 @@ function recordWarning(records: Records, warning: Warning): void {
 }
 
 /** The outcome of a decision. `hasDenial`: there is a denial, enforced or not. */
-export function outcomeOf(decided: DecidedCall, refused: boolean): DecisionOutcome {
+export function outcomeOf(decided: DecidedCall, hasDenial: boolean): DecisionOutcome {
   if (decided.denial !== undefined) return 'deny';
-  if (refused) return 'shadow';
+  if (hasDenial) return 'shadow';
   return decided.waited.heldMs > 0 ? 'hold' : 'allow';
 }
 
 /** The limit of an allowed call that now has the least room. */
 export function toTightest(
-  records: Pick<Records, 'tightest'>,
+  records: Pick<RecorderContext, 'tightest'>,
   charged: NonNullable<DecidedCall['charged']>,
 ): Violation | undefined {
   const tightest = records.tightest(charged.chain);
@@ -264,7 +272,7 @@ export function toTightest(
 }
 
 function recordSettlement(
-  records: Records,
+  records: RecorderContext,
   counters: ModelCounters,
   { settled, wallMs }: { readonly settled: SettledCall; readonly wallMs: number },
 ): void {

@@ -13,9 +13,9 @@ import type { Governor } from '../call/governor.ts';
 import type { OpenCount } from '../call/open-calls.ts';
 import type { Metrics } from '../metrics.ts';
 import { CallHistory } from './call-history.ts';
-import { CallRecorder, type LimitedCall, type Records } from './call-recorder.ts';
+import { CallRecorder, type LimitedCall, type RecorderContext } from './call-recorder.ts';
 import { createDecisionLogger, type DecisionLogger, type LogEntry } from './decision-log.ts';
-import { type HistoryPlace, keepHistory } from './kept-history.ts';
+import { type HistoryStorage, startHistorySaver } from './kept-history.ts';
 import { type UsageRow, UsageTotals } from './usage-totals.ts';
 
 const REMEMBERED_DECISIONS = 10_000;
@@ -35,11 +35,11 @@ export type CallRecords = {
 };
 
 /** The dependencies of `openCallRecords`. */
-export type RecordsContext = {
+export type CallRecordsContext = {
   /** The path of the decision log. Undefined: decisions are kept only in memory. */
   readonly decisionLog: string | undefined;
   /** Undefined if a control plane stores the history. */
-  readonly historyPlace: HistoryPlace | undefined;
+  readonly historyStorage: HistoryStorage | undefined;
   readonly namespace: string;
   readonly clock: Clock;
   readonly log: Log;
@@ -48,8 +48,8 @@ export type RecordsContext = {
   readonly lifecycle: Lifecycle;
   /** The time allowed for flushing at shutdown. */
   readonly closeGraceMs: number;
-  readonly allowed: Records['allowed'];
-  readonly told: {
+  readonly allowed: RecorderContext['allowed'];
+  readonly listeners: {
     /** Called when a bucket reaches a band of `warnAt`, once per band. */
     limitWarned(warning: Warning): void;
     /** Called for each call that was not allowed at once, or that a Shadow policy would have limited. */
@@ -58,13 +58,14 @@ export type RecordsContext = {
 };
 
 /** Opens the records. The lifecycle flushes and closes them. */
-export function openCallRecords(context: RecordsContext): CallRecords {
+export function openCallRecords(context: CallRecordsContext): CallRecords {
   const { clock, governor, metrics, lifecycle } = context;
   const decisionLogger = openDecisionLogger(context);
   const totals = new UsageTotals();
   const calls = new CallHistory(context.namespace);
-  const { historyPlace } = context;
-  const history = historyPlace && keepHistory(calls.sums, historyPlace, context, () => recorder.flush());
+  const { historyStorage } = context;
+  const history =
+    historyStorage && startHistorySaver(calls.sums, historyStorage, context, () => recorder.flush());
   const recorder: CallRecorder = new CallRecorder({
     decisionLogger,
     metrics,
@@ -74,9 +75,9 @@ export function openCallRecords(context: RecordsContext): CallRecords {
     priorities: () => governor.priorities,
     tightest: (chain) => governor.tightest(chain),
     warnings: (chain) => governor.warnings(chain),
-    warned: (warning) => context.told.limitWarned(warning),
+    warned: (warning) => context.listeners.limitWarned(warning),
     allowed: context.allowed,
-    limited: (call) => context.told.callLimited?.(call),
+    limited: (call) => context.listeners.callLimited?.(call),
   });
   lifecycle.onStop('call recorder', () => recorder.flush(), 0);
   return {
@@ -101,7 +102,7 @@ function openDecisionLogger({
   metrics,
   lifecycle,
   closeGraceMs,
-}: RecordsContext): DecisionLogger {
+}: CallRecordsContext): DecisionLogger {
   // A container's user may lack permission to open its standard output by path, so the descriptor is used.
   const writer =
     decisionLog === undefined

@@ -2,7 +2,7 @@
 // `explain`. A decision's id determines its slot, so no index is needed. Lines are written in batches.
 
 import { toSequence } from '../call/decision-id.ts';
-import { LinePlaces, LineRing } from './line-ring.ts';
+import { LineIndex, LineRing } from './line-ring.ts';
 import { LogFormat } from './log-format.ts';
 import {
   type Decision,
@@ -45,7 +45,7 @@ const BYTES_PER_DECISION = 768;
 
 export function createDecisionLogger(options: DecisionLoggerOptions): DecisionLogger {
   const ring = new LineRing(options.capacity * BYTES_PER_DECISION);
-  const decisions = new LinePlaces(options.capacity);
+  const decisions = new LineIndex(options.capacity);
   const settlements = new SettlementTable(options.capacity);
   const format = new LogFormat();
   const { write } = options;

@@ -9,7 +9,7 @@ import type { Log } from '../../runtime/log.ts';
 import { toProblem } from '../../runtime/problem.ts';
 
 /** Where the history is stored. Without a folder it is in memory and ends with the process. */
-export type HistoryPlace = { readonly folder: string | undefined };
+export type HistoryStorage = { readonly folder: string | undefined };
 
 type Context = { readonly lifecycle: Lifecycle; readonly log: Log; readonly closeGraceMs: number };
 
@@ -23,9 +23,9 @@ const WAITING_ROWS = 1_000;
  * Saves `sums` periodically and before each read. `record` adds pending events to `sums`. If a save fails, the sums are
  * kept and retried.
  */
-export function keepHistory(
+export function startHistorySaver(
   sums: HourSums,
-  { folder }: HistoryPlace,
+  { folder }: HistoryStorage,
   { lifecycle, log, closeGraceMs }: Context,
   record: () => void,
 ): HistoryReader {

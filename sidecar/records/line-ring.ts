@@ -5,7 +5,7 @@
 const MAX_UNIT_BYTES = 3;
 
 /** The position of each sequence number's line in the ring. The slot is the sequence modulo the capacity. */
-export class LinePlaces {
+export class LineIndex {
   readonly sequences: Float64Array;
   /** Position in the ring, counted in bytes ever put. */
   readonly starts: Float64Array;
@@ -32,28 +32,28 @@ export class LineRing {
    * Stores a line. It is evicted after `capacity` newer sequences or about one block of newer bytes, whichever comes
    * first. The line is dropped if its slot has a newer one, or if it may not fit in the block.
    */
-  put(line: string, sequence: number, places: LinePlaces): void {
-    const slot = sequence % places.sequences.length;
+  put(line: string, sequence: number, index: LineIndex): void {
+    const slot = sequence % index.sequences.length;
     const size = this.#block.length;
     const roomBytes = line.length * MAX_UNIT_BYTES;
-    if ((places.sequences[slot] ?? 0) > sequence || roomBytes > size) return;
+    if ((index.sequences[slot] ?? 0) > sequence || roomBytes > size) return;
     const offset = this.#head % size;
     // A line never wraps around, so the rest of the block is skipped.
     if (offset + roomBytes > size) this.#head += size - offset;
     const start = this.#head;
     const length = this.#block.write(line, start % size);
     this.#head += length;
-    places.sequences[slot] = sequence;
-    places.starts[slot] = start;
-    places.lengths[slot] = length;
+    index.sequences[slot] = sequence;
+    index.starts[slot] = start;
+    index.lengths[slot] = length;
   }
 
   /** The line of that sequence; '' if it was never stored or has been evicted. */
-  get(sequence: number, places: LinePlaces): string {
-    const slot = sequence % places.sequences.length;
-    const start = places.starts[slot] ?? 0;
-    if (places.sequences[slot] !== sequence || this.#head - start > this.#block.length) return '';
+  get(sequence: number, index: LineIndex): string {
+    const slot = sequence % index.sequences.length;
+    const start = index.starts[slot] ?? 0;
+    if (index.sequences[slot] !== sequence || this.#head - start > this.#block.length) return '';
     const offset = start % this.#block.length;
-    return this.#block.toString('utf8', offset, offset + (places.lengths[slot] ?? 0));
+    return this.#block.toString('utf8', offset, offset + (index.lengths[slot] ?? 0));
   }
 }

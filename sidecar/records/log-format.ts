@@ -63,7 +63,7 @@ export class LogFormat {
       isVerified,
     ].join(''),
   );
-  readonly #placePart = rememberLast((session: string, pod: string, kind: string, upstream: string) =>
+  readonly #targetPart = rememberLast((session: string, pod: string, kind: string, upstream: string) =>
     [this.#session.of(session), this.#pod.of(pod), `,"kind":"${kind}"`, this.#upstream.of(upstream)].join(''),
   );
   readonly #namePart = rememberLast((revision: number, namespace: string, policy: string, limit: string) =>
@@ -91,7 +91,7 @@ export class LogFormat {
       `,"revision":${number(decision.revision)},"outcome":"${decision.outcome}"` +
       this.#denial(decision) +
       this.#callerPart(call.tenant, call.agent, call.user, call.userVerified) +
-      this.#placePart(call.session, call.pod, call.kind, call.upstream) +
+      this.#targetPart(call.session, call.pod, call.kind, call.upstream) +
       this.#model.of(call.model) +
       this.#tool.of(call.tool) +
       (call.isFromModel === true ? ',"fromModel":true' : '') +

@@ -15,14 +15,14 @@ const ENDING = 9;
 const COLUMNS = 10;
 
 /** The non-numeric fields of a settlement. There are few distinct combinations. */
-type Ending = Pick<Settlement, 'outcome' | 'reason' | 'estimated' | 'cut' | 'origin'>;
+type SettlementKind = Pick<Settlement, 'outcome' | 'reason' | 'estimated' | 'cut' | 'origin'>;
 
 /** A row for each sequence number modulo the capacity. Memory that was never needed is never touched. */
 export class SettlementTable {
   /** Sequences are stored plus 1, so that 0 marks an empty row. */
   readonly #rows: Float64Array;
   readonly #capacity: number;
-  readonly #endings: Ending[] = [];
+  readonly #endings: SettlementKind[] = [];
 
   constructor(capacity: number) {
     this.#rows = new Float64Array(capacity * COLUMNS);
@@ -66,7 +66,7 @@ export class SettlementTable {
     };
   }
 
-  #indexOf({ outcome, reason, estimated, cut, origin }: Ending): number {
+  #indexOf({ outcome, reason, estimated, cut, origin }: SettlementKind): number {
     const known = this.#endings.findIndex(
       (other) =>
         other.outcome === outcome &&

@@ -6,7 +6,10 @@ import type { Usage } from '../../core/call/usage.ts';
 import { rememberLast } from '../../core/common/remember-last.ts';
 import type { DenyClass, Reason } from '../../core/denial/denial.ts';
 
-/** What one agent did with one model or upstream. */
+/**
+ * What one agent did with one model or upstream. The fields are JSON keys of `GET /v1/usage`, in which `admitted` means
+ * allowed and `refused` means denied.
+ */
 export type UsageRow = {
   readonly agent: string;
   readonly upstream: string;
@@ -24,7 +27,7 @@ export type UsageRow = {
   /** Allowed calls that a Shadow policy would have denied. */
   readonly wouldRefuse: number;
   /** The last call that was denied, or would have been. */
-  readonly lastRefusal?: RefusedCall | undefined;
+  readonly lastRefusal?: LastDenial | undefined;
   /** Cached input included. */
   readonly inputTokens: number;
   readonly outputTokens: number;
@@ -32,7 +35,7 @@ export type UsageRow = {
 };
 
 /** Why a call was denied, and the id of that decision. */
-export type RefusedCall = { readonly reason: Reason; readonly id: string };
+export type LastDenial = { readonly reason: Reason; readonly id: string };
 
 /** The amounts of several rows together. */
 export type UsageSum = Pick<
@@ -78,20 +81,20 @@ export class UsageTotals {
   readonly #rows = new Map<string, Mutable>();
 
   /** Counts a decision. `denyClass` is undefined for a call that was allowed after `heldMs` (0 = at once). */
-  decided(call: Call, refused: DenyClass | undefined, heldMs: number): void {
+  decided(call: Call, denyClass: DenyClass | undefined, heldMs: number): void {
     const row = this.#rowOf(call);
-    if (refused === undefined) {
+    if (denyClass === undefined) {
       row.admitted += 1;
       row.held += heldMs > 0 ? 1 : 0;
       row.heldMs += heldMs;
     } else {
       row.refused += 1;
-      row.refusals[refused] = (row.refusals[refused] ?? 0) + 1;
+      row.refusals[denyClass] = (row.refusals[denyClass] ?? 0) + 1;
     }
   }
 
   /** Records the denial of such a decision. `isShadow`: it was not enforced. */
-  refused(call: Call, denial: RefusedCall, isShadow: boolean): void {
+  denied(call: Call, denial: LastDenial, isShadow: boolean): void {
     const row = this.#rowOf(call);
     row.lastRefusal = denial;
     if (isShadow) row.wouldRefuse += 1;

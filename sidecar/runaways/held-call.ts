@@ -12,7 +12,7 @@ import type { RunawayWatch } from './runaway-watch.ts';
 /** The exchange that the call belongs to. At most one of its methods is called, once. */
 export type HoldHost = { readonly call: Call; answer(recorded: RecordedDenial): void };
 
-export type ClientHold = Pick<CallRequest, 'maxHoldMs' | 'patienceMs'>;
+export type ClientHoldBounds = Pick<CallRequest, 'maxHoldMs' | 'patienceMs'>;
 
 type Hold = {
   readonly timer: NodeJS.Timeout;
@@ -22,7 +22,7 @@ type Hold = {
 };
 
 /** How long a client may be held. */
-export function longestHoldMs({ maxHoldMs, patienceMs = maxHoldMs }: ClientHold): number {
+export function longestHoldMs({ maxHoldMs, patienceMs = maxHoldMs }: ClientHoldBounds): number {
   return Math.min(maxHoldMs, patienceMs);
 }
 
@@ -109,10 +109,10 @@ export abstract class HeldCall<Host extends HoldHost> implements CallObserver {
   }
 
   /** Adds the hold to the first record only. A repeated call to the model was not held again. */
-  #withHold<Told extends { readonly waited: Waited }>(told: Told): Told {
+  #withHold<CallEvent extends { readonly waited: Waited }>(event: CallEvent): CallEvent {
     const { heldMs, heldFor } = this.#waited;
-    if (heldFor === undefined) return told;
+    if (heldFor === undefined) return event;
     this.#waited = AT_ONCE;
-    return { ...told, waited: { ...told.waited, heldMs: told.waited.heldMs + heldMs, heldFor } };
+    return { ...event, waited: { ...event.waited, heldMs: event.waited.heldMs + heldMs, heldFor } };
   }
 }

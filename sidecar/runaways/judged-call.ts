@@ -6,11 +6,11 @@ import type { SeenCall } from '../../core/runaway/runaway-rules.ts';
 import type { SettledCall } from '../call/call-observer.ts';
 import type { Fields } from '../http1/fields.ts';
 import type { ReadTurn } from '../protocol/turns/turn-reader.ts';
-import { type ClientHold, HeldCall, type HoldHost, longestHoldMs } from './held-call.ts';
+import { type ClientHoldBounds, HeldCall, type HoldHost, longestHoldMs } from './held-call.ts';
 import { toSeenCall } from './seen-call.ts';
 
 type JudgedHost = HoldHost & {
-  readonly hold: ClientHold;
+  readonly hold: ClientHoldBounds;
   /** Passes the call on to its limits, with this body. */
   goOn(body: Buffer): void;
 };
@@ -18,7 +18,7 @@ type JudgedHost = HoldHost & {
 export class JudgedCall extends HeldCall<JudgedHost> {
   #seen: SeenCall | undefined;
   /** The text for the response header `flyball-runaway`. */
-  #said: string | undefined;
+  #headerText: string | undefined;
 
   /** To be called once, with the decoded body. */
   start(body: Buffer, turn: ReadTurn | undefined): void {
@@ -32,13 +32,13 @@ export class JudgedCall extends HeldCall<JudgedHost> {
     }
     const note = treatment?.note;
     const sent = note === undefined ? body : (turn?.withNote(`[Flyball] ${note}`) ?? body);
-    this.#said = treatment?.kind === 'hold' ? (note ?? treatment.cause.detail) : note;
+    this.#headerText = treatment?.kind === 'hold' ? (note ?? treatment.cause.detail) : note;
     // Earlier holds count. Otherwise a client that times out and retries would never get through.
     const longestMs = longestHoldMs(hold);
     if (treatment?.kind !== 'hold' || treatment.waitedMs >= longestMs) this.leave()?.goOn(sent);
     else
       this.hold(longestMs - treatment.waitedMs, treatment.cause, (isReleased) => {
-        if (isReleased) this.#said = undefined;
+        if (isReleased) this.#headerText = undefined;
         this.leave()?.goOn(isReleased ? body : sent);
       });
   }
@@ -46,7 +46,7 @@ export class JudgedCall extends HeldCall<JudgedHost> {
   /** Takes the provider's response head. Returns the header fields for the caller. */
   answered(status: number, fields: Fields): Fields {
     if (this.#seen !== undefined) this.watch.answered(this.#seen, status, fields);
-    return this.#said === undefined ? fields : [...fields, 'flyball-runaway', this.#said];
+    return this.#headerText === undefined ? fields : [...fields, 'flyball-runaway', this.#headerText];
   }
 
   override settled(call: SettledCall): void {

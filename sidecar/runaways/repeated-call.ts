@@ -4,10 +4,10 @@ import { crc32 } from 'node:zlib';
 import type { Call } from '../../core/call/call.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { DecidedCall } from '../call/call-observer.ts';
-import { type ClientHold, HeldCall, type HoldHost, longestHoldMs } from './held-call.ts';
+import { type ClientHoldBounds, HeldCall, type HoldHost, longestHoldMs } from './held-call.ts';
 
 type RepeatHost = HoldHost & {
-  readonly hold: ClientHold;
+  readonly hold: ClientHoldBounds;
   /** Passes the call on to its limits. */
   goOn(context: CallContext): void;
 };
@@ -15,14 +15,18 @@ type RepeatHost = HoldHost & {
 /**
  * The parts of a request that identify a repeat. An MCP request's body is left out, because a repeat has another id.
  */
-export type Sent = { readonly digest: number; readonly target: string; readonly body: Buffer | undefined };
+export type RepeatParts = {
+  readonly digest: number;
+  readonly target: string;
+  readonly body: Buffer | undefined;
+};
 
 export class RepeatedCall extends HeldCall<RepeatHost> {
   /** Cleared once the call is decided, because it keeps the body in memory. */
   #toHash: (() => number) | undefined;
 
   /** Call this once. `toSent` is called only if some caller has been given a wait, or if this call is denied. */
-  start(toSent: () => Sent): void {
+  start(toSent: () => RepeatParts): void {
     if (this.host === undefined) return;
     const { call, hold } = this.host;
     let hash: number | undefined;
@@ -49,6 +53,6 @@ export class RepeatedCall extends HeldCall<RepeatHost> {
   }
 }
 
-function hashOf({ method, args }: Call, { digest, target, body }: Sent): number {
+function hashOf({ method, args }: Call, { digest, target, body }: RepeatParts): number {
   return crc32(body ?? JSON.stringify(args ?? null), crc32(`${method} ${target}`, digest)) | 0;
 }

@@ -61,7 +61,7 @@ export class RunawayWatch {
   }
 
   /** Activates a plan. If the plan is not enforced, all held calls are released. */
-  follow(plan: AnomalyPlan | undefined): void {
+  apply(plan: AnomalyPlan | undefined): void {
     this.#plan = plan;
     if (!this.#isEnforced) for (const release of this.held) release();
   }

@@ -16,12 +16,12 @@ import { SIDECAR_SETTINGS, type SidecarSettings } from './settings.ts';
 
 const { prices, unpricedModels, userKeys, userTokenHeader, userClaim, userIssuer, userAudience } =
   SIDECAR_SETTINGS;
-const WORDS = { unpricedModels, userTokenHeader, userClaim, userIssuer, userAudience };
+const TEXT_SETTINGS = { unpricedModels, userTokenHeader, userClaim, userIssuer, userAudience };
 
 /** The settings by their names under `sidecar` in the chart's values. For a file setting, the file's text is sent. */
-export const CLUSTER_SETTINGS = { prices, userKeys, ...WORDS };
+export const CLUSTER_SETTINGS = { prices, userKeys, ...TEXT_SETTINGS };
 
-type ClusterSettings = SettingsOf<typeof WORDS> & {
+type ClusterSettings = SettingsOf<typeof TEXT_SETTINGS> & {
   readonly prices: PriceTable | undefined;
   readonly userKeys: UserKeys | undefined;
 };
@@ -32,15 +32,17 @@ type ClusterSettings = SettingsOf<typeof WORDS> & {
  */
 export function parseClusterSettings(json: string): ClusterSettings {
   const given = toTexts(json);
-  const flag = new Map(Object.entries(WORDS).map(([name, row]) => [row.flag as string, given.get(name)]));
-  const read = readSettings(WORDS, { flag, env: new Map() });
+  const flag = new Map(
+    Object.entries(TEXT_SETTINGS).map(([name, row]) => [row.flag as string, given.get(name)]),
+  );
+  const read = readSettings(TEXT_SETTINGS, { flag, env: new Map() });
   if (read.kind === 'invalid') throw new Problem('INVALID', read.problems.map(toValueName).join('; '));
   const [table, keys] = [given.get('prices'), given.get('userKeys')];
-  const vain = Object.keys(WORDS).find((name) => name.startsWith('user') && given.has(name));
-  if (keys === undefined && vain !== undefined)
+  const needsKeys = Object.keys(TEXT_SETTINGS).find((name) => name.startsWith('user') && given.has(name));
+  if (keys === undefined && needsKeys !== undefined)
     throw new Problem(
       'INVALID',
-      `sidecar.${vain}: users are verified only with sidecar.userKeys; give it too`,
+      `sidecar.${needsKeys}: users are verified only with sidecar.userKeys; give it too`,
     );
   return {
     ...read.settings,
@@ -70,7 +72,8 @@ function toTexts(json: string): ReadonlyMap<string, string> {
 
 /** Rewrites `--user-claim: …` as `sidecar.userClaim: …`. */
 function toValueName(problem: string): string {
-  const [name, row] = Object.entries(WORDS).find(([, { flag }]) => problem.startsWith(`${flag}:`)) ?? [];
+  const [name, row] =
+    Object.entries(TEXT_SETTINGS).find(([, { flag }]) => problem.startsWith(`${flag}:`)) ?? [];
   return row === undefined ? problem : `sidecar.${name}${problem.slice(row.flag.length)}`;
 }
 
@@ -78,7 +81,7 @@ function toValueName(problem: string): string {
  * Returns the price lookup and the user token verifier. Each uses this process's own file if there is one, and
  * otherwise the latest settings from the control plane. Throws a Problem (INVALID) if an own file is invalid.
  */
-export async function followClusterSettings(
+export async function watchClusterSettings(
   own: SidecarSettings,
   sent: SentSettings | undefined,
   clock: Clock,
@@ -88,7 +91,7 @@ export async function followClusterSettings(
   const ownTokens = await openUserTokens(own, clock);
   let priceOf = lookUpIn(ownPrices, own.unpricedModels, log);
   let tokens = ownTokens;
-  sent?.follow((text) => {
+  sent?.onChange((text) => {
     const cluster = parseClusterSettings(text);
     const table = ownPrices ?? cluster.prices;
     priceOf = lookUpIn(table, own.unpricedModels === 'deny' ? 'deny' : cluster.unpricedModels, log);

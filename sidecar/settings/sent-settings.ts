@@ -18,7 +18,7 @@ export class SentSettings {
   }
 
   /** `activate` is called with each change; '' means no settings. It throws if it cannot use the text. */
-  follow(activate: (text: string) => void): void {
+  onChange(activate: (text: string) => void): void {
     this.#activate = activate;
   }
 

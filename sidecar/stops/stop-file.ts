@@ -37,12 +37,12 @@ export class StopFile {
    * Calls `changed` with all acts before it resolves, and whenever the file changes. While the file is unreadable the
    * stops stay unchanged, which is logged once. Resolves to a function that ends the watch.
    */
-  async follow(changed: (acts: readonly StopAct[]) => void, log: Pick<Log, 'warn'>): Promise<() => void> {
+  async watch(changed: (acts: readonly StopAct[]) => void, log: Pick<Log, 'warn'>): Promise<() => void> {
     let version = 'missing';
     let isFailing = false;
-    let isFollowing = true;
-    const look = async (): Promise<void> => {
-      if (!isFollowing) return;
+    let isWatching = true;
+    const poll = async (): Promise<void> => {
+      if (!isWatching) return;
       try {
         const found = await stat(this.path).catch(orWhenMissing(undefined));
         const now = found === undefined ? 'missing' : `${found.ino} ${found.size} ${found.mtimeMs}`;
@@ -53,11 +53,11 @@ export class StopFile {
         if (!isFailing) log.warn('stops cannot be read: they stay as they are', { file: this.path, error });
         isFailing = true;
       }
-      setTimeout(look, POLL_MS).unref();
+      setTimeout(poll, POLL_MS).unref();
     };
-    await look();
+    await poll();
     return () => {
-      isFollowing = false;
+      isWatching = false;
     };
   }
 

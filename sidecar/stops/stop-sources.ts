@@ -89,10 +89,10 @@ export class StopSources {
   }
 
   /** Watches this machine's stop file. Resolves once its stops are active. */
-  async followMachine(lifecycle: Lifecycle): Promise<void> {
+  async watchMachine(lifecycle: Lifecycle): Promise<void> {
     const { stopFolder, log, confirmation } = this.#parts;
     if (stopFolder === undefined) return;
-    const end = await new StopFile(stopFolder).follow((acts) => this.#takeFile(acts), log);
+    const end = await new StopFile(stopFolder).watch((acts) => this.#takeFile(acts), log);
     if ((confirmation?.kind ?? 'none') !== 'none') this.#guarded = new GuardedStops(this.#inFile);
     lifecycle.onStop('stops', end, 0);
   }
@@ -151,7 +151,7 @@ export class StopSources {
   #takeFile(acts: readonly StopAct[]): void {
     this.#inFile = acts;
     this.#guarded?.follow(acts);
-    this.setActs('machine', this.#guarded?.stops.filter((stop) => this.#isMeant(stop)) ?? replay(acts));
+    this.setActs('machine', this.#guarded?.stops.filter((stop) => this.#appliesHere(stop)) ?? replay(acts));
     // A quarantine may have been stored and lifted between two polls.
     this.#confirm((own) =>
       acts.some(
@@ -161,7 +161,7 @@ export class StopSources {
   }
 
   /** Whether the stop can match a call of this process. Lifting it should not need the code of an unaffected run. */
-  #isMeant({ target: { namespace = '*', agent = '*' } }: StopAct): boolean {
+  #appliesHere({ target: { namespace = '*', agent = '*' } }: StopAct): boolean {
     const { tenant, agents } = this.#parts.workload;
     return (
       matchesGlob(namespace, tenant) &&

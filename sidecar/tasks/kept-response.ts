@@ -20,7 +20,7 @@ export type ResponseListener = {
   ended(how: 'whole' | 'too-large' | 'broken'): void;
 };
 
-export class KeptResponse implements ResponseWriter {
+export class BufferedResponse implements ResponseWriter {
   keepsAlive = true;
   status = 0;
   fields = NO_FIELDS;

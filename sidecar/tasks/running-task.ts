@@ -6,10 +6,10 @@ import type { StoredTask } from '../../core/task/task-store.ts';
 import { fieldValue } from '../http1/fields.ts';
 import type { Messages, ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
 import { sendAnswer } from '../response/answer-sender.ts';
-import type { KeptResponse } from './kept-response.ts';
+import type { BufferedResponse } from './kept-response.ts';
 import type { TaskRecords } from './store/task-records.ts';
 import { TaskCall, type TaskCallContext } from './task-call.ts';
-import type { Outcome } from './task-request.ts';
+import type { TaskOutcome } from './task-request.ts';
 
 export type RunningContext = TaskCallContext & {
   readonly records: TaskRecords;
@@ -36,7 +36,7 @@ export class RunningTask {
   #caller: ResponseWriter | undefined;
   #callerTimer: NodeJS.Timeout | undefined;
   #isAcknowledged = false;
-  #outcome: Outcome | undefined;
+  #outcome: TaskOutcome | undefined;
   #saving: Promise<void> | undefined;
   #isDone = false;
 
@@ -81,7 +81,7 @@ export class RunningTask {
   }
 
   /** Ends its call, unless that has ended, and tries to store the end. */
-  abort(ending: Pick<Outcome, 'state' | 'reason'>): Promise<void> {
+  abort(ending: Pick<TaskOutcome, 'state' | 'reason'>): Promise<void> {
     this.#acknowledge();
     this.#call.abort(ending);
     return this.#save();
@@ -132,7 +132,7 @@ export class RunningTask {
     if (waitMs === 'never' || limitWaitMs >= waitMs) this.#acknowledge();
   }
 
-  async #ended(outcome: Outcome, whole: KeptResponse | undefined): Promise<void> {
+  async #ended(outcome: TaskOutcome, whole: BufferedResponse | undefined): Promise<void> {
     this.#outcome = outcome;
     const caller = this.#takeCaller();
     // Stored first: a repeat that follows the response must find the end.
@@ -151,7 +151,7 @@ export class RunningTask {
     if (this.#outcome !== undefined && !this.#isDone) this.#take(await this.#writeEnd(this.#outcome));
   }
 
-  async #writeEnd({ response, ...outcome }: Outcome): Promise<StoredTask | undefined> {
+  async #writeEnd({ response, ...outcome }: TaskOutcome): Promise<StoredTask | undefined> {
     const { records, request } = this.#context;
     // The key of a call that was not made is free again.
     const isKeyUsed = request.idempotency !== undefined && outcome.executed !== false;

@@ -6,8 +6,8 @@ import type { OpenState } from '../../core/task/task.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { IncomingBody } from '../http1/incoming-body.ts';
 import type { Messages } from '../http1/request-handler.ts';
-import { KeptResponse, type MemoryBudget, type ResponseListener } from './kept-response.ts';
-import type { Outcome, Send, StartCall, StartedCall, TaskRequest } from './task-request.ts';
+import { BufferedResponse, type MemoryBudget, type ResponseListener } from './kept-response.ts';
+import type { SendRequest, StartCall, StartedCall, TaskOutcome, TaskRequest } from './task-request.ts';
 
 export type TaskCallContext = {
   readonly request: TaskRequest;
@@ -26,15 +26,15 @@ export type CallListener = Pick<ResponseListener, 'overflowed'> & {
    */
   hasLease(): boolean;
   /** Called once. `whole` is the response that a caller without a task would have got. */
-  ended(outcome: Outcome, whole?: KeptResponse): void;
+  ended(outcome: TaskOutcome, whole?: BufferedResponse): void;
 };
 
-const WITHOUT_RESULT: Readonly<Record<'too-large' | 'broken', Outcome>> = {
+const WITHOUT_RESULT: Readonly<Record<'too-large' | 'broken', TaskOutcome>> = {
   'too-large': { state: 'failed', executed: true, reason: 'RESULT_TOO_LARGE' },
   broken: { state: 'failed', executed: null, reason: 'UPSTREAM_BROKEN' },
 };
 
-export const SHUTTING_DOWN: Outcome = { state: 'rejected', executed: false, reason: 'SHUTTING_DOWN' };
+export const SHUTTING_DOWN: TaskOutcome = { state: 'rejected', executed: false, reason: 'SHUTTING_DOWN' };
 
 /** The interval for checking whether an expired lease was renewed. */
 const LEASE_WAIT_MS = 1_000;
@@ -46,7 +46,7 @@ export class TaskCall {
   readonly #context: TaskCallContext;
   readonly #listener: CallListener;
   #lastStartMs: number;
-  #response: KeptResponse | undefined;
+  #response: BufferedResponse | undefined;
   /** Undefined between attempts. */
   #call: StartedCall | undefined;
   #retry: NodeJS.Timeout | undefined;
@@ -71,7 +71,7 @@ export class TaskCall {
 
   start(): void {
     this.release();
-    const response: KeptResponse = new KeptResponse(this.#context.budget, {
+    const response: BufferedResponse = new BufferedResponse(this.#context.budget, {
       overflowed: () => this.#listener.overflowed(),
       ended: (how) => (how === 'whole' ? this.#answered(response) : this.#end(WITHOUT_RESULT[how])),
     });
@@ -92,7 +92,7 @@ export class TaskCall {
   }
 
   /** Ends it now, unless it has ended. */
-  abort(ending: Pick<Outcome, 'state' | 'reason'>): void {
+  abort(ending: Pick<TaskOutcome, 'state' | 'reason'>): void {
     if (this.#hasEnded) return;
     const { head, cancellation } = this.#context.request;
     const wasSent = this.state === 'running';
@@ -109,7 +109,11 @@ export class TaskCall {
     this.#response?.release();
   }
 
-  readonly #send: Send = (head, bytes, response = new KeptResponse({ freeBytes: 0 }, NO_LISTENER)) => {
+  readonly #send: SendRequest = (
+    head,
+    bytes,
+    response = new BufferedResponse({ freeBytes: 0 }, NO_LISTENER),
+  ) => {
     const { startCall, connection } = this.#context;
     const request = { ...head, framing: bytes.length, expectation: undefined };
     const body = new IncomingBody(request, NO_CONNECTION);
@@ -117,7 +121,7 @@ export class TaskCall {
     return startCall({ request, body, response, connection });
   };
 
-  #answered(response: KeptResponse): void {
+  #answered(response: BufferedResponse): void {
     if (this.#hasEnded) return;
     const denial = this.#call?.denial;
     if (denial !== undefined && this.#waitsFor(denial)) {
@@ -142,14 +146,14 @@ export class TaskCall {
     return waitMs > 0 && this.#context.clock.nowMs() + waitMs <= this.#lastStartMs;
   }
 
-  #end(outcome: Outcome, whole?: KeptResponse): void {
+  #end(outcome: TaskOutcome, whole?: BufferedResponse): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     this.#listener.ended(outcome, whole);
   }
 }
 
-function toDenied({ class: denyClass, reason }: Denial): Outcome {
+function toDenied({ class: denyClass, reason }: Denial): TaskOutcome {
   return {
     state: denyClass === 'UPSTREAM_FAILED' || reason === 'INTERRUPTED' ? 'failed' : 'rejected',
     executed: executedOf(reason),

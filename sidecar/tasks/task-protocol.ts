@@ -8,7 +8,7 @@ import type { Messages, WholeResponse } from '../http1/request-handler.ts';
 import type { MessageEdit } from '../protocol/mcp/message-stream.ts';
 import type { Answer } from '../protocol/protocol.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
-import type { Outcome, TaskRequest } from './task-request.ts';
+import type { TaskOutcome, TaskRequest } from './task-request.ts';
 import type { Tasks } from './tasks.ts';
 
 export type IncomingCall = {
@@ -65,7 +65,7 @@ export function toIdempotency(
  * The outcome if the server did not take the call: it redirected it or returned a status in `denying`. Otherwise
  * undefined.
  */
-export function toNotTaken(response: WholeResponse, denying: readonly number[]): Outcome | undefined {
+export function toNotTaken(response: WholeResponse, denying: readonly number[]): TaskOutcome | undefined {
   const ending = { state: 'failed', executed: false, response } as const;
   if (REDIRECTING.includes(response.status)) return { ...ending, reason: 'UPSTREAM_REDIRECTED' };
   return denying.includes(response.status) ? { ...ending, reason: 'UPSTREAM_DENIED' } : undefined;

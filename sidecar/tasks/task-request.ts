@@ -6,10 +6,10 @@ import type { Ending, Task, TaskPlan } from '../../core/task/task.ts';
 import type { RequestHead } from '../http1/head.ts';
 import type { Messages, ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
 import type { Answer } from '../protocol/protocol.ts';
-import type { KeptResponse } from './kept-response.ts';
+import type { BufferedResponse } from './kept-response.ts';
 
 /** The outcome of a task. Without `response` there is no result. */
-export type Outcome = Omit<Ending, 'result'> & { readonly response?: WholeResponse };
+export type TaskOutcome = Omit<Ending, 'result'> & { readonly response?: WholeResponse };
 
 /** An ordinary call on its way through the sidecar. */
 export type StartedCall = {
@@ -22,7 +22,7 @@ export type StartedCall = {
 export type StartCall = (messages: Messages) => StartedCall;
 
 /** Like `StartCall`, for a request that is in memory. Without `response`, its response is dropped. */
-export type Send = (head: RequestHead, body: Buffer, response?: ResponseWriter) => StartedCall;
+export type SendRequest = (head: RequestHead, body: Buffer, response?: ResponseWriter) => StartedCall;
 
 /** A task request as its protocol has parsed it. */
 export type TaskRequest = Pick<TaskPlan, 'tool' | 'ttlMs'> & {
@@ -36,8 +36,8 @@ export type TaskRequest = Pick<TaskPlan, 'tool' | 'ttlMs'> & {
   /** The body of a request that cancels the call, if closing its connection does not. */
   readonly cancellation?: Buffer | undefined;
   /** Wraps `kept`, for a protocol that needs further requests to get the whole response. */
-  follow?(kept: KeptResponse, send: Send): ResponseWriter;
+  follow?(kept: BufferedResponse, send: SendRequest): ResponseWriter;
   /** The response that returns the task to the caller. */
   toAccepted(task: Task): Answer;
-  toOutcome(response: WholeResponse): Outcome;
+  toOutcome(response: WholeResponse): TaskOutcome;
 };

@@ -22,7 +22,7 @@ import type { Messages } from '../http1/request-handler.ts';
 import { sendAnswer } from '../response/answer-sender.ts';
 import type { MemoryBudget } from './kept-response.ts';
 import { RunningTask, type UnstoredEnd } from './running-task.ts';
-import type { RecordsContext, TaskRecords } from './store/task-records.ts';
+import type { TaskRecords, TaskRecordsContext } from './store/task-records.ts';
 import { SHUTTING_DOWN } from './task-call.ts';
 import { TaskProblem } from './task-problem.ts';
 import type { StartCall, TaskRequest } from './task-request.ts';
@@ -41,7 +41,7 @@ const MAX_WATCHERS = 1_000;
 const MEMORY_BYTES = 64 * 2 ** 20;
 
 /** The interval for polling a watched task, because writes by other sidecars are not announced. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 const UNSTORED_TEXTS: Readonly<Record<UnstoredEnd, string>> = {
   answered:
@@ -62,7 +62,7 @@ export class Tasks {
   #watchers = 0;
   #isStopping = false;
 
-  constructor(records: TaskRecords, { clock, log }: RecordsContext) {
+  constructor(records: TaskRecords, { clock, log }: TaskRecordsContext) {
     this.#log = log;
     this.records = records;
     this.clock = clock;
@@ -138,7 +138,7 @@ export class Tasks {
         seen?.(task);
         const leftMs = endMs - this.clock.nowMs();
         if (!isOpen(task) || leftMs <= 0 || !connection.isOpen) return task;
-        await this.#changed(key.id, Math.min(leftMs, LOOK_MS));
+        await this.#changed(key.id, Math.min(leftMs, POLL_MS));
       }
     } finally {
       this.#watchers -= 1;

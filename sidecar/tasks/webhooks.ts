@@ -5,10 +5,10 @@ import { claim, isOpen, MIN_NOTIFY_GAP_MS, notified, type Task } from '../../cor
 import type { StoredTask } from '../../core/task/task-store.ts';
 import type { Secret } from '../../runtime/secret.ts';
 import { postWebhook, signWebhook, type WebhookResult } from '../../runtime/webhook.ts';
-import type { RecordsContext } from './store/task-records.ts';
+import type { TaskRecordsContext } from './store/task-records.ts';
 import type { Tasks } from './tasks.ts';
 
-export type WebhookOptions = RecordsContext & {
+export type WebhookOptions = TaskRecordsContext & {
   /** The only URLs that are called. */
   readonly callbacks: readonly string[];
   /** Each key adds a signature, so that keys can be rotated. */

@@ -23,7 +23,7 @@ export type BudgetFolder = {
   forgotten(problem: Problem): void;
 };
 
-export type KeptUse = {
+export type PersistentUsage = {
   readonly saving: UseSaver | undefined;
   readonly spending: SharedBudgets | undefined;
   /** Includes what earlier processes learned, once a state folder is open. */
@@ -39,10 +39,10 @@ export type KeptUse = {
 };
 
 /** `place` is the process's own directory or the user's folder. Throws a Problem if an own directory cannot be used. */
-export function openKeptUse(
+export function openPersistentUsage(
   place: string | BudgetFolder | undefined,
   { clock, lifecycle, log, metrics }: { clock: Clock; lifecycle: Lifecycle; log: Log; metrics: Metrics },
-): KeptUse {
+): PersistentUsage {
   const observer: SaverObserver = {
     failed: (error, isFirst) => {
       metrics.useWriteFailures.at({}).add(1);

@@ -19,11 +19,11 @@ import type { Governor } from '../call/governor.ts';
 import type { Metrics } from '../metrics.ts';
 import { parseJson } from '../protocol/json/json.ts';
 import { appendBudgetHistory } from './budget-history.ts';
-import type { KeptUse } from './kept-use.ts';
+import type { PersistentUsage } from './kept-use.ts';
 
 export type OwnBudgetsOptions = {
   readonly governor: Pick<Governor, 'changeBudget' | 'rules' | 'bucketNamesOf'>;
-  readonly kept: Pick<KeptUse, 'folder' | 'spending'>;
+  readonly kept: Pick<PersistentUsage, 'folder' | 'spending'>;
   readonly metrics: Pick<Metrics, 'budgetActs'>;
   readonly log: Log;
   /** The user's state folder, which holds the history. Undefined: no history is written. */

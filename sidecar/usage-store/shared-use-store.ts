@@ -47,7 +47,7 @@ export class SharedUseStore {
   readonly #self = randomUUID();
   #version: unknown;
   /** When this process last checked the others, and when it last wrote its own heartbeat. */
-  #lookedMs = 0;
+  #checkedMs = 0;
   #seenMs = 0;
 
   /** Throws the Problems of `openUseDatabase`. */
@@ -66,10 +66,10 @@ export class SharedUseStore {
     this.#try(() => {
       this.#opened.database.exec('BEGIN IMMEDIATE');
       const version = this.#statements.version.get()?.data_version;
-      const isChanged = version !== this.#version || this.#isLongAgo(this.#lookedMs);
+      const isChanged = version !== this.#version || this.#isLongAgo(this.#checkedMs);
       look(isChanged);
       this.#version = version;
-      if (isChanged) this.#lookedMs = this.#clock.wallMs();
+      if (isChanged) this.#checkedMs = this.#clock.wallMs();
     });
   }
 
@@ -150,14 +150,14 @@ function prepare(database: DatabaseSync, wallMs: number) {
   database
     .prepare('DELETE FROM bucket_use WHERE idle_end IS NOT NULL AND wall_ms < ?')
     .run(wallMs - 2 * MOST_IDLE_MS);
-  const isThere = `abs(? - seen_ms) < ${GONE_MS}`;
+  const isAlive = `abs(? - seen_ms) < ${GONE_MS}`;
   return {
     version: database.prepare('PRAGMA data_version'),
     select: database.prepare(`SELECT * FROM bucket_use WHERE ${OF_BUCKET}`),
     remove: database.prepare(DELETE),
     upsert: database.prepare(UPSERT_MOST),
     open: database.prepare(
-      `SELECT sum(iif(process <> ? AND ${isThere}, held, NULL)) AS held, max(process = ?) AS own FROM open_call WHERE ${OF_BUCKET}`,
+      `SELECT sum(iif(process <> ? AND ${isAlive}, held, NULL)) AS held, max(process = ?) AS own FROM open_call WHERE ${OF_BUCKET}`,
     ),
     hold: database.prepare('INSERT OR REPLACE INTO open_call VALUES (?, ?, ?, ?, ?, ?)'),
     letGo: database.prepare(`${DELETE_OPEN} AND process = ?`),

@@ -123,10 +123,11 @@ function prepare(database: DatabaseSync, file: string, locking: string): void {
   const version = pragma(database, 'user_version');
   const tables = database.prepare('SELECT count(*) AS count FROM sqlite_schema').get()?.count;
   if (applicationId === 0 && version === 0 && tables === 0) database.exec(SCHEMA);
-  else if (applicationId !== APPLICATION_ID) throw refused(file, 'is not a state file of flyball', MOVE_AWAY);
+  else if (applicationId !== APPLICATION_ID)
+    throw invalidFile(file, 'is not a state file of flyball', MOVE_AWAY);
   else if (version !== VERSION) {
     const age = Number(version) > VERSION ? 'a newer' : 'an older';
-    throw refused(
+    throw invalidFile(
       file,
       `was written by ${age} flyball (format ${version}, this one reads ${VERSION})`,
       OTHER_VERSION,
@@ -139,7 +140,7 @@ function prepare(database: DatabaseSync, file: string, locking: string): void {
   database.exec('COMMIT');
   chmodSync(file, 0o600);
   const [check] = database.prepare('PRAGMA quick_check(1)').all();
-  if (check?.quick_check !== 'ok') throw refused(file, 'is damaged', MOVE_AWAY);
+  if (check?.quick_check !== 'ok') throw invalidFile(file, 'is damaged', MOVE_AWAY);
 }
 
 function pragma(database: DatabaseSync, name: string): unknown {
@@ -164,7 +165,7 @@ export function toRow(record: UseRecord): (string | number | null)[] {
 /** Throws a Problem (INVALID) for a row that no store wrote. */
 export function toRecord(row: Readonly<Record<string, unknown>>, file: string): UseRecord {
   const record = readRecord(row);
-  if (record === undefined) throw refused(file, 'holds a row that makes no sense', MOVE_AWAY);
+  if (record === undefined) throw invalidFile(file, 'holds a row that makes no sense', MOVE_AWAY);
   return record;
 }
 
@@ -215,8 +216,8 @@ const GONE = 'was moved away or deleted while it was in use; put it back, or sta
 const OTHER_PLACE = 'give as --state DIR a directory that this user may write';
 const OTHER_VERSION = 'run that version, or move the file away: budgets then start anew';
 
-function refused(file: string, what: string, wayOut: string): Problem {
-  return new Problem('INVALID', `the state file ${file} ${what}; ${wayOut}`);
+function invalidFile(file: string, what: string, fix: string): Problem {
+  return new Problem('INVALID', `the state file ${file} ${what}; ${fix}`);
 }
 
 /** Converts an error of the state file into a Problem that names the fix. */
@@ -233,10 +234,10 @@ export function toStateProblem(error: unknown, file: string): Problem {
   switch (codeOf(error)) {
     case CODES.corrupt:
     case CODES.notADatabase:
-      return refused(file, 'is damaged', MOVE_AWAY);
+      return invalidFile(file, 'is damaged', MOVE_AWAY);
     case CODES.busy: {
-      const wayOut = 'give each its own --state DIR, or join the running one with --join';
-      return new Problem('CONFLICT', `the state file ${file} is in use by another flyball; ${wayOut}`, error);
+      const fix = 'give each its own --state DIR, or join the running one with --join';
+      return new Problem('CONFLICT', `the state file ${file} is in use by another flyball; ${fix}`, error);
     }
     case CODES.full:
       return new Problem('UNAVAILABLE', `the disk of the state file ${file} is full; make room`, error);

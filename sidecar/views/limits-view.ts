@@ -31,7 +31,7 @@ export type ViewQuery = {
 };
 
 /** The requester's identity in the form of a call, and the names that it has called. */
-type Asker = { readonly call: Call; readonly names: ReadonlySet<string> };
+type Requester = { readonly call: Call; readonly names: ReadonlySet<string> };
 
 /** Buckets shown for each limit. */
 const MAX_KEYS = 100;
@@ -49,7 +49,7 @@ export function toLimitsView(
   query: ViewQuery,
   names: ReadonlySet<string>,
 ): LimitsView {
-  const call = toAsking(workload, query);
+  const call = toRequesterCall(workload, query);
   return {
     agent: call.agent,
     namespace: call.tenant,
@@ -68,12 +68,12 @@ export function ownStandings(
   query: ViewQuery,
   names: ReadonlySet<string>,
 ): OwnStanding[] {
-  const asker = { call: toAsking(workload, query), names };
-  return source.rules.flatMap((rule) => standingsOfRule(source, rule, asker));
+  const requester = { call: toRequesterCall(workload, query), names };
+  return source.rules.flatMap((rule) => standingsOfRule(source, rule, requester));
 }
 
 /** A placeholder call that carries only the requester's identity. */
-function toAsking(workload: Workload, query: ViewQuery): Call {
+function toRequesterCall(workload: Workload, query: ViewQuery): Call {
   return {
     kind: 'HTTP',
     tenant: workload.tenant,
@@ -97,17 +97,17 @@ function toAsking(workload: Workload, query: ViewQuery): Call {
  * The requester's statuses under one rule. A key without its own bucket spends from the overflow bucket, if there is
  * one. A bucket that it gets later starts no fuller than that.
  */
-function standingsOfRule(source: LimitsSource, rule: LimitRule, { call, names }: Asker): OwnStanding[] {
+function standingsOfRule(source: LimitsSource, rule: LimitRule, { call, names }: Requester): OwnStanding[] {
   const own: OwnStanding[] = [];
   let overflow: Standing | undefined;
   // The key that a call with a client-supplied tool and model would have.
-  const asker = { call, names, key: keyOf(rule, { ...call, tool: OVERFLOW, model: OVERFLOW }) };
+  const requester = { call, names, key: keyOf(rule, { ...call, tool: OVERFLOW, model: OVERFLOW }) };
   const isNarrower = rule.per.some((part) => !IDENTITY_PARTS.has(part));
   // If all parts are identity, the requester has just one key. That avoids scanning up to 100,000 others.
   const entries = source.standingsByKey(rule, isNarrower ? undefined : call);
   for (const entry of entries) {
-    if (entry.isOverflow) overflow = lowest(overflow, entry, isSharedBy(asker.key, rule, entry));
-    else if (own.length < MAX_KEYS && isOwn(rule, entry, asker)) own.push(entry);
+    if (entry.isOverflow) overflow = lowest(overflow, entry, isSharedBy(requester.key, rule, entry));
+    else if (own.length < MAX_KEYS && isOwn(rule, entry, requester)) own.push(entry);
   }
   if (own.length > 0 && !(isNarrower && overflow !== undefined)) return own;
   return [...own, toUnused(rule, call, overflow)];
@@ -128,7 +128,7 @@ function toUnused(rule: LimitRule, call: Call, overflow: Standing | undefined): 
 function isOwn(
   rule: LimitRule,
   entry: KeyStanding,
-  { call, names, key }: Asker & { readonly key: Key },
+  { call, names, key }: Requester & { readonly key: Key },
 ): boolean {
   if (entry.verifiedUser !== key.verifiedUser) return false;
   const isShared = !rule.per.includes('agent');

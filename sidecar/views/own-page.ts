@@ -19,9 +19,9 @@ import type { OwnBudgets } from '../usage-store/own-budgets.ts';
 import type { PolicyEdits } from './policy-edits.ts';
 
 /** `port`: 0 for any. `person`: the name under which acts are recorded. */
-export type PageWish = { readonly port: number; readonly person: string };
+export type OwnPageOptions = { readonly port: number; readonly person: string };
 
-export type PageParts = {
+export type OwnPageParts = {
   readonly parts: Pick<SidecarParts, 'log' | 'stopFolder' | 'confirmation'>;
   readonly clock: Clock;
   readonly governor: Governor;
@@ -34,13 +34,13 @@ export type PageParts = {
 };
 
 /** Listens on loopback. Rejects as `createPageServer` does. */
-export function serveOwnPage({ port, person }: PageWish, page: PageParts): Promise<PageServer> {
+export function serveOwnPage({ port, person }: OwnPageOptions, page: OwnPageParts): Promise<PageServer> {
   const { clock, parts } = page;
   const access = createLoopbackAccess(parts.confirmation ?? { kind: 'unseen' }, person);
   return createPageServer({ host: '127.0.0.1', port, source: toSource(page), access, clock, log: parts.log });
 }
 
-function toSource(page: PageParts): PageSource {
+function toSource(page: OwnPageParts): PageSource {
   const { governor, stops, budgets, history } = page;
   const { stopFolder } = page.parts;
   const { keeper } = page.approvals;

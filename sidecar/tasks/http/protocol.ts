@@ -4,13 +4,13 @@ import { hash } from 'node:crypto';
 import type { Task } from '../../../core/task/task.ts';
 import { toAcceptedText } from '../../../core/task/task-text.ts';
 import { Problem } from '../../../runtime/problem.ts';
-import { toJsonAnswer } from '../../response/answer-sender.ts';
 import { fieldValue } from '../../http1/fields.ts';
 import type { WholeResponse } from '../../http1/request-handler.ts';
 import { cleanId } from '../../identity/identity.ts';
 import { toolNamesOf } from '../../protocol/http/tool-names.ts';
 import { hasMcpHeader } from '../../protocol/mcp/headers.ts';
 import type { Answer } from '../../protocol/protocol.ts';
+import { toJsonAnswer } from '../../response/answer-sender.ts';
 import {
   MAX_REQUEST_BYTES,
   type TaskProtocol,
@@ -18,7 +18,7 @@ import {
   toIdempotency,
   toNotTaken,
 } from '../task-protocol.ts';
-import type { Outcome, TaskRequest } from '../task-request.ts';
+import type { TaskOutcome, TaskRequest } from '../task-request.ts';
 import { parsePrefer } from './prefer.ts';
 import { toPollHeaders, toProblemAnswer, toView, type ViewContext } from './task-answers.ts';
 
@@ -53,7 +53,7 @@ export const httpTasks: TaskProtocol = ({ tasks, governor, messages: { request }
 };
 
 /** A request that gets 401 "has not been applied" (RFC 9110, 15.5.2). */
-function toOutcome(response: WholeResponse): Outcome {
+function toOutcome(response: WholeResponse): TaskOutcome {
   const state = response.status < 400 ? 'succeeded' : 'tool_failed';
   return toNotTaken(response, [401]) ?? { state, executed: true, response };
 }

@@ -4,7 +4,7 @@ import type { McpMessage } from '../../protocol/mcp/message.ts';
 import { editJson, type JsonMap, mapAt } from './exact-json.ts';
 
 /** core: the tasks of revision 2025-11-25. extension: those of later revisions. */
-export type Dialect = 'core' | 'extension';
+export type TaskDialect = 'core' | 'extension';
 
 export const CORE_REVISION = '2025-11-25';
 
@@ -12,11 +12,11 @@ const EXTENSION = 'io.modelcontextprotocol/tasks';
 const CLIENT_EXTENSIONS = ['_meta', 'io.modelcontextprotocol/clientCapabilities', 'extensions'];
 
 /** The dialect for the header MCP-Protocol-Version. Revisions are dates. */
-export function dialectOf(revision = ''): Dialect {
+export function dialectOf(revision = ''): TaskDialect {
   return revision > CORE_REVISION ? 'extension' : 'core';
 }
 
-export function asksForTask({ params }: McpMessage, dialect: Dialect): boolean {
+export function asksForTask({ params }: McpMessage, dialect: TaskDialect): boolean {
   return mapAt(params, ...(dialect === 'core' ? ['task'] : [...CLIENT_EXTENSIONS, EXTENSION])) !== undefined;
 }
 

@@ -7,12 +7,12 @@ import { type Fields, withoutFields } from '../../http1/fields.ts';
 import type { RequestHead } from '../../http1/head.ts';
 import type { ResponseWriter } from '../../http1/request-handler.ts';
 import type { McpId } from '../../protocol/mcp/message.ts';
-import type { KeptResponse } from '../kept-response.ts';
-import type { Send } from '../task-request.ts';
+import type { BufferedResponse } from '../kept-response.ts';
+import type { SendRequest } from '../task-request.ts';
 import { EventCursor, isEventStream } from './event-cursor.ts';
 
 /** The call whose response may have to be resumed. */
-export type FollowedCall = { readonly id: McpId; readonly head: RequestHead; readonly send: Send };
+export type ResumableCall = { readonly id: McpId; readonly head: RequestHead; readonly send: SendRequest };
 
 /** How long a server has to end the stream after its result. If it does, the connection can be reused. */
 const LINGER_MS = 500;
@@ -28,18 +28,18 @@ const NO_CLIENT = { code: -32_601, message: 'the tool runs as a task, which cann
 const EVENT_END = Buffer.from('\n\n');
 
 /** Takes the response to a call and then each response that resumes it. `kept` receives them as one response. */
-export class FollowedResponse implements ResponseWriter {
+export class ResumableResponse implements ResponseWriter {
   keepsAlive = true;
   hasBegun = false;
-  readonly #call: FollowedCall;
-  readonly #kept: KeptResponse;
+  readonly #call: ResumableCall;
+  readonly #kept: BufferedResponse;
   /** Undefined unless the response is a stream of events. */
   #cursor: EventCursor | undefined;
   #onClose: (() => void) | undefined;
   #timer: NodeJS.Timeout | undefined;
   #replies = 0;
 
-  constructor(call: FollowedCall, kept: KeptResponse) {
+  constructor(call: ResumableCall, kept: BufferedResponse) {
     this.#call = call;
     this.#kept = kept;
     kept.on('close', () => {

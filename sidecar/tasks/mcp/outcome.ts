@@ -7,7 +7,7 @@ import { readJson } from '../../protocol/http/json-body.ts';
 import type { McpId } from '../../protocol/mcp/message.ts';
 import { MAX_RESULT_BYTES } from '../kept-response.ts';
 import { toNotTaken } from '../task-protocol.ts';
-import type { Outcome } from '../task-request.ts';
+import type { TaskOutcome } from '../task-request.ts';
 import { isEventStream, isResponseTo, readMessages } from './event-cursor.ts';
 import { type JsonMap, mapAt } from './exact-json.ts';
 
@@ -15,7 +15,7 @@ import { type JsonMap, mapAt } from './exact-json.ts';
 const DENYING = [401, 403, 404];
 
 /** Never throws. */
-export function toOutcome(id: McpId, { status, fields, body }: WholeResponse): Outcome {
+export function toOutcome(id: McpId, { status, fields, body }: WholeResponse): TaskOutcome {
   const kept = [
     'content-type',
     'application/json',
@@ -24,7 +24,7 @@ export function toOutcome(id: McpId, { status, fields, body }: WholeResponse): O
   ];
   // Some gateways compress responses regardless of Accept-Encoding.
   const plain = decodeAnswer(toCoding(fieldValue(fields, 'content-encoding') ?? ''), body, MAX_RESULT_BYTES);
-  let outcome: Outcome | undefined;
+  let outcome: TaskOutcome | undefined;
   readMessages(isEventStream(fields) ? 'events' : 'json', plain ?? body, (message, bytes) => {
     if (isResponseTo(id, message)) outcome ??= ofMessage(message, { status, fields: kept, body: bytes });
   });
@@ -34,7 +34,7 @@ export function toOutcome(id: McpId, { status, fields, body }: WholeResponse): O
   return toNotTaken(response, DENYING) ?? { state: 'tool_failed', executed: null, response };
 }
 
-function ofMessage(message: JsonMap, response: WholeResponse): Outcome {
+function ofMessage(message: JsonMap, response: WholeResponse): TaskOutcome {
   const result = mapAt(message, 'result');
   if (readJson(response.body) === undefined)
     return { state: 'failed', executed: true, reason: 'RESULT_TOO_LARGE' };

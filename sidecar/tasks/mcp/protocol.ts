@@ -3,13 +3,13 @@
 import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { TASK_ID } from '../../../core/task/task.ts';
 import type { Problem } from '../../../runtime/problem.ts';
-import { toJsonAnswer } from '../../response/answer-sender.ts';
 import { fieldValue } from '../../http1/fields.ts';
 import { cleanId } from '../../identity/identity.ts';
 import { readJson } from '../../protocol/http/json-body.ts';
 import { acceptsEvents, hasMcpHeader } from '../../protocol/mcp/headers.ts';
 import { type McpId, type McpMessage, readMcp } from '../../protocol/mcp/message.ts';
 import type { Answer } from '../../protocol/protocol.ts';
+import { toJsonAnswer } from '../../response/answer-sender.ts';
 import {
   type IncomingCall,
   type TaskIntent,
@@ -27,9 +27,15 @@ import {
   withoutTask,
 } from './capabilities.ts';
 import { mapAt, parseExact } from './exact-json.ts';
-import { FollowedResponse } from './followed-response.ts';
+import { ResumableResponse } from './followed-response.ts';
 import { toOutcome } from './outcome.ts';
-import { callMethod, type MethodContext, type Reply, toCreated, toErrorReply } from './task-methods.ts';
+import {
+  callMethod,
+  type JsonRpcReply,
+  type MethodContext,
+  toCreated,
+  toErrorReply,
+} from './task-methods.ts';
 
 type McpRequest = McpMessage & { readonly id: McpId; readonly body: Buffer };
 
@@ -106,12 +112,12 @@ function toTaskRequest(
     body: withoutTask(body),
     idempotency: toIdempotency(mapAt(params._meta)?.['flyball.dev/idempotencyKey'], target, toContent),
     cancellation: isCore ? Buffer.from(JSON.stringify(cancelled)) : undefined,
-    follow: (kept, send) => new FollowedResponse({ id, head, send }, kept),
+    follow: (kept, send) => new ResumableResponse({ id, head, send }, kept),
     toAccepted: (task) => toAnswer(id, toCreated(context, task)),
     toOutcome: (response) => toOutcome(id, response),
   };
 }
 
-function toAnswer(id: McpId, reply: Reply): Answer {
+function toAnswer(id: McpId, reply: JsonRpcReply): Answer {
   return toJsonAnswer(200, { jsonrpc: '2.0', id, ...reply });
 }

@@ -6,17 +6,17 @@ import { Problem } from '../../../runtime/problem.ts';
 import type { Messages } from '../../http1/request-handler.ts';
 import { TaskProblem } from '../task-problem.ts';
 import type { Tasks } from '../tasks.ts';
-import type { Dialect } from './capabilities.ts';
+import type { TaskDialect } from './capabilities.ts';
 import { type JsonMap, mapAt, parseExact } from './exact-json.ts';
 
 export type MethodContext = {
   readonly tasks: Tasks;
-  readonly dialect: Dialect;
+  readonly dialect: TaskDialect;
   readonly connection: Messages['connection'];
 };
 
 /** A JSON-RPC response without its envelope. */
-export type Reply = { readonly result: JsonMap } | { readonly error: JsonMap };
+export type JsonRpcReply = { readonly result: JsonMap } | { readonly error: JsonMap };
 
 const INVALID_PARAMS = -32_602;
 const INTERNAL_ERROR = -32_603;
@@ -27,7 +27,7 @@ const COMPLETE = { resultType: 'complete' };
  * The result of a `tools/call` that became this task. Its status is always `working`, even for a repeat; `tasks/get`
  * returns the real one.
  */
-export function toCreated(context: MethodContext, task: Task): Reply {
+export function toCreated(context: MethodContext, task: Task): JsonRpcReply {
   const view = toView(context, task, undefined);
   if (context.dialect === 'extension') return { result: { resultType: 'task', ...view } };
   const text = toAcceptedText(task, context.tasks.clock.wallMs());
@@ -35,7 +35,11 @@ export function toCreated(context: MethodContext, task: Task): Reply {
 }
 
 /** Rejects with a Problem for the caller. */
-export async function callMethod(context: MethodContext, method: string, key: TaskKey): Promise<Reply> {
+export async function callMethod(
+  context: MethodContext,
+  method: string,
+  key: TaskKey,
+): Promise<JsonRpcReply> {
   const { tasks, dialect, connection } = context;
   switch (`${dialect} ${method}`) {
     case 'core tasks/get':
@@ -66,11 +70,11 @@ export async function callMethod(context: MethodContext, method: string, key: Ta
   }
 }
 
-export function toErrorReply({ code, message }: Problem): Reply {
+export function toErrorReply({ code, message }: Problem): JsonRpcReply {
   return { error: { code: code === 'INVALID' ? INVALID_PARAMS : INTERNAL_ERROR, message } };
 }
 
-async function describe(context: MethodContext, task: Task): Promise<Reply> {
+async function describe(context: MethodContext, task: Task): Promise<JsonRpcReply> {
   const reply = isOpen(task) ? undefined : await replyOf(context.tasks, task);
   const view = toView(context, task, reply);
   if (context.dialect === 'core') return { result: view };
@@ -78,9 +82,9 @@ async function describe(context: MethodContext, task: Task): Promise<Reply> {
 }
 
 /** The JSON-RPC reply to the call of an ended task. */
-async function replyOf({ records }: Tasks, task: Task): Promise<Reply> {
+async function replyOf({ records }: Tasks, task: Task): Promise<JsonRpcReply> {
   const { reason, executed, result: head } = task;
-  const toError = (message: string): Reply => ({
+  const toError = (message: string): JsonRpcReply => ({
     error: { code: INTERNAL_ERROR, message, data: { reason, executed, status: head?.status } },
   });
   const body = await records.body(task);
@@ -93,7 +97,7 @@ async function replyOf({ records }: Tasks, task: Task): Promise<Reply> {
     : toError(toStatusMessage(task, records.storage.isDurable));
 }
 
-function toView({ tasks, dialect }: MethodContext, task: Task, reply: Reply | undefined): JsonMap {
+function toView({ tasks, dialect }: MethodContext, task: Task, reply: JsonRpcReply | undefined): JsonMap {
   const nowMs = tasks.clock.wallMs();
   // MCP counts from the creation.
   const ttl = Math.max(0, (isOpen(task) ? nowMs : task.updatedMs) - task.createdMs) + task.ttlMs;
@@ -112,7 +116,7 @@ function toView({ tasks, dialect }: MethodContext, task: Task, reply: Reply | un
  * A result with `isError` is `completed` in both dialects, because the official SDK fetches no result of a `failed`
  * task.
  */
-function statusOf({ state }: Task, reply: Reply | undefined): string {
+function statusOf({ state }: Task, reply: JsonRpcReply | undefined): string {
   if (reply === undefined) return 'working';
   if (state === 'cancelled') return state;
   return 'result' in reply ? 'completed' : 'failed';

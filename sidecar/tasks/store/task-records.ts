@@ -26,7 +26,7 @@ export type TaskStorage = {
   readonly isDurable: boolean;
 };
 
-export type RecordsContext = { readonly clock: Clock; readonly log: Log; readonly metrics: Metrics };
+export type TaskRecordsContext = { readonly clock: Clock; readonly log: Log; readonly metrics: Metrics };
 
 /** A state transition from core/task/task.ts. */
 type Change = (task: Task, nowMs: number) => Task | undefined;
@@ -38,11 +38,11 @@ export class TaskRecords {
   readonly storage: TaskStorage;
   /** Events for this process's writes: `ended`, and each change under the id of its task. */
   readonly events = new EventEmitter<Record<string, [StoredTask]>>().setMaxListeners(0);
-  readonly #context: RecordsContext;
+  readonly #context: TaskRecordsContext;
   readonly #spool = new Spool();
   #warnedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(storage: TaskStorage, context: RecordsContext) {
+  constructor(storage: TaskStorage, context: TaskRecordsContext) {
     this.storage = storage;
     this.#context = context;
   }

@@ -35,10 +35,10 @@ describe('a watched state', () => {
   it('is sent at once, and again only when it has changed', () => {
     const { stream, watchers, state } = start();
     stream.take();
-    watchers.look();
+    watchers.sendChanges();
     expect(stream.written.map(({ revision }) => revision)).toEqual([1n]);
     state.revision = 2n;
-    watchers.look();
+    watchers.sendChanges();
     expect(stream.written.map(({ revision }) => revision)).toEqual([1n, 2n]);
   });
 
@@ -46,11 +46,11 @@ describe('a watched state', () => {
     const { stream, watchers, state } = start();
     for (let revision = 2n; revision < 100n; revision += 1n) {
       state.revision = revision;
-      watchers.look();
+      watchers.sendChanges();
     }
     expect(stream.written.map(({ revision }) => revision)).toEqual([1n]);
     stream.take();
-    watchers.look();
+    watchers.sendChanges();
     expect(stream.written.map(({ revision }) => revision)).toEqual([1n, 99n]);
   });
 

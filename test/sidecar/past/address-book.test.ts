@@ -1,7 +1,7 @@
 // What a connection to an address proves.
 
 import { describe, expect, it } from 'vitest';
-import { AddressBook, type Names } from '../../../sidecar/past/address-book.ts';
+import { AddressMatcher, type DnsResolver } from '../../../sidecar/past/address-book.ts';
 import { toPodRoutes } from '../../../sidecar/past/destinations.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { openUpstreams } from '../../../sidecar/upstream/upstream-table.ts';
@@ -36,7 +36,11 @@ function routesOf(configured: Readonly<Record<string, string>>, httpsProxy = '')
   return toPodRoutes([...upstreams.values()], PROVIDERS, { httpsProxy, httpProxy: '', noProxy: '' });
 }
 
-function openBook(configured: Readonly<Record<string, string>>, names: Partial<Names> = {}, proxy = '') {
+function openBook(
+  configured: Readonly<Record<string, string>>,
+  names: Partial<DnsResolver> = {},
+  proxy = '',
+) {
   const clock = { atMs: 0, nowMs: () => clock.atMs, wallMs: () => clock.atMs };
   const asked: string[] = [];
   const addressesOf = async (host: string): Promise<readonly string[]> => {
@@ -46,7 +50,7 @@ function openBook(configured: Readonly<Record<string, string>>, names: Partial<N
   };
   const nameOf = async (address: string): Promise<string> => REVERSE[address] ?? '';
   const { destinations } = routesOf(configured, proxy);
-  const book = new AddressBook(destinations, { addressesOf, nameOf, ...names }, clock);
+  const book = new AddressMatcher(destinations, { addressesOf, nameOf, ...names }, clock);
   const judge = async (address: string, port: number): Promise<string> =>
     (await book.judge([{ address, port }])).map((each) => `${each.certainty} ${each.upstream}`).join();
   return { judge, asked, clock };

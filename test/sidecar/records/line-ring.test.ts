@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { LinePlaces, LineRing } from '../../../sidecar/records/line-ring.ts';
+import { LineIndex, LineRing } from '../../../sidecar/records/line-ring.ts';
 
 describe('a ring of lines', () => {
   it('keeps the newest lines and forgets the others by count', () => {
     const ring = new LineRing(10_000);
-    const places = new LinePlaces(3);
+    const places = new LineIndex(3);
     for (let sequence = 0; sequence < 5; sequence += 1) ring.put(`line ${sequence}`, sequence, places);
     const found = [0, 1, 2, 3, 4, 5].map((sequence) => ring.get(sequence, places));
     expect(found).toEqual(['', '', 'line 2', 'line 3', 'line 4', '']);
@@ -13,7 +13,7 @@ describe('a ring of lines', () => {
 
   it('forgets the oldest lines when newer ones need their bytes', () => {
     const ring = new LineRing(100);
-    const places = new LinePlaces(1_000);
+    const places = new LineIndex(1_000);
     for (let sequence = 0; sequence < 1_000; sequence += 1) ring.put(`line ${sequence}`, sequence, places);
     const found = Array.from({ length: 1_000 }, (_, sequence) => ring.get(sequence, places)).filter(
       (line) => line !== '',
@@ -26,7 +26,7 @@ describe('a ring of lines', () => {
 
   it('does not let a line that comes late push out a newer one', () => {
     const ring = new LineRing(10_000);
-    const places = new LinePlaces(3);
+    const places = new LineIndex(3);
     ring.put('newer', 4, places);
     ring.put('late', 1, places);
     expect([ring.get(4, places), ring.get(1, places)]).toEqual(['newer', '']);
@@ -34,7 +34,7 @@ describe('a ring of lines', () => {
 
   it('leaves out a line that cannot fit', () => {
     const ring = new LineRing(30);
-    const places = new LinePlaces(3);
+    const places = new LineIndex(3);
     ring.put('short', 0, places);
     ring.put('x'.repeat(11), 1, places);
     expect([ring.get(0, places), ring.get(1, places)]).toEqual(['short', '']);
@@ -66,7 +66,7 @@ const TWIN_CAPACITY = 7;
 
 /** Everything that was ever put under a sequence, and which of it must still be there. */
 function createTwin() {
-  const places = new LinePlaces(TWIN_CAPACITY);
+  const places = new LineIndex(TWIN_CAPACITY);
   const lines = new Map<number, string>();
   let newest: number | undefined;
   return {

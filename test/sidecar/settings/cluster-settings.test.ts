@@ -111,7 +111,7 @@ it('the user keys of the control plane verify users, with its header, claim and 
 it('settings do not change back and forth while replicas differ, and those that cannot be used are logged once', () => {
   const seen: string[] = [];
   const sent = new SentSettings(undefined, { ...SILENT, error: (message) => void seen.push(message) });
-  sent.follow((text) => {
+  sent.onChange((text) => {
     if (text === 'newer') throw new Error('unknown');
     seen.push(text);
   });

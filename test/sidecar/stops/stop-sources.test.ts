@@ -39,7 +39,7 @@ it('a quarantine holds until it is lifted, also where it was stored and lifted b
   const act = toQuarantineAct(QUARANTINE, WORKLOAD.tenant, clock.wallMs());
   for (const kind of ['stop', 'resume'] as const) await new StopFile(folder.path).append({ ...act, kind });
   const lifecycle = createLifecycle(clock);
-  await sources.followMachine(lifecycle);
+  await sources.watchMachine(lifecycle);
   await lifecycle.stop(0);
   expect([...held.values()].flat()).toEqual([]);
 });

@@ -9,7 +9,7 @@ import type { RequestHead } from '../../../sidecar/http1/head.ts';
 import type { Messages } from '../../../sidecar/http1/request-handler.ts';
 import { createMetrics } from '../../../sidecar/metrics.ts';
 import { sendAnswer, toJsonAnswer } from '../../../sidecar/response/answer-sender.ts';
-import { KeptResponse } from '../../../sidecar/tasks/kept-response.ts';
+import { BufferedResponse } from '../../../sidecar/tasks/kept-response.ts';
 import { RunningTask } from '../../../sidecar/tasks/running-task.ts';
 import { Spool } from '../../../sidecar/tasks/store/spool.ts';
 import { SqliteTaskStore } from '../../../sidecar/tasks/store/sqlite-task-store.ts';
@@ -54,7 +54,10 @@ async function run(denials: readonly Denial[], { freeBytes = 1_000, isOpen = tru
     { request: REQUEST, startCall, connection, records, clock, budget: { freeBytes }, done: () => undefined },
     { task, revision: (await store.put(task, 0)) ?? 0 },
   );
-  const response = new KeptResponse({ freeBytes }, { overflowed: () => undefined, ended: () => undefined });
+  const response = new BufferedResponse(
+    { freeBytes },
+    { overflowed: () => undefined, ended: () => undefined },
+  );
   running.start({ response, connection });
   await vi.advanceTimersByTimeAsync(0);
   return { running, clock, store, attempts: () => attempts };
