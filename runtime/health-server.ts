@@ -92,7 +92,7 @@ export async function createHealthServer(options: HealthServerOptions): Promise<
   const port = await listen(server, options.host, options.port).catch((error: unknown) => {
     throw new Problem(
       'UNAVAILABLE',
-      `cannot listen on ${writeHostPort(options)}: is the port taken or the address foreign?`,
+      `cannot listen on ${writeHostPort(options)}: is the port taken, or the address not of this machine?`,
       error,
     );
   });
@@ -164,7 +164,7 @@ async function toPrivate(request: IncomingMessage, read: () => unknown): Promise
     : errorResponse(403, FOREIGN);
 }
 
-const FOREIGN = 'only for programs of this machine, which ask localhost or 127.0.0.1';
+const FOREIGN = 'only for programs of this machine that call localhost or 127.0.0.1';
 
 function answer(status: number, contentType: string, body: string): HealthResponse {
   return { status, contentType, body, isError: false };

@@ -66,7 +66,7 @@ export function upstreams(): SettingParser<ReadonlyMap<string, URL>> {
       for (const [key, value] of parsed.value) {
         const url = parseUpstreamUrl(value);
         if (!NAME.test(key))
-          return { kind: 'invalid', problem: `names an upstream "${key}" that cannot stand in a path` };
+          return { kind: 'invalid', problem: `names an upstream "${key}" that is not valid in a URL path` };
         if (url.kind === 'invalid')
           return { kind: 'invalid', problem: `has for ${key} an address that ${url.problem}` };
         urls.set(key, url.url);

@@ -21,7 +21,7 @@ writeFileSync(
 writeFileSync(
   new URL('../docs/operator-metrics.md', import.meta.url),
   renderMetricsReference(
-    'What an operator measures beside a control replica',
+    'Additional metrics of the operator',
     'operator/kube/metrics.ts',
     Object.values(OPERATOR_METRICS),
   ),

@@ -10,28 +10,29 @@ import { SIDECAR_SETTINGS } from '../sidecar/settings/settings.ts';
 
 const HEAD = `# Settings
 
-What a sidecar can be told, by flag or by environment variable; a flag wins. \`flyball run --help\` shows the same.
+The settings of a sidecar. Set each by a flag or an environment variable; the flag wins. \`flyball run --help\` also lists
+the flags.
 
 `;
 
 const CONTROL_PLANE = `
 ## Control plane
 
-What a replica of the control plane can be told: \`flyball control\`.
+The settings of a control plane replica: \`flyball control\`.
 
 `;
 
 const ETCD = `
 ## etcd
 
-How commands that speak to etcd reach it.
+The connection settings of all commands that use etcd.
 
 `;
 
 const INJECTION = `
 ## Injection
 
-What the sidecars of pods are made of ([injection](injection.md)): \`flyball inject\`.
+The settings for the sidecars that are [injected](injection.md) into pods: \`flyball inject\`.
 
 `;
 

@@ -82,7 +82,7 @@ export async function serveHealth(
         ? { name: 'calls', ok: true, detail: 'Calls are taken.' }
         : { name: 'calls', ok: false, detail: lifecycle.stopping ? 'Stopping.' : 'Starting.' },
       governor.revision > 0
-        ? { name: 'policies', ok: true, detail: `Revision ${governor.revision} is in force.` }
+        ? { name: 'policies', ok: true, detail: `Revision ${governor.revision} is active.` }
         : { name: 'policies', ok: false, detail: 'No policies have been received yet.' },
       ...kept.checks,
       ...(control?.checks ?? []),

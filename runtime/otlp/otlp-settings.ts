@@ -44,20 +44,20 @@ export const OTLP_SETTINGS = {
     flag: '--otlp-endpoint',
     env: 'FLYBALL_OTLP_ENDPOINT',
     parser: collectorUrl(),
-    doc: 'Export traces and metrics to this OpenTelemetry collector, by OTLP over HTTP (usually port 4318): docs/opentelemetry.md.',
+    doc: 'Export traces and metrics to this OpenTelemetry collector, by OTLP over HTTP (usually port 4318). See docs/opentelemetry.md.',
   },
   otlpSignals: {
     flag: '--otlp-signals',
     env: 'FLYBALL_OTLP_SIGNALS',
     parser: oneOf(['all', 'traces', 'metrics']),
     default: 'all',
-    doc: 'What is exported there.',
+    doc: 'Which signals are exported to the collector.',
   },
   traceRatio: {
     flag: '--trace-ratio',
     env: 'FLYBALL_TRACE_RATIO',
     parser: ratio(),
-    doc: 'The share of calls without a traceparent that are traced; others follow their caller. By default as OTEL_TRACES_SAMPLER says, or 1.',
+    doc: 'The fraction of calls without a traceparent that are traced. Other calls are traced if their caller is. By default OTEL_TRACES_SAMPLER decides, or else 1.',
   },
 } as const satisfies SettingsTable;
 

@@ -38,7 +38,10 @@ async function clearStale(path: string): Promise<void> {
   const found = await lstat(path).catch(() => undefined);
   if (found === undefined) return;
   if (!found.isSocket())
-    throw new Problem('INVALID', `${path} is there and is no socket: choose another path with --grpc-socket`);
+    throw new Problem(
+      'INVALID',
+      `${path} exists and is not a socket: choose another path with --grpc-socket`,
+    );
   if (await isAnswered(path))
     throw new Problem(
       'CONFLICT',

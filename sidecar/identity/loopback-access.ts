@@ -12,7 +12,7 @@ const DENIALS = {
   host: { status: 403, detail: 'This page is for this machine alone: open it as 127.0.0.1 or localhost.' },
   unseen: {
     status: 403,
-    detail: 'This process has no terminal, and so no confirmation code: nobody can act here.',
+    detail: 'This process has no terminal, and so no confirmation code: the page is read-only.',
   },
   missing: { status: 401, detail: 'Only a person can do this: give the code that the terminal shows.' },
   wrong: { status: 401, detail: 'That is not the code that the terminal shows.' },

@@ -108,7 +108,7 @@ function checked(key: KeyObject, file: string): { key: KeyObject; algorithms: re
   return { key, algorithms: ALGORITHMS[type] };
 }
 
-const PRIVATE = 'holds a private key, which nobody should have who only verifies: write the public one';
+const PRIVATE = 'holds a private key: use the public key, which is enough to verify tokens';
 
 function unfit(file: string, what: string, cause?: unknown): Problem {
   return new Problem('INVALID', `the user keys ${file} ${what}`, cause);

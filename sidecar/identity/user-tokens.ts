@@ -8,7 +8,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { readUserKeys, type UserKeys } from './user-keys.ts';
 
-/** The user that a token proves, or why it is rejected. `detail` holds no text of the token. */
+/** The user that a token proves, or why it is rejected (`refused`). `detail` holds no text of the token. */
 export type TokenCheck =
   | { readonly kind: 'verified'; readonly user: string }
   | { readonly kind: 'refused'; readonly detail: string };

@@ -53,7 +53,7 @@ export function parseClusterSettings(json: string): ClusterSettings {
 
 function toTexts(json: string): ReadonlyMap<string, string> {
   const invalid = (cause?: unknown): Problem =>
-    new Problem('INVALID', 'the settings for sidecars are no JSON object of texts', cause);
+    new Problem('INVALID', 'the settings for sidecars are not a JSON object of strings', cause);
   let raw: unknown;
   try {
     raw = json === '' ? {} : JSON.parse(json);

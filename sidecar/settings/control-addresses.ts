@@ -18,7 +18,7 @@ export function controlUrls(): SettingParser<ControlAddresses> {
   const inner = urls(EXAMPLE);
   return {
     ...inner,
-    hint: `one or more addresses of flyball control, such as ${EXAMPLE}; http:// for this machine alone`,
+    hint: `one or more addresses of flyball control, such as ${EXAMPLE}; http:// only for this machine`,
     parse: (text) => {
       const parsed = inner.parse(text);
       if (parsed.kind === 'invalid') return parsed;

@@ -46,9 +46,9 @@ export function openPersistentUsage(
   const observer: SaverObserver = {
     failed: (error, isFirst) => {
       metrics.useWriteFailures.at({}).add(1);
-      if (isFirst) log.error('used amounts cannot be saved: budgets refuse until they can', { error });
+      if (isFirst) log.error('usage cannot be saved: budgets deny calls until it can', { error });
     },
-    recovered: () => log.warn('used amounts are saved again'),
+    recovered: () => log.warn('usage is saved again'),
   };
   const store = typeof place === 'string' ? openSqliteUseStore(place) : undefined;
   const saving = store && new UseSaver(store, observer);
@@ -105,6 +105,6 @@ function openBudgets(spending: SharedBudgets, folder: BudgetFolder | undefined, 
 }
 
 function stateCheck({ isFailing }: Pick<UseSaver, 'isFailing'>): ReadinessCheck {
-  const detail = isFailing ? 'Used amounts cannot be saved: budgets refuse.' : 'Used amounts are saved.';
+  const detail = isFailing ? 'Usage cannot be saved: budgets deny calls.' : 'Usage is saved.';
   return { name: 'state', ok: !isFailing, detail, advisory: true };
 }

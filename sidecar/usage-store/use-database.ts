@@ -165,7 +165,7 @@ export function toRow(record: UseRecord): (string | number | null)[] {
 /** Throws a Problem (INVALID) for a row that no store wrote. */
 export function toRecord(row: Readonly<Record<string, unknown>>, file: string): UseRecord {
   const record = readRecord(row);
-  if (record === undefined) throw invalidFile(file, 'holds a row that makes no sense', MOVE_AWAY);
+  if (record === undefined) throw invalidFile(file, 'has an invalid row', MOVE_AWAY);
   return record;
 }
 
@@ -211,10 +211,10 @@ function parseKey(text: string): readonly string[] | undefined {
   return Array.isArray(key) && key.every((part) => typeof part === 'string') ? key : undefined;
 }
 
-const MOVE_AWAY = 'put back a copy, or move the file away: budgets then start anew';
-const GONE = 'was moved away or deleted while it was in use; put it back, or start flyball anew';
+const MOVE_AWAY = 'put back a copy, or move the file away: budgets then start from zero';
+const GONE = 'was moved away or deleted while it was in use; put it back, or restart flyball';
 const OTHER_PLACE = 'give as --state DIR a directory that this user may write';
-const OTHER_VERSION = 'run that version, or move the file away: budgets then start anew';
+const OTHER_VERSION = 'run that version, or move the file away: budgets then start from zero';
 
 function invalidFile(file: string, what: string, fix: string): Problem {
   return new Problem('INVALID', `the state file ${file} ${what}; ${fix}`);
@@ -227,7 +227,7 @@ export function toStateProblem(error: unknown, file: string): Problem {
   if (code === 'EEXIST' || code === 'ENOTDIR') {
     return new Problem(
       'UNAVAILABLE',
-      `the state directory ${dirname(file)} is no directory, or lies in none; give another --state DIR`,
+      `the state directory ${dirname(file)} or one of its parents is not a directory; give another --state DIR`,
       error,
     );
   }

@@ -34,7 +34,7 @@ describe('a Unix socket', () => {
 
   it('of a process that is gone is replaced', async () => {
     const path = pathOf('s');
-    // What a killed process leaves behind: a file that nobody listens at.
+    // What a killed process leaves behind: a file without a listener.
     const script = `require('node:net').createServer().listen(${JSON.stringify(path)}, () => process.kill(process.pid, 'SIGKILL'))`;
     const { spawn } = await import('node:child_process');
     await once(spawn(process.execPath, ['-e', script]), 'exit');
@@ -48,7 +48,7 @@ describe('a Unix socket', () => {
       path: 'answered',
       problem: /another process listens on .*--grpc-socket/,
     },
-    { what: 'that is a file', path: 'file', problem: /is no socket: choose another path/ },
+    { what: 'that is a file', path: 'file', problem: /is not a socket: choose another path/ },
     {
       what: 'whose path is too long',
       path: 'p'.repeat(110),

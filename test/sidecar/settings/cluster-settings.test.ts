@@ -129,7 +129,7 @@ it.each([
     { userTokenHeader: 'authorization' },
     'sidecar.userTokenHeader: the value "authorization" is a header that',
   ],
-  [{ prices: 1 }, 'no JSON object of texts'],
+  [{ prices: 1 }, 'not a JSON object of strings'],
 ])('%j is denied by the name of its value', (given, problem) => {
   expect(() => parseClusterSettings(JSON.stringify(given))).toThrow(problem);
 });

@@ -51,7 +51,7 @@ async function call(tool: string): Promise<{ readonly status: number; readonly t
 }
 
 describe('a disk that is full', () => {
-  it('refuses what would spend more of a budget than is saved, and nothing else, until there is room', async () => {
+  it('denies what would spend more of a budget than is saved, and nothing else, until there is room', async () => {
     expect((await call('paid')).status).toBe(200);
     await fillDisk();
     // What is saved ahead may be spent.
@@ -63,12 +63,12 @@ describe('a disk that is full', () => {
     expect(JSON.parse(answer.text)).toMatchObject({
       flyball: { class: 'UNAVAILABLE', reason: 'STATE_NOT_SAVED', executed: false },
     });
-    expect(await sidecar.readiness()).toContain('Used amounts cannot be saved: budgets refuse.');
+    expect(await sidecar.readiness()).toContain('Usage cannot be saved: budgets deny calls.');
     expect(await sidecar.metrics()).toMatch(/flyball_state_write_failures_total [1-9]/);
     for (let i = 0; i < 20; i++) expect((await call('free')).status).toBe(200);
 
     await rm(fillerPath());
     expect((await call('paid')).status).toBe(200);
-    expect(await sidecar.readiness()).toContain('Used amounts are saved.');
+    expect(await sidecar.readiness()).toContain('Usage is saved.');
   });
 });

@@ -74,7 +74,7 @@ describe.each(STORES)('a use store (%s)', (_, create) => {
     expect(store.load()).toContainEqual({ ...RECORD, used: 7, payer: 'other' });
   });
 
-  it('forgets before it saves: a bucket that was forgotten and made anew stays', () => {
+  it('forgets before it saves: a bucket that was forgotten and made again stays', () => {
     const store = create();
     store.save({ forgotten: [], records: [RECORD, { ...RECORD, key: ['grace'] }] });
     store.save({ forgotten: [RECORD, { ...RECORD, key: ['grace'] }], records: [{ ...RECORD, used: 1 }] });
@@ -123,7 +123,7 @@ describe('the SQLite use store', () => {
     store.save({ forgotten: [], records: [RECORD] });
     renameSync(folder.pathOf('state/use.db'), folder.pathOf('state/moved.db'));
     const save = () => store.save({ forgotten: [], records: [{ ...RECORD, used: 7 }] });
-    expect(save).toThrow(/was moved away or deleted while it was in use; put it back, or start flyball anew/);
+    expect(save).toThrow(/was moved away or deleted while it was in use; put it back, or restart flyball/);
     folder.write('state/use.db', '');
     expect(save).toThrow(/was moved away or deleted/);
     renameSync(folder.pathOf('state/moved.db'), folder.pathOf('state/use.db'));
@@ -183,9 +183,9 @@ const DAMAGES: readonly (readonly [string, (file: string) => void, RegExp])[] = 
   [
     'a key that is no list',
     (file) => edit(file, `UPDATE bucket_use SET key = '{"a":1}'`),
-    /row that makes no sense/,
+    /has an invalid row/,
   ],
-  ['use below zero', (file) => edit(file, 'UPDATE bucket_use SET used = -1'), /row that makes no sense/],
+  ['use below zero', (file) => edit(file, 'UPDATE bucket_use SET used = -1'), /has an invalid row/],
 ];
 
 function edit(file: string, statement: string): void {
@@ -195,7 +195,7 @@ function edit(file: string, statement: string): void {
 }
 
 describe('a state file', () => {
-  it.each(DAMAGES)('with %s is refused with the way out', (_, damage, message) => {
+  it.each(DAMAGES)('with %s is rejected with the way out', (_, damage, message) => {
     openStore().save({ forgotten: [], records: [RECORD] });
     for (const store of open) store.close();
     open = [];
@@ -203,16 +203,16 @@ describe('a state file', () => {
     expect(() => openStore().load()).toThrow(message);
   });
 
-  it('that cannot be opened is refused with the reason and another way', () => {
+  it('that cannot be opened is rejected with the reason and another way', () => {
     mkdirSync(folder.pathOf('state/use.db'), { recursive: true });
     expect(() => openStore()).toThrow(/use\.db cannot be used: .+; give as --state DIR a directory that/);
   });
 
-  it('in a place where none can be is refused with the reason', () => {
+  it('in a place where none can be is rejected with the reason', () => {
     folder.write('file', '');
     for (const place of ['file', 'file/state'])
       expect(() => openSqliteUseStore(folder.pathOf(place))).toThrow(
-        `the state directory ${folder.pathOf(place)} is no directory, or lies in none; give another --state DIR`,
+        `the state directory ${folder.pathOf(place)} or one of its parents is not a directory; give another --state DIR`,
       );
   });
 });
