@@ -19,7 +19,7 @@ export async function startSlack() {
   const attempts: Attempt[] = [];
   /** What the channel shows. */
   const texts: string[] = [];
-  /** Whoever Slack would have notified or linked to. */
+  /** Everyone whom Slack would have notified or linked to. */
   const mentions: string[] = [];
   /** The next attempts get these. */
   const failures: Failure[] = [];

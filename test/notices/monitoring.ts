@@ -57,7 +57,7 @@ export type Alert = {
   readonly endsAt: string;
 };
 
-/** One without peers, which notifies nobody. */
+/** An instance without peers, which sends no notifications. */
 export async function startAlertmanager() {
   const origin = await startServer(
     findProgram(['prometheus-alertmanager', 'alertmanager'], 'prometheus-alertmanager'),

@@ -125,7 +125,7 @@ it('each band and the end of a budget is one notice in each period', async () =>
     spend('ann', tokens);
     await pass(2);
   }
-  // The decider has not heard of midnight yet.
+  // The decider has not been notified of midnight yet.
   state.nowMs += DAY_MS;
   await pass(2);
   turn();
@@ -246,7 +246,7 @@ it('a stop ends when it is lifted or over, and not when it is replaced or summed
   );
 });
 
-it('what users wrote mentions nobody, hides no link and begins no line', async () => {
+it('what users wrote mentions no user, hides no link and begins no line', async () => {
   const { add, pass, state, slack } = await createWorld();
   add();
   const reason =

@@ -7,7 +7,7 @@ export interface FakeClock extends Clock {
   advance(ms: number): void;
   /** The machine sleeps: the wall clock goes on, monotonic time does not. */
   suspend(ms: number): void;
-  /** Somebody sets the wall clock. */
+  /** Sets the wall clock. */
   setWall(wallMs: number): void;
 }
 

@@ -27,7 +27,7 @@ it.each([
     client.close();
     server.close();
   });
-  // Whoever must not connect has a second for it, and who must has all the time that it needs.
+  // A client that must fail to connect gets a second; one that must connect has no timeout.
   const deadlineMs = Date.now() + (isRight ? 50_000 : 1_000);
   const isConnected = await new Promise((resolve) =>
     client.waitForReady(deadlineMs, (error) => resolve(error === undefined || error === null)),

@@ -135,7 +135,7 @@ describe('the health port', () => {
     expect([answer.status, answer.headers.get('allow')]).toEqual([405, 'GET, HEAD']);
   });
 
-  it('answers 500 when the scrape fails, tells us, and goes on', async () => {
+  it('answers 500 when the scrape fails, reports the error, and goes on', async () => {
     const failure = new Error('broken gauge');
     scrape = () => Promise.reject(failure);
     const answer = await get('/metrics');

@@ -115,7 +115,7 @@ describe('stopping', () => {
     expect(stopped).toHaveBeenCalledOnce();
   });
 
-  it('refuses a part that is started too late', async () => {
+  it('rejects a part that is started too late', async () => {
     const lifecycle = createLifecycle(clock);
     await lifecycle.stop(1_000);
     expect(() => lifecycle.onStop('late', () => {}, 1_000)).toThrow(

@@ -74,7 +74,7 @@ describe('a line writer', () => {
     );
   });
 
-  it('outlives a full disk without an exception', async () => {
+  it('survives a full disk without an exception', async () => {
     const writer = createLineWriter({ to: '/dev/full', bufferBytes: 0, flushMs: 1, maxPendingBytes: 1_000 });
     for (let line = 0; line < 100; line += 1) writer.write(`${'x'.repeat(50)}\n`);
     await new Promise((resolve) => setImmediate(resolve));

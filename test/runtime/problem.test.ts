@@ -16,7 +16,7 @@ describe('the table of problems', () => {
     }
   });
 
-  it('calls a mistake of the caller never retryable', () => {
+  it('never marks an error of the caller as retryable', () => {
     expect(PROBLEMS.INVALID.retryable).toBe(false);
     expect(PROBLEMS.FORBIDDEN.retryable).toBe(false);
     expect(PROBLEMS.UNAVAILABLE.retryable).toBe(true);

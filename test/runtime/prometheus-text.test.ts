@@ -45,7 +45,7 @@ describe('the strict reader of the tests', () => {
     ['no bucket for everything', HISTOGRAM.replace(/.*\+Inf.*\n/, '')],
     ['a count that is not the last bucket', HISTOGRAM.replace('_count{a="b"} 3', '_count{a="b"} 4')],
     ['no sum', HISTOGRAM.replace(/.*_sum.*\n/, '')],
-  ])('refuses %s', (_, text) => {
+  ])('rejects %s', (_, text) => {
     expect(() => parsePrometheusText(text)).toThrow();
   });
 });

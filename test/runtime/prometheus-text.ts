@@ -1,5 +1,5 @@
 // A strict reader of the Prometheus text format 0.0.4, written from its specification and from nothing of ours.
-// It throws at whatever a scraper would refuse, and at what a scraper would take but mistake.
+// It throws at whatever a scraper would reject or misread.
 
 type Sample = {
   readonly name: string;

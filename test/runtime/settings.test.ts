@@ -94,7 +94,7 @@ describe('reading settings', () => {
     expect(JSON.stringify(read)).not.toContain('u001b');
   });
 
-  it('throws at a default that does not parse, because that is our own mistake', () => {
+  it('throws at a default that does not parse, because that is our own bug', () => {
     const table = { port: { flag: '--port', parser: port(), default: 'http', doc: 'x' } } as const;
     expect(() => readSettings(table, given({}))).toThrow('the default of setting port is not a port');
   });

@@ -63,7 +63,7 @@ describe('an exposition', () => {
     expect(samples.every(({ labels }) => labels.kind === 'LLM')).toBe(true);
   });
 
-  it('shows a metric without labels from the start, and none with labels that nobody used', async () => {
+  it('shows a metric without labels from the start, and none with labels that were never used', async () => {
     const telemetry = createTelemetry(createFakeClock());
     telemetry.counter(PLAIN);
     telemetry.counter(CALLS);

@@ -81,7 +81,7 @@ describe('a budget that eight streams share', () => {
     await provider.close();
     expect((spent - BUDGET_MICROS) / MEAN_MICROS).toBeLessThanOrEqual(mostOver);
     expect((BUDGET_MICROS - spent) / MEAN_MICROS).toBeLessThanOrEqual(mostLeft);
-    // Nobody was denied while a typical call still fitted beside all that had begun.
+    // No call was denied while a typical call still fitted beside all that had begun.
     const begun = calls.filter(({ atMs }) => atMs < Math.min(...denied));
     const left = BUDGET_MICROS - begun.reduce((sum, { micros }) => sum + micros, 0);
     expect(left / MEAN_MICROS).toBeLessThan(mostLeft);

@@ -16,11 +16,11 @@ import { defaultSettings, WORKLOAD } from './defaults.ts';
 export type GovernedOptions = {
   /** Policies as YAML documents, see `policyOf`; or where they come from; undefined for a sidecar with `settings.control`. */
   readonly policies: string | PolicySource | undefined;
-  /** Told as the parts of a sidecar are. */
+  /** The same callbacks as in the parts of a sidecar. */
   readonly policiesChanged?: SidecarParts['policiesChanged'];
   /** In place of the usual ones. */
   readonly parts?: Partial<SidecarParts>;
-  /** Silent by default. */
+  /** Logs nothing by default. */
   readonly log?: Log;
   readonly provider?: ProviderOptions;
   /** In place of the usual ones. */
@@ -42,7 +42,7 @@ export type Governed = {
   readonly geminiBaseUrl: string;
   /** Every warning so far, oldest first. */
   readonly warnings: readonly Warning[];
-  /** What people were told of runaways, oldest first. */
+  /** The runaway messages for people, oldest first. */
   readonly runaways: readonly string[];
   /** Takes over other policies, as a changed directory would; only where they were given as text. */
   change(policies: string): void;
@@ -51,10 +51,10 @@ export type Governed = {
   close(): Promise<void>;
 };
 
-/** An upstream that nobody listens at: port 1. */
+/** An upstream without a listener: port 1. */
 export const DEAD_UPSTREAM = new URL('http://127.0.0.1:1/');
 
-/** One policy named `test` with these limits, each in YAML flow style, and what else stands in its spec. */
+/** One policy named `test` with these limits, each in YAML flow style, and the rest of its spec. */
 export function policyOf(limits: readonly string[], rest = ''): string {
   return `apiVersion: flyball.dev/v1alpha1\nkind: RateLimitPolicy\nmetadata: {name: test}\nspec:\n  limits:\n${limits.map((limit) => `  - ${limit}\n`).join('')}${rest}`;
 }

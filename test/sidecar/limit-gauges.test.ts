@@ -27,7 +27,7 @@ it('gpt-5-mini is not counted as gpt-5, and its dates are one model', async () =
   expect(lines.map((line) => /model="(.*?)"/.exec(line)?.[1]).sort()).toEqual(['gpt-5', 'gpt-5-mini']);
 });
 
-it('how full a limit is comes from whoever keeps it: its owner, or the sidecar where it is per pod', async () => {
+it('how full a limit is comes from the process that keeps it: its owner, or the sidecar where it is per pod', async () => {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
   const replica = await world.start(

@@ -19,7 +19,7 @@ const OUTPUT_TOKENS = 12;
 /** What becomes of a call: `x-provider-*` headers, and after how many pieces the caller gives up. */
 type Fate = { readonly headers: Readonly<Record<string, string>>; readonly givenUpAfter?: number };
 
-/** The provider tells what they used. */
+/** The provider reports what they used. */
 const TOLD: readonly Fate[] = [
   { headers: {} },
   { headers: { 'x-provider-cache-read-tokens': '100' } },

@@ -46,7 +46,7 @@ describe('eight streams without a cap under a budget', () => {
       policies: policyOf([
         `{name: spend, per: [agent], unit: USD, budget: {limit: "5.00", period: Day, timeZone: ${middayZone()}}}`,
       ]),
-      // Longer than calls are held where nobody says how long they can wait.
+      // Longer than calls are held if their client announces no timeout.
       provider: { behaviour: { thinkMs: 2_500 } },
     });
     const client = new OpenAI({ baseURL: governed.openaiBaseUrl, apiKey: 'a' });

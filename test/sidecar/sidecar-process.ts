@@ -45,7 +45,7 @@ export type ProcessPlan = {
   readonly crash: Crash | undefined;
 };
 
-/** What the process says and is told. */
+/** The messages from and to the process. */
 export type FromProcess =
   | { readonly kind: 'listening'; readonly port: number; readonly healthPort: number }
   | { readonly kind: 'use'; readonly use: ProcessUse };

@@ -43,7 +43,7 @@ async function streamUntil(governed: Governed, cause: string): Promise<string> {
 }
 
 describe('a provider that says Retry-After', () => {
-  it('gets no call meanwhile; the agent, the metrics, the log and explain tell of the pause', async () => {
+  it('gets no call meanwhile; the agent, the metrics, the log and explain report the pause', async () => {
     const governed = await start(adaptiveOf(), PAUSING);
     expect((await call(governed)).headers.get('flyball-origin')).toBe('upstream');
     const { status, headers, body } = await call(governed);
@@ -82,7 +82,7 @@ describe('an API key that is used up', () => {
   it.each([
     'authorization',
     'x-api-key',
-  ])('in %s pauses nobody while another key is served, until that is refused too', async (header) => {
+  ])('in %s pauses no call while another key is served, until that is denied too', async (header) => {
     const governed = await start(adaptiveOf(), {});
     const refused = { 'x-provider-status': '429', 'x-provider-headers': JSON.stringify(PAUSING.headers) };
     await call(governed, { [header]: 'good' });

@@ -16,7 +16,7 @@ describe('the head of an answer', () => {
     expect(toTargetAnswer(429, fields, WALL_MS).retryAfterMs).toBe(ms);
   });
 
-  it('tells the limits of OpenAI and Anthropic that it has whole and readable', () => {
+  it('reports the OpenAI and Anthropic limits whose headers are complete and valid', () => {
     const fields = Object.entries({
       'X-RateLimit-Limit-Tokens': '30000',
       'x-ratelimit-remaining-tokens': '12',

@@ -80,7 +80,7 @@ it('a yes adds a quarter of the limit to its own key', async () => {
   expect([await spend('eve'), await spend('ann')]).toEqual([0, 2]);
 });
 
-it('after a no calls are denied by the budget, and nobody is asked again', async () => {
+it('after a no calls are denied by the budget, and no approval is requested again', async () => {
   const asking = await startUsedUp();
   const waiting = call(asking, PATIENT);
   const { id } = await asking.person.answerNext(false);
@@ -106,7 +106,7 @@ it.each([
     ),
     'BUDGET_EXHAUSTED',
   ],
-])('nobody is asked about a budget %s', async (_what, policies, reason) => {
+])('no approval is requested for a budget %s', async (_what, policies, reason) => {
   const asking = await startAsking({ policies });
   await call(asking);
   expect([await reasonOf(asking), await asking.person.list()]).toEqual([reason, []]);

@@ -112,7 +112,7 @@ describe('over HTTP', () => {
     ['is restricted', '  restrictedTools: [make_payment]\n', BIG, 'TOOL_RESTRICTED'],
     ['has arguments that cannot be read', '', 'amount=500', 'APPROVAL_DENIED'],
     ['is in Shadow', '  mode: Shadow\n', BIG, 'paid'],
-  ])('nobody is asked about a call that %s', async (_what, rest, args, result) => {
+  ])('no approval is requested for a call that %s', async (_what, rest, args, result) => {
     const asking = await startAsking({ policies: payments(undefined, rest) });
     expect([await pay(asking, args), await asking.person.list()]).toEqual([result, []]);
     await until(asking.metrics, (text) =>
@@ -135,7 +135,7 @@ describe('over HTTP', () => {
     expect([(await caller.ended(task)).status, bank.calls.length]).toEqual(['succeeded', 1]);
   });
 
-  it('an agent that asks too much is told so', async () => {
+  it('an agent that requests too many approvals is notified of that', async () => {
     const asking = await startAsking();
     const results = await Promise.all(
       Array.from({ length: 17 }, (_, at) => pay(asking, { amount: 200 + at }, NOW)),
@@ -181,7 +181,7 @@ describe('over other protocols', () => {
     expect([await send(500), bank.calls.length]).toEqual(['{}', 1]);
   });
 
-  it('gRPC: Check asks nobody, and Reserve waits for the yes', async ({ onTestFinished }) => {
+  it('gRPC: Check requests no approval, and Reserve waits for the yes', async ({ onTestFinished }) => {
     const { sidecar, person } = await startAsking({ settings: { grpcPort: 0, grace: 0 } });
     const client = new LimitsClient(sidecar.grpcTarget ?? '');
     onTestFinished(() => client.close());
@@ -226,7 +226,7 @@ describe('in the answer of a model', () => {
     ]).toEqual([429, 429, 200, 429]);
   });
 
-  it('a call without an answer is withheld, and the model is told what it waits for', async () => {
+  it('a call without an answer is withheld, and the model is informed what it waits for', async () => {
     const governed = await startScripted(payments());
     const answering = ask(governed, PLAIN.anthropic, {}, NOW);
     await governed.answer({ content, stop_reason: 'tool_use' });

@@ -28,7 +28,7 @@ const CODE = '7K3QM-X92PD';
 /** The parts of a sidecar at which `personAt` can answer. */
 export const PERSON = { confirmation: { kind: 'code', code: CODE } } as const;
 
-/** Somebody who uses the API at this origin. */
+/** A client of the API at this origin. */
 export function personAt(origin: string) {
   const list = async (): Promise<Approval[]> =>
     (await fetch(`${origin}/v1/approvals`)).json() as Promise<Approval[]>;
@@ -48,7 +48,7 @@ export function personAt(origin: string) {
   return { list, next, answer, answerNext };
 }
 
-/** A sidecar with the upstream `bank`. `told`: what its terminal was told. */
+/** A sidecar with the upstream `bank`. `told`: what was sent to its terminal. */
 export async function startAsking(options: Partial<GovernedOptions> = {}) {
   const bank = await startRecorder((response) => response.end('{}'));
   const told: unknown[] = [];

@@ -35,7 +35,7 @@ describe('the arguments of a tool call', () => {
     await client.reserve({ call: { ...TOOL, args: { amount: 1, deep, list: new Array(400).fill(0) } } });
   });
 
-  it('stand in no line of the ledger', async () => {
+  it('appear in no line of the decision log', async () => {
     const { client, decision } = await startWorld(LARGE);
     const { decisionId } = await client.reserve({
       call: { ...TOOL, args: { amount: 7, iban: 'DE00-SECRET' } },

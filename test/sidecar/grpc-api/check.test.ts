@@ -29,7 +29,7 @@ describe.each(TRANSPORTS)('Check over %s', (transport) => {
 });
 
 describe('Check', () => {
-  it('tells of a call that would be refused what Reserve then says', async () => {
+  it('returns the same denial as the Reserve that follows', async () => {
     const { client } = await startWorld(LIMITS);
     const startedMs = performance.now();
     /** Waits get shorter while the test runs. */
@@ -40,12 +40,12 @@ describe('Check', () => {
     expect(refusal).toMatchObject({ class: 'THROTTLED', reason: 'REQUEST_RATE_EXCEEDED', decisionId: '' });
     const { backpressure } = await refused(client.reserve({ call: TOOL }));
     expect(Math.abs(Number(waitMs - (backpressure?.retryAfterMs ?? 0n)))).toBeLessThan(slackMs());
-    // Whoever was refused asks again: the same place in line.
+    // The denied caller retries: the same position in the queue.
     const again = await client.check({ call: TOOL });
     expect(Math.abs(Number(again.waitMs - waitMs))).toBeLessThan(slackMs());
   });
 
-  it('tells of a call that would be held for how long', async () => {
+  it('reports how long a call would be held', async () => {
     const { client, sidecar } = await startWorld(
       policyOf([
         '{name: calls, unit: Requests, rates: [{limit: 10, window: 500s, burst: 1}], onLimit: {action: Hold, maxWait: 60s}}',

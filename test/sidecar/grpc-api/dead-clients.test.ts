@@ -78,7 +78,7 @@ describe.each(TRANSPORTS)('over %s a client', (transport) => {
     });
     await untilFree(world);
     expect(performance.now() - startedMs).toBeLessThan(KEEPALIVE_BOUND_MS);
-    // Whoever was quick to answer is still there.
+    // The client that responded quickly is still connected.
     await world.client.reserve({ call: TOOL });
   });
 });

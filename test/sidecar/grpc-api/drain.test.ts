@@ -10,7 +10,7 @@ import { until } from '../until.ts';
 import { failureOf, refused } from './limits-client.ts';
 import { CHAT, startWorld, TOOL, TRANSPORTS } from './world.ts';
 
-/** So long that who waits for it is told from a busy machine. */
+/** Long enough to distinguish waiting for it from a busy machine. */
 const GRACE_MS = 30_000;
 
 const ONE_SLOT = policyOf([
@@ -45,7 +45,7 @@ describe.each(TRANSPORTS)('a sidecar that stops, over %s,', (transport) => {
 });
 
 describe('a sidecar that stops', () => {
-  it('charges what nobody settles in time as reserved, and writes it down', async () => {
+  it('charges what is not settled in time as reserved, and writes it down', async () => {
     const { client, sidecar } = await startWorld(ONE_SLOT, { settings: { grace: 300 } });
     await client.reserve({ call: CHAT });
     await sidecar.close();
@@ -53,7 +53,7 @@ describe('a sidecar that stops', () => {
     expect(sidecar.usage()).toMatchObject([{ admitted: 1, inputTokens: 100, outputTokens: 50 }]);
   });
 
-  it('waits for nobody where no one is connected', async () => {
+  it('does not wait if no client is connected', async () => {
     const { client, sidecar } = await startWorld(ONE_SLOT, { settings: { grace: GRACE_MS } });
     await client.reserve({ call: TOOL, ttlMs: 3_600_000 });
     client.close();
@@ -62,7 +62,7 @@ describe('a sidecar that stops', () => {
     expect(performance.now() - startedMs).toBeLessThan(GRACE_MS / 2);
   });
 
-  it('tells those who watch its health, and ends their streams', async () => {
+  it('notifies the watchers of its health, and ends their streams', async () => {
     const { client, sidecar } = await startWorld(ONE_SLOT);
     const { watch } = Health.method;
     const stream = client.watchAny(watch, {});

@@ -100,7 +100,7 @@ describe('hostile input', () => {
     expect(remaining('calls')).toBe(99_999);
   });
 
-  it('that announces more than 16 KiB is refused before it comes', async () => {
+  it('that announces more than 16 KiB is rejected before it comes', async () => {
     const { target } = await startWorld(WIDE);
     const session = http2.connect(`http://${target}`);
     onTestFinished(() => session.destroy());

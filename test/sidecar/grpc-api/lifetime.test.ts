@@ -41,7 +41,7 @@ describe.each(TRANSPORTS)('a reservation over %s', (transport) => {
     });
   });
 
-  it('with a ttl outlives its connection and ends when the ttl is over', async () => {
+  it('with a ttl survives its connection and ends when the ttl is over', async () => {
     const world = await startWorld(LIMITS, {}, transport);
     const other = world.connect();
     const { reservationId } = await other.reserve({ call: CHAT, ttlMs: 3_600_000 });
@@ -64,7 +64,7 @@ describe.each(TRANSPORTS)('a reservation over %s', (transport) => {
 });
 
 describe('Renew', () => {
-  it('begins the ttl anew, shorter or longer', async () => {
+  it('restarts the ttl, shorter or longer', async () => {
     const world = await startWorld(LIMITS);
     const long = await world.client.reserve({ call: TOOL, ttlMs: 3_600_000 });
     // Long enough for a busy machine to renew it in time.
@@ -80,7 +80,7 @@ describe('Renew', () => {
     });
   });
 
-  it('is refused after the end, for what is bound to a connection, and for what is not known', async () => {
+  it('is rejected after the end, for what is bound to a connection, and for what is not known', async () => {
     const world = await startWorld(LIMITS);
     const late = await world.client.reserve({ call: TOOL, ttlMs: 1 });
     const bound = await world.client.reserve({ call: TOOL });

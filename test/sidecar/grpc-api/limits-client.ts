@@ -51,7 +51,7 @@ export class LimitsClient {
   readonly #client: Client;
 
   constructor(target: string, options: ClientOptions = {}) {
-    // Clients of one target share connections unless they are told not to.
+    // Clients of one target share connections unless they are configured not to.
     this.#client = new Client(target, credentials.createInsecure(), {
       'grpc.use_local_subchannel_pool': 1,
       ...options,

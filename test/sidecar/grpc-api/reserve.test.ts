@@ -15,7 +15,7 @@ const ONE_AT_A_TIME = policyOf([
 ]);
 
 describe.each(TRANSPORTS)('Reserve over %s', (transport) => {
-  it('is admitted and charged, tells the tightest limit, and is settled', async () => {
+  it('is allowed and charged, reports the tightest limit, and is settled', async () => {
     const { client, remaining } = await startWorld(TWO_A_MINUTE, {}, transport);
     const reserved = await client.reserve({ call: TOOL });
     expect(reserved).toMatchObject({
@@ -40,7 +40,7 @@ describe.each(TRANSPORTS)('Reserve over %s', (transport) => {
     });
   });
 
-  it('is refused behind the limit, with the reason in every form that gRPC has', async () => {
+  it('is denied behind the limit, with the reason in every form that gRPC has', async () => {
     const { client, decision } = await startWorld(TWO_A_MINUTE, {}, transport);
     await client.reserve({ call: TOOL });
     await client.reserve({ call: TOOL });
@@ -94,7 +94,7 @@ describe.each(TRANSPORTS)('Reserve over %s', (transport) => {
 });
 
 describe('Reserve', () => {
-  it('says that nobody should retry where the wait is longer than the deadline of the caller', async () => {
+  it('says not to retry if the wait is longer than the deadline of the caller', async () => {
     const { client } = await startWorld(TWO_A_MINUTE);
     await client.reserve({ call: TOOL });
     await client.reserve({ call: TOOL });
@@ -132,7 +132,7 @@ describe('Reserve', () => {
       code: status.PERMISSION_DENIED,
       reason: 'ROUTE_NOT_METERED',
     },
-  ])('refuses $what for good', async ({ policies, call, code, reason }) => {
+  ])('denies $what permanently', async ({ policies, call, code, reason }) => {
     const { client } = await startWorld(policies);
     expect(await refused(client.reserve({ call }))).toMatchObject({ code, info: { reason }, pushback: '-1' });
   });
@@ -172,7 +172,7 @@ describe('Reserve', () => {
     expect(failure.quota?.violations.length).toBeGreaterThan(0);
   });
 
-  it('is refused at once where the caller does not want to be held', async () => {
+  it('is denied at once where the caller does not want to be held', async () => {
     const { client } = await startWorld(ONE_AT_A_TIME);
     await client.reserve({ call: TOOL });
     const failure = await refused(client.reserve({ call: TOOL, maxHoldMs: 0 }));

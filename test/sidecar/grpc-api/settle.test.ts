@@ -5,7 +5,7 @@ import { policyOf } from '../governed.ts';
 import { refused } from './limits-client.ts';
 import { CHAT, startWorld, TOOL, TRANSPORTS, type World } from './world.ts';
 
-/** Windows so long that nothing is earned while a test runs. */
+/** Windows so long that nothing is refilled while a test runs. */
 const LIMITS = policyOf([
   '{name: calls, unit: Requests, rates: [{limit: 10, window: 700h}]}',
   '{name: input, unit: InputTokens, rates: [{limit: 1k, window: 700h}]}',
@@ -140,7 +140,7 @@ describe('Settle', () => {
     expect(left(world)).toEqual([9, 900, 950, 850, 4]);
   });
 
-  it('may come on another connection from whoever knows the id', async () => {
+  it('may come on another connection from any client that knows the id', async () => {
     const { client, connect } = await startWorld(LIMITS);
     const { reservationId } = await client.reserve({ call: CHAT });
     expect(await connect().settle({ reservationId })).toMatchObject({ alreadySettled: false });

@@ -27,7 +27,7 @@ function watch({ client }: World, request: Parameters<World['client']['watch']>[
 }
 
 describe.each(TRANSPORTS)('Watch over %s', (transport) => {
-  it('tells the limits of the caller at once, when they have changed, and under new policies', async () => {
+  it('sends the limits of the caller at once, when they have changed, and under new policies', async () => {
     const world = await startWorld(PER_USER, {}, transport);
     const answers = watch(world, { user: 'u-1' });
     await until(

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { type WatchResponse, WatchResponseSchema } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { Watchers } from '../../../sidecar/grpc-api/watchers.ts';
 
-/** A stream whose reader takes an answer only when it is told to. */
+/** A stream whose reader takes an answer only on command. */
 class SlowStream extends EventEmitter {
   readonly written: WatchResponse[] = [];
   #taken: (() => void)[] = [];

@@ -4,7 +4,7 @@ import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { type JWK, type JWTHeaderParameters, SignJWT } from 'jose';
 
 export type TokenIssuer = {
-  /** Its public key, as it stands in a key set. */
+  /** Its public key, in the form of a key set. */
   readonly jwk: JWK;
   readonly publicKey: KeyObject;
   /** A token of these claims; undefined takes a claim away. By default it is alice's and ends in an hour. */

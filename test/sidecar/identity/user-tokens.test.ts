@@ -115,7 +115,7 @@ describe('a user token', () => {
       async () => (await issuer.sign()).replace(/\.[^.]+\./, `.${encode({ ...CLAIMS, sub: 'bob' })}.`),
       'has a signature that is not of the user keys.',
     ],
-  ])('that %s is refused with the reason', async (_, token, reason) => {
+  ])('that %s is rejected with the reason', async (_, token, reason) => {
     const { check } = await open();
     const text = await token();
     const checked = await check(text);
@@ -197,7 +197,7 @@ describe('a user token', () => {
     expect([tokens[0], tokens[1], tokens[1_000]].map(isKnown)).toEqual([false, true, true]);
   });
 
-  it('is refused where there are no keys', async () => {
+  it('is rejected if there are no keys', async () => {
     const { check } = await open(defaultSettings());
     expect(await check(await issuer.sign())).toEqual({
       kind: 'refused',

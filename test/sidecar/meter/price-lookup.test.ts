@@ -41,19 +41,19 @@ test.each<[string, string, string | undefined, number | undefined]>([
   expect(dollars(createPriceLookup(TABLE, 'family', SILENT), model, served)).toBe(price);
 });
 
-test('a guess is told once for each model, and not for everything that callers may write', () => {
-  const told: (LogFields | undefined)[] = [];
+test('a guess is logged once for each model, and not for everything that callers may write', () => {
+  const reported: (LogFields | undefined)[] = [];
   const priceOf = createPriceLookup(TABLE, 'family', {
     ...SILENT,
-    warn: (_message, fields) => told.push(fields),
+    warn: (_message, fields) => reported.push(fields),
   });
   expect([dollars(priceOf, 'gpt-7'), dollars(priceOf, 'gpt-7')]).toEqual([1, 1]);
-  expect(told).toEqual([{ name: 'gpt-7', value: 'gpt-5' }]);
+  expect(reported).toEqual([{ name: 'gpt-7', value: 'gpt-5' }]);
   // Nothing is guessed for a name in an answer whose request has a price.
   priceOf('gpt-5', 'gpt-8');
-  expect(told).toHaveLength(1);
+  expect(reported).toHaveLength(1);
   for (let i = 0; i < 3_000; i += 1) priceOf(`gpt-7-${'x'.repeat(i % 1_500)}`);
-  expect(told.length).toBeLessThanOrEqual(100);
+  expect(reported.length).toBeLessThanOrEqual(100);
 });
 
 test('no price is guessed where unknown models are to be denied', () => {

@@ -1,4 +1,4 @@
-// Which requests are traced, and what their upstreams are told.
+// Which requests are traced, and what their upstreams receive.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ratio } from '../../../runtime/otlp/otlp-settings.ts';
@@ -82,7 +82,7 @@ describe('the sampler', () => {
     expect([shareOf(), shareOf(1), shareOf(0)]).toEqual(shares);
   });
 
-  it('names the variable and the way out where it cannot follow it', () => {
+  it('names the variable and the fix if its value is not supported', () => {
     expect(() => chooseSampler(undefined, { OTEL_TRACES_SAMPLER: 'xray' })).toThrow(
       /OTEL_TRACES_SAMPLER.*xray.*--trace-ratio/,
     );

@@ -151,7 +151,7 @@ it('headers, certificates and the interval come from the standard variables', as
   ).rejects.toThrow(/OTEL_EXPORTER_OTLP_CLIENT_KEY: .* cannot be read/);
 });
 
-it('models that callers make up share one series beyond the bound', () => {
+it('client-supplied models share one series beyond the bound', () => {
   const telemetry = createTelemetry(createClock());
   const metrics = new GenAiMetrics(telemetry, []);
   for (let at = 0; at < 2 * MAX_SERIES; at++) {

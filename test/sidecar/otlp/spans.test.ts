@@ -154,7 +154,7 @@ it('estimated tokens are marked in the span, and left out of the metric', async 
   expect(points('gen_ai.client.token.usage')).toEqual([]);
 });
 
-it('a denied call says its limit, its reason and the wait that its caller was told; Shadow is no error', async () => {
+it('a denied call says its limit, its reason and the wait that its caller was given; Shadow is no error', async () => {
   const limit = ['{name: calls, unit: Requests, rates: [{limit: 1, window: 24h}]}'];
   const traced = await startTraced({ policies: policyOf(limit) });
   await askChat(traced, chatBody({}));

@@ -71,7 +71,7 @@ describe('what happens to calls', () => {
     expect(lines.slice(3)).toEqual(['hold c']);
   });
 
-  it('is written down before that where somebody asks for it, and then only once', async () => {
+  it('is written down before that if it is read, and then only once', async () => {
     const { recorder, lines } = record();
     recorder.decided({ id: 'a', waited: { heldMs: 0, askedMs: 0 }, ...DECIDED });
     recorder.flush();

@@ -34,7 +34,7 @@ function createTestDecisionLogger(change: Partial<DecisionLoggerOptions> = {}) {
   return { decisionLogger, written, dropped, events };
 }
 
-describe('the ledger', () => {
+describe('the decision log', () => {
   it('finds a decision by its id, first open, then with its settlement', () => {
     const { decisionLogger } = createTestDecisionLogger();
     const ids = createDecisionIds(0, 1);

@@ -1,4 +1,4 @@
-// Decisions and settlements for the tests of the ledger.
+// Decisions and settlements for the tests of the decision log.
 
 import type { Call } from '../../../core/call/call.ts';
 import type { Denial, Violation } from '../../../core/denial/denial.ts';

@@ -17,7 +17,7 @@ beforeEach(() => {
 
 afterEach(() => folder.remove());
 
-describe('a ledger file', () => {
+describe('a decision log file', () => {
   it('gives every decision with its settlement, wherever blocks of reading end', async () => {
     const ids = createDecisionIds(0, 1);
     const made = Array.from({ length: 3_000 }, () => ids.next());

@@ -169,7 +169,7 @@ describe('reading a line', () => {
     fc.assert(
       fc.property(anyText, anyText, (user, model) => {
         const line = new LogFormat().decision(decisionOf(ID, { call: { ...CALL, user, model } }));
-        // The twin: the same line by JSON alone.
+        // The reference model: the same line by JSON alone.
         expect(parseLogLine(line)).toEqual(JSON.parse(line));
       }),
     );
@@ -193,11 +193,11 @@ describe('reading a line', () => {
     ['a settlement without its tokens', settlement.replace('"outputTokens":120,', '')],
     ['a list', '[]'],
     ['null', 'null'],
-  ])('refuses %s', (_, line) => {
+  ])('rejects %s', (_, line) => {
     expect(parseLogLine(line)).toBeUndefined();
   });
 
-  it('keeps out what is unknown, and control characters that somebody wrote into a file', () => {
+  it('keeps out what is unknown, and control characters that were written into a file', () => {
     const edited = decision.replace('"reviewer"', '"\\u001b[2Jreviewer","prompt":"my prompt"');
     expect(parseLogLine(edited)).toEqual({ ...JSON.parse(decision), agent: '[2Jreviewer' });
   });

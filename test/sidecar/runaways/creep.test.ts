@@ -20,7 +20,7 @@ function search(url: string, user: string): Promise<number | undefined> {
 it.each([
   ['Quarantine', 1],
   ['None', 0],
-])('under %s people are told %d times of a creep, and no call changes', async (action, times) => {
+])('under %s people are notified %d times of a creep, and no call changes', async (action, times) => {
   const governed = await start({ policies: watching(action, '  stops: []\n'), upstreams: { crm: '/tools' } });
   const now = performance.now.bind(performance);
   let days = 0;

@@ -163,7 +163,7 @@ describe('a call that is held as a runaway', () => {
     expect(governed.sent[8]?.body).not.toContain('[Flyball]');
   });
 
-  it('does not wait anew when its client has given up and sends it again', async () => {
+  it('does not wait again when its client has given up and sends it again', async () => {
     const governed = await startWatched(watching('Throttle'));
     await loop(governed, 9);
     // A shorter hold than the first, whose timer may have been early.
@@ -186,7 +186,7 @@ describe('a call that is held as a runaway', () => {
   });
 });
 
-describe('a provider that has refused ten repeats', () => {
+describe('a provider that has rejected ten repeats', () => {
   async function hammer(action: string, retryAfter = '59') {
     const governed = await startWatched(watching(action), 429, { 'retry-after': retryAfter });
     for (let at = 0; at < 11; at += 1) await poll(governed, 1);

@@ -81,7 +81,7 @@ it('denies a call without arguments, although a model has asked for one of that 
   expect(await readUsed(governed)).toEqual({ amount: 1 });
 });
 
-it('records neither an argument nor what is left, from which it could be told', async () => {
+it('records neither an argument nor what is left, from which it could be derived', async () => {
   const world = await startWorld(policyOf([sum('amount')]), { upstreams });
   for (const amount of [61.25, 47.75, 813.5]) {
     const answer = await refund(world, { amount });

@@ -10,7 +10,7 @@ export const WRITE_POINTS = ['before a write', 'inside a write', 'after a write'
 export const CALL_POINTS = ['at the upstream', 'inside the answer', 'after the answer'] as const;
 
 /**
- * Dies at the n-th time that the point is reached, or at the first time after it was told to stop. The first write makes
+ * Dies at the n-th time that the point is reached, or at the first time after the signal to stop. The first write makes
  * the file.
  */
 export type Crash = { readonly point: (typeof WRITE_POINTS)[number]; readonly at: number | 'stop' };

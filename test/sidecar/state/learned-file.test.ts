@@ -45,7 +45,7 @@ describe('what was learned of answers', () => {
     ['of another format', '{"format":2,"answers":[]}'],
     ['no list', '{"format":1,"answers":{}}'],
     ['full of other things', '{"format":1,"answers":[7,{"agent":"a","model":"m"},null]}'],
-  ])('is forgotten where the file is %s, and written anew', (_, text) => {
+  ])('is forgotten where the file is %s, and written again', (_, text) => {
     if (text !== undefined) folder.write('learned.json', text);
     expect(readLearned(folder.path)).toEqual([]);
     writeLearned(folder.path, taught('a').learnedAnswers());

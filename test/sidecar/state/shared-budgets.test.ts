@@ -54,7 +54,7 @@ function reset(): void {
   database.close();
 }
 
-/** The next step fails, since somebody else takes too long, and the one after it does not. */
+/** The next step fails, since another process takes too long, and the one after it does not. */
 function lockOnce(): void {
   const stopped = new DatabaseSync(folder.pathOf('state/use.db'));
   stopped.exec('BEGIN IMMEDIATE');
@@ -251,7 +251,7 @@ describe('a budget that several processes spend', () => {
     expect(await decided).toBe('allow');
   });
 
-  it('is looked at anew for a call that was held so long that its unused budget was forgotten here', () => {
+  it('is read again for a call that was held so long that its unused budget was forgotten here', () => {
     vi.useFakeTimers();
     const day = ruleOf('day', budgetOf(100));
     const all = createRule({ ...ruleOf('all', budgetOf(100)), per: [], maxWaitMs: 60_000 });
@@ -268,7 +268,7 @@ describe('a budget that several processes spend', () => {
     expect(savedUse()).toContain(60);
   });
 
-  it('counts what a process that is gone had open as used: nobody waits for it', () => {
+  it('counts what a process that is gone had open as used: no call waits for it', () => {
     const rules = [ruleOf('day', budgetOf(100))];
     const [first, second] = [new Process(rules), new Process(rules)];
     first.call(90);
@@ -300,7 +300,7 @@ describe('a budget that several processes spend', () => {
   it.each([
     ['its own process', 0],
     ['another one', 1],
-  ])('gets nothing back of a call that was open when it was reset, whoever spends first: %s', (_, next) => {
+  ])('gets nothing back of a call that was open when it was reset, whichever process spends first: %s', (_, next) => {
     const rules = [ruleOf('day', budgetOf(100))];
     const processes = [new Process(rules), new Process(rules)];
     const open = processes[0]?.call(90) ?? -1;

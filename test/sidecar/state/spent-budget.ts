@@ -1,4 +1,4 @@
-// A budget that calls spend until it refuses, and the tool behind it, whose own count is the judge.
+// A budget that calls spend until it denies them, and the tool behind it, whose own count is the judge.
 
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -41,7 +41,7 @@ export class Upstream {
   }
 }
 
-/** Calls until a call is refused or the sidecar is gone; `answered` is called after each answer. */
+/** Calls until a call is denied or the sidecar is gone; `answered` is called after each answer. */
 export async function drain(
   sidecar: SidecarProcess,
   answered: () => void = () => undefined,

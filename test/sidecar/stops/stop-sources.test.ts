@@ -10,16 +10,16 @@ import { createFolder } from '../../folder.ts';
 import { SILENT } from '../../silent-log.ts';
 import { WORKLOAD } from '../defaults.ts';
 
-it('people are told of each change of a stop once, also of two in one second', () => {
-  const told: string[] = [];
+it('people are notified of each change of a stop once, also of two in one second', () => {
+  const reported: string[] = [];
   const sources = new StopSources({ applyStops: () => undefined }, createClock(), {
     workload: { tenant: 'a', agent: 'coder', agents: undefined, user: undefined, pod: 'p' },
     log: SILENT,
-    stopChanged: ({ reason }, isLifted) => told.push(isLifted ? 'lifted' : reason),
+    stopChanged: ({ reason }, isLifted) => reported.push(isLifted ? 'lifted' : reason),
   });
   for (const reason of ['first', 'first', 'second']) sources.setActs('machine', [actOf({}, { reason })]);
   sources.setActs('machine', []);
-  expect(told).toEqual(['first', 'second', 'lifted']);
+  expect(reported).toEqual(['first', 'second', 'lifted']);
 });
 
 const QUARANTINE = { runaway: '0000abcd', policy: 'p', reason: '' };

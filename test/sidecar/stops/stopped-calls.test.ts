@@ -80,7 +80,7 @@ it('the SDK of Gemini raises the reason also where an event was half written', a
   await expect(read()).rejects.toThrow(SAID);
 });
 
-it('a call without an answer yet is told so, its upstream is left, and its end is recorded', async () => {
+it('a call without a response yet is denied, its upstream is left, and its end is recorded', async () => {
   const governed = await startScripted(stopping(''));
   const answer = post(governed, PLAIN.chat);
   const sent = await governed.upstream.next();

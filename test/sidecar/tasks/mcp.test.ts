@@ -73,7 +73,7 @@ describe('revision 2025-11-25', () => {
     return { tool, client, submit, tasks: client.experimental.tasks };
   }
 
-  test('a client learns which tools are long, and follows their tasks by itself', async () => {
+  test('a client learns which tools are long, and polls their tasks by itself', async () => {
     const { tool, client, tasks } = await connect();
     const { tools } = await client.listTools();
     expect(tools.filter(({ execution }) => execution?.taskSupport === 'optional')).toMatchObject([

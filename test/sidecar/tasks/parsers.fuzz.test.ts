@@ -39,7 +39,7 @@ test('any Prefer header gives a bounded wait, and leaves the upstream nothing ab
   );
 });
 
-test('what stands in quotes is no preference', () => {
+test('text in quotes is no preference', () => {
   fc.assert(
     fc.property(textOf(',', 'respond-async', ',wait=1,', '"'), fc.nat(3_600), (text, seconds) => {
       const others = `note=${JSON.stringify(text)}`;

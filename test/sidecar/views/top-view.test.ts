@@ -17,7 +17,7 @@ function limitsOf(entries: readonly KeyStanding[]) {
 }
 
 describe('the limits of all', () => {
-  it('tell the key of a proven user from one that is only claimed', () => {
+  it('distinguish the key of a verified user from that of an unverified one', () => {
     const { limits } = limitsOf([entry('ann', 10), entry('ann', 40, 'ann')]);
     expect(limits.map(({ key, usedPercent, verifiedUser }) => [key.user, usedPercent, verifiedUser])).toEqual(
       [
@@ -33,7 +33,7 @@ describe('the limits of all', () => {
     expect(limits.at(-1)?.usedPercent).toBeGreaterThan(10);
   });
 
-  it('have one that nobody has used once, full and without a key', () => {
+  it('have an unused one once, full and without a key', () => {
     expect(limitsOf([]).limits).toMatchObject([{ limit: 'limit', key: {}, remaining: 10, usedPercent: 0 }]);
   });
 });

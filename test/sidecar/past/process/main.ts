@@ -23,10 +23,10 @@ async function serve(port: number, accepted: (socket: Socket) => void): Promise<
 }
 
 const ACTS = {
-  /** Greets whoever comes, and never closes first. */
+  /** Greets every client, and never closes first. */
   listen: (port: number) => serve(port, (socket) => socket.resume().write('hello')),
 
-  /** The same without a greeting: whoever closes with data unread leaves nothing behind. */
+  /** The same without a greeting: a client that closes with data unread leaves nothing behind. */
   listenQuietly: (port: number) => serve(port, (socket) => socket.resume()),
 
   /** Carries each connection to there. */

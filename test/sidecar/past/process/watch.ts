@@ -1,4 +1,4 @@
-// The watch of a sidecar, which scans when it is told to.
+// The watch of a sidecar, which scans on command.
 
 import { join } from 'node:path';
 import { createClock } from '../../../../runtime/clock.ts';
