@@ -264,7 +264,7 @@ it('over gRPC a stopped call is denied, and Check says so', async () => {
   const { client } = await startGrpc(stopping(ALL));
   expect(await client.check({ call: TOOL })).toMatchObject({
     verdict: Verdict.REFUSE,
-    denial: { reason: 'STOPPED' },
+    refusal: { reason: 'STOPPED' },
   });
   expect(
     JSON.stringify(await refused(client.reserve({ call: TOOL })), (_, value) =>
