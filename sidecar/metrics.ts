@@ -235,7 +235,7 @@ export const METRICS = {
     type: 'gauge',
     unit: '',
     labels: { policy: 'open', limit: 'open', calls: ['refused', 'unshared', 'part'] },
-    doc: '1 for each shared limit whose owner is unavailable. `refused`: its calls are denied. `unshared`: this sidecar enforces it alone (failureMode Open). `part`: this sidecar uses its fallback allowance',
+    doc: 'Shared limits whose owner is unavailable, 1 for each. `refused`: its calls are denied. `unshared`: this sidecar enforces it alone (failureMode Open). `part`: this sidecar uses its fallback allowance',
   },
   ownerClient: {
     name: 'flyball_shared_ask_seconds',
