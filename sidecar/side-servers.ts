@@ -1,4 +1,4 @@
-// What a sidecar serves beside its proxy: the gRPC API, the page, and probes and metrics.
+// Starts the servers that a sidecar runs beside its proxy: the gRPC API, the page, and the health server.
 
 import { resolve } from 'node:path';
 import { createHealthServer } from '../runtime/health-server.ts';
@@ -11,11 +11,11 @@ import type { GrpcContext } from './grpc-api/grpc-context.ts';
 import type { HttpProxy } from './http-proxy/http-proxy.ts';
 import type { CallRecords } from './records/call-records.ts';
 import type { SidecarSettings } from './settings/settings.ts';
-import { CLOSE_GRACE_MS, type Foundation, type SidecarParts } from './sidecar-parts.ts';
-import type { KeptUse } from './usage-store/kept-use.ts';
-import type { PageParts, PageWish } from './views/own-page.ts';
+import { CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
+import type { PersistentUsage } from './usage-store/kept-use.ts';
+import type { OwnPageOptions, OwnPageParts } from './views/own-page.ts';
 
-/** Serves the gRPC API where it is asked for; its library is loaded only then, for it takes memory. */
+/** Serves the gRPC API if a port or socket is set. The gRPC library takes memory, so it is loaded only then. */
 export async function serveGrpc(
   { grpcPort, grpcSocket, grace }: SidecarSettings,
   lifecycle: Lifecycle,
@@ -31,20 +31,20 @@ export async function serveGrpc(
   return { target, openCalls: () => server.openCalls };
 }
 
-/** Its code is loaded only now. */
+/** Serves the page and resolves to its port. The page's code is loaded only now. */
 export async function servePage(
-  wish: PageWish,
+  options: OwnPageOptions,
   lifecycle: Lifecycle,
   {
     records,
     proxy,
     ...page
-  }: Omit<PageParts, 'history' | 'activity'> & { records: CallRecords; proxy: HttpProxy },
+  }: Omit<OwnPageParts, 'history' | 'activity'> & { records: CallRecords; proxy: HttpProxy },
 ): Promise<number> {
   const { history } = records;
   if (history === undefined) throw new Problem('UNSUPPORTED', 'the page is that of the control plane');
   const { serveOwnPage } = await import('./views/own-page.ts');
-  const server = await serveOwnPage(wish, {
+  const server = await serveOwnPage(options, {
     ...page,
     history,
     activity: () => records.activity(proxy.openByAgent()),
@@ -56,7 +56,7 @@ export async function servePage(
 export async function serveHealth(
   settings: SidecarSettings,
   parts: SidecarParts,
-  { clock, lifecycle }: Foundation,
+  { clock, lifecycle }: ProcessContext,
   {
     proxy,
     governor,
@@ -66,7 +66,7 @@ export async function serveHealth(
   }: {
     proxy: HttpProxy;
     governor: Governor;
-    kept: KeptUse;
+    kept: PersistentUsage;
     telemetry: Telemetry;
     control: ControlPlane | undefined;
   },
@@ -75,14 +75,14 @@ export async function serveHealth(
     host: settings.healthHost,
     port: settings.healthPort,
     clock,
-    // A pod that is not ready loses its place behind its Services, and so do routes of the agent that call no model. It is
-    // ready once there are policies to decide by; all else is reported.
+    // A pod that is not ready is removed from its Services, which also cuts off agent routes that call no model. So the
+    // sidecar is ready once it has policies. All other checks are only reported.
     readiness: () => [
       proxy.isTakingCalls
         ? { name: 'calls', ok: true, detail: 'Calls are taken.' }
         : { name: 'calls', ok: false, detail: lifecycle.stopping ? 'Stopping.' : 'Starting.' },
       governor.revision > 0
-        ? { name: 'policies', ok: true, detail: `Revision ${governor.revision} is in force.` }
+        ? { name: 'policies', ok: true, detail: `Revision ${governor.revision} is active.` }
         : { name: 'policies', ok: false, detail: 'No policies have been received yet.' },
       ...kept.checks,
       ...(control?.checks ?? []),

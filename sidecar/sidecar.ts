@@ -1,4 +1,4 @@
-// One sidecar, put together: policies in, calls through, records out.
+// Assembles and starts one sidecar: policies, governor, proxy, records and servers.
 
 import { resolve } from 'node:path';
 import type { HistoryReader } from '../core/history/usage-history.ts';
@@ -18,46 +18,49 @@ import { createModelMeter } from './meter/model-meter.ts';
 import { ToolMeter } from './meter/tool-meter.ts';
 import { createMetrics, type Metrics } from './metrics.ts';
 import { RecordStore } from './model-tools/record-store.ts';
-import { followPolicies, openGovernor } from './open-governor.ts';
+import { openGovernor, watchPolicies } from './open-governor.ts';
 import { openOtlp } from './otlp/open-otlp.ts';
-import type { Observed, OtlpContext } from './otlp/otlp-context.ts';
+import type { CallObservation, OtlpContext } from './otlp/otlp-context.ts';
 import { openPastWatch } from './past/open-past-watch.ts';
 import { openCallRecords } from './records/call-records.ts';
 import type { LogEntry } from './records/decision-log.ts';
 import type { UsageRow } from './records/usage-totals.ts';
-import { followClusterSettings } from './settings/cluster-settings.ts';
+import { watchClusterSettings } from './settings/cluster-settings.ts';
 import type { SidecarSettings } from './settings/settings.ts';
 import { serveGrpc, serveHealth, servePage } from './side-servers.ts';
-import { CLOSE_GRACE_MS, type Foundation, type SidecarParts } from './sidecar-parts.ts';
+import { CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
 import { openTasks } from './tasks/open-tasks.ts';
 import { openUpstreams } from './upstream/upstream-table.ts';
-import { openKeptUse } from './usage-store/kept-use.ts';
+import { openPersistentUsage } from './usage-store/kept-use.ts';
 import type { LimitsView, ViewQuery } from './views/limits-view.ts';
-import type { PageWish } from './views/own-page.ts';
+import type { OwnPageOptions } from './views/own-page.ts';
 import { createOwnViews } from './views/own-views.ts';
 
 /** A running sidecar. */
 export type Sidecar = {
   readonly port: number;
   readonly healthPort: number;
-  /** Where the gRPC API is, as gRPC libraries write it; undefined where it is not served. */
+  /** The target of the gRPC API, in the form that gRPC libraries take. Undefined if the API is off. */
   readonly grpcTarget: string | undefined;
-  /** Calls in progress: those being read or held, and those sent and not answered to their end. */
+  /** Calls in progress: being read, held, or waiting for the end of their response. */
   readonly openCalls: number;
-  /** Who spent what so far. */
+  /** The usage so far, by agent, upstream and model or tool. */
   usage(): readonly UsageRow[];
   limits(query: ViewQuery): LimitsView;
   /** One of the last 10,000 decisions, and how its call ended. */
   decision(id: string): LogEntry | undefined;
-  /** Serves the page until it is closed, and resolves to its port. Rejects with a Problem: also under a control plane. */
-  servePage(wish: PageWish): Promise<number>;
-  /** Drains within the grace of its settings and writes everything down. */
+  /**
+   * Serves the page until the sidecar closes, and resolves to its port. Rejects with a Problem, always so under a
+   * control plane.
+   */
+  servePage(options: OwnPageOptions): Promise<number>;
+  /** Drains open calls within the grace period of its settings, and flushes all records. */
   close(): Promise<void>;
 };
 
 /**
- * Starts a sidecar with the policies that its source has now. Throws a Problem (INVALID) when they are broken, when a
- * file cannot be read, and the system's error when a port is taken.
+ * Starts a sidecar with the current policies of its source. Throws a Problem (INVALID) if they are invalid or a file
+ * cannot be read. Throws the system's error if a port is in use.
  */
 export async function startSidecar(settings: SidecarSettings, parts: SidecarParts): Promise<Sidecar> {
   const clock = createClock();
@@ -73,21 +76,22 @@ export async function startSidecar(settings: SidecarSettings, parts: SidecarPart
 async function start(
   settings: SidecarSettings,
   parts: SidecarParts,
-  { clock, lifecycle }: Foundation,
+  { clock, lifecycle }: ProcessContext,
 ): Promise<Sidecar> {
+  const { log } = parts;
   const { metrics, telemetry } = createMetricsFor(clock);
   const past = openPastWatch(settings, parts, { clock, lifecycle, metrics });
-  const kept = openKeptUse(placeOfUse(settings, parts), { clock, lifecycle, log: parts.log, metrics });
+  const kept = openPersistentUsage(usageFolder(settings, parts), { clock, lifecycle, log, metrics });
   const governed = await openGovernor(settings, parts, { clock, lifecycle, metrics, kept });
   const { governor, control, stops } = governed;
-  const { priceOf, userTokens } = await followClusterSettings(settings, control?.sent, clock, parts.log);
+  const { priceOf, userTokens } = await watchClusterSettings(settings, control?.sent, clock, log);
   const records = openCallRecords({
     ...{ clock, lifecycle, governor, metrics, closeGraceMs: CLOSE_GRACE_MS },
-    ...toRecordPlaces(settings, parts),
+    ...toRecordOptions(settings, parts),
     allowed: (call) => governed.runaways.allowed(call),
   });
-  await followPolicies(settings, parts, { ...governed, metrics, lifecycle, kept });
-  const { upstreams, close } = openUpstreams(settings, parts.providers, parts.upstreams, parts.log);
+  await watchPolicies(settings, parts, { ...governed, metrics, lifecycle, kept });
+  const { upstreams, close } = openUpstreams(settings, parts.providers, parts.upstreams, log);
   lifecycle.onStop('upstreams', close, CLOSE_GRACE_MS);
   const shared = await shareForCalls(settings, parts, { ...governed, clock, lifecycle, telemetry, records });
   const views = createOwnViews({
@@ -99,12 +103,12 @@ async function start(
   const proxy = new HttpProxy({
     ...shared,
     meter: createModelMeter(kept.estimator, priceOf, settings.strictCaps),
-    ...{ priceOf, userTokens, upstreams, providers: parts.providers, log: parts.log, own: views },
+    ...{ priceOf, userTokens, upstreams, providers: parts.providers, log, own: views },
     maxBodyBytes: settings.maxBody,
     ...{ runaways: governed.runaways, clientSeen: past?.clientSeen },
     person: withHistory(governed.person, records.history),
-    withheld: new RecordStore(placeOfWithheld(settings, parts), clock, parts.log),
-    ...openTasks(settings, control?.tasks, { clock, lifecycle, metrics, log: parts.log }),
+    withheld: new RecordStore(withheldFolder(settings, parts), clock, log),
+    ...openTasks(settings, control?.tasks, { clock, lifecycle, metrics, log }),
     headersTimeoutMs: settings.headersTimeout,
     requestTimeoutMs: settings.requestTimeout,
   });
@@ -125,7 +129,7 @@ async function start(
       return proxy.openCalls + (grpc?.openCalls() ?? 0);
     },
     ...{ usage: records.usage, limits: views.limits, decision: records.decision },
-    servePage: (wish) => servePage(wish, lifecycle, { ...governed, parts, clock, records, proxy }),
+    servePage: (options) => servePage(options, lifecycle, { ...governed, parts, clock, records, proxy }),
     close: () => stop(settings, parts, lifecycle),
   };
 }
@@ -139,32 +143,34 @@ function withHistory(person: PersonRoutes | undefined, history: HistoryReader | 
   return person && history ? { ...person, ...joinRoutes(person, historyRoutes(history)) } : person;
 }
 
-/** A control plane keeps the use of its limits itself. */
-function placeOfUse(
+/** Where usage is saved. Nowhere under a control plane, which stores the usage of its limits itself. */
+function usageFolder(
   { control, state }: SidecarSettings,
   { budgets }: SidecarParts,
-): Parameters<typeof openKeptUse>[0] {
+): Parameters<typeof openPersistentUsage>[0] {
   return control === undefined ? (state ?? budgets) : undefined;
 }
 
-/** The usage history lies beside what is kept of budgets, and is a control plane's where those are. */
-function toRecordPlaces({ decisionLog, control, state }: SidecarSettings, parts: SidecarParts) {
-  const historyPlace = control === undefined ? { folder: state ?? parts.budgets?.path } : undefined;
-  return { decisionLog, historyPlace, namespace: parts.workload.tenant, log: parts.log, told: parts };
+/** The usage history is saved beside the budgets. Under a control plane, the control plane stores both. */
+function toRecordOptions({ decisionLog, control, state }: SidecarSettings, parts: SidecarParts) {
+  const historyStorage = control === undefined ? { folder: state ?? parts.budgets?.path } : undefined;
+  return { decisionLog, historyStorage, namespace: parts.workload.tenant, log: parts.log, listeners: parts };
 }
 
-/** Under `flyball run` they are kept for a later run, which may resume the session. */
-function placeOfWithheld({ state }: SidecarSettings, { budgets }: SidecarParts): string | undefined {
+/**
+ * The folder for records of withheld tool calls. `flyball run` saves them because a later run may resume the session.
+ */
+function withheldFolder({ state }: SidecarSettings, { budgets }: SidecarParts): string | undefined {
   const folder = state ?? budgets?.path;
   return folder === undefined ? undefined : resolve(folder, 'withheld');
 }
 
-/** What calls share, however they come. */
+/** The dependencies that the HTTP proxy and the gRPC API share. */
 type SharedForCalls = Pick<
   GrpcContext,
   'governor' | 'clock' | 'observer' | 'workload' | 'tools' | 'roster' | 'nextDecisionId' | 'approvals'
 > &
-  Observed;
+  CallObservation;
 
 async function shareForCalls(
   settings: SidecarSettings,

@@ -1,4 +1,5 @@
-// The settings of the export to an OpenTelemetry collector. No OTEL_ variable switches it on: under `flyball run` those are the agent's.
+// The settings for exporting to an OpenTelemetry collector. No OTEL_ variable enables the export, because under
+// `flyball run` those variables belong to the agent.
 
 import { oneOf, type SettingParser, url } from '../setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../settings.ts';
@@ -15,7 +16,7 @@ export function ratio(): SettingParser<number> {
   };
 }
 
-/** What `/v1/traces` and `/v1/metrics` are appended to. */
+/** Parses the base URL to which `/v1/traces` and `/v1/metrics` are appended. */
 function collectorUrl(): SettingParser<URL> {
   const inner = url('http://localhost:4318');
   return {
@@ -43,20 +44,20 @@ export const OTLP_SETTINGS = {
     flag: '--otlp-endpoint',
     env: 'FLYBALL_OTLP_ENDPOINT',
     parser: collectorUrl(),
-    doc: 'Export traces and metrics to this OpenTelemetry collector, by OTLP over HTTP (usually port 4318): docs/opentelemetry.md.',
+    doc: 'Export traces and metrics to this OpenTelemetry collector, by OTLP over HTTP (usually port 4318). See docs/opentelemetry.md.',
   },
   otlpSignals: {
     flag: '--otlp-signals',
     env: 'FLYBALL_OTLP_SIGNALS',
     parser: oneOf(['all', 'traces', 'metrics']),
     default: 'all',
-    doc: 'What is exported there.',
+    doc: 'Which signals are exported to the collector.',
   },
   traceRatio: {
     flag: '--trace-ratio',
     env: 'FLYBALL_TRACE_RATIO',
     parser: ratio(),
-    doc: 'The share of calls without a traceparent that are traced; others follow their caller. By default as OTEL_TRACES_SAMPLER says, or 1.',
+    doc: 'The fraction of calls without a traceparent that are traced. Other calls are traced if their caller is. By default OTEL_TRACES_SAMPLER decides, or else 1.',
   },
 } as const satisfies SettingsTable;
 

@@ -1,4 +1,5 @@
-// One call under rules that may ask a person: about the tool before any limit sees it, and about a budget that has denied it.
+// Decides one call under rules that may ask a person. The person is asked about the tool before any limit is checked,
+// and about a budget after it has denied the call.
 
 import type { Question, Verdict } from '../../core/approval/approval.ts';
 import type { ApprovalRule } from '../../core/approval/approval-rules.ts';
@@ -25,22 +26,25 @@ export type Gate = {
   readonly governor: Governor;
   readonly clock: Clock;
   readonly parked: ParkedCalls;
-  /** Tool calls that a person has allowed in the answer of a model, and that may still arrive. */
+  /** Tool calls that a person approved in a model's response, and that the agent may still make. */
   readonly allowedCalls: CountedCalls;
   ruleOf(call: Call): ApprovalRule | undefined;
 };
 
-/** For a client that is not known and announces no deadline: all that were tried wait so long. */
+/** The wait for an unknown client that announces no deadline. All tested clients wait at least this long. */
 const USUAL_PATIENCE_MS = 20_000;
 
-/** A budget may also have room without a yes: by a new period, a changed policy, or an extra amount. */
+/**
+ * How often a budget is retried. It may get room without an approval: by a new period, a policy change or an extra
+ * amount.
+ */
 const RETRY_MS = 1_000;
 
 const FULL: Verdict = { kind: 'full', id: '', by: '' };
 
 type Parking = {
   readonly asker: Asker;
-  /** Of the budget that it waits for. */
+  /** The denial of the budget that the call waits for. Undefined for a tool approval. */
   readonly denial: Denial | undefined;
   readonly sinceMs: number;
   /** When the period of that budget ends, by the wall clock. */
@@ -61,12 +65,12 @@ export class GatedCall implements Hold, ParkedCall {
   #decided: ((decision: GatedDecision, waited: Waited) => void) | undefined;
   #hold: Hold | undefined;
   #parking: Parking | undefined;
-  /** What the keeper said last. */
+  /** The latest verdict of the approval keeper. */
   #verdict: Verdict | undefined;
-  /** Also a call that may not be held waits until the keeper has said whether there is an answer, or has failed to. */
-  #hasHeard = false;
+  /** Even a call that may not be held waits until the first lookup at the keeper has returned or failed. */
+  #hasKeeperResult = false;
   #wasParked = false;
-  /** Undefined unless it has the yes for a tool call. */
+  /** Returns the tool approval to the keeper. Undefined unless this call holds one. */
   #giveBack: (() => void) | undefined;
   #allowedBy: Cause | undefined;
   #shadow: Denial | undefined;
@@ -77,7 +81,7 @@ export class GatedCall implements Hold, ParkedCall {
     this.#sinceMs = gate.clock.nowMs();
   }
 
-  /** As `Governor.decide`. To be called once. */
+  /** Has the contract of `Governor.decide`. Call it once. */
   start(decided: (decision: GatedDecision, waited: Waited) => void): GatedDecision | Hold {
     let atOnce: GatedDecision | undefined;
     this.#decided = (decision) => {
@@ -98,18 +102,18 @@ export class GatedCall implements Hold, ParkedCall {
     return this.#toWaited(waited);
   }
 
-  look(): void {
+  recheck(): void {
     const parking = this.#parking;
     if (parking === undefined) return;
     const stopped = this.#gate.governor.stops.denialOf(this.#request.call);
-    if (stopped !== undefined) this.#refuse(stopped);
-    else if (this.#hasHeard && this.#waitedMs >= longestWaitMs(this.#request))
-      this.#refuse(denyWaiting(parking.asker, this.#verdict));
+    if (stopped !== undefined) this.#deny(stopped);
+    else if (this.#hasKeeperResult && this.#waitedMs >= longestWaitMs(this.#request))
+      this.#deny(denyWaiting(parking.asker, this.#verdict));
     else if (this.#mayPass(parking)) this.#advance();
   }
 
-  hear(verdict: Verdict | undefined, giveBack?: () => void): void {
-    this.#hasHeard = true;
+  receive(verdict: Verdict | undefined, giveBack?: () => void): void {
+    this.#hasKeeperResult = true;
     if (this.#parking === undefined || verdict === undefined) return;
     const { asker, denial } = this.#parking;
     const { policy } = asker;
@@ -118,16 +122,16 @@ export class GatedCall implements Hold, ParkedCall {
       this.#giveBack ??= giveBack;
       this.#allowedBy = { policy, detail: `allowed by ${verdict.by} in the approval request ${verdict.id}` };
       this.#advance();
-    } else if (verdict.kind === 'no') this.#refuse(denyRejected(policy, verdict.id, denial));
+    } else if (verdict.kind === 'no') this.#deny(denyRejected(policy, verdict.id, denial));
     else if (verdict.kind === 'full' || this.#waitedMs >= longestWaitMs(this.#request))
-      this.#refuse(denyWaiting(asker, verdict));
+      this.#deny(denyWaiting(asker, verdict));
   }
 
   get #waitedMs(): number {
     return this.#gate.clock.nowMs() - this.#sinceMs;
   }
 
-  /** Without an answer. */
+  /** Whether the call should be decided again although its request has no answer. */
   #mayPass({ denial, sinceMs, endMs = Number.POSITIVE_INFINITY }: Parking): boolean {
     const { clock } = this.#gate;
     if (denial === undefined) return this.#gate.ruleOf(this.#request.call)?.isShadow !== false;
@@ -138,24 +142,27 @@ export class GatedCall implements Hold, ParkedCall {
     this.#unpark();
     const rule = this.#giveBack === undefined ? this.#gate.ruleOf(this.#request.call) : undefined;
     if (rule?.isShadow) this.#shadow = denyUnasked(rule.policy);
-    if (rule === undefined || rule.isShadow || this.#takeEarlierYes(rule)) this.#askLimits();
-    else this.#askAbout(rule);
+    if (rule === undefined || rule.isShadow || this.#takeEarlierYes(rule)) this.#decideLimits();
+    else this.#requestApproval(rule);
   }
 
-  /** Nobody is asked about a call that no yes would let pass. */
-  #askAbout(rule: ApprovalRule): void {
+  /** Requests approval, unless the call would be denied even with it. */
+  #requestApproval(rule: ApprovalRule): void {
     const { call, target } = this.#request;
     const preview = this.#gate.governor.check(this.#request);
     if (preview.kind === 'deny' && ['FORBIDDEN', 'TOO_LARGE'].includes(preview.denial.class)) {
-      this.#refuse(preview.denial);
+      this.#deny(preview.denial);
       return;
     }
     const question = toCallQuestion(call, target, rule);
-    if (question === undefined) this.#refuse(denyUnseen(rule.policy));
+    if (question === undefined) this.#deny(denyUnseen(rule.policy));
     else this.#park(question, { policy: rule.policy, violations: [] }, undefined);
   }
 
-  /** The yes was for its arguments, so it is for no call that says more in a query, or that comes without them. */
+  /**
+   * Uses an approval given in a model's response. It covers only those arguments, so not a call with a query or without
+   * arguments.
+   */
   #takeEarlierYes({ policy }: ApprovalRule): boolean {
     const { call, target } = this.#request;
     const match =
@@ -170,7 +177,7 @@ export class GatedCall implements Hold, ParkedCall {
     return true;
   }
 
-  #askLimits(): void {
+  #decideLimits(): void {
     const { maxHoldMs, patienceMs, personWaitMs = 0 } = this.#request;
     const less = (ms: number): number =>
       Math.max(0, Math.min(ms, Math.max(ms, personWaitMs) - this.#waitedMs));
@@ -193,13 +200,16 @@ export class GatedCall implements Hold, ParkedCall {
     const { governor, clock } = this.#gate;
     const question = toBudgetQuestion(governor.rules, this.#request.call, denial, clock.wallMs());
     const [binding] = denial.violations;
-    // Nobody is asked while a cheaper model may fit.
+    // No approval is requested while a cheaper model may fit.
     if (question === undefined || binding === undefined || this.#request.review?.hasOtherFor(denial))
-      this.#refuse(denial, waited);
+      this.#deny(denial, waited);
     else this.#park(question, { policy: binding.policy, violations: [binding] }, denial);
   }
 
-  /** Where a model asked for the call, nobody is asked again when the agent makes it. Returns what undoes the use of the yes. */
+  /**
+   * Remembers the approval of a model's tool call, so that the agent's call needs no second one. Returns a function
+   * that undoes the use of the approval.
+   */
   #keepYes(): (() => void) | undefined {
     const giveBack = this.#giveBack;
     if (giveBack === undefined) return undefined;
@@ -214,7 +224,7 @@ export class GatedCall implements Hold, ParkedCall {
   #park(question: Question, asker: Asker, denial: Denial | undefined): void {
     const leave = this.#gate.parked.park(question, this);
     this.#wasParked = true;
-    if (leave === undefined) this.#refuse(denyWaiting(asker, FULL));
+    if (leave === undefined) this.#deny(denyWaiting(asker, FULL));
     else
       this.#parking = {
         asker,
@@ -230,7 +240,7 @@ export class GatedCall implements Hold, ParkedCall {
     this.#parking = undefined;
   }
 
-  #refuse(denial: Denial, waited = AT_ONCE): void {
+  #deny(denial: Denial, waited = AT_ONCE): void {
     this.#unpark();
     this.#giveBack?.();
     this.#finish({ kind: 'deny', denial }, waited);

@@ -1,5 +1,5 @@
-// The service that programs ask before and after their calls: requests are read here, and answered from the book and the
-// governor.
+// The Limits service, which programs call before and after their own calls. It parses requests and answers them from
+// the reservations and the governor.
 
 import { create } from '@bufbuild/protobuf';
 import type { Metadata, ServerUnaryCall, ServerWritableStream, sendUnaryData } from '@grpc/grpc-js';
@@ -30,7 +30,7 @@ import { deny } from '../call/deny.ts';
 import { MAX_HOLD_MS } from '../call/hold-bound.ts';
 import { type GrpcDenial, toGrpcDenial } from './answer.ts';
 import { toBackpressureMessage } from './backpressure-message.ts';
-import { readCall, readQuery, strangerOf, unreadCall } from './call-request.ts';
+import { agentProblemOf, readCall, readQuery, unreadCall } from './call-request.ts';
 import type { Connections } from './connections.ts';
 import { type FieldProblem, FieldProblems } from './field-problems.ts';
 import { checkUsage, type ReportedOutcome, toReportedUse } from './reported-use.ts';
@@ -39,7 +39,7 @@ import {
   invalid,
   NO_MESSAGE,
   notRenewable,
-  refused,
+  rejected,
   tooManyOpen,
   unknownReservation,
 } from './request-errors.ts';
@@ -48,15 +48,15 @@ import { ReserveCall, type ReserveContext, repeatableOf } from './reserve-call.t
 import { toStandingMessage } from './standing-message.ts';
 import type { Watchers } from './watchers.ts';
 
-/** What the service works with. */
+/** The dependencies of the service. */
 export type LimitsContext = ReserveContext & {
   readonly connections: Connections;
-  /** From the moment at which the process begins to stop. */
+  /** True once the process has begun to shut down. */
   readonly isStopping: () => boolean;
   readonly watchers: Watchers;
 };
 
-/** Its handlers. */
+/** Creates the handlers of the Limits service. */
 export function createLimitsService(context: LimitsContext): Handlers<typeof LimitsService> {
   return {
     reserve: (rpc, reply) => reserve(context, rpc, reply),
@@ -74,20 +74,20 @@ function reserve(
 ): void {
   const request = rpc.request.message;
   const connection = context.connections.find(rpc.getPeer());
-  // Whoever asked is gone.
+  // The caller has disconnected.
   if (connection === undefined) return;
   if (context.isStopping() || request === undefined) {
-    reply(refuse(context, context.isStopping() ? stopping(connection.id) : NO_MESSAGE));
+    reply(denyEarly(context, context.isStopping() ? stopping(connection.id) : NO_MESSAGE));
     return;
   }
   const problems = new FieldProblems();
   if (request.ttlMs !== undefined) problems.checkDuration('ttl_ms', request.ttlMs, MAX_TTL_MS);
   const read = readCall(request, context, problems);
   if (read.kind !== 'read') {
-    reply(refuse(context, denialOf(read), problems.found));
+    reply(denyEarly(context, denialOf(read), problems.found));
     return;
   }
-  if (!context.book.claim(connection)) {
+  if (!context.reservations.claim(connection)) {
     reply(tooManyOpen());
     return;
   }
@@ -105,7 +105,7 @@ function reserve(
 }
 
 function settle(
-  { book, priceOf }: LimitsContext,
+  { reservations, priceOf }: LimitsContext,
   request: SettleRequest | undefined,
   reply: sendUnaryData<SettleResponse>,
 ): void {
@@ -117,13 +117,13 @@ function settle(
     reply(invalid(problems.found));
     return;
   }
-  const found = book.find(request.reservationId);
+  const found = reservations.find(request.reservationId);
   if (found === undefined) {
     reply(unknownReservation());
     return;
   }
   if (found.kind === 'open')
-    book.settle(
+    reservations.settle(
       found.reservation,
       toReportedUse(
         found.reservation,
@@ -137,7 +137,7 @@ function settle(
 }
 
 function renew(
-  { book }: LimitsContext,
+  { reservations }: LimitsContext,
   request: RenewRequest | undefined,
   reply: sendUnaryData<RenewResponse>,
 ): void {
@@ -147,10 +147,10 @@ function renew(
     reply(invalid(problems.found));
     return;
   }
-  const found = book.find(request.reservationId);
+  const found = reservations.find(request.reservationId);
   if (found === undefined) reply(unknownReservation());
   else if (found.kind === 'ended') reply(notRenewable('has-ended'));
-  else if (book.renew(found.reservation, request.ttlMs)) reply(null, create(RenewResponseSchema));
+  else if (reservations.renew(found.reservation, request.ttlMs)) reply(null, create(RenewResponseSchema));
   else reply(notRenewable('is-bound'));
 }
 
@@ -167,12 +167,12 @@ function check(
   const problems = new FieldProblems();
   const read = readCall(request, context, problems);
   if (read.kind !== 'read') {
-    reply(refused(denialOf(read), problems.found));
+    reply(rejected(denialOf(read), problems.found));
     return;
   }
   const { governor, deniedCallers, clock, connections } = context;
   const { call, cost, metering } = read.requested;
-  // Asked only where the call would be refused.
+  // Called only if the call would be denied.
   const callerHash = (): number => {
     const connection = connections.find(rpc.getPeer()) ?? NO_CONNECTION;
     return deniedCallers.preview(repeatableOf(call, connection, undefined), clock.nowMs()) ?? 0;
@@ -197,9 +197,9 @@ function watch(
     stream.emit('error', invalid(problems.found));
     return;
   }
-  const stranger = strangerOf(query.agent ?? '', roster);
-  if (stranger !== undefined) {
-    stream.emit('error', refused(identityInvalid(stranger)));
+  const agentProblem = agentProblemOf(query.agent ?? '', roster);
+  if (agentProblem !== undefined) {
+    stream.emit('error', rejected(identityInvalid(agentProblem)));
     return;
   }
   watchers.add(WatchResponseSchema, stream, () =>
@@ -226,7 +226,7 @@ function toCheckResponse(preview: Preview, governor: LimitsContext['governor']):
   return response;
 }
 
-/** Of a caller that has gone meanwhile. */
+/** Stands in for the connection of a caller that has disconnected. */
 const NO_CONNECTION = { id: 0, isOpen: false };
 
 const VERDICTS: Readonly<Record<Preview['kind'], Verdict>> = {
@@ -242,13 +242,17 @@ const OUTCOMES: ReadonlyMap<number, ReportedOutcome> = new Map([
   [Outcome.NOT_SENT, 'not-sent'],
 ]);
 
-/** A call that was refused before it was decided. It is a decision all the same, with an id and a line. */
-function refuse(context: LimitsContext, denial: Denial, problems: readonly FieldProblem[] = []): GrpcDenial {
+/** Denies a call before it reaches the governor. That still counts as a decision, with an id and a log line. */
+function denyEarly(
+  context: LimitsContext,
+  denial: Denial,
+  problems: readonly FieldProblem[] = [],
+): GrpcDenial {
   const { decisionId } = deny(context, { call: unreadCall(context.workload), denial });
   return toGrpcDenial(denial, { decisionId, attempt: 1, remainingMs: Number.POSITIVE_INFINITY }, problems);
 }
 
-/** How often a gRPC library that retries by itself has sent this call before (gRPC A6). */
+/** How often the gRPC library's automatic retries have sent this call before (gRPC A6). */
 function retriesOf(metadata: Metadata): number {
   const attempts = Number.parseInt(String(metadata.get('grpc-previous-rpc-attempts')[0] ?? ''), 10);
   return attempts >= 0 ? attempts : 0;

@@ -1,21 +1,21 @@
-// Where reservations stand, and the ids that name the places: two times ten bits of place, and six times ten random bits, so
-// that nobody can guess the id of somebody else's. What is kept of one that has ended are numbers in arrays: an object for
-// each would fill the old generation, and with it the collector's time.
+// The slots that hold reservations, and their ids. An id has 20 bits of slot and 60 random bits, so a client cannot
+// guess another's id. Ended reservations are kept as numbers in arrays, because an object for each would fill the old
+// generation and slow the garbage collector.
 
 import { randomFillSync } from 'node:crypto';
 import { fromBase32, PAIRS } from '../../core/common/base32.ts';
 
-/** Random numbers are fetched many at a time: a system call for each would cost more than the rest. */
+/** Random numbers are fetched in batches, because one system call each would be the largest cost. */
 const POOL_NUMBERS = 1_024;
 
-const PLACE_LENGTH = 4;
+const SLOT_LENGTH = 4;
 const SECRET_LENGTH = 6;
-const ID_LENGTH = PLACE_LENGTH + 2 * SECRET_LENGTH;
+const ID_LENGTH = SLOT_LENGTH + 2 * SECRET_LENGTH;
 const SECRET_MASK = 2 ** 30 - 1;
 const PAIR_MASK = 1_023;
 
-/** Open reservations by place, and which ones stood there last. At most 2^20 places. */
-export class ReservationPlaces<Reservation, Ending extends number> {
+/** Open reservations by slot, and how each slot's last reservation ended. At most 2^20 slots. */
+export class ReservationSlots<Reservation, Ending extends number> {
   readonly #open: (Reservation | undefined)[];
   readonly #secrets: Int32Array;
   readonly #endings: Uint8Array;
@@ -23,61 +23,61 @@ export class ReservationPlaces<Reservation, Ending extends number> {
   #pooled = 0;
   #next = 0;
 
-  /** More places than may be open at once: what is over is for how long ended ones are remembered. */
-  constructor(places: number) {
-    this.#open = new Array<Reservation | undefined>(places).fill(undefined);
-    this.#secrets = new Int32Array(2 * places);
-    this.#endings = new Uint8Array(places);
+  /** Give more slots than may be open at once. The surplus determines how long ended reservations are remembered. */
+  constructor(slots: number) {
+    this.#open = new Array<Reservation | undefined>(slots).fill(undefined);
+    this.#secrets = new Int32Array(2 * slots);
+    this.#endings = new Uint8Array(slots);
   }
 
-  /** A place for a new one; the one that ended here longest ago is forgotten. */
+  /** Takes the next free slot for a reservation, and forgets the ended one that was there. */
   take(reservation: Reservation): number {
-    // Most places are free, so the next one is near.
+    // Most slots are free, so the search is short.
     while (this.#open[this.#next] !== undefined) this.#next = (this.#next + 1) % this.#open.length;
-    const place = this.#next;
-    this.#next = (place + 1) % this.#open.length;
-    this.#open[place] = reservation;
-    this.#secrets[2 * place] = this.#random();
-    this.#secrets[2 * place + 1] = this.#random();
-    return place;
+    const slot = this.#next;
+    this.#next = (slot + 1) % this.#open.length;
+    this.#open[slot] = reservation;
+    this.#secrets[2 * slot] = this.#random();
+    this.#secrets[2 * slot + 1] = this.#random();
+    return slot;
   }
 
-  /** The id of the reservation at this place: 16 characters. */
-  idOf(place: number): string {
-    const high = this.#secrets[2 * place] as number;
-    const low = this.#secrets[2 * place + 1] as number;
-    return pair(place >> 10) + pair(place) + triple(high) + triple(low);
+  /** The id of the reservation in this slot: 16 characters. */
+  idOf(slot: number): string {
+    const high = this.#secrets[2 * slot] as number;
+    const low = this.#secrets[2 * slot + 1] as number;
+    return pair(slot >> 10) + pair(slot) + triple(high) + triple(low);
   }
 
-  /** The place that an id names; undefined for any other text, and for what has been forgotten. */
+  /** The slot that an id names. Undefined for any other text, and for a forgotten reservation. */
   find(id: string): number | undefined {
     if (id.length !== ID_LENGTH) return undefined;
-    const place = fromBase32(id, 0, PLACE_LENGTH);
-    const middle = PLACE_LENGTH + SECRET_LENGTH;
+    const slot = fromBase32(id, 0, SLOT_LENGTH);
+    const middle = SLOT_LENGTH + SECRET_LENGTH;
     const isKnown =
-      this.#secrets[2 * place] === fromBase32(id, PLACE_LENGTH, middle) &&
-      this.#secrets[2 * place + 1] === fromBase32(id, middle, ID_LENGTH) &&
-      (this.#open[place] !== undefined || this.#endings[place] !== 0);
-    return isKnown ? place : undefined;
+      this.#secrets[2 * slot] === fromBase32(id, SLOT_LENGTH, middle) &&
+      this.#secrets[2 * slot + 1] === fromBase32(id, middle, ID_LENGTH) &&
+      (this.#open[slot] !== undefined || this.#endings[slot] !== 0);
+    return isKnown ? slot : undefined;
   }
 
-  /** The reservation at a place; undefined where it has ended. */
-  openAt(place: number): Reservation | undefined {
-    return this.#open[place];
+  /** The reservation in a slot; undefined if it has ended. */
+  openAt(slot: number): Reservation | undefined {
+    return this.#open[slot];
   }
 
-  /** How the one at this place ended. */
-  endingAt(place: number): Ending {
-    return this.#endings[place] as Ending; // Written by `end` alone.
+  /** How the reservation in this slot ended. */
+  endingAt(slot: number): Ending {
+    return this.#endings[slot] as Ending; // Written by `end` alone.
   }
 
-  /** It has ended in this way, a number from 1 to 255. */
-  end(place: number, ending: Ending): void {
-    this.#open[place] = undefined;
-    this.#endings[place] = ending;
+  /** Marks the reservation in this slot as ended. `ending` is a number from 1 to 255. */
+  end(slot: number, ending: Ending): void {
+    this.#open[slot] = undefined;
+    this.#endings[slot] = ending;
   }
 
-  /** Those that are open. */
+  /** All open reservations. */
   open(): Reservation[] {
     return this.#open.filter((reservation) => reservation !== undefined);
   }

@@ -1,10 +1,11 @@
-// The watch for calls past the sidecar, put together. Only a sidecar in a pod has one: elsewhere the connections around it are anybody's.
+// Sets up the detection of calls that bypass the sidecar. It runs only in a pod: elsewhere, other connections may
+// belong to any program.
 
 import { CLIENTS } from '../../wire/clients.ts';
 import type { ControlPlane } from '../control/control-plane.ts';
 import type { Metrics } from '../metrics.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
-import { CLOSE_GRACE_MS, type Foundation, type SidecarParts } from '../sidecar-parts.ts';
+import { CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from '../sidecar-parts.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { findProxy } from '../upstream/upstream-table.ts';
 import { toPodRoutes } from './destinations.ts';
@@ -33,7 +34,7 @@ const CONNECTING = CLIENTS.flatMap(({ userAgent, alsoConnectsTo }) =>
 export function openPastWatch(
   settings: SidecarSettings,
   { providers, log }: SidecarParts,
-  { clock, lifecycle, metrics }: Foundation & { readonly metrics: Metrics },
+  { clock, lifecycle, metrics }: ProcessContext & { readonly metrics: Metrics },
 ): OpenedPastWatch | undefined {
   const { podState } = settings;
   if (podState === undefined) return undefined;
@@ -45,7 +46,7 @@ export function openPastWatch(
       if (userAgent.test(said)) excused.add(alsoConnectsTo);
   };
   const start = async ({ upstreams, control, ownPort, hasCalled }: Listening): Promise<void> => {
-    // They take memory, and only a pod needs them.
+    // These modules take memory, and only a pod needs them.
     const { PastWatch } = await import('./past-watch.ts');
     const { TrafficRecord } = await import('./traffic-record.ts');
     const watch = new PastWatch({

@@ -1,4 +1,4 @@
-// Where calls are recorded: the decision log, the metrics and the totals, behind one recorder.
+// Sets up the decision log, the usage totals and the usage history behind one call recorder.
 
 import type { HourSums } from '../../core/history/hour-sums.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
@@ -13,58 +13,59 @@ import type { Governor } from '../call/governor.ts';
 import type { OpenCount } from '../call/open-calls.ts';
 import type { Metrics } from '../metrics.ts';
 import { CallHistory } from './call-history.ts';
-import { CallRecorder, type LimitedCall, type Records } from './call-recorder.ts';
+import { CallRecorder, type LimitedCall, type RecorderContext } from './call-recorder.ts';
 import { createDecisionLogger, type DecisionLogger, type LogEntry } from './decision-log.ts';
-import { type HistoryPlace, keepHistory } from './kept-history.ts';
+import { type HistoryStorage, startHistorySaver } from './kept-history.ts';
 import { type UsageRow, UsageTotals } from './usage-totals.ts';
 
 const REMEMBERED_DECISIONS = 10_000;
 const DECISION_LOG_FLUSH_MS = 200;
 
-/** The recorder, and what can be read of it: all that has happened. */
+/** The recorder, and read access to its records. Reads include events that were still pending. */
 export type CallRecords = {
   readonly recorder: CallRecorder;
   usage(): readonly UsageRow[];
   decision(id: string): LogEntry | undefined;
-  /** Sums per hour that no store has yet. Under a control plane it is for the reporter to take them. */
+  /** Hourly sums that are not stored yet. Under a control plane, the usage reporter takes them. */
   readonly sums: HourSums;
-  /** With every call so far; undefined where a control plane keeps it. */
+  /** The usage history, including every call so far. Undefined if a control plane stores it. */
   readonly history: HistoryReader | undefined;
-  /** Of each agent that has called. */
+  /** The activity of each agent that has made a call. */
   activity(openByAgent: ReadonlyMap<string, OpenCount>): AgentActivity[];
 };
 
-/** What records are made with. */
-export type RecordsContext = {
-  /** Undefined = decisions are remembered, and not written down. */
+/** The dependencies of `openCallRecords`. */
+export type CallRecordsContext = {
+  /** The path of the decision log. Undefined: decisions are kept only in memory. */
   readonly decisionLog: string | undefined;
-  /** Undefined where a control plane keeps the history. */
-  readonly historyPlace: HistoryPlace | undefined;
+  /** Undefined if a control plane stores the history. */
+  readonly historyStorage: HistoryStorage | undefined;
   readonly namespace: string;
   readonly clock: Clock;
   readonly log: Log;
   readonly governor: Governor;
   readonly metrics: Metrics;
   readonly lifecycle: Lifecycle;
-  /** Time for what is left to be written when the process stops. */
+  /** The time allowed for flushing at shutdown. */
   readonly closeGraceMs: number;
-  readonly allowed: Records['allowed'];
-  readonly told: {
-    /** When a bucket reaches a band of `warnAt`, once per band. */
+  readonly allowed: RecorderContext['allowed'];
+  readonly listeners: {
+    /** Called when a bucket reaches a band of `warnAt`, once per band. */
     limitWarned(warning: Warning): void;
-    /** Of each call that was not allowed at once, or by a Shadow policy would not have been. */
+    /** Called for each call that was not allowed at once, or that a Shadow policy would have limited. */
     callLimited?(call: LimitedCall): void;
   };
 };
 
-/** Opens them; the lifecycle closes them, with everything written down. */
-export function openCallRecords(context: RecordsContext): CallRecords {
+/** Opens the records. The lifecycle flushes and closes them. */
+export function openCallRecords(context: CallRecordsContext): CallRecords {
   const { clock, governor, metrics, lifecycle } = context;
   const decisionLogger = openDecisionLogger(context);
   const totals = new UsageTotals();
   const calls = new CallHistory(context.namespace);
-  const { historyPlace } = context;
-  const history = historyPlace && keepHistory(calls.sums, historyPlace, context, () => recorder.flush());
+  const { historyStorage } = context;
+  const history =
+    historyStorage && startHistorySaver(calls.sums, historyStorage, context, () => recorder.flush());
   const recorder: CallRecorder = new CallRecorder({
     decisionLogger,
     metrics,
@@ -74,9 +75,9 @@ export function openCallRecords(context: RecordsContext): CallRecords {
     priorities: () => governor.priorities,
     tightest: (chain) => governor.tightest(chain),
     warnings: (chain) => governor.warnings(chain),
-    warned: (warning) => context.told.limitWarned(warning),
+    warned: (warning) => context.listeners.limitWarned(warning),
     allowed: context.allowed,
-    limited: (call) => context.told.callLimited?.(call),
+    limited: (call) => context.listeners.callLimited?.(call),
   });
   lifecycle.onStop('call recorder', () => recorder.flush(), 0);
   return {
@@ -101,8 +102,8 @@ function openDecisionLogger({
   metrics,
   lifecycle,
   closeGraceMs,
-}: RecordsContext): DecisionLogger {
-  // The user of a container may not open what its runtime has given it as standard output.
+}: CallRecordsContext): DecisionLogger {
+  // A container's user may lack permission to open its standard output by path, so the descriptor is used.
   const writer =
     decisionLog === undefined
       ? undefined

@@ -1,4 +1,4 @@
-// One model call under the rules for runaways: judged before any limit sees it, maybe held, and followed to its end.
+// Applies the runaway rules to one model call: judges it before any limit, may hold it, and tracks it to its end.
 
 import type { Call } from '../../core/call/call.ts';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -6,19 +6,19 @@ import type { SeenCall } from '../../core/runaway/runaway-rules.ts';
 import type { SettledCall } from '../call/call-observer.ts';
 import type { Fields } from '../http1/fields.ts';
 import type { ReadTurn } from '../protocol/turns/turn-reader.ts';
-import { type ClientHold, HeldCall, type HoldHost, longestHoldMs } from './held-call.ts';
+import { type ClientHoldBounds, HeldCall, type HoldHost, longestHoldMs } from './held-call.ts';
 import { toSeenCall } from './seen-call.ts';
 
 type JudgedHost = HoldHost & {
-  readonly hold: ClientHold;
-  /** Its limits are to decide it, with this body. */
+  readonly hold: ClientHoldBounds;
+  /** Passes the call on to its limits, with this body. */
   goOn(body: Buffer): void;
 };
 
 export class JudgedCall extends HeldCall<JudgedHost> {
   #seen: SeenCall | undefined;
-  /** For the head of the answer. */
-  #said: string | undefined;
+  /** The text for the response header `flyball-runaway`. */
+  #headerText: string | undefined;
 
   /** To be called once, with the decoded body. */
   start(body: Buffer, turn: ReadTurn | undefined): void {
@@ -32,21 +32,21 @@ export class JudgedCall extends HeldCall<JudgedHost> {
     }
     const note = treatment?.note;
     const sent = note === undefined ? body : (turn?.withNote(`[Flyball] ${note}`) ?? body);
-    this.#said = treatment?.kind === 'hold' ? (note ?? treatment.cause.detail) : note;
-    // A client that gives up sooner and sends it again would never get through if each hold began anew.
+    this.#headerText = treatment?.kind === 'hold' ? (note ?? treatment.cause.detail) : note;
+    // Earlier holds count. Otherwise a client that times out and retries would never get through.
     const longestMs = longestHoldMs(hold);
     if (treatment?.kind !== 'hold' || treatment.waitedMs >= longestMs) this.leave()?.goOn(sent);
     else
       this.hold(longestMs - treatment.waitedMs, treatment.cause, (isReleased) => {
-        if (isReleased) this.#said = undefined;
+        if (isReleased) this.#headerText = undefined;
         this.leave()?.goOn(isReleased ? body : sent);
       });
   }
 
-  /** The provider has answered with this head. Returns the fields for the caller. */
+  /** Takes the provider's response head. Returns the header fields for the caller. */
   answered(status: number, fields: Fields): Fields {
     if (this.#seen !== undefined) this.watch.answered(this.#seen, status, fields);
-    return this.#said === undefined ? fields : [...fields, 'flyball-runaway', this.#said];
+    return this.#headerText === undefined ? fields : [...fields, 'flyball-runaway', this.#headerText];
   }
 
   override settled(call: SettledCall): void {

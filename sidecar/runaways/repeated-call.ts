@@ -1,26 +1,32 @@
-// One call on the ladder for ignored waits: held or denied where it repeats a denied one too early.
+// Applies the ladder for ignored waits to one call: it is held or denied if it repeats a denied call too early.
 
 import { crc32 } from 'node:zlib';
 import type { Call } from '../../core/call/call.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { DecidedCall } from '../call/call-observer.ts';
-import { type ClientHold, HeldCall, type HoldHost, longestHoldMs } from './held-call.ts';
+import { type ClientHoldBounds, HeldCall, type HoldHost, longestHoldMs } from './held-call.ts';
 
 type RepeatHost = HoldHost & {
-  readonly hold: ClientHold;
-  /** Its limits are to decide it. */
+  readonly hold: ClientHoldBounds;
+  /** Passes the call on to its limits. */
   goOn(context: CallContext): void;
 };
 
-/** What a request says beside its call. The body of an MCP request is left out: a repeat has another id. */
-export type Sent = { readonly digest: number; readonly target: string; readonly body: Buffer | undefined };
+/**
+ * The parts of a request that identify a repeat. An MCP request's body is left out, because a repeat has another id.
+ */
+export type RepeatParts = {
+  readonly digest: number;
+  readonly target: string;
+  readonly body: Buffer | undefined;
+};
 
 export class RepeatedCall extends HeldCall<RepeatHost> {
-  /** Undefined once the call is decided: it keeps the body. */
+  /** Cleared once the call is decided, because it keeps the body in memory. */
   #toHash: (() => number) | undefined;
 
-  /** To be called once. `toSent` is not called while no wait is open, unless the call is denied. */
-  start(toSent: () => Sent): void {
+  /** Call this once. `toSent` is called only if some caller has been given a wait, or if this call is denied. */
+  start(toSent: () => RepeatParts): void {
     if (this.host === undefined) return;
     const { call, hold } = this.host;
     let hash: number | undefined;
@@ -47,6 +53,6 @@ export class RepeatedCall extends HeldCall<RepeatHost> {
   }
 }
 
-function hashOf({ method, args }: Call, { digest, target, body }: Sent): number {
+function hashOf({ method, args }: Call, { digest, target, body }: RepeatParts): number {
   return crc32(body ?? JSON.stringify(args ?? null), crc32(`${method} ${target}`, digest)) | 0;
 }

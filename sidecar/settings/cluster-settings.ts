@@ -1,4 +1,5 @@
-// Prices and user keys. A pod that chose its own could make its calls free, or be any user: in a cluster the control plane sends them.
+// Prices and user keys. In a cluster the control plane sends them, because a pod that chose its own could make its
+// calls free or act as any user.
 
 import { isMap } from '../../core/common/plain-value.ts';
 import type { PriceTable } from '../../core/price/price-table.ts';
@@ -15,31 +16,33 @@ import { SIDECAR_SETTINGS, type SidecarSettings } from './settings.ts';
 
 const { prices, unpricedModels, userKeys, userTokenHeader, userClaim, userIssuer, userAudience } =
   SIDECAR_SETTINGS;
-const WORDS = { unpricedModels, userTokenHeader, userClaim, userIssuer, userAudience };
+const TEXT_SETTINGS = { unpricedModels, userTokenHeader, userClaim, userIssuer, userAudience };
 
-/** By the names that they have below `sidecar` in the values of the chart. Of a file its text is sent. */
-export const CLUSTER_SETTINGS = { prices, userKeys, ...WORDS };
+/** The settings by their names under `sidecar` in the chart's values. For a file setting, the file's text is sent. */
+export const CLUSTER_SETTINGS = { prices, userKeys, ...TEXT_SETTINGS };
 
-type ClusterSettings = SettingsOf<typeof WORDS> & {
+type ClusterSettings = SettingsOf<typeof TEXT_SETTINGS> & {
   readonly prices: PriceTable | undefined;
   readonly userKeys: UserKeys | undefined;
 };
 
 /**
- * Reads a JSON object of texts, or '' for none. Names that this version does not know are ignored. Throws a Problem (INVALID) that
- * names the value of the chart.
+ * Parses a JSON object of strings; '' means no settings. Names that this version does not know are ignored. Throws a
+ * Problem (INVALID) that names the chart value.
  */
 export function parseClusterSettings(json: string): ClusterSettings {
   const given = toTexts(json);
-  const flag = new Map(Object.entries(WORDS).map(([name, row]) => [row.flag as string, given.get(name)]));
-  const read = readSettings(WORDS, { flag, env: new Map() });
+  const flag = new Map(
+    Object.entries(TEXT_SETTINGS).map(([name, row]) => [row.flag as string, given.get(name)]),
+  );
+  const read = readSettings(TEXT_SETTINGS, { flag, env: new Map() });
   if (read.kind === 'invalid') throw new Problem('INVALID', read.problems.map(toValueName).join('; '));
   const [table, keys] = [given.get('prices'), given.get('userKeys')];
-  const vain = Object.keys(WORDS).find((name) => name.startsWith('user') && given.has(name));
-  if (keys === undefined && vain !== undefined)
+  const needsKeys = Object.keys(TEXT_SETTINGS).find((name) => name.startsWith('user') && given.has(name));
+  if (keys === undefined && needsKeys !== undefined)
     throw new Problem(
       'INVALID',
-      `sidecar.${vain}: users are verified only with sidecar.userKeys; give it too`,
+      `sidecar.${needsKeys}: users are verified only with sidecar.userKeys; give it too`,
     );
   return {
     ...read.settings,
@@ -50,7 +53,7 @@ export function parseClusterSettings(json: string): ClusterSettings {
 
 function toTexts(json: string): ReadonlyMap<string, string> {
   const invalid = (cause?: unknown): Problem =>
-    new Problem('INVALID', 'the settings for sidecars are no JSON object of texts', cause);
+    new Problem('INVALID', 'the settings for sidecars are not a JSON object of strings', cause);
   let raw: unknown;
   try {
     raw = json === '' ? {} : JSON.parse(json);
@@ -67,17 +70,18 @@ function toTexts(json: string): ReadonlyMap<string, string> {
   return texts;
 }
 
-/** `--user-claim: …` as `sidecar.userClaim: …`. */
+/** Rewrites `--user-claim: …` as `sidecar.userClaim: …`. */
 function toValueName(problem: string): string {
-  const [name, row] = Object.entries(WORDS).find(([, { flag }]) => problem.startsWith(`${flag}:`)) ?? [];
+  const [name, row] =
+    Object.entries(TEXT_SETTINGS).find(([, { flag }]) => problem.startsWith(`${flag}:`)) ?? [];
   return row === undefined ? problem : `sidecar.${name}${problem.slice(row.flag.length)}`;
 }
 
 /**
- * What calls are priced and verified with: the files of this process, and where it has none what the control plane has sent last.
- * Throws a Problem (INVALID) about those files.
+ * Returns the price lookup and the user token verifier. Each uses this process's own file if there is one, and
+ * otherwise the latest settings from the control plane. Throws a Problem (INVALID) if an own file is invalid.
  */
-export async function followClusterSettings(
+export async function watchClusterSettings(
   own: SidecarSettings,
   sent: SentSettings | undefined,
   clock: Clock,
@@ -87,7 +91,7 @@ export async function followClusterSettings(
   const ownTokens = await openUserTokens(own, clock);
   let priceOf = lookUpIn(ownPrices, own.unpricedModels, log);
   let tokens = ownTokens;
-  sent?.follow((text) => {
+  sent?.onChange((text) => {
     const cluster = parseClusterSettings(text);
     const table = ownPrices ?? cluster.prices;
     priceOf = lookUpIn(table, own.unpricedModels === 'deny' ? 'deny' : cluster.unpricedModels, log);
@@ -105,7 +109,7 @@ export async function followClusterSettings(
   };
 }
 
-/** Without a table in the built-in one, which is read for the first price: it takes a MiB. */
+/** Without a table, uses the built-in one. That is loaded at the first lookup, because it takes a MiB. */
 function lookUpIn(table: PriceTable | undefined, unpriced: UnpricedModels, log: Log): PriceLookup {
   let priceOf: PriceLookup | undefined;
   return (model, served) => {

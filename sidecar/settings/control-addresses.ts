@@ -1,13 +1,13 @@
-// Where the control plane is, as a person writes it.
+// Parses the setting `--control`: the addresses of the control plane.
 
 import { isLoopback } from '../../runtime/loopback.ts';
 import { type SettingParser, urls } from '../../runtime/setting-parsers.ts';
 
-/** The replicas to begin with: the others are learned from them. */
+/** The replicas to connect to first. The sidecar discovers the others through them. */
 export type ControlAddresses = {
-  /** HOST:PORT, each. */
+  /** Each is HOST:PORT. */
   readonly addresses: readonly string[];
-  /** All streams are, or none: those that are not stay on this machine. */
+  /** Applies to all streams. Unencrypted streams are allowed only to this machine. */
   readonly isEncrypted: boolean;
 };
 
@@ -18,7 +18,7 @@ export function controlUrls(): SettingParser<ControlAddresses> {
   const inner = urls(EXAMPLE);
   return {
     ...inner,
-    hint: `one or more addresses of flyball control, such as ${EXAMPLE}; http:// for this machine alone`,
+    hint: `one or more addresses of flyball control, such as ${EXAMPLE}; http:// only for this machine`,
     parse: (text) => {
       const parsed = inner.parse(text);
       if (parsed.kind === 'invalid') return parsed;
@@ -43,7 +43,7 @@ function isEncrypted({ protocol }: URL): boolean {
   return protocol === 'https:';
 }
 
-/** A URL leaves out the usual port of its protocol. */
+/** A URL omits the default port of its protocol, so it is added here. */
 function addressOf(each: URL): string {
   return each.port === '' ? `${each.host}:${isEncrypted(each) ? 443 : 80}` : each.host;
 }

@@ -1,4 +1,4 @@
-// The settings of a sidecar: one table from which the reader, `--help` and docs/settings.md come.
+// The settings of a sidecar. The parser, `--help` and docs/settings.md are all made from this table.
 
 import { NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import { name, names, pairs, upstreams } from '../../runtime/name-parsers.ts';
@@ -23,10 +23,10 @@ import { UNPRICED_MODELS } from '../meter/price-lookup.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../protocol/providers.ts';
 import { controlUrls } from './control-addresses.ts';
 
-/** Where a sidecar is asked that was not told other ports. */
+/** The address of a sidecar that uses the default port. */
 export const DEFAULT_ORIGIN = `http://127.0.0.1:${CALL_PORT}`;
 
-/** Labels of a namespace; its name is not given here. */
+/** Parses the labels of a namespace. The label for its name is rejected, because `--namespace` sets it. */
 function namespaceLabels(): SettingParser<ReadonlyMap<string, string>> {
   const inner = pairs('KEY=VALUE', 'team=payments');
   return {
@@ -42,7 +42,7 @@ function namespaceLabels(): SettingParser<ReadonlyMap<string, string>> {
 
 const KNOWN_HEADERS = createHeaderRoles([...PROVIDERS, OTHER_SERVICE]);
 
-/** A header that has no other meaning, in lower case. */
+/** Parses a header name into lower case. Headers that already have a meaning are rejected. */
 function headerName(): SettingParser<string> {
   return {
     form: 'HEADER',
@@ -65,13 +65,13 @@ export const SIDECAR_SETTINGS = {
     flag: '--policies',
     env: 'FLYBALL_POLICIES',
     parser: string('PATH'),
-    doc: 'A policy file, or a directory of .yaml, .yml and .json files; changes are taken over while running.',
+    doc: 'A policy file, or a directory of .yaml, .yml and .json files. Changes apply without a restart.',
   },
   control: {
     flag: '--control',
     env: 'FLYBALL_CONTROL',
     parser: controlUrls(),
-    doc: 'Replicas of flyball control, in place of --policies: policies come from there, and limits are shared with every sidecar that follows them.',
+    doc: 'Replicas of flyball control, instead of --policies. They supply the policies, and all sidecars connected to them share limits.',
   },
   controlCa: {
     flag: '--control-ca',
@@ -83,7 +83,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--control-cert',
     env: 'FLYBALL_CONTROL_CERT',
     parser: string('FILE'),
-    doc: 'PEM certificate that proves to control replicas who this sidecar is. Read again for each connection, as the others here.',
+    doc: 'PEM certificate that identifies this sidecar to control replicas. Like the other --control-* files, it is read again for each connection.',
   },
   controlKey: {
     flag: '--control-key',
@@ -95,13 +95,13 @@ export const SIDECAR_SETTINGS = {
     flag: '--control-token',
     env: 'FLYBALL_CONTROL_TOKEN',
     parser: string('FILE'),
-    doc: 'A file that holds the token which proves the same without a certificate.',
+    doc: 'A file with a token that identifies this sidecar to control replicas, instead of a certificate.',
   },
   pod: {
     flag: '--pod',
     env: 'FLYBALL_POD',
     parser: string('NAME'),
-    doc: 'What this process is called, unlike every other one and the same after a restart; by default host name and port. The certificate of --control-cert may name it.',
+    doc: 'The name of this process. It must be unique and stay the same after a restart; by default host name and port. The certificate of --control-cert may set it.',
   },
   namespace: {
     flag: '--namespace',
@@ -120,25 +120,25 @@ export const SIDECAR_SETTINGS = {
     flag: '--agent',
     env: 'FLYBALL_AGENT',
     parser: name(),
-    doc: 'The agent of calls that name none in their path; by default the name of the command (run), or unknown (serve).',
+    doc: 'The agent of calls whose path names none; by default the name of the command (run), or unknown (serve).',
   },
   agents: {
     flag: '--agents',
     env: 'FLYBALL_AGENTS',
     parser: names(),
-    doc: 'run: further agents that the command starts, each with limits of its own. serve: the only agents; by default any.',
+    doc: 'run: further agents that the command starts, each with its own limits. serve: the only agents that may call; by default any.',
   },
   user: {
     flag: '--user',
     env: 'FLYBALL_USER',
     parser: string('USER'),
-    doc: 'The user of calls that name none; taken as verified.',
+    doc: 'The user of calls that name none. This user counts as verified.',
   },
   userKeys: {
     flag: '--user-keys',
     env: 'FLYBALL_USER_KEYS',
     parser: string('FILE'),
-    doc: 'Public keys that user tokens (JWT) are verified with: a JSON Web Key Set, or one key or certificate in PEM. Read at start.',
+    doc: 'Public keys for verifying user tokens (JWT): a JSON Web Key Set, or one key or certificate in PEM. Read at startup.',
   },
   userTokenHeader: {
     flag: '--user-token-header',
@@ -182,12 +182,12 @@ export const SIDECAR_SETTINGS = {
     env: 'FLYBALL_CONTAINERS',
     parser: count(0, 1_000),
     default: '0',
-    doc: 'Set by injection: of how many containers the sidecar knows base URLs and proxies. FLYBALL_1_OPENAI_BASE_URL is that of the first.',
+    doc: 'Set by injection: the number of containers whose base URLs and proxies the sidecar knows. FLYBALL_1_OPENAI_BASE_URL belongs to the first.',
   },
   providerKeys: {
     env: 'FLYBALL_PROVIDER_KEYS',
     parser: pairs('NAME=FILE', 'openai=/var/run/flyball-keys/llm-keys/OPENAI_API_KEY'),
-    doc: 'Set by injection: for an address of a provider, the file with the key that replaces the placeholder: docs/provider-keys.md.',
+    doc: 'Set by injection: for each provider address, the file with the key that replaces the placeholder. See docs/provider-keys.md.',
   },
   podCas: {
     env: 'FLYBALL_POD_CAS',
@@ -198,7 +198,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--state',
     env: 'FLYBALL_STATE',
     parser: string('DIR'),
-    doc: 'A directory on a local disk, of this process alone, in which tasks and the use of budgets and slow limits outlive it; with --control the policies and shares, so that it starts without a replica. By default flyball run keeps budgets for all runs of the user together; none = nowhere.',
+    doc: 'A directory on a local disk, for this process only. Tasks and the usage of budgets and slow limits persist there across restarts. With --control it holds the policies and shares, so the sidecar can start without a replica. By default all flyball run processes of a user share saved budgets; none = save nothing.',
   },
   podState: {
     env: 'FLYBALL_POD_STATE',
@@ -209,53 +209,53 @@ export const SIDECAR_SETTINGS = {
     flag: '--task-webhook',
     env: 'FLYBALL_TASK_WEBHOOKS',
     parser: urls('https://agent.example.com/hooks/tasks'),
-    doc: 'The only URLs that a caller may have notified of the end of its task: docs/tasks.md.',
+    doc: 'The only URLs that a caller may name for a webhook at the end of its task. See docs/tasks.md.',
   },
   taskWebhookKeys: {
     env: 'FLYBALL_TASK_WEBHOOK_KEYS',
     parser: secret(webhookKeys()),
-    doc: 'The keys that these notifications are signed with.',
+    doc: 'The keys with which task webhooks are signed.',
   },
   ...NOTICE_SETTINGS,
   prices: {
     flag: '--prices',
     env: 'FLYBALL_PRICES',
     parser: string('FILE'),
-    doc: 'A JSON price table that replaces the built-in prices, or adds to them: docs/prices.md. `flyball prices` prints the one in use.',
+    doc: 'A JSON price table that replaces or extends the built-in prices. See docs/prices.md. `flyball prices` prints the table in use.',
   },
   unpricedModels: {
     flag: '--unpriced-models',
     env: 'FLYBALL_UNPRICED_MODELS',
     parser: oneOf(UNPRICED_MODELS),
     default: 'family',
-    doc: 'What limits in dollars make of a model that is not in the price table: it costs as much as the dearest of its family (family), or is denied (deny).',
+    doc: 'How limits in dollars treat a model that is not in the price table. family: it costs as much as the most expensive model of its family. deny: its calls are denied.',
   },
   port: {
     flag: '--port',
     env: 'FLYBALL_PORT',
     parser: port(),
     default: String(CALL_PORT),
-    doc: 'Port for calls, on 127.0.0.1; 0 = any. Where the usual one is taken, run takes a free one.',
+    doc: 'Port for calls, on 127.0.0.1; 0 = any. If the default port is in use, run picks a free one.',
   },
   healthPort: {
     flag: '--health-port',
     env: 'FLYBALL_HEALTH_PORT',
     parser: port(),
     default: String(HEALTH_PORT),
-    doc: 'Port for /healthz, /readyz and /metrics; chosen in the same way.',
+    doc: 'Port for /healthz, /readyz and /metrics; 0 = any. If the default port is in use, run picks a free one.',
   },
   healthHost: {
     flag: '--health-host',
     env: 'FLYBALL_HEALTH_HOST',
     parser: oneOf(['127.0.0.1', '*']),
     default: '127.0.0.1',
-    doc: 'Who reaches that port: this machine alone, or with * everybody, as kubelet and Prometheus must.',
+    doc: 'The address of the health port: 127.0.0.1 for this machine only, or * for all addresses, which kubelet and Prometheus need.',
   },
   grpcPort: {
     flag: '--grpc-port',
     env: 'FLYBALL_GRPC_PORT',
     parser: port(),
-    doc: 'Serve the gRPC API on this port of 127.0.0.1 (usually 15581; 0 = any). Without this and --grpc-socket it is off.',
+    doc: 'Serve the gRPC API on this port of 127.0.0.1 (usually 15581; 0 = any). The API is off unless this or --grpc-socket is set.',
   },
   grpcSocket: {
     flag: '--grpc-socket',

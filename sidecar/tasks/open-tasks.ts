@@ -1,4 +1,4 @@
-// The tasks of one sidecar, put together.
+// Sets up the tasks of one sidecar: their store, webhooks and periodic sweep.
 
 import { randomUUID } from 'node:crypto';
 import { SWEEP_MS } from '../../core/task/task-store.ts';
@@ -6,7 +6,7 @@ import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
 import { SqliteTaskStore } from './store/sqlite-task-store.ts';
-import { type RecordsContext, TaskRecords, type TaskStorage } from './store/task-records.ts';
+import { TaskRecords, type TaskRecordsContext, type TaskStorage } from './store/task-records.ts';
 import { Tasks } from './tasks.ts';
 import { Webhooks } from './webhooks.ts';
 
@@ -19,14 +19,16 @@ export type OpenedTasks = {
 /** Time for the last writes and webhooks. */
 const CLOSE_GRACE_MS = 2_000;
 
-/** It is stored with each task. */
+/** Bounded because the URL is stored with each task. */
 const MAX_URL_LENGTH = 512;
 
-/** `shared` is the storage of the control plane, where there is one. Throws a Problem (INVALID) about the settings of webhooks. */
+/**
+ * `shared` is the control plane's storage, if there is one. Throws a Problem (INVALID) for invalid webhook settings.
+ */
 export function openTasks(
   { state, namespace, taskWebhooks = [], taskWebhookKeys: keys }: SidecarSettings,
   shared: TaskStorage | undefined,
-  context: RecordsContext & { readonly lifecycle: Lifecycle },
+  context: TaskRecordsContext & { readonly lifecycle: Lifecycle },
 ): OpenedTasks {
   const { clock, lifecycle, metrics } = context;
   const callbacks = taskWebhooks.map(({ href }) => href);

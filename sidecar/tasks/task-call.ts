@@ -1,4 +1,4 @@
-// The call of a task: an ordinary one that is answered to memory. While its limits announce a wait, it is made again after that wait.
+// The call of a task: an ordinary call whose response is buffered. After a denial with a wait, it is retried.
 
 import type { Denial } from '../../core/denial/denial.ts';
 import { executedOf } from '../../core/denial/deny-class.ts';
@@ -6,35 +6,37 @@ import type { OpenState } from '../../core/task/task.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { IncomingBody } from '../http1/incoming-body.ts';
 import type { Messages } from '../http1/request-handler.ts';
-import { KeptResponse, type MemoryBudget, type ResponseListener } from './kept-response.ts';
-import type { Outcome, Send, StartCall, StartedCall, TaskRequest } from './task-request.ts';
+import { BufferedResponse, type MemoryBudget, type ResponseListener } from './kept-response.ts';
+import type { SendRequest, StartCall, StartedCall, TaskOutcome, TaskRequest } from './task-request.ts';
 
 export type TaskCallContext = {
   readonly request: TaskRequest;
   readonly startCall: StartCall;
-  /** By which its limits know it again, so that it keeps its place in their queue. */
+  /** Identifies the call to its limits across retries, so that it keeps its position in their queue. */
   readonly connection: Messages['connection'];
   readonly budget: MemoryBudget;
   readonly clock: Clock;
 };
 
 export type CallListener = Pick<ResponseListener, 'overflowed'> & {
-  /** It was denied, and is made again after this time. */
+  /** The call was denied, and will be retried after this time. */
   queued(waitMs: number): void;
-  /** Without one, another sidecar may have said that the task is never run again. */
+  /**
+   * Whether the task's lease is valid. Without it, another sidecar may have declared that the task never runs again.
+   */
   hasLease(): boolean;
-  /** Once. `whole` is what a caller without a task would have got. */
-  ended(outcome: Outcome, whole?: KeptResponse): void;
+  /** Called once. `whole` is the response that a caller without a task would have got. */
+  ended(outcome: TaskOutcome, whole?: BufferedResponse): void;
 };
 
-const WITHOUT_RESULT: Readonly<Record<'too-large' | 'broken', Outcome>> = {
+const WITHOUT_RESULT: Readonly<Record<'too-large' | 'broken', TaskOutcome>> = {
   'too-large': { state: 'failed', executed: true, reason: 'RESULT_TOO_LARGE' },
   broken: { state: 'failed', executed: null, reason: 'UPSTREAM_BROKEN' },
 };
 
-export const SHUTTING_DOWN: Outcome = { state: 'rejected', executed: false, reason: 'SHUTTING_DOWN' };
+export const SHUTTING_DOWN: TaskOutcome = { state: 'rejected', executed: false, reason: 'SHUTTING_DOWN' };
 
-/** Between two looks at a lease that is over. */
+/** The interval for checking whether an expired lease was renewed. */
 const LEASE_WAIT_MS = 1_000;
 
 const NO_CONNECTION = { askForBody: () => undefined, adjustFlow: () => undefined };
@@ -44,7 +46,7 @@ export class TaskCall {
   readonly #context: TaskCallContext;
   readonly #listener: CallListener;
   #lastStartMs: number;
-  #response: KeptResponse | undefined;
+  #response: BufferedResponse | undefined;
   /** Undefined between attempts. */
   #call: StartedCall | undefined;
   #retry: NodeJS.Timeout | undefined;
@@ -60,14 +62,16 @@ export class TaskCall {
     return this.#call === undefined || this.#call.isHeld ? 'queued' : 'running';
   }
 
-  /** A stop holds for it, and it has no whole response: that broke off, or is being resumed by requests that are no calls. */
+  /**
+   * A stop matches the call, and its response is incomplete: it broke off, or is being resumed by ungoverned requests.
+   */
   get isInterrupted(): boolean {
     return !this.#hasEnded && this.#response?.isWhole === false && this.#call?.stoppedBy !== undefined;
   }
 
   start(): void {
     this.release();
-    const response: KeptResponse = new KeptResponse(this.#context.budget, {
+    const response: BufferedResponse = new BufferedResponse(this.#context.budget, {
       overflowed: () => this.#listener.overflowed(),
       ended: (how) => (how === 'whole' ? this.#answered(response) : this.#end(WITHOUT_RESULT[how])),
     });
@@ -76,7 +80,10 @@ export class TaskCall {
     this.#call = this.#send(request.head, request.body, request.follow?.(response, this.#send) ?? response);
   }
 
-  /** The process is stopping: no further attempt is made. One that waits for its next attempt ends with its last denial. */
+  /**
+   * Prevents further attempts, because the process is stopping. A call that waits for a retry ends with its last
+   * denial.
+   */
   drain(): void {
     this.#lastStartMs = Number.NEGATIVE_INFINITY;
     if (this.#call !== undefined || this.#response === undefined) return;
@@ -85,13 +92,13 @@ export class TaskCall {
   }
 
   /** Ends it now, unless it has ended. */
-  abort(ending: Pick<Outcome, 'state' | 'reason'>): void {
+  abort(ending: Pick<TaskOutcome, 'state' | 'reason'>): void {
     if (this.#hasEnded) return;
     const { head, cancellation } = this.#context.request;
     const wasSent = this.state === 'running';
     clearTimeout(this.#retry);
     this.#response?.destroy();
-    // At once: a held call could still be allowed in this turn, and is said not to have run.
+    // Closed at once. Otherwise a held call could still be allowed in this turn, after being reported as not run.
     if (!wasSent) this.#response?.close();
     if (wasSent && ending.state === 'cancelled' && cancellation !== undefined) this.#send(head, cancellation);
     this.#end({ ...ending, executed: wasSent ? null : false });
@@ -102,7 +109,11 @@ export class TaskCall {
     this.#response?.release();
   }
 
-  readonly #send: Send = (head, bytes, response = new KeptResponse({ freeBytes: 0 }, NO_LISTENER)) => {
+  readonly #send: SendRequest = (
+    head,
+    bytes,
+    response = new BufferedResponse({ freeBytes: 0 }, NO_LISTENER),
+  ) => {
     const { startCall, connection } = this.#context;
     const request = { ...head, framing: bytes.length, expectation: undefined };
     const body = new IncomingBody(request, NO_CONNECTION);
@@ -110,7 +121,7 @@ export class TaskCall {
     return startCall({ request, body, response, connection });
   };
 
-  #answered(response: KeptResponse): void {
+  #answered(response: BufferedResponse): void {
     if (this.#hasEnded) return;
     const denial = this.#call?.denial;
     if (denial !== undefined && this.#waitsFor(denial)) {
@@ -130,19 +141,19 @@ export class TaskCall {
     }, waitMs);
   }
 
-  /** Only a call that reached no upstream is given a wait. */
+  /** Whether to retry. That is safe, because only a call that reached no upstream is given a wait. */
   #waitsFor({ waitMs }: Denial): boolean {
     return waitMs > 0 && this.#context.clock.nowMs() + waitMs <= this.#lastStartMs;
   }
 
-  #end(outcome: Outcome, whole?: KeptResponse): void {
+  #end(outcome: TaskOutcome, whole?: BufferedResponse): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     this.#listener.ended(outcome, whole);
   }
 }
 
-function toDenied({ class: denyClass, reason }: Denial): Outcome {
+function toDenied({ class: denyClass, reason }: Denial): TaskOutcome {
   return {
     state: denyClass === 'UPSTREAM_FAILED' || reason === 'INTERRUPTED' ? 'failed' : 'rejected',
     executed: executedOf(reason),

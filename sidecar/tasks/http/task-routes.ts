@@ -2,10 +2,10 @@
 
 import { isOpen, type Task, type TaskKey } from '../../../core/task/task.ts';
 import { Problem } from '../../../runtime/problem.ts';
-import { sendAnswer, toJsonAnswer } from '../../response/answer-sender.ts';
 import { NO_BYTES } from '../../http1/body-piece.ts';
 import { fieldValue } from '../../http1/fields.ts';
 import type { Messages } from '../../http1/request-handler.ts';
+import { sendAnswer, toJsonAnswer } from '../../response/answer-sender.ts';
 import { TaskProblem } from '../task-problem.ts';
 import { parsePrefer } from './prefer.ts';
 import { TASKS_PATH, type TaskView, toPollHeaders, toView, type ViewContext } from './task-answers.ts';
@@ -102,7 +102,7 @@ async function cancel(context: ViewContext, { response }: Messages, key: TaskKey
   );
 }
 
-/** Waits for its end as long as the request prefers. */
+/** Reads a task, and waits for its end as long as the request's Prefer header says. */
 function read({ tasks }: ViewContext, { request, connection }: Messages, key: TaskKey): Promise<Task> {
   const { waitMs = 0 } = parsePrefer(fieldValue(request.fields, 'prefer'));
   return waitMs === 0 ? tasks.get(key) : tasks.watch(key, connection, waitMs);

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { type WatchResponse, WatchResponseSchema } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { Watchers } from '../../../sidecar/grpc-api/watchers.ts';
 
-/** A stream whose reader takes an answer only when it is told to. */
+/** A stream whose reader takes an answer only on command. */
 class SlowStream extends EventEmitter {
   readonly written: WatchResponse[] = [];
   #taken: (() => void)[] = [];
@@ -35,10 +35,10 @@ describe('a watched state', () => {
   it('is sent at once, and again only when it has changed', () => {
     const { stream, watchers, state } = start();
     stream.take();
-    watchers.look();
+    watchers.sendChanges();
     expect(stream.written.map(({ revision }) => revision)).toEqual([1n]);
     state.revision = 2n;
-    watchers.look();
+    watchers.sendChanges();
     expect(stream.written.map(({ revision }) => revision)).toEqual([1n, 2n]);
   });
 
@@ -46,11 +46,11 @@ describe('a watched state', () => {
     const { stream, watchers, state } = start();
     for (let revision = 2n; revision < 100n; revision += 1n) {
       state.revision = revision;
-      watchers.look();
+      watchers.sendChanges();
     }
     expect(stream.written.map(({ revision }) => revision)).toEqual([1n]);
     stream.take();
-    watchers.look();
+    watchers.sendChanges();
     expect(stream.written.map(({ revision }) => revision)).toEqual([1n, 99n]);
   });
 

@@ -111,7 +111,7 @@ it('the user keys of the control plane verify users, with its header, claim and 
 it('settings do not change back and forth while replicas differ, and those that cannot be used are logged once', () => {
   const seen: string[] = [];
   const sent = new SentSettings(undefined, { ...SILENT, error: (message) => void seen.push(message) });
-  sent.follow((text) => {
+  sent.onChange((text) => {
     if (text === 'newer') throw new Error('unknown');
     seen.push(text);
   });
@@ -129,7 +129,7 @@ it.each([
     { userTokenHeader: 'authorization' },
     'sidecar.userTokenHeader: the value "authorization" is a header that',
   ],
-  [{ prices: 1 }, 'no JSON object of texts'],
+  [{ prices: 1 }, 'not a JSON object of strings'],
 ])('%j is denied by the name of its value', (given, problem) => {
   expect(() => parseClusterSettings(JSON.stringify(given))).toThrow(problem);
 });

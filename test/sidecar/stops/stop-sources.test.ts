@@ -10,16 +10,16 @@ import { createFolder } from '../../folder.ts';
 import { SILENT } from '../../silent-log.ts';
 import { WORKLOAD } from '../defaults.ts';
 
-it('people are told of each change of a stop once, also of two in one second', () => {
-  const told: string[] = [];
+it('people are notified of each change of a stop once, also of two in one second', () => {
+  const reported: string[] = [];
   const sources = new StopSources({ applyStops: () => undefined }, createClock(), {
     workload: { tenant: 'a', agent: 'coder', agents: undefined, user: undefined, pod: 'p' },
     log: SILENT,
-    stopChanged: ({ reason }, isLifted) => told.push(isLifted ? 'lifted' : reason),
+    stopChanged: ({ reason }, isLifted) => reported.push(isLifted ? 'lifted' : reason),
   });
   for (const reason of ['first', 'first', 'second']) sources.setActs('machine', [actOf({}, { reason })]);
   sources.setActs('machine', []);
-  expect(told).toEqual(['first', 'second', 'lifted']);
+  expect(reported).toEqual(['first', 'second', 'lifted']);
 });
 
 const QUARANTINE = { runaway: '0000abcd', policy: 'p', reason: '' };
@@ -39,7 +39,7 @@ it('a quarantine holds until it is lifted, also where it was stored and lifted b
   const act = toQuarantineAct(QUARANTINE, WORKLOAD.tenant, clock.wallMs());
   for (const kind of ['stop', 'resume'] as const) await new StopFile(folder.path).append({ ...act, kind });
   const lifecycle = createLifecycle(clock);
-  await sources.followMachine(lifecycle);
+  await sources.watchMachine(lifecycle);
   await lifecycle.stop(0);
   expect([...held.values()].flat()).toEqual([]);
 });
