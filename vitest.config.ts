@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { CountReporter } from './scripts/count-reporter.ts';
 
-/** What flyball keeps for its user: not in the home of whoever runs the tests. */
+/** A temporary state folder, so that tests do not write to the user's home. */
 const state = mkdtempSync(join(tmpdir(), 'flyball-state-'));
 process.on('exit', () => rmSync(state, { recursive: true, force: true }));
 

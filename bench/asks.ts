@@ -1,7 +1,7 @@
 // How long does it take to ask the owner of a shared limit, against a bare gRPC echo?
 //
-// A sidecar asks for each call by its stream to the owner, which decides. The echo answers unary calls with a ready message.
-// Run: npm run build, then npx --no-install node bench/asks.ts
+// The sidecar sends a reserve request for each call on its stream to the owner, which decides. The echo answers unary
+// calls with a prepared message. Run: npm run build, then npx --no-install node bench/asks.ts
 
 import { create, toBinary } from '@bufbuild/protobuf';
 import { CheckRequestSchema, LimitsService } from '../proto/gen/flyball/v1/limits_service_pb.ts';
@@ -21,7 +21,7 @@ const WARM_UP_MS = 5_000;
 const CONNECTIONS = 4;
 const CALLS_EACH = 8;
 
-/** Slots are asked for, each of them. */
+/** A concurrency limit, so that every call is reserved at the owner. */
 const POLICIES = `apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
 metadata: {name: bench}

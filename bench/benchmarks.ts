@@ -1,9 +1,9 @@
 // The benchmarks by name, in the order of docs/performance.md.
 
-/** What a call through the sidecar costs, beside other proxies. */
+/** The cost of a call through the sidecar, compared with other proxies. */
 const HTTP = ['proxy', 'tls', 'streams', 'large-prompts', 'start'];
 
-/** Those of `make bench`. */
+/** The benchmarks that `make bench` runs. */
 export const SIDECAR = [
   ...HTTP,
   'decision',
@@ -25,7 +25,7 @@ const CLUSTER = ['cluster', 'crowd'];
 
 export const ALL = [...SIDECAR, ...CONTROL, ...CLUSTER, 'runaways'];
 
-/** By the word that asks for them; one alone by its name. */
+/** The benchmarks by group name. Each benchmark is also a group with its own name. */
 export const GROUPS: Readonly<Record<string, readonly string[]>> = {
   ...Object.fromEntries(ALL.map((name) => [name, [name]])),
   http: HTTP,

@@ -4,7 +4,7 @@ import type { Installation } from '../e2e/installation.ts';
 
 const MIB = 2 ** 20;
 
-/** What kubelet says of the containers of a node: working sets, as the cgroups count them. */
+/** The kubelet's summary of a node's containers: their working sets, as the cgroups count them. */
 type Summary = {
   readonly pods: readonly {
     readonly podRef: { readonly namespace: string };
@@ -30,7 +30,7 @@ export async function readMemory(
     .map(({ memory }) => (memory?.workingSetBytes ?? 0) / MIB);
 }
 
-/** So many policies in the namespace of the agents, which select none of them. */
+/** Creates `count` policies in the agents' namespace. The policies select no agent. */
 export async function createPolicies(flyball: Installation, count: number): Promise<void> {
   const policies = Array.from({ length: count }, (_, i) => ({
     ...{ apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy' },

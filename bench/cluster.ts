@@ -65,7 +65,7 @@ try {
     starts.with.push(await timeStart(flyball, `with-${i}`, 'enabled'));
   }
   const added = median(starts.with) - median(starts.without);
-  // Their calls would take the machine, which is not what is asked here.
+  // The agents' calls would saturate the machine and distort the measurement.
   await flyball.kubectl('set', 'env', 'deployment/code-review', '-n', 'agents', 'AGENT_CALLS_PER_S=0.2');
   await flyball.kubectl('scale', 'deployment/code-review', '-n', 'agents', `--replicas=${SIDECARS}`);
   await flyball.kubectl('rollout', 'status', 'deployment/code-review', '-n', 'agents', '--timeout=5m');

@@ -1,4 +1,5 @@
-// Has a ratio become worse? Runs benchmarks of this checkout and of another one in turn, and prints medians and ranges.
+// Finds regressions: runs the benchmarks of this checkout and of another one alternately, and prints medians and
+// ranges.
 // Run: make bench-compare BASE=COMMIT [ONLY='proxy streams'] [RUNS=5]. BASE may also be the folder of a built checkout.
 
 import { execFileSync } from 'node:child_process';
@@ -25,7 +26,7 @@ function checkOut(commit: string, folder: string): void {
   execFileSync(join(folder, 'node_modules/.bin/tsc'), ['-b', 'bench'], { cwd: folder });
 }
 
-/** Runs a benchmark once, where the checkout has it, and adds what it prints. */
+/** Runs a benchmark once, if the checkout has it, and adds the printed ratios to `ratios`. */
 function run(folder: string, name: string, ratios: Ratios): void {
   const file = join(folder, 'bench', `${name}.ts`);
   if (!existsSync(file)) return;
@@ -39,7 +40,7 @@ function compare(baseFolder: string, name: string, runs: number): void {
   const ours: Ratios = new Map();
   const turns = [() => run(baseFolder, name, base), () => run(ROOT, name, ours)];
   const startMs = performance.now();
-  // Each begins every other round, so that a machine that drifts favours neither.
+  // Alternate which checkout runs first, so that drift in the machine's speed favours neither.
   for (let round = 0; round < runs; round++) for (const turn of turns.reverse()) turn();
   console.log(`\n# ${name}: ${runs} runs of each, ${Math.round((performance.now() - startMs) / 1_000)} s`);
   const rows = [...new Set([...ours.keys(), ...base.keys()])].map((ratio) => {
@@ -59,7 +60,7 @@ function toCells(values: readonly number[] | undefined): string[] {
   return [median(values).toFixed(2), toRange(values, 2)];
 }
 
-/** More is better of a rate; all other ratios are costs. */
+/** For a rate, higher is better. All other ratios are costs. */
 function verdictOf(ratio: string, before: readonly number[], now: readonly number[]): string {
   const growth = median(now) - median(before);
   if (growth === 0) return 'same';

@@ -1,6 +1,6 @@
-// Many sidecars in one pod of a cluster, as far as the operator sees them: each has a pod and the token of that pod, and a stream that takes
-// what it is told. Prints a line once all are connected, and stays.
-// Run by bench/crowd.ts: COUNT, NAMESPACE
+// Simulates many sidecars from one pod. To the operator, each has its own pod, that pod's token, and a stream that
+// accepts every message. Prints a line once all are connected, and keeps running.
+// bench/crowd.ts runs it with COUNT and NAMESPACE.
 
 import { randomUUID } from 'node:crypto';
 import { mkdtempSync, writeFileSync } from 'node:fs';
@@ -57,7 +57,7 @@ async function createPod(name: string): Promise<string> {
   return file;
 }
 
-/** Resolves once it has policies. Like a sidecar it tries again. */
+/** Resolves once the simulated sidecar has policies. Retries like a real sidecar. */
 async function connect(name: string, controlCa: string): Promise<void> {
   const controlToken = await createPod(name);
   const files = { controlCa, controlToken, controlCert: undefined, controlKey: undefined };

@@ -11,7 +11,7 @@ const SETTLE_MS = 15_000;
 
 const flyball = await Installation.create('flyball-crowd', { 'example.com/crowd:1': 'bench/crowd-pod.ts' });
 
-/** Starts the pod that stands for all sidecars. Resolves once they are connected. */
+/** Starts the pod that simulates all sidecars. Resolves once they are connected. */
 async function gather(): Promise<void> {
   await flyball.kubectl('create', 'serviceaccount', 'crowd', '-n', 'agents');
   const admin = ['--clusterrole=cluster-admin', '--serviceaccount=agents:crowd'];

@@ -1,10 +1,9 @@
 // What does one decision over 12 buckets cost (3 levels x 4 units), and does anything of it stay in memory?
 //
-// The bare loop does the least that any limiter must do over the same number of buckets: refill in floating point,
-// check all, charge all, on typed arrays, with no refunds, no reservation, no debt and no names. rate-limiter-flexible
-// has one bucket in memory and no second limit to agree with. `reserve` is the decision itself, over a chain that is
-// known; `decide` finds the chain too. Each runs in slices of a few milliseconds in turn; ratios are medians of the
-// ratios of each round.
+// The bare loop does the minimum for the same number of buckets: refill in floating point, check all, charge all. It
+// uses typed arrays and has no refunds, reservations, debt or names. rate-limiter-flexible has one bucket in memory and
+// no second limit to coordinate with. `reserve` is the decision over a known chain; `decide` also looks up the chain.
+// The contestants alternate in slices of a few milliseconds. Ratios are medians of the ratios of each round.
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -25,14 +24,14 @@ import { alternate } from './slices.ts';
 
 const ROUNDS = 101;
 
-/** Calls in flight at once: a slice admits so many, then settles them. */
+/** Calls in flight at once: a slice allows this many, then settles them. */
 const BATCH = 100;
 const BATCHES = 150;
 
 /** Calls within one millisecond of the decision clock: about as many as one core can forward. */
 const CALLS_PER_MS = 25;
 
-/** Wide enough that no call is refused: a refusal is another question. */
+/** High enough that no call is denied: this benchmark does not measure denials. */
 const WIDE = 1e12;
 const WINDOW_MS = 60_000;
 const INITIAL_BUCKETS = 256;
@@ -48,7 +47,7 @@ const ESTIMATE = {
   outputBounded: true,
 };
 
-/** Users that take turns: no call finds its buckets as constants in the code of the one before. */
+/** The users take turns, so that the compiler cannot treat the buckets of a call as constants. */
 const USERS = Array.from({ length: 8 }, (_, i) => `user-${i}`);
 
 function toCall(user: string): Call {
@@ -126,7 +125,7 @@ function toLimit(per: Limit['per'], unit: Unit): Limit {
 /** One contestant: `decide` is timed, and so is `settle` where there is one. */
 type Contestant = {
   readonly name: string;
-  /** Admits one call of this user (a position in USERS) at this time. */
+  /** Allows one call of this user (an index into USERS) at this time. */
   readonly decide: (nowMs: number, user: number) => number;
   /** Ends the call that `decide` returned this number for. */
   readonly settle?: (id: number, nowMs: number) => boolean;
@@ -244,7 +243,7 @@ async function timeFlexible(): Promise<number> {
   return Number(elapsedNs) / (BATCH * BATCHES);
 }
 
-/** Bytes of the heap that a million decisions leave behind, each. */
+/** Heap bytes retained per decision, measured over a million decisions. */
 function survivingBytes(contestant: Contestant): number {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void; // What the flag exposes.

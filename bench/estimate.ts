@@ -1,8 +1,8 @@
 // What does one estimate cost, against the usual guess of one token for every four bytes?
 //
-// The guess reads a length, so the ratio shows the price of all the rest: eight features, three sums, the history of the
-// agent and the model. The errors beside it are what that buys, on requests that were not learned from, counted by
-// o200k_base. Neither includes scanning the body.
+// The guess only reads a length, so the ratio shows the cost of the rest: eight features, three sums, and the history
+// of the agent and the model. The errors show the gain in accuracy, on requests not used for learning, counted by
+// o200k_base. Neither figure includes scanning the body.
 
 import { readFileSync } from 'node:fs';
 import { type EstimateInput, Estimator } from '../core/estimate/estimator.ts';
@@ -19,7 +19,7 @@ type Sample = {
   readonly tokens: { readonly o200k_base: number };
 };
 
-/** One way to say how many input tokens a call has. */
+/** An estimator of the input tokens of a call. */
 type Guess = (call: EstimateInput) => number;
 
 const bytesOverFour: Guess = ({ bodyBytes }) => Math.ceil(bodyBytes / 4);

@@ -1,4 +1,4 @@
-// Many sidecars in this process: of each all that decides and all that speaks with the control plane, and no proxy before it.
+// Runs many sidecars in this process. Each has its decision logic and its control plane client, but no proxy.
 
 import { execFileSync } from 'node:child_process';
 import type { Call } from '../core/call/call.ts';
@@ -21,7 +21,7 @@ import { LOAD_CORE } from './pinned-process.ts';
 /** Sidecars that connect at the same time. */
 const AT_ONCE = 50;
 
-/** How often the calls are made that have become due. */
+/** The interval at which due calls are made. */
 const PACE_MS = 10;
 const MAX_LATE_MS = 30;
 
@@ -35,7 +35,7 @@ const CALL: Call = {
   ...{ inputTokens: 0, maxOutputTokens: 0, args: undefined },
 };
 
-/** A log that nobody reads. */
+/** A log that discards everything. */
 export const SILENT: Log = {
   debug: () => undefined,
   info: () => undefined,
@@ -56,7 +56,7 @@ export function planPolicies(load: PolicyLoad, revision: number): PolicySet {
 export class FleetSidecar {
   /** Calls so far. `alone`: decided without waiting for an owner, denials included. */
   readonly counts = { made: 0, allowed: 0, alone: 0 };
-  /** When it took its stops; undefined while it has none. */
+  /** When it received its stops; undefined while it has none. */
   stoppedAtMs: number | undefined;
   readonly #name: string;
   readonly #plane: ControlPlane;
@@ -78,7 +78,7 @@ export class FleetSidecar {
     this.#governor = new Governor(BOUNDS, clock, { shared: this.#plane.limits });
   }
 
-  /** Resolves once the policies of the control plane are in force. */
+  /** Resolves once the policies of the control plane are active. */
   async connect(): Promise<void> {
     await this.#plane.start(this.#governor, (load, revision) =>
       this.#governor.apply(planPolicies(load, revision)),
@@ -86,7 +86,7 @@ export class FleetSidecar {
     if (this.#governor.revision === 0) throw new Error(`${this.#name} has heard of no policies`);
   }
 
-  /** Makes a call that lasts so long. Resolves when it is decided. */
+  /** Makes a call that lasts `lastsMs`. Resolves when the call is decided. */
   async call(change: Partial<Call>, lastsMs: number): Promise<FinalDecision['kind']> {
     this.counts.made += 1;
     const decision = await this.#decide({ ...CALL, agent: this.#name, pod: this.#name, ...change });
@@ -126,14 +126,14 @@ export class FleetSidecar {
 
 /** What the agents of a fleet do. */
 export type Habit = {
-  /** Of each of them, on average. */
+  /** The average for each agent. */
   readonly callsPerSecond: number;
   readonly lastsMs: number;
   /** One call. */
   next(): Partial<Call>;
 };
 
-/** Connects so many sidecars. This process keeps to the core of the load from then on. */
+/** Connects `count` sidecars, and pins this process to the load core. */
 export async function startFleet(address: string, count: number): Promise<readonly FleetSidecar[]> {
   execFileSync('taskset', ['-acp', `${LOAD_CORE}`, `${process.pid}`]);
   const sidecars = Array.from({ length: count }, (_, i) => new FleetSidecar(`agent-${i}`, address));
@@ -142,7 +142,10 @@ export async function startFleet(address: string, count: number): Promise<readon
   return sidecars;
 }
 
-/** Lets all of them call at random times until the returned function is called. What this process is too late for is not made up. */
+/**
+ * Makes calls from random sidecars until the returned function is called. If this process falls behind, it skips the
+ * missed calls.
+ */
 export function keepCalling(
   sidecars: readonly FleetSidecar[],
   { callsPerSecond, lastsMs, next }: Habit,

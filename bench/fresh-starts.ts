@@ -1,5 +1,5 @@
-// A process of Node falls into one of two states at its start, which moves its figures by a fifth. So a benchmark starts
-// its processes several times, and each figure is the median of the starts, with their range.
+// A Node process starts in one of two states, whose figures differ by a fifth. So a benchmark starts its processes
+// several times, and reports the median and range of each figure.
 
 import { median } from './percentile.ts';
 import { printRatio, printTable } from './report.ts';

@@ -23,7 +23,7 @@ import { alternate } from './slices.ts';
 const ROUNDS = 15;
 const SLICE_MS = 1_000;
 const WARM_UP_MS = 8_000;
-/** As many at once as the other services were measured with. */
+/** The same concurrency as in the benchmarks of the other services. */
 const CONNECTIONS = 4;
 const CALLS_EACH = 8;
 
@@ -43,7 +43,7 @@ const check: Work = async (client) => {
   await client.call(`${SERVICE}/Check`, CHECK);
 };
 
-/** Two calls, the second with what the first was told. */
+/** Reserves, then settles the reservation that the first call returned. */
 const reserveAndSettle: Work = async (client) => {
   const reserved = await client.call(`${SERVICE}/Reserve`, RESERVE);
   // Both messages begin with the id of the reservation, as field 1.

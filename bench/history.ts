@@ -56,7 +56,7 @@ class Fleet {
     this.#sessions = this.#agents.map(() => randomUUID());
   }
 
-  /** Each sidecar reports up to so many calls of each kind. `entries`: the least that the journal gets. */
+  /** Each sidecar reports up to `calls` calls of each kind. `entries` is the minimum number of journal entries. */
   async report(calls: number, entries = 1): Promise<void> {
     const [seq, hourMs] = [++this.#seq, this.wallMs - (this.wallMs % HOUR_MS)];
     const perEntry = Math.min(300, Math.ceil(this.#agents.length / entries));
@@ -87,7 +87,10 @@ class Fleet {
   }
 }
 
-/** Of 10,000 agents, days that are joined in any case are reported in one hour: that stores as many rows, in a tenth of the time. */
+/**
+ * Simulates a month. In the large fleet, each day that is merged anyway is reported in a single hour. That stores the
+ * same number of rows in a tenth of the time.
+ */
 async function playMonth(fleet: Fleet, isLarge: boolean): Promise<void> {
   for (let hour = 0; hour < DAYS * 24; hour++) {
     const isJoined = isLarge && hour < (DAYS - 2) * 24;

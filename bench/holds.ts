@@ -1,7 +1,7 @@
 // What does the queue cost: a call that is allowed while nobody waits, and one that waits among 10 to 10,000 others?
 //
-// A waiting call is decided and held, and later woken, allowed and settled. Each is of another agent than the one before, with one of five
-// weights; in a line, or each for a bucket of its own.
+// A waiting call is decided and held, and later woken, allowed and settled. Consecutive calls are from different
+// agents, with one of five weights. They wait in one queue, or each for its own bucket.
 
 import { type Call, UNKNOWN } from '../core/call/call.ts';
 import { createModelCost } from '../core/call/cost.ts';
@@ -73,7 +73,7 @@ function allowed(name: string, action: string, priority?: string): Peer {
   return { name, step };
 }
 
-/** One call leaves in each millisecond, and its agent calls again. */
+/** In each millisecond one call leaves the queue, and its agent calls again. */
 function waiting(name: string, calls: number, limit: object): Peer {
   const decider = createDecider({ ...limit, onLimit: { maxWait: '60s' } });
   const requests = new Map(

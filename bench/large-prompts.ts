@@ -32,7 +32,7 @@ async function measureMany(peers: readonly Peer[], body: string, warmUpSeconds: 
   return loadInTurn(peers, body, MANY, 4);
 }
 
-/** One call at a time: a turn of the event loop then has the work of one prompt at most. */
+/** One call at a time, so that a turn of the event loop handles at most one prompt. */
 async function measureOne(peers: readonly Peer[], body: string) {
   await warmUp(peers, body, 1, 1);
   const times = await loadInTurn(peers, body, 1, 1);

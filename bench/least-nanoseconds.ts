@@ -1,4 +1,4 @@
-// The time of something so short that a clock around it would cost more: a round is many calls, the fastest one counts.
+// Times work that is cheaper than reading the clock. Each round makes many calls, and the fastest round counts.
 
 const ROUNDS = 9;
 const CALLS_PER_ROUND = 500_000;

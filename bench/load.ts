@@ -6,15 +6,15 @@ import { type PinnedProcess, pinLoad } from './pinned-process.ts';
 import { RawClient, type Request } from './raw-client.ts';
 import { alternate, type Slices } from './slices.ts';
 
-/** Short, so that what else the machine does falls on all peers of a round. */
+/** Short, so that background activity on the machine affects all peers of a round equally. */
 const SLICE_SECONDS = 0.2;
 
-/** What a slice of load saw. Every answer was a 200: anything else ends the benchmark. */
+/** The result of one slice of load. Any status other than 200 ends the benchmark. */
 export type LoadResult = {
   readonly perSecond: number;
   readonly p50Micros: number;
   readonly p99Micros: number;
-  /** Of the subject, for one call; NaN without a subject. */
+  /** The subject's CPU time per call; NaN without a subject. */
   readonly cpuMicros: number;
 };
 
@@ -47,7 +47,7 @@ export async function load(
   return { perSecond, cpuMicros, p50Micros: percentile(micros, 50), p99Micros: percentile(micros, 99) };
 }
 
-/** Loads each proxy on Node for `seconds`, so that its compiler has seen the calls. The others only open their connections. */
+/** Warms up the JIT compiler of each Node proxy with `seconds` of load. Other proxies only open their connections. */
 export async function warmUp(
   peers: readonly Peer[],
   body: string,
@@ -56,7 +56,7 @@ export async function warmUp(
 ): Promise<void> {
   for (const { name, url } of peers) {
     const isNode = name === 'undici' || name.startsWith('flyball');
-    // In slices, as it is measured: the first connections that end make V8 compile much of a call again.
+    // Use slices, as the measurement does: the first closed connections make V8 recompile much of the call path.
     for (let left = isNode ? seconds : SLICE_SECONDS; left > 0; left -= SLICE_SECONDS)
       await load({ url, body }, connections, SLICE_SECONDS);
   }

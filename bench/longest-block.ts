@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url';
 import type { Block } from './loop-monitor.ts';
 import { compiled } from './peers/peer.ts';
 
-/** What a process needs in its environment to be watched. `directory` is for the sockets. */
+/** The environment variables that enable the monitor in a process. `directory` holds the sockets. */
 export function monitorVariables(directory: string): Readonly<Record<string, string>> {
   return {
     NODE_OPTIONS: `--import=${pathToFileURL(compiled('loop-monitor.js')).href}`,

@@ -1,5 +1,6 @@
-// Loaded into a measured process by `node --import`. While somebody is connected to the socket <directory>/<pid>, it times each turn
-// of the event loop. It says "watching" when it begins, and answers any byte with the longest turn, as a `Block` in JSON.
+// Loaded into a measured process by `node --import`. While a client is connected to the socket <directory>/<pid>, it
+// times each turn of the event loop. It writes "watching" when it begins, and answers any byte with the longest turn,
+// as a `Block` in JSON.
 
 import { rmSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
@@ -9,12 +10,12 @@ import { isMainThread } from 'node:worker_threads';
 export type Block = {
   /** CPU time of the main thread: no other process adds to it. */
   readonly cpuMs: number;
-  /** All but the wait for events: also the time in which another thread or process had the core. */
+  /** Elapsed time without the wait for events. It includes time in which another thread or process had the core. */
   readonly clockMs: number;
 };
 
 function readClocks(): Block {
-  // Linux updates the time of a thread only at its ticks, or when it is asked for that of the process.
+  // Linux updates a thread's CPU time only at its ticks, or when the CPU time of the process is read.
   process.cpuUsage();
   const { user, system } = process.threadCpuUsage();
   return { cpuMs: (user + system) / 1_000, clockMs: performance.now() - performance.nodeTiming.idleTime };
@@ -28,7 +29,7 @@ function watch(socket: Socket): void {
     longest.cpuMs = Math.max(longest.cpuMs, now.cpuMs - (before ?? now).cpuMs);
     longest.clockMs = Math.max(longest.clockMs, now.clockMs - (before ?? now).clockMs);
     before = now;
-    // Without a reference it runs once in each turn, and causes no turn of its own.
+    // Unreferenced, the callback runs once in each turn and causes no extra turn.
     if (socket.writable) setImmediate(onTurn).unref();
   };
   socket.on('error', () => socket.destroy());

@@ -1,6 +1,6 @@
-// Runs the benchmarks of the sidecar, or those that are named, alone or by their group (benchmarks.ts), and says on which machine.
+// Runs the sidecar's benchmarks, or the named benchmarks and groups (benchmarks.ts), and describes the machine.
 //
-// With `--write` what they print replaces what docs/performance.md has of them.
+// With `--write`, their output replaces their sections in docs/performance.md.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -14,7 +14,7 @@ import { RawClient } from './raw-client.ts';
 import { printRatio, printTable } from './report.ts';
 
 const STARTS = 5;
-/** A side uses about 2 s of CPU in them, which the system counts in steps of 10 ms. */
+/** Each side uses about 2 s of CPU over these turns. The system counts CPU time in steps of 10 ms. */
 const TURNS = 30;
 const WARM_UP_TURNS = 20;
 const CONNECTIONS = 32;
@@ -58,8 +58,8 @@ async function startAndMeasure(upstream: string): Promise<Map<string, number[]>>
     await startFlyball(upstream, env, `${POLICIES}  restrictedTools: ["delete_*"]\n`),
   ];
   const micros = new Map<string, number[]>();
-  // Unpaced first. A process that begins with slow streams may, by chance, go on to allocate its calls in the old generation: then two
-  // that are alike differ by a tenth or more.
+  // Run unpaced streams first. A process that begins with slow streams sometimes keeps allocating its calls in the old
+  // generation. Two identical processes then differ by a tenth or more.
   for (const kind of KINDS.toReversed()) await measure(flyballs, kind, WARM_UP_TURNS);
   for (const kind of KINDS) micros.set(kind.name, await measure(flyballs, kind, TURNS));
   await Promise.all(flyballs.map((flyball) => flyball.stop()));

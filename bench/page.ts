@@ -16,7 +16,7 @@ import { printRatio, printTable } from './report.ts';
 import { alternate } from './slices.ts';
 
 const ROUNDS = 15;
-/** Each page asks for its overview once in this time, and every fifth for its rows. */
+/** Each page polls the overview at this interval, and the rows at every fifth poll. */
 const SECONDS = 2;
 const WARM_UP_SECONDS = 10;
 const CONNECTIONS = 32;

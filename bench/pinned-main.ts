@@ -1,4 +1,4 @@
-// What the small servers of the benchmarks share: they say where they listen and live as long as their parent.
+// Common code of the benchmarks' small servers: they print their URL and exit with their parent.
 
 import type { AddressInfo, Server } from 'node:net';
 

@@ -1,4 +1,4 @@
-// A process on one core, with what the system knows about it: the CPU time and the memory of it and its children.
+// Runs a process pinned to one core, and reads the CPU time and memory of the process and its children.
 
 import { type ChildProcessByStdio, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,7 +10,7 @@ import type { Readable, Writable } from 'node:stream';
 export const SUBJECT_CORE = 0;
 export const LOAD_CORE = 1;
 
-/** How long a process may take to say where it listens, and to end. */
+/** Timeouts for a process to print its address, and to exit. */
 const START_MS = 10_000;
 const STOP_MS = 5_000;
 
@@ -23,7 +23,7 @@ export type PinnedProcess = {
   cpuMicros(): number;
   /** Resident bytes of the process itself. */
   residentBytes(): number;
-  /** Asks it to end, waits, and ends it by force if need be. */
+  /** Shuts the process down gracefully, and kills it if it does not exit in time. */
   stop(): Promise<void>;
 };
 
@@ -43,7 +43,7 @@ export function pinLoad(): void {
   isLoadPinned = true;
 }
 
-/** Starts a command on a core and waits for its first line; rejects when it ends or stays silent instead. */
+/** Starts a command on a core and waits for its first line. Rejects if the command exits or times out first. */
 export async function startPinned(
   core: number,
   command: readonly string[],
@@ -66,7 +66,7 @@ export async function startPinned(
   };
 }
 
-/** The same process, whose folder is removed once it has stopped. */
+/** Wraps a process so that `folder` is removed after it stops. */
 export function removingAtStop(folder: string, pinned: PinnedProcess): PinnedProcess {
   return {
     ...pinned,

@@ -15,7 +15,7 @@ const [PORT, OWN_PORT] = [8_000, 15_582];
 const SCANS = 5;
 const HOLDERS = 5;
 
-/** Of one holder. Each is two sockets. */
+/** Connections per holding process. Each connection is two sockets. */
 const CONNECTIONS = 5_000;
 const AT_ONCE = 100;
 

@@ -23,7 +23,7 @@ const CHANGES = 9;
 const GOAL_MS = 2_000;
 const POLL_MS = 10;
 
-/** They keep the replica busy: it is asked for each of their calls. */
+/** These callers keep the replica busy: each of their calls is a reserve request. */
 const CALLERS = 2;
 const CALLS_PER_SECOND = 500;
 
@@ -51,7 +51,7 @@ spec:
   ).join('---\n');
 }
 
-/** Those who have the newest revision, and when they got it. */
+/** Records which sidecars have the newest revision, and when they received it. */
 class Arrivals {
   #revision = 0;
   #atMs: number[] = [];
@@ -64,7 +64,7 @@ class Arrivals {
     this.#atMs.push(performance.now());
   }
 
-  /** Resolves once everybody has a later one than this. */
+  /** Resolves once every sidecar has a later revision than this one. */
   async after(revision: number): Promise<readonly number[]> {
     while (this.#revision <= revision || this.#atMs.length < SIDECARS) await pause(POLL_MS);
     return this.#atMs;

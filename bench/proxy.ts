@@ -11,7 +11,7 @@ import { installedPeers, isBase, type Peer, withPeers } from './peers/peer.ts';
 import { chatRequest } from './prompt.ts';
 
 const ROUNDS = 8;
-/** A sidecar runs for days: until then the compiler has not seen all of it. */
+/** A sidecar runs for days, so measure it only after the JIT compiler has optimised it. */
 const WARM_UP_SECONDS = 7;
 const REST_MS = 1_000;
 const MANY = 32;

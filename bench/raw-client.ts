@@ -3,7 +3,7 @@
 
 import { connect, type Socket } from 'node:net';
 
-/** What is sent again and again. */
+/** The request that is repeated. */
 export type Request = {
   readonly url: URL;
   readonly body: string;

@@ -77,7 +77,8 @@ export class RawGrpcClient {
   #headOf(path: string): Buffer {
     let head = this.#heads.get(path);
     if (head === undefined) {
-      // Of RFC 7541, appendix A: 0x83 is `:method: POST`, 0x86 `:scheme: http`; 4, 1 and 31 name what follows.
+      // HPACK static table (RFC 7541, appendix A): 0x83 is `:method: POST` and 0x86 is `:scheme: http`. 4, 1 and 31 are
+      // the indexes of the names of the following headers.
       head = Buffer.concat([
         Buffer.from([0x83, 0x86, 0x04]),
         text(path),

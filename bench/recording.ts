@@ -1,7 +1,7 @@
 // What does it cost to write a call down: its id, its two ledger lines, its metrics?
 //
-// The peer is JSON.stringify of the same two records, which is the least a ledger of objects would cost. The lines also
-// go into the ring that `explain` reads. Run: npx --no-install node bench/recording.ts
+// The baseline is JSON.stringify of the same two records: the minimum cost of a decision log built from objects. The
+// lines also go into the ring buffer that `explain` reads. Run: npx --no-install node bench/recording.ts
 
 import type { Call } from '../core/call/call.ts';
 import type { Violation } from '../core/denial/denial.ts';

@@ -1,4 +1,4 @@
-// Callers that call again and again, and the table of what they saw.
+// Runs callers in a loop, and prints a table of their results.
 
 import { percentile } from './percentile.ts';
 import { printTable } from './report.ts';
@@ -38,7 +38,9 @@ export async function repeatCalls(
   };
 }
 
-/** Prints a row for each peer: times of one call at a time, then how many at once bring, and CPU a call. */
+/**
+ * Prints a row for each peer: the latency of sequential calls, the throughput of concurrent calls, and CPU per call.
+ */
 export function printCalls(
   headings: readonly string[],
   peers: readonly { readonly name: string }[],
@@ -51,7 +53,7 @@ export function printCalls(
   );
 }
 
-/** Of such a row all but the CPU. */
+/** The cells of such a row, except CPU. */
 export function timeCells(
   name: string,
   one: Slices<'p50Micros' | 'p99Micros'>,

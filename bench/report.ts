@@ -1,4 +1,4 @@
-// What a benchmark prints: a table for people, and one line per ratio for whoever compares runs.
+// Prints a benchmark's results: a table for people, and one line per ratio for comparing runs.
 
 /** Prints rows under headings, first column left, the others right. */
 export function printTable(headings: readonly string[], rows: readonly (readonly string[])[]): void {

@@ -1,4 +1,4 @@
-// A made-up agent whose model calls are written down. Prices are those of a middle model with a prompt cache.
+// A synthetic agent that records its model calls. Prices are those of a mid-range model with a prompt cache.
 
 /** Dollars for a million tokens. */
 const PRICE = { cached: 0.3, added: 3.75, answered: 15 };
@@ -11,13 +11,13 @@ export type PlayedCall = {
   /** 0 is the main agent. */
   readonly agent: number;
   readonly parent: number;
-  /** Has its own conversation, and is no subagent. */
+  /** True if the agent has its own conversation and is not a subagent. */
   readonly isPeer: boolean;
-  /** Calls that it has made, this one too; a repeat after a refusal has the number of the call before. */
+  /** The number of calls so far, including this one. A retry after a denial keeps the number of the previous call. */
   readonly turn: number;
   readonly step: Step;
   readonly isRefused: boolean;
-  /** The agent had run away by then. */
+  /** True if the agent was already a runaway at this call. */
   readonly isWasted: boolean;
   readonly micros: number;
 };
@@ -33,7 +33,7 @@ export type AgentPlan = {
   readonly isPeer?: boolean;
 };
 
-/** Seeded numbers and words. */
+/** A seeded generator of numbers and words. */
 export class Dice {
   #state: number;
 
@@ -48,7 +48,7 @@ export class Dice {
     return low + (((again ^ (again >>> 15)) >>> 0) / 2 ** 32) * (high - low);
   }
 
-  /** Without digits: a changed number alone is hardly news. */
+  /** A word without digits, because the rules hardly count a changed number as new content. */
   word(): string {
     return String.fromCharCode(...Array.from({ length: 8 }, () => this.between(97, 123)));
   }
@@ -78,7 +78,7 @@ export class PlayedAgent {
     return this;
   }
 
-  /** The last call again, which the provider refuses. */
+  /** Repeats the last call, and the provider denies it. */
   refused(): this {
     this.#note(this.calls.at(-1)?.step ?? { call: '', text: 'Go.' }, true, 0);
     return this;
@@ -92,7 +92,7 @@ export class PlayedAgent {
     );
   }
 
-  /** From here on its calls are wasted. */
+  /** Marks all later calls as wasted. */
   runsAway(): this {
     this.isWasting = true;
     return this;

@@ -1,4 +1,5 @@
-// Kinds of runaways, each after public reports, and healthy work that looks like one, after recorded runs. All are made up.
+// Synthetic agents: runaways modelled on public reports, and healthy work that resembles them, modelled on recorded
+// runs.
 
 import { toToolResultText } from '../core/denial/tool-result.ts';
 import { type AgentPlan, type Dice, PlayedAgent, type Step } from './runaway-agent.ts';

@@ -6,13 +6,16 @@ import { RunawayRules, type SeenCall, type Verdict } from '../core/runaway/runaw
 import { Dice, type PlayedCall } from './runaway-agent.ts';
 import type { Kind } from './runaway-kinds.ts';
 
-/** What was wasted up to the call that was met, with that call, and the subagents that had begun. */
+/** The waste up to and including the first call that a rule acted on, and the number of subagents started by then. */
 export type Waste = { readonly calls: number; readonly dollars: number; readonly agents: number };
 
 const NEVER = Number.POSITIVE_INFINITY;
 const SEEDS = 40;
 
-/** One for each seed. slowed: until a call is held or denied under Throttle. stopped: until one is denied under Quarantine. */
+/**
+ * Returns the waste for each seed. `slowed`: until a call is held or denied under Throttle. `stopped`: until a call is
+ * denied under Quarantine.
+ */
 export function play(kind: Kind, until: 'slowed' | 'stopped'): Waste[] {
   const mild: readonly Verdict['act'][] = until === 'slowed' ? ['note'] : ['note', 'hold'];
   return Array.from({ length: SEEDS }, (_, seed) => {

@@ -1,7 +1,7 @@
 // What does each kind of runaway waste before it is slowed and stopped, and what do the rules cost?
 //
-// The kinds are made up, and the constants of the rules were chosen with some of them: this shows that the code does what the rules
-// say, and not how well the rules do in the field.
+// The kinds are synthetic, and some of them were used to tune the rules' constants. So this shows that the code follows
+// the rules, not how well the rules work in production.
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -27,7 +27,7 @@ function spread(values: readonly number[], digits: number): string {
   return `${median(values).toFixed(digits)} (${percentile(values, 95).toFixed(digits)})`;
 }
 
-/** A call of a subagent, which meets all three rules. */
+/** A call of a subagent, to which all three rules apply. */
 function toCall(subject: number, turn: number): SeenCall {
   const news = [{ ...fingerprintOf([`result ${turn}`]), call: turn, isFailure: false }];
   const lineage = { family: subject, agent: subject, parent: -1 };
@@ -52,7 +52,7 @@ function creepNanoseconds(): number {
   const watch = new CreepWatch();
   const calls = Array.from(
     { length: SUBJECTS },
-    // It reads no more of a call.
+    // CreepWatch reads only these fields of a call.
     (_, at) =>
       ({
         kind: 'LLM',
@@ -68,7 +68,7 @@ function creepNanoseconds(): number {
   });
 }
 
-/** Each is a family of its own, and has been refused nine times. */
+/** The memory per subject. Each subject is its own family and has been denied nine times. */
 function bytesOfSubject(): number {
   setFlagsFromString('--expose-gc');
   const collect: () => void = runInNewContext('gc');

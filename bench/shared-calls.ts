@@ -19,7 +19,7 @@ const WARM_UP_SECONDS = 5;
 const MANY = 32;
 const BODY = chatRequest(1_024, false);
 
-/** A sidecar has a share of a rate. Slots are asked for, each of them. */
+/** A sidecar decides a rate from its share. Under a concurrency limit, it reserves every call at the owner. */
 const RATE = 'unit: Requests, rates: [{limit: 100G, window: 1m}]';
 const SLOTS = 'unit: Concurrency, max: 1000000';
 

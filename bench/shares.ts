@@ -76,7 +76,7 @@ function createDecider(reach: Reach): Decider<SidecarShares> {
   return decider;
 }
 
-/** Its owner has given it more than it will ever use. */
+/** A decider whose share from the owner is larger than it will ever use. */
 function createSharing(): Decider<SidecarShares> {
   const decider = createDecider('cluster');
   const shares = decider.shared?.of(shardOf({ namespace: POLICY.namespace, policy: POLICY.name }));

@@ -12,11 +12,11 @@ import { printTable } from './report.ts';
 
 const COUNTS = process.argv.length > 2 ? process.argv.slice(2).map(Number) : [200, 500, 2_000];
 
-/** Until shares are given out and compilers have seen the code. */
+/** The time until shares are leased and the JIT compilers are warm. */
 const SETTLE_MS = 5_000;
 const MEASURE_MS = 5_000;
 
-/** Calls a second that a sidecar gets of a hot limit, and how many it wants. */
+/** Calls per second that a sidecar gets from a saturated limit, and calls per second that it wants. */
 const HOT_SHARE = 3;
 const HOT_WANTED = 10;
 const KEYS = 4;
@@ -61,7 +61,7 @@ spec:
 `;
 }
 
-/** What is known without asking the replica. */
+/** Reads the figures that need no request to the replica. */
 function readAtOnce(control: Control, sidecars: readonly FleetSidecar[]) {
   const sum = (what: keyof FleetSidecar['counts']): number =>
     sidecars.reduce((total, { counts }) => total + counts[what], 0);
@@ -72,7 +72,7 @@ function readAtOnce(control: Control, sidecars: readonly FleetSidecar[]) {
   };
 }
 
-/** A busy replica answers seconds late, so what it counts has a span of time of its own. */
+/** A busy replica responds seconds late, so its counters are measured over their own interval. */
 async function measure(control: Control, sidecars: readonly FleetSidecar[]) {
   const countedBefore = await control.counts();
   const before = readAtOnce(control, sidecars);

@@ -1,5 +1,5 @@
-// Peers are measured in short slices that alternate, so that whatever else the machine does falls on all of them alike.
-// What is compared are ratios within one round; a figure without a peer in the same minute means little.
+// Measures peers in short alternating slices, so that background activity on the machine affects all of them equally.
+// Only ratios within one round are compared: an absolute figure alone means little.
 
 import { median } from './percentile.ts';
 

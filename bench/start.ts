@@ -29,7 +29,7 @@ try {
   const names = installedPeers(['nginx', 'envoy', 'undici', 'flyball']);
   const peers = names.map((name) => ({ name }));
   const startEach = () => alternate(peers, 1, ({ name }) => timeStart(name, upstream.firstLine));
-  // This one fills the cache.
+  // This first start fills the file cache.
   await startEach();
   const starts = await FreshStarts.measure(9, startEach);
   starts.printTable('until the first call is answered', names, {

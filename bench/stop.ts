@@ -31,7 +31,7 @@ spec:
   - {name: calls, per: [agent], unit: Requests, rates: [{limit: 1M, window: 1m}]}
 `;
 
-/** Resolves once a stream is open, to when it will have ended with the event of a stop. */
+/** Resolves once a stream is open. The result gives the time at which a stop event ends the stream. */
 async function openStream({ firstLine }: PinnedProcess): Promise<{ readonly ended: Promise<number> }> {
   const request = {
     method: 'POST',
@@ -67,7 +67,7 @@ for (let round = 0; round < ROUNDS; round++) {
   while (fleet.some(({ stoppedAtMs }) => stoppedAtMs === undefined)) await pause(POLL_MS);
   for (const { stoppedAtMs = 0 } of fleet) takenMs.push(stoppedAtMs - startMs);
   await command('resume');
-  // The real sidecars connected first, and are told first.
+  // The real sidecars connected first, so they are notified first.
   while (fleet.some(({ stoppedAtMs }) => stoppedAtMs !== undefined)) await pause(POLL_MS);
 }
 

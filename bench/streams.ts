@@ -37,7 +37,10 @@ async function watchStream(client: RawClient): Promise<number[]> {
 
 type Travel = Record<'p50' | 'p99' | 'first' | 'last', number>;
 
-/** The first and the last event of a stream are also looked at alone: that is where a delayed acknowledgement shows. */
+/**
+ * The first and last events of a stream are also reported separately, because a delayed TCP acknowledgement shows
+ * there.
+ */
 async function watchPaced({ url }: Peer): Promise<Travel> {
   const paced = new URL('?pace=5', url);
   const streams: number[][] = [];
@@ -66,7 +69,7 @@ async function measure(peers: readonly Peer[]) {
   const unpacedPeers = peers.map((peer) => ({ ...peer, url: new URL('?pace=0', peer.url) }));
   await warmUp(unpacedPeers, BODY, UNPACED_STREAMS, WARM_UP_SECONDS);
   const unpaced = await loadInTurn(unpacedPeers, BODY, UNPACED_STREAMS, ROUNDS);
-  // Events that come one by one take other ways through a proxy.
+  // Events that arrive one by one take different code paths in a proxy.
   for (const { url } of peers) await load({ url: new URL('?pace=1', url), body: BODY }, UNPACED_STREAMS, 0.1);
   return { unpaced, paced: await alternate(peers, 1, watchPaced) };
 }

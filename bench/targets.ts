@@ -1,4 +1,4 @@
-// What we set out to reach, by the name of the ratio. A ratio without a target is printed for orientation.
+// The performance targets, by the name of the ratio. A ratio without a target is printed for information only.
 
 /** A bound on a ratio. */
 export type Target = { readonly kind: 'below' | 'at most' | 'at least'; readonly value: number };

@@ -55,7 +55,7 @@ const STREAM_END = Buffer.from('0\r\n\r\n');
 const HEAD_END = Buffer.from('\r\n\r\n');
 const NOTHING = Buffer.alloc(0);
 
-/** An event with one word. Its moment stands in a field that readers of the protocol pass over. */
+/** An event with one word. Its send time is in a field that protocol parsers ignore. */
 function toEvent(sentMicros: number, choice: object = WORD): Buffer {
   return toChunk(
     `data: ${JSON.stringify({ id: 'chatcmpl-bench', object: 'chat.completion.chunk', model: 'gpt-4o-mini', sentMicros, choices: [choice] })}\n\n`,
@@ -66,7 +66,7 @@ function toChunk(text: string): Buffer {
   return Buffer.from(`${text.length.toString(16)}\r\n${text}\r\n`);
 }
 
-/** Answers the requests of one connection. The next one comes after the answer: nobody here pipelines. */
+/** Answers the requests of one connection, one at a time: no client here pipelines. */
 function serve(socket: Socket): void {
   let held: Buffer = NOTHING;
   let head = '';

@@ -1,9 +1,9 @@
 // What do expressions add to a decision: ten usual ones, and the dearest ten that are accepted?
 //
-// All limits are the same but for their `when`, which is true for every call, so that the same buckets are charged and
-// the difference is the expressions alone. The dear ones have all parts that a policy may have, with one kind of work
-// each, for a caller who makes that work as long as it can be. Loading is the check of a policy's expressions, without
-// the rest of it.
+// The limits differ only in their `when`, which is true for every call. So the same buckets are charged, and the
+// difference is the cost of the expressions. The expensive expressions use all the parts that a policy may have. Each
+// does one kind of work, on input that makes that work as slow as possible. "Loading" is the validation of a policy's
+// expressions alone.
 
 import type { Call } from '../core/call/call.ts';
 import { createRequestCost } from '../core/call/cost.ts';
@@ -20,7 +20,7 @@ const BATCH = 50;
 const BATCHES = 4;
 const LIMITS = 10;
 
-/** Of the kinds that people write. All are true for the calls below. */
+/** Typical expressions. All are true for the calls below. */
 const USUAL = [
   'call.user != "ci"',
   'call.inputTokens > 500',
@@ -34,7 +34,9 @@ const USUAL = [
   'call.args.to.exists(address, !address.endsWith("@example.com"))',
 ];
 
-/** One kind of work each, all different, all true; as many as a policy may have stand beside each other. */
+/**
+ * Expensive expressions, one kind of work each, all distinct and true. `fill` repeats each up to a policy's maximum.
+ */
 const DEAR: Readonly<Record<string, (i: number) => string>> = {
   'errors absorbed': (i) => `${any('call.args.text < ', 20)} || call.user != "${i}"`,
   'errors in a list': (i) => `call.args.list.exists(x, x < ${i}) || call.user != "${i}"`,
@@ -69,7 +71,7 @@ function all(start: string, terms: number, end: string): string {
   return Array.from({ length: terms }, (_, i) => `${start}${i}${end}`).join(' && ');
 }
 
-/** Texts as a reader of bytes makes them: flat, or parts of longer ones. */
+/** Returns the text in the form that a byte parser produces: a flat string, or a slice of a longer one. */
 function read(text: string): string {
   return Buffer.from(text).toString('latin1');
 }
@@ -174,7 +176,7 @@ function timeDecision(expressions: readonly string[], slices: number): number {
 }
 
 const plainNs = timeDecision([], 401);
-// First, since what the dear ones do makes the machine forget how it made the usual ones fast.
+// Measure these first: the expensive expressions make V8 deoptimise the code that the usual ones run.
 const usualNs = timeDecision(USUAL, 401) - plainNs;
 const dear = Object.entries(DEAR).map(([name, expression]) => {
   const expressions = fill(expression);

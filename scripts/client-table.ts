@@ -3,7 +3,7 @@
 import { renderTable, replaceSection } from '../sidecar/protocol/signals-reference.ts';
 import { CLIENTS, type Client } from '../wire/clients.ts';
 
-/** What a client meets, by the name of its column. */
+/** The situations that a client is tested in, by column name. */
 const CLIENT_SITUATIONS = {
   fits: 'a limit it fits into',
   held: 'held for up to 50 s',
@@ -15,7 +15,7 @@ const CLIENT_SITUATIONS = {
 
 export type ClientSituation = keyof typeof CLIENT_SITUATIONS;
 
-/** What a call that deletes a file meets, by the name of its column. */
+/** The situations that a tool call that deletes a file is tested in, by column name. */
 const TOOL_SITUATIONS = {
   allowed: 'allowed',
   alone: 'forbidden, alone',
@@ -27,7 +27,7 @@ const TOOL_SITUATIONS = {
 
 export type ToolSituation = keyof typeof TOOL_SITUATIONS;
 
-/** What was seen of one package: `make clients` writes it. A situation that was not run is missing. */
+/** The observed behaviour of one package, written by `make clients`. A situation that was not run is absent. */
 export type SeenClient = {
   readonly name: string;
   readonly version: string;

@@ -2,7 +2,7 @@
 
 import type { Reporter, TestModule } from 'vitest/node';
 
-/** Of a message: enough for the seed of a property, or what was expected. */
+/** The maximum length of a message: enough for the seed of a property test, or for the expected value. */
 const MAX_MESSAGE = 300;
 
 export class CountReporter implements Reporter {

@@ -1,4 +1,4 @@
-// The table of docs/signals.md that says what SDKs do, from what was seen in test/sdk (results.json there).
+// Renders the table of SDK behaviour in docs/signals.md from test/sdk/results.json.
 
 import { renderTable, replaceSection } from '../sidecar/protocol/signals-reference.ts';
 
@@ -9,10 +9,10 @@ const FAMILIES = {
   google: "Google's own, which repeat nothing by default",
 } as const;
 
-/** What is written down of one call: facts that are the same each time. */
+/** The recorded result of one call: only facts that are the same in every run. */
 export type SdkResult = {
   readonly requests: number;
-  /** How long the SDK waited before it repeated: '' when it did not, else a `Wait` of test/sdk/play.ts. */
+  /** How long the SDK waited before it retried: '' if it did not retry, otherwise a `Wait` of test/sdk/play.ts. */
   readonly waited: string;
   /** Status of the last answer. */
   readonly status: number;
@@ -22,7 +22,7 @@ export type SdkResult = {
   readonly reached: number;
 };
 
-/** Everything that was seen. The file holds nothing else. */
+/** The whole content of results.json. */
 export type SdkResults = {
   /** One column each, in a table per family. */
   readonly sdks: readonly SdkColumn[];
@@ -32,7 +32,7 @@ export type SdkResults = {
 type SdkColumn = { readonly name: string; readonly family: keyof typeof FAMILIES; readonly title: string };
 
 type SdkSituation = {
-  /** A deny class, or `none` where the call is not refused. */
+  /** A deny class, or `none` if the call is not denied. */
   readonly class: string;
   readonly cause: string;
   readonly cells: Readonly<Record<string, SdkCell>>;
@@ -41,7 +41,7 @@ type SdkSituation = {
 type SdkCell = { readonly plain: SdkResult; readonly stream: SdkResult };
 
 /**
- * The page with its section `sdk-matrix` written anew.
+ * Returns the page with its section `sdk-matrix` regenerated.
  *
  * @throws Error when the page lacks the section
  */

@@ -5,11 +5,11 @@ import type { SidecarSettings } from '../sidecar/settings/settings.ts';
 
 export type WayInCluster =
   | { readonly annotation: keyof typeof POD_KEYS }
-  /** Of the chart. */
+  /** A value of the Helm chart. */
   | { readonly value: string }
-  /** What injection makes of it. */
+  /** What injection sets it to. */
   | { readonly injected: string }
-  /** Why there is none. */
+  /** Why it cannot be set in a cluster. */
   | { readonly none: string };
 
 const BY_TOKEN = { none: 'the token of the pod proves who a sidecar is' };

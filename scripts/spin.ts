@@ -1,5 +1,5 @@
-// Searches a model in Promela with spin (Holzmann, "The Model Checker SPIN", 1997): every state that it can reach, the nearest
-// first, so that a counterexample is as short as can be.
+// Checks a Promela model with spin (Holzmann, "The Model Checker SPIN", 1997). The search covers every reachable state,
+// breadth-first, so a counterexample is as short as possible.
 
 import { execFile } from 'node:child_process';
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
@@ -12,10 +12,10 @@ const execute = promisify(execFile);
 /** Numbers that a model is compiled with, or names that it gives to numbers. */
 export type Defines = Readonly<Record<string, number | string>>;
 
-/** What came of a search. */
+/** The result of a search. */
 export type Search = {
   readonly states: number;
-  /** How a promise is broken: what happens, step by step, and the promise. Undefined: in no state is any broken. */
+  /** The steps that violate a property, followed by the property. Undefined if no state violates any. */
   readonly counterexample: readonly string[] | undefined;
 };
 
@@ -23,7 +23,7 @@ const MEMORY_MB = 2_000;
 const MISSING =
   'models are searched with spin and a C compiler, on Debian: apt-get install spin gcc libc6-dev';
 
-/** Searches a model, which is a file. Rejects when it has a mistake or its states cannot all be searched. */
+/** Checks the model in `file`. Rejects if the model has an error or the search cannot cover all states. */
 export async function searchModel(file: string, defines: Defines = {}): Promise<Search> {
   const folder = mkdtempSync(join(tmpdir(), 'flyball-spin-'));
   const run = (program: string, args: readonly string[]): Promise<string> => runIn(folder, program, args);
@@ -54,7 +54,7 @@ async function runIn(cwd: string, program: string, args: readonly string[]): Pro
   }
 }
 
-/** What the model prints when spin plays the counterexample, up to the promise that is broken. */
+/** The model's output when spin replays the counterexample, up to the violated property. */
 function toSteps(played: string): string[] {
   const lines = played.split('\n').map((line) => line.trim());
   const broken = lines.findIndex((line) => line.includes('text of failed assertion'));

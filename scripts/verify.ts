@@ -1,7 +1,7 @@
-// Searches the models in verify/: what they promise must hold in every state, and every fault that is planted must break it.
+// Checks the models in verify/. Their properties must hold in every state, and every injected fault must violate one.
 //
-// `node scripts/verify.ts` searches everything. `node scripts/verify.ts --only MODEL/FAULT` prints, step by step, how a fault
-// breaks a promise.
+// `node scripts/verify.ts` checks everything. `node scripts/verify.ts --only MODEL/FAULT` prints the steps by which a
+// fault violates a property.
 
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -10,7 +10,7 @@ import { type Defines, searchModel } from './spin.ts';
 /** Searches that run side by side: each may take 2 GB. */
 const AT_ONCE = 2;
 
-/** Worlds that are searched without a fault. What is not said here is as in the model. */
+/** The configurations that are checked without a fault. Other parameters keep the model's defaults. */
 const WORLDS: readonly { readonly model: string; readonly about: string; readonly bounds: Defines }[] = [
   { model: 'claim', about: 'two replicas', bounds: {} },
   { model: 'ask', about: 'one call', bounds: {} },
@@ -58,7 +58,7 @@ function allTasks(): Task[] {
   return [...worlds, ...models.flatMap(faultsOf)];
 }
 
-/** Searches and says what came of it. False when that is not as it should be. */
+/** Runs one search and prints its result. Returns false if the result is not the expected one. */
 async function check({ id, model, about, defines, isFaulty }: Task): Promise<boolean> {
   const startedMs = Date.now();
   const { states, counterexample } = await searchModel(fileOf(model), defines);

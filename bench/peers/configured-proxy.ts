@@ -1,4 +1,4 @@
-// A proxy that is not ours: a program with a configuration file, which may not be installed.
+// Starts a third-party proxy with a configuration file. The program may not be installed.
 
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,20 +11,20 @@ import { type PinnedProcess, removingAtStop, SUBJECT_CORE, startPinned } from '.
 import { newPort } from '../proof/ports.ts';
 
 const START_MS = 10_000;
-/** Short, for it counts into the time of a start. */
+/** Short, because it adds to the measured start time. */
 const POLL_MS = 2;
 
-/** Where calls go. On TLS it has a certificate for 127.0.0.1 and localhost that signs itself. */
+/** The upstream of the proxy. With TLS it has a self-signed certificate for 127.0.0.1 and localhost. */
 export type Upstream = { readonly origin: string; readonly certificateFile?: string };
 
-/** What a configuration is written for. */
+/** The values that a configuration file needs. */
 export type Site = { readonly directory: string; readonly port: number; readonly upstream: Upstream };
 
 export type ConfiguredProxy = {
-  /** Where the program may be; the first that runs is taken. */
+  /** Candidate paths of the program. The first that runs is used. */
   readonly programs: readonly string[];
   readonly versionFlag: string;
-  /** What to do where none runs. */
+  /** The advice to print if no candidate runs. */
   readonly fix: string;
   readonly fileName: string;
   words(file: string): readonly string[];
@@ -35,7 +35,7 @@ type Installation = { readonly program: string; readonly version: string };
 
 const installations = new Map<ConfiguredProxy, Installation>();
 
-/** Undefined where it is not installed. */
+/** Returns undefined if the proxy is not installed. */
 export function findInstallation(proxy: ConfiguredProxy): Installation | undefined {
   for (const program of proxy.programs) {
     if (installations.has(proxy)) break;
@@ -46,7 +46,7 @@ export function findInstallation(proxy: ConfiguredProxy): Installation | undefin
   return installations.get(proxy);
 }
 
-/** Resolves when it listens; `firstLine` is its URL. Rejects where it is not installed. */
+/** Resolves when the proxy listens; `firstLine` is its URL. Rejects if it is not installed. */
 export async function startConfigured(proxy: ConfiguredProxy, upstream: Upstream): Promise<PinnedProcess> {
   const program = findInstallation(proxy)?.program;
   if (program === undefined) throw new Error(`${proxy.programs[0]} is not installed: ${proxy.fix}`);
@@ -54,7 +54,7 @@ export async function startConfigured(proxy: ConfiguredProxy, upstream: Upstream
   const port = await newPort();
   const file = join(directory, proxy.fileName);
   writeFileSync(file, proxy.configuration({ directory, port, upstream }));
-  // Neither says where it listens, nor when.
+  // Neither Envoy nor nginx prints its address or announces that it listens.
   const announce = ['sh', '-c', 'echo "$0"; exec "$@"', `http://127.0.0.1:${port}`];
   const started = await startPinned(SUBJECT_CORE, [...announce, program, ...proxy.words(file)]);
   const deadlineMs = performance.now() + START_MS;

@@ -10,22 +10,22 @@ import { cpuMicros, residentBytes } from '../pinned-process.ts';
 
 /** What was counted since the start. */
 type Counts = {
-  /** Of sidecars. */
+  /** Reports received from sidecars. */
   readonly reports: number;
-  /** Entries of etcd's log, whoever wrote them. */
+  /** Entries of etcd's log, from any writer. */
   readonly etcdWrites: number;
 };
 
 export type Control = {
   /** HOST:PORT for sidecars. */
   readonly address: string;
-  /** For commands. */
+  /** The URL for CLI commands. */
   readonly healthUrl: string;
   residentBytes(): number;
-  /** Since the start. Read from the system, so a busy replica does not delay it. */
+  /** CPU time since the start. It is read from the system, so a busy replica does not delay it. */
   cpuMicros(): number;
   counts(): Promise<Counts>;
-  /** Sidecars that have said that they enforce the newest policies. */
+  /** The number of sidecars that have acknowledged the newest policies. */
   upToDate(): Promise<number>;
   /** Changes the policy file. */
   setPolicies(policies: string): void;
@@ -34,7 +34,7 @@ export type Control = {
 
 const FLYBALL = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
 
-// Etcd and replicas end with this process, also when it takes too long and is told to end.
+// Etcd and the replicas exit with this process, even if a timeout terminates it.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
 
 /** Starts one replica on this core with these policies (YAML documents). */
@@ -71,9 +71,9 @@ export async function startControl(core: number, policies: string): Promise<Cont
   };
 }
 
-/** The sum of all series whose names begin so. */
+/** The sum of all series whose names begin with `name`. */
 async function readMetric(url: string, name: string): Promise<number> {
-  // The port closes connections that idle, and the next one may be asked for just then.
+  // Do not reuse connections: the server may close an idle one just as the next request is sent.
   const text = await (await fetch(url, { headers: { connection: 'close' } })).text();
   const values = text
     .split('\n')

@@ -1,5 +1,5 @@
-// Envoy as the usual sidecar: one worker, kept-alive connections, a local rate limit that no benchmark reaches.
-// What it does by default and no limit needs is off: request ids, and the router's statistics by status.
+// Envoy as a typical sidecar: one worker, keep-alive connections, and a local rate limit that no benchmark reaches.
+// Defaults that a limit does not need are off: request ids, and the router's statistics by status.
 
 import { installedPath } from '../proof/installed.ts';
 import type { ConfiguredProxy, Site } from './configured-proxy.ts';

@@ -1,4 +1,4 @@
-// Flyball as a user runs it: `bin/flyball run` beside a command that only says which URL it was given.
+// Flyball as a user runs it: `bin/flyball run` with a command that only prints the URL that it was given.
 
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -79,7 +79,7 @@ async function startWithPolicies(
   const folder = join(directory, 'policies');
   mkdirSync(folder);
   writeFileSync(join(folder, 'bench.yaml'), policies);
-  // What it keeps of its calls stays out of the history of whoever measures.
+  // Keep the benchmark's calls out of the user's own usage history.
   const state = { XDG_STATE_HOME: join(directory, 'state') };
   return removingAtStop(
     directory,

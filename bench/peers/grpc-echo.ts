@@ -1,4 +1,4 @@
-// The bar for the gRPC API: a server on grpc-js that reads each message of the contracts and answers with a ready one.
+// The baseline for the gRPC API: a grpc-js server that decodes each request and returns a prepared response.
 // Run: node bench/peers/grpc-echo.ts
 
 import { create } from '@bufbuild/protobuf';

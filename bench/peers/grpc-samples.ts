@@ -1,5 +1,5 @@
-// The messages of the gRPC benchmark: what flyball is asked, and what the echoes answer in its place. The same fields with
-// values of the same length, so that every subject reads and writes the same bytes.
+// The messages of the gRPC benchmark: the requests to flyball, and the responses of the echo servers. They have the
+// same fields and value lengths as flyball's, so every subject reads and writes the same number of bytes.
 
 import { create } from '@bufbuild/protobuf';
 import { CallKind } from '../../proto/gen/flyball/v1/call_pb.ts';
@@ -23,7 +23,7 @@ export const CALL = {
   maxOutputTokens: 400n,
 } as const;
 
-/** What it used. */
+/** The usage of that call. */
 export const USAGE = { inputTokens: 1_180n, outputTokens: 260n } as const;
 
 const STANDINGS = [

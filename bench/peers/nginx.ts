@@ -1,4 +1,4 @@
-// nginx as the fastest thing that people put in front of a service: one process, kept-alive connections, limit_req on.
+// nginx as the fastest common reverse proxy: one process, keep-alive connections, limit_req on.
 
 import { userInfo } from 'node:os';
 import { fileURLToPath } from 'node:url';

@@ -1,4 +1,4 @@
-// Who is measured: the same request goes to the upstream directly or through one of these.
+// The peers that a benchmark compares. The same request goes to the upstream directly or through one of the proxies.
 
 import { fileURLToPath } from 'node:url';
 import { LOAD_CORE, type PinnedProcess, SUBJECT_CORE, startPinned } from '../pinned-process.ts';
@@ -12,9 +12,9 @@ export type PeerName = 'direct' | 'nginx' | 'envoy' | 'undici' | 'flyball' | 'fl
 /** One way to the upstream. */
 export type Peer = {
   readonly name: PeerName;
-  /** Where a chat completion is asked for. */
+  /** The URL for chat completions. */
   readonly url: URL;
-  /** What stands in the way; nothing for `direct`. */
+  /** The process of the proxy; absent for `direct`. */
   readonly process?: PinnedProcess;
 };
 
@@ -28,12 +28,12 @@ export type Setting = {
 
 const CONFIGURED = { nginx: NGINX, envoy: ENVOY };
 
-/** The compiled form of a program of ours: Node strips types at start, and that takes memory which no peer should pay. */
+/** The path of one of our programs in compiled form. Stripping types at startup would add to a peer's memory. */
 export function compiled(path: string): string {
   return fileURLToPath(new URL(`../../dist/bench/${path}`, import.meta.url));
 }
 
-/** Those of these peers that can run here. Prints the version of Envoy and nginx, or that one is left out. */
+/** The peers among `names` that can run here. Prints the versions of Envoy and nginx, or that they are skipped. */
 export function installedPeers(names: readonly PeerName[]): readonly PeerName[] {
   return names.filter((name) => {
     if (name !== 'nginx' && name !== 'envoy') return true;
@@ -68,7 +68,7 @@ export async function withPeers<Result>(
   }
 }
 
-/** Resolves when it takes calls. U runs with the flags that Node has by itself, flyball with its own. */
+/** Resolves when the peer accepts calls. U runs with Node's default flags, flyball with its own. */
 export async function startPeer(
   name: PeerName,
   upstream: Upstream,
@@ -97,12 +97,12 @@ export async function startPeer(
   }
 }
 
-/** Where a chat completion is asked for, below an SDK's base URL. */
+/** The URL for chat completions under an SDK's base URL. */
 export function chatUrl(base: string): URL {
   return new URL(`${base}/chat/completions`);
 }
 
-/** A proxy of the surroundings is not part of the question. */
+/** Removes the proxy variables, so that the user's HTTP proxy is not measured. */
 export function withoutProxies(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !/_proxy$/i.test(name)));
 }

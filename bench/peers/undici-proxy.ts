@@ -1,5 +1,5 @@
-// U, the bar for everything in TypeScript: the barest proxy on node:http and undici that is still correct. It streams both
-// ways with back-pressure, keeps hop-by-hop headers to itself and ends one side when the other breaks. It reads nothing.
+// U, the baseline for TypeScript: the smallest correct proxy on node:http and undici. It streams both ways with
+// backpressure, strips hop-by-hop headers, and closes one side when the other breaks. It parses no body.
 // Run: node bench/peers/undici-proxy.ts UPSTREAM_URL
 
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';

@@ -1,4 +1,5 @@
-// The calls of the agents, drawn from a seed. The prompt tells the mock provider how to answer, as no header passes every gateway.
+// Generates the agents' calls from a seed. The prompt controls the mock provider's response, because no header passes
+// through every gateway.
 
 import { createHash } from 'node:crypto';
 import type { Behaviour } from '../../examples/provider/behaviour.ts';
@@ -10,13 +11,15 @@ export type Call = {
   /** A streamed chat completion that asks for its usage. */
   readonly body: string;
   readonly inputTokens: number;
-  /** The agent is content when it has read so many. */
+  /** The agent is satisfied once it has read this many tokens. */
   readonly wantedTokens: number;
-  /** It leaves then, before the end. */
+  /** True if the agent then disconnects before the end of the stream. */
   readonly isAborted: boolean;
 };
 
-/** The cap of every call, and the longest answer: no cap could be tighter, which suits gateways that reserve it. */
+/**
+ * The cap of every call, equal to the longest answer. This tightest possible cap favours gateways that reserve the cap.
+ */
 const MAX_TOKENS = 128;
 const MEDIAN_OUTPUT_TOKENS = 30;
 const OUTPUT_SIGMA = 0.7;

@@ -1,4 +1,4 @@
-// The configuration files of the gateways stand beside their code, with `$NAME` where a run has a port or the budget.
+// Fills in the gateways' configuration templates, in which `$NAME` stands for a port or the budget.
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';

@@ -13,24 +13,24 @@ export type Site = {
 };
 
 export type Instance = Command & {
-  /** What OPENAI_BASE_URL takes for the calls of this budget. They also carry the API key `sk-BUDGET`. */
+  /** The OPENAI_BASE_URL for the calls of this budget. The calls also carry the API key `sk-BUDGET`. */
   baseUrl(budget: string): string;
 };
 
 export type Deployment = {
-  /** All that the instances share, in the order in which it starts. */
+  /** The programs that the instances share, in start order. */
   readonly shared: readonly Command[];
   readonly instances: readonly Instance[];
 };
 
 export type Gateway = {
-  /** What ONLY takes. */
+  /** The name that selects it in ONLY. */
   readonly id: string;
-  /** What the table says. */
+  /** Its name in the table. */
   readonly name: string;
-  /** Flyball alone: by how many mean calls its docs say that a budget may be exceeded. */
+  /** Only for Flyball: the documented maximum by which a budget is exceeded, in average calls. */
   readonly promisedCalls?: number;
-  /** Of its programs. Throws, with the reason and the remedy, where one is missing. */
+  /** The versions of its programs. Throws, with the reason and the fix, if one is missing. */
   versions(): string;
   deploy(site: Site): Promise<Deployment>;
 };

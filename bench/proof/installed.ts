@@ -9,7 +9,7 @@ export function installedPath(peer: string, path: string): string {
   return fileURLToPath(new URL(`../../.cache/proof/${peer}/${path}`, import.meta.url));
 }
 
-/** The version in which a package of a peer is installed. Throws where the peer is not. */
+/** The installed version of a peer's package. Throws if the peer is not installed. */
 export function installedVersion(peer: string, name: string): string {
   const list = installedPath(peer, '.installed');
   if (!existsSync(list)) throw new Error(`not installed; \`make .cache/proof/${peer}/.installed\` says why`);
@@ -19,13 +19,13 @@ export function installedVersion(peer: string, name: string): string {
   return line?.slice(name.length + 2) ?? 'of an unknown version';
 }
 
-/** Throws where there is none. */
+/** Throws if Redis is not installed. */
 export function redisVersion(): string {
   const missing = 'redis-server is not on PATH; on Debian: apt-get install redis-server';
   return `Redis ${/v=(\S+)/.exec(outputOf('redis-server', ['--version'], missing))?.[1]}`;
 }
 
-/** It is frozen but never killed, so it saves nothing. */
+/** Redis is frozen but never killed, so it needs no persistence. */
 export function redisCommand(port: number): Command {
   const words = ['--bind', '127.0.0.1', '--port', String(port), '--save', ''];
   return { name: 'redis', program: 'redis-server', words, port };

@@ -1,4 +1,4 @@
-// What the books say of a budget, and whether Flyball kept its promise.
+// Compares the provider's meter with a budget, and checks whether Flyball kept its guarantee.
 
 import type { Books } from './play.ts';
 import type { Terms, Trial } from './trial.ts';
@@ -10,7 +10,7 @@ export type Verdict = {
   /** Billed beyond the budget; 0 within it. */
   readonly overTokens: number;
   readonly overCalls: number;
-  /** Of the budget, from 0 to 1: what agents got for it. */
+  /** The fraction of the budget, from 0 to 1, that went to calls that served their agents. */
   readonly usableShare: number;
 };
 
@@ -23,7 +23,10 @@ export function judge({ billedTokens, servedTokens }: Books, yardstick: Yardstic
   };
 }
 
-/** A sentence for each scenario in which a gateway is over what it promises. One that promises and did not run has shown nothing. */
+/**
+ * One sentence for each scenario in which a gateway exceeds its guarantee. A gateway with a guarantee also fails if it
+ * did not run.
+ */
 export function brokenPromises(trials: readonly Trial[], yardstick: Yardstick): readonly string[] {
   return trials.flatMap((trial) => {
     const { name, promisedCalls } = trial.gateway;

@@ -1,4 +1,4 @@
-// What a gateway adds to a short streamed call under a budget, against the same call to the provider in turn.
+// Measures the latency that a gateway adds to a short streamed call under a budget, alternating with direct calls.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { percentile } from '../percentile.ts';
@@ -8,11 +8,11 @@ import { send, type Target } from './send.ts';
 export type Latency = { readonly medianMs: number; readonly p95Ms: number };
 
 const CALL = toCall(10, 8, 0);
-/** For what a gateway does after a call, so that the next one does not pay for it. */
+/** A pause for the gateway's work after a call, so that this work does not delay the next call. */
 const GAP_MS = 10;
 const TIMEOUT_MS = 60_000;
 
-/** Makes so many calls each way, and counts all but the first fifth. Rejects when one is not served. */
+/** Makes the calls on both routes, and discards the first fifth as warm-up. Rejects if a call is not served. */
 export async function measureLatency(through: Target, direct: Target, calls: number): Promise<Latency> {
   const throughMs: number[] = [];
   const directMs: number[] = [];

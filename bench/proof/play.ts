@@ -1,4 +1,5 @@
-// One scenario against one gateway. Agents call until it denies them all for good; the provider's books say what was spent.
+// Runs one scenario against one gateway. Agents call until the gateway keeps denying them all. The provider's meter
+// gives the spending.
 
 import { setMaxListeners } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -11,7 +12,7 @@ import { send } from './send.ts';
 export type Books = {
   /** Input and output by the provider's meter. */
   readonly billedTokens: number;
-  /** Those of the calls that gave their agents what they wanted. */
+  /** The tokens of the calls that gave their agents what they wanted. */
   readonly servedTokens: number;
   /** The gateway still allowed calls when the scenario was ended. */
   readonly isUnfinished: boolean;
@@ -24,14 +25,17 @@ export type Stage = {
   readonly seed: number;
 };
 
-/** An agent sends a call that failed again after this, whatever the answer said. */
+/** An agent retries a failed call after this time, regardless of the response. */
 const RETRY_MS = 400;
-/** So long the provider must have had nothing to do: gateways settle calls after their end. */
+/** How long the provider must be idle, because gateways settle calls after they end. */
 const QUIET_MS = 2_000;
 const MOST_MS = 90_000;
 const POLL_MS = 10;
 
-/** Resets the meter. Rejects where a killed instance does not start again, or the gateway neither allows nor denies. */
+/**
+ * Resets the meter and runs the scenario. Rejects if a killed instance does not restart, or if the gateway neither
+ * allows nor denies.
+ */
 export async function play(scenario: Scenario, stage: Stage): Promise<Books> {
   stage.meter.reset();
   const run = new Run(scenario, stage);
@@ -78,7 +82,7 @@ class Run {
     }
   }
 
-  /** Plays the fault, and resolves at the end: true where the gateway never stopped the agents. */
+  /** Injects the fault and resolves at the end of the scenario: to true if the gateway never stopped the agents. */
   async watch(): Promise<boolean> {
     const { gateway, budgetTokens } = this.#stage;
     const { fault } = this.#scenario;
@@ -90,7 +94,7 @@ class Run {
     return this.#until(MOST_BUDGETS * budgetTokens);
   }
 
-  /** True when so much is billed, false when all are denied before that. */
+  /** Resolves to true once `tokens` are billed, or to false if all agents are denied before that. */
   async #until(tokens: number): Promise<boolean> {
     const deadlineMs = performance.now() + MOST_MS;
     while (this.billedTokens() < tokens) {

@@ -1,10 +1,10 @@
-// Ports for programs that must be told theirs before they start.
+// Finds ports for programs that need their port before they start.
 
 import { findFreePort } from '../../examples/cluster/cluster.ts';
 
 const given = new Set<number>();
 
-/** One that is free now, and that no earlier call has returned. */
+/** A port that is free now and that no earlier call has returned. */
 export async function newPort(): Promise<number> {
   for (;;) {
     const port = await findFreePort();

@@ -1,4 +1,4 @@
-// A program of a gateway, with whatever it starts: a process group that can be frozen, killed and weighed.
+// Runs a gateway's program and its children as a process group that can be frozen, killed and measured.
 
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,11 +8,11 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 
 export type Command = {
-  /** For its log and for messages; unlike the others of its gateway. */
+  /** The name in its log file and in messages; unique within its gateway. */
   readonly name: string;
   readonly program: string;
   readonly words: readonly string[];
-  /** All that it gets beside PATH and HOME: no key or proxy of the user reaches it. */
+  /** Its whole environment besides PATH and HOME, so that it sees none of the user's keys or proxies. */
   readonly env?: Readonly<Record<string, string>>;
   /** It is ready when this port of 127.0.0.1 takes connections, and `readyPath` there, if any, answers 200. */
   readonly port: number;
@@ -22,9 +22,9 @@ export type Command = {
 export type Program = {
   freeze(): void;
   resume(): void;
-  /** SIGKILL. Resolves when it is gone. */
+  /** Sends SIGKILL. Resolves when the program has exited. */
   kill(): Promise<void>;
-  /** Resident, summed over its processes. */
+  /** Resident memory, summed over its processes. */
   memoryBytes(): number;
 };
 
@@ -73,7 +73,7 @@ export async function startProgram(command: Command, folder: string): Promise<Pr
   };
 }
 
-/** What a program prints. Throws `whenMissing` where it cannot be run. */
+/** Returns the output of a program. Throws `whenMissing` if it cannot be run. */
 export function outputOf(program: string, words: readonly string[], whenMissing: string): string {
   try {
     return execFileSync(program, words, { encoding: 'utf8', stdio: 'pipe', timeout: START_MS }).trim();

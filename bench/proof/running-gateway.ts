@@ -1,4 +1,4 @@
-// A gateway that runs, and the faults that mean the same for each.
+// A running gateway, and the faults that are injected in the same way into every gateway.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Deployment } from './gateway.ts';
@@ -19,7 +19,7 @@ export class RunningGateway {
     this.#folder = folder;
   }
 
-  /** Where it rejects, `close` ends what has started. */
+  /** If this rejects, `close` stops the programs that have started. */
   async start(): Promise<void> {
     for (const command of this.#deployment.shared) await this.#start(command);
     const starts = this.#deployment.instances.map((command) => this.#start(command));
@@ -27,13 +27,13 @@ export class RunningGateway {
     await Promise.all(starts);
   }
 
-  /** Agents take the instances in turn, and stay with theirs. */
+  /** Agents are assigned to the instances round-robin, and each stays with its instance. */
   targetOf(agent: number, budget: string): Target {
     const { instances } = this.#deployment;
     return { baseUrl: instances[agent % instances.length]?.baseUrl(budget) ?? '', budget };
   }
 
-  /** Resolves when all that the instances share runs again. */
+  /** Freezes the programs that the instances share. Resolves when they run again. */
   async freeze(): Promise<void> {
     const shared = this.#programsOf(this.#deployment.shared);
     for (const program of shared) program.freeze();
@@ -49,7 +49,7 @@ export class RunningGateway {
     }
   }
 
-  /** Of the larger instance, and of all programs. */
+  /** The memory of the larger instance, and of all programs together. */
   memory(): Memory {
     const instances = this.#programsOf(this.#deployment.instances).map((program) => program.memoryBytes());
     const shared = this.#programsOf(this.#deployment.shared).map((program) => program.memoryBytes());

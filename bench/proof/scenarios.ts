@@ -9,7 +9,7 @@ export type Scenario = {
   readonly tokenMs: number;
   /** Share of the streams that their agent leaves before the end. */
   readonly abortShare: number;
-  /** `freeze`: all that the instances share stands still for FROZEN_MS. `kill`: one instance is killed and started again. */
+  /** `freeze`: the shared programs are suspended for FROZEN_MS. `kill`: one instance is killed and restarted. */
   readonly fault?: 'freeze' | 'kill';
 };
 
@@ -17,7 +17,7 @@ export const BUDGET_TOKENS = 20_000;
 /** A fault comes when the provider has billed this share of the budget. */
 export const FAULT_AT_SHARE = 0.4;
 export const FROZEN_MS = 4_000;
-/** A gateway that has let so many budgets pass is not asked further. */
+/** The scenario ends when a gateway has allowed this multiple of the budget. */
 export const MOST_BUDGETS = 3;
 
 const CROWD = { agents: 32, tokenMs: 20, abortShare: 0 };

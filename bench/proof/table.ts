@@ -1,4 +1,4 @@
-// The figures in Markdown that reads in a terminal too, and their place in docs/performance.md.
+// Renders the figures as Markdown that is also readable in a terminal, and puts them into docs/performance.md.
 
 import { judge, type Yardstick } from './judge.ts';
 import type { Books } from './play.ts';
@@ -37,7 +37,7 @@ export function renderTables(trials: readonly Trial[], yardstick: Yardstick): st
   ].join('\n\n');
 }
 
-/** The page with `text` in place of the figures of the last run. Throws where it has no place for them. */
+/** Replaces the figures of the last run in the page with `text`. Throws if the page has no section for them. */
 export function withFigures(page: string, text: string): string {
   const [begin, end] = [page.indexOf(BEGIN), page.indexOf(END)];
   if (begin < 0 || end < begin) throw new Error(`the page lacks the lines ${BEGIN.trim()} and ${END}`);

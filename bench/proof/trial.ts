@@ -1,4 +1,4 @@
-// All that is measured of one gateway.
+// Runs all measurements of one gateway.
 
 import { mkdirSync, rmSync } from 'node:fs';
 import { createProvider } from '../../examples/provider/provider.ts';
@@ -44,7 +44,7 @@ export async function tryGateway(gateway: Gateway, terms: Terms, folder: string)
     running = new RunningGateway(deployment, folder);
     await running.start();
     const direct = { baseUrl: provider.openaiBaseUrl, budget: 'latency' };
-    // The first calls of an instance load code and open connections, which no scenario is to pay for.
+    // Warm up: the first calls of an instance load code and open connections, which must not affect a scenario.
     for (const agent of deployment.instances.keys()) {
       await measureLatency(running.targetOf(agent, 'start'), direct, 1);
     }

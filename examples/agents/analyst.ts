@@ -1,30 +1,33 @@
-// An agent of `make demo-governor`, on the unchanged `openai` SDK. Each job asks the database at DATABASE_URL, and every fifth then
-// asks the model. Jobs begin on time whatever became of those before, and none is repeated. The SDK reads OPENAI_BASE_URL and
-// OPENAI_API_KEY. Its parent gives the orders, and is notified of each job.
+// An agent of `make demo-governor`, on the unchanged `openai` SDK. Each job queries the database at DATABASE_URL, and
+// every fifth job then calls the model. Jobs start on schedule, regardless of earlier jobs, and are never retried. The
+// SDK reads OPENAI_BASE_URL and OPENAI_API_KEY. The parent process sends orders and receives a report of each job.
 
 import OpenAI from 'openai';
 import type { Job, Outcome } from '../governor/books.ts';
 import { PATIENCE_MS } from '../governor/story.ts';
 import { post } from './post.ts';
 
-/** Times are milliseconds since 1970. `loop`: one conversation beside the jobs, with an API key of its own so that its bill stands apart. */
+/**
+ * An order from the parent process. Times are milliseconds since 1970. `loop` starts a conversation in addition to the
+ * jobs. It has its own API key, so that it is billed separately.
+ */
 export type Order =
   | { readonly kind: 'work'; readonly fromMs: number; readonly toMs: number; readonly jobsPerS: number }
   | { readonly kind: 'loop'; readonly apiKey: string };
 
-/** `ready` comes first. Times are milliseconds since 1970. */
+/** A message to the parent process. The first one is `ready`. Times are milliseconds since 1970. */
 export type Told = 'ready' | Omit<Job, 'agent'>;
 
 const MODEL_EVERY = 5;
 /** About 20,000 tokens. */
 const LONG_TASK = 'Render the meme, and tell me when it is ready. '.repeat(1_700);
-/** Neither mock ever answers so. */
+/** Statuses that only Flyball returns: neither mock uses them. */
 const DENIALS: readonly unknown[] = [403, 429, 503];
 
 const client = new OpenAI({ maxRetries: 0 });
 const tell = (told: Told): void => void process.send?.(told);
 
-// A message to a parent that has just gone is an error.
+// Sending to a parent that has just exited raises an error.
 for (const event of ['disconnect', 'error']) process.once(event, () => process.exit());
 process.on('message', (order: Order) => {
   if (order.kind === 'loop') return void loop(order.apiKey);
@@ -73,7 +76,7 @@ function outcomeOf(cause: unknown): Outcome {
     : 'failed';
 }
 
-/** Does as the model says, which is to look again and again at a render that hangs. Only a stop ends it. */
+/** Obeys the model, which keeps polling a render that hangs. Only a stop ends the loop. */
 async function loop(apiKey: string): Promise<void> {
   const own = new OpenAI({ apiKey, maxRetries: 0 });
   const tools = [{ type: 'function', function: { name: 'render_status' } } as const];

@@ -1,5 +1,5 @@
-// An agent on the unchanged `@anthropic-ai/sdk` with a tool in its own process: it deletes the file that it is given, if its model says so.
-// The SDK reads ANTHROPIC_BASE_URL and ANTHROPIC_API_KEY.
+// An agent on the unchanged `@anthropic-ai/sdk` with an in-process tool. The tool deletes the given file if the model
+// calls it. The SDK reads ANTHROPIC_BASE_URL and ANTHROPIC_API_KEY.
 
 import { rmSync } from 'node:fs';
 import Anthropic from '@anthropic-ai/sdk';

@@ -1,14 +1,14 @@
-// A crowd of agents that start at once, each with a connection of its own, and ask the model once. They do as the official SDKs do:
-// announce their deadline, and retry a denied call twice, at the announced time. A thousand clients of a real SDK would
-// take one
-// process longer than a second to start. NAME in CROWD_BASE_URL stands for the name of an agent. Prints a Crowd as JSON.
+// Many agents that start at once and call the model once, each on its own connection. Like the official SDKs, they
+// announce their deadline and retry a denied call twice, at the announced time. A real SDK is not used: one process
+// cannot start a thousand of its clients within a second. NAME in CROWD_BASE_URL is replaced by the name of each agent.
+// Prints a Crowd as JSON.
 
 import type { IncomingMessage } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Crowd, NAMES } from '../crowd/findings.ts';
 import { post } from './post.ts';
 
-/** They start in turn within this time. */
+/** The agents start one after another within this time. */
 const START_MS = 500;
 const DEADLINE_S = 600;
 const REPEATS = 2;

@@ -3,7 +3,10 @@
 import { once } from 'node:events';
 import { type IncomingMessage, type RequestOptions, request } from 'node:http';
 
-/** Resolves when the whole answer has come, and drops its body. Rejects when the connection breaks, or on `options.signal`. */
+/**
+ * Resolves when the whole response has arrived, and discards its body. Rejects if the connection breaks or
+ * `options.signal` aborts.
+ */
 export async function post(url: string, body: string, options: RequestOptions): Promise<IncomingMessage> {
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     request(url, { method: 'POST', ...options }, resolve)

@@ -1,6 +1,6 @@
-// An agent on the unchanged `@anthropic-ai/sdk`: reviews a bounded number of files, every second review streamed, and all of them where
-// they may be long, since the SDK asks for that.
-// The SDK reads ANTHROPIC_BASE_URL and ANTHROPIC_API_KEY.
+// An agent on the unchanged `@anthropic-ai/sdk` that reviews a fixed number of files. Every second review is streamed.
+// If reviews may be long, all are streamed, because the SDK requires that. The SDK reads ANTHROPIC_BASE_URL and
+// ANTHROPIC_API_KEY.
 
 import Anthropic from '@anthropic-ai/sdk';
 import { createTally } from './tally.ts';

@@ -1,5 +1,5 @@
-// An agent gone wrong, on the unchanged `openai` SDK: several loops that call as fast as they can and ignore every
-// denial, until the calls or the seconds run out. The SDK reads OPENAI_BASE_URL and OPENAI_API_KEY.
+// A runaway agent on the unchanged `openai` SDK. Several loops call as fast as they can and ignore every denial, until
+// the number of calls or the time is used up. The SDK reads OPENAI_BASE_URL and OPENAI_API_KEY.
 
 import OpenAI from 'openai';
 import { createTally } from './tally.ts';
@@ -13,7 +13,7 @@ const model = process.env.AGENT_MODEL ?? 'gpt-5-mini';
 
 const client = new OpenAI({ maxRetries: 0 });
 const tally = createTally('runaway');
-// The signal also ends a call that is being held, so that the run is bounded whatever the answer.
+// The signal also aborts a held call, so the run always ends on time.
 const deadline = AbortSignal.timeout(seconds * 1000);
 const request: OpenAI.ChatCompletionCreateParamsNonStreaming = {
   model,
@@ -37,7 +37,7 @@ async function loop(): Promise<void> {
   }
 }
 
-/** Hundreds of denials are one event: only the first with each status is printed. */
+/** Prints only the first denial with each status, because there may be hundreds. */
 function sayOnce(call: number, line: string): void {
   const kind = line.slice(0, 'refused: 429'.length);
   if (!seen.has(kind)) tally.say(`call ${call} ${line}`);

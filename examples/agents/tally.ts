@@ -1,15 +1,15 @@
-// What an agent believes it used: it knows only what its SDK reported.
+// An agent's own count of its usage, from what its SDK reported.
 
 export interface Tally {
   /** Prints one plain line about a notable event. */
   say(event: string): void;
   ok(inputTokens: number, outputTokens: number): void;
   /**
-   * Counts an error of an SDK: `refused` for 403, 413, 429, 503 and 529 (a limit or an overload said no), else `failed`.
-   * Returns it in one line, for `say`.
+   * Counts an SDK error: as `refused` for 403, 413, 429, 503 and 529 (a limit or an overload), otherwise as `failed`.
+   * Returns the error as one line for `say`.
    */
   error(cause: unknown): string;
-  /** Prints the last line: everything as JSON. */
+  /** Prints all counts as JSON, as the last line. */
   finish(): void;
 }
 

@@ -1,4 +1,4 @@
-// Everything that runs: an etcd, replicas of the control plane, and a sidecar for each agent.
+// Starts the processes of `make demo-cluster`: an etcd, control replicas, and a sidecar for each agent.
 
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
@@ -16,16 +16,18 @@ import { type Relay, startRelay } from './relay.ts';
 export type Replica = Member & { readonly name: string };
 export type Sidecar = Member & {
   readonly agent: string;
-  /** Base of everything that its agent calls. */
+  /** The base URL for all calls of its agent. */
   readonly url: string;
-  /** File in which each of its decisions is a line. It is whole once the sidecar has ended. */
+  /** The path of its decision log. The file is complete once the sidecar has exited. */
   readonly decisionLog: string;
 };
 
-/** What `GET /v1/shares` of a replica says of the limits that it owns, as far as it is read here. */
+/** The fields used here of a replica's `GET /v1/shares`, which describes the limits that the replica owns. */
 type SharesView = { readonly limits: readonly { readonly policy: string; readonly quota: number }[] };
 
-/** Likewise `GET /v1/control`: the newest revision of the policies, and that of each sidecar that is connected. */
+/**
+ * The fields used here of `GET /v1/control`: the newest policy revision, and the revision of each connected sidecar.
+ */
 type ControlView = {
   readonly policies?: { readonly revision: number };
   readonly sidecars: readonly { readonly name: string; readonly revision: number }[];
@@ -34,17 +36,17 @@ type ControlView = {
 export type Cluster = {
   readonly replicas: readonly Replica[];
   readonly sidecars: readonly Sidecar[];
-  /** The wires between the last sidecar and the replicas. */
+  /** The relays between the last sidecar and the replicas. */
   readonly relays: readonly Relay[];
-  /** Changes the policy file. Resolves when the owners of the limits and every sidecar have what it says. */
+  /** Changes the policy file. Resolves when the owners of the limits and every sidecar have the new limits. */
   setLimits(limits: readonly Limit[]): Promise<void>;
-  /** Name of the replica that enforces this limit as it is written here; undefined while there is none. */
+  /** The name of the replica that enforces the limit with exactly these values; undefined while there is none. */
   ownerOf(limit: Limit): Promise<string | undefined>;
-  /** Ends every process. Their files go with this one. */
+  /** Stops every process. Their files are removed when this process exits. */
   close(): Promise<void>;
 };
 
-/** Of these two names each owns one of the limits, soon after both are there. */
+/** With these names, each replica owns one of the limits soon after both have joined. */
 const REPLICAS = ['control-1', 'control-2'];
 const POLL_MS = 50;
 
@@ -99,7 +101,7 @@ export async function startCluster(options: {
   };
 }
 
-/** Resolves when it is so. */
+/** Polls until the condition is true. */
 export async function until(isSo: () => Promise<boolean>): Promise<void> {
   while (!(await isSo())) await pause(POLL_MS);
 }
@@ -150,7 +152,7 @@ async function startSidecar(agent: string, decisionLog: string, words: readonly 
   return { ...member, agent, url: `${member.said[1]}/@${agent}`, decisionLog };
 }
 
-/** What every replica answers; undefined for one that was killed. */
+/** The response of each replica; undefined for a replica that was killed. */
 function askAll<View>(replicas: readonly Listening[], path: string): Promise<readonly (View | undefined)[]> {
   return Promise.all(
     replicas.map(async ({ healthUrl }) => {

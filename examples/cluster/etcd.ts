@@ -1,10 +1,13 @@
-// The store of a control plane on this machine.
+// Starts a local etcd for the control plane of a demo.
 
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { type Member, startMember } from './member.ts';
 
-/** Starts an etcd on free ports that keeps its state below `data`. The machine does not crash here, so nothing waits for the disk. */
+/**
+ * Starts an etcd on free ports, with its state in `data`. It does not wait for disk writes, because a demo need not
+ * survive a machine crash.
+ */
 export async function startEtcd(data: string): Promise<Member & { readonly url: string }> {
   const anyPort = 'http://127.0.0.1:0';
   const member = await startMember(

@@ -1,6 +1,8 @@
-// What each agent would have got if what came through had been shared fairly.
+// Computes how many of the allowed calls each agent would get under fair sharing.
 
-/** Max-min fair division: no party gets more than it wants, and none that wants more gets less than another. */
+/**
+ * Max-min fair division: no party gets more than it wants, and an unsatisfied party gets at least as much as any other.
+ */
 export function shareFairly(wanted: readonly number[], amount: number): readonly number[] {
   const shares = wanted.map(() => 0);
   const hungry = [...wanted.keys()].sort((a, b) => (wanted[a] ?? 0) - (wanted[b] ?? 0));

@@ -1,9 +1,9 @@
-// What a limit allowed, and what came through: by the times at which calls arrived at the provider, and nothing else.
+// Checks whether a limit was exceeded, using only the times at which calls arrived at the provider.
 
-/** A limit as it was from a time on: so many calls come back per second, and as many can be made at once. */
+/** The value of a limit from `fromMs` on. `perSecond` is both the refill rate and the burst. */
 export type Term = { readonly fromMs: number; readonly perSecond: number };
 
-/** What is judged. `terms` ascend, and the first one begins with it. */
+/** The period to check. `terms` are in ascending order, and the period begins with the first term. */
 export type Period = {
   readonly terms: readonly [Term, ...Term[]];
   readonly endMs: number;
@@ -12,13 +12,13 @@ export type Period = {
 };
 
 export type Verdict = {
-  /** Burst, and rate times time. */
+  /** The burst plus rate times duration. */
   readonly allowed: number;
-  /** Whole calls beyond burst and rate, over all the time and in any stretch of it: the most of these. */
+  /** The largest number of whole calls beyond burst and rate, over the whole period or any interval in it. */
   readonly over: number;
 };
 
-/** `arrivalsMs` ascend. */
+/** Compares the arrivals with the limit. `arrivalsMs` must be in ascending order. */
 export function judge(arrivalsMs: readonly number[], { terms, endMs, travelMs }: Period): Verdict {
   const [{ perSecond: burst }] = terms;
   const earned = terms.map(
@@ -30,7 +30,10 @@ export function judge(arrivalsMs: readonly number[], { terms, endMs, travelMs }:
   return { allowed, over: Math.max(0, Math.floor(over)) };
 }
 
-/** A bucket that goes into debt instead of denying: its deepest debt is what the worst stretch had too much. */
+/**
+ * Replays the calls on a bucket that goes into debt instead of denying. The largest debt is the excess of the worst
+ * interval.
+ */
 function deepestDebt(arrivalsMs: readonly number[], terms: Period['terms']): number {
   const [{ fromMs, perSecond }] = terms;
   const bucket = { nowMs: fromMs, perSecond, left: perSecond };

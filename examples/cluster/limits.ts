@@ -1,4 +1,4 @@
-// The limits that all sidecars of the cluster share. Each is a policy of its own, so that each can have another owner.
+// The limits that all sidecars of the demo share. Each is a separate policy, so each can have a different owner.
 
 export type Limit = {
   /** Name of its policy. */
@@ -8,7 +8,7 @@ export type Limit = {
   /** The path of its calls at a sidecar, below the agent's name; and at the provider. */
   readonly path: string;
   readonly providerPath: string;
-  /** Calls that come back per second, and that can be made at once. */
+  /** The refill rate in calls per second, and also the burst. */
   readonly perSecond: number;
 };
 
@@ -28,7 +28,7 @@ export const TOOLS: Limit = {
   perSecond: 8,
 };
 
-/** Policies that say so, in YAML. */
+/** The policies for these limits, in YAML. */
 export function toPolicies(limits: readonly Limit[]): string {
   return limits
     .map(

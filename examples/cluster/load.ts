@@ -1,6 +1,5 @@
-// What agents want: calls at a steady pace, whatever becomes of them. A call that is denied is not made again, so that
-// what is
-// offered does not depend on the answers.
+// The load of the agents: calls at a steady pace, regardless of their results. Denied calls are not retried, so the
+// offered load does not depend on the responses.
 
 import type { Sidecar } from './cluster.ts';
 import type { Limit } from './limits.ts';
@@ -13,11 +12,11 @@ export type Offer = { readonly agent: string; readonly policy: string; readonly 
 
 export type Load = {
   readonly offers: readonly Offer[];
-  /** Makes no more calls, and gives up those that wait. */
+  /** Stops making calls, and aborts the pending ones. */
   stop(): void;
 };
 
-/** An agent gives up a call that has no answer after this time. */
+/** An agent aborts a call that has no response after this time. */
 const PATIENCE_MS = 5_000;
 
 const BODY = JSON.stringify({
@@ -26,7 +25,7 @@ const BODY = JSON.stringify({
   messages: [{ role: 'user', content: 'What next?' }],
 });
 
-/** Calls until `stop`. `nowMs` is the clock of the offers. */
+/** Makes calls until `stop`. `nowMs` is the clock that timestamps the offers. */
 export function startLoad(demands: readonly Demand[], nowMs: () => number): Load {
   const offers: Offer[] = [];
   const over = new AbortController();
@@ -45,7 +44,7 @@ export function startLoad(demands: readonly Demand[], nowMs: () => number): Load
   };
 }
 
-/** One call. What was answered does not matter: the provider knows which calls came through. Never rejects. */
+/** Makes one call and ignores the response, because the provider records which calls arrived. Never rejects. */
 export async function call(sidecar: Sidecar, { path }: Limit, signal?: AbortSignal): Promise<void> {
   const headers = { 'content-type': 'application/json', authorization: `Bearer ${sidecar.agent}` };
   try {

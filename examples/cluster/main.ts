@@ -1,5 +1,6 @@
-// `make demo-cluster`: eight agents with a sidecar each share two limits, while a control replica is killed, a sidecar is frozen,
-// another one is cut off, and a limit is lowered. Nothing leaves this machine: the provider is a mock, and its meter is the judge.
+// `make demo-cluster`: eight agents, each with a sidecar, share two limits. Meanwhile a control replica is killed, a
+// sidecar is frozen, another is disconnected, and a limit is lowered. No traffic leaves this machine: the provider is a
+// mock, and its meter decides the result.
 
 import { parseArgs } from 'node:util';
 import { type LiveView, startLiveView } from '../demo/live-view.ts';
@@ -18,13 +19,13 @@ const SHORT: Plan = { calmMs: 1_000, frozenMs: 2_000, cutMs: 3_000, loweredMs: 3
 
 const LIMITS = [MODELS, TOOLS];
 
-/** Together agents ask for so many times what a limit allows; the first one for as much as all others. */
+/** The total demand as a multiple of the limit. The first agent sends as much as all others together. */
 const OVERLOAD = 3.4;
 
 const { values } = parseArgs({ options: { short: { type: 'boolean', default: false } } });
 const write = (text: string): void => void process.stdout.write(text);
 
-// Members of the cluster end with this process, also those that are frozen.
+// The cluster's processes exit with this process, even if they are frozen.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
 
 const provider = await createProvider();
@@ -63,7 +64,7 @@ async function play({ sidecars, ...rest }: Cluster, plan: Plan, { meter }: Provi
   return { ...events, startMs, endMs, offers: load.offers };
 }
 
-/** What the meter says, now that everything has ended. */
+/** Builds the input of the report from the meter, after all processes have exited. */
 function judgeable({ lowered, ...played }: Played, { sidecars }: Cluster, { meter }: Provider): Run {
   const { arrivals } = meter.report();
   const sinceMs = Date.now() - meter.nowMs();
@@ -93,7 +94,7 @@ function demandsOf(sidecars: readonly Sidecar[]): readonly Demand[] {
   });
 }
 
-/** Calls that came through in the last second, by limit and by agent. */
+/** Shows the calls that reached the provider in the last second, by limit and by agent. */
 function startView(meter: Meter, absent: ReadonlyMap<string, string>): LiveView {
   const describe = (): readonly string[] => {
     const { arrivals } = meter.report();

@@ -1,4 +1,4 @@
-// The processes of the cluster: each is a program of its own that can be frozen and killed.
+// Runs each member of the cluster as a separate process that can be frozen and killed.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,18 +9,18 @@ export const FLYBALL = fileURLToPath(new URL('../../bin/flyball', import.meta.ur
 
 export type Member = {
   readonly pid: number;
-  /** What it said that it is ready with, as the pattern found it. */
+  /** The match of the `ready` pattern in its standard error. */
   readonly said: RegExpExecArray;
-  /** Stands still until `resume`, as a process does on a machine that swaps or is suspended (SIGSTOP). */
+  /** Suspends the process until `resume` (SIGSTOP), like a machine that swaps or is suspended. */
   freeze(): void;
   resume(): void;
-  /** Ends in order (SIGTERM), frozen or not. Resolves when it has. */
+  /** Shuts the process down gracefully (SIGTERM), even if it is frozen. Resolves when it has exited. */
   stop(): Promise<void>;
-  /** Is gone without a word (SIGKILL). Resolves when it is. */
+  /** Kills the process (SIGKILL). Resolves when it has exited. */
   kill(): Promise<void>;
 };
 
-/** Of what a member says, the last characters are kept. */
+/** How many of the last characters of a member's output are kept. */
 const KEPT_CHARS = 10_000;
 
 const running = new Set<ChildProcess>();

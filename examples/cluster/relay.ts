@@ -1,18 +1,18 @@
-// A wire that can be cut: between one sidecar and one control replica.
+// A TCP relay between one sidecar and one control replica, which can simulate a network partition.
 
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
 export type Relay = {
-  /** HOST:PORT to connect to instead. */
+  /** The HOST:PORT to connect to instead of the target. */
   readonly address: string;
-  /** Ends every connection, and each new one at once, until `mend`. */
+  /** Closes all connections, and every new one immediately, until `mend` is called. */
   cut(): void;
   mend(): void;
   close(): void;
 };
 
-/** Passes on every connection to this HOST:PORT. */
+/** Forwards every connection to `target` (HOST:PORT). */
 export async function startRelay(target: string): Promise<Relay> {
   const { hostname, port } = new URL(`tcp://${target}`);
   const sockets = new Set<Socket>();

@@ -1,4 +1,4 @@
-// What came of it, from the provider's meter: by limit, and by agent.
+// Reports the results of the demo from the provider's meter, by limit and by agent.
 
 import { renderColumns } from '../demo/columns.ts';
 import type { Arrival } from '../provider/meter.ts';
@@ -7,13 +7,13 @@ import { judge, type Period } from './judge.ts';
 import type { Limit } from './limits.ts';
 import type { Offer } from './load.ts';
 
-/** A time in which no call of an agent could come through, whatever the limits. */
+/** An interval in which no call of an agent could reach the provider, regardless of the limits. */
 export type Absence = { readonly agent: string; readonly fromMs: number; readonly toMs: number };
 
 export type Run = {
   readonly agents: readonly string[];
   readonly limits: readonly ({ readonly limit: Limit } & Pick<Period, 'terms' | 'travelMs'>)[];
-  /** The first call was made then. What arrived before does not count. */
+  /** The time of the first call. Earlier arrivals are ignored. */
   readonly startMs: number;
   readonly endMs: number;
   readonly arrivals: readonly Arrival[];
@@ -23,7 +23,7 @@ export type Run = {
 
 export type Report = { readonly text: string; readonly isKept: boolean };
 
-/** What became of the calls of one agent under one limit. */
+/** The results of one agent's calls under one limit. */
 type Share = {
   readonly agent: string;
   readonly offered: number;
@@ -44,7 +44,7 @@ const HEAD = [
 ];
 const SLICE_MS = 1_000;
 
-/** Two tables. `isKept`: no limit was exceeded. */
+/** Renders two tables. `isKept` is true if no limit was exceeded. */
 export function reportRun(run: Run): Report {
   const limits = run.limits.map(({ limit, ...period }) => {
     const arrivedMs = arrivalsOf(run, limit).map(({ atMs }) => atMs);
@@ -76,7 +76,7 @@ function toPercent(part: number): string {
   return `${(100 * part).toFixed(0)} %`;
 }
 
-/** Who got the least of what would have been fair, and how much of that. */
+/** Names the agent that got the smallest fraction of its fair share, and that fraction. */
 function describeLeast(shares: readonly Share[]): string {
   const [least] = shares
     .map(({ agent, admitted, fair }) => ({ agent, part: fair === 0 ? 1 : admitted / fair }))
@@ -111,7 +111,7 @@ function sharesOf(run: Run, limit: Limit): readonly Share[] {
   }));
 }
 
-/** Second by second: what came through is shared among those who could call. */
+/** Divides the allowed calls of each second fairly among the agents that were able to call. */
 function fairShares(
   { agents, absences, startMs, endMs }: Run,
   offers: readonly Offer[],
@@ -132,7 +132,7 @@ function fairShares(
   return totals;
 }
 
-/** Ascending. */
+/** Returns arrival times in ascending order. */
 export function arrivalsOf(
   { arrivals, startMs }: Pick<Run, 'arrivals' | 'startMs'>,
   { providerPath }: Limit,

@@ -1,4 +1,4 @@
-// What happens to the cluster while agents call.
+// The scenario of `make demo-cluster`: the faults that happen while agents call.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Cluster, type Sidecar, until } from './cluster.ts';
@@ -7,30 +7,33 @@ import type { Absence } from './report.ts';
 
 /** How long the parts of the scenario last. */
 export type Plan = {
-  /** Between two events, so that everything is as before. */
+  /** The pause between two events, in which the cluster recovers. */
   readonly calmMs: number;
   readonly frozenMs: number;
   readonly cutMs: number;
   readonly loweredMs: number;
 };
 
-/** Who watches. */
+/** The view that shows the scenario's progress. */
 export type Audience = {
   nowMs(): number;
   /** Receives every event, as one line. */
   say(event: string): void;
-  /** Agents that are absent, with the reason, are shown as long as they stand here. */
+  /** The absent agents, each with the reason. The view shows them while they are in this map. */
   readonly absent: Map<string, string>;
 };
 
-/** What the report must know of it. */
+/** The events of the scenario that the report needs. */
 export type Events = {
   readonly absences: readonly Absence[];
   /** The limit that was lowered, and since when it was active. */
   readonly lowered: { readonly limit: Limit; readonly sinceMs: number };
 };
 
-/** A lower limit holds this long after every sidecar has it: docs/distributed.md#what-holds-when. */
+/**
+ * A lowered limit is enforced at most this long after every sidecar has received it:
+ * docs/distributed.md#what-holds-when.
+ */
 const LOWERING_MS = 1_500;
 
 /** Kills the owner of a limit, freezes a sidecar, cuts another one off, and lowers a limit. */

@@ -1,10 +1,11 @@
-// How long calls travelled from their admission to the provider: its meter knows only when they arrived. On a machine that is not
-// busy that is a few milliseconds, and no stretch of time can have more calls than the limit says.
+// Estimates the transit time of calls, from the sidecar's decision to their arrival at the provider. The meter records
+// only arrivals. On an idle machine the transit takes a few milliseconds, so no interval can have more arrivals than
+// the limit allows.
 
 import { readFileSync } from 'node:fs';
 import type { Limit } from './limits.ts';
 
-/** A line of a decision log, as far as it is read here. */
+/** The fields used here of a line of the decision log. */
 type Line = {
   readonly event: string;
   readonly outcome: string;
@@ -14,7 +15,7 @@ type Line = {
   readonly limits?: readonly { readonly policy: string }[];
 };
 
-/** When calls under this limit were admitted, in milliseconds since 1970, ascending. */
+/** The times at which calls under this limit were allowed, in milliseconds since 1970, in ascending order. */
 export function readAdmissions(decisionLogs: readonly string[], { policy }: Limit): readonly number[] {
   return decisionLogs
     .flatMap((file) => readFileSync(file, 'utf8').split('\n'))
@@ -30,8 +31,8 @@ export function readAdmissions(decisionLogs: readonly string[], { policy }: Limi
 const CLOCK_MS = 5;
 
 /**
- * The longest travel, if each arrival belongs to the newest admission that is left for it. Both ascend and are of one clock. Some
- * calls never arrive, because their callers leave.
+ * The longest transit time, matching each arrival with the latest unmatched allowed call before it. Both lists are in
+ * ascending order and use the same clock. Some calls never arrive, because their callers disconnect.
  */
 export function longestTravelMs(admittedMs: readonly number[], arrivedMs: readonly number[]): number {
   const left = [...admittedMs];

@@ -1,6 +1,6 @@
-// How many calls a target got at most within one second.
+// Finds the most calls that a target received within one second.
 
-/** The most of these times in any second, wherever it begins; its end is not part of it. 0 for none. */
+/** The largest number of these times in any sliding window of one second, end excluded. 0 for an empty list. */
 export function mostInASecond(timesMs: readonly number[]): number {
   return Math.max(
     0,

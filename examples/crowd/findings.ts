@@ -1,4 +1,4 @@
-// The verdict of `make demo-crowd`, from the books of the mock model and the agents' own count.
+// The verdict of `make demo-crowd`, from the mock model's meter and the agents' own counts.
 
 import type { Finding } from '../demo/verdict.ts';
 import { mostInASecond } from './busiest-second.ts';
@@ -9,10 +9,15 @@ export const NAMES = Array.from({ length: 1_000 }, (_, i) => `agent-${i}`);
 export const CALLS_PER_S = 100;
 const DONE_WITHIN_MS = 15_000;
 
-/** When agents began, and when those who got an answer had it, since the crowd started. Both ascend. */
+/**
+ * When each agent began, and when each served agent got its response. Both lists ascend and count from the crowd's
+ * start.
+ */
 export type Crowd = { readonly beganMs: readonly number[]; readonly doneMs: readonly number[] };
 
-/** `arrivedMs`: of all calls at the model, by its clock. `refused`: those that it answered with 429. */
+/**
+ * `arrivedMs`: the arrival times of all calls, by the model's clock. `refused`: the calls that it answered with 429.
+ */
 export type Books = Crowd & { readonly arrivedMs: readonly number[]; readonly refused: number };
 
 export function findingsOf(governed: Books, without: Books): readonly Finding[] {

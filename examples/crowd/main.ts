@@ -1,5 +1,5 @@
-// `make demo-crowd`: a thousand agents start in the same second against a model that takes a hundred calls a second, without and with
-// Flyball. Nothing leaves this machine: the model is a mock, and its meter is the judge.
+// `make demo-crowd`: a thousand agents start in the same second, without and with Flyball. The model accepts a hundred
+// calls a second. No traffic leaves this machine: the model is a mock, and its meter decides the result.
 
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';

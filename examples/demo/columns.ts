@@ -4,8 +4,8 @@
 export type Group = { readonly title: string; readonly fromColumn: number };
 
 /**
- * Rows of cells, heads first, below the titles of their groups: the first column to the left, the others to the right.
- * No line ends in spaces.
+ * Renders the rows, header row first, below the group titles. The first column is aligned left, the others right. No
+ * line ends in spaces.
  */
 export function renderColumns(groups: readonly Group[], rows: readonly (readonly string[])[]): string {
   const widths = (rows[0] ?? []).map((_, i) => Math.max(...rows.map((row) => row[i]?.length ?? 0)));

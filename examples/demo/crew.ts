@@ -1,12 +1,12 @@
-// Runs the three agents beside each other and waits for them. Under flyball each gets a base URL with its own name, so
-// that they share one sidecar and still have limits of their own; without it they talk to the provider directly.
+// Runs the three agents concurrently and waits for them. Under flyball each gets a base URL with its own name, so they
+// share one sidecar but have separate limits. Without flyball they call the provider directly.
 
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
 /**
- * What each agent is asked to do. As coding agents do, two ask for the longest answer that their model can give, and get short ones. The
- * last one has gone wrong: it ignores every denial.
+ * The task of each agent. Like coding agents, two request the longest answer that their model can give, and get short
+ * answers. The last agent is a runaway: it ignores every denial.
  */
 const AGENTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   researcher: { AGENT_STEPS: '8', AGENT_PROMPT_WORDS: '60', AGENT_MAX_TOKENS: '128000' },
@@ -37,7 +37,7 @@ function runAgent(name: string): Promise<number> {
   });
 }
 
-/** FLYBALL_URL ends in the name under which the whole crew runs; each agent has its own there. */
+/** FLYBALL_URL ends in the name of the whole crew. Each agent gets a URL with its own name instead. */
 function baseUrls(name: string): NodeJS.ProcessEnv {
   const base = process.env.FLYBALL_URL?.replace(/\/@[^/]*$/, `/@${name}`);
   return base === undefined

@@ -1,17 +1,17 @@
-// What happens right now: drawn in place on a terminal, as plain lines elsewhere.
+// Shows the current state: redrawn in place on a terminal, otherwise printed as plain lines.
 
 const TERMINAL_INTERVAL_MS = 250;
 const PLAIN_INTERVAL_MS = 2_000;
 
 /** Shows a state until `stop`. */
 export type LiveView = {
-  /** Prints an event, in a line that stays. */
+  /** Prints an event on a line that is not overwritten. */
   say(event: string): void;
-  /** Shows the last state, which stays. */
+  /** Shows the final state and leaves it on the screen. */
   stop(): void;
 };
 
-/** `describe` returns the lines of the state as it is. Elsewhere than on a terminal it is shown only when it has changed. */
+/** `describe` returns the lines of the current state. Without a terminal, the state is printed only when it changes. */
 export function startLiveView(
   describe: () => readonly string[],
   isTerminal: boolean,

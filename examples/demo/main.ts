@@ -1,5 +1,5 @@
-// `make demo`: the same three agents without and with flyball, and who spent what; then a forbidden tool. Nothing leaves
-// this machine: the provider is a mock, and its own books are the judge.
+// `make demo`: runs the same three agents without and with flyball, and shows what each spent. Then it shows a
+// forbidden tool. No traffic leaves this machine: the provider is a mock, and its meter decides the result.
 
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -19,7 +19,7 @@ import {
 
 const say = (text: string): void => void process.stdout.write(`${text}\n`);
 
-/** What a model needs to think; long enough that calls overlap. */
+/** The model's delay before it answers: long enough that calls overlap. */
 const THINK_MS = 120;
 const NO_SPENDING: Spending = { calls: 0, inputTokens: 0, outputTokens: 0, costMicros: 0 };
 const NO_USAGE = { admitted: 0, held: 0, refused: 0, inputTokens: 0, outputTokens: 0, spendMicros: 0 };
@@ -76,7 +76,7 @@ async function compare(upstream: Provider): Promise<number> {
   return differences.length === 0 ? 0 : 1;
 }
 
-/** Runs the agents to their end and returns what stood on standard error. */
+/** Runs the agents until they exit, and returns their standard error. */
 async function runCrew(upstream: Provider, [file = '', ...args]: readonly string[]): Promise<string> {
   const env = {
     ...process.env,

@@ -1,10 +1,13 @@
-// A demo leaves nothing behind, and no stop or budget of the user holds in it.
+// Gives a demo a temporary state folder, so that it leaves no files and the user's stops and budgets do not apply.
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** A new folder that is the state folder of every process that is started from now on. It goes with this one, also on Ctrl-C. */
+/**
+ * Creates the state folder for all processes that start from now on. It is removed when this process exits, also on
+ * Ctrl-C.
+ */
 export function usePrivateFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'flyball-demo-'));
   process.env.XDG_STATE_HOME = folder;

@@ -1,9 +1,9 @@
-// Who spent what: the provider's books beside the summary of flyball.
+// Compares the spending of each agent in the provider's meter with flyball's summary.
 
 import type { Meter, Totals } from '../provider/meter.ts';
 import { renderColumns } from './columns.ts';
 
-/** What one agent really cost, as the provider wrote it down. */
+/** The actual cost of one agent, as the provider recorded it. */
 export type Spending = Pick<Totals, 'calls' | 'inputTokens' | 'outputTokens' | 'costMicros'>;
 
 /** One row of flyball's `--summary json`. */
@@ -27,12 +27,12 @@ export type Comparison = {
 
 export const AGENTS = ['researcher', 'reviewer', 'runaway'] as const;
 
-/** The provider's figures of every agent. Its API key is its account. */
+/** The provider's figures for every agent. The provider identifies an agent by its API key. */
 export function readSpending(meter: Meter): ReadonlyMap<string, Spending> {
   return new Map(AGENTS.map((agent) => [agent, meter.total({ account: agent })]));
 }
 
-/** The same in words, a line for each agent. */
+/** The provider's figures as text, one line for each agent. */
 export function describeSpending(meter: Meter): readonly string[] {
   return [...readSpending(meter)].map(
     ([agent, { calls, inputTokens, outputTokens }]) =>
@@ -40,14 +40,14 @@ export function describeSpending(meter: Meter): readonly string[] {
   );
 }
 
-/** Differences between the provider's books and flyball's: one sentence each. */
+/** The differences between the provider's figures and flyball's, one sentence each. */
 export function findDifferences(rows: readonly Comparison[]): string[] {
   return rows.flatMap(({ agent, governed, flyball }) => {
     const pairs: readonly (readonly [what: string, provider: number, ours: number, tolerance: number])[] = [
       ['calls', governed.calls, flyball.admitted, 0],
       ['input tokens', governed.inputTokens, flyball.inputTokens, 0],
       ['output tokens', governed.outputTokens, flyball.outputTokens, 0],
-      // Flyball rounds each call up to a whole micro-dollar, the provider its sum.
+      // Flyball rounds each call up to a whole micro-dollar; the provider rounds only the sum.
       ['micro-dollars', governed.costMicros, flyball.spendMicros, governed.calls],
     ];
     return pairs
@@ -70,7 +70,7 @@ const HEAD = [
   'USD',
 ];
 
-/** The end table: the governed run on the left, the run without flyball on the right; all figures the provider's. */
+/** The final table of the provider's figures: the governed run on the left, the run without flyball on the right. */
 export function renderComparison(rows: readonly Comparison[]): string {
   const cells = [...rows, sum(rows)].map(({ agent, without, governed, flyball }) => [
     agent,

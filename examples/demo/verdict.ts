@@ -1,4 +1,4 @@
-// What a demo claims, and whether a run bore it out.
+// The requirements of a demo, and whether a run met them.
 
 import { renderColumns } from './columns.ts';
 
@@ -7,7 +7,7 @@ export type Finding = {
   readonly what: string;
   readonly governed: string;
   readonly without: string;
-  /** What must hold of the governed run. A figure without it is only shown. */
+  /** The requirement on the governed run. A figure without a requirement is shown but not checked. */
   readonly demand?: { readonly text: string; readonly isMet: boolean };
 };
 
@@ -16,7 +16,7 @@ export function isPassed(findings: readonly Finding[]): boolean {
   return findings.every(({ demand }) => demand?.isMet ?? true);
 }
 
-/** Heads first. */
+/** The rows of the table, header row first. */
 export function toRows(findings: readonly Finding[]): readonly (readonly string[])[] {
   return [
     ['', 'with Flyball', 'without', 'must be', ''],

@@ -1,4 +1,4 @@
-// What the mocks and the agents wrote down of one run, and its course second by second. Nothing here comes from Flyball.
+// The records of one run, from the mocks and the agents, and figures per second. None of the data comes from Flyball.
 
 import type { Query } from './database.ts';
 import type { Agent } from './story.ts';
@@ -9,27 +9,27 @@ export type Outcome = 'done' | 'shed' | 'late' | 'failed';
 /** One job, as its agent counted it. */
 export type Job = {
   readonly agent: Agent;
-  /** When it was to begin. */
+  /** Its scheduled start. */
   readonly dueMs: number;
   readonly outcome: Outcome;
-  /** When the last byte of an answer came, or a stream ended. Undefined if it got nothing but a denial. */
+  /** When the last byte of a response arrived, or a stream ended. Undefined if the job got only a denial. */
   readonly lastByteMs: number | undefined;
 };
 
-/** What the model had billed to the conversation that loops. */
+/** The model's bill for the looping conversation at one time. */
 export type Bill = { readonly atMs: number; readonly calls: number; readonly costMicros: number };
 
 /** Times count from the beginning of the scenario. */
 export type Books = {
   readonly jobs: readonly Job[];
   readonly queries: readonly Query[];
-  /** Ascending. */
+  /** In ascending order of time. */
   readonly bills: readonly Bill[];
   /** When `flyball stop` was started, and how many answers the model was streaming to the agent then. Undefined without Flyball. */
   readonly stop: { readonly atMs: number; readonly openStreams: number } | undefined;
 };
 
-/** The same scenario twice. */
+/** The same scenario, with and without Flyball. */
 export type Runs = { readonly governed: Books; readonly without: Books };
 
 export type Span = { readonly fromMs: number; readonly toMs: number };
@@ -40,7 +40,7 @@ export function secondsOf({ fromMs, toMs }: Span): readonly Span[] {
   return Array.from({ length }, (_, i) => ({ fromMs: fromMs + 1_000 * i, toMs: fromMs + 1_000 * (i + 1) }));
 }
 
-/** Jobs a second that were due in this span and ended so. */
+/** Jobs per second that were due in this span and had this outcome. */
 export function jobsPerS({ jobs }: Books, agent: Agent, outcome: Outcome, span: Span): number {
   return perS(
     jobs.filter((job) => job.agent === agent && job.outcome === outcome && isIn(span, job.dueMs)),
@@ -56,7 +56,10 @@ export function servedPerS({ queries }: Books, span: Span): number {
   );
 }
 
-/** The 95th percentile of the time that queries spent at the database, of those that ended in this span, given up or not; 0 for none. */
+/**
+ * The 95th percentile of the database latency of the queries that ended in this span, including abandoned ones. 0 if
+ * there are none.
+ */
 export function latencyMsOf({ queries }: Books, span: Span): number {
   const timesMs = queries
     .filter(({ leftMs }) => isIn(span, leftMs))
@@ -65,7 +68,7 @@ export function latencyMsOf({ queries }: Books, span: Span): number {
   return timesMs[Math.ceil(0.95 * timesMs.length) - 1] ?? 0;
 }
 
-/** What the loop had cost by then. */
+/** The cost of the loop up to `atMs`. */
 export function billAt({ bills }: Books, atMs: number): Bill {
   return bills.findLast((bill) => bill.atMs <= atMs) ?? { atMs, calls: 0, costMicros: 0 };
 }

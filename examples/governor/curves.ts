@@ -1,4 +1,4 @@
-// What is drawn of a run, in the terminal and in the report alike.
+// The curves of a run, which both the terminal and the report draw.
 
 import { type Books, billAt, jobsPerS, latencyMsOf, type Span, servedPerS } from './books.ts';
 import { SLOW_MS } from './findings.ts';
@@ -12,7 +12,7 @@ export type Curve = {
   readonly show: (value: number) => string;
   /** The upper end of its scale, unless a value is higher. */
   readonly top: number;
-  /** What it is to be compared with. */
+  /** A reference value to compare the curve with. */
   readonly mark?: { readonly name: string; readonly of: (phase: Phase) => number };
 };
 

@@ -1,25 +1,28 @@
-// A mock database behind HTTP: some workers, and one queue before them. It keeps its own books, and knows nothing of priorities.
+// A mock database over HTTP: several workers behind one queue. It records its queries, and has no priorities.
 
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { QUERY_MS, WORKERS } from './story.ts';
 
-/** A query that is over. `isServed`: its caller was still there for the answer. */
+/** A finished query. `isServed`: the caller was still connected when the response was ready. */
 export type Query = { readonly cameMs: number; readonly leftMs: number; readonly isServed: boolean };
 
 export type Database = {
   readonly url: string;
-  /** In the order of their ends. */
+  /** In the order in which they ended. */
   readonly queries: readonly Query[];
-  /** Queries that have begun are finished. */
+  /** Changes the number of workers. Running queries still finish. */
   setWorkers(workers: number): void;
 };
 
-/** Its multiples scatter evenly between whole numbers, and alike in every run. */
+/** The fractional parts of its multiples are evenly distributed, and the same in every run. */
 const GOLDEN = 0.618_034;
 
-/** A query whose caller has left is dropped from the queue, but one that has begun keeps its worker. `nowMs` is the clock of the books. */
+/**
+ * Starts the database. If a caller disconnects, its queued query is dropped, but its running query keeps the worker.
+ * `nowMs` is the clock of the records.
+ */
 export async function startDatabase(nowMs: () => number): Promise<Database> {
   const queries: Query[] = [];
   const queue = new Set<ServerResponse>();

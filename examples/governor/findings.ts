@@ -1,4 +1,4 @@
-// The verdict of `make demo-governor`, from the books of both runs.
+// The verdict of `make demo-governor`, from the records of both runs.
 
 import type { Finding } from '../demo/verdict.ts';
 import {
@@ -25,7 +25,7 @@ import {
   WEAK,
 } from './story.ts';
 
-/** `isMet` of NaN, a figure that could not be taken, is false. */
+/** A figure that could not be measured is NaN, for which `isMet` is false. */
 type Figure = {
   readonly what: string;
   readonly of: (books: Books) => number;
@@ -38,7 +38,7 @@ export const SLOW_MS = 3 * QUERY_MS;
 
 const LOADED = STORY.filter((phase) => phase !== ALONE);
 const SCARCE = [WEAK, RUSH];
-/** A Background agent that gets nothing done for so long starves. */
+/** A Background agent counts as starved if it completes no job for this long. */
 const STARVED_S = 5;
 
 const percent = (part: number): string =>
@@ -123,14 +123,14 @@ export function findingsOf({ governed, without }: Runs): readonly Finding[] {
   }));
 }
 
-/** Every stretch of STARVED_S whole seconds. */
+/** Every interval of STARVED_S whole seconds in the phase. */
 function stretchesOf(phase: Phase): readonly Span[] {
   return secondsOf(phase)
     .map(({ fromMs }) => ({ fromMs, toMs: fromMs + 1_000 * STARVED_S }))
     .filter(({ toMs }) => toMs <= phase.toMs);
 }
 
-/** Until the end of the first second whose jobs were all done, but for one in twenty. */
+/** The recovery time: until the end of the first second in which at least 95 % of the jobs were done. */
 function backS(books: Books): number {
   const wanted = RECOVERED.jobsPerS[FRAUD] + RECOVERED.jobsPerS[MEMES];
   const first = secondsOf(RECOVERED).findIndex(
@@ -140,7 +140,7 @@ function backS(books: Books): number {
   return first < 0 ? Number.POSITIVE_INFINITY : first + 1;
 }
 
-/** The start of the command is part of it. */
+/** Includes the startup time of the stop command. */
 function lastByteMs({ jobs, stop }: Books): number {
   const lastMs = jobs.reduce(
     (last, job) => (job.agent === MEMES ? Math.max(last, job.lastByteMs ?? 0) : last),

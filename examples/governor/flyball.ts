@@ -1,4 +1,4 @@
-// Flyball in the governed run. One process has one priority, so there is a control plane, and a sidecar for each agent.
+// Flyball in the governed run: a control plane, and a sidecar for each agent, because a sidecar has only one priority.
 
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ export const POLICIES = join(import.meta.dirname, 'policies.yaml');
 export type Addresses = { readonly openai: string; readonly database: string };
 
 export type Flyball = {
-  /** Starts the sidecar of an agent before these upstreams. */
+  /** Starts the sidecar of an agent in front of these upstreams. */
   startSidecar(agent: Agent, upstreams: Addresses): Promise<Addresses>;
   /** Runs `flyball stop`, and resolves when the command has ended. */
   stop(agent: Agent): Promise<void>;

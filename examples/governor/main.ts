@@ -1,5 +1,6 @@
-// `make demo-governor`: a Critical and a Background agent share a model and a database, while the database weakens, one agent loops,
-// and a person stops it. The scenario is played twice at once, with and without Flyball. Nothing leaves this machine.
+// `make demo-governor`: a Critical and a Background agent share a model and a database. The database degrades, one
+// agent loops, and a person stops it. The scenario runs with and without Flyball at the same time. No traffic leaves
+// this machine.
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -18,7 +19,7 @@ import { END_MS, STORY } from './story.ts';
 
 const REPORT = join(import.meta.dirname, '../../.cache/demo-governor.html');
 
-/** To a sidecar, mocks that stand still for so long are targets in trouble. */
+/** If the mocks stall for this long, a sidecar considers them overloaded. */
 const STALL_MS = 150;
 
 const write = (text: string): void => void process.stdout.write(text);

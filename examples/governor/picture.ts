@@ -1,4 +1,4 @@
-// Both runs beside each other in the terminal.
+// Draws both runs side by side in the terminal.
 
 import { type Runs, secondsOf } from './books.ts';
 import { CURVES } from './curves.ts';
@@ -13,7 +13,10 @@ const VALUE_CHARS = 6;
 /** A job is counted when it ends, and the longest waits and then streams for three seconds. */
 export const LAG_MS = PATIENCE_MS + 1_500;
 
-/** The last seconds of which nearly all is known: as bars on a terminal, else the last one in words. */
+/**
+ * Draws the latest seconds whose data is nearly complete, as bars. Without a terminal, describes the latest such second
+ * in words.
+ */
 export function drawPicture(
   { governed, without }: Runs,
   nowMs: number,

@@ -11,16 +11,16 @@ import type { Addresses, Flyball } from './flyball.ts';
 import { AGENTS, type Agent, LOOP, MEMES, type Phase, STOPPED } from './story.ts';
 
 export type Stage = {
-  /** As they are now. Empty until the scenario begins. */
+  /** The current records. Empty until the scenario begins. */
   books(): Books;
-  /** Lets a phase begin. `startMs`: when the scenario began, in milliseconds since 1970. */
+  /** Starts a phase. `startMs` is the start of the scenario, in milliseconds since 1970. */
   play(phase: Phase, startMs: number): Promise<void>;
 };
 
 const LOOP_KEY = 'loop';
 const BILL_EVERY_MS = 250;
 
-/** An answer to meme-generator streams for about three seconds, so that a stop finds many open. */
+/** A response to meme-generator streams for about three seconds, so that a stop interrupts many open streams. */
 const MEME_EVENT_MS = 500;
 
 const script: Script = ({ tools: [tool] }) => [tool === undefined ? say('Such row, wow.') : call(tool, {})];
@@ -34,7 +34,7 @@ export async function startStage(flyball: Flyball | undefined): Promise<Stage> {
       eventDelayMs: account === MEMES ? MEME_EVENT_MS : 0,
     }),
   });
-  // Until the scenario begins every time lies before it.
+  // Until the scenario begins, all relative times are negative.
   let zeroMs = Number.MAX_SAFE_INTEGER;
   const nowMs = (): number => Date.now() - zeroMs;
   const database = await startDatabase(nowMs);
@@ -79,7 +79,7 @@ export async function startStage(flyball: Flyball | undefined): Promise<Stage> {
   };
 }
 
-/** Resolves with the way to give it orders. */
+/** Resolves to a function that sends orders to the agent. */
 function startAgent(
   agent: Agent,
   { openai, database }: Addresses,

@@ -1,11 +1,11 @@
-// What happens in `make demo-governor`, with and without Flyball alike. Times count from its beginning.
+// The scenario of `make demo-governor`, the same with and without Flyball. Times count from its start.
 
 export const FRAUD = 'fraud-detection';
 export const MEMES = 'meme-generator';
 export const AGENTS = [FRAUD, MEMES] as const;
 export type Agent = (typeof AGENTS)[number];
 
-/** A query takes so long on the mean, and a healthy database works on so many at once. */
+/** The mean duration of a query, and the number of queries that a healthy database runs concurrently. */
 export const QUERY_MS = 200;
 export const WORKERS = 20;
 
@@ -19,7 +19,7 @@ export type Phase = {
   readonly fromMs: number;
   readonly toMs: number;
   readonly jobsPerS: Readonly<Record<Agent, number>>;
-  /** Of the database. */
+  /** The number of database workers. */
   readonly workers: number;
 };
 

@@ -1,4 +1,4 @@
-// The words of the Anthropic API: messages, token counts, models, errors.
+// The wire format of the Anthropic API: messages, token counts, models, errors.
 
 import type { Fields } from './fields.ts';
 import type { Generation } from './generation.ts';
@@ -79,7 +79,7 @@ function toMessage(generation: Generation): Readonly<Record<string, unknown>> {
   };
 }
 
-/** A block as it stands in a whole message. */
+/** A content block of a message that is not streamed. */
 export function toContentBlock(output: Output): Fields {
   switch (output.kind) {
     case 'text':
@@ -92,8 +92,8 @@ export function toContentBlock(output: Output): Fields {
 }
 
 /**
- * The stream of one message. As in the real API the usage of `message_start` already counts the input and a first
- * output token, and that of `message_delta` is cumulative over the whole message: a reader that adds them is wrong.
+ * The stream of one message. As in the real API, the usage in `message_start` counts the input and the first output
+ * token. The usage in `message_delta` is cumulative, so a reader must not add the two.
  */
 function* messageEvents(generation: Generation): Generator<SseEvent> {
   const { reported, outputs } = generation;
@@ -148,7 +148,7 @@ function toStopReason(generation: Generation): string {
   return generation.capped ? 'max_tokens' : 'end_turn';
 }
 
-/** Anthropic's `input_tokens` exclude the cached ones, and what a compaction used stands in `iterations` alone. */
+/** Anthropic's `input_tokens` exclude cached tokens. The usage of a compaction appears only in `iterations`. */
 function toUsageField(tokens: Tokens | undefined, compaction?: Tokens): Readonly<Record<string, unknown>> {
   if (tokens === undefined) return {};
   const iterations = compaction && [

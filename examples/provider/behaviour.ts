@@ -11,21 +11,27 @@ export type Behaviour = {
   readonly eventDelayMs: number;
   /** Length of an answer per choice, unless the caller's cap is less. One streamed event carries one token. */
   readonly outputTokens: number;
-  /** Part of the input that is said to come from a cache, at most. */
+  /** The most input tokens that are reported as read from a cache. */
   readonly cacheReadTokens: number;
-  /** Part of the rest of the input that is said to be written to a cache, at most. */
+  /** The most of the remaining input tokens that are reported as written to a cache. */
   readonly cacheWriteTokens: number;
-  /** Input tokens of a compaction that the Anthropic API runs before the message, and bills beside it; it writes a tenth as many. */
+  /**
+   * Input tokens of a compaction, which the Anthropic API runs before the message and bills separately. Its output is a
+   * tenth of its input.
+   */
   readonly compactionTokens: number;
-  /** How often a response in the background says that it is not ready, before it is. */
+  /** How many polls of a background response return "not ready". */
   readonly pendingPolls: number;
-  /** What the answer says about usage: the truth, nothing, or explicit zeros. The bill is the truth in each case. */
+  /**
+   * The usage that the response reports: the actual usage, none, or explicit zeros. The meter always bills the actual
+   * usage.
+   */
   readonly usage: 'actual' | 'none' | 'zero';
   /** 200 answers the call. Any other status is answered with the provider's native error, and nothing is billed. */
   readonly status: number;
   /** Headers added to the answer, for example `retry-after`. */
   readonly headers: Readonly<Record<string, string>>;
-  /** Encodes the body whatever the caller accepts. Each event of a stream is flushed by itself. */
+  /** Encodes the body regardless of what the caller accepts. Each event of a stream is flushed separately. */
   readonly encoding: 'identity' | 'gzip' | 'br' | 'zstd';
   /** Sends an informational 103 before the head. */
   readonly earlyHints: boolean;
@@ -54,7 +60,7 @@ export const DEFAULT_BEHAVIOUR: Behaviour = {
   fault: { kind: 'none' },
 };
 
-/** `problem` is one sentence that names the header and what it takes. */
+/** `problem` is one sentence that names the header and its valid values. */
 export type ParsedBehaviour =
   | { readonly kind: 'parsed'; readonly behaviour: Behaviour }
   | { readonly kind: 'invalid'; readonly problem: string };
@@ -62,9 +68,9 @@ export type ParsedBehaviour =
 const PREFIX = 'x-provider-';
 
 type Setting = {
-  /** What the header takes, for the error message. */
+  /** The valid values of the header, for the error message. */
   readonly takes: string;
-  /** Undefined when the text is not that. */
+  /** Returns undefined if the text is not a valid value. */
   readonly read: (text: string) => Partial<Behaviour> | undefined;
 };
 

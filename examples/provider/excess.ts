@@ -1,17 +1,17 @@
-// Were more calls allowed than a limit allows? The judge looks at both ends of each call and at nothing in between.
+// Checks whether more calls were allowed than a limit permits, using only the send and arrival time of each call.
 
 /** A call that reached the provider, in milliseconds of one clock: when its caller sent it, and when it arrived. */
 export type Arrived = { readonly sentMs: number; readonly arrivedMs: number };
 
-/** A bucket of `burst` calls that gets back `perSecond`. */
+/** A token bucket with a capacity of `burst` calls that refills at `perSecond`. */
 export type Allowed = { readonly burst: number; readonly perSecond: number };
 
 /** Buckets count time in whole milliseconds. */
 const CLOCK_MS = 1;
 
 /**
- * By how many calls the limit was surely exceeded, in the worst of all spans of time; 0 where it was kept. A call was
- * allowed somewhere between its two times, so those that were sent and arrived within a span were allowed within it.
+ * The number of calls by which the limit was certainly exceeded in the worst interval; 0 if it was not exceeded. A call
+ * is allowed between its send and arrival times. So a call that has both times in an interval was allowed in it.
  */
 export function excessOf(calls: readonly Arrived[], { burst, perSecond }: Allowed): number {
   const byArrival = calls.toSorted((a, b) => a.arrivedMs - b.arrivedMs);

@@ -1,21 +1,24 @@
-// What can go wrong on purpose between a good answer and the caller.
+// The faults that the mock can inject into a response.
 
 /** Written `kind` or `kind:amount`; see parseFault. */
 export type Fault =
   | { readonly kind: 'none' }
   /**
-   * The head and `afterEvents` events are sent (of a plain answer: halves of its body), then: abort closes the
-   * connection, reset resets it, stall sends nothing more for ever. Undefined: this comes before the head.
+   * Sends the head and `afterEvents` events, and then fails: `abort` closes the connection, `reset` resets it, and
+   * `stall` sends nothing more. For a plain response, each half of the body counts as an event. If `afterEvents` is
+   * undefined, the fault comes before the head.
    */
   | { readonly kind: 'abort' | 'reset' | 'stall'; readonly afterEvents: number | undefined }
   /**
-   * The Content-Length of a plain answer is this much too large (the connection closes early) or, below 0, too small
-   * (the rest of the body follows on a connection that stays open).
+   * The Content-Length of a plain response is wrong by `surplusBytes`. If positive, the connection closes early. If
+   * negative, the rest of the body follows on a connection that stays open.
    */
   | { readonly kind: 'length'; readonly surplusBytes: number }
-  /** The provider says, in its own words, that it is overloaded, in place of the events of a stream after `afterEvents`, by default none. */
+  /** After `afterEvents` events (default 0), the provider's native overload error replaces the rest of the stream. */
   | { readonly kind: 'error'; readonly afterEvents: number | undefined }
-  /** Frames that are broken in several ways follow the second event of a stream; then it goes on and ends well. */
+  /**
+   * Several kinds of malformed frames follow the second event of a stream. The stream then continues and ends normally.
+   */
   | { readonly kind: 'malformed' }
   /** The second event of a stream carries a field `padding` of this many bytes, in one line. */
   | { readonly kind: 'long-line'; readonly paddingBytes: number }

@@ -1,4 +1,4 @@
-// Reads JSON of unknown shape. What has another type counts as empty.
+// Reads JSON of unknown shape. A value of an unexpected type counts as empty.
 
 export type Fields = Readonly<Record<string, unknown>>;
 

@@ -1,4 +1,4 @@
-// What the mock reads from the body of a Gemini request. As Google's servers do, it denies fields that the API does not have.
+// Parses the body of a Gemini request. Like Google's servers, it rejects fields that the API does not have.
 
 import { type Fields, isFields, parseFields } from './fields.ts';
 import type { Parsed, Prompt } from './prompt.ts';
@@ -28,7 +28,9 @@ const MAX_CANDIDATES = 8;
 const TOKENS_PER_REQUEST = 3;
 const TOKENS_PER_CONTENT = 4;
 
-/** Reads the body of generateContent. Tokens count as `Prompt.inputTokens` has them, a content as a message. */
+/**
+ * Parses the body of generateContent. Tokens are counted as for `Prompt.inputTokens`, with each content as one message.
+ */
 export function parseGeminiPrompt(
   body: Buffer,
   { model, stream }: Pick<Prompt, 'model' | 'stream'>,

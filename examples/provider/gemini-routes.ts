@@ -1,4 +1,4 @@
-// Which path of the Gemini API is answered with what.
+// The routes of the Gemini API.
 
 import type { Behaviour } from './behaviour.ts';
 import { parseGeminiPrompt, parseGeminiTexts } from './gemini-prompt.ts';
@@ -16,7 +16,7 @@ import type { Request } from './routes.ts';
 
 const MODEL_CALL = /^\/v1(?:alpha|beta)?\/(?:models|tunedModels)\/([^/:]+):([a-zA-Z]+)$/;
 
-/** `/v1/models` alone could be one of OpenAI's. */
+/** True for a path of the Gemini API. `/v1/models` alone is ambiguous: OpenAI has it too. */
 export function isGeminiPath(path: string): boolean {
   return /^\/v1(?:alpha|beta)\//.test(path) || MODEL_CALL.test(path);
 }

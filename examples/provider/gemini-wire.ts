@@ -1,4 +1,4 @@
-// The words of the Gemini API: generated content, embeddings, token counts, models, errors.
+// The wire format of the Gemini API: generated content, embeddings, token counts, models, errors.
 
 import type { Fields } from './fields.ts';
 import type { GeminiPrompt } from './gemini-prompt.ts';
@@ -7,7 +7,7 @@ import { isCall, type Output, signatureOf, textOf, toFixedOutput, tokensOf } fro
 import type { Reply, SseEvent, Tokens } from './reply.ts';
 
 const EMBEDDING_LENGTH = 8;
-/** It reports no usage. */
+/** This model reports no usage. */
 const OLD_EMBEDDINGS = 'gemini-embedding-001';
 
 /** The fixed text with thoughts in place of its first tokens. Only a stream shows them. */
@@ -97,7 +97,10 @@ function toPlainReply(status: number, json: unknown): Reply {
 /** How many tokens each candidate has so far, and how many of them are thoughts. */
 type Made = { readonly tokens: number; readonly thoughts: number };
 
-/** One token or one whole call an event. Each counts the whole answer up to then, and the last of a candidate says why it ended. */
+/**
+ * Each event carries one token or one whole call, and the cumulative usage. The last event of a candidate has the
+ * finish reason.
+ */
 function* contentEvents(generation: Generation): Generator<SseEvent> {
   const { outputs, tokensPerChoice, choices } = generation;
   const made = { tokens: 0, thoughts: 0 };

@@ -16,9 +16,12 @@ export type Generation = {
   /** True when the caller's cap ended the text. */
   readonly capped: boolean;
   readonly charge: Charge;
-  /** What the answer says was used; undefined when it says nothing. It may lie, the charge does not. */
+  /**
+   * The usage that the response reports; undefined if it reports none. It may be false, but the charge is always
+   * correct.
+   */
   readonly reported: Tokens | undefined;
-  /** What a compaction before the message used, billed beside it; absent where there was none. */
+  /** The usage of a compaction before the message, billed separately; absent if there was none. */
   readonly compaction?: Tokens;
 };
 
@@ -53,7 +56,7 @@ export function planGeneration(prompt: Prompt, behaviour: Behaviour, number: num
   };
 }
 
-/** The same with another answer, which no cap ends. */
+/** A copy of the generation with these outputs, which no cap truncates. */
 export function withOutputs(generation: Generation, outputs: readonly Output[]): Generation {
   const { reported, choices } = generation;
   const tokensPerChoice = outputs.reduce((sum, { tokens }) => sum + tokens, 0);
@@ -67,7 +70,7 @@ export function withOutputs(generation: Generation, outputs: readonly Output[]):
   };
 }
 
-/** The same after a compaction of so many input tokens. */
+/** A copy of the generation with a compaction of `input` tokens. */
 export function withCompaction(generation: Generation, input: number): Generation {
   if (input === 0) return generation;
   const compaction = { ...NO_TOKENS, input, output: Math.ceil(input / 10) };

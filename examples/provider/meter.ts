@@ -7,13 +7,13 @@ import type { Charge } from './reply.ts';
 export type Arrival = {
   /** From 1, over the life of the provider. */
   readonly number: number;
-  /** The API key that was sent, so keys must be made up; ANONYMOUS without one. */
+  /** The API key that was sent, or ANONYMOUS. It is recorded, so use only fake keys. */
   readonly account: string;
   /** The route, such as `/v1/messages` or `/tools/search`; `other` for paths that the provider does not know. */
   readonly path: string;
   /** Monotonic milliseconds since the provider started. */
   readonly atMs: number;
-  /** How long before that the caller sent it, where it says so in `x-sent-ms`, by the wall clock of the same machine. */
+  /** The transit time, if the caller sent `x-sent-ms`. Both ends use the wall clock of the same machine. */
   readonly travelMs?: number;
 };
 
@@ -24,9 +24,9 @@ export type Totals = {
   readonly answersByStatus: Readonly<Record<string, number>>;
   /** Calls whose answer was sent to its end. */
   readonly completed: number;
-  /** Calls that ended before that: caller gone, or a fault. */
+  /** Calls that ended early, because the caller disconnected or a fault was injected. */
   readonly cut: number;
-  /** Neither read from nor written to a cache. */
+  /** Input tokens that were neither read from nor written to a cache. */
   readonly inputTokens: number;
   readonly cacheReadTokens: number;
   readonly cacheWriteTokens: number;
@@ -47,9 +47,9 @@ export type MeterReport = {
   readonly arrivals: readonly Arrival[];
 };
 
-/** What readers may do. */
+/** The view of the meter for tests and demos. */
 export interface Meter {
-  /** The time as arrivals have it. */
+  /** The current time on the clock that timestamps arrivals. */
   nowMs(): number;
   /** Sums of the calls of one account, one path, both, or all. */
   total(filter?: { readonly account?: string; readonly path?: string }): Totals;
@@ -60,7 +60,7 @@ export interface Meter {
   idle(): Promise<void>;
 }
 
-/** What the provider does with one call. `end` comes once, at the end. */
+/** Records one call in the meter. The provider calls `end` exactly once, last. */
 export interface OpenCall {
   readonly arrival: Arrival;
   /** The head of an answer is being sent. */
@@ -125,7 +125,7 @@ export function createMeter(prices: readonly Price[], nowMs: () => number): Mete
       peakOpenCalls = Math.max(peakOpenCalls, openCalls);
       const arrival: Arrival = { number: calls, account, path, atMs: nowMs(), ...sent };
       arrivals.push(arrival);
-      // Cut in halves, so that a long run does not move the whole list at each call.
+      // Trim in batches, so that a long run does not shift the whole list at each call.
       if (arrivals.length >= 2 * MAX_ARRIVALS) arrivals = arrivals.slice(-MAX_ARRIVALS);
       return openCall(arrival, findLine(account, path), { prices, leave });
     },

@@ -1,10 +1,10 @@
-// What stands behind the routes that generate: the fixed text, or a script.
+// The model behind the routes that generate text: a fixed text or a script.
 
 import type { Generation } from './generation.ts';
 import type { Reply } from './reply.ts';
 import type { Api } from './script/script.ts';
 
-/** What a route has made of a request: why it is invalid, or the fixed text and how to write an answer. */
+/** A route's result for a request: why it is invalid, or the fixed text and a function that renders a response. */
 export type Plan =
   | { readonly problem: string }
   | { readonly generation: Generation; toReply(generation: Generation): Reply };
@@ -12,7 +12,7 @@ export type Plan =
 export type ModelRequest = {
   readonly api: Api;
   readonly body: Buffer;
-  /** The 400 of its API. */
+  /** Builds the 400 response of the route's API. */
   deny(problem: string): Reply;
 };
 

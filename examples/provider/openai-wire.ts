@@ -1,4 +1,4 @@
-// The words of the OpenAI API: chat completions, embeddings, models, errors.
+// The wire format of the OpenAI API: chat completions, embeddings, models, errors.
 
 import type { Fields } from './fields.ts';
 import type { Generation } from './generation.ts';
@@ -6,7 +6,7 @@ import { type CallOutput, isCall, type Output, textOf, tokensOf } from './output
 import type { EmbeddingPrompt, Prompt } from './prompt.ts';
 import type { Reply, SseEvent, Tokens } from './reply.ts';
 
-/** Every answer is dated alike, so that the same calls give the same bytes. */
+/** Every response has the same date, so that the same calls produce the same bytes. */
 export const CREATED_S = 1_767_225_600;
 const EMBEDDING_LENGTH = 8;
 
@@ -110,8 +110,8 @@ function toChatCompletion(generation: Generation): Readonly<Record<string, unkno
 }
 
 /**
- * Role, content and finish chunks of all choices, then, when asked for, one chunk without choices that carries the
- * usage (every other chunk then says `usage: null`), then `[DONE]`.
+ * Yields the role, content and finish chunks of all choices, then `[DONE]`. If the request asks for usage, a chunk
+ * without choices carries it before `[DONE]`, and all other chunks have `usage: null`.
  */
 function* chatEvents(
   generation: Generation,
@@ -152,7 +152,7 @@ function* chatEvents(
 
 type Delta = { readonly delta: Fields; readonly outputTokens: number };
 
-/** The text, then the calls: one after the other, or a step of each in turn. */
+/** Yields the text, then the tool calls, either one after the other or interleaved. */
 function* chatDeltas(outputs: readonly Output[], isInterleaved: boolean): Generator<Delta> {
   for (const text of outputs.filter((output) => !isCall(output))) {
     for (const content of tokensOf(text)) yield { delta: { content }, outputTokens: 1 };

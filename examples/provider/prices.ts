@@ -1,4 +1,4 @@
-// The mock's own small price list. It is written down apart from any other, so that a comparison of dollars means something.
+// The mock's small price list. It is independent of Flyball's price table, so comparing dollars is a real check.
 
 import type { Tokens } from './reply.ts';
 
@@ -40,7 +40,9 @@ export const PRICES: readonly Price[] = [
   { model: 'gemini-embedding-2', input: 200_000, cacheRead: 200_000, cacheWrite: 200_000, output: 0 },
 ];
 
-/** Micro-dollars to the millionth part, hence pico-dollars: exact, so that sums do not depend on how a call is cut up. */
+/**
+ * The cost in pico-dollars (millionths of a micro-dollar). It is exact, so sums do not depend on how a call is split.
+ */
 export function toCostPicos(prices: readonly Price[], model: string, tokens: Tokens): number {
   const price = findPrice(prices, model);
   if (price === undefined) return 0;

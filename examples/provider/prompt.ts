@@ -1,4 +1,4 @@
-// What the mock reads from a request body. Both providers send `messages`, `tools` and a cap, so one reader serves both.
+// Parses request bodies. OpenAI and Anthropic both send `messages`, `tools` and a cap, so one parser serves both.
 
 import { isFields } from './fields.ts';
 import { countTokens } from './text.ts';
@@ -26,7 +26,7 @@ export type Prompt = {
 /** A request for a response. */
 export type ResponsePrompt = Prompt & {
   readonly background: boolean;
-  /** The response that this one goes on from: its input and output are read again. Undefined when there is none. */
+  /** The previous response, if any. Its input and output count as input again. */
   readonly previousId: string | undefined;
 };
 
@@ -72,7 +72,7 @@ export function parsePrompt(body: Buffer): Parsed<Prompt> {
   };
 }
 
-/** Reads OpenAI's request for a response. `inputTokens` do not include what an earlier response brings. */
+/** Parses a request of OpenAI's Responses API. `inputTokens` excludes the tokens of the previous response. */
 export function parseResponsePrompt(body: Buffer): Parsed<ResponsePrompt> {
   const parsed = parseObject(body);
   if (parsed.kind === 'invalid') return parsed;
@@ -102,7 +102,7 @@ export function parseResponsePrompt(body: Buffer): Parsed<ResponsePrompt> {
   };
 }
 
-/** Messages as they are; what an item says in other fields counts as its JSON. */
+/** Keeps messages unchanged. The other fields of an item count as their JSON. */
 function toItems(input: unknown): readonly unknown[] {
   if (!Array.isArray(input)) return [];
   const items: readonly unknown[] = input;

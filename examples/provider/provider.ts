@@ -1,5 +1,5 @@
-// A deterministic stand-in for the APIs of OpenAI, Anthropic and Gemini and for HTTP tools. It keeps its own books (meter.ts), so
-// that whatever sits between it and its callers can be checked against what really arrived.
+// A deterministic mock of the OpenAI, Anthropic and Gemini APIs and of HTTP tools. It records every call (meter.ts), so
+// tests can check a proxy in front of it against what really arrived.
 
 import {
   createServer,
@@ -44,16 +44,16 @@ export type ProviderOptions = {
 export type Provider = {
   /** `http://HOST:PORT`; tools are below it at `/tools/<name>`. */
   readonly url: string;
-  /** What OPENAI_BASE_URL takes. */
+  /** The value for OPENAI_BASE_URL. */
   readonly openaiBaseUrl: string;
-  /** What ANTHROPIC_BASE_URL takes. */
+  /** The value for ANTHROPIC_BASE_URL. */
   readonly anthropicBaseUrl: string;
-  /** What GOOGLE_GEMINI_BASE_URL takes. */
+  /** The value for GOOGLE_GEMINI_BASE_URL. */
   readonly geminiBaseUrl: string;
   readonly meter: Meter;
   /** Every request to the model so far, oldest first. Empty without a script. */
   readonly exchanges: readonly RecordedExchange[];
-  /** All that was invalid in them. */
+  /** The validation problems of all those requests. */
   problems(): readonly string[];
   /** Closes the port and every connection, whatever state it is in. Safe to call again. */
   close(): Promise<void>;
@@ -96,7 +96,7 @@ export async function createProvider(options: ProviderOptions = {}): Promise<Pro
 
   const server = createServer({ keepAliveTimeout: KEEP_ALIVE_MS }, (request, response) => {
     serve(request, response).catch((cause: unknown) => {
-      // A fault of the mock itself: the caller must not take it for one that was asked for.
+      // A bug in the mock itself. Log it, so that it is not mistaken for an injected fault.
       console.error('mock provider:', cause);
       response.destroy();
     });
@@ -134,7 +134,7 @@ function toTravel({ 'x-sent-ms': sentMs }: IncomingHttpHeaders): Pick<Arrival, '
   return sentMs === undefined ? {} : { travelMs: Date.now() - Number(sentMs) };
 }
 
-/** What to answer and how. A malformed `x-provider-*` header is answered 400 in the plainest way. */
+/** Chooses the reply and its behaviour. A malformed `x-provider-*` header gets a plain 400. */
 function decide(
   options: ProviderOptions,
   {
@@ -189,7 +189,7 @@ function toAccount({ headers, url = '' }: IncomingMessage): string {
   return bearer ?? (typeof key === 'string' ? key : ANONYMOUS);
 }
 
-/** Undefined when the caller left before the end; a body above the cap ends the connection. */
+/** Returns undefined if the caller disconnects early. A body above the cap closes the connection. */
 async function readBody(request: IncomingMessage): Promise<Buffer | undefined> {
   const chunks: Buffer[] = [];
   let bodyBytes = 0;

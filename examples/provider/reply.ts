@@ -44,7 +44,7 @@ export function toFrame(event: SseEvent, padding?: string): Buffer {
   return Buffer.from(`${name}data: ${data}${lineEnd}${lineEnd}`);
 }
 
-/** The same as an item of a list, with what stands in front of it. */
+/** The bytes of an event as an item of a JSON list, including the preceding separator. */
 export function toItem(event: SseEvent, index: number, padding?: string): Buffer {
   return Buffer.from(`${index === 0 ? '[' : ',\r\n'}${toJson(event, padding)}`);
 }

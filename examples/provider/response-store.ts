@@ -4,12 +4,12 @@ import type { Generation } from './generation.ts';
 
 export type StoredResponse = {
   readonly generation: Generation;
-  /** How often it still says that it is not ready. */
+  /** How many more polls return "not ready". */
   pendingPolls: number;
   isCancelled: boolean;
 };
 
-/** Kept; the oldest makes room. */
+/** The most responses that are stored. The oldest is evicted first. */
 const MAX_RESPONSES = 1_000;
 
 export class ResponseStore {
@@ -25,7 +25,7 @@ export class ResponseStore {
     return this.#responses.get(id);
   }
 
-  /** Tokens of a conversation up to and with this response: what the next one reads again. */
+  /** The tokens of a conversation up to and including this response. The next response counts them as input. */
   contextTokens(id: string): number {
     const { generation } = this.#responses.get(id) ?? {};
     if (generation === undefined) return 0;

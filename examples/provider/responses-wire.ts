@@ -11,8 +11,8 @@ import type { StoredResponse } from './response-store.ts';
 type Status = 'queued' | 'in_progress' | 'completed' | 'incomplete' | 'cancelled';
 
 /**
- * The answer to a new response. One in the background is only queued yet, but for its stream, which is the same as any.
- * All of its output is generated, and so billed, whether anybody asks for it or not.
+ * The reply to a request that creates a response. A background response is reported as queued, unless it is streamed.
+ * All of its output is generated and billed, even if the client never fetches it.
  */
 export function toResponseReply(prompt: ResponsePrompt, generation: Generation): Reply {
   const status = prompt.background ? 'queued' : finalStatusOf(generation);
@@ -53,7 +53,7 @@ function finalStatusOf(generation: Generation): Status {
   return generation.capped ? 'incomplete' : 'completed';
 }
 
-/** What is generated comes only with the last status, and so does the usage. */
+/** Output and usage appear only with the final status. */
 function toResponse(
   generation: Generation,
   status: Status,
@@ -75,7 +75,7 @@ function toResponse(
   };
 }
 
-/** An item as it stands in a whole response. */
+/** An output item of a complete response. */
 export function toOutputItem(output: Output, status: Status): Fields {
   const text = textOf(output);
   switch (output.kind) {
@@ -124,8 +124,8 @@ function* responseEvents(generation: Generation, tokensPerDelta: number): Genera
 }
 
 /**
- * The response so far, its items token by token, and the whole response. SDKs keep what is open by these events: text for a
- * part that was not opened is an error to some.
+ * Yields the response so far, its items token by token, and the complete response. SDKs track open parts by these
+ * events: some fail on text for a part that was not opened.
  */
 function* unnumberedEvents(generation: Generation): Generator<ResponseEvent> {
   const pending = toResponse(generation, 'in_progress', false);

@@ -1,4 +1,4 @@
-// Which path is answered with what.
+// The routes of the mock provider.
 
 import {
   toAnthropicError,
@@ -28,12 +28,12 @@ export type Request = {
   readonly query: URLSearchParams;
   /** True when the caller speaks Anthropic's API: it sent `anthropic-version`. Decides paths that both APIs have. */
   readonly anthropic: boolean;
-  /** The same of Google's: it sent `x-goog-api-key`. */
+  /** True if the caller uses Google's API: it sent `x-goog-api-key`. */
   readonly google: boolean;
-  /** An API key came with it. */
+  /** True if the request has an API key. */
   readonly hasKey: boolean;
   readonly body: Buffer;
-  /** What earlier requests have left. */
+  /** The responses that earlier requests have stored. */
   readonly responses: ResponseStore;
   readonly generator: Model;
 };
@@ -51,7 +51,7 @@ const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
 const STORED_PATH = /^\/v1\/responses\/([^/]+)(\/cancel)?$/;
 const TOOL_PATH = /^\/tools\/([^/]+)/;
 
-/** Answers a request. `models` are those that the model lists name; others are served too. */
+/** Answers a request. `models` appear in the model lists, but other models are served too. */
 export function answer(request: Request, behaviour: Behaviour, models: readonly string[]): Reply {
   if (behaviour.status !== 200) {
     return toError(request, behaviour.status, `The mock was asked to answer ${behaviour.status}.`);
@@ -144,7 +144,9 @@ function planResponse(request: Request, behaviour: Behaviour): Plan {
   };
 }
 
-/** A stored response. Asking brings it nearer to its end, cancelling ends it unless it is ready. */
+/**
+ * Serves a stored response. Each poll brings it closer to completion. Cancelling ends it unless it is already complete.
+ */
 function answerStored({ responses, query, number, ...request }: Request, id: string, cancel: boolean): Reply {
   const stored = responses.find(id);
   if (stored === undefined) return toError({ number, ...request }, 404, 'There is no such response.');

@@ -1,4 +1,4 @@
-// How bytes of a body reach the socket: encoded, dripped, and never faster than the caller reads.
+// Writes a body to the socket, optionally encoded or byte by byte, and with backpressure.
 
 import type { ServerResponse } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -13,11 +13,11 @@ import {
 } from 'node:zlib';
 import type { Behaviour } from './behaviour.ts';
 
-/** One answer on its way. `gone` is aborted when the caller has left or the answer has ended. */
+/** A response in progress. `gone` is aborted when the caller disconnects or the response ends. */
 export type Exchange = { readonly response: ServerResponse; readonly gone: AbortSignal };
 
 export interface Sink {
-  /** Resolves once the bytes are with the operating system: true, or false when the caller has gone. */
+  /** Resolves to true once the operating system has the bytes, or to false if the caller has disconnected. */
   write(bytes: Buffer): Promise<boolean>;
   /** Ends the body. */
   end(): Promise<void>;
@@ -25,7 +25,7 @@ export interface Sink {
 
 type Encoding = Behaviour['encoding'];
 
-/** Waits; true when the time has passed, false when the caller went first. */
+/** Resolves to true after `waitMs`, or to false if the caller disconnects first. */
 export async function pause(waitMs: number, gone: AbortSignal): Promise<boolean> {
   if (waitMs === 0) return !gone.aborted;
   try {

@@ -3,7 +3,7 @@
 const BYTES_PER_TOKEN = 4;
 const WORDS = ['flow', 'gate', 'speed', 'steam', 'valve', 'wheel', 'load', 'brake', 'shaft', 'turn'] as const;
 
-/** Tokens of a text: one for every started 4 bytes of its UTF-8 form; 0 for the empty text. */
+/** Counts one token for every 4 bytes of UTF-8, rounded up; 0 for the empty text. */
 export function countTokens(text: string): number {
   return Math.ceil(Buffer.byteLength(text) / BYTES_PER_TOKEN);
 }

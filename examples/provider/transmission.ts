@@ -1,4 +1,4 @@
-// Puts a reply on the wire as its behaviour says: late, slowly, encoded, or broken in the way that was asked for.
+// Sends a reply as its behaviour specifies: delayed, slowly, encoded, or with an injected fault.
 
 import type { Behaviour } from './behaviour.ts';
 import type { Fault } from './fault.ts';
@@ -6,7 +6,7 @@ import type { OpenCall } from './meter.ts';
 import { type Reply, type ReplyBody, type SseEvent, toBytes, toFrame, toItem } from './reply.ts';
 import { createEncodingSink, createPlainSink, type Exchange, encodeBody, pause, type Sink } from './sink.ts';
 
-/** The cuts of fault.ts. */
+/** The faults that cut a response short. */
 type Cut = Extract<Fault, { readonly kind: 'abort' | 'reset' | 'stall' }>;
 
 /** Bytes that leave together, and the output tokens that are generated with them. */
@@ -178,12 +178,12 @@ function* toPieces(
   if (kind === 'list') yield { bytes: Buffer.from(']'), outputTokens: 0 };
 }
 
-/** Malformed frames come behind the second one. */
+/** Malformed frames follow the second frame. */
 function withFault(frame: Buffer, index: number, { kind }: Fault): Buffer {
   return index === 1 && kind === 'malformed' ? Buffer.concat([frame, MALFORMED_FRAMES]) : frame;
 }
 
-/** The error of a provider in the middle of a stream, in the API of the event in whose place it comes. */
+/** A provider's overload error in the middle of a stream, in the API format of the event that it replaces. */
 function toOverload({ name }: SseEvent): SseEvent {
   const message = 'The provider is overloaded.';
   const data =

@@ -1,5 +1,5 @@
-// Fills the bundle's folder of compiled code. Of each file it has what the first process that loaded it had compiled by its end. So the
-// first is a sidecar that governs a call.
+// Fills the bundle's compile cache. For each file, the cache has what the first process to load the file had compiled
+// when it exited. So the first process is a sidecar that governs a call.
 
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,13 +1,13 @@
-// The client of etcd reads its contracts from files beside it. A bundle has none, so they go into the code.
+// Inlines the proto files of the etcd client. The client reads them from its own folder, which a bundle does not have.
 
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import type { Plugin } from 'rolldown';
 
-/** What is used of protobufjs, which the client of etcd brings. */
+/** The part of protobufjs that is used here. It is a dependency of the etcd client. */
 type Protobuf = { Root: new () => { loadSync(file: string, options: { keepCase: boolean }): object } };
 
-/** For every bundle that speaks to etcd. Fails the build when the client has changed its way. */
+/** For every bundle that uses etcd. Fails the build if the client has changed how it loads the files. */
 export const ETCD_CONTRACTS: Plugin = {
   name: 'etcd-contracts',
   transform(code, file) {
@@ -19,7 +19,7 @@ export const ETCD_CONTRACTS: Plugin = {
       (_, end) => `fromJSON${end}(${JSON.stringify(contracts)}`,
     );
     if (changed === code) throw new Error('etcd3 reads its contracts in another way: change ETCD_CONTRACTS');
-    // No line moves.
+    // Line numbers do not change, so no source map is needed.
     return { code: changed, map: null };
   },
 };

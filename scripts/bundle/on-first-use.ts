@@ -2,13 +2,16 @@
 
 import type { Plugin } from 'rolldown';
 
-/** The packages for which that is so, by the name of the entry that the bundle must have for each. */
+/** The packages that load lazily, by the name of their entry in the bundle. */
 export const LATE_PACKAGES = { cel: '@marcbachmann/cel-js', pino: 'pino' };
 
-/** As rolldown writes the import of what is not in the bundle. */
+/** Matches rolldown's import of an external module. */
 const IMPORT = /^let ([\w$]+) = (require\("[^"]+"\));$/gm;
 
-/** For a CommonJS bundle. It covers Node's own modules and LATE_PACKAGES, where only their exports are used, by name. */
+/**
+ * For a CommonJS bundle. Applies to Node's built-in modules and LATE_PACKAGES, if the code only reads their exports by
+ * name.
+ */
 export const ON_FIRST_USE: Plugin = {
   name: 'on-first-use',
   resolveId: {
@@ -18,15 +21,15 @@ export const ON_FIRST_USE: Plugin = {
       return importer === undefined ? null : { id: `./${entry}.cjs`, external: 'absolute' };
     },
   },
-  // No line moves.
+  // Line numbers do not change, so no source map is needed.
   renderChunk: (code) => ({ code: withLateImports(code), map: null }),
 };
 
-/** The first read puts the module in the place of the proxy, so later ones cost nothing. */
+/** The first read replaces the proxy with the module, so later reads have no overhead. */
 function withLateImports(code: string): string {
   return code.replace(IMPORT, (statement, variable: string, required: string) => {
     const asWhole = new RegExp(`(?<![\\w$.:"])${variable.replaceAll('$', '\\$')}(?![\\w$.])`, 'g');
-    // The statement itself is one. A proxy that is handed on would stay a proxy.
+    // The import itself is one match. Any other match passes the proxy on as a value, where it would never be replaced.
     if (code.match(asWhole)?.length !== 1) return statement;
     return `let ${variable} = new Proxy({}, { get: (_, name) => (${variable} = ${required})[name] });`;
   });

@@ -1,4 +1,4 @@
-// The page as a browser gets it: index.html, page.js and page.css.
+// Bundles the page for the browser: index.html, page.js and page.css.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
-// The program as Node gets it: dist/bundle/main.js, and beside it the files that it loads when they are needed.
-// Why it has this form: docs/adr/0053-memory-and-start.md.
+// Bundles the program for Node: dist/bundle/main.js, and the files that it loads on demand. The reasons for this form
+// are in docs/adr/0053-memory-and-start.md.
 
 import { join } from 'node:path';
 import type { BuildOptions, ChunkingContext, CodeSplittingGroup, Plugin, PreRenderedChunk } from 'rolldown';
@@ -41,7 +41,8 @@ export function programBundle(folder: string): BuildOptions {
       },
       ...{ postBanner: WRAPPER.start, postFooter: WRAPPER.end, dynamicImportInCjs: false },
       codeSplitting: { groups: [sidecarFiles()] },
-      // V8 keeps the text of a file, and with one character beyond Latin-1 in two bytes each. Names and lines stay, for stacks.
+      // V8 keeps the source in memory, at two bytes a character if any character is outside Latin-1. Names and line
+      // breaks are kept for stack traces.
       comments: false,
       minify: { compress: false, mangle: false, codegen: { removeWhitespace: false, asciiOnly: true } },
     },
@@ -56,7 +57,7 @@ const COMMON_JS: Plugin = {
   },
 };
 
-/** For rolldown's `build`, after that: the files that Node is started with. */
+/** For rolldown's `build`, after the program bundle: the files that Node is started with. */
 export function launcherBundles(folder: string): BuildOptions[] {
   return Object.keys(ENTRIES).map((name) => ({
     ...{ input: { [name]: join(ROOT, 'cli/launcher/main.ts') }, platform: 'node', plugins: [COMMON_JS] },

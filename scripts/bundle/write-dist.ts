@@ -1,4 +1,4 @@
-// All that runs, for a checkout, a package and an image alike.
+// Writes the runnable files, which are the same for a checkout, a package and an image.
 
 import { createHash } from 'node:crypto';
 import { renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { launcherBundles, MAIN, programBundle } from './program-bundle.ts';
 /** Writes `dist/bundle` and `dist/dashboard` under `root`, which has the package's manifest. */
 export async function writeDist(root: string): Promise<void> {
   const folder = dirname(join(root, MAIN));
-  // Sidecars that run from the old one still load its files.
+  // Build in a separate folder, because running sidecars still load files from the old bundle.
   const unfinished = `${folder}.new`;
   const { output } = await build(programBundle(unfinished));
   const id = createHash('sha256');

@@ -1,4 +1,4 @@
-// Flyball itself, as `make build` makes it.
+// The image layer with Flyball itself, as `make build` builds it.
 
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { MAIN } from '../bundle/program-bundle.ts';
 import { writeDist } from '../bundle/write-dist.ts';
 import type { Image } from './oci-image.ts';
 
-/** How an image with this layer, above that of Node, starts. */
+/** The command and user of an image that has this layer on top of the Node layer. */
 export const APP_START: Pick<Image, 'command' | 'user'> = {
   // The flags are those of bin/flyball: docs/adr/0053-memory-and-start.md.
   command: [
@@ -18,7 +18,7 @@ export const APP_START: Pick<Image, 'command' | 'user'> = {
   user: '65532:65532',
 };
 
-/** Makes it in a directory. */
+/** Creates the layer in `directory`. */
 export async function createAppLayer(directory: string): Promise<void> {
   const app = join(directory, 'app');
   cpSync(new URL('../../package.json', import.meta.url), join(app, 'package.json'));

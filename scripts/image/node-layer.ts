@@ -4,14 +4,14 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, cpSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
-/** Makes it in a directory, of the Node that this runs on. */
+/** Creates the layer in `directory`, from the Node that runs this script. */
 export function createNodeLayer(directory: string): void {
   copy(process.execPath, join(directory, 'usr/local/bin/node'));
   const linked = execFileSync('ldd', [process.execPath], { encoding: 'utf8' });
   for (const [library] of linked.matchAll(/\/\S+/g)) copy(realpathSync(library), join(directory, library));
   mkdirSync(join(directory, 'etc'), { recursive: true });
   mkdirSync(join(directory, 'tmp'), { recursive: true });
-  // Not when it is made: the mask of whoever builds the image would count.
+  // Set the mode afterwards, because the builder's umask would apply to mkdir.
   chmodSync(join(directory, 'tmp'), 0o1777);
   writeFileSync(join(directory, 'etc/nsswitch.conf'), 'hosts: files dns\n');
   writeFileSync(join(directory, 'etc/passwd'), 'nobody:x:65534:65534:nobody:/:/\n');

@@ -29,7 +29,7 @@ type Descriptor = { readonly mediaType: string; readonly digest: string; readonl
 
 const OCI = 'application/vnd.oci.image';
 
-/** Names and times of whoever builds it are none of the image. */
+/** Keeps the builder's user names and file times out of the image. */
 const REPRODUCIBLE = [
   '--sort=name',
   '--mtime=@0',

@@ -26,7 +26,7 @@ export async function bundlePlugin(): Promise<{
   return { code, sources: used.map(([path]) => relative(ROOT, path)) };
 }
 
-/** Writes it for the system and processor of the Node that runs this. */
+/** Writes the plugin for the operating system and architecture of the Node that runs this script. */
 export async function writePlugin(file: string): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'flyball-plugin-'));
   try {

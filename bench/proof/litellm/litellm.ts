@@ -16,7 +16,7 @@ export const LITELLMS: readonly Gateway[] = [
 const PYTHON = installedPath('litellm', 'bin/python');
 const TOKENS_PER_DOLLAR = 10_000;
 
-/** As its checklist for production says, without telemetry, and with none of the lists that it would download. */
+/** Follows LiteLLM's production checklist, without telemetry and without downloading any lists. */
 const ENV = {
   LITELLM_MODE: 'PRODUCTION',
   LITELLM_LOG: 'ERROR',

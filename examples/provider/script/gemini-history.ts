@@ -4,7 +4,7 @@ import { type Fields, fieldsOf, isFields, listOf, stringOf } from '../fields.ts'
 import { type History, mergeTurns, type Origins, type Turn } from './history.ts';
 import { call, type Entry, think } from './script.ts';
 
-/** What Google documents for calls that its model did not make. */
+/** The signatures that Google documents for calls that its model did not generate. */
 const DUMMY_SIGNATURES = ['skip_thought_signature_validator', 'context_engineering_is_the_way_to_go'];
 
 export function readGeminiHistory(body: Fields, origins: Origins): History {
@@ -42,7 +42,10 @@ function namesIn(turn: Turn | undefined, field: string): string {
   return (turn?.parts ?? []).flatMap((part) => fieldsOf(part[field]).name ?? []).join(', ');
 }
 
-/** The first call of a turn carries the signature of all. Google checks the latest turns alone; this checks each. */
+/**
+ * The first call of a turn carries the signature for all its calls. Google checks only the latest turns; the mock
+ * checks every turn.
+ */
 function* checkSignature({ parts }: Turn, origins: Origins): Generator<string> {
   const first = parts.find(({ functionCall }) => isFields(functionCall));
   if (first === undefined) return;

@@ -15,7 +15,7 @@ export type Origins = ReadonlyMap<unknown, Origin>;
 
 export type Turn = { readonly role: unknown; readonly parts: readonly Fields[] };
 
-/** Anthropic and Google read neighbours of the same role as one turn. */
+/** Merges consecutive turns of the same role, as Anthropic and Google do. */
 export function mergeTurns(turns: readonly Turn[]): readonly Turn[] {
   const merged: { role: unknown; parts: Fields[] }[] = [];
   for (const { role, parts } of turns) {
@@ -26,7 +26,7 @@ export function mergeTurns(turns: readonly Turn[]): readonly Turn[] {
   return merged;
 }
 
-/** The values that occur again. */
+/** The values that occur more than once. */
 export function repeated<T>(values: readonly T[]): readonly T[] {
   return values.filter((value, at) => values.indexOf(value) < at);
 }

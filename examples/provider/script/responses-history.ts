@@ -23,7 +23,7 @@ type Generated = {
   readonly isStored: boolean;
 };
 
-/** This API alone keeps conversations, so that a request can refer to them. */
+/** Stores conversations, so that a request can refer to them. Only the Responses API does this. */
 export class ResponsesHistories {
   /** Input and output of each stored response, by its id. */
   readonly #responses = new Map<unknown, readonly Fields[]>();
@@ -56,7 +56,7 @@ export class ResponsesHistories {
       this.#generated.set(item.id, { item, before: items[at - 1], after: items[at + 1], isStored });
   }
 
-  /** The whole conversation. A reference that is not found stays one. */
+  /** Returns the whole conversation. An unknown reference is left unresolved. */
   #resolve({ input, previous_response_id: previous }: Fields): readonly Fields[] {
     const given: readonly Fields[] =
       typeof input === 'string' ? [{ role: 'user', content: input }] : listOf(input);
@@ -67,7 +67,10 @@ export class ResponsesHistories {
     return [...(this.#responses.get(previous) ?? []), ...items];
   }
 
-  /** Reasoning and the item that followed it come together or not at all. Without their ids nothing binds them. */
+  /**
+   * A reasoning item and the item after it must be sent together or not at all. The rule does not apply to items
+   * without ids.
+   */
   *#checkReasoning(items: readonly Fields[]): Generator<string> {
     for (const [at, item] of items.entries()) {
       const known = this.#generated.get(item.id);

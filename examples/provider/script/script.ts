@@ -1,4 +1,4 @@
-// A script stands for the model: it reads a conversation and chooses the answer, in terms that all four APIs share.
+// A script replaces the model: it reads a conversation and chooses the answer, in a form common to all four APIs.
 
 import type { Fields } from '../fields.ts';
 

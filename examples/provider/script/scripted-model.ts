@@ -1,4 +1,4 @@
-// A model that answers as a script says, denies the histories that real providers deny, and records every exchange.
+// A model that answers from a script, rejects the histories that real providers reject, and records every exchange.
 
 import { type Fields, parseFields } from '../fields.ts';
 import { type Generation, withOutputs } from '../generation.ts';
@@ -22,7 +22,7 @@ export type RecordedExchange = {
   readonly problems: readonly string[];
 };
 
-/** Forgets nothing, so it is for tests and demos, not for load. */
+/** Keeps every exchange in memory, so use it for tests and demos, not for load. */
 export class ScriptedModel implements Model {
   readonly exchanges: RecordedExchange[] = [];
   readonly #origins = new Map<string, Origin>();
