@@ -1,4 +1,4 @@
-// Agents that want more than a limit allows, and the provider as the judge of what came through.
+// Agents that want more than a limit allows. The provider's meter shows how many calls got through.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Arrived, excessOf } from '../examples/provider/excess.ts';
@@ -30,8 +30,8 @@ export class AgentsUnderLimit {
   }
 
   /**
-   * Watches while nothing happens: for 15 s, or longer where the limit was not used, because the machine may have stood still for
-   * seconds. Whoever always uses less of it never makes up for that.
+   * Measures without any fault for 15 s. Extends the measurement if the limit was underused, because the machine may
+   * have stalled for seconds. A persistent underuse still shows in the longer measurement.
    */
   async undisturbed(): Promise<Seen> {
     const fromMs = await this.#newestMs();

@@ -1,4 +1,4 @@
-// The life of an installation by the Helm chart, under another name and in another namespace than usual. Each line builds on those before.
+// The lifecycle of a Helm installation with a non-default name and namespace. Each test builds on the previous ones.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { AgentsUnderLimit } from './agents-under-limit.ts';
@@ -28,7 +28,7 @@ async function withMoreRights(run: () => Promise<unknown>): Promise<void> {
   await flyball.kubectl('delete', 'clusterrolebinding', 'more-rights');
 }
 
-/** The pods of agents, and how often each of their containers was started anew. */
+/** The agents' pods, with the restart count of each container. */
 async function agents(): Promise<string> {
   const restarts =
     '{.status.initContainerStatuses[*].restartCount} {.status.containerStatuses[*].restartCount}';
@@ -36,7 +36,9 @@ async function agents(): Promise<string> {
   return flyball.kubectl('get', 'pods', '-n', 'agents', '-o', path);
 }
 
-/** Agents go on while something happens to the control plane: none is started anew, and soon their limit is used as before. */
+/**
+ * Expects that agents survive an event in the control plane: none restarts, and soon they use their limit as before.
+ */
 async function expectHarmless(happening: () => Promise<unknown>): Promise<void> {
   const before = await agents();
   await happening();
@@ -82,7 +84,7 @@ describe('the chart', () => {
     expect(await helm('governance', 'test', 'limits')).toContain('Phase:          Succeeded');
   }, 90_000);
 
-  it('refuses pods without a sidecar where it is told to', async () => {
+  it('rejects pods without a sidecar if it is configured to', async () => {
     await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/enforce=true');
     const path = 'jsonpath={.status.typeChecking.expressionWarnings}';
     const policy = 'validatingadmissionpolicy/limits-enforce';

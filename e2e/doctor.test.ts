@@ -1,4 +1,4 @@
-// `kubectl flyball` on a real cluster. The doctor comes last: each mistake that it knows is made, named and fixed.
+// `kubectl flyball` on a real cluster. The doctor comes last: each problem that it knows is caused, reported and fixed.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -23,7 +23,7 @@ const folder = mkdtempSync(join(tmpdir(), 'flyball-doctor-'));
 beforeAll(async () => {
   flyball = await Installation.create('flyball-doctor');
   doctor = new Doctor(flyball.cluster);
-  // Without a volume: that is a risk, and no mistake.
+  // Without a volume the doctor reports a warning, not an error.
   await flyball.install('etcd.persistence.enabled=false');
   await flyball.startAgents();
   await flyball.apply('policy.yaml');
@@ -38,10 +38,10 @@ afterAll(async () => {
 const plugin = (...words: readonly string[]): Promise<string> => flyball.kubectl('flyball', ...words);
 
 describe('kubectl flyball', { timeout: 600_000 }, () => {
-  it('shows the shared limits, as all operators tell them', async () => {
+  it('shows the shared limits, as all operators report them', async () => {
     const view = async () => JSON.parse(await plugin('top', '--json')) as ControlPlaneView;
     const answer = { answers: true, sidecars: 3 };
-    // A policy is enforced once one of them has heard so: sidecars connect to the other one a moment later.
+    // A policy counts as enforced once one operator reports it. Sidecars connect to the other operator a moment later.
     await expect.poll(view, { timeout: 30_000 }).toMatchObject({
       replicas: [answer, answer],
       limits: [{ policy: 'agents/code-review', limit: 'calls' }],
@@ -98,12 +98,12 @@ describe('kubectl flyball', { timeout: 600_000 }, () => {
       { image: 'flyball.dev/flyball:0.1.0', ready: true },
     ]);
     expect(status?.containerStatuses).toMatchObject([{ restartCount: 0, ready: true }]);
-    // What stands in it for a sidecar follows no operator, which the doctor would name.
+    // The pod's fake sidecar is connected to no operator, which the doctor would report.
     await flyball.kubectl('delete', 'pod', 'old', '-n', 'agents');
   });
 });
 
-/** Mistakes that can all be made at once, each with where it is found. */
+/** Problems that can all exist at once, each with the place where the doctor finds it. */
 const TOGETHER: Readonly<Record<string, string>> = {
   'installed-twice': 'deployment other/other',
   'one-replica': 'deployment other/other',
@@ -128,19 +128,19 @@ const TOGETHER: Readonly<Record<string, string>> = {
 const FROZEN = 'sidecar-missing';
 
 describe('the doctor', { timeout: 600_000 }, () => {
-  it('finds no mistake in a new installation', async () => {
+  it('finds no error in a new installation', async () => {
     const { code, found } = await doctor.examine();
     expect(found.map(({ check }) => check)).toEqual(['etcd-forgets']);
     expect(code).toBe(0);
   });
 
-  // Here, so that the minute passes while other mistakes are made.
+  // This test runs early, so that the minute passes while other problems are set up.
   it('does not name a sidecar as missing that froze just now', async () => {
     await freezeSidecar();
     expect((await doctor.examine()).found.map(({ check }) => check)).not.toContain(FROZEN);
   });
 
-  it('names all mistakes that are made together', async () => {
+  it('names all errors that exist at the same time', async () => {
     await makeMistakes();
     await Promise.all(Object.entries(TOGETHER).map(([check, where]) => doctor.named(check, where)));
     expect((await doctor.examine()).code).toBe(1);
@@ -187,7 +187,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
     await doctor.fix('crd-missing');
   });
 
-  it(`names ${FROZEN} a minute after a sidecar froze, and its fix frees the part`, async () => {
+  it(`names ${FROZEN} a minute after a sidecar froze, and its fix frees the allowance`, async () => {
     await doctor.fix('sidecar-missing', { at: 'sidecar agents/frozen' });
     await flyball.kubectl('delete', 'pod/frozen', 'pod/unpulled', 'deployment/past', '-n', 'agents');
   });
@@ -249,7 +249,7 @@ const OPERATOR = 'app.kubernetes.io/component=operator';
 /** The command of a pod that does nothing, and ends when it is asked to. */
 const IDLE = ['--', 'node', '-e', 'setInterval(() => {}, 1e6); process.on("SIGTERM", () => process.exit())'];
 
-/** kubectl refuses it, unless it is told not to look. */
+/** kubectl rejects this policy unless validation is turned off. */
 const WITH_UNKNOWN_FIELD = `
 apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
@@ -271,7 +271,7 @@ async function freezeSidecar(): Promise<void> {
 }
 
 async function makeMistakes(): Promise<void> {
-  // While nobody answers the API server about policies it stores one that is not valid.
+  // While the policy webhook is unavailable, the API server stores an invalid policy.
   const path = '/webhooks/2/clientConfig/service/path';
   await patch('mutatingwebhookconfiguration', 'flyball', path, '/nowhere');
   await flyball.cluster.run('kubectl', ['apply', '--validate=false', '-f', '-'], WITH_UNKNOWN_FIELD);

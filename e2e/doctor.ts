@@ -17,7 +17,7 @@ export type Examined = { readonly code: number | null; readonly found: readonly 
 export type Person = {
   /** A part of the finding's `where`, where the check has several findings. */
   readonly at?: string;
-  /** Makes the mistake before each look, where something else may mend it first. */
+  /** Causes the problem again before each run of the doctor, if something else may fix it first. */
   readonly provoke?: () => Promise<unknown>;
   readonly placeholders?: Placeholders;
   /** What they do in the editor of `kubectl edit`, as a script for sed. */

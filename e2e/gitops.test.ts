@@ -1,4 +1,4 @@
-// An installation from rendered manifests, as docs/gitops.md has it. Each line builds on those before.
+// An installation from rendered manifests, as docs/gitops.md describes. Each test builds on the previous ones.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-// The images that the tests need: Flyball, an etcd, a model provider that keeps its own books, and an agent that knows nothing of
+// The images that the tests need: Flyball, an etcd, a mock provider with a meter, and an agent that is unaware of
 // Flyball.
 
 import { execFileSync } from 'node:child_process';

@@ -69,7 +69,10 @@ export class Installation {
     return JSON.parse(await this.kubectl('get', 'frlp', policy, '-n', 'agents', '-o', path));
   }
 
-  /** What has reached the provider. Waits for a cluster that is not well yet: it leads nobody to pods of a node that was silent. */
+  /**
+   * The provider's meter. Retries while the cluster recovers, because it routes no traffic to pods of a node that was
+   * unavailable.
+   */
   async meter(): Promise<MeterReport> {
     const endMs = performance.now() + UNWELL_MS;
     for (;;) {

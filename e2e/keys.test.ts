@@ -1,5 +1,5 @@
-// Private CAs, keys that the sidecar alone has, prices and the decision log, in a namespace that enforces. Each line builds on those
-// before it.
+// Private CAs, provider keys that only the sidecar has, prices and the decision log, in a namespace that enforces
+// injection. Each test builds on the previous ones.
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -222,7 +222,7 @@ describe('the key in the sidecar', () => {
   );
 });
 
-describe('what else a sidecar is told', () => {
+describe('other settings of a sidecar', () => {
   it(
     'prices of the chart reach a sidecar that runs, and its decision log makes a policy',
     async () => {

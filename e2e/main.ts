@@ -1,4 +1,4 @@
-// `make e2e-up`: a cluster with Flyball on it and agents under a limit, for a person to play with. It runs until somebody stops it.
+// `make e2e-up`: a cluster with Flyball and agents under a limit, for manual experiments. It runs until it is stopped.
 
 import { Installation } from './installation.ts';
 

@@ -1,5 +1,5 @@
-// Where traffic is denied by default, the policies of the chart and of docs/kubernetes.md allow what Flyball needs, and no more. Each line
-// builds on those before it.
+// With a default-deny NetworkPolicy, the policies of the chart and of docs/kubernetes.md allow exactly what Flyball
+// needs. Each test builds on the previous ones.
 
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -24,7 +24,7 @@ function policyOfPage(): string {
   return policy;
 }
 
-/** Of these ports of a pod, those that the stranger can connect to. */
+/** The ports among `ports` that an unrelated pod can connect to. */
 async function openToStranger(component: string, ports: readonly number[]): Promise<unknown> {
   const path = 'jsonpath={.items[0].status.podIP}';
   const address = await flyball.kubectl('get', 'pods', '-A', '-l', component, '-o', path);
@@ -67,7 +67,7 @@ describe('where traffic is denied by default', () => {
     expect(seen.usedPercent).toBeGreaterThan(90);
   }, 300_000);
 
-  it('a stranger can ask for metrics, and a sidecar for policies, but nobody etcd', async () => {
+  it('any pod can read metrics and a sidecar gets policies, but neither reaches etcd', async () => {
     const component = 'app.kubernetes.io/component';
     expect(await openToStranger(`${component}=etcd`, [2379, 2380, 2381])).toEqual([2381]);
     expect(await openToStranger(`${component}=operator`, [15590, 15592])).toEqual([15590, 15592]);

@@ -1,4 +1,4 @@
-// An agent that calls its provider past its sidecar, beside two that only look as if they did.
+// An agent that bypasses its sidecar to call its provider, and two agents that only appear to.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Diagnosis } from '../cli/doctor/checks.ts';

@@ -1,4 +1,5 @@
-// What the status says in a cluster that has more than agents, and how Flyball leaves it. Each line builds on those before it.
+// The policy status in a cluster that has other workloads too, and uninstalling Flyball. Each test builds on the
+// previous ones.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { NamespaceView } from '../cli/kube/namespace-view.ts';
@@ -84,7 +85,7 @@ describe('a cluster with agents, a database and other services', () => {
     expect(new Set(outcomes)).toEqual(new Set(['injected']));
   }, 90_000);
 
-  it('shows a namespace to somebody with rights there alone, and no other', async () => {
+  it('shows a namespace to a user with rights only there, and no other namespace', async () => {
     await flyball.kubectl('create', 'serviceaccount', 'dev', '-n', 'agents');
     await flyball.kubectl(
       'create',

@@ -1,4 +1,4 @@
-// The user's story on a real cluster, from nothing. Each line builds on those before it.
+// A user's first steps on a real cluster, beginning with the installation. Each test builds on the previous ones.
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { AgentsUnderLimit } from './agents-under-limit.ts';
@@ -53,7 +53,7 @@ describe('a user of a cluster', () => {
     expect(await flyball.kubectl('get', 'deployment', 'flyball', '-n', 'flyball')).toContain('2/2');
   }, 150_000);
 
-  it('applies a policy, and is told that the agents that run already have no sidecar', async () => {
+  it('applies a policy, and sees that the running agents have no sidecar', async () => {
     await flyball.kubectl('create', 'namespace', 'agents');
     await flyball.apply('agents.yaml');
     await flyball.kubectl('rollout', 'status', 'deployment/code-review', '-n', 'agents');
@@ -67,7 +67,7 @@ describe('a user of a cluster', () => {
       });
   }, 120_000);
 
-  it('labels the namespace, starts them anew, and sees that the policy is enforced in all of them', async () => {
+  it('labels the namespace, restarts them, and sees that the policy is enforced in all of them', async () => {
     // The limit of policy.yaml, by which the provider judges below.
     const limit = { 'window: 1m}]': 'window: 1m, burst: 10}], onLimit: {action: Deny}' };
     expect(await flyball.follow('docs/kubernetes.md#the-first-policy', limit)).toMatch(

@@ -1,4 +1,4 @@
-// docs/troubleshooting.md: each symptom is made real, the commands of its section show the cause, and the fix ends it.
+// docs/troubleshooting.md: each symptom is reproduced, the commands of its section show the cause, and the fix works.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ProgramFailure } from './cluster/program.ts';
@@ -44,7 +44,7 @@ beforeAll(async () => {
 
 afterAll(() => flyball?.cluster.stop());
 
-/** What the commands print. The last one may be the doctor, who ends with 1 when there is a mistake. */
+/** The output of the commands. The last one may be the doctor, which exits with 1 if it finds an error. */
 function read(section: Section, placeholders?: Placeholders): Promise<string> {
   return flyball.follow(section, placeholders).catch((failure: ProgramFailure) => {
     if (failure.code === 1 && /^mistake /m.test(failure.printed)) return failure.printed;

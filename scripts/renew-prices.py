@@ -1,4 +1,4 @@
-"""Writes the built-in price table anew: python3 scripts/renew-prices.py core/price/prices.ts
+"""Regenerates the built-in price table: python3 scripts/renew-prices.py core/price/prices.ts
 
 Prices come from genai-prices, what that does not hold (most input and output, surcharges for one region) from litellm. pip brings
 both into a folder that is gone afterwards, and nothing of them runs but their data. Only models that the table is asked
@@ -14,7 +14,7 @@ from datetime import date
 from importlib.metadata import distributions
 from pathlib import Path
 
-# How the names of a provider's own models begin: Google sells others too.
+# The name prefix of each provider's own models. Google also sells models of other providers.
 OWN_MODELS = {"openai": "", "anthropic": "claude", "google": "gemini"}
 
 # Charged by something other than text tokens, or long gone.
@@ -40,12 +40,12 @@ PRICES = {
     "hourCacheWritePerMTok": "cache_write_1h_mtok",
     "outputPerMTok": "output_mtok",
 }
-# Published for a thousand.
+# These prices are published per thousand searches.
 SEARCHES = {"perWebSearch": "web_searches_kcount", "perFileSearch": "storage_searches_kcount"}
 
 
 def fetch(folder):
-    """Both packages, litellm without what it needs to run."""
+    """Installs genai-prices, and litellm without its dependencies."""
     pip = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--root-user-action=ignore"]
     pip += ["--no-warn-conflicts", "--upgrade", "--target", folder]
     subprocess.run([*pip, "genai-prices"], check=True)
@@ -53,7 +53,7 @@ def fetch(folder):
 
 
 def in_force(candidates, today):
-    """Of prices with a first day the latest that has begun; one without a day has always been there."""
+    """The prices with the latest start date up to today. Prices without a start date count as the oldest."""
     begun = [(getattr(c.constraint, "start_date", date.min), c) for c in candidates]
     begun = [pair for pair in begun if pair[0] <= today]
     return max(begun, key=lambda pair: pair[0])[1].prices if begun else None
@@ -72,7 +72,7 @@ def to_entry(model, facts, today):
     prices = in_force(model.prices, today) if isinstance(model.prices, list) else model.prices
     entry = {name: usd(base(getattr(prices, key))) for name, key in PRICES.items() if getattr(prices, key) is not None}
     entry.setdefault("outputPerMTok", "0")
-    # What was priced for a longer context than the model has today is history.
+    # A tier that begins at the end of the model's current context window is obsolete.
     if hasattr(prices.input_mtok, "tiers") and prices.input_mtok.tiers[0].start != model.context_window:
         [step] = prices.input_mtok.tiers
         [output] = prices.output_mtok.tiers

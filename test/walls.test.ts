@@ -1,4 +1,4 @@
-// The walls between folders are kept by the compiler and the linter: each wall is breached once in a copy of the tree.
+// The compiler and the linter enforce the module boundaries. Each boundary is violated once in a copy of the tree.
 
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -55,7 +55,7 @@ const biome = (file: string): string[] => [
   file,
 ];
 
-describe('the compiler refuses', () => {
+describe('the compiler rejects', () => {
   it.each([
     ['core', 'runtime', "export { createClock } from '../runtime/clock.ts';\n", /TS6059|TS6307/],
     ['core', 'proto', "export { CallKind } from '../proto/gen/flyball/v1/call_pb.ts';\n", /TS6059|TS6307/],
@@ -81,7 +81,7 @@ describe('the compiler refuses', () => {
   });
 });
 
-describe('the linter refuses', () => {
+describe('the linter rejects', () => {
   it.each([
     [
       'core',

@@ -7,7 +7,7 @@ import { createKindCluster } from './kind.ts';
 import { canRun } from './program.ts';
 import { createTestbedCluster } from './testbed.ts';
 
-/** A running cluster. Whoever claims a volume gets one. */
+/** A running cluster. Every PersistentVolumeClaim gets a volume. */
 export interface Cluster {
   /** Runs kubectl, helm or a shell that has both against it, with `input` as its standard input. Resolves to what it prints, rejects with what it complains of. */
   run(program: 'kubectl' | 'helm' | 'sh', args: readonly string[], input?: string): Promise<string>;

@@ -47,7 +47,7 @@ export async function createTestbedCluster(folder: string, name: string): Promis
   };
 }
 
-/** There is nobody who makes volumes when they are claimed, so these wait for it. */
+/** The testbed has no volume provisioner, so volumes are created in advance. */
 async function makeVolumes(
   run: (script: string, args: readonly string[]) => Promise<string>,
 ): Promise<string> {

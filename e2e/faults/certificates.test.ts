@@ -1,5 +1,5 @@
-// One authority follows another, on a cluster and under load. What lasts a year is played in four minutes: the first authority is about
-// to end, and the second one was made long enough ago to take over two minutes from now.
+// CA rotation on a cluster under load, with a year compressed into four minutes. The first CA is about to expire, and
+// the second is old enough to take over in two minutes.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createAuthority } from '../../operator/kube/certificates/certificate-authority.ts';
@@ -57,7 +57,7 @@ describe('when another authority signs the certificates of the control plane', (
     expect(seen.usedPercent).toBeGreaterThan(90);
   }, 420_000);
 
-  it('new pods get sidecars, which hear of policies', async () => {
+  it('new pods get sidecars, which receive policies', async () => {
     await flyball.kubectl('rollout', 'restart', 'deployment/code-review', '-n', 'agents');
     await flyball.kubectl('rollout', 'status', 'deployment/code-review', '-n', 'agents', '--timeout=2m');
     await flyball.apply('policy.yaml', (text) => text.replace('limit: 600', 'limit: 590'));

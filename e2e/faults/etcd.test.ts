@@ -1,4 +1,5 @@
-// The etcd of the chart is upgraded, loses a volume, and loses everything, as docs/backup.md tells it. Each line builds on those before.
+// The chart's etcd is upgraded, loses a volume, and loses all data, as docs/backup.md describes. Each test builds on
+// the previous ones.
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,7 +13,7 @@ const PREVIOUS = new URL('../fixtures/flyball-0.1.0.tgz', import.meta.url).pathn
 const WAIT = ['--wait', '--timeout', '5m'];
 const NO_VOLUME = ['--set', 'etcd.persistence.enabled=false'];
 
-/** More than agents spend in this story. */
+/** More than the agents spend in these tests. */
 const BUDGET = 1_000_000;
 
 let flyball: Installation;
@@ -73,7 +74,7 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
     expect((await members()) + (await verify())).toBe(before);
   });
 
-  it('gets the new image when it is told to', async () => {
+  it('gets the new image on request', async () => {
     await flyball.follow('docs/backup.md#an-etcd-without-a-volume', { MEMBERS: '1' });
     const image = ['get', 'pod/flyball-etcd-0', '-n', 'flyball', '-o', 'jsonpath={.spec..image}'];
     expect(await flyball.kubectl(...image)).not.toBe('flyball.dev/etcd:3.6.8');

@@ -1,5 +1,5 @@
-// What breaks in a cluster, under load. Agents want three times what their limit allows, all the time, and the provider judges: in
-// none of these minutes may more come through than the limit says.
+// Faults in a cluster under load. Agents constantly want three times their limit. The provider's meter must never show
+// more calls than the limit allows.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -56,7 +56,7 @@ describe('no more comes through than the limit says, and agents go on, when', ()
     ],
     ['the chart is upgraded', () => flyball.install('resources.requests.cpu=90m')],
     [
-      'agents are rolled out anew',
+      'agents are rolled out again',
       async () => {
         await flyball.kubectl('rollout', 'restart', 'deployment/code-review', '-n', 'agents');
         await flyball.kubectl('rollout', 'status', 'deployment/code-review', '-n', 'agents', '--timeout=3m');
@@ -78,7 +78,7 @@ describe('no more comes through than the limit says, and agents go on, when', ()
   it('the policy is changed a hundred times in a minute', async () => {
     const seen = await agents.during(async () => {
       for (let i = 1; i <= 100; i++) {
-        // Never more than the provider is told.
+        // Never above the limit that the provider's meter is checked against.
         const limit = i % 2 === 0 ? 600 : 590;
         await flyball.apply('policy.yaml', (text) => text.replace('limit: 600', `limit: ${limit}`));
         await pause(400);
@@ -88,7 +88,7 @@ describe('no more comes through than the limit says, and agents go on, when', ()
     await flyball.waitFor('Enforced=True');
   }, 300_000);
 
-  it('thirty agents share the limit and are rolled out anew', async () => {
+  it('thirty agents share the limit and are rolled out again', async () => {
     // Together they still want three times what the limit allows.
     await flyball.kubectl('set', 'env', 'deployment/code-review', '-n', 'agents', 'AGENT_CALLS_PER_S=1');
     const seen = await agents.during(async () => {

@@ -1,4 +1,4 @@
-// `make soak` in small: every kind of call through a real sidecar, and a judge that misses nothing.
+// A short `make soak`: every kind of call goes through a real sidecar, and the checks detect every discrepancy.
 
 import { beforeAll, describe, expect, it } from 'vitest';
 import { CALL_KINDS } from '../../bench/soak/call-kinds.ts';

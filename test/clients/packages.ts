@@ -76,7 +76,7 @@ const CODEX_MCP = ['required=true', 'default_tools_approval_mode="approve"'].fla
 ]);
 const GEMINI_TOOLS = ['gemini', '--yolo', '--model', 'gemini-3-flash', '-p', 'hello'];
 
-/** Coding agents ask nobody before they run a tool, so that only Flyball keeps the file. */
+/** Coding agents run tools without confirmation here, so that only Flyball protects the file. */
 export const TOOL_PACKAGES: readonly ToolPackage[] = [
   {
     ...program('Claude Code (shell)', '@anthropic-ai/claude-code', CLAUDE_TOOLS),

@@ -7,14 +7,14 @@ import type { Readable, Writable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import type { Machine } from './network.ts';
 
-/** One call, as the process is told. */
+/** One call, as it is sent to the caller process. */
 export type Asked = {
   readonly id: number;
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
 };
 
-/** `status` 0: the connection broke. `reason`: of the sidecar, for what it refused. */
+/** `status` is 0 if the connection broke. `reason` is the sidecar's reason for a denial. */
 export type Answer = { readonly status: number; readonly reason: string };
 
 const PROGRAM = fileURLToPath(new URL('./caller-process.ts', import.meta.url));

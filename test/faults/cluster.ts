@@ -1,4 +1,4 @@
-// A control plane, sidecars and their agents, each on a machine of its own, in front of one provider that keeps the books.
+// A control plane, sidecars and their agents, each on its own machine, in front of one provider with a meter.
 
 import { join } from 'node:path';
 import { vi } from 'vitest';
@@ -46,7 +46,7 @@ export class Cluster {
   readonly #arrivals: (Arrived & { readonly path: string })[] = [];
   #store: Store | undefined;
 
-  /** Starts everything, with these policies. Whoever calls it closes the cluster, also when this rejects. */
+  /** Starts everything with these policies. The caller must close the cluster, even if this rejects. */
   async start(policies: string): Promise<void> {
     this.setPolicies(policies);
     const host = this.network.host.address;
@@ -88,7 +88,7 @@ export class Cluster {
     return this.replicas.find(({ name }) => name === holders.get(shard)?.replica);
   }
 
-  /** Which policies each sidecar has in force, as each replica has heard from it. */
+  /** The active policy revision of each sidecar, as reported to each replica. */
   async revisions(): Promise<readonly number[]> {
     if (this.#store === undefined) return [];
     const registers = await readRegisters(this.#store);
@@ -146,7 +146,7 @@ export function monotonicMs(): number {
   return Number(process.hrtime.bigint() / 1_000n) / 1_000;
 }
 
-/** Starts a process anew that has ended. */
+/** Restarts a process that has exited. */
 export function restart(node: Node): void {
   node.running = node.start();
 }

@@ -12,7 +12,7 @@ it.each([
   ['one too many at once', quick(0, 0, 0), 1],
   ['two too many in a span in the middle', quick(0, 5_000, 5_000, 5_500, 5_900, 9_000), 2],
   [
-    'one that may have been admitted long before it arrived',
+    'one that may have been allowed long before it arrived',
     [...quick(9_000, 9_000), { sentMs: 0, arrivedMs: 9_000 }],
     0,
   ],

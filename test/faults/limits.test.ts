@@ -1,4 +1,4 @@
-// Limits as four sidecars share them: in quiet, while they change, and while nobody keeps them.
+// Limits that four sidecars share: without faults, while the limits change, and while they have no owner.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -25,8 +25,8 @@ spec:
 `;
 
 /**
- * From when every sidecar and owner goes by changed policies until nothing is lent by the old ones, and from when replicas listen again
- * until they are asked.
+ * CHANGE_MS: from when all sidecars and owners have the changed policies until no lease of the old policies is left.
+ * RETURN_MS: from when replicas listen again until they receive reserve requests.
  */
 const CHANGE_MS = 3_000;
 const RETURN_MS = 15_000;
@@ -55,10 +55,10 @@ it('a limit is used to the full and no further when one of four sidecars has nin
   await askAtOnce(cluster.sidecars, 'rate-quiet', RATE.burst);
   const stopLoad = startLoad(cluster.sidecars, 'rate-quiet');
   await pause(LOAD_MS);
-  // The bucket is empty: it has no more than it earns.
+  // The bucket is empty, so only its refill is available.
   const startMs = monotonicMs();
   await pause(2 * LOAD_MS);
-  // What it earns while agents stand still they use soon afterwards.
+  // If the agents stall, they use the accumulated refill soon afterwards.
   await until(
     () => {
       const earned = (RATE.perSecond * (monotonicMs() - startMs)) / 1_000;
@@ -93,7 +93,7 @@ it('a limit that is lowered under load is kept soon, and the old one until then'
   expect(excessOf(since(changedMs, calls), lowered)).toBe(0);
 });
 
-it('without a control plane Closed denies what no part has saved, and Open admits at most the limit at each sidecar', async () => {
+it('without a control plane Closed denies calls beyond the allowances, and Open allows at most the limit at each sidecar', async () => {
   const { sidecars, replicas } = cluster;
   const tools = sidecars.map(({ name }) => `open-${name}`);
   await Promise.all(replicas.map(kill));

@@ -1,5 +1,5 @@
-// Machines of a test: network namespaces on one switch, which is in a namespace too, so that no firewall of the host has a say.
-// What one machine sends another can be lost without a word, in one direction or in both.
+// The machines of a test: network namespaces on one switch. The switch has its own namespace, so the host's firewall
+// does not apply. Packets between two machines can be dropped, in one direction or in both.
 
 import { execFileSync } from 'node:child_process';
 
@@ -12,7 +12,7 @@ export type Machine = Place & {
   readonly command: readonly string[];
 };
 
-/** Nobody has this address on the wire. */
+/** A MAC address that no machine has. */
 const NOWHERE = '02:00:00:00:00:00';
 
 const MACHINES = 250;

@@ -1,4 +1,4 @@
-// What holds while parts of a cluster cannot hear each other, or etcd does not answer.
+// The guarantees during network partitions, and while etcd does not respond.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, it } from 'vitest';
@@ -10,7 +10,7 @@ import { endure, type Parts, toPolicies } from './trial.ts';
 /** More than a call waits for an owner. */
 const CUT_MS = 4_000;
 
-/** More than an owner keeps its claim without a word. */
+/** Longer than an owner keeps its shard without renewing its claim. */
 const CLAIM_MS = 7_000;
 
 let cluster: Cluster;
@@ -53,7 +53,7 @@ it('limits are kept while etcd loses its leader', async () => {
   await leader.restart();
 });
 
-it('while etcd stalls nobody grants what another one could grant too', async () => {
+it('while etcd stalls no replica grants what another could grant too', async () => {
   const strike = async () => {
     for (const member of cluster.etcd) member.pause();
     await pause(CLAIM_MS);

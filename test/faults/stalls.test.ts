@@ -6,10 +6,10 @@ import { until } from '../sidecar/until.ts';
 import { Cluster, kill, type Node, restart, type Sidecar } from './cluster.ts';
 import { endure, type Parts, SLOTS, toPolicies } from './trial.ts';
 
-/** More than a stream may be silent, and that is more than all other time-outs. */
+/** Longer than the idle timeout of a stream, which is the longest of all timeouts. */
 const LONG_MS = 16_000;
 
-/** More than an owner keeps its claim without a word, and less than its streams live. */
+/** Longer than an owner keeps its shard without renewing its claim, and shorter than the timeout of its streams. */
 const CLAIM_MS = 7_000;
 
 let cluster: Cluster;

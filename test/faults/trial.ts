@@ -1,4 +1,4 @@
-// One fault, struck while agents want five times what a limit allows, and what the provider's books say of it afterwards.
+// Injects one fault while agents want five times their limit, and then checks the provider's meter.
 
 import { expect, onTestFinished } from 'vitest';
 import { preferredOwner, shardOf } from '../../core/lease/protocol/shard.ts';
@@ -50,7 +50,7 @@ export const SHARD = shardOf({ namespace: 'default', policy: 'shared' });
 
 /** What a fault may cost. */
 export type Cost = {
-  /** Until calls of every sidecar are admitted again, from when `strike` has resolved. */
+  /** The time until calls of every sidecar are allowed again, counted from when `strike` has resolved. */
   readonly recoveryMs: number;
   /** The owner is lost with what it had not given back. */
   readonly isOwnerLost: boolean;
@@ -62,16 +62,16 @@ export type Parts = {
   readonly owner: Node;
   /** The sidecar with nine tenths of the demand. */
   readonly busy: Sidecar;
-  /** Resolves once a call of another sidecar is admitted that was sent after this was called. */
+  /** Resolves once another sidecar allows a call that was sent after this function was called. */
   readonly goesOn: () => Promise<void>;
 };
 
 /**
- * Strikes under load and fails unless
- * - the limit was kept in every span of time,
- * - calls of every sidecar are admitted again in time,
- * - every call was charged once: as many are admitted in all as the limit has,
- * - what calls had occupied is free again.
+ * Injects the fault under load, and fails unless
+ * - the limit was kept in every interval,
+ * - calls of every sidecar are allowed again in time,
+ * - every call was charged once: the total of allowed calls equals the limit,
+ * - everything that calls had occupied is free again.
  */
 export async function endure(
   cluster: Cluster,

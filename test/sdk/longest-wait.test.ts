@@ -1,5 +1,5 @@
-// The longest waits that SDKs are to sleep through are ones that every SDK takes which repeats calls: from 60 s on the first of them stop
-// listening and come back at their own pace.
+// Every SDK that retries must honour the longest wait that the sidecar announces. From 60 s on, some SDKs ignore the
+// wait and use their own backoff.
 
 import { setTimeout } from 'node:timers/promises';
 import { beforeAll, describe, it } from 'vitest';
@@ -36,7 +36,7 @@ describe('a wait of 54 to 59 s', () => {
     const tap = await startWireTap(world.port);
     try {
       const call = driverOf(sdk).call({ ...smallCall(sdk, tap.port), mode: 'plain' });
-      // Nobody waits for its end: the driver is stopped before.
+      // The call is not awaited: the driver is stopped before it ends.
       const gaveUp = call.then(
         ({ outcome }) => outcome,
         () => 'stopped',

@@ -1,6 +1,6 @@
-// Every SDK in every situation, plain and streamed, through the real sidecar: what went over the wire, what the caller of
-// the SDK got, and that no refused call reached the provider. `REWRITE=1` writes results.json, which docs/signals.md
-// shows.
+// Runs every SDK in every situation, plain and streamed, through the real sidecar. Checks what went over the wire, what
+// the SDK's caller got, and that no denied call reached the provider. `REWRITE=1` writes results.json, which
+// docs/signals.md shows.
 
 import { describe, expect, it, vi } from 'vitest';
 import type { SdkResult, SdkResults } from '../../scripts/sdk-matrix.ts';
@@ -57,7 +57,7 @@ function expectShown(sdk: Sdk, { outcome, exchanges }: Played): void {
   if (sdk.name !== 'anthropic-python') expect(outcome.message).toMatch(SHOWN[sdk.family]);
 }
 
-/** Refusals are marked as ours, and a wait that is to be slept comes in milliseconds too. */
+/** Denials are marked as Flyball's, and a wait that the SDK should honour is also given in milliseconds. */
 function expectOurs(answer: WireAnswer | undefined): void {
   expect(answer?.headers.get('flyball-origin')).toBe('flyball');
   if (answer?.headers.has('x-should-retry') || !answer?.headers.has('retry-after')) return;

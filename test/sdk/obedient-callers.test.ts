@@ -1,5 +1,5 @@
-// Callers that do as they are told. Refused together, nobody is refused more than once more, and all of them are served in
-// the time that the limit needs and a quarter. Alone, a caller gets all that its limit gives.
+// Callers that honour the announced wait. If they are denied together, each is denied at most once more. All are served
+// within 1.25 times the time that the limit needs. A single caller gets the full rate of its limit.
 
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Governed, policyOf, startGoverned } from '../sidecar/governed.ts';
@@ -12,7 +12,7 @@ import { callOnce } from './world.ts';
 
 const CALLERS = 20;
 
-/** How long the limit takes to earn one call. An SDK that needs longer for its own work misses its place. */
+/** How long the limit takes to refill one call. An SDK whose own work takes longer misses its position in the queue. */
 const PLACE_MS = 1_000;
 
 const sdks = readRepeatingSdks();
@@ -25,7 +25,7 @@ afterEach(async () => {
   await governed.close();
 });
 
-/** A limit that earns a call every `placeMs` and holds `burst` of them, and is empty. */
+/** Starts with an empty limit that refills one call every `placeMs` and has a capacity of `burst`. */
 async function startUsedUp(placeMs: number, burst: number): Promise<void> {
   const rate = `{limit: ${CALLERS}, window: ${CALLERS * placeMs}ms, burst: ${burst}}`;
   governed = await startGoverned({
@@ -50,7 +50,7 @@ function byCaller(exchanges: readonly Exchange[]): readonly Exchange[][] {
   return [...callers.values()];
 }
 
-describe('20 callers that are refused together', () => {
+describe('20 callers that are denied together', () => {
   it.each([
     ['plain', CALLERS],
     ['stream', CALLERS],
@@ -69,7 +69,7 @@ describe('20 callers that are refused together', () => {
     const refusals = journeys.map((journey) => journey.filter(({ answer }) => answer?.status === 429).length);
     const firstRefusedMs = Math.min(...journeys.map(([first]) => first?.answer?.atMs ?? Number.NaN));
     const lastPassedMs = Math.max(...journeys.map((journey) => journey.at(-1)?.answer?.atMs ?? Number.NaN));
-    // Whoever comes a little later may find what was earned meanwhile.
+    // A caller that arrives a little later may get a call that was refilled meanwhile.
     expect(refusals.filter((count) => count > 0).length).toBeGreaterThan(CALLERS / 2);
     expect(Math.max(...refusals)).toBeLessThanOrEqual(2);
     expect(lastPassedMs - firstRefusedMs).toBeLessThanOrEqual(1.25 * CALLERS * PLACE_MS);
@@ -77,9 +77,9 @@ describe('20 callers that are refused together', () => {
 });
 
 describe('a lone caller', () => {
-  it.for(sdks)('is told one place each time, whatever connection it comes on: $name', async (sdk) => {
+  it.for(sdks)('waits for one position each time, on any connection: $name', async (sdk) => {
     await startUsedUp(PLACE_MS, 1);
-    // An SDK that is slower than the limit is not refused each time.
+    // An SDK that is slower than the limit is not denied each time.
     const refused = () =>
       tap.exchanges.flatMap(({ answer }) => (answer && announcedMsOf(answer.headers)) ?? []);
     while (refused().length < 3) expect(await callAs(sdk, 'stream', 'lone')).toBe('ok');

@@ -38,7 +38,7 @@ const EARLY_MS = 1;
 /** What an SDK and a busy machine may add to a wait. With more, the shortest that is announced, 1.1 s, could be a pace of 2 s. */
 const LATE_MS = 750;
 
-/** The first and the second wait of an SDK that is not told how long; `least` of each is where its spread begins. */
+/** The first and second backoff of an SDK if the response announces no wait. `least` is the lower end of the jitter. */
 const OWN_PACE_MS: Readonly<Record<Family, readonly Bounds[]>> = {
   official: [
     { least: 375, most: 500 },

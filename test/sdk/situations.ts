@@ -1,5 +1,5 @@
-// Every situation in which an SDK is refused, each from its real cause: real policies, the real sidecar, and a provider
-// that keeps its own books.
+// Every situation in which an SDK's call is denied, each from its real cause: real policies, the real sidecar, and a
+// provider with a meter.
 
 import type { DenyClass } from '../../core/denial/denial.ts';
 import { DEAD_UPSTREAM, policyOf, startGoverned } from '../sidecar/governed.ts';
@@ -10,7 +10,7 @@ import { startWithoutPolicies } from './without-policies.ts';
 import { callOnce, govern, governUsedUp, type World, worldOf } from './world.ts';
 
 export type Situation = {
-  /** `none`: the call is not refused. */
+  /** `none`: the call is not denied. */
   readonly class: DenyClass | 'none';
   /** One phrase for the page. */
   readonly cause: string;

@@ -1,5 +1,5 @@
-// A situation that the whole sidecar cannot be in: a start without policies, which a sidecar on plain machines refuses. It
-// uses as much of the real thing as there is.
+// A sidecar without policies. A complete sidecar on a plain machine does not start that way, so this assembles as many
+// of its real parts as possible.
 
 import { Estimator } from '../../core/estimate/estimator.ts';
 import { planPolicySet } from '../../core/policy/plan.ts';

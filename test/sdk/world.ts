@@ -1,4 +1,4 @@
-// What stands behind the wire while an SDK makes its call.
+// The servers that an SDK calls in a test.
 
 import { type Governed, type GovernedOptions, startGoverned } from '../sidecar/governed.ts';
 import type { WireTap } from './wire-tap.ts';
@@ -37,14 +37,14 @@ export async function govern(options: GovernedOptions): Promise<World> {
   return worldOf(await startGoverned(options));
 }
 
-/** As `govern`, after one call of somebody else. */
+/** Like `govern`, after one call of another caller. */
 export async function governUsedUp(policies: string): Promise<World> {
   const governed = await startGoverned({ policies });
   await callOnce(governed);
   return worldOf(governed);
 }
 
-/** Makes a call as somebody else. */
+/** Makes a call as another caller. */
 export async function callOnce(
   { openaiBaseUrl }: Pick<Governed, 'openaiBaseUrl'>,
   headers: Readonly<Record<string, string>> = {},

@@ -16,7 +16,7 @@ const CURRENT = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
 
 const SIDECARS = ['ann', 'ben', 'cem'];
 
-/** By their claim to the limits: the old replica that comes back would own them if it were of this version. */
+/** Sorted by preference as owner: the old replica that returns would own the limits if it ran the current version. */
 const [RETURNING = '', OWNER = '', OTHER = ''] = ['control-1', 'control-2', 'control-3'].sort((a, b) =>
   preferredOwner(SHARD, [a, b]) === a ? -1 : 1,
 );

@@ -1,5 +1,6 @@
-// What the released version (af812ab) has stored opens as before. `released/` was written by that version, and is never made anew:
-// `etcd.jsonl` has the keys and values of its registry and of one shard, `use.db` is from a state folder. Both have the policy `kept`.
+// Data that the released version (af812ab) stored still opens. That version wrote `released/`, which is never
+// regenerated. `etcd.jsonl` has the keys and values of its registry and of one shard, and `use.db` is from a state
+// folder. Both have the policy `kept`.
 
 import { copyFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

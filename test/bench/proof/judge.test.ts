@@ -28,7 +28,7 @@ test.each([
   [10_001, 9_999, '0.1 (0.1 %)', '99.9 %'],
   [12_500, 12_500, '25.0 (25.0 %)', '100.0 %'],
   [9_000, 8_000, '0', '80.0 %'],
-])('rounding flatters nobody: %d billed and %d served are %s over and %s usable', (billed, served, ...cells) => {
+])('rounding favours no gateway: %d billed and %d served are %s over and %s usable', (billed, served, ...cells) => {
   const rows = renderTables([trialOf(billed, served)], YARDSTICK).matchAll(/^\| it +\| +([^|]+) \|$/gm);
 
   expect([...rows].map(([, cell]) => cell)).toEqual(cells);

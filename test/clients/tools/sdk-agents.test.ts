@@ -1,4 +1,5 @@
-// Agents on the official SDKs behind `flyball serve`, whose model asks for a forbidden tool. The strict mock judges every request.
+// Agents on the official SDKs behind `flyball serve`, whose model calls a forbidden tool. The strict mock validates
+// every request.
 
 import { beforeAll, describe, expect, it } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';

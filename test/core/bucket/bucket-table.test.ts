@@ -60,7 +60,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
 
 const share = (whole: number, permille: number): number => Math.floor((whole / 1_000) * permille);
 
-/** A bucket and its twin. */
+/** A bucket and its reference model. */
 class Pair {
   readonly table = new BucketTable();
   readonly twin: DumbBucket;
@@ -131,7 +131,7 @@ class Pair {
   }
 }
 
-/** Plays the steps on a bucket and on its twin; `check` runs after each. */
+/** Runs the steps on a bucket and on its reference model; `check` runs after each step. */
 function play(shape: BucketShape, steps: readonly Step[], check: (pair: Pair) => void): void {
   const pair = new Pair(shape);
   for (const step of steps) {
@@ -151,7 +151,7 @@ describe('a token bucket', () => {
   });
 
   it.each([
-    { name: 'that is in use starts empty, and earns at once', used: 1_000, level: 0, later: 5 },
+    { name: 'that is in use starts empty, and refills at once', used: 1_000, level: 0, later: 5 },
     { name: 'that is full stays full', used: 0, level: 10, later: 10 },
     { name: 'that was in debt stays in as much', used: 1_003, level: -3, later: 2 },
   ])('$name when its limit is lowered', ({ used, level, later }) => {
@@ -177,7 +177,7 @@ describe('a token bucket', () => {
     expect(table.levelOf(slot)).toBe(5);
   });
 
-  it('never gives more than its largest size and what its limits earn, however often they are changed', () => {
+  it('never gives more than its largest size plus the refill of its limits, however often they are changed', () => {
     const sizes = fc.array(
       fc.record({ capacity: fc.integer({ min: 1, max: 50 }), limit: fc.integer({ min: 0, max: 5 }) }),
       { minLength: 2, maxLength: 4 },
@@ -208,7 +208,7 @@ describe('a token bucket', () => {
     );
   });
 
-  it('gives back nothing by being lowered and raised, before it has earned at rest what it had used', () => {
+  it('gives back nothing by being lowered and raised, before it has refilled at rest what it had used', () => {
     const table = new BucketTable();
     const large = { capacity: 1_000, limit: 1_000, windowMs: 1_000 };
     const slot = table.allocate(large, 0, 0);
@@ -219,7 +219,7 @@ describe('a token bucket', () => {
     expect(table.levelOf(slot)).toBe(1_000);
   });
 
-  it('earns the same however often it is asked', () => {
+  it('refills the same however often it is read', () => {
     fc.assert(
       fc.property(
         anyShape,
@@ -352,7 +352,7 @@ describe('a table of buckets', () => {
     expect(table.isForgettable(slot, 1_000)).toBe(true);
   });
 
-  it('refuses to change the window of a bucket, which would change what its fraction means', () => {
+  it('rejects a change to the window of a bucket, which would change what its fraction means', () => {
     const table = new BucketTable();
     const slot = table.allocate({ capacity: 10, limit: 1, windowMs: 1_000 }, 10, 0);
     expect(() => table.reshape(slot, { capacity: 10, limit: 1, windowMs: 2_000 }, 0)).toThrow('window');

@@ -1,4 +1,4 @@
-// A budget beside the list of all that it was charged.
+// A budget with its reference model.
 
 import { BUDGET_WINDOW_MS, type BucketShape } from '../../../core/bucket/bucket-shape.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
@@ -16,7 +16,7 @@ export function shapeOf(limit: number, calendar = HOURLY): BucketShape {
 /** A reservation of a budget: the hour in which it was made, and all that it was charged so far. */
 type Use = { readonly hour: number; readonly mark: number; amount: number };
 
-/** One hourly budget, and beside it the list of all that it was charged, from which the dumb twin computes. */
+/** One hourly budget, and the list of all its charges, from which the reference model computes the level. */
 export class BudgetWorld {
   readonly table = new BucketTable();
   readonly slot: number;
@@ -68,7 +68,7 @@ export class BudgetWorld {
     this.#open.push(use);
   }
 
-  /** The open use at this place ends, having used this much in all; the places are counted round. */
+  /** Settles the open use at index `at` (modulo their number) with a total usage of `used`. */
   settle(at: number, used: number): void {
     const [use] = this.#open.splice(at % Math.max(1, this.#open.length), 1);
     if (use === undefined) return;

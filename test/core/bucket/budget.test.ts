@@ -51,7 +51,7 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe('a budget', () => {
-  it('holds what its dumb twin says, whatever ends when', () => {
+  it('matches its reference model, in whatever order calls end', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 30 }), fc.array(steps, { maxLength: 60 }), (limit, list) => {
         const world = new BudgetWorld(limit);
@@ -64,7 +64,7 @@ describe('a budget', () => {
     );
   });
 
-  it('begins anew with its period, and gets nothing back before', () => {
+  it('resets with each period, and does not refill before', () => {
     const world = new BudgetWorld(10);
     world.reserve(10);
     world.setWallClock(HOUR_MS - 1);
@@ -143,7 +143,7 @@ describe('a budget', () => {
     expect(world.table.waitMs(world.slot, 11, 0)).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('in total is waited for in vain', () => {
+  it('with the period Total has an infinite wait', () => {
     const table = new BucketTable();
     const slot = table.allocate(shapeOf(3, { period: 'Total', timeZone: 'UTC' }), 3, 0);
     table.charge(slot, 3);

@@ -3,7 +3,7 @@
 import { expect } from 'vitest';
 import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
 
-/** The calls admitted in every interval cost at most burst + limit * t / window. */
+/** The calls allowed in every interval cost at most burst + limit * t / window. */
 export function expectIntervalBound(
   { capacity, limit, windowMs }: BucketShape,
   calls: readonly { readonly atMs: number; readonly cost: number }[],

@@ -1,10 +1,11 @@
-// The dumb twin of a bucket: it remembers everything that ever happened to it and works out its level from the whole
-// past, in whole numerators of 1 / window, each time it is asked. A call that has ended counts as if its actual cost had
-// been charged when it was admitted; what it used beyond its reservation counts from the moment that was charged, and of
-// several such charges the last are the first to be given back.
+// The reference model of a bucket. It keeps every event, and computes the level from the whole history on each read, in
+// whole numerators of 1 / window. A settled call counts as if its actual cost had been charged when it was allowed.
+// Usage beyond the reservation counts from the moment when it was charged. Of several such charges, the latest is
+// refunded first.
 //
-// New numbers leave what is used as it is. Where they alone would bring debt, that is forgiven instead: nothing that was charged
-// before comes back then, and a limit that is raised later gives so much less, until a full bucket has earned it.
+// Changing the limit does not change the usage. If the change alone would cause debt, the debt is forgiven and no
+// earlier charge is refunded. A limit that is raised later gives that much less, until the refill of a full bucket has
+// paid it off.
 
 import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
 
@@ -18,10 +19,10 @@ type Happening =
       readonly forgiven: number;
     };
 
-/** One charge of a dumb bucket. */
+/** One charge of a reference bucket. */
 type DumbCharge = { charged: number; isFinal: boolean };
 
-/** One reservation of a dumb bucket: what it charged when it was made, then what its use exceeded that by. */
+/** One reservation of a reference bucket: its initial charge, then the charges for usage beyond it. */
 export type DumbCall = { readonly reserved: number; readonly charges: DumbCharge[] };
 
 /** A bucket that starts with `level` of its capacity. */
@@ -43,7 +44,7 @@ export class DumbBucket {
     this.#passedMs = startMs;
   }
 
-  /** Time has passed: what a full bucket earns and cannot hold pays off what was forgiven. */
+  /** Advances time. Refill that overflows a full bucket pays off the forgiven debt. */
   pass(nowMs: number): void {
     const { capacity, limit, windowMs } = this.#shape;
     const room = BigInt(capacity) * BigInt(windowMs) - this.numerator(this.#passedMs);

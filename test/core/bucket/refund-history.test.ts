@@ -40,7 +40,10 @@ const scheduleOf = (calls: { minLength: number; maxLength: number }): fc.Arbitra
       }),
     );
 
-/** Admits every call that fits, then lets all of them end; `check` sees real and true level after every refund. */
+/**
+ * Allows every call that fits, then settles them all. After each refund, `check` gets the levels of the bucket and of
+ * the reference model.
+ */
 function play({ shape, calls, ends }: Schedule, check: (level: number, truth: number) => void): void {
   const table = new BucketTable();
   const slot = table.allocate(shape, shape.capacity, 0);
@@ -67,7 +70,7 @@ function play({ shape, calls, ends }: Schedule, check: (level: number, truth: nu
 }
 
 describe('a refund', () => {
-  it('leaves the level that the actual cost, charged at admission, would have left', () => {
+  it('leaves the level that the actual cost, charged at the start, would have left', () => {
     fc.assert(
       fc.property(scheduleOf({ minLength: 1, maxLength: MAX_CLASSES }), (schedule) => {
         play(schedule, (level, truth) => expect(level).toBe(truth));

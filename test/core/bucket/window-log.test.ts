@@ -7,7 +7,7 @@ const WINDOW_MS = 50;
 
 type Charge = { readonly atMs: number; readonly mark: number; units: number };
 
-/** The dumb twin: it remembers every charge for ever and counts those of the last window. */
+/** The reference model: it keeps every charge forever and counts those of the last window. */
 class DumbLog {
   readonly charges: Charge[] = [];
 
@@ -48,7 +48,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
   },
 );
 
-/** A logged bucket and its twin. */
+/** A logged bucket and its reference model. */
 class Pair {
   readonly table = new BucketTable();
   readonly twin = new DumbLog();

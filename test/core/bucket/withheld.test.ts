@@ -21,14 +21,14 @@ class Bucket {
     return result.reservation;
   }
 
-  /** Reserves for somebody who may use it later. */
+  /** Reserves units for a sidecar that may use them later. */
   lend(tokens: number, nowMs: number): ReservationId {
     const reservation = this.reserve(tokens, nowMs);
     this.#engine.withhold(reservation, nowMs);
     return reservation;
   }
 
-  /** What was lent is used from now on. */
+  /** The leased units count as used from now on. */
   release(reservation: ReservationId, nowMs: number): void {
     this.#engine.release(reservation, nowMs);
   }
@@ -43,7 +43,7 @@ class Bucket {
   }
 }
 
-/** A call of its own, and one for somebody else that is never used. */
+/** A local call, and a lease that is never used. */
 type Step = {
   readonly afterMs: number;
   readonly reserved: number;
@@ -65,7 +65,7 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
   { maxLength: 12 },
 );
 
-/** The level in the end, with or without what is lent. */
+/** The final level, with or without the leases. */
 function play(given: readonly Step[], isLending: boolean): number {
   const bucket = new Bucket();
   const open: { readonly id: ReservationId; readonly used: number }[] = [];
@@ -89,8 +89,8 @@ function play(given: readonly Step[], isLending: boolean): number {
   return bucket.level(nowMs);
 }
 
-describe('what a bucket withholds for somebody', () => {
-  it('and that is never used leaves no trace, whatever others do meanwhile', () => {
+describe('a reservation that a bucket withholds for a sidecar', () => {
+  it('leaves no trace if it is never used, whatever other calls do meanwhile', () => {
     fc.assert(
       fc.property(steps, (given) => {
         expect(play(given, true)).toBe(play(given, false));

@@ -1,4 +1,4 @@
-// Drives the npm package openai, or an older line of it, whose alias in package.json is the one parameter. The contract is
+// Drives the npm package openai, or an older release whose alias in package.json is the only parameter. The contract is
 // in contract.ts.
 
 import { type SdkCall, type SdkText, serveCalls } from './contract.ts';

@@ -1,4 +1,5 @@
-// The least that PEER_NAME=PATH takes: `main.ts CALLS version|store|instance`. An instance passes on CALLS calls of each key, and denies the rest.
+// A minimal gateway for PEER_NAME=PATH: `main.ts CALLS version|store|instance`. An instance forwards CALLS calls for
+// each key, and denies the rest.
 
 import { createServer, request } from 'node:http';
 
