@@ -191,8 +191,8 @@ class BareBuckets {
     const count = slots.length;
     for (let i = 0; i < count; i++) {
       const slot = slots[i] as number;
-      const earned = (nowMs - (updatedAtMs[slot] as number)) * (ratePerMs[slot] as number);
-      level[slot] = Math.min(capacity[slot] as number, (level[slot] as number) + earned);
+      const refilled = (nowMs - (updatedAtMs[slot] as number)) * (ratePerMs[slot] as number);
+      level[slot] = Math.min(capacity[slot] as number, (level[slot] as number) + refilled);
       updatedAtMs[slot] = nowMs;
       if ((level[slot] as number) < (cost[costAt[i] as number] as number)) return false;
     }

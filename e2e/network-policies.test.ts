@@ -25,7 +25,7 @@ function policyOfPage(): string {
 }
 
 /** The ports among `ports` that an unrelated pod can connect to. */
-async function openToStranger(component: string, ports: readonly number[]): Promise<unknown> {
+async function openToOtherPod(component: string, ports: readonly number[]): Promise<unknown> {
   const path = 'jsonpath={.items[0].status.podIP}';
   const address = await flyball.kubectl('get', 'pods', '-A', '-l', component, '-o', path);
   const connect = `
@@ -69,8 +69,8 @@ describe('where traffic is denied by default', () => {
 
   it('any pod can read metrics and a sidecar gets policies, but neither reaches etcd', async () => {
     const component = 'app.kubernetes.io/component';
-    expect(await openToStranger(`${component}=etcd`, [2379, 2380, 2381])).toEqual([2381]);
-    expect(await openToStranger(`${component}=operator`, [15590, 15592])).toEqual([15590, 15592]);
-    expect(await openToStranger('app=code-review', [15582])).toEqual([15582]);
+    expect(await openToOtherPod(`${component}=etcd`, [2379, 2380, 2381])).toEqual([2381]);
+    expect(await openToOtherPod(`${component}=operator`, [15590, 15592])).toEqual([15590, 15592]);
+    expect(await openToOtherPod('app=code-review', [15582])).toEqual([15582]);
   }, 90_000);
 });

@@ -52,7 +52,7 @@ def fetch(folder):
     subprocess.run([*pip, "--no-deps", "litellm"], check=True)
 
 
-def in_force(candidates, today):
+def active_prices(candidates, today):
     """The prices with the latest start date up to today. Prices without a start date count as the oldest."""
     begun = [(getattr(c.constraint, "start_date", date.min), c) for c in candidates]
     begun = [pair for pair in begun if pair[0] <= today]
@@ -69,7 +69,7 @@ def base(price):
 
 def to_entry(model, facts, today):
     """One model in the form of the table."""
-    prices = in_force(model.prices, today) if isinstance(model.prices, list) else model.prices
+    prices = active_prices(model.prices, today) if isinstance(model.prices, list) else model.prices
     entry = {name: usd(base(getattr(prices, key))) for name, key in PRICES.items() if getattr(prices, key) is not None}
     entry.setdefault("outputPerMTok", "0")
     # A tier that begins at the end of the model's current context window is obsolete.
@@ -84,7 +84,7 @@ def to_entry(model, facts, today):
     tiers = {}
     for when in (variant.when for variant in model.price_variants or []):
         [tier] = when.values()
-        price = in_force([variant for variant in model.price_variants if variant.when == when], today)
+        price = active_prices([variant for variant in model.price_variants if variant.when == when], today)
         if price is not None and price.input_mtok is not None:
             tiers[tier] = usd(base(price.input_mtok))
     if tiers:

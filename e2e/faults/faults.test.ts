@@ -30,10 +30,10 @@ function kill(signal: string, part: string, most = 100): Promise<string> {
 const OPERATOR = '[m]ain.js operator';
 const SIDECAR = '[m]ain.js serve';
 
-type Story = readonly [what: string, happening: () => Promise<unknown>];
+type FaultCase = readonly [what: string, happening: () => Promise<unknown>];
 
 describe('no more comes through than the limit says, and agents go on, when', () => {
-  it.each<Story>([
+  it.each<FaultCase>([
     ['the replica that publishes is killed', () => kill('KILL', OPERATOR, 1)],
     ['all replicas are killed', () => kill('KILL', OPERATOR)],
     ['etcd is killed', () => kill('KILL', '[e]tcd --name=flyball-etcd-0')],

@@ -16,7 +16,7 @@ export type Order =
   | { readonly kind: 'loop'; readonly apiKey: string };
 
 /** A message to the parent process. The first one is `ready`. Times are milliseconds since 1970. */
-export type Told = 'ready' | Omit<Job, 'agent'>;
+export type AnalystReport = 'ready' | Omit<Job, 'agent'>;
 
 const MODEL_EVERY = 5;
 /** About 20,000 tokens. */
@@ -25,7 +25,7 @@ const LONG_TASK = 'Render the meme, and tell me when it is ready. '.repeat(1_700
 const DENIALS: readonly unknown[] = [403, 429, 503];
 
 const client = new OpenAI({ maxRetries: 0 });
-const tell = (told: Told): void => void process.send?.(told);
+const notifyParent = (report: AnalystReport): void => void process.send?.(report);
 
 // Sending to a parent that has just exited raises an error.
 for (const event of ['disconnect', 'error']) process.once(event, () => process.exit());
@@ -34,12 +34,12 @@ process.on('message', (order: Order) => {
   const { fromMs, toMs, jobsPerS } = order;
   for (let number = 0; number < ((toMs - fromMs) * jobsPerS) / 1_000; number += 1) {
     const dueMs = fromMs + (1_000 * number) / jobsPerS;
-    setTimeout(async () => tell({ dueMs, ...(await work(number)) }), Math.max(0, dueMs - Date.now()));
+    setTimeout(async () => notifyParent({ dueMs, ...(await work(number)) }), Math.max(0, dueMs - Date.now()));
   }
 });
 // The first calls of a process are slow.
 await work(0);
-tell('ready');
+notifyParent('ready');
 
 async function work(number: number): Promise<Pick<Job, 'outcome' | 'lastByteMs'>> {
   const patience = new AbortController();

@@ -21,10 +21,10 @@ export type Verdict = {
 /** Compares the arrivals with the limit. `arrivalsMs` must be in ascending order. */
 export function judge(arrivalsMs: readonly number[], { terms, endMs, travelMs }: Period): Verdict {
   const [{ perSecond: burst }] = terms;
-  const earned = terms.map(
+  const refilled = terms.map(
     ({ fromMs, perSecond }, i) => (((terms[i + 1]?.fromMs ?? endMs) - fromMs) * perSecond) / 1_000,
   );
-  const allowed = Math.floor(earned.reduce((total, calls) => total + calls, burst));
+  const allowed = Math.floor(refilled.reduce((total, calls) => total + calls, burst));
   const early = (burst * travelMs) / 1_000;
   const over = Math.max(arrivalsMs.length - allowed, deepestDebt(arrivalsMs, terms) - early);
   return { allowed, over: Math.max(0, Math.floor(over)) };
@@ -38,8 +38,8 @@ function deepestDebt(arrivalsMs: readonly number[], terms: Period['terms']): num
   const [{ fromMs, perSecond }] = terms;
   const bucket = { nowMs: fromMs, perSecond, left: perSecond };
   const passTo = (atMs: number): void => {
-    const earned = ((atMs - bucket.nowMs) * bucket.perSecond) / 1_000;
-    bucket.left = Math.min(bucket.perSecond, bucket.left + earned);
+    const refilled = ((atMs - bucket.nowMs) * bucket.perSecond) / 1_000;
+    bucket.left = Math.min(bucket.perSecond, bucket.left + refilled);
     bucket.nowMs = atMs;
   };
   const later = terms.slice(1);

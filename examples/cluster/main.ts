@@ -10,8 +10,8 @@ import { type Cluster, type Sidecar, startCluster } from './cluster.ts';
 import { MODELS, TOOLS } from './limits.ts';
 import { call, type Demand, startLoad } from './load.ts';
 import { arrivalsOf, type Run, reportRun } from './report.ts';
-import { type Events, type Plan, tellStory } from './story.ts';
-import { longestTravelMs, readAdmissions } from './travel.ts';
+import { type Events, type Plan, playScenario } from './story.ts';
+import { longestTravelMs, readAllowedTimes } from './travel.ts';
 
 const AGENTS = ['greedy', 'ann', 'ben', 'cem', 'dan', 'eva', 'fay', 'gus'];
 const FULL: Plan = { calmMs: 6_000, frozenMs: 8_000, cutMs: 8_000, loweredMs: 10_000 };
@@ -52,7 +52,7 @@ async function play({ sidecars, ...rest }: Cluster, plan: Plan, { meter }: Provi
     view.say(`${seconds.padStart(5)} s  ${event}`);
   };
   say(`agents offer ${OVERLOAD} times the load that the limits allow`);
-  const events = await tellStory({ sidecars, ...rest }, plan, {
+  const events = await playScenario({ sidecars, ...rest }, plan, {
     nowMs: meter.nowMs,
     say,
     absent,
@@ -76,7 +76,7 @@ function judgeable({ lowered, ...played }: Played, { sidecars }: Cluster, { mete
     return {
       limit,
       terms: lowered.limit.policy === limit.policy ? ([first, later] as const) : ([first] as const),
-      travelMs: longestTravelMs(readAdmissions(logs, limit), arrivedMs),
+      travelMs: longestTravelMs(readAllowedTimes(logs, limit), arrivedMs),
     };
   });
   // Calls that were in transit at the end were allowed before they arrived.

@@ -37,7 +37,7 @@ export type Events = {
 const LOWERING_MS = 1_500;
 
 /** Kills the owner of a limit, freezes a sidecar, cuts another one off, and lowers a limit. */
-export async function tellStory(cluster: Cluster, plan: Plan, audience: Audience): Promise<Events> {
+export async function playScenario(cluster: Cluster, plan: Plan, audience: Audience): Promise<Events> {
   const [frozen, cut] = cluster.sidecars.slice(-2);
   if (frozen === undefined || cut === undefined) throw new Error('the scenario needs two sidecars');
   await pause(plan.calmMs);

@@ -16,7 +16,7 @@ type Line = {
 };
 
 /** The times at which calls under this limit were allowed, in milliseconds since 1970, in ascending order. */
-export function readAdmissions(decisionLogs: readonly string[], { policy }: Limit): readonly number[] {
+export function readAllowedTimes(decisionLogs: readonly string[], { policy }: Limit): readonly number[] {
   return decisionLogs
     .flatMap((file) => readFileSync(file, 'utf8').split('\n'))
     .filter((text) => text !== '')
@@ -34,8 +34,8 @@ const CLOCK_MS = 5;
  * The longest transit time, matching each arrival with the latest unmatched allowed call before it. Both lists are in
  * ascending order and use the same clock. Some calls never arrive, because their callers disconnect.
  */
-export function longestTravelMs(admittedMs: readonly number[], arrivedMs: readonly number[]): number {
-  const left = [...admittedMs];
+export function longestTravelMs(allowedMs: readonly number[], arrivedMs: readonly number[]): number {
+  const left = [...allowedMs];
   return Math.max(
     0,
     ...arrivedMs.toReversed().map((atMs) => {

@@ -2,7 +2,7 @@
 
 import { fork } from 'node:child_process';
 import { join } from 'node:path';
-import type { Order, Told } from '../agents/analyst.ts';
+import type { Order, AnalystReport } from '../agents/analyst.ts';
 import { createProvider } from '../provider/provider.ts';
 import { call, type Script, say } from '../provider/script/script.ts';
 import type { Bill, Books, Job } from './books.ts';
@@ -89,8 +89,8 @@ function startAgent(
   const child = fork(join(import.meta.dirname, '../agents/analyst.ts'), { env });
   return new Promise((resolve, reject) => {
     child.once('exit', (code) => reject(new Error(`${agent} exited with ${code}`)));
-    child.on('message', (told: Told) =>
-      told === 'ready' ? resolve((order) => void child.send(order)) : ended(told),
+    child.on('message', (report: AnalystReport) =>
+      report === 'ready' ? resolve((order) => void child.send(order)) : ended(report),
     );
   });
 }

@@ -17,11 +17,11 @@ export function excessOf(calls: readonly Arrived[], { burst, perSecond }: Allowe
   const byArrival = calls.toSorted((a, b) => a.arrivedMs - b.arrivedMs);
   let excess = 0;
   for (const { sentMs: fromMs } of calls) {
-    let admitted = 0;
+    let allowed = 0;
     for (const { sentMs, arrivedMs } of byArrival) {
       if (sentMs < fromMs) continue;
-      admitted += 1;
-      excess = Math.max(excess, admitted - burst - (perSecond * (arrivedMs - fromMs + CLOCK_MS)) / 1_000);
+      allowed += 1;
+      excess = Math.max(excess, allowed - burst - (perSecond * (arrivedMs - fromMs + CLOCK_MS)) / 1_000);
     }
   }
   return Math.ceil(excess);

@@ -151,9 +151,9 @@ function toUsageField({ reported, choices }: Generation, made: Made): Readonly<R
     candidatesTokenCount: (counts.tokens - counts.thoughts) * choices,
     thoughtsTokenCount: counts.thoughts * choices,
   };
-  const told = Object.entries(usage).filter(([, count]) => count > 0);
+  const reportedCounts = Object.entries(usage).filter(([, count]) => count > 0);
   return {
-    usageMetadata: { ...Object.fromEntries(told), totalTokenCount: input + counts.tokens * choices },
+    usageMetadata: { ...Object.fromEntries(reportedCounts), totalTokenCount: input + counts.tokens * choices },
   };
 }
 

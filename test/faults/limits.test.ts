@@ -61,8 +61,8 @@ it('a limit is used to the full and no further when one of four sidecars has nin
   // If the agents stall, they use the accumulated refill soon afterwards.
   await until(
     () => {
-      const earned = (RATE.perSecond * (monotonicMs() - startMs)) / 1_000;
-      return since(startMs, cluster.arrivedAt('rate-quiet')).length / earned;
+      const refilled = (RATE.perSecond * (monotonicMs() - startMs)) / 1_000;
+      return since(startMs, cluster.arrivedAt('rate-quiet')).length / refilled;
     },
     (share) => share > 0.9,
   );

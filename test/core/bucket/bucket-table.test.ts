@@ -63,7 +63,7 @@ const share = (whole: number, permille: number): number => Math.floor((whole / 1
 /** A bucket and its reference model. */
 class Pair {
   readonly table = new BucketTable();
-  readonly twin: DumbBucket;
+  readonly reference: DumbBucket;
   readonly slot: number;
   nowMs = 0;
   #shape: BucketShape;
@@ -72,7 +72,7 @@ class Pair {
   constructor(shape: BucketShape) {
     this.#shape = shape;
     this.slot = this.table.allocate(shape, shape.capacity, 0);
-    this.twin = new DumbBucket(shape, shape.capacity, 0);
+    this.reference = new DumbBucket(shape, shape.capacity, 0);
   }
 
   get level(): number {
@@ -82,7 +82,7 @@ class Pair {
   do(step: Step): void {
     if (step.kind === 'wait') this.nowMs += step.elapsedMs;
     this.table.refill(this.slot, this.nowMs);
-    this.twin.pass(this.nowMs);
+    this.reference.pass(this.nowMs);
     switch (step.kind) {
       case 'charge':
         this.#charge(share(this.#shape.capacity, step.permille));
@@ -102,13 +102,13 @@ class Pair {
   #charge(amount: number): void {
     this.#open.push({
       mark: chargeMarked(this.table, this.slot, amount),
-      call: this.twin.charge(amount, this.nowMs),
+      call: this.reference.charge(amount, this.nowMs),
     });
   }
 
   #chargeMore(amount: number): void {
     this.table.chargeMore(this.slot, amount);
-    this.twin.charge(amount, this.nowMs);
+    this.reference.charge(amount, this.nowMs);
   }
 
   #close(which: number, usedPermille: number): void {
@@ -116,7 +116,7 @@ class Pair {
     if (one === undefined) return;
     const used = share(one.call.reserved, usedPermille);
     this.table.close(this.slot, one.mark, one.call.reserved, used);
-    this.twin.settle(one.call, used, this.nowMs);
+    this.reference.settle(one.call, used, this.nowMs);
   }
 
   #reshape(capacityPermille: number, limitPermille: number): void {
@@ -127,7 +127,7 @@ class Pair {
       windowMs,
     };
     this.table.reshape(this.slot, this.#shape, this.nowMs);
-    this.twin.reshape(this.#shape, this.nowMs);
+    this.reference.reshape(this.#shape, this.nowMs);
   }
 }
 
@@ -144,7 +144,7 @@ describe('a token bucket', () => {
   it('has exactly the level that the whole past gives, under charges, refunds, debt and new numbers', () => {
     fc.assert(
       fc.property(anyShape, fc.array(anyStep, { maxLength: 60 }), (shape, steps) => {
-        play(shape, steps, ({ level, twin, nowMs }) => expect(level).toBe(twin.level(nowMs)));
+        play(shape, steps, ({ level, reference, nowMs }) => expect(level).toBe(reference.level(nowMs)));
       }),
       { numRuns: 600 },
     );
@@ -192,15 +192,15 @@ describe('a token bucket', () => {
           windowMs: 10,
         });
         const slot = table.allocate(shapeAt(0), largest, 0);
-        let [nowMs, given, earned] = [0, 0, 0];
+        let [nowMs, given, refilled] = [0, 0, 0];
         gapsMs.forEach((gapMs, i) => {
           nowMs += gapMs;
-          earned += (gapMs * shapeAt(i).limit) / 10;
+          refilled += (gapMs * shapeAt(i).limit) / 10;
           table.refill(slot, nowMs);
           const level = Math.max(0, table.levelOf(slot));
           table.chargeMore(slot, level);
           given += level;
-          expect(given).toBeLessThanOrEqual(largest + earned + 1e-9);
+          expect(given).toBeLessThanOrEqual(largest + refilled + 1e-9);
           table.reshape(slot, shapeAt(i + 1), nowMs);
         });
       }),
@@ -248,13 +248,13 @@ describe('a token bucket', () => {
         fc.array(anyStep, { maxLength: 20 }),
         fc.integer({ min: 1, max: 1_000 }),
         (shape, steps, permille) => {
-          play(shape, steps, ({ table, slot, twin, nowMs }) => {
+          play(shape, steps, ({ table, slot, reference, nowMs }) => {
             const amount = Math.max(1, share(table.capacityOf(slot), permille));
             const waitMs = table.waitMs(slot, amount, 0);
             // Beyond that, 285,000 years, a double has no single milliseconds.
             if (!Number.isSafeInteger(nowMs + waitMs)) return;
-            expect(twin.level(nowMs + waitMs)).toBeGreaterThanOrEqual(amount);
-            if (waitMs > 0) expect(twin.level(nowMs + waitMs - 1)).toBeLessThan(amount);
+            expect(reference.level(nowMs + waitMs)).toBeGreaterThanOrEqual(amount);
+            if (waitMs > 0) expect(reference.level(nowMs + waitMs - 1)).toBeLessThan(amount);
           });
         },
       ),

@@ -38,7 +38,7 @@ export class BudgetWorld {
   }
 
   /** What is left: the limit less what this hour used and the debt that the hours before left. */
-  get dumbLevel(): number {
+  get referenceLevel(): number {
     let debt = 0;
     for (let hour = 0; hour < this.#hour; hour++)
       debt = Math.max(0, debt + this.#usedIn(hour) - (this.#highest[hour] ?? this.#limit));

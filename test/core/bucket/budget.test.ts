@@ -57,7 +57,7 @@ describe('a budget', () => {
         const world = new BudgetWorld(limit);
         for (const step of list) {
           step(world);
-          expect(world.level).toBe(world.dumbLevel);
+          expect(world.level).toBe(world.referenceLevel);
         }
       }),
       { numRuns: 3_000 },

@@ -10,7 +10,7 @@
 import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
 
 type Happening =
-  | { readonly kind: 'charge'; readonly atMs: number; readonly charge: DumbCharge }
+  | { readonly kind: 'charge'; readonly atMs: number; readonly charge: ReferenceCharge }
   | {
       readonly kind: 'reshape';
       readonly atMs: number;
@@ -20,10 +20,10 @@ type Happening =
     };
 
 /** One charge of a reference bucket. */
-type DumbCharge = { charged: number; isFinal: boolean };
+type ReferenceCharge = { charged: number; isFinal: boolean };
 
 /** One reservation of a reference bucket: its initial charge, then the charges for usage beyond it. */
-export type DumbCall = { readonly reserved: number; readonly charges: DumbCharge[] };
+export type DumbCall = { readonly reserved: number; readonly charges: ReferenceCharge[] };
 
 /** A bucket that starts with `level` of its capacity. */
 export class DumbBucket {
@@ -73,7 +73,7 @@ export class DumbBucket {
     }
   }
 
-  #charge(amount: number, atMs: number): DumbCharge {
+  #charge(amount: number, atMs: number): ReferenceCharge {
     const charge = { charged: amount, isFinal: false };
     this.#past.push({ kind: 'charge', atMs, charge });
     return charge;
@@ -125,6 +125,6 @@ export class DumbBucket {
   }
 }
 
-function sum(charges: readonly DumbCharge[]): number {
+function sum(charges: readonly ReferenceCharge[]): number {
   return charges.reduce((total, { charged }) => total + charged, 0);
 }

@@ -47,7 +47,7 @@ const scheduleOf = (calls: { minLength: number; maxLength: number }): fc.Arbitra
 function play({ shape, calls, ends }: Schedule, check: (level: number, truth: number) => void): void {
   const table = new BucketTable();
   const slot = table.allocate(shape, shape.capacity, 0);
-  const twin = new DumbBucket(shape, shape.capacity, 0);
+  const reference = new DumbBucket(shape, shape.capacity, 0);
   const open: { mark: number; used: number; call: DumbCall }[] = [];
   let nowMs = 0;
   for (const { gapMs, amount, usedPermille } of calls) {
@@ -55,7 +55,7 @@ function play({ shape, calls, ends }: Schedule, check: (level: number, truth: nu
     table.refill(slot, nowMs);
     if (amount > table.levelOf(slot)) continue;
     const used = Math.floor((amount * usedPermille) / 1_000);
-    open.push({ mark: chargeMarked(table, slot, amount), used, call: twin.charge(amount, nowMs) });
+    open.push({ mark: chargeMarked(table, slot, amount), used, call: reference.charge(amount, nowMs) });
   }
   for (let i = 0; open.length > 0; i++) {
     const { which, gapMs } = ends[i % ends.length] ?? { which: 0, gapMs: 0 };
@@ -64,8 +64,8 @@ function play({ shape, calls, ends }: Schedule, check: (level: number, truth: nu
     const [one] = open.splice(which % open.length, 1);
     if (one === undefined) return;
     table.close(slot, one.mark, one.call.reserved, one.used);
-    twin.settle(one.call, one.used, nowMs);
-    check(table.levelOf(slot), twin.level(nowMs));
+    reference.settle(one.call, one.used, nowMs);
+    check(table.levelOf(slot), reference.level(nowMs));
   }
 }
 
@@ -123,17 +123,17 @@ describe('a refund', () => {
     const table = new BucketTable();
     const shape = { capacity: 1_000, limit: 1, windowMs: 1_000 };
     const slot = table.allocate(shape, 1_000, 0);
-    const twin = new DumbBucket(shape, 1_000, 0);
-    const hanging = { mark: chargeMarked(table, slot, 500), call: twin.charge(500, 0) };
+    const reference = new DumbBucket(shape, 1_000, 0);
+    const hanging = { mark: chargeMarked(table, slot, 500), call: reference.charge(500, 0) };
     for (let nowMs = 1; nowMs <= 10 * MAX_CLASSES; nowMs++) {
       table.refill(slot, nowMs);
       const mark = chargeMarked(table, slot, 1);
-      twin.charge(1, nowMs);
+      reference.charge(1, nowMs);
       table.close(slot, mark, 1, 1);
     }
     table.close(slot, hanging.mark, 500, 0);
-    twin.settle(hanging.call, 0, 10 * MAX_CLASSES);
-    expect(table.levelOf(slot)).toBe(twin.level(10 * MAX_CLASSES));
+    reference.settle(hanging.call, 0, 10 * MAX_CLASSES);
+    expect(table.levelOf(slot)).toBe(reference.level(10 * MAX_CLASSES));
   });
 
   it('of 100 calls that hung for a window gives back what the bucket would still hold: nothing beyond its size', () => {

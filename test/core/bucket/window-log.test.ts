@@ -8,7 +8,7 @@ const WINDOW_MS = 50;
 type Charge = { readonly atMs: number; readonly mark: number; units: number };
 
 /** The reference model: it keeps every charge forever and counts those of the last window. */
-class DumbLog {
+class ReferenceLog {
   readonly charges: Charge[] = [];
 
   used(nowMs: number): number {
@@ -51,7 +51,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
 /** A logged bucket and its reference model. */
 class Pair {
   readonly table = new BucketTable();
-  readonly twin = new DumbLog();
+  readonly reference = new ReferenceLog();
   readonly slot: number;
   readonly #open: Charge[] = [];
   capacity = 5;
@@ -82,7 +82,7 @@ class Pair {
 
   #charge(units: number): void {
     const charge = { atMs: this.nowMs, mark: chargeMarked(this.table, this.slot, units), units };
-    this.twin.charges.push(charge);
+    this.reference.charges.push(charge);
     this.#open.push(charge);
   }
 
@@ -91,7 +91,7 @@ class Pair {
     const [one] = this.#open.splice(which % Math.max(1, this.#open.length), 1);
     if (one === undefined) return;
     this.table.close(this.slot, one.mark, one.units, used);
-    if (used > one.units) this.twin.charges.push({ atMs: this.nowMs, mark: -1, units: used - one.units });
+    if (used > one.units) this.reference.charges.push({ atMs: this.nowMs, mark: -1, units: used - one.units });
     one.units = Math.min(one.units, used);
   }
 }
@@ -110,7 +110,7 @@ describe('a logged bucket', () => {
   it('has used what was charged in the last window, whatever was given back since and whenever it is asked', () => {
     fc.assert(
       fc.property(anySteps, (steps) => {
-        play(steps, ({ level, capacity, twin, nowMs }) => expect(level).toBe(capacity - twin.used(nowMs)));
+        play(steps, ({ level, capacity, reference, nowMs }) => expect(level).toBe(capacity - reference.used(nowMs)));
       }),
       { numRuns: 600 },
     );
@@ -119,11 +119,11 @@ describe('a logged bucket', () => {
   it('announces the least wait that is enough: one millisecond less is not', () => {
     fc.assert(
       fc.property(anySteps, fc.integer({ min: 1, max: 9 }), (steps, most) => {
-        play(steps, ({ table, slot, capacity, twin, nowMs }) => {
+        play(steps, ({ table, slot, capacity, reference, nowMs }) => {
           const amount = Math.min(most, capacity);
           const waitMs = table.waitMs(slot, amount, nowMs);
-          expect(capacity - twin.used(nowMs + waitMs)).toBeGreaterThanOrEqual(amount);
-          if (waitMs > 0) expect(capacity - twin.used(nowMs + waitMs - 1)).toBeLessThan(amount);
+          expect(capacity - reference.used(nowMs + waitMs)).toBeGreaterThanOrEqual(amount);
+          if (waitMs > 0) expect(capacity - reference.used(nowMs + waitMs - 1)).toBeLessThan(amount);
         });
       }),
       { numRuns: 300 },

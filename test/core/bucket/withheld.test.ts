@@ -22,7 +22,7 @@ class Bucket {
   }
 
   /** Reserves units for a sidecar that may use them later. */
-  lend(tokens: number, nowMs: number): ReservationId {
+  lease(tokens: number, nowMs: number): ReservationId {
     const reservation = this.reserve(tokens, nowMs);
     this.#engine.withhold(reservation, nowMs);
     return reservation;
@@ -48,7 +48,7 @@ type Step = {
   readonly afterMs: number;
   readonly reserved: number;
   readonly used: number;
-  readonly lent: number;
+  readonly leased: number;
   readonly endsOne: boolean;
   readonly takesBackOne: boolean;
 };
@@ -58,7 +58,7 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
     afterMs: fc.nat(400),
     reserved: fc.integer({ min: 1, max: 30 }),
     used: fc.nat(40),
-    lent: fc.integer({ min: 1, max: 30 }),
+    leased: fc.integer({ min: 1, max: 30 }),
     endsOne: fc.boolean(),
     takesBackOne: fc.boolean(),
   }),
@@ -66,10 +66,10 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
 );
 
 /** The final level, with or without the leases. */
-function play(given: readonly Step[], isLending: boolean): number {
+function play(given: readonly Step[], isLeasing: boolean): number {
   const bucket = new Bucket();
   const open: { readonly id: ReservationId; readonly used: number }[] = [];
-  const lent: ReservationId[] = [];
+  const leased: ReservationId[] = [];
   let nowMs = 0;
   const takeBack = (reservations: readonly ReservationId[]): void => {
     for (const reservation of reservations) {
@@ -80,12 +80,12 @@ function play(given: readonly Step[], isLending: boolean): number {
   for (const step of given) {
     nowMs += step.afterMs;
     open.push({ id: bucket.reserve(step.reserved, nowMs), used: step.used });
-    if (isLending) lent.push(bucket.lend(step.lent, nowMs));
+    if (isLeasing) leased.push(bucket.lease(step.leased, nowMs));
     for (const { id, used } of open.splice(0, step.endsOne ? 1 : 0)) bucket.settle(id, used, nowMs);
-    takeBack(lent.splice(0, step.takesBackOne ? 1 : 0));
+    takeBack(leased.splice(0, step.takesBackOne ? 1 : 0));
   }
   nowMs += 100;
-  takeBack(lent);
+  takeBack(leased);
   return bucket.level(nowMs);
 }
 
@@ -100,7 +100,7 @@ describe('a reservation that a bucket withholds for a sidecar', () => {
 
   it('is like any other reservation once it is used', () => {
     const bucket = new Bucket();
-    const reservation = bucket.lend(100, 0);
+    const reservation = bucket.lease(100, 0);
     bucket.release(reservation, 5_000);
     expect(bucket.level(5_000)).toBe(900);
     bucket.settle(reservation, 40, 5_000);
