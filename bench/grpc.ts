@@ -23,7 +23,7 @@ import { alternate } from './slices.ts';
 const ROUNDS = 15;
 const SLICE_MS = 1_000;
 const WARM_UP_MS = 8_000;
-/** The same concurrency as in the benchmarks of the other services. */
+/** The number of client connections to each server. */
 const CONNECTIONS = 4;
 const CALLS_EACH = 8;
 

@@ -1,8 +1,9 @@
 // What does a stream cost more where the tool calls of a model are decided?
 //
-// Flyball with a restricted tool against the same without, started five times. Streams of 50 events, 32 at a time; in those with a
-// call, which is allowed, 10 events are its own. Paced, the events come one by one, as from a model; unpaced, many in one read.
-// The two take turns of about 0.1 s, since the speed of a shared machine changes within a second. A figure is the CPU of all turns.
+// Compares Flyball with and without a restricted tool, over five starts. Streams have 50 events and run 32 at a time.
+// In streams with a tool call, which is allowed, 10 events belong to the call. Paced events arrive one by one, as from
+// a model; unpaced, many arrive in one read. The two sides alternate every 0.1 s or so, because the speed of a shared
+// machine changes within a second. A figure is the CPU time of all turns.
 // Run: make build-bench, then npx --no-install node bench/model-tools.ts
 
 import { POLICIES, startFlyball } from './peers/flyball.ts';

@@ -1,7 +1,8 @@
 // How fast does the page answer with 10,000 agents, and how long does it keep the event loop?
 //
-// The real server and the real history: each agent has called on each of 15 days, and one in ten is denied. Before each request agents
-// have called again, and a second has passed. Sums are kept for ten: "summed again" waits for new ones.
+// Uses the real server and the real history. Each agent has called on each of 15 days, and one in ten is denied. Before
+// each request, agents call again and a second passes. Sums are cached for ten seconds: "summed again" waits for new
+// ones.
 
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { HOUR_MS, type HourSum, NO_AMOUNTS } from '../core/history/hour-sum.ts';

@@ -1,8 +1,8 @@
 // How long after an edit of the policy file do all sidecars of a replica have it?
 //
-// From the write of the file to the moment at which a sidecar acknowledges, with a replica that does nothing else, and with one that is
-// busy. These sidecars have real streams and take the policies in, but do not compile them: a thousand compilers in one process
-// would be measured instead. What that takes one sidecar is printed below.
+// Measures from the write of the file until a sidecar acknowledges, with an idle replica and with a busy one. The
+// sidecars have real streams and receive the policies, but do not compile them: a thousand compilations in one process
+// would dominate the result. The compile time of one sidecar is printed separately.
 // Run: npm run build, then npx --no-install node bench/policy-change.ts
 
 import { setTimeout as pause } from 'node:timers/promises';

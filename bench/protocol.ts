@@ -1,6 +1,6 @@
 // What does reading a request and an answer cost, against JSON.parse of the same bytes?
 //
-// JSON.parse is the floor of every proxy that reads bodies the usual way, before it has used a single field. Each pair
+// JSON.parse is the minimum cost for a proxy that reads bodies the usual way, before it uses any field. Each pair
 // alternates in short slices; a ratio is the median of the ratios of the rounds.
 
 import { chat } from '../sidecar/protocol/openai/chat/endpoint.ts';

@@ -1,7 +1,7 @@
 // How long after `flyball stop` is typed has the last byte of every open stream come?
 //
-// One replica with a real etcd, real sidecars with open streams, and many more sidecars without a proxy, which only take the stop. Times
-// begin before the process of the command does.
+// One replica with a real etcd, real sidecars with open streams, and many more sidecars without a proxy, which only
+// receive the stop. The times include the startup of the command.
 // Run: npm run build, then npx --no-install node bench/stop.ts
 
 import { execFile } from 'node:child_process';

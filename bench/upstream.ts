@@ -1,4 +1,4 @@
-// The cheapest provider that answers always alike: raw sockets, canned bytes, and as much of HTTP/1.1 as that takes.
+// The cheapest possible provider with fixed responses: raw sockets, canned bytes, and minimal HTTP/1.1.
 //
 // A path with `?pace=N` is answered by 50 server-sent events and a usage event, N milliseconds apart; every other path by
 // a chat completion. Paced events say when they were sent, so that a client can tell how long they travelled.

@@ -4,14 +4,14 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { type Arrived, excessOf } from '../examples/provider/excess.ts';
 import type { Installation } from './installation.ts';
 
-/** Of `manifests/policy.yaml`. */
+/** The limit in `manifests/policy.yaml`. */
 const ALLOWED = { burst: 10, perSecond: 10 };
 
-/** What a stretch of time looked like to the provider. */
+/** What the provider's meter shows for an interval. */
 export type Seen = {
-  /** Calls that were surely beyond the limit, in its worst moment; it must be 0. */
+  /** Calls that were certainly over the limit, in the worst interval. Must be 0. */
   readonly over: number;
-  /** Of all that the limit gave back in that time, what was used. */
+  /** The percentage of the limit's refill in that time that was used. */
   readonly usedPercent: number;
 };
 
@@ -55,7 +55,7 @@ export class AgentsUnderLimit {
     };
   }
 
-  /** Resolves when agents get through what they may for three seconds in a row; rejects when they do not for so long. */
+  /** Resolves when the agents have used their limit for three seconds in a row. Rejects after `withinMs`. */
   async recover(withinMs: number): Promise<void> {
     const endMs = performance.now() + withinMs;
     while (performance.now() < endMs) {

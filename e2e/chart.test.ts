@@ -20,7 +20,7 @@ afterAll(() => flyball?.cluster.stop());
 const helm = (namespace: string, ...args: readonly string[]): Promise<string> =>
   flyball.cluster.run('helm', [...args, '--namespace', namespace]);
 
-/** The image is that of today, which wants more rights at its start than the previous chart gives. */
+/** The image is the current one, which needs more permissions at startup than the previous chart grants. */
 async function withMoreRights(run: () => Promise<unknown>): Promise<void> {
   const grant = ['--clusterrole=cluster-admin', '--serviceaccount=governance:limits'];
   await flyball.kubectl('create', 'clusterrolebinding', 'more-rights', ...grant);
@@ -51,7 +51,7 @@ async function expectHarmless(happening: () => Promise<unknown>): Promise<void> 
 async function remains(release: string, namespace: string): Promise<readonly string[]> {
   const kinds = (await flyball.kubectl('api-resources', '--verbs=list', '-o', 'name')).trim().split('\n');
   const columns = 'custom-columns=:.kind,:.metadata.namespace,:.metadata.name';
-  // Neither what happened nor what Kubernetes itself makes of CRDs.
+  // Skip events, and the objects that Kubernetes derives from CRDs.
   const listed = kinds.filter((kind) => !/^(events|apiservices)\b/.test(kind));
   const text = await flyball.kubectl('get', listed.join(), '-A', '--no-headers', '-o', columns);
   return text

@@ -147,7 +147,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
   });
 
   it('offers fixes that end a certificate that is not renewed, and a second installation', async () => {
-    // What stands in for an operator there reads its certificate from this Secret.
+    // The fake operator there reads its certificate from this Secret.
     await flyball.cluster.run('kubectl', ['apply', '-f', '-'], await certificateLasting(100 * HOUR_MS));
     await doctor.runFix('certificate-ends');
     await flyball.kubectl('rollout', 'status', 'deployment/other', '-n', 'other', '--timeout=5m');
@@ -213,7 +213,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
   });
 
   it('offers fixes that let the API server ask the operators again', async () => {
-    // Operators mend it by themselves within a minute.
+    // Operators repair it within a minute.
     await doctor.runFix('webhook-distrusted', { provoke: distrust });
     await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=5m');
     await doctor.gone('webhook-distrusted');

@@ -35,7 +35,7 @@ export class Doctor {
     this.#cluster = cluster;
   }
 
-  /** Those who ask at the same time share one run. Rejects when the doctor itself fails. */
+  /** Runs the doctor. Concurrent callers share one run. Rejects if the doctor itself fails. */
   examine(): Promise<Examined> {
     this.#looking ??= this.#look().finally(() => {
       this.#looking = undefined;
@@ -63,7 +63,7 @@ export class Doctor {
     await this.gone(check, person.at);
   }
 
-  /** The same without the last wait. */
+  /** Like `fix`, but does not wait until the finding is gone. */
   async runFix(check: string, { at, provoke, placeholders = {}, edit, reads }: Person = {}): Promise<void> {
     const finding = await this.named(check, at, provoke);
     const command = Object.entries(placeholders).reduce(

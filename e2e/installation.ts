@@ -10,7 +10,7 @@ import { type Placeholders, type Section, scriptOf } from './manual.ts';
 const ROOT = new URL('../', import.meta.url).pathname;
 const CHART = `${ROOT}helm/flyball`;
 
-/** What tests do with it. */
+/** An installation of Flyball, with the operations that tests need. */
 export class Installation {
   readonly cluster: Cluster;
 
@@ -86,7 +86,7 @@ export class Installation {
   }
 }
 
-/** For so long a cluster may need to see that its nodes are there again. */
+/** How long a cluster may need to notice that its nodes are back. */
 const UNWELL_MS = 90_000;
 
 const PROVIDER = '/api/v1/namespaces/models/services/provider:80/proxy';

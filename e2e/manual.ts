@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 
-/** What stands in a command for something of the reader's, such as `REGISTRY`, and what a test puts there. */
+/** The placeholders in a command, such as `REGISTRY`, with the values that a test substitutes. */
 export type Placeholders = Readonly<Record<string, string>>;
 
 /** A page and a heading, as a link has them: `docs/kubernetes.md#the-first-policy`. */

@@ -67,7 +67,7 @@ describe('where traffic is denied by default', () => {
     expect(seen.usedPercent).toBeGreaterThan(90);
   }, 300_000);
 
-  it('any pod can read metrics and a sidecar gets policies, but neither reaches etcd', async () => {
+  it('an unrelated pod reaches metrics and the operator, but not the data of etcd', async () => {
     const component = 'app.kubernetes.io/component';
     expect(await openToOtherPod(`${component}=etcd`, [2379, 2380, 2381])).toEqual([2381]);
     expect(await openToOtherPod(`${component}=operator`, [15590, 15592])).toEqual([15590, 15592]);

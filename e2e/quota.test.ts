@@ -26,7 +26,7 @@ async function list(type: string, namespace: string, path: string, ...words: rea
   return printed.split('\n').filter((line) => line !== '');
 }
 
-/** Those of readiness say that something is really missing, which on a busy machine it may be for a moment. */
+/** Ignores readiness probes: on a busy machine they may fail briefly for a real reason. */
 async function failedStartupProbes(namespace: string): Promise<readonly string[]> {
   const path = '{.involvedObject.name}: {.message}';
   const warnings = await list('events', namespace, path, '--field-selector', 'type=Warning');

@@ -33,7 +33,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(copy, { recursive: true, force: true }));
 
-/** What a tool prints about the copy with one more file in it; '' when it is content. */
+/** A tool's errors for the copy with one added file; '' if there are none. */
 function complaints(file: string, source: string, tool: readonly string[]): string {
   writeFileSync(join(copy, file), source);
   try {

@@ -9,7 +9,10 @@ import { createTestbedCluster } from './testbed.ts';
 
 /** A running cluster. Every PersistentVolumeClaim gets a volume. */
 export interface Cluster {
-  /** Runs kubectl, helm or a shell that has both against it, with `input` as its standard input. Resolves to what it prints, rejects with what it complains of. */
+  /**
+   * Runs kubectl, helm or a shell with both against the cluster, with `input` as standard input. Resolves to the
+   * output, and rejects with the error output.
+   */
   run(program: 'kubectl' | 'helm' | 'sh', args: readonly string[], input?: string): Promise<string>;
   /** Runs a shell command on the first node, among the processes of its pods and of the control plane of Kubernetes. */
   onNode(command: string): Promise<string>;
@@ -19,7 +22,7 @@ export interface Cluster {
   enforceNetworkPolicies(): Promise<void>;
   /** Deletes the cluster with everything in it. */
   stop(): Promise<void>;
-  /** What a person types before kubectl or helm to reach it, and to delete it. */
+  /** The shell commands for a person to reach the cluster with kubectl or helm, and to delete it. */
   readonly command: string;
   readonly end: string;
 }

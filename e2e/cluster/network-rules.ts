@@ -145,7 +145,7 @@ function choose(peers: Peers, { metadata: { namespace } }: Policy, items: readon
   return items.filter((item) => item.kind === 'Pod').filter((pod) => hasAddress(pod) && isMeant(pod));
 }
 
-/** One that has ended may have left it to another. */
+/** A pod that has ended may have passed its address to another pod. */
 function hasAddress({ status }: Pod): boolean {
   return status.podIP !== '' && /Pending|Running/.test(status.phase);
 }

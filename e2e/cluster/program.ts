@@ -7,7 +7,7 @@ const PLUGINS = new URL('../../bin', import.meta.url).pathname;
 
 export type ProgramOptions = { readonly env?: NodeJS.ProcessEnv; readonly input?: string | undefined };
 
-/** A program that failed: the message is what it complained of. */
+/** The failure of a program. The message is its error output. */
 export type ProgramFailure = Error & { readonly code: number | null; readonly printed: string };
 
 /** Resolves to what the program prints; rejects with a ProgramFailure. */

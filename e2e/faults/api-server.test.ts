@@ -19,7 +19,7 @@ beforeAll(async () => {
 
 afterAll(() => flyball?.cluster.stop(), 120_000);
 
-/** The class around the first letter keeps the search from finding itself. */
+/** The brackets around the first letter keep the pattern from matching its own command line. */
 const signalApiServer = (signal: string): Promise<string> =>
   flyball.cluster.onNode(`pgrep -f '[k]ube-apiserver --' | xargs kill -${signal}`);
 

@@ -53,7 +53,7 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
   let before = '';
 
   it('runs in the previous version', async () => {
-    // The image is that of today, which wants more rights than the previous chart gives.
+    // The image is the current one, which needs more permissions than the previous chart grants.
     const grant = ['--clusterrole=cluster-admin', '--serviceaccount=flyball:flyball'];
     await flyball.kubectl('create', 'clusterrolebinding', 'more-rights', ...grant);
     await helm('install', 'flyball', PREVIOUS, '--create-namespace', ...NO_VOLUME, ...WAIT);

@@ -21,12 +21,12 @@ beforeAll(async () => {
 
 afterAll(() => flyball?.cluster.stop());
 
-/** Kills processes at once, by a part of their command lines. `most`: so many of them. */
+/** Sends a signal to at most `most` processes whose command lines match `part`. */
 function kill(signal: string, part: string, most = 100): Promise<string> {
   return flyball.cluster.onNode(`pgrep -f '${part}' | head -n ${most} | xargs kill -${signal}`);
 }
 
-/** The command lines; a class around the first letter keeps the search from finding itself. */
+/** Patterns for command lines. The brackets around the first letter keep a pattern from matching itself. */
 const OPERATOR = '[m]ain.js operator';
 const SIDECAR = '[m]ain.js serve';
 

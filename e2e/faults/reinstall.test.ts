@@ -14,7 +14,7 @@ const inAgents = (...args: readonly string[]): Promise<string> => flyball.kubect
 const helm = (...args: readonly string[]): Promise<string> =>
   flyball.cluster.run('helm', [...args, '--namespace', 'flyball', '--wait', '--timeout', '5m']);
 
-/** With one replica the new agent starts right after the new owner of its limit, which knows least then. */
+/** With one replica, the new agent starts right after the new owner of its limit, when that owner knows least. */
 const install = (): Promise<string> =>
   helm('install', 'flyball', CHART, '--create-namespace', '--set', 'replicas=1');
 

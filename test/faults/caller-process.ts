@@ -12,7 +12,7 @@ for await (const line of createInterface({ input: process.stdin })) {
   const answer = (status: number, reason = ''): void => {
     process.stdout.write(`${JSON.stringify({ id, status, reason })}\n`);
   };
-  // The provider writes down the key: so its books say when a call was sent, too.
+  // The provider records the API key, so the key carries the send time of the call.
   const call = request(url, { agent, headers: { ...headers, authorization: `Bearer ${sentUs}` } });
   call.on('response', (response) => {
     response.resume();

@@ -19,7 +19,7 @@ export type Answer = { readonly status: number; readonly reason: string };
 
 const PROGRAM = fileURLToPath(new URL('./caller-process.ts', import.meta.url));
 
-/** See above. */
+/** Makes calls from one machine of a test, through a caller process that runs there. */
 export class Caller {
   readonly #process: ChildProcessByStdio<Writable, Readable, null>;
   readonly #waiting = new Map<number, (answer: Answer) => void>();
@@ -41,7 +41,7 @@ export class Caller {
     return this.get(`http://127.0.0.1:15580/upstream/tools/${tool}`, headers);
   }
 
-  /** Asks for this URL on the machine. */
+  /** Sends a GET request to this URL from the machine. */
   get(url: string, headers: Asked['headers'] = {}): Promise<Answer> {
     const id = ++this.#calls;
     const asked: Asked = { id, url, headers };

@@ -32,7 +32,7 @@ const CONTROL_PORT = 15590;
 // A dozen processes start, and some faults last longer than every time-out: on a slow machine that takes minutes.
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 240_000 });
 
-/** See above. */
+/** The replicas, sidecars, agents and provider of a fault test. */
 export class Cluster {
   readonly network = new Network();
   readonly replicas: Node[] = [];
@@ -81,7 +81,7 @@ export class Cluster {
     this.#policies.write('policies.yaml', policies);
   }
 
-  /** Who owns a shard by the word of etcd. */
+  /** The owner of a shard according to etcd. */
   async ownerOf(shard: number): Promise<Node | undefined> {
     if (this.#store === undefined) return undefined;
     const { holders } = readCluster(await this.#store.read(CLUSTER_PREFIX));
@@ -95,7 +95,7 @@ export class Cluster {
     return registers.flatMap(([, sidecars]) => sidecars.map(({ revision }) => revision));
   }
 
-  /** What the provider has in its books of a tool. */
+  /** The calls of a tool that the provider's meter has recorded. */
   arrivedAt(tool: string): readonly Arrived[] {
     return this.#arrivals.filter(({ path }) => path === `/tools/${tool}`);
   }
@@ -151,7 +151,7 @@ export function restart(node: Node): void {
   node.running = node.start();
 }
 
-/** Ends a process without a word. */
+/** Kills a process without a graceful shutdown. */
 export async function kill({ running }: Node): Promise<void> {
   running.process.kill('SIGKILL');
   await running.finished;

@@ -17,9 +17,9 @@ const NOWHERE = '02:00:00:00:00:00';
 
 const MACHINES = 250;
 
-/** See above. This process reaches the machines, and they reach it as `host`. */
+/** A virtual network of machines. This process reaches the machines, and they reach it as `host`. */
 export class Network {
-  /** Unlike those of other tests that run now. Names of interfaces have 15 characters. */
+  /** Unique among concurrent tests. Interface names have at most 15 characters. */
   readonly #id = `fb${process.pid}`;
   readonly #prefix: string;
   readonly #machines: Machine[] = [];
@@ -60,7 +60,7 @@ export class Network {
     return machine;
   }
 
-  /** From now on nothing that one sends arrives at the other; the other way is as it was. */
+  /** Drops all packets from `from` to `to`. The other direction is unaffected. */
   cut(from: Machine, to: Place): void {
     ip(`-n ${this.#names.get(from)} neigh replace ${to.address} lladdr ${NOWHERE} dev eth0 nud permanent`);
   }
@@ -78,7 +78,7 @@ export class Network {
   }
 }
 
-/** The first three numbers of a private network that this machine has no way to yet. */
+/** The first three octets of a private network to which this machine has no route yet. */
 function findFreePrefix(): string {
   const routes = ip('-4 route show table all');
   for (let part = process.pid % 256, tries = 0; tries < 256; tries++, part = (part + 1) % 256) {

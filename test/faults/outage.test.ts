@@ -70,7 +70,7 @@ it(
       }
     };
     await goOn(goneMs + OUTAGE_MS / 2);
-    // Its container is started again: it has its policies, its parts and its shares.
+    // Its container restarts, and keeps its policies, fallback allowances and shares.
     const [crashed] = sidecars as [Sidecar];
     await kill(crashed);
     restart(crashed);

@@ -13,7 +13,7 @@ import { type Cluster, monotonicMs, type Node, type Sidecar } from './cluster.ts
  */
 export const RATE: Allowed = { burst: 200, perSecond: 20 };
 const COUNT = 60;
-/** What an owner saves ahead of its use, and is lost with it. */
+/** The usage that an owner stores in advance, and that is lost if the owner dies. */
 const CHUNK = 2;
 export const SLOTS = 3;
 
@@ -56,9 +56,9 @@ export type Cost = {
   readonly isOwnerLost: boolean;
 };
 
-/** Who is struck. */
+/** The processes that a fault can target. */
 export type Parts = {
-  /** Of the limits. */
+  /** The owner of the limits. */
   readonly owner: Node;
   /** The sidecar with nine tenths of the demand. */
   readonly busy: Sidecar;
@@ -114,7 +114,7 @@ export async function endure(
   expect(counted).toBeGreaterThanOrEqual(isOwnerLost ? COUNT - CHUNK : COUNT);
 }
 
-/** The owner of the limits, once they are where they stay. */
+/** The owner of the limits, once ownership is stable. */
 export async function findOwner(cluster: Cluster): Promise<Node> {
   const names = cluster.replicas.map(({ name }) => name);
   const preferred = preferredOwner(SHARD, names);

@@ -15,7 +15,7 @@ const USED_UP_FOR_54_S = policyOf([
   '{name: calls, per: [], unit: Requests, rates: [{limit: 1, window: 54s}], onLimit: {action: Deny}}',
 ]);
 
-/** By then an SDK that does not listen is back: the slowest own pace begins with 2 s. */
+/** An SDK that ignores the wait has retried by then: the slowest backoff begins with 2 s. */
 const OWN_PACE_MS = 2_500;
 
 const sdks = readRepeatingSdks();

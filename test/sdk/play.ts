@@ -8,8 +8,8 @@ import { type Exchange, startWireTap } from './wire-tap.ts';
 import { SDK_KEY, type World } from './world.ts';
 
 /**
- * How long an SDK waited before it called again: as the answer before said, at its own pace where that said nothing, at
- * its own pace although that said more, or in some other wrong way.
+ * How long an SDK waited before it retried: as the previous response announced, by its own backoff if no wait was
+ * announced, by its own backoff despite a longer announced wait, or in another wrong way.
  */
 export type Wait = 'as announced' | 'own pace' | 'own pace, too early' | 'too early' | 'too late';
 
@@ -21,7 +21,7 @@ export type Cell = {
   readonly course: Course;
   /** `served`, or the class of the error that the caller of the SDK sees. */
   readonly ends: string;
-  /** Calls that reached the provider, by its own books. */
+  /** Calls that reached the provider, according to its meter. */
   readonly reached: number;
 };
 

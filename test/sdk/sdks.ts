@@ -20,7 +20,10 @@ export type SdkName =
 /** The wire protocol that an SDK speaks. */
 export type Dialect = 'openai' | 'anthropic' | 'gemini';
 
-/** Whose rules of retrying it follows: those that OpenAI and Anthropic share, those of Vercel's `ai`, or Google's, which repeat nothing. */
+/**
+ * The retry rules of an SDK: those that OpenAI and Anthropic share, those of Vercel's `ai`, or Google's, which never
+ * retry.
+ */
 export type Family = 'official' | 'vercel' | 'google';
 
 export type Sdk = {
@@ -158,7 +161,7 @@ export function readSdks(): readonly Sdk[] {
   ];
 }
 
-/** Those that repeat what was denied. */
+/** The SDKs that retry denied calls. */
 export function readRepeatingSdks(): readonly Sdk[] {
   return readSdks().filter(({ family }) => family !== 'google');
 }

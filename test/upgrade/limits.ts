@@ -39,7 +39,10 @@ function toYaml({ tool, perSecond, burst }: ToolLimit): string {
 /** Calls that arrived, and how many were over the limit in the worst span of time. */
 export type Verdict = { readonly calls: number; readonly over: number };
 
-/** A meter keeps only its newest calls, so the judge collects them each time that it is asked. It throws where it has missed some. */
+/**
+ * A meter keeps only its newest calls, so the judge collects them each time it is called. It throws if it has missed
+ * any.
+ */
 export function createJudge(meter: Meter): (limit: ToolLimit) => Verdict {
   const byNumber = new Map<number, Arrival>();
   return (limit) => {

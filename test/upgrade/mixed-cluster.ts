@@ -30,7 +30,7 @@ export class MixedCluster {
     return new MixedCluster(folder, (await startEtcd(folder.pathOf('etcd'))).url, toolsUrl);
   }
 
-  /** Resolves once it listens. One of its name shuts down gracefully first. */
+  /** Resolves once the replica listens. A running replica of the same name shuts down gracefully first. */
   async startReplica(name: string, program: string): Promise<void> {
     await this.endReplica(name, 'stop');
     const words = [
@@ -57,7 +57,7 @@ export class MixedCluster {
     this.#replicas.delete(name);
   }
 
-  /** Resolves once it listens. One of its name shuts down gracefully first. */
+  /** Resolves once the sidecar listens. A running sidecar of the same name shuts down gracefully first. */
   async startSidecar(name: string, program: string): Promise<void> {
     const before = this.#sidecars.get(name);
     this.#sidecars.delete(name);
@@ -79,7 +79,7 @@ export class MixedCluster {
   /** Rejects where the replica does not run. */
   async viewsOf(replica: string): Promise<ReplicaViews> {
     const read = async (path: string): Promise<unknown> => {
-      // The port closes connections that idle, and the next one may be asked for just then.
+      // Do not reuse connections: the server may close an idle one just as the next request is sent.
       const headers = { connection: 'close' };
       return (await fetch(`${this.#replicas.get(replica)?.said[2]}${path}`, { headers })).json();
     };

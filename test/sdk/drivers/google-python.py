@@ -8,7 +8,7 @@ from google import genai
 from google.genai import errors, types
 
 
-# Making a client and its first call take a second each, which would count as waits. Each call says where it goes; nobody
+# Making a client and its first call take a second each, which would count as waits. Each call sets its own URL; nothing
 # listens here.
 _NOWHERE = "http://127.0.0.1:1"
 _shared = genai.Client(api_key="sdk", http_options=types.HttpOptions(base_url=_NOWHERE))
