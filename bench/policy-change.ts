@@ -7,9 +7,9 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { createClock } from '../runtime/clock.ts';
+import { ControlPolicies } from '../sidecar/control/control-policies.ts';
 import { readAccess } from '../sidecar/control/link/control-access.ts';
 import { ControlLink } from '../sidecar/control/link/control-link.ts';
-import { ControlPolicies } from '../sidecar/control/control-policies.ts';
 import type { PolicyRevision } from '../wire/policies-message.ts';
 import { keepCalling, planPolicies, SILENT, startFleet } from './fleet.ts';
 import { type Control, startControl } from './peers/control.ts';

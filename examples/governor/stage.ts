@@ -2,7 +2,7 @@
 
 import { fork } from 'node:child_process';
 import { join } from 'node:path';
-import type { Order, AnalystReport } from '../agents/analyst.ts';
+import type { AnalystReport, Order } from '../agents/analyst.ts';
 import { createProvider } from '../provider/provider.ts';
 import { call, type Script, say } from '../provider/script/script.ts';
 import type { Bill, Books, Job } from './books.ts';

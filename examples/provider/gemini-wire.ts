@@ -153,7 +153,10 @@ function toUsageField({ reported, choices }: Generation, made: Made): Readonly<R
   };
   const reportedCounts = Object.entries(usage).filter(([, count]) => count > 0);
   return {
-    usageMetadata: { ...Object.fromEntries(reportedCounts), totalTokenCount: input + counts.tokens * choices },
+    usageMetadata: {
+      ...Object.fromEntries(reportedCounts),
+      totalTokenCount: input + counts.tokens * choices,
+    },
   };
 }
 

@@ -91,7 +91,8 @@ class Pair {
     const [one] = this.#open.splice(which % Math.max(1, this.#open.length), 1);
     if (one === undefined) return;
     this.table.close(this.slot, one.mark, one.units, used);
-    if (used > one.units) this.reference.charges.push({ atMs: this.nowMs, mark: -1, units: used - one.units });
+    if (used > one.units)
+      this.reference.charges.push({ atMs: this.nowMs, mark: -1, units: used - one.units });
     one.units = Math.min(one.units, used);
   }
 }
@@ -110,7 +111,9 @@ describe('a logged bucket', () => {
   it('has used what was charged in the last window, whatever was given back since and whenever it is asked', () => {
     fc.assert(
       fc.property(anySteps, (steps) => {
-        play(steps, ({ level, capacity, reference, nowMs }) => expect(level).toBe(capacity - reference.used(nowMs)));
+        play(steps, ({ level, capacity, reference, nowMs }) =>
+          expect(level).toBe(capacity - reference.used(nowMs)),
+        );
       }),
       { numRuns: 600 },
     );
