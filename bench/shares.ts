@@ -1,5 +1,7 @@
-// What does it cost a decision that its limit is shared? A limit of which this process has a share beside one of the process's own, both never
-// full, in short slices that take turns.
+// How much does a shared limit add to the cost of a decision?
+//
+// Compares a limit of which this process has a share with a local limit, in short alternating slices. Neither is ever
+// full.
 
 import { createRequestCost } from '../core/call/cost.ts';
 import type { DecideRequest } from '../core/chain/decide-request.ts';
