@@ -1,8 +1,9 @@
 // What does a stream cost more where the tool calls of a model are decided?
 //
-// Flyball with a restricted tool against the same without, started five times. Streams of 50 events, 32 at a time; in those with a
-// call, which is allowed, 10 events are its own. Paced, the events come one by one, as from a model; unpaced, many in one read.
-// The two take turns of about 0.1 s, since the speed of a shared machine changes within a second. A figure is the CPU of all turns.
+// Compares Flyball with and without a restricted tool, over five starts. Streams have 50 events and run 32 at a time.
+// In streams with a tool call, which is allowed, 10 events belong to the call. Paced events arrive one by one, as from
+// a model; unpaced, many arrive in one read. The two sides alternate every 0.1 s or so, because the speed of a shared
+// machine changes within a second. A figure is the CPU time of all turns.
 // Run: make build-bench, then npx --no-install node bench/model-tools.ts
 
 import { POLICIES, startFlyball } from './peers/flyball.ts';
@@ -14,7 +15,7 @@ import { RawClient } from './raw-client.ts';
 import { printRatio, printTable } from './report.ts';
 
 const STARTS = 5;
-/** A side uses about 2 s of CPU in them, which the system counts in steps of 10 ms. */
+/** Each side uses about 2 s of CPU over these turns. The system counts CPU time in steps of 10 ms. */
 const TURNS = 30;
 const WARM_UP_TURNS = 20;
 const CONNECTIONS = 32;
@@ -58,8 +59,8 @@ async function startAndMeasure(upstream: string): Promise<Map<string, number[]>>
     await startFlyball(upstream, env, `${POLICIES}  restrictedTools: ["delete_*"]\n`),
   ];
   const micros = new Map<string, number[]>();
-  // Unpaced first. A process that begins with slow streams may, by chance, go on to allocate its calls in the old generation: then two
-  // that are alike differ by a tenth or more.
+  // Run unpaced streams first. A process that begins with slow streams sometimes keeps allocating its calls in the old
+  // generation. Two identical processes then differ by a tenth or more.
   for (const kind of KINDS.toReversed()) await measure(flyballs, kind, WARM_UP_TURNS);
   for (const kind of KINDS) micros.set(kind.name, await measure(flyballs, kind, TURNS));
   await Promise.all(flyballs.map((flyball) => flyball.stop()));

@@ -1,15 +1,15 @@
 // How long after an edit of the policy file do all sidecars of a replica have it?
 //
-// From the write of the file to the moment at which a sidecar acknowledges, with a replica that does nothing else, and with one that is
-// busy. These sidecars have real streams and take the policies in, but do not compile them: a thousand compilers in one process
-// would be measured instead. What that takes one sidecar is printed below.
+// Measures from the write of the file until a sidecar acknowledges, with an idle replica and with a busy one. The
+// sidecars have real streams and receive the policies, but do not compile them: a thousand compilations in one process
+// would dominate the result. The compile time of one sidecar is printed separately.
 // Run: npm run build, then npx --no-install node bench/policy-change.ts
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { createClock } from '../runtime/clock.ts';
+import { ControlPolicies } from '../sidecar/control/control-policies.ts';
 import { readAccess } from '../sidecar/control/link/control-access.ts';
 import { ControlLink } from '../sidecar/control/link/control-link.ts';
-import { ControlPolicies } from '../sidecar/control/control-policies.ts';
 import type { PolicyRevision } from '../wire/policies-message.ts';
 import { keepCalling, planPolicies, SILENT, startFleet } from './fleet.ts';
 import { type Control, startControl } from './peers/control.ts';
@@ -23,7 +23,7 @@ const CHANGES = 9;
 const GOAL_MS = 2_000;
 const POLL_MS = 10;
 
-/** They keep the replica busy: it is asked for each of their calls. */
+/** These callers keep the replica busy: each of their calls is a reserve request. */
 const CALLERS = 2;
 const CALLS_PER_SECOND = 500;
 
@@ -51,7 +51,7 @@ spec:
   ).join('---\n');
 }
 
-/** Those who have the newest revision, and when they got it. */
+/** Records which sidecars have the newest revision, and when they received it. */
 class Arrivals {
   #revision = 0;
   #atMs: number[] = [];
@@ -64,7 +64,7 @@ class Arrivals {
     this.#atMs.push(performance.now());
   }
 
-  /** Resolves once everybody has a later one than this. */
+  /** Resolves once every sidecar has a later revision than this one. */
   async after(revision: number): Promise<readonly number[]> {
     while (this.#revision <= revision || this.#atMs.length < SIDECARS) await pause(POLL_MS);
     return this.#atMs;

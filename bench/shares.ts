@@ -1,5 +1,7 @@
-// What does it cost a decision that its limit is shared? A limit of which this process has a share beside one of the process's own, both never
-// full, in short slices that take turns.
+// How much does a shared limit add to the cost of a decision?
+//
+// Compares a limit of which this process has a share with a local limit, in short alternating slices. Neither is ever
+// full.
 
 import { createRequestCost } from '../core/call/cost.ts';
 import type { DecideRequest } from '../core/chain/decide-request.ts';
@@ -76,7 +78,7 @@ function createDecider(reach: Reach): Decider<SidecarShares> {
   return decider;
 }
 
-/** Its owner has given it more than it will ever use. */
+/** A decider whose share from the owner is larger than it will ever use. */
 function createSharing(): Decider<SidecarShares> {
   const decider = createDecider('cluster');
   const shares = decider.shared?.of(shardOf({ namespace: POLICY.namespace, policy: POLICY.name }));

@@ -1,7 +1,7 @@
 // How long after `flyball stop` is typed has the last byte of every open stream come?
 //
-// One replica with a real etcd, real sidecars with open streams, and many more sidecars without a proxy, which only take the stop. Times
-// begin before the process of the command does.
+// One replica with a real etcd, real sidecars with open streams, and many more sidecars without a proxy, which only
+// receive the stop. The times include the startup of the command.
 // Run: npm run build, then npx --no-install node bench/stop.ts
 
 import { execFile } from 'node:child_process';
@@ -31,7 +31,7 @@ spec:
   - {name: calls, per: [agent], unit: Requests, rates: [{limit: 1M, window: 1m}]}
 `;
 
-/** Resolves once a stream is open, to when it will have ended with the event of a stop. */
+/** Resolves once a stream is open. The result gives the time at which a stop event ends the stream. */
 async function openStream({ firstLine }: PinnedProcess): Promise<{ readonly ended: Promise<number> }> {
   const request = {
     method: 'POST',
@@ -67,7 +67,7 @@ for (let round = 0; round < ROUNDS; round++) {
   while (fleet.some(({ stoppedAtMs }) => stoppedAtMs === undefined)) await pause(POLL_MS);
   for (const { stoppedAtMs = 0 } of fleet) takenMs.push(stoppedAtMs - startMs);
   await command('resume');
-  // The real sidecars connected first, and are told first.
+  // The real sidecars connected first, so they are notified first.
   while (fleet.some(({ stoppedAtMs }) => stoppedAtMs !== undefined)) await pause(POLL_MS);
 }
 

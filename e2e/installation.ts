@@ -10,7 +10,7 @@ import { type Placeholders, type Section, scriptOf } from './manual.ts';
 const ROOT = new URL('../', import.meta.url).pathname;
 const CHART = `${ROOT}helm/flyball`;
 
-/** What tests do with it. */
+/** An installation of Flyball, with the operations that tests need. */
 export class Installation {
   readonly cluster: Cluster;
 
@@ -69,7 +69,10 @@ export class Installation {
     return JSON.parse(await this.kubectl('get', 'frlp', policy, '-n', 'agents', '-o', path));
   }
 
-  /** What has reached the provider. Waits for a cluster that is not well yet: it leads nobody to pods of a node that was silent. */
+  /**
+   * The provider's meter. Retries while the cluster recovers, because it routes no traffic to pods of a node that was
+   * unavailable.
+   */
   async meter(): Promise<MeterReport> {
     const endMs = performance.now() + UNWELL_MS;
     for (;;) {
@@ -83,7 +86,7 @@ export class Installation {
   }
 }
 
-/** For so long a cluster may need to see that its nodes are there again. */
+/** How long a cluster may need to notice that its nodes are back. */
 const UNWELL_MS = 90_000;
 
 const PROVIDER = '/api/v1/namespaces/models/services/provider:80/proxy';

@@ -1,5 +1,6 @@
-// `make demo-cluster`: eight agents with a sidecar each share two limits, while a control replica is killed, a sidecar is frozen,
-// another one is cut off, and a limit is lowered. Nothing leaves this machine: the provider is a mock, and its meter is the judge.
+// `make demo-cluster`: eight agents, each with a sidecar, share two limits. Meanwhile a control replica is killed, a
+// sidecar is frozen, another is disconnected, and a limit is lowered. No traffic leaves this machine: the provider is a
+// mock, and its meter decides the result.
 
 import { parseArgs } from 'node:util';
 import { type LiveView, startLiveView } from '../demo/live-view.ts';
@@ -9,8 +10,8 @@ import { type Cluster, type Sidecar, startCluster } from './cluster.ts';
 import { MODELS, TOOLS } from './limits.ts';
 import { call, type Demand, startLoad } from './load.ts';
 import { arrivalsOf, type Run, reportRun } from './report.ts';
-import { type Events, type Plan, tellStory } from './story.ts';
-import { longestTravelMs, readAdmissions } from './travel.ts';
+import { type Events, type Plan, playScenario } from './story.ts';
+import { longestTravelMs, readAllowedTimes } from './travel.ts';
 
 const AGENTS = ['greedy', 'ann', 'ben', 'cem', 'dan', 'eva', 'fay', 'gus'];
 const FULL: Plan = { calmMs: 6_000, frozenMs: 8_000, cutMs: 8_000, loweredMs: 10_000 };
@@ -18,13 +19,13 @@ const SHORT: Plan = { calmMs: 1_000, frozenMs: 2_000, cutMs: 3_000, loweredMs: 3
 
 const LIMITS = [MODELS, TOOLS];
 
-/** Together agents ask for so many times what a limit allows; the first one for as much as all others. */
+/** The total demand as a multiple of the limit. The first agent sends as much as all others together. */
 const OVERLOAD = 3.4;
 
 const { values } = parseArgs({ options: { short: { type: 'boolean', default: false } } });
 const write = (text: string): void => void process.stdout.write(text);
 
-// Members of the cluster end with this process, also those that are frozen.
+// The cluster's processes exit with this process, even if they are frozen.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
 
 const provider = await createProvider();
@@ -51,7 +52,7 @@ async function play({ sidecars, ...rest }: Cluster, plan: Plan, { meter }: Provi
     view.say(`${seconds.padStart(5)} s  ${event}`);
   };
   say(`agents offer ${OVERLOAD} times the load that the limits allow`);
-  const events = await tellStory({ sidecars, ...rest }, plan, {
+  const events = await playScenario({ sidecars, ...rest }, plan, {
     nowMs: meter.nowMs,
     say,
     absent,
@@ -63,7 +64,7 @@ async function play({ sidecars, ...rest }: Cluster, plan: Plan, { meter }: Provi
   return { ...events, startMs, endMs, offers: load.offers };
 }
 
-/** What the meter says, now that everything has ended. */
+/** Builds the input of the report from the meter, after all processes have exited. */
 function judgeable({ lowered, ...played }: Played, { sidecars }: Cluster, { meter }: Provider): Run {
   const { arrivals } = meter.report();
   const sinceMs = Date.now() - meter.nowMs();
@@ -75,7 +76,7 @@ function judgeable({ lowered, ...played }: Played, { sidecars }: Cluster, { mete
     return {
       limit,
       terms: lowered.limit.policy === limit.policy ? ([first, later] as const) : ([first] as const),
-      travelMs: longestTravelMs(readAdmissions(logs, limit), arrivedMs),
+      travelMs: longestTravelMs(readAllowedTimes(logs, limit), arrivedMs),
     };
   });
   // Calls that were in transit at the end were allowed before they arrived.
@@ -93,7 +94,7 @@ function demandsOf(sidecars: readonly Sidecar[]): readonly Demand[] {
   });
 }
 
-/** Calls that came through in the last second, by limit and by agent. */
+/** Shows the calls that reached the provider in the last second, by limit and by agent. */
 function startView(meter: Meter, absent: ReadonlyMap<string, string>): LiveView {
   const describe = (): readonly string[] => {
     const { arrivals } = meter.report();

@@ -1,4 +1,4 @@
-// A control plane, sidecars and their agents, each on a machine of its own, in front of one provider that keeps the books.
+// A control plane, sidecars and their agents, each on its own machine, in front of one provider with a meter.
 
 import { join } from 'node:path';
 import { vi } from 'vitest';
@@ -32,7 +32,7 @@ const CONTROL_PORT = 15590;
 // A dozen processes start, and some faults last longer than every time-out: on a slow machine that takes minutes.
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 240_000 });
 
-/** See above. */
+/** The replicas, sidecars, agents and provider of a fault test. */
 export class Cluster {
   readonly network = new Network();
   readonly replicas: Node[] = [];
@@ -46,7 +46,7 @@ export class Cluster {
   readonly #arrivals: (Arrived & { readonly path: string })[] = [];
   #store: Store | undefined;
 
-  /** Starts everything, with these policies. Whoever calls it closes the cluster, also when this rejects. */
+  /** Starts everything with these policies. The caller must close the cluster, even if this rejects. */
   async start(policies: string): Promise<void> {
     this.setPolicies(policies);
     const host = this.network.host.address;
@@ -81,21 +81,21 @@ export class Cluster {
     this.#policies.write('policies.yaml', policies);
   }
 
-  /** Who owns a shard by the word of etcd. */
+  /** The owner of a shard according to etcd. */
   async ownerOf(shard: number): Promise<Node | undefined> {
     if (this.#store === undefined) return undefined;
     const { holders } = readCluster(await this.#store.read(CLUSTER_PREFIX));
     return this.replicas.find(({ name }) => name === holders.get(shard)?.replica);
   }
 
-  /** Which policies each sidecar has in force, as each replica has heard from it. */
+  /** The active policy revision of each sidecar, as reported to each replica. */
   async revisions(): Promise<readonly number[]> {
     if (this.#store === undefined) return [];
     const registers = await readRegisters(this.#store);
     return registers.flatMap(([, sidecars]) => sidecars.map(({ revision }) => revision));
   }
 
-  /** What the provider has in its books of a tool. */
+  /** The calls of a tool that the provider's meter has recorded. */
   arrivedAt(tool: string): readonly Arrived[] {
     return this.#arrivals.filter(({ path }) => path === `/tools/${tool}`);
   }
@@ -146,12 +146,12 @@ export function monotonicMs(): number {
   return Number(process.hrtime.bigint() / 1_000n) / 1_000;
 }
 
-/** Starts a process anew that has ended. */
+/** Restarts a process that has exited. */
 export function restart(node: Node): void {
   node.running = node.start();
 }
 
-/** Ends a process without a word. */
+/** Kills a process without a graceful shutdown. */
 export async function kill({ running }: Node): Promise<void> {
   running.process.kill('SIGKILL');
   await running.finished;

@@ -1,5 +1,5 @@
-// The longest waits that SDKs are to sleep through are ones that every SDK takes which repeats calls: from 60 s on the first of them stop
-// listening and come back at their own pace.
+// Every SDK that retries must honour the longest wait that the sidecar announces. From 60 s on, some SDKs ignore the
+// wait and use their own backoff.
 
 import { setTimeout } from 'node:timers/promises';
 import { beforeAll, describe, it } from 'vitest';
@@ -15,7 +15,7 @@ const USED_UP_FOR_54_S = policyOf([
   '{name: calls, per: [], unit: Requests, rates: [{limit: 1, window: 54s}], onLimit: {action: Deny}}',
 ]);
 
-/** By then an SDK that does not listen is back: the slowest own pace begins with 2 s. */
+/** An SDK that ignores the wait has retried by then: the slowest backoff begins with 2 s. */
 const OWN_PACE_MS = 2_500;
 
 const sdks = readRepeatingSdks();
@@ -36,7 +36,7 @@ describe('a wait of 54 to 59 s', () => {
     const tap = await startWireTap(world.port);
     try {
       const call = driverOf(sdk).call({ ...smallCall(sdk, tap.port), mode: 'plain' });
-      // Nobody waits for its end: the driver is stopped before.
+      // The call is not awaited: the driver is stopped before it ends.
       const gaveUp = call.then(
         ({ outcome }) => outcome,
         () => 'stopped',

@@ -8,8 +8,8 @@ import { type Exchange, startWireTap } from './wire-tap.ts';
 import { SDK_KEY, type World } from './world.ts';
 
 /**
- * How long an SDK waited before it called again: as the answer before said, at its own pace where that said nothing, at
- * its own pace although that said more, or in some other wrong way.
+ * How long an SDK waited before it retried: as the previous response announced, by its own backoff if no wait was
+ * announced, by its own backoff despite a longer announced wait, or in another wrong way.
  */
 export type Wait = 'as announced' | 'own pace' | 'own pace, too early' | 'too early' | 'too late';
 
@@ -21,7 +21,7 @@ export type Cell = {
   readonly course: Course;
   /** `served`, or the class of the error that the caller of the SDK sees. */
   readonly ends: string;
-  /** Calls that reached the provider, by its own books. */
+  /** Calls that reached the provider, according to its meter. */
   readonly reached: number;
 };
 
@@ -38,7 +38,7 @@ const EARLY_MS = 1;
 /** What an SDK and a busy machine may add to a wait. With more, the shortest that is announced, 1.1 s, could be a pace of 2 s. */
 const LATE_MS = 750;
 
-/** The first and the second wait of an SDK that is not told how long; `least` of each is where its spread begins. */
+/** The first and second backoff of an SDK if the response announces no wait. `least` is the lower end of the jitter. */
 const OWN_PACE_MS: Readonly<Record<Family, readonly Bounds[]>> = {
   official: [
     { least: 375, most: 500 },

@@ -60,10 +60,10 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
 
 const share = (whole: number, permille: number): number => Math.floor((whole / 1_000) * permille);
 
-/** A bucket and its twin. */
+/** A bucket and its reference model. */
 class Pair {
   readonly table = new BucketTable();
-  readonly twin: DumbBucket;
+  readonly reference: DumbBucket;
   readonly slot: number;
   nowMs = 0;
   #shape: BucketShape;
@@ -72,7 +72,7 @@ class Pair {
   constructor(shape: BucketShape) {
     this.#shape = shape;
     this.slot = this.table.allocate(shape, shape.capacity, 0);
-    this.twin = new DumbBucket(shape, shape.capacity, 0);
+    this.reference = new DumbBucket(shape, shape.capacity, 0);
   }
 
   get level(): number {
@@ -82,7 +82,7 @@ class Pair {
   do(step: Step): void {
     if (step.kind === 'wait') this.nowMs += step.elapsedMs;
     this.table.refill(this.slot, this.nowMs);
-    this.twin.pass(this.nowMs);
+    this.reference.pass(this.nowMs);
     switch (step.kind) {
       case 'charge':
         this.#charge(share(this.#shape.capacity, step.permille));
@@ -102,13 +102,13 @@ class Pair {
   #charge(amount: number): void {
     this.#open.push({
       mark: chargeMarked(this.table, this.slot, amount),
-      call: this.twin.charge(amount, this.nowMs),
+      call: this.reference.charge(amount, this.nowMs),
     });
   }
 
   #chargeMore(amount: number): void {
     this.table.chargeMore(this.slot, amount);
-    this.twin.charge(amount, this.nowMs);
+    this.reference.charge(amount, this.nowMs);
   }
 
   #close(which: number, usedPermille: number): void {
@@ -116,7 +116,7 @@ class Pair {
     if (one === undefined) return;
     const used = share(one.call.reserved, usedPermille);
     this.table.close(this.slot, one.mark, one.call.reserved, used);
-    this.twin.settle(one.call, used, this.nowMs);
+    this.reference.settle(one.call, used, this.nowMs);
   }
 
   #reshape(capacityPermille: number, limitPermille: number): void {
@@ -127,11 +127,11 @@ class Pair {
       windowMs,
     };
     this.table.reshape(this.slot, this.#shape, this.nowMs);
-    this.twin.reshape(this.#shape, this.nowMs);
+    this.reference.reshape(this.#shape, this.nowMs);
   }
 }
 
-/** Plays the steps on a bucket and on its twin; `check` runs after each. */
+/** Runs the steps on a bucket and on its reference model; `check` runs after each step. */
 function play(shape: BucketShape, steps: readonly Step[], check: (pair: Pair) => void): void {
   const pair = new Pair(shape);
   for (const step of steps) {
@@ -144,14 +144,14 @@ describe('a token bucket', () => {
   it('has exactly the level that the whole past gives, under charges, refunds, debt and new numbers', () => {
     fc.assert(
       fc.property(anyShape, fc.array(anyStep, { maxLength: 60 }), (shape, steps) => {
-        play(shape, steps, ({ level, twin, nowMs }) => expect(level).toBe(twin.level(nowMs)));
+        play(shape, steps, ({ level, reference, nowMs }) => expect(level).toBe(reference.level(nowMs)));
       }),
       { numRuns: 600 },
     );
   });
 
   it.each([
-    { name: 'that is in use starts empty, and earns at once', used: 1_000, level: 0, later: 5 },
+    { name: 'that is in use starts empty, and refills at once', used: 1_000, level: 0, later: 5 },
     { name: 'that is full stays full', used: 0, level: 10, later: 10 },
     { name: 'that was in debt stays in as much', used: 1_003, level: -3, later: 2 },
   ])('$name when its limit is lowered', ({ used, level, later }) => {
@@ -177,7 +177,7 @@ describe('a token bucket', () => {
     expect(table.levelOf(slot)).toBe(5);
   });
 
-  it('never gives more than its largest size and what its limits earn, however often they are changed', () => {
+  it('never gives more than its largest size plus the refill of its limits, however often they are changed', () => {
     const sizes = fc.array(
       fc.record({ capacity: fc.integer({ min: 1, max: 50 }), limit: fc.integer({ min: 0, max: 5 }) }),
       { minLength: 2, maxLength: 4 },
@@ -192,15 +192,15 @@ describe('a token bucket', () => {
           windowMs: 10,
         });
         const slot = table.allocate(shapeAt(0), largest, 0);
-        let [nowMs, given, earned] = [0, 0, 0];
+        let [nowMs, given, refilled] = [0, 0, 0];
         gapsMs.forEach((gapMs, i) => {
           nowMs += gapMs;
-          earned += (gapMs * shapeAt(i).limit) / 10;
+          refilled += (gapMs * shapeAt(i).limit) / 10;
           table.refill(slot, nowMs);
           const level = Math.max(0, table.levelOf(slot));
           table.chargeMore(slot, level);
           given += level;
-          expect(given).toBeLessThanOrEqual(largest + earned + 1e-9);
+          expect(given).toBeLessThanOrEqual(largest + refilled + 1e-9);
           table.reshape(slot, shapeAt(i + 1), nowMs);
         });
       }),
@@ -208,7 +208,7 @@ describe('a token bucket', () => {
     );
   });
 
-  it('gives back nothing by being lowered and raised, before it has earned at rest what it had used', () => {
+  it('gives back nothing by being lowered and raised, before it has refilled at rest what it had used', () => {
     const table = new BucketTable();
     const large = { capacity: 1_000, limit: 1_000, windowMs: 1_000 };
     const slot = table.allocate(large, 0, 0);
@@ -219,7 +219,7 @@ describe('a token bucket', () => {
     expect(table.levelOf(slot)).toBe(1_000);
   });
 
-  it('earns the same however often it is asked', () => {
+  it('refills the same however often it is read', () => {
     fc.assert(
       fc.property(
         anyShape,
@@ -248,13 +248,13 @@ describe('a token bucket', () => {
         fc.array(anyStep, { maxLength: 20 }),
         fc.integer({ min: 1, max: 1_000 }),
         (shape, steps, permille) => {
-          play(shape, steps, ({ table, slot, twin, nowMs }) => {
+          play(shape, steps, ({ table, slot, reference, nowMs }) => {
             const amount = Math.max(1, share(table.capacityOf(slot), permille));
             const waitMs = table.waitMs(slot, amount, 0);
             // Beyond that, 285,000 years, a double has no single milliseconds.
             if (!Number.isSafeInteger(nowMs + waitMs)) return;
-            expect(twin.level(nowMs + waitMs)).toBeGreaterThanOrEqual(amount);
-            if (waitMs > 0) expect(twin.level(nowMs + waitMs - 1)).toBeLessThan(amount);
+            expect(reference.level(nowMs + waitMs)).toBeGreaterThanOrEqual(amount);
+            if (waitMs > 0) expect(reference.level(nowMs + waitMs - 1)).toBeLessThan(amount);
           });
         },
       ),
@@ -352,7 +352,7 @@ describe('a table of buckets', () => {
     expect(table.isForgettable(slot, 1_000)).toBe(true);
   });
 
-  it('refuses to change the window of a bucket, which would change what its fraction means', () => {
+  it('rejects a change to the window of a bucket, which would change what its fraction means', () => {
     const table = new BucketTable();
     const slot = table.allocate({ capacity: 10, limit: 1, windowMs: 1_000 }, 10, 0);
     expect(() => table.reshape(slot, { capacity: 10, limit: 1, windowMs: 2_000 }, 0)).toThrow('window');

@@ -21,14 +21,14 @@ class Bucket {
     return result.reservation;
   }
 
-  /** Reserves for somebody who may use it later. */
-  lend(tokens: number, nowMs: number): ReservationId {
+  /** Reserves units for a sidecar that may use them later. */
+  lease(tokens: number, nowMs: number): ReservationId {
     const reservation = this.reserve(tokens, nowMs);
     this.#engine.withhold(reservation, nowMs);
     return reservation;
   }
 
-  /** What was lent is used from now on. */
+  /** The leased units count as used from now on. */
   release(reservation: ReservationId, nowMs: number): void {
     this.#engine.release(reservation, nowMs);
   }
@@ -43,12 +43,12 @@ class Bucket {
   }
 }
 
-/** A call of its own, and one for somebody else that is never used. */
+/** A local call, and a lease that is never used. */
 type Step = {
   readonly afterMs: number;
   readonly reserved: number;
   readonly used: number;
-  readonly lent: number;
+  readonly leased: number;
   readonly endsOne: boolean;
   readonly takesBackOne: boolean;
 };
@@ -58,18 +58,18 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
     afterMs: fc.nat(400),
     reserved: fc.integer({ min: 1, max: 30 }),
     used: fc.nat(40),
-    lent: fc.integer({ min: 1, max: 30 }),
+    leased: fc.integer({ min: 1, max: 30 }),
     endsOne: fc.boolean(),
     takesBackOne: fc.boolean(),
   }),
   { maxLength: 12 },
 );
 
-/** The level in the end, with or without what is lent. */
-function play(given: readonly Step[], isLending: boolean): number {
+/** The final level, with or without the leases. */
+function play(given: readonly Step[], isLeasing: boolean): number {
   const bucket = new Bucket();
   const open: { readonly id: ReservationId; readonly used: number }[] = [];
-  const lent: ReservationId[] = [];
+  const leased: ReservationId[] = [];
   let nowMs = 0;
   const takeBack = (reservations: readonly ReservationId[]): void => {
     for (const reservation of reservations) {
@@ -80,17 +80,17 @@ function play(given: readonly Step[], isLending: boolean): number {
   for (const step of given) {
     nowMs += step.afterMs;
     open.push({ id: bucket.reserve(step.reserved, nowMs), used: step.used });
-    if (isLending) lent.push(bucket.lend(step.lent, nowMs));
+    if (isLeasing) leased.push(bucket.lease(step.leased, nowMs));
     for (const { id, used } of open.splice(0, step.endsOne ? 1 : 0)) bucket.settle(id, used, nowMs);
-    takeBack(lent.splice(0, step.takesBackOne ? 1 : 0));
+    takeBack(leased.splice(0, step.takesBackOne ? 1 : 0));
   }
   nowMs += 100;
-  takeBack(lent);
+  takeBack(leased);
   return bucket.level(nowMs);
 }
 
-describe('what a bucket withholds for somebody', () => {
-  it('and that is never used leaves no trace, whatever others do meanwhile', () => {
+describe('a reservation that a bucket withholds for a sidecar', () => {
+  it('leaves no trace if it is never used, whatever other calls do meanwhile', () => {
     fc.assert(
       fc.property(steps, (given) => {
         expect(play(given, true)).toBe(play(given, false));
@@ -100,7 +100,7 @@ describe('what a bucket withholds for somebody', () => {
 
   it('is like any other reservation once it is used', () => {
     const bucket = new Bucket();
-    const reservation = bucket.lend(100, 0);
+    const reservation = bucket.lease(100, 0);
     bucket.release(reservation, 5_000);
     expect(bucket.level(5_000)).toBe(900);
     bucket.settle(reservation, 40, 5_000);
