@@ -42,50 +42,57 @@ const globs = (min: number) => list(glob, 'globs', min).check(distinct);
 const rate = z.strictObject({
   limit: required(
     amount,
-    'Amount that the bucket gets back per window. 0 forbids what the limit matches. Dollars are quoted decimal strings. ' +
-      'With unit Sessions: how many may be active within the window, at most 10,000.',
+    'Amount that the bucket refills per window. 0 denies every call that the limit matches. Dollars are ' +
+      'quoted decimal strings. With unit Sessions: how many sessions may be active within the window, at most ' +
+      '10,000.',
   ),
   window: required(
     duration,
-    'Time in which the bucket gets back `limit`, from 1s to 744h; distinct within a limit.',
+    'Time in which the bucket refills `limit`, from 1s to 744h. Each rate of a limit needs a different ' +
+      'window.',
   ),
   burst: optional(
     amount,
-    'Size of the bucket: the most that can be admitted at once. At least half a second of the rate. With `strict`: the ' +
-      'largest call that must fit, from a fifth of `limit` to less than `limit`.',
+    'Size of the bucket: the largest amount that is allowed at once. At least half a second of the rate. With ' +
+      '`strict`: the largest call that must fit, from a fifth of `limit` to less than `limit`.',
     '`limit`; with `strict` a fifth of it',
   ),
   strict: defaulted(
     z.boolean({ error: 'true or false' }),
     false,
-    'Never more than `limit` in any window, wherever the window starts. Up to 100 Requests or ToolCalls are counted one by ' +
-      'one. Of anything else `burst` can be admitted at once and the rest of `limit` comes back evenly over a window; a call ' +
-      'that may cost more than that is denied as too large, where its cap cannot be lowered. It implies `reserve: Strict`. What runs longer than was set ' +
-      'aside (ComputeSeconds) is charged all the same.',
+    'Allows no more than `limit` in any window, whenever the window starts. Limits of up to 100 Requests or ' +
+      'ToolCalls are counted call by call. For other limits, `burst` is allowed at once, and the rest of ' +
+      '`limit` refills evenly over a window. A call that may cost more than `burst` is denied as too large, ' +
+      'unless its output cap can be lowered. Implies `reserve: Strict`. With ComputeSeconds, a tool that runs ' +
+      'longer than was reserved is still charged in full.',
   ),
 });
 
 const budget = z.strictObject({
-  limit: required(amount, 'Amount that may be spent in one period; it is not refilled inside the period.'),
+  limit: required(amount, 'Amount that may be spent in one period. It is not refilled within the period.'),
   period: required(
     z.enum(PERIODS),
-    'Calendar period after which the budget starts anew, less what was spent beyond it. Weeks begin on Monday, quarters on 1 January, April, July and October, years on 1 January; Total never ends.',
+    'Calendar period after which the budget resets. Overspending is deducted from the next period. Weeks ' +
+      'begin on Monday, quarters on 1 January, April, July and October, and years on 1 January. Total never ' +
+      'resets.',
   ),
   timeZone: defaulted(
     text('a time zone such as Europe/Paris', 64, /^[A-Za-z][A-Za-z0-9_+-]*(\/[A-Za-z0-9_+-]+)*$/),
     'UTC',
-    'IANA time zone whose calendar bounds the periods.',
+    'IANA time zone in which the periods begin and end.',
   ),
   resetAfterIdle: optional(
     duration,
-    'A key, such as a session, that had no call under this limit for this long, allowed or denied, is forgotten, and starts at 0 if it comes back. From 1m to 744h; only with period Total.',
+    'Forgets a key, such as a session, after this time without an allowed or denied call under this limit. If ' +
+      'the key returns, its usage starts at 0. From 1m to 744h; only with period Total.',
     'never',
   ),
   pace: optional(
     z.strictObject({
       headStartPercent: required(
         integer(1, 99),
-        'How far spending may be ahead of the clock, in percent of `limit`. It is also what can be spent at the start of a period.',
+        'How far spending may run ahead of an even pace, in percent of `limit`. This is also the amount that can ' +
+          'be spent at the start of a period.',
       ),
     }),
     'Spreads the budget over its period, so that it is not spent in the first hours. Not with period Total. Example: [Budgets that last](#budgets-that-last).',
@@ -97,10 +104,11 @@ const cheaperModel = z.strictObject({
     integer(1, 99),
     'The entry applies while at least this percentage of the budget is spent.',
   ),
-  replace: required(glob, 'The models that calls ask for.'),
+  replace: required(glob, 'The requested models that this entry replaces.'),
   with: required(
     text('the name of a model', 128, /^[A-Za-z0-9][A-Za-z0-9._:@/-]*$/),
-    'The model that answers instead, at the same upstream. A call keeps its model where this one is not cheaper, or has no price.',
+    'The model to call instead, at the same upstream. A call keeps its model if the replacement is not ' +
+      'cheaper, or has no price.',
   ),
 });
 
@@ -111,21 +119,23 @@ const expression = text('a CEL expression of at most 1024 characters', MAX_SOURC
 const match = z.strictObject({
   kinds: optional(
     list(z.enum(CALL_KINDS), 'call kinds', 1, CALL_KINDS.length).check(distinct),
-    'Kinds of call: LLM is a model call whose cost is read, HTTP every other call over HTTP, Tool the call of a tool. A tool ' +
-      'that is called over HTTP is both; it is one behind every `/upstream/NAME` that is no model provider. Absent matches all.',
+    'Kinds of call. LLM is a model call whose cost is measured, HTTP is any other HTTP call, and Tool is a ' +
+      'tool call. A tool call over HTTP is both Tool and HTTP. Every call to an `/upstream/NAME` that is not a ' +
+      'model provider is such a tool call. If absent, all kinds match.',
   ),
   tools: optional(
     globs(1),
-    'Tool names, letter case ignored. Of a tool that is called over HTTP every path segment behind `/upstream/NAME` ' +
-      'is looked at, decoded, whole and without its `;parameters`; one that matches is enough. Absent matches all. ' +
-      'An MCP tool is known with and without `mcp__SERVER__`. For tools inside the agent see `governAgentTools`.',
+    'Tool names, case-insensitive. For a tool call over HTTP, one matching path segment after ' +
+      '`/upstream/NAME` is enough. Each segment is decoded, and compared with and without its `;parameters`. An ' +
+      'MCP tool matches with and without `mcp__SERVER__`. For tools inside the agent see `governAgentTools`. If ' +
+      'absent, all calls match.',
   ),
-  models: optional(globs(1), 'Model names; absent matches all.'),
-  upstreams: optional(globs(1), 'Names of upstreams; absent matches all.'),
+  models: optional(globs(1), 'Model names. If absent, all calls match.'),
+  upstreams: optional(globs(1), 'Upstream names. If absent, all calls match.'),
   when: optional(
     expression,
-    'CEL expression over `call`, for what globs cannot say: see [Expressions](#expressions). A call for which it cannot ' +
-      'be told is counted.',
+    'CEL expression over `call`, for conditions that globs cannot express: see [Expressions](#expressions). ' +
+      'If it cannot be evaluated for a call, the call is counted.',
   ),
 });
 
@@ -133,68 +143,79 @@ const onLimit = z.strictObject({
   action: defaulted(
     z.enum(['Hold', 'Deny', 'Ask']),
     'Hold',
-    'Hold waits, in fair order and no longer than `maxWait`; Deny refuses at once. Ask, only for a `budget`, holds the call until a person allows more: see [Approvals](#approvals).',
+    'Hold queues the call, in fair order and for at most `maxWait`. Deny denies it at once. Ask, only for a ' +
+      '`budget`, holds the call until a person allows more: see [Approvals](#approvals).',
   ),
   maxWait: optional(
     duration,
     'Longest wait of a held call, from 1ms to 60s; only with action Hold.',
-    '`2s`; where the client announces a deadline, a quarter of that, at most `60s`',
+    '`2s`; if the client sends a deadline, a quarter of that, at most `60s`',
   ),
 });
 
 const limit = z
   .strictObject({
-    name: required(label, 'Name of the limit, unique in the policy. Renaming a limit starts its count anew.'),
+    name: required(label, 'Name of the limit, unique in the policy. Renaming a limit resets its usage.'),
     match: nested(match, 'Which calls the limit counts; all given fields must match.'),
     per: defaulted(
       list(z.enum(KEY_PARTS), 'key parts', 0, KEY_PARTS.length).check(distinct),
       [],
-      'One bucket for each combination of these values; [] is one bucket for all.',
+      'Keeps one bucket for each combination of these values. [] is one bucket for all calls.',
     ),
     unit: required(
       z.enum(UNITS),
-      'What is counted. ToolCalls: one for each call of a tool. ComputeSeconds: the time that a tool runs, from its ' +
-        'admission to its end, charged every second while it runs. Sessions: distinct sessions that made an admitted call ' +
-        'within the window; a call of one that is active always passes. ArgumentSum: the values of `argument`, added up; its amounts may be quoted decimal strings.',
+      'What the limit counts. ToolCalls: one for each tool call. ComputeSeconds: the time from when a tool call ' +
+        'is allowed until it ends, charged every second while it runs. Sessions: distinct sessions with an ' +
+        'allowed call within the window; calls of an active session always pass. ArgumentSum: the sum of the ' +
+        'values of `argument`; its amounts may be quoted decimal strings.',
     ),
     argument: optional(
       text('the name of an argument, such as amount or order.total', 128, /^[^.\s]+([.][^.\s]+)*$/),
-      'The argument of tool calls whose values are summed; dots lead into maps. Only with unit ArgumentSum, which needs it and `match.tools`. A call ' +
-        'is denied where it is missing, negative or no number. Example: [Sessions](#sessions).',
+      'The tool argument whose values are summed; dots select nested fields. Only with unit ArgumentSum, which ' +
+        'requires this field and `match.tools`. A call is denied if the argument is missing, negative or not a ' +
+        'number. Example: [Sessions](#sessions).',
     ),
     rates: optional(
       list(rate, 'rates', 1, 4),
-      'Token buckets that must all hold. Exactly one of `rates`, `budget` and `max` is given. Unit Sessions takes one rate.',
+      'Token buckets; a call must fit into all of them. Give exactly one of `rates`, `budget` and `max`. Unit ' +
+        'Sessions takes one rate.',
     ),
-    budget: optional(budget, 'An amount per calendar period, spent and not refilled, instead of `rates`.'),
+    budget: optional(
+      budget,
+      'An amount per calendar period that is not refilled within the period, instead of `rates`.',
+    ),
     max: optional(
       integer(0, 1_000_000),
-      'Calls at the same time, instead of `rates`; only with unit Concurrency, which takes nothing else.',
+      'Maximum number of concurrent calls, instead of `rates`. Only with unit Concurrency, which takes neither ' +
+        '`rates` nor `budget`.',
     ),
     cacheReads: optional(
       z.enum(['Ignore', 'Count']),
-      'Whether input tokens that the provider read from its prompt cache count. Ignore: they do not, as in the limits of Anthropic. Count: ' +
-        'they do, as in those of OpenAI. What is written to a cache always counts. Only with units InputTokens and TotalTokens; in ' +
-        'dollars each token has its own price.',
+      'Whether to count input tokens that the provider read from its prompt cache. Ignore leaves them out, as ' +
+        "Anthropic's limits do. Count includes them, as OpenAI's limits do. Tokens written to a cache always " +
+        'count. Only with units InputTokens and TotalTokens; with unit USD, each kind of token has its own price.',
       '`Ignore`',
     ),
     reserve: optional(
       z.enum(['Strict', 'Learned']),
-      'What a call sets aside while it runs. Strict: the most that it can cost; where that does not fit, its cap on output tokens is ' +
-        'lowered to what is free. Learned: what it has used, and twice what such calls still use; the last calls of a budget may exceed it.',
+      "How much a call reserves while it runs. Strict: its maximum cost. If that does not fit, the call's cap " +
+        'on output tokens is lowered to what is available. Learned: what the call has used so far, plus twice ' +
+        'what similar calls go on to use. With Learned, the last calls of a budget may exceed it.',
       '`Learned`',
     ),
     cheaperModels: optional(
       list(cheaperModel, 'entries', 1, 8),
-      'Changes the model of calls when a share of the budget is spent; only with a `budget` in USD. Of the entries that apply, the one with the highest ' +
-        '`fromSpentPercent` is used. Example: [Budgets that last](#budgets-that-last).',
+      'Switches calls to a cheaper model once a percentage of the budget is spent; only with a `budget` in USD. ' +
+        'If several entries apply, the one with the highest `fromSpentPercent` is used. Example: [Budgets that ' +
+        'last](#budgets-that-last).',
     ),
     onLimit: nested(onLimit, 'What happens to a call that does not fit now.'),
     warnAt: defaulted(
       list(integer(1, 100), 'percentages', 0, 10).check(distinct),
       [80],
-      'Percentages of use, the bands. Every answer to an admitted call has a warning header while use is at or above ' +
-        'the lowest; event and metric come once for each band, and again only after use was below it.',
+      'Warning thresholds, in percent of the limit. While usage is at or above the lowest, every response to an ' +
+        'allowed call has a warning header. The event and the metric are emitted once for each threshold, and ' +
+        'again only after usage has dropped below it.',
     ),
     mode: optional(mode, "Overrides the policy's mode for this limit.", "the policy's `mode`"),
   })
@@ -210,19 +231,21 @@ const adaptive = z.strictObject({
             percentile: defaulted(integer(1, 99), 95, 'Percentile that is compared with the objective.'),
             objective: required(duration, 'Latency that the percentile should stay below.'),
           }),
-          'Shrink when the target answers slower than this; of a model, when its first token comes later. Absent: when the 95th percentile is 1.5 times the usual one.',
+          'Shrinks the limits when the target responds slower than this. For a model, latency is the time to the ' +
+            'first token. If absent, they shrink when the 95th percentile is 1.5 times its usual value.',
         ),
         errors: optional(
           z.strictObject({
             objective: required(integer(1, 100), 'Percentage of failed calls that is still acceptable.'),
           }),
-          'Shrink when the target fails more often than this: with 429, a status from 500, or no answer. Absent: 5 %.',
+          'Shrinks the limits when the target fails more often than this. A failure is status 429, a status of 500 ' +
+            'or above, or no response. If absent, the objective is 5 %.',
         ),
       }),
       'targets',
       1,
     ),
-    'What is watched.',
+    'The upstreams to watch, and their objectives.',
   ),
   minPercent: defaulted(integer(1, 100), 5, 'The limits never shrink below this percentage.'),
   mode: optional(
@@ -236,8 +259,8 @@ const restrictedCall = z.strictObject({
   tools: required(globs(1), 'Tool names, as in `restrictedTools`.'),
   when: required(
     expression,
-    'CEL expression over `call`: see [Expressions](#expressions). The call is denied where it is true or cannot be evaluated, ' +
-      'such as where it reads arguments that are missing or unreadable.',
+    'CEL expression over `call`: see [Expressions](#expressions). The call is denied if it is true or cannot ' +
+      'be evaluated, for example because it reads missing or unreadable arguments.',
   ),
 });
 
@@ -245,7 +268,8 @@ const approvalRule = z.strictObject({
   tools: required(globs(1), 'Tool names, as in `restrictedTools`.'),
   when: optional(
     expression,
-    'CEL expression over `call`: see [Expressions](#expressions). A person is asked where it is true or cannot be evaluated.',
+    'CEL expression over `call`: see [Expressions](#expressions). The call needs approval if it is true or ' +
+      'cannot be evaluated.',
     'every call',
   ),
 });
@@ -253,11 +277,13 @@ const approvalRule = z.strictObject({
 const sessions = z.strictObject({
   maxSubagentDepth: optional(
     integer(0, 32),
-    'Calls of subagents deeper than this are denied. 0 allows no subagents, 1 only those that the main agent starts. It holds for clients that name their subagents.',
+    'Denies calls of subagents that are nested deeper than this. 0 allows no subagents, 1 only those that the ' +
+      'main agent starts. Applies only to clients that identify their subagents.',
   ),
   maxAge: optional(
     duration,
-    'New calls of a session are denied this long after its first call, pauses included; from 1s to 744h. Calls that run are not ended.',
+    'Denies new calls of a session this long after its first call, pauses included; from 1s to 744h. Running ' +
+      'calls are not ended.',
   ),
 });
 
@@ -269,30 +295,31 @@ const longRunning = z.strictObject({
   after: defaulted(
     duration,
     '30s',
-    'A call that has not ended after this time is answered with a task, from 0s (at once) to 1h. `Prefer: wait=N` of the caller ' +
-      'replaces it. Of several rules for a tool the shortest holds.',
+    "A call that still runs after this time is answered with a task, from 0s (at once) to 1h. The caller's " +
+      '`Prefer: wait=N` overrides it. If several rules match a tool, the shortest time applies.',
   ),
   resultTTL: defaulted(
     duration,
     '1h',
-    'How long a task and its result are kept after its end, from 1s to 24h; also the longest that a task waits for its limits. ' +
-      'Of several rules for a tool the longest holds.',
+    'How long a task and its result are kept after it ends, from 1s to 24h. This is also the longest time ' +
+      'that a task waits for its limits. If several rules match a tool, the longest time applies.',
   ),
 });
 
 const stop = z.strictObject({
   agent: optional(glob, 'The name of the agent.'),
-  user: optional(glob, 'The user, verified or only named by the caller; `unknown` for calls that name none.'),
-  session: optional(glob, 'The session, as the caller names it, whoever its user is.'),
+  user: optional(glob, 'The user, verified or client-supplied; `unknown` for calls without a user.'),
+  session: optional(glob, 'The session name that the caller supplies, for any user.'),
   tool: optional(
     glob,
-    'Only calls of this tool are stopped, wherever it runs; model calls go on. Names match as in `restrictedTools`, and `*` is every ' +
-      'tool, inside the agent too. One that already runs inside the agent is not ended.',
+    'Stops only calls of this tool, wherever it runs; model calls continue. Names match as in ' +
+      '`restrictedTools`, but `*` matches every tool, including those inside the agent. A tool that is already ' +
+      'running inside the agent is not ended.',
   ),
   allCalls: optional(
     z.boolean({ error: 'true' }),
-    'Write true to stop all calls of the agents that this policy selects. A stop has either this, or one or more of the four fields ' +
-      'above, which must all match.',
+    'Write true to stop all calls of the agents that this policy selects. A stop has either this field, or ' +
+      'one or more of `agent`, `user`, `session` and `tool`, which must all match.',
   ),
   until: optional(
     text(
@@ -300,13 +327,14 @@ const stop = z.strictObject({
       35,
       /^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2})$/,
     ).check(z.meta({ title: 'time' })),
-    'When the stop ends by itself, in RFC 3339, by the clock of each sidecar. From then on the entry does nothing, and may stay.',
+    'When the stop expires, in RFC 3339, by the clock of each sidecar. An expired entry has no effect and may ' +
+      'stay in the policy.',
     'no end',
   ),
   reason: optional(
     // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what it excludes.
     text('one line of text', MAX_REASON_LENGTH, /^[^\x00-\x1f\x7f]+$/).check(z.meta({ title: 'text' })),
-    `Told to the agent with each denial; at most ${MAX_REASON_LENGTH} characters.`,
+    `Sent to the agent with each denial; at most ${MAX_REASON_LENGTH} characters.`,
   ),
 });
 
@@ -314,16 +342,16 @@ const anomaly = z.strictObject({
   action: defaulted(
     z.literal(['None', 'Alert', 'Throttle', 'Quarantine', 'Off', false]),
     'None',
-    'With `Alert` people are told; `Throttle` also slows the agent down, `Quarantine` also stops it. `Off` means `None`, and so does the `false` ' +
-      'that kubectl makes of it.',
+    '`Alert` notifies people. `Throttle` also slows the agent down, and `Quarantine` also stops it. `Off` ' +
+      'means `None`, and so does `false`, to which kubectl converts an unquoted `Off`.',
   ),
 });
 
 const requirement = z.strictObject({
-  key: required(labelKey, 'The label that is looked at.'),
+  key: required(labelKey, 'The label to test.'),
   operator: required(
     z.enum(['In', 'NotIn', 'Exists', 'DoesNotExist']),
-    'What must hold of it; NotIn also holds where the label is absent.',
+    'How the label is tested. NotIn also matches if the label is absent.',
   ),
   values: optional(
     list(labelValue, 'label values', 0),
@@ -336,38 +364,42 @@ const selector = z.strictObject({
   matchExpressions: defaulted(
     list(requirement, 'requirements', 0),
     [],
-    'Further requirements on labels, which must all hold too.',
+    'Further requirements on labels, which must all be met too.',
   ),
 });
 
 const spec = z.strictObject({
   selector: nested(
     selector,
-    'The agents that are governed, by the labels of their pods (`--label`); absent: every agent.',
+    'Selects the governed agents by the labels of their pods (`--label`). If absent, every agent is selected.',
   ),
-  mode: defaulted(mode, 'Enforce', 'Enforce refuses; Shadow decides and records, and never refuses.'),
+  mode: defaulted(mode, 'Enforce', 'Enforce denies calls. Shadow decides and records, but never denies.'),
   priority: defaulted(
     z.enum(['Critical', 'High', 'Normal', 'Low', 'Background']),
     'Normal',
-    'How much its agents get of a shared limit that is full, beside others: see [Priorities](#priorities).',
+    'The weight of the selected agents when they compete with others for an exhausted shared limit: see ' +
+      '[Priorities](#priorities).',
   ),
   failureMode: defaulted(
     z.enum(['Closed', 'Share', 'Open']),
     'Share',
-    'What becomes of calls under a shared limit while no control replica answers for it. Closed: each sidecar lives on its part ' +
-      'of a rate or budget, and refuses calls under other limits. Share: the same, and a sidecar may owe for one call where little ' +
-      'was used. Open: every sidecar enforces the whole limit for itself, so that all together may use it as many times as there ' +
-      'are sidecars. Budgets and restrictedTools are always Closed.',
+    'What happens to calls under a shared limit while its owner, a control replica, is unavailable. Closed: ' +
+      'each sidecar uses its fallback allowance of a rate or budget, and denies calls under other limits. ' +
+      'Share: the same, but if little was used, a sidecar may go into debt for one call. Open: each sidecar ' +
+      'enforces the whole limit by itself, so N sidecars together may use N times the limit. Budgets and ' +
+      'restrictedTools are always Closed.',
   ),
   limits: optional(
     list(limit, 'limits', 1),
-    'The limits. Each one that matches a call must pass. A policy has one or more of limits, rules on tools and stops.',
+    'The limits. A call must fit into every limit that matches it. A policy needs at least one of: limits, ' +
+      'rules on tools, stops.',
   ),
   restrictedTools: defaulted(
     globs(0),
     [],
-    'Tools that are denied, wherever they run; a bare `*` leaves out tools inside the agent unless `governAgentTools` is All. Letter case ' +
-      'is ignored. An MCP tool matches with and without `mcp__SERVER__`, an HTTP call by any path segment behind `/upstream/NAME`.',
+    'Tools that are denied, wherever they run. A bare `*` leaves out tools inside the agent unless ' +
+      '`governAgentTools` is All. Names are case-insensitive. An MCP tool matches with and without ' +
+      '`mcp__SERVER__`. An HTTP call matches by any path segment after `/upstream/NAME`.',
   ),
   restrictedCalls: optional(
     list(restrictedCall, 'rules', 1),
@@ -375,49 +407,58 @@ const spec = z.strictObject({
   ),
   requireApproval: optional(
     list(approvalRule, 'rules', 1),
-    'Tool calls that wait until a person allows them, each by itself. One rule that matches is enough. What is restricted stays denied. Example: [Approvals](#approvals).',
+    'Tool calls that wait until a person approves them, one by one. One rule that matches is enough. ' +
+      'Restricted tools and calls stay denied. Example: [Approvals](#approvals).',
   ),
   restrictedActions: optional(
     list(z.enum(ACTIONS), 'actions', 1, ACTIONS.length).check(distinct),
-    'Ready-made sets of calls that are denied: tools with the usual names for the action, and calls of shell tools whose command ' +
-      'does it. See [Actions](#actions). It is no sandbox: a script can do the same unseen.',
+    'Predefined sets of calls that are denied: tools with the usual names for the action, and shell commands ' +
+      'that perform it. See [Actions](#actions). This is not a sandbox: a script can perform the same action ' +
+      'undetected.',
   ),
   allowedTools: optional(
     globs(0),
-    'Denies every other tool that is called over MCP, HTTP or gRPC; other tools inside the agent, such as Bash, only with ' +
-      '`governAgentTools: All`. [] lists none. Letter case is ignored. An HTTP call matches by its first path segment behind ' +
-      '`/upstream/NAME`, decoded and without its `;parameters`: so `mcp` allows all tools of every server at `/upstream/NAME/mcp`. ' +
-      'An MCP tool also matches by its name, with and without `mcp__SERVER__`. What is restricted stays denied.',
+    'Denies every unlisted tool that is called over MCP, HTTP or gRPC. Unlisted tools inside the agent, such ' +
+      'as Bash, are denied only with `governAgentTools: All`. [] lists no tool. Names are case-insensitive. An ' +
+      'HTTP call matches by its first path segment after `/upstream/NAME`, decoded and without its ' +
+      '`;parameters`. So `mcp` allows all tools of every server at `/upstream/NAME/mcp`. An MCP tool also ' +
+      'matches by its name, with and without `mcp__SERVER__`. Restricted tools and calls stay denied.',
     'all tools',
   ),
   governAgentTools: optional(
     z.enum(['Named', 'All']),
-    'Which tools inside the agent this policy governs. These are seen only in the answer of a model: Bash, Read, functions, MCP servers ' +
-      'that do not pass the sidecar, and the web search of a provider. Named: only those that `restrictedTools`, `restrictedCalls`, ' +
-      '`restrictedActions` or `match.tools` name; a glob of only `*` and `?` names none. All is stricter: `allowedTools`, such globs, and ' +
-      'limits with unit ToolCalls, `kinds: [Tool]` or `per: [tool]` hold for them too. Limits in units other than ToolCalls and Requests ' +
-      'never count them. Calls that reach the sidecar over MCP, HTTP or gRPC are under all rules.',
+    'Which tools inside the agent this policy governs. The sidecar sees these tools only in model responses: ' +
+      "Bash, Read, functions, MCP servers that bypass the sidecar, and a provider's web search. Named: only the " +
+      'tools named in `restrictedTools`, `restrictedCalls`, `restrictedActions` or `match.tools`; a glob of ' +
+      'only `*` and `?` names none. All is stricter: `allowedTools`, such globs, and limits with unit ' +
+      'ToolCalls, `kinds: [Tool]` or `per: [tool]` also apply to them. Only limits in ToolCalls, Requests or ' +
+      'ArgumentSum can count them. All rules apply to calls that reach the sidecar over MCP, HTTP or gRPC.',
     '`Named`',
   ),
   hideRestrictedTools: defaulted(
     z.boolean({ error: 'true or false' }),
     false,
-    'Takes the tools that this policy denies by name, by `allowedTools` too, out of the `tools` of model requests, so that the model does not ask for them. ' +
-      'Tools that are denied only under a condition stay. When the list changes, prompts miss the cache of the provider once. Calls are denied with and without it.',
+    'Removes the tools that this policy denies by name, or by `allowedTools`, from the `tools` of model ' +
+      'requests. The model then does not try to call them. Tools that are denied only under a condition stay. ' +
+      "When the list changes, prompts miss the provider's cache once. Calls of these tools are denied whether " +
+      'or not they are hidden.',
   ),
   stops: optional(
     list(stop, 'stops', 0),
-    'Calls of the selected agents that are denied, whatever limits say; those on their way through the sidecar are ended. One entry ' +
-      'that matches is enough. Remove it to resume, and write `[]` where none is left. An entry is not valid in mode Shadow. Example: [Stops](#stops).',
+    'Denies calls of the selected agents regardless of limits, and ends their calls in flight through the ' +
+      'sidecar. One entry that matches is enough. Remove the entry to resume, and write `[]` if none is left. ' +
+      'Entries are invalid in mode Shadow. Example: [Stops](#stops).',
   ),
   adaptive: optional(
     adaptive,
-    'Shrink the limits of a target that is hurting, and grow them back: see [Adaptive limits](#adaptive-limits).',
+    'Shrinks the limits of an upstream that is slow or failing, and grows them back when it recovers: see ' +
+      '[Adaptive limits](#adaptive-limits).',
   ),
   longRunning: optional(
     list(longRunning, 'rules', 1),
-    'Tools whose calls may be answered with a task (202 and an address to poll, see docs/tasks.md). Only for callers that ask for it, by ' +
-      '`Prefer: respond-async` or MCP tasks; others wait for the result. Not in mode Shadow.',
+    'Tools whose calls may be answered with a task (202 and an address to poll, see docs/tasks.md). Only for ' +
+      'callers that request it with `Prefer: respond-async` or MCP tasks; other callers wait for the result. ' +
+      'Has no effect in mode Shadow.',
   ),
   sessions: optional(sessions, 'Bounds on each session of the selected agents: see [Sessions](#sessions).'),
   anomaly: nested(anomaly, 'What to do about agents that run away: see [Runaways](#runaways).'),
@@ -427,7 +468,8 @@ const metadata = z.strictObject({
   name: required(subdomain, 'Name of the policy, unique in its namespace.'),
   namespace: optional(
     label,
-    'The namespace whose agents are governed. For one process alone (`--policies`) it is only part of the name.',
+    'The namespace whose agents are governed. In a standalone process (`--policies`) it is only part of the ' +
+      "policy's name.",
     '`default`',
   ),
   labels: optional(labels, 'Labels of the policy itself.'),
@@ -450,15 +492,17 @@ const clusterMetadata = z.omit(metadata, { namespace: true });
 const clusterSpec = z.extend(spec, {
   namespaceSelector: nested(
     selector,
-    'Namespaces whose agents are governed, by their labels: `kubernetes.io/metadata.name` is the name ' +
-      '(`--namespace`), others come from `--namespace-label`; absent: every namespace.',
+    'Selects the namespaces whose agents are governed, by their labels. `kubernetes.io/metadata.name` is the ' +
+      'name (`--namespace`); other labels come from `--namespace-label`. If absent, every namespace is ' +
+      'selected.',
   ),
 });
 
 const apiVersion = required(z.literal(API_VERSION), 'Version of this format.');
 const aboutKind =
-  'RateLimitPolicy has a namespace; ClusterRateLimitPolicy has none and is for the agents of many.';
-const aboutMetadata = 'Name and place of the policy.';
+  'RateLimitPolicy applies to one namespace. ClusterRateLimitPolicy is cluster-scoped and applies to agents ' +
+  'in many namespaces.';
+const aboutMetadata = 'Name of the policy, and its namespace if it has one.';
 const aboutSpec = 'What is limited, and how.';
 
 const namespacedPolicy = z

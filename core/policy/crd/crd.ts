@@ -143,7 +143,7 @@ function listTypeOf(place: string, { uniqueItems }: SchemaNode): Schema {
 
 /** The sentence of a field and its default, for readers without links. */
 function explain(node: SchemaNode): string | undefined {
-  const about = node.description?.replace(/\[(\w+)\]\(#\w+\)/g, '"$1" in docs/policy-reference.md');
+  const about = node.description?.replace(/\[([\w ]+)\]\(#[\w-]+\)/g, '"$1" in docs/policy-reference.md');
   const preset = node['x-default'] ?? (node.type === 'object' ? undefined : shown(node.default));
   return preset === undefined ? about : `${about} Default: ${preset}.`;
 }

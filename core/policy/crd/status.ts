@@ -10,7 +10,7 @@ const whole = (description: string): Schema => ({
 /** The schema of `status`. */
 export const STATUS: Schema = {
   type: 'object',
-  description: 'Whether the policy is in force, written by Flyball.',
+  description: 'Whether the policy is active. Written by Flyball.',
   properties: {
     observedGeneration: whole('The metadata.generation that this status is about.'),
     revision: whole('Revision under which the policy was published to the sidecars.'),
@@ -19,13 +19,13 @@ export const STATUS: Schema = {
       description: 'The pods that the policy selects.',
       properties: {
         pods: whole('Pods that are selected and running.'),
-        injected: whole('Those of them that have a sidecar.'),
-        enforcing: whole('Those of them whose sidecar enforces this revision.'),
+        injected: whole('Selected pods that have a sidecar.'),
+        enforcing: whole('Selected pods whose sidecar enforces this revision.'),
       },
     },
     conditions: {
       type: 'array',
-      description: 'Accepted, Published, Enforced, and Ready, which sums them up.',
+      description: 'Accepted, Published, Enforced, and Ready, which summarizes the other three.',
       'x-kubernetes-list-type': 'map',
       'x-kubernetes-list-map-keys': ['type'],
       items: {
@@ -39,21 +39,29 @@ export const STATUS: Schema = {
             pattern:
               '^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$',
           },
-          status: { type: 'string', enum: ['True', 'False', 'Unknown'], description: 'Whether it holds.' },
+          status: {
+            type: 'string',
+            enum: ['True', 'False', 'Unknown'],
+            description: 'Whether the condition is met.',
+          },
           observedGeneration: whole('The metadata.generation that the condition is about.'),
           lastTransitionTime: {
             type: 'string',
             format: 'date-time',
-            description: 'When status changed the last time.',
+            description: 'When the status last changed.',
           },
           reason: {
             type: 'string',
-            description: 'Why, in one word for programs.',
+            description: 'The cause of the status, as one word for programs.',
             minLength: 1,
             maxLength: 1024,
             pattern: '^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$',
           },
-          message: { type: 'string', maxLength: 32_768, description: 'Why, in a sentence for people.' },
+          message: {
+            type: 'string',
+            maxLength: 32_768,
+            description: 'The cause of the status, as a sentence for people.',
+          },
         },
       },
     },

@@ -27,13 +27,19 @@ spec:
     mode: Shadow
 \`\`\`
 
-While an upstream is slow or fails, the limits of the same policy whose \`match.upstreams\` matches it shrink for that upstream, and they grow
-back when it is well. \`rates\` and \`max\` shrink, never below \`minPercent\`; budgets and \`Sessions\` do not. What is written always holds.
-In the first policy the database gets between 20 and 200 calls a second. The second enforces 2M tokens a minute, and reports in metrics and the log
-how far it would have shrunk. A limit in Shadow denies nothing, whatever \`adaptive.mode\` says.
+While an upstream is slow or failing, the policy's limits whose \`match.upstreams\` matches it shrink for that
+upstream. They grow back when it recovers. \`rates\` and \`max\` shrink, but never below \`minPercent\`; budgets and
+\`Sessions\` do not shrink. The limit as written is always the upper bound.
 
-Latency and errors are both watched, whether they are written or not: \`errors: {objective: 100}\` and \`latency: {objective: 24h}\` switch one off.
-A provider's \`Retry-After\` and rate headers count too, unless only one of several API keys is short.
-Under a control plane each sidecar shrinks what it sends by what it sees itself, to no less than
-\`minPercent\` of what it sent before. More: [Adaptive limits](adaptive.md).
+With the first policy, the database gets between 20 and 200 calls a second. The second enforces 2M tokens a minute,
+and reports in metrics and the log how far the limit would have shrunk. A limit in mode Shadow denies nothing,
+regardless of \`adaptive.mode\`.
+
+- Latency and errors are both watched, even without an objective in the policy. To switch one off, write \`errors:
+  {objective: 100}\` or \`latency: {objective: 24h}\`.
+- A provider's \`Retry-After\` and rate limit headers count too, unless only one of several API keys is running out.
+- With a control plane, each sidecar reduces its own traffic, based on its own observations. It keeps at least
+  \`minPercent\` of what it sent before.
+
+More: [Adaptive limits](adaptive.md).
 `;

@@ -13,19 +13,23 @@ spec:
   anomaly: {action: Alert}
 \`\`\`
 
-An agent runs away when 8 model calls in a row bring only results that it knows, when it repeats a call that its provider has refused 10 times
-within a minute, or when its subagents begin 8 agents in ten minutes (40, whoever begins them). So does one that repeats a denied call
-before its wait is over.
+An agent counts as a runaway in each of these cases:
+
+- 8 model calls in a row bring only results that it has already seen.
+- It repeats a call that its provider has rejected 10 times within a minute.
+- Within ten minutes its subagents start 8 agents, or it and its subagents together start 40.
+- It retries a denied call before the wait is over.
 
 | action | what happens |
 |---|---|
-| \`Alert\` | No call changes. People get a line, and \`flyball_runaway_calls_total\` counts what \`Throttle\` would have done. Look at that first. |
-| \`Throttle\` | The agent is told, and each such call is held for up to a minute, until one brings news. A provider that refuses is not asked for a while. Early repeats are held, and from the fifth denied for two minutes. |
-| \`Quarantine\` | As \`Throttle\`; a conversation is stopped at its 16th call without news, and surplus subagents at once. That lasts ten minutes, unless \`flyball resume\` lifts it before. Other conversations of the agent go on. |
+| \`Alert\` | No call is affected. People get a notice, and \`flyball_runaway_calls_total\` counts what \`Throttle\` would have done. Start with this action. |
+| \`Throttle\` | The agent is notified. Each such call is held for up to a minute, until a call brings a new result. Calls that the provider keeps rejecting are not sent to it for a while. Early retries are held, and from the fifth on denied for two minutes. |
+| \`Quarantine\` | As \`Throttle\`. In addition, a conversation is stopped at its 16th call without a new result, and surplus subagents are stopped at once. The stop lasts ten minutes, unless \`flyball resume\` lifts it earlier. The agent's other conversations continue. |
 
-Under each, people also get a line when many callers together use one tool or model far more than is usual.
+With each action, people also get a notice when many callers together use one tool or model far more than usual.
 
-A policy needs no other field. Where several select an agent the strongest action holds, so \`None\` exempts nobody: leave an agent out by the
-selector. In mode Shadow \`Throttle\` and \`Quarantine\` are \`Alert\`. A loop that learns something new with each call looks like work: only a
-budget ends it. Rules, sentences and limits: [runaways](runaways.md).
+A policy needs no field other than \`anomaly\`. If several policies select an agent, the strongest action applies. So
+\`None\` does not exempt an agent: exclude it with the selector instead. In mode Shadow, \`Throttle\` and \`Quarantine\`
+act as \`Alert\`. A loop that gets a new result with each call looks like normal work, and only a budget ends it. For
+the rules, their messages and their limitations see [runaways](runaways.md).
 `;

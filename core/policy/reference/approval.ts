@@ -16,15 +16,20 @@ spec:
   - {tools: [make_payment], when: 'call.args.amount > 100'}
 \`\`\`
 
-When an agent has spent its $25.00, its next call waits, and a person is asked. Yes adds an amount to the budget of that agent, for this day only:
-the one that the person names, or else a quarter of the limit. No denies its calls until the next day. Each payment above 100, or without an amount,
-waits for a yes of its own. The person sees its arguments. That yes lets one call with these arguments pass, once, and it must still fit all limits.
-A yes can replace a mistaken no.
+When an agent has spent its $25.00, its next call is held and a person is asked. An approval adds an amount to that
+agent's budget, for this day only. The person chooses the amount; the default is a quarter of the limit. If the
+person denies the request, the agent's calls are denied until the next day.
 
-The terminal of \`run\` or \`serve\` names each request, \`flyball approvals\` lists them, and \`flyball approve ID\` or \`flyball deny ID\` answers. There that takes a
-code which only the terminal shows. On a cluster it takes \`kubectl flyball\` or a signed webhook.
+Each payment above 100, or without an amount, waits for its own approval. The person sees the arguments. The
+approval lets one call with these arguments pass, and that call must still fit all limits. A request that was denied
+by mistake can still be approved.
 
-A call is held for minutes where its client waits so long, 20 s where that is not known, and is then told to try again. Silence is never a yes. The request stays open for
-24 hours, that of a budget no longer than its period, and an answer holds for the repeat of a call that has given up. In mode Shadow nobody is asked.
-More: [approvals](approvals.md).
+The terminal of \`run\` or \`serve\` prints each request, and \`flyball approvals\` lists them. Answer with \`flyball
+approve ID\` or \`flyball deny ID\`; this needs a code that only that terminal shows. On a cluster, answer with
+\`kubectl flyball\` or a signed webhook.
+
+A call is held for minutes if its client waits that long, or for 20 s if the client's timeout is unknown. The client
+is then asked to retry. An unanswered request never counts as approved. A request stays open for 24 hours, and a
+budget's request no longer than the period. If the client has given up, the answer applies to its retry. In mode
+Shadow no approval is requested. More: [approvals](approvals.md).
 `;

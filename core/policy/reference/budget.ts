@@ -18,7 +18,8 @@ spec:
 Each agent may spend $2,500 from 1 January to 31 March, and again from 1 April, 1 July and 1 October. All agents together may spend $40,000 from
 1 January to 31 December. Each period begins at midnight in \`timeZone\`.
 
-- These are calendar periods: a leap year has the same budget for one more day. A fiscal year that begins in another month cannot be written.
+- These are calendar periods: a leap year has the same budget for one more day. Fiscal years that begin in another
+  month are not supported.
 - A budget that is added in the middle of a period has its whole \`limit\` for the rest of that period.
 - Upgrade the CRDs, the control plane and every sidecar first. An older version rejects the policy ([compatibility](compatibility.md)).
 
@@ -40,15 +41,18 @@ spec:
   - {name: month, unit: USD, budget: {limit: "3000.00", period: Month, pace: {headStartPercent: 10}}}
 \`\`\`
 
-Once an agent has spent $17.50 of its day, Sonnet answers its calls for Opus. From $22.50 on Haiku answers all its calls for Claude models. At $25.00
-calls are denied, as without \`cheaperModels\`. The next day each call has the model that it asks for again.
+Once an agent has spent $17.50 of its daily budget, its calls for Opus go to Sonnet. From $22.50 on, all its calls
+for Claude models go to Haiku. At $25.00 calls are denied, as without \`cheaperModels\`. On the next day, each call
+gets the requested model again.
 
-- Entries come from the budgets that the call has with the model that it asks for; of all that apply, the highest \`fromSpentPercent\` is used. From
-  then on the call is one of the new model, for \`match.models\`, \`per: [model]\`, prices and records.
-- A call that the budget would deny gets the model of its lowest entry that fits, whatever is spent.
-- An entry is passed over where its model is forbidden, or is known not to take the call. The answer names a changed model in \`flyball-model\`.
+- The entries come from the budgets that match the call with its requested model. Among those that apply, the
+  highest \`fromSpentPercent\` wins. \`match.models\`, \`per: [model]\`, prices and records then use the new model.
+- If the budget would deny a call, the call gets the model of the lowest entry that fits, however much is spent.
+- An entry is skipped if its model is forbidden, or is known not to support the call. If the model was changed, the
+  response names the new one in \`flyball-model\`.
 
-All agents together may have spent 10 % of the month's budget at its start, and 60 % when half of the month is over. A call beyond that waits, or is
-told when to come back. What was not spent earlier in the month can be spent later. Percentages (\`warnAt\`, \`fromSpentPercent\`) are of the whole budget, and a
-wait for the pace is no budget that is used up: nobody is asked. More: [budgets](budgets.md).
+All agents together may spend 10 % of the monthly budget at the start of the month, and 60 % by its middle. A call
+beyond that is held, or denied with the time to retry. Money that was not spent earlier in the month can be spent
+later. Percentages (\`warnAt\`, \`fromSpentPercent\`) refer to the whole budget. Waiting for the pace does not count as
+an exhausted budget, so no approval is requested. More: [budgets](budgets.md).
 `;

@@ -21,11 +21,15 @@ spec:
   priority: Background
 \`\`\`
 
-A priority belongs to the agents that a policy selects, and counts under every limit that they share with other sidecars, also those of other
-policies. It gives nobody more than a limit allows, and changes nothing while there is enough. When there is not, each agent, or each proven user,
-that wants more gets it by its weight: Critical 16, High 8, Normal 4, Low 2, Background 1. That is a ratio in the unit of the limit and no strict
-order, so nobody starves, and sixteen Background agents together get as much as one Critical agent. A budget is spent by whoever comes first.
+A priority belongs to the agents that a policy selects. It applies under every limit that they share with other
+sidecars, including limits of other policies. It never raises a limit, and has no effect while the limit has enough
+for all.
 
-Where several policies select an agent, the lowest priority holds; \`Normal\`, and a policy in mode Shadow, say nothing. Under the limits of a
-ClusterRateLimitPolicy only a ClusterRateLimitPolicy can raise a priority. More: [priorities](priorities.md).
+When demand exceeds the limit, agents and verified users that want more are served by weight: Critical 16, High 8,
+Normal 4, Low 2, Background 1. Weights are a ratio in the unit of the limit, not a strict order, so no agent
+starves. Sixteen Background agents together get as much as one Critical agent. Budgets are first come, first served.
+
+If several policies select an agent, the lowest priority applies. \`Normal\`, and policies in mode Shadow, are ignored
+for this. Under the limits of a ClusterRateLimitPolicy, only a ClusterRateLimitPolicy can raise a priority. More:
+[priorities](priorities.md).
 `;

@@ -18,13 +18,17 @@ spec:
   - {name: all-refunds, match: {tools: [refund]}, per: [agent], unit: ArgumentSum, argument: amount, budget: {limit: 5k, period: Day}}
 \`\`\`
 
-A session is an agent's conversation together with all of its subagents. Here each spends $5.00 and refunds 500 in sum. It may have
-subagents, and they may have their own, but no deeper. Two hours after its first call it gets no more.
+A session is an agent's conversation together with all of its subagents. Here each session may spend $5.00 and
+refund 500 in total. It may have subagents, and they may have their own, but no deeper. Two hours after its first
+call, its calls are denied.
 
-- Callers name their sessions, and one that names a new session starts at 0: the two limits per agent bound that.
-- The session of a caller that names none is its \`flyball run\` or its pod. So \`maxAge\` ends the calls of such a pod until its sidecar restarts.
-- Claude Code, Codex and opencode name their subagents. Those of other clients spend from the session, and have no depth.
-- A summed argument is a number or a text such as \`"12.50"\`, exact to six decimals and rounded up beyond. A call that was sent counts, also if it fails.
+- Callers name their own sessions, and a new session starts at 0. The two limits per agent bound the total.
+- If a caller names no session, its \`flyball run\` or its pod is the session. So \`maxAge\` denies the calls of such a
+  pod until its sidecar restarts.
+- Claude Code, Codex and opencode identify their subagents. Subagents of other clients are charged to the session,
+  and have no depth.
+- A summed argument is a number or a string such as \`"12.50"\`. It is exact to six decimals, and rounded up beyond
+  that. A call that was sent counts, even if it fails.
 
 More: [sessions](sessions.md).
 `;

@@ -39,12 +39,14 @@ More: [Tools](tools.md).
 | --- | --- | --- |
 ${rows.join('\n')}
 
-A name is recognized in each spelling (\`send_email\`, \`send-email\`, \`sendEmail\`), and behind other words (\`gmail_send_email\`).
+A name is recognized in each spelling (\`send_email\`, \`send-email\`, \`sendEmail\`), and after other words
+(\`gmail_send_email\`).
 
 Commands are read from the arguments \`command\`, \`cmd\`, \`commands\`, \`script\`, \`input\` and \`chars\` of these tools:
 ${codes(SHELL_TOOLS).join(', ')}.
-Patches are read from \`apply_patch\`. A call of these tools is denied where its arguments cannot be read, or its commands are nested too
-deeply or have more than ${MAX_SHELL_LENGTH / 1_024} Ki characters. [A shell line can hide what it does](tools.md#what-a-shell-line-can-hide).
+Patches are read from \`apply_patch\`. A call of these tools is denied if its arguments cannot be read. It is also
+denied if its commands are nested too deeply or have more than ${MAX_SHELL_LENGTH / 1_024} Ki characters.
+[A shell line can hide what it does](tools.md#what-a-shell-line-can-hide).
 `;
 }
 

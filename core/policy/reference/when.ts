@@ -27,22 +27,27 @@ match: {kinds: [Tool], when: 'call.args.to.exists(address, !address.endsWith("@e
 | --- | --- | --- |
 ${rows.join('\n')}
 
-What is absent is \`""\` or 0. A user who is called \`unknown\` is absent too, as in keys. Letter case counts, and a path is
-compared as it was sent: what must never be called belongs in \`restrictedTools\`.
+An absent value is \`""\` or 0. A user named \`unknown\` counts as absent too, as in keys. Comparisons are
+case-sensitive, and a path is compared as it was sent. So put tools that must never be called into
+\`restrictedTools\`.
 
 There are the operators of CEL, \`has\`, \`size\`, \`int\`, \`double\`, \`startsWith\`, \`endsWith\`, \`contains\`, and the macros \`all\`,
 \`exists\`, \`exists_one\`, \`filter\` and \`map\`. There are no regular expressions, maps or times.
 
-**What cannot be told counts.** A missing argument, a wrong type, a division by 0, and the kind, model and tokens of a paid
-route that cannot be read are errors. An expression that comes to an error holds, so that the rule applies. An error does
-not matter where it changes nothing: \`false && error\` is false, and \`true || error\` is true. Ask for an argument that may be
-missing: \`has(call.args.amount) && call.args.amount > 100\`.
+**An expression that cannot be evaluated counts as true**, so the rule applies. A missing argument, a wrong type and
+a division by 0 are errors. So is reading the kind, model or tokens of a paid call that Flyball cannot parse. An
+error is ignored if it cannot change the result: \`false && error\` is false, and \`true || error\` is true. Test for an
+argument that may be missing: \`has(call.args.amount) && call.args.amount > 100\`.
 
-What is large is not gone through, which is an error too: of a list of arguments with more than ${MAX_ELEMENTS} elements an
-expression sees the size and single elements, of a text with more than ${MAX_TEXT} characters the size, the start, the end and
-whether it equals a short one. Lists and maps of arguments are not compared with each other.
+Scanning a large value is an error too:
 
-All expressions of a policy may have ${maxParts} parts together. A part is a name, an operator or a function; those inside a macro
-count once for each element, ${MAX_ELEMENTS} times for a list of arguments.
+- In a list argument with more than ${MAX_ELEMENTS} elements, an expression can read only the size and single
+  elements.
+- In a text with more than ${MAX_TEXT} characters, it can test only the size, the start, the end, and equality with
+  a short text.
+- Lists and maps from arguments cannot be compared with each other.
+
+All expressions of a policy together may have ${maxParts} parts. A part is a name, an operator or a function. Parts
+inside a macro count once for each element, and ${MAX_ELEMENTS} times for a list argument.
 `;
 }

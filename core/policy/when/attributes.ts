@@ -5,24 +5,22 @@ import { Json, toCel, UnreadableJson } from './json.ts';
 
 /** By their names: types as the library calls them, and a sentence for the reference, in its order. */
 export const ATTRIBUTES = {
-  kind: ['string', '`LLM`, `Tool`, or `HTTP`, which a tool that is called over HTTP has.'],
+  kind: ['string', '`LLM`, `Tool` or `HTTP`. A tool call over HTTP has `HTTP`.'],
   namespace: ['string', 'Namespace of the agent.'],
   agent: ['string', 'Name of the agent.'],
-  user: ['string', 'User; `""` where the caller names none.'],
-  session: ['string', 'Session; the pod where the caller names none.'],
-  tool: [
-    'string',
-    'Tool, by its first name; `match.tools` looks at all names of a call. `""` for model calls.',
-  ],
+  user: ['string', 'User; `""` if the caller names none.'],
+  session: ['string', 'Session; the pod if the caller names none.'],
+  tool: ['string', 'First name of the tool; `match.tools` tests all names of a call. `""` for model calls.'],
   model: ['string', 'Model; `""` for calls that name none.'],
   upstream: ['string', 'Name of the upstream.'],
   method: ['string', 'HTTP method; `""` for calls that are not HTTP.'],
   path: ['dyn<string>', 'Path at the upstream, without query; `""` for calls that are not HTTP.'],
-  inputTokens: ['int', 'Input tokens as estimated before the call; 0 for calls that are not of a model.'],
-  maxOutputTokens: ['int', 'The output cap that the caller set, over all choices; 0 where it set none.'],
+  inputTokens: ['int', 'Input tokens as estimated before the call; 0 for calls that are not model calls.'],
+  maxOutputTokens: ['int', 'The output cap that the caller set, over all choices; 0 if it set none.'],
   args: [
     'dyn',
-    'Arguments of a tool call, a map of JSON values; over HTTP the JSON body. `{}` where there are none, an error where they cannot be read. Never recorded.',
+    'Arguments of a tool call, a map of JSON values; over HTTP the JSON body. `{}` if there are none, an ' +
+      'error if they cannot be read. Never recorded.',
   ],
 } as const;
 
