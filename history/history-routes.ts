@@ -1,4 +1,4 @@
-// What a process offers of its usage history to programs of its machine.
+// The route by which a process serves its usage history to programs on the same machine.
 
 import { parseHistoryQuery } from '../core/history/parse-query.ts';
 import type { HistoryQuery, HistoryReader } from '../core/history/usage-history.ts';
@@ -6,7 +6,7 @@ import type { PrivateRoutes } from '../runtime/health-server.ts';
 
 const PATH = '/v1/history';
 
-/** The path and query that ask this. */
+/** The path and query string for this history query. */
 export function toHistoryPath(query: HistoryQuery): string {
   return `${PATH}?${new URLSearchParams({ query: JSON.stringify(query) })}`;
 }

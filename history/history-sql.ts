@@ -23,7 +23,10 @@ export const FORMAT: Omit<SqlFile, 'path' | 'waitMs'> = {
     CREATE TABLE hour (hourMs INTEGER PRIMARY KEY, revision INTEGER NOT NULL, grain INTEGER NOT NULL) STRICT;`,
 };
 
-/** What a day loses, step by step, as it ages or room gets short. Its hours become its noon, which is of that day in nearly every time zone. */
+/**
+ * The detail that a day loses, step by step, as it ages or space runs short. Its hours are merged at its noon, which
+ * has the same date in nearly every time zone.
+ */
 export const GRAINS: readonly {
   readonly afterDays: number;
   readonly joins: readonly (Dimension | 'hourMs')[];

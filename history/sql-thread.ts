@@ -1,4 +1,4 @@
-// SQLite on a thread of its own: no call of an agent waits for a disk, a lock or a long query.
+// Runs SQLite on its own thread, so that no agent call waits for a disk, a lock or a long query.
 
 import type { DatabaseSync, SQLInputValue } from 'node:sqlite';
 import type { Worker } from 'node:worker_threads';
@@ -10,29 +10,34 @@ export type SqlRow = Readonly<Record<string, unknown>>;
 
 /** `schema` is run in a file that has no tables. */
 export type SqlFile = {
-  /** `:memory:` for none. */
+  /** `:memory:` for a database without a file. */
   readonly path: string;
   readonly applicationId: number;
   readonly version: number;
   readonly schema: string;
-  /** How long a transaction waits for a lock. After one that waited in vain none does, until a write succeeds: they would pile up. */
+  /**
+   * How long a transaction waits for a lock. After a timeout, none waits until a write succeeds: they would pile up.
+   */
   readonly waitMs: number;
 };
 
-/** Why a transaction has changed nothing. foreign: the file is another program's. version: it has that format. */
+/**
+ * Why a transaction has changed nothing. foreign: the file is another program's. version: it has another format
+ * version.
+ */
 export type SqlFailure =
   | { readonly kind: 'foreign' }
   | { readonly kind: 'version'; readonly version: number }
-  /** `code`: the primary result code of sqlite.org/rescode.html; 0 where SQLite gave none. */
+  /** `code` is the primary result code of sqlite.org/rescode.html; 0 if SQLite gave none. */
   | { readonly kind: 'error'; readonly code: number; readonly message: string };
 
 /** The rows of the last step. */
 export type SqlResult = { readonly kind: 'done'; readonly rows: SqlRow[] } | SqlFailure;
 
-/** One that is no write is rolled back, with the temporary tables that it has made. */
+/** A read transaction is rolled back, together with the temporary tables that it has made. */
 type Transaction = { readonly isWrite: boolean; readonly steps: readonly SqlStep[] };
 
-/** It starts with the first transaction, and keeps the process alive only while one is open. */
+/** The thread starts with the first transaction, and keeps the process alive only while one is open. */
 export class SqlThread {
   readonly #file: SqlFile;
   #worker: Worker | undefined;
@@ -50,14 +55,14 @@ export class SqlThread {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
-  /** Open transactions fail. */
+  /** Stops the thread. Open transactions fail. */
   async close(): Promise<void> {
     await this.#worker?.terminate();
   }
 
   #start(): Worker {
     const { Worker } = process.getBuiltinModule('node:worker_threads');
-    // As text: a file of the bundle has far more than the thread needs.
+    // Pass the code as text: a file of the bundle has far more than the thread needs.
     const code = `(${serve})(${open}, ${transact})`;
     const worker = new Worker(code, { eval: true, execArgv: [], env: {}, workerData: this.#file });
     let message = 'it is closed';
@@ -90,7 +95,7 @@ function serve(openFile: typeof open, runSteps: typeof transact): void {
     database = opened;
     opened.exec(`PRAGMA busy_timeout = ${waitMs}`);
     const rows = runSteps(opened, transaction);
-    // A file that others only read can be read, and still not be written.
+    // Only a write shows that the lock is free: while others read the file, reads succeed and writes do not.
     if (transaction.isWrite) waitMs = file.waitMs;
     return { kind: 'done', rows };
   };
@@ -117,7 +122,7 @@ function open({ path, applicationId, version, schema, waitMs }: SqlFile): Databa
   const isEmpty = (): boolean => read('SELECT count(*) FROM sqlite_schema') === 0;
   let isOurs = false;
   try {
-    // A container may have no place for files to sort in.
+    // A container may have no writable folder for temporary sort files.
     database.exec('PRAGMA temp_store = MEMORY');
     if (isEmpty()) {
       database.exec('BEGIN IMMEDIATE');

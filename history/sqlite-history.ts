@@ -19,25 +19,25 @@ import {
 } from './history-sql.ts';
 import { type SqlFailure, type SqlRow, type SqlStep, SqlThread } from './sql-thread.ts';
 
-/** Its name in a state folder. */
+/** The name of the file in a state folder. */
 export const HISTORY_FILE = 'usage.db';
 
-/** Last year can be read until this one is over. */
+/** Long enough to read all of last year until this year ends. */
 const KEPT_DAYS = 800;
 
-/** A day that comes so long after the one before may be that of a wrong clock. */
+/** A gap of this many days since the previous day may come from a wrong clock. */
 const JUMP_DAYS = 100;
 
 const MAX_ROWS = 500_000;
 
 export type OpenHistory = UsageHistory & {
-  /** What is not added by then is lost. */
+  /** Closes the file. Sums that are not added by then are lost. */
   close(): Promise<void>;
 };
 
 /**
- * The history in this file, or without one in memory. Its first use makes the file, for its
- * owner alone. Old days, and others where there are more than `maxRows` rows, lose detail (`GRAINS`).
+ * Opens the history in this file, or in memory without one. The first use creates the file, readable only by its owner.
+ * Old days lose detail (`GRAINS`), and so do other days if there are more than `maxRows` rows.
  */
 export function openHistory(file: string | undefined, maxRows = MAX_ROWS): OpenHistory {
   return new SqliteHistory(file, maxRows);
@@ -49,7 +49,7 @@ class SqliteHistory implements OpenHistory {
   readonly #file: string | undefined;
   readonly #maxRows: number;
   readonly #thread: SqlThread;
-  /** The newest hour, and the rows that were added, since it was last pruned. */
+  /** The newest hour at the last pruning, and the rows added since then. */
   #pruned = { hourMs: 0, added: 0 };
 
   constructor(file: string | undefined, maxRows: number) {
@@ -65,7 +65,7 @@ class SqliteHistory implements OpenHistory {
     this.#pruned.added += sums.length;
     if (hourMs < this.#pruned.hourMs + HOUR_MS && this.#pruned.added < this.#maxRows / 20) return;
     this.#pruned = { hourMs, added: 0 };
-    // The sums are added: a caller that saw a failure would add them again.
+    // Ignore pruning errors: the sums are stored, and a caller that saw a failure would add them again.
     await this.#prune(Math.min(hourMs, Date.now())).catch(() => undefined);
   }
 
@@ -110,7 +110,10 @@ class SqliteHistory implements OpenHistory {
   }
 }
 
-/** What is given up first where room is short. "Today" of any time zone lies in the last two days, so these lose only sessions before all others. */
+/**
+ * The order in which days lose detail if space is short. "Today" in any time zone lies within the last two days. So
+ * these days lose only sessions until all other days are fully merged.
+ */
 function inOrderOfLoss(days: readonly Day[], nowMs: number): { day: Day; grain: number }[] {
   const steps = GRAINS.flatMap((_, at) => days.map((day) => ({ day, grain: at + 1 })));
   const isLast = ({ day, grain }: (typeof steps)[number]): boolean =>
@@ -118,11 +121,14 @@ function inOrderOfLoss(days: readonly Day[], nowMs: number): { day: Day; grain: 
   return [...steps.filter((step) => !isLast(step)), ...steps.filter(isLast)];
 }
 
-/** SQLite would make it readable for all, and it names users. Who only reads may have no right to write. */
+/**
+ * Creates the file with mode 0600: it names users, and SQLite would make it readable for all. A reader may lack write
+ * access.
+ */
 async function makeFile(file: string, isNeeded: boolean): Promise<void> {
   try {
     await mkdir(dirname(file), { recursive: true, mode: 0o700 });
-    // Never opened where it is there: closing it would drop the locks that SQLite has on it.
+    // Never open an existing file: closing it would drop SQLite's locks on it.
     await writeFile(file, '', { mode: 0o600, flag: 'wx' });
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;

@@ -1,4 +1,5 @@
-// The adaptive limits of one process: it watches targets, and gives the decider the written rules with those that trouble adds.
+// The adaptive limits of one process. Watches targets, and gives the decider the written rules plus rules that shrink
+// or pause them.
 
 import type { Call } from '../call/call.ts';
 import { type CallCost, NO_COST, TYPICAL } from '../call/cost.ts';
@@ -12,20 +13,20 @@ import { hasWildcard, matchesGlob } from '../policy/value/glob.ts';
 import { type Adaptation, TargetWatch } from './target-watch.ts';
 import { WatchedCall } from './watched-call.ts';
 
-/** `step` should be called this often. */
+/** The interval at which `step` should be called. */
 export const STEP_MS = 100;
 
-/** After so long calls find out again: clients take a wait of a minute for final. */
+/** The longest pause, after which calls probe the target again. Clients give up if they must wait a minute. */
 const LONGEST_PAUSE_MS = 30_000;
 
-/** Upstreams that are watched under one limit. Callers of the gRPC API make the names up. */
+/** The most upstreams that are watched under one limit. In the gRPC API their names are client-supplied. */
 const MAX_UPSTREAMS = 64;
 
-/** Time is an argument: whole monotonic milliseconds. After `apply` and `step` the decider's held calls must be woken. */
+/** Times are whole monotonic milliseconds. After `apply` and `step`, the caller must wake the decider's held calls. */
 export class AdaptiveLimits {
   readonly #decider: Decider;
   #written: PolicySet = { revision: 0, rules: [], tools: [] };
-  /** By the id of each rule that adapts, and by upstream. */
+  /** By the id of each adaptive rule, then by upstream. */
   #watches = new Map<string, Map<string, TargetWatch>>();
   #changed: (adaptation: Adaptation) => void = () => undefined;
 
@@ -33,22 +34,22 @@ export class AdaptiveLimits {
     this.#decider = decider;
   }
 
-  /** Does any limit adapt? Otherwise `step` has nothing to do. */
+  /** Whether any limit is adaptive. If not, `step` has nothing to do. */
   get isOn(): boolean {
     return this.#watches.size > 0;
   }
 
-  /** Of every limit and upstream that has had a call. */
+  /** The state of every limit and upstream that has had a call. */
   get adaptations(): Adaptation[] {
     return this.#all.map(({ adaptation }) => adaptation);
   }
 
-  /** `changed` is told from now on when a limit shrinks for a new cause, and when it is whole again. */
+  /** Sets the listener that is called when a limit shrinks for a new cause, and when it is fully restored. */
   onChange(changed: (adaptation: Adaptation) => void): void {
     this.#changed = changed;
   }
 
-  /** In place of `Decider.apply`. What is known of targets that are still watched stays. */
+  /** Replaces `Decider.apply`. Keeps the measurements of targets that are still watched. */
   apply(policySet: PolicySet, nowMs: number): void {
     const before = this.#watches;
     this.#written = policySet;
@@ -65,7 +66,10 @@ export class AdaptiveLimits {
     this.#enforce(nowMs);
   }
 
-  /** A call was allowed under this chain, and leaves now. Undefined unless its target is watched; else it must be ended. */
+  /**
+   * Starts to watch an allowed call that is sent now. Undefined if its target is not watched. The caller must end the
+   * result.
+   */
   watch(call: Call, { rules }: Chain, cost: CallCost, nowMs: number): WatchedCall | undefined {
     if (!this.isOn || call.isFromModel === true) return undefined;
     const watches: TargetWatch[] = [];
@@ -79,7 +83,7 @@ export class AdaptiveLimits {
     return new WatchedCall(call, watches, (watch, ms, atMs) => this.#pause(watch, call, ms, atMs), nowMs);
   }
 
-  /** Judges the targets. True if other rules are enforced now. */
+  /** Evaluates the health of all targets. True if the enforced rules have changed. */
   step(nowMs: number): boolean {
     const { priorities = NORMAL } = this.#written;
     const isChanged = this.#all.filter((watch) => watch.step(priorities, nowMs)).length > 0;
@@ -136,7 +140,7 @@ export class AdaptiveLimits {
   }
 }
 
-/** The first target that has this upstream, if the limit names it too. */
+/** The first target that matches this upstream, if the limit matches the upstream too. */
 function targetOf({ adaptive, match }: LimitRule, upstream: string): AdaptiveTarget | undefined {
   const has = (globs: readonly string[] = []): boolean => globs.some((glob) => matchesGlob(glob, upstream));
   return has(match.upstreams) ? adaptive?.targets.find(({ upstreams }) => has(upstreams)) : undefined;

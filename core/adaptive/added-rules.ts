@@ -1,29 +1,29 @@
-// The rules that stand beside a written limit while its target is in trouble. The written one is never changed, so it holds as
-// it always does, also where sidecars share it.
+// The rules that are added to a written limit while its target is in trouble. The written limit is never changed, so it
+// applies as usual, even if sidecars share it.
 
 import { UNIT_INDEX } from '../call/unit.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
-/** What the name of an added limit ends in. No written name has a colon. */
+/** Suffixes of the names of added limits. No written name has a colon. */
 const SHRUNK = ':shrunk';
 const PAUSED = ':paused';
 
-/** No caller is told to wait for longer than a window, and this one lets a pace be a tenth of a call a second. */
+/** The window of a shrunk rate. It bounds the wait that callers are given, and allows a pace of 0.1 calls a second. */
 const WINDOW_MS = 10_000;
-/** The calls of so long may leave together. */
+/** The burst of a shrunk rate, as the calls of this much time. */
 const BURST_MS = 250;
 
-/** Is it the name of a limit that trouble has added? */
+/** Whether this is the name of an added limit. */
 export function isAdded(limit: string): boolean {
   return limit.endsWith(SHRUNK) || limit.endsWith(PAUSED);
 }
 
-/** Do the rules that are added to this one only report? */
+/** Whether the rules that are added to this rule only report, and deny nothing. */
 export function isOnlyReported({ shadow, adaptive }: LimitRule): boolean {
   return shadow || adaptive?.mode === 'Shadow';
 }
 
-/** Allows so many calls to the upstream: at once beside a `max`, else a second. */
+/** A rule that allows `calls` calls to the upstream: concurrent calls for a `max`, otherwise calls per second. */
 export function toShrunkRule(written: LimitRule, upstream: string, calls: number): LimitRule {
   if (written.unit === 'Concurrency') {
     const capacity = Math.max(1, Math.ceil(calls));
@@ -41,8 +41,9 @@ export function toShrunkRule(written: LimitRule, upstream: string, calls: number
 }
 
 /**
- * Earns one call a millisecond: so its debt is the length of a pause, and calls are held or told to wait as under any limit. `sinceMs`:
- * when the watch began. A bucket lasts longer than its rule, and the debt of an earlier watch is not that of this one.
+ * A rule that refills one call per millisecond. So its debt is the length of a pause, and calls are held or denied as
+ * under any limit. `sinceMs`, the start of the watch, is part of its id. A bucket is kept longer than its rule, and a
+ * new watch must not inherit the debt of an earlier one.
  */
 export function toPausedRule(written: LimitRule, upstream: string, sinceMs: number): LimitRule {
   return toAddedRule({ ...written, id: `${written.id}/${sinceMs}` }, upstream, PAUSED, {

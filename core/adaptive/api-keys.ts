@@ -1,6 +1,9 @@
-// Is it the target that is short, or only one API key? A caller whose key is used up must not hold back those whose keys are not.
+// Distinguishes an overloaded target from one exhausted API key. A caller with an exhausted key must not slow down
+// callers with other keys.
 
-/** A key that had room is taken to have it for so long, and one that was short to be so. */
+/**
+ * How long a key that had quota left is assumed to have it, and how long a key that was short is assumed to stay so.
+ */
 const ROOMY_MS = 300_000;
 const SHORT_MS = 10_000;
 
@@ -16,27 +19,30 @@ class LastKeys {
     this.#atMs = nowMs;
   }
 
-  /** When any other key was noted last. */
+  /** When any other key was last noted. */
   otherAtMs(key: number): number {
     return key === this.#key ? this.#otherAtMs : this.#atMs;
   }
 }
 
-/** The keys with which one target is called, each known by a hash. Time is an argument: whole monotonic milliseconds. */
+/** The API keys with which one target is called, each identified by a hash. Times are whole monotonic milliseconds. */
 export class ApiKeys {
   readonly #roomy = new LastKeys();
   readonly #short = new LastKeys();
 
-  /** A call with this key was served, and plenty is left. */
+  /** Records that a call with this key was served, with plenty of quota left. */
   hasRoom(key: number, nowMs: number): void {
     this.#roomy.note(key, nowMs);
   }
 
-  /** This key got a 429, or little is left. True if that is its own matter: another key has room, and no other is short. */
+  /**
+   * Records a 429 or low quota for this key. True if only this key is affected: another has quota, and no other is
+   * short.
+   */
   isShortAlone(key: number, nowMs: number): boolean {
     this.#short.note(key, nowMs);
     const roomyAtMs = this.#roomy.otherAtMs(key);
-    // Without a call that was served since, another key is still short.
+    // Another key that was short stays so until a later call was served.
     return nowMs - roomyAtMs < ROOMY_MS && this.#short.otherAtMs(key) < Math.min(roomyAtMs, nowMs - SHORT_MS);
   }
 }

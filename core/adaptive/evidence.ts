@@ -1,22 +1,25 @@
-// Are more calls bad than is acceptable, or is it chance? A cumulative sum, so that it needs no window: five bad calls in a row
-// are enough at any rate of calls, and a small excess is found once it has lasted.
+// Tests whether more calls are bad than chance explains. It uses a cumulative sum, so it needs no window. Five bad
+// calls in a row are enough at any call rate, and a small excess is found if it lasts.
 
-/** The excess that chance explains: so many calls, and so many standard deviations. */
+/** The excess that chance explains: this many calls plus this many standard deviations. */
 const SPARE_CALLS = 3;
 const DEVIATIONS = 3;
 
 export class Evidence {
-  /** Bad calls beyond the acceptable share, and all calls, since there was no excess. */
+  /** Bad calls beyond the acceptable share, and all calls, since the excess was last 0. */
   #excess = 0;
   #calls = 0;
   #isCertain = false;
 
-  /** Has chance failed to explain the excess at some time since `clear`? */
+  /** Whether the excess was more than chance explains at any time since `clear`. */
   get isCertain(): boolean {
     return this.#isCertain;
   }
 
-  /** One call. `share`: of all calls so many may be bad, from 0 to 1. `pending`: calls that may yet turn out well. */
+  /**
+   * Adds one call. `share`: the acceptable fraction of bad calls, from 0 to 1. `pending`: open calls that may still
+   * succeed.
+   */
   add(isBad: boolean, share: number, pending = 0): void {
     this.#excess = Math.max(0, this.#excess + Number(isBad) - share);
     this.#calls = this.#excess === 0 ? 0 : this.#calls + 1;

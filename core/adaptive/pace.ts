@@ -1,24 +1,28 @@
-// How many calls a target in trouble gets: a second, or at once.
+// The pace of a target in trouble: how many calls it gets, per second or concurrently.
 //
-// A target that is overrun answers as many calls as it can take. So the pace falls to that number at once, and below it by the gradient
-// of latency until its queue is gone. Then the pace goes back to that number, and grows the faster the longer all is well.
+// An overloaded target serves as many calls as it can. So the pace drops to that number at once, and then lower, by the
+// latency gradient, until the target's queue is gone. The pace then returns to that number. It grows faster the longer
+// the target stays healthy.
 
-/** Why a pace fell: answers were slow, calls failed, or the provider said that little is left of its limit. */
+/** Why a pace fell: responses were slow, calls failed, or the provider reported that little of its limit is left. */
 export const TROUBLES = ['slow', 'failing', 'ceiling'] as const;
 export type Trouble = (typeof TROUBLES)[number];
 
-/** What was seen of a target since the last step. `sent` and `served` are calls a second, or the most that were open at once. */
+/**
+ * Measurements of a target since the last step. `sent` and `served` are calls per second, or the peak of concurrent
+ * calls.
+ */
 export type Seen = {
   readonly ms: number;
   readonly sent: number;
   readonly served: number;
-  /** `unsure`: too few calls have ended to tell whether a trouble is over. */
+  /** `unsure`: too few calls have ended to know whether the trouble is over. */
   readonly verdict: 'well' | 'unsure' | 'slow' | 'failing';
-  /** The acceptable latency over that of the answers. */
+  /** The acceptable latency divided by the measured latency. */
   readonly gradient: number;
-  /** Answers take longer than they usually do. */
+  /** Responses take longer than usual. */
   readonly isQueueing: boolean;
-  /** How long an answer took. */
+  /** The mean latency of the responses. */
   readonly latencyMs: number;
   /** See `ProviderRoom.take`. */
   readonly room: number;
@@ -29,62 +33,70 @@ export type PaceBounds = {
   readonly isAtOnce: boolean;
   /** The limit as it is written, in calls. */
   readonly written: number;
-  /** Whose calls `written` is for: all that are seen here, each key among them, or those of other sidecars too. */
+  /** What `written` applies to: all calls of this process, each key among them, or also the calls of other sidecars. */
   readonly scope: 'these' | 'key' | 'shared';
   readonly minPercent: number;
-  /** Above 1 where the calls of other sidecars matter more: a step in trouble is taken so many times, and leaves up to so many times less. */
+  /**
+   * Above 1 if other sidecars have a higher priority. A shrinking step is applied this many times, and divides the pace
+   * by at most this much more.
+   */
   readonly depth: number;
 };
 
-/** Of what was served, a step in trouble leaves between these shares. */
+/** A shrinking step keeps a fraction of the served calls between these bounds. */
 const LEAST_GRADIENT = 0.3;
 const MOST_GRADIENT = 0.9;
-/** One step leaves at least this share of what was sent: a moment without answers says little. */
+/** One step keeps at least this fraction of the sent calls: a moment without responses is weak evidence. */
 const LEAST_LEFT = 0.2;
-/** Whatever the floor is: only calls find out that a target is well again. */
+/** The lowest rate, regardless of `minPercent`: only calls can show that a target has recovered. */
 const LEAST_PER_S = 0.1;
-/** After trouble a rate goes on with this share of what was served meanwhile. */
+/** After trouble, a rate resumes at this fraction of what was served during the trouble. */
 const RESUMED = 0.95;
-/** Growth in a round: at first, more with each round, and at most. A round is a second, or the time of an answer. */
+/**
+ * Growth per round: initial, added with each round, and maximum. A round is a second, or the latency if that is longer.
+ */
 const FIRST_GROWTH = 0.005;
 const MORE_GROWTH = 0.015;
 const MOST_GROWTH = 0.25;
-/** A queue shows late: the growth of so many rounds is taken back then. */
+/** A queue shows with a delay, so the growth of this many rounds is undone when it does. */
 const LATE_ROUNDS = 2;
-/** After so long without trouble, answers that take longer than they used to are no sign of a queue: the target has changed. */
+/** After this long without trouble, higher latency is no longer a sign of a queue: the target has changed. */
 const LONGEST_QUEUE_MS = 120_000;
-/** A pace near nothing grows as one of this share of the use before would. */
+/** A very low pace grows as if it were this fraction of the usage before the trouble. */
 const LEAST_BASE = 0.25;
-/** A pace binds while this share of it is used. */
+/** A pace restricts calls while at least this fraction of it is used. */
 const BINDING = 0.9;
-/** A pace of so many times the use binds nobody. */
+/** A pace of this many times the usage restricts no call. */
 const AMPLE = 2;
 
 export class Pace {
   #calls: number | undefined;
   #trouble: Trouble = 'slow';
-  /** The use when the trouble began. */
+  /** The usage when the trouble began. */
   #before = 0;
   #lastSent = 0;
   #wellRounds = 0;
-  /** For how long there has been a pace, and no trouble. */
+  /** How long a pace has been set without new trouble. */
   #wellMs = 0;
-  /** Of the steps of a trouble that is not over; the first counts for nothing once there is another. */
+  /** Sums over the steps of the current trouble. The first step is dropped once there is a second. */
   #served:
     | { readonly calls: number; readonly ms: number; readonly steps: number; readonly kept: number }
     | undefined;
 
-  /** Calls a second, or at once; undefined while only the written limit holds. */
+  /** Calls per second, or concurrent calls; undefined while only the written limit applies. */
   get calls(): number | undefined {
     return this.#calls;
   }
 
-  /** Why it fell last. */
+  /** Why the pace last fell. */
   get trouble(): Trouble {
     return this.#trouble;
   }
 
-  /** What counts as all: the written limit, or where that is not about just these calls, their use before the trouble. */
+  /**
+   * The pace that counts as 100 %. That is the written limit if it covers exactly these calls; otherwise it is based on
+   * their usage before the trouble.
+   */
   wholeOf({ scope, written }: PaceBounds): number {
     if (scope === 'these') return written;
     return scope === 'key' ? Math.max(written, this.#before) : this.#before;
@@ -99,20 +111,20 @@ export class Pace {
     if (this.#calls === undefined) return;
     const least = bounds.isAtOnce ? 1 : LEAST_PER_S;
     this.#calls = Math.max(this.#calls, least, (this.wholeOf(bounds) * bounds.minPercent) / 100);
-    // Calls that are held would leave all at once, with the burst of the written limit.
+    // Keep the pace while it is in use: held calls would all start at once, with the burst of the written limit.
     const isWhole =
       this.#calls >= this.#mostOf(bounds) && (bounds.isAtOnce || seen.sent < BINDING * this.#calls);
     const isAmple = seen.verdict === 'well' && this.#calls >= AMPLE * Math.max(this.#before, seen.sent);
     if (isWhole || isAmple) this.lift();
   }
 
-  /** Only the written limit holds again. */
+  /** Removes the pace, so that only the written limit applies. */
   lift(): void {
     this.#calls = undefined;
     this.#served = undefined;
   }
 
-  /** From here on the written limit allows no more. */
+  /** The pace above which the written limit is the tighter one. */
   #mostOf({ scope, written }: PaceBounds): number {
     return scope === 'key' ? Number.POSITIVE_INFINITY : Math.max(written, this.#before);
   }
@@ -153,7 +165,7 @@ export class Pace {
     this.#served = undefined;
     if (this.#calls === undefined) return;
     const growth = rounds * FIRST_GROWTH + (isQueueing ? -LATE_ROUNDS : rounds * Number(!isWhole)) * hurry;
-    // Of what was served in the trouble, some was taken from those who matter more.
+    // Some of the calls that were served during the trouble took capacity from sidecars with a higher priority.
     const resumed = RESUMED * Math.sqrt(served?.kept ?? 1);
     if (served !== undefined) this.#calls = Math.max(this.#calls, (resumed * served.calls) / served.ms);
     else this.#calls += growth * Math.max(this.#calls, LEAST_BASE * this.#before);

@@ -1,26 +1,26 @@
-// What a provider says is left of its own limits, as a ceiling. How fast that falls tells what all its callers use together, so each
-// of them can slow down by the same factor without knowing of the others, and whatever the unit is.
+// Derives a ceiling from the remaining quota that a provider reports. The rate at which it falls shows what all callers
+// use together. So each caller can slow down by the same factor, in any unit, without knowing the others.
 
-/** One limit of a provider, as an answer tells it. */
+/** One limit of a provider, as reported in a response. */
 export type ProviderLimit = {
-  /** Tells it from the other limits in the same answer. */
+  /** Distinguishes it from the other limits in the same response. */
   readonly name: string;
   readonly perMinute: number;
   readonly remaining: number;
 };
 
-/** Above this share nothing is concluded: answers come out of order, and a burst is what a limit is for. */
+/** More remaining quota than this fraction is ignored: responses arrive out of order, and bursts are legitimate. */
 const LOW_SHARE = 0.5;
-/** This share is left for calls that are on their way. */
+/** The fraction that is kept free for calls in flight. */
 const SPARE_SHARE = 0.1;
-/** What is left beyond that may be used up in this time. */
+/** The time within which the rest of the remaining quota may be used up. */
 const HORIZON_MS = 10_000;
-/** Readings that are closer say nothing of a rate. */
+/** Readings that are closer than this give no usable rate. */
 const LEAST_GAP_MS = 300;
-/** Each model has some limits of its own. Callers make the names up. */
+/** The most limits that are tracked. Each model has its own, and model names are client-supplied. */
 const MAX_LIMITS = 256;
 
-/** Is so little left that it may become a ceiling? */
+/** Whether so little is left that the limit may become a ceiling. */
 export function isLow({ perMinute, remaining }: ProviderLimit): boolean {
   return remaining <= LOW_SHARE * perMinute;
 }
@@ -31,7 +31,7 @@ type Readings = { readonly perMinute: number; before: Reading; newest: Reading }
 export class ProviderRoom {
   readonly #limits = new Map<string, Readings>();
 
-  /** `model`: of the call that was answered so; empty for a tool. */
+  /** Records a reported limit. `model` is the model of the call; empty for a tool. */
   tell(model: string, { name, perMinute, remaining }: ProviderLimit, nowMs: number): void {
     const key = `${name} ${perMinute} ${model}`;
     const newest = { remaining, atMs: nowMs };
@@ -44,14 +44,17 @@ export class ProviderRoom {
     this.#limits.set(key, { perMinute, before: newest, newest });
   }
 
-  /** How many times the use since the last time the provider has room for; Infinity where it has plenty, or has not said. */
+  /**
+   * The factor by which usage since the last call of this method could grow. Infinity if plenty is left, or nothing was
+   * reported.
+   */
   take(): number {
     let room = Number.POSITIVE_INFINITY;
     for (const readings of this.#limits.values()) {
       const { perMinute, before, newest } = readings;
       if (newest.atMs - before.atMs < LEAST_GAP_MS) continue;
       readings.before = newest;
-      // Some gateways always say the same: fewer calls would never change that.
+      // Some gateways always report the same value, which fewer calls would never change.
       if (newest.remaining === before.remaining) continue;
       const refill = perMinute / 60_000;
       const use = refill + (before.remaining - newest.remaining) / (newest.atMs - before.atMs);

@@ -1,37 +1,40 @@
-// How one target is, by the calls that it gets under one limit: what was sent, served, slow and failed since the last step.
+// The health of one target under one limit: how many calls were sent, served, slow and failed since the last step.
 
 import type { AdaptiveTarget } from '../policy/policy.ts';
 import { Evidence } from './evidence.ts';
 import type { Seen } from './pace.ts';
 import { USUAL_PERCENTILE, UsualLatency } from './usual-latency.ts';
 
-/** A call on its way. `kind`: its model or tool. */
+/** A call in flight. `kind` is its model or tool. */
 export type SentCall = { readonly kind: string; readonly sentMs: number };
 
 const DEFAULT_ERROR_PERCENT = 5;
 
-/** A step is at least so long, and ends with trouble, with so many calls that were judged, or after the longest time. */
+/** A step lasts at least LEAST_STEP_MS. It ends on trouble, after STEP_CALLS judged calls, or after LONGEST_STEP_MS. */
 const LEAST_STEP_MS = 400;
 const STEP_CALLS = 6;
 const LONGEST_STEP_MS = 5_000;
 
-/** With a mean latency of so many times the usual one, beyond what chance explains, calls queue at the target. */
+/** If the mean latency exceeds the usual one by this factor, beyond what chance explains, calls queue at the target. */
 const QUEUEING_FACTOR = 1.07;
 
-/** Models and tools whose usual latency is learned. Callers make the names up. */
+/** The most models and tools whose usual latency is learned. Their names are client-supplied. */
 const MAX_KINDS = 64;
 
-/** Beyond so many, the oldest call that is neither served nor slow is never judged: an objective may be hours. */
+/** Beyond this many, the oldest call that is neither served nor slow is dropped unjudged: an objective may be hours. */
 const MAX_UNJUDGED = 10_000;
 
-/** A target whose latency has stayed within this factor for so long, and for so many answers in a row, is slower but not overrun. */
+/**
+ * A target is just slower, not overloaded, if its latency stays within this factor for this time and this many
+ * responses.
+ */
 const STEADY_FACTOR = 1.5;
 const STEADY_MS = 5_000;
 const STEADY_ANSWERS = 4;
 
 /**
- * `unjudged`: calls in the order in which they left, with the latency of those that were served. In the order of their answers the
- * slow ones of a burst would come in a row.
+ * The latencies of one model or tool. `unjudged` has calls in the order in which they were sent, with the latency of
+ * the served ones. In the order of their responses, the slow calls of a burst would come in a row.
  */
 type Kind = { readonly usual: UsualLatency; readonly unjudged: Map<SentCall, number | undefined> };
 
@@ -52,17 +55,20 @@ function createCounts(sinceMs: number, mostOpen: number) {
   };
 }
 
-/** Time is an argument: whole monotonic milliseconds. */
+/** Times are whole monotonic milliseconds. */
 export class TargetHealth {
   target: AdaptiveTarget;
-  /** Its limit is shrunk, or its trouble is left to others: latencies are not the usual ones. */
+  /**
+   * True while the limit is shrunk, or this sidecar waits for others to shrink. Latencies are then not learned as
+   * usual.
+   */
   isUnusual = false;
   readonly #kinds = new Map<string, Kind>();
   readonly #slow = new Evidence();
   readonly #failed = new Evidence();
   #counts: ReturnType<typeof createCounts>;
   #open = 0;
-  /** Calls that were sent before say nothing of the pace since. */
+  /** When trouble was last found. Calls that were sent earlier are no evidence about the new pace. */
   #troubledAtMs = Number.NEGATIVE_INFINITY;
   #isTroubled = false;
   #steady: { readonly sinceMs: number; readonly latencyMs: number } | undefined;
@@ -72,7 +78,7 @@ export class TargetHealth {
     this.#counts = createCounts(nowMs, 0);
   }
 
-  /** A call leaves. */
+  /** Records that a call is sent. */
   sent(nowMs: number): void {
     const counts = this.#counts;
     // Time without calls would make a burst look slow.
@@ -81,7 +87,7 @@ export class TargetHealth {
     counts.mostOpen = Math.max(counts.mostOpen, ++this.#open);
   }
 
-  /** The latency of this call counts. */
+  /** Includes this call in the latency measurement. */
   time(call: SentCall): void {
     const key = this.#keyOf(call);
     if (!this.#kinds.has(key) && this.#kinds.size < MAX_KINDS)
@@ -91,7 +97,7 @@ export class TargetHealth {
       kind.unjudged.set(call, undefined);
   }
 
-  /** The target has served a call. `isTimed`: its latency counts. */
+  /** Records that the target has served a call. `isTimed`: whether its latency is measured. */
   served(call: SentCall, isTimed: boolean, nowMs: number): void {
     const counts = this.#counts;
     counts.served += 1;
@@ -116,18 +122,21 @@ export class TargetHealth {
     if (!this.#isNew(call)) return;
     this.#counts.judged += 1;
     this.#counts.failed += 1;
-    // Failures often come sooner than answers.
+    // Failures often arrive sooner than successes, so the open calls count as pending.
     this.#failed.add(true, this.#errorShare, this.#open - 1);
   }
 
-  /** It is over, whatever became of it. */
+  /** Records that a call has ended, with any result. */
   ended(call: SentCall): void {
     this.#open -= 1;
     const unjudged = this.#kinds.get(this.#keyOf(call))?.unjudged;
     if (unjudged?.get(call) === undefined) unjudged?.delete(call);
   }
 
-  /** What was seen since the last step; undefined until the next one is due. `isAtOnce`: of calls at once, not a second. */
+  /**
+   * The measurements since the last step; undefined until the next step is due. `isAtOnce`: measure concurrency, not
+   * rate.
+   */
   step(isAtOnce: boolean, nowMs: number): Omit<Seen, 'room'> | undefined {
     for (const kind of this.#kinds.values()) this.#judgeLatencies(kind, nowMs);
     const { sinceMs, mostOpen, sent, served, judged, timed, latencyMs, slowness, usualMs, spreadMs } =
@@ -153,7 +162,10 @@ export class TargetHealth {
     };
   }
 
-  /** Has a target without an objective stayed as slow although it got fewer calls? Then that is usual from now on. After each step. */
+  /**
+   * True if a target without an objective stayed equally slow with fewer calls. That latency then becomes the usual
+   * one. Call it after each step.
+   */
   acceptsLatency({ verdict, latencyMs }: Omit<Seen, 'room'>, nowMs: number): boolean {
     if (verdict === 'well' || verdict === 'failing' || this.target.latency !== undefined)
       this.#steady = undefined;
@@ -179,7 +191,7 @@ export class TargetHealth {
     return 1 - (this.target.latency?.percentile ?? USUAL_PERCENTILE) / 100;
   }
 
-  /** A trouble is over once calls that were sent since are fine. */
+  /** Trouble is over once the calls that were sent after it was found are healthy. */
   #verdict(): Seen['verdict'] {
     if (this.#failed.isCertain) return 'failing';
     if (this.#slow.isCertain) return 'slow';
@@ -189,7 +201,7 @@ export class TargetHealth {
     return isBad || (judged === 0 && mostOpen > 0) ? 'unsure' : 'well';
   }
 
-  /** A call is slow as soon as it has waited too long: a target that hangs answers none. */
+  /** A call counts as slow as soon as it has waited too long, because a target that hangs never responds. */
   #judgeLatencies(kind: Kind, nowMs: number): void {
     for (const [call, latencyMs] of kind.unjudged) {
       const isSlow = (latencyMs ?? nowMs - call.sentMs) > this.#slowMsOf(kind);
@@ -206,7 +218,7 @@ export class TargetHealth {
     return sentMs > this.#troubledAtMs;
   }
 
-  /** An objective is the same for all. */
+  /** With a latency objective, all models and tools share one key. */
   #keyOf({ kind }: SentCall): string {
     return this.target.latency === undefined ? kind : '';
   }

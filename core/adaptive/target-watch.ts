@@ -1,4 +1,4 @@
-// One limit and one upstream that it names: how the upstream is, and what follows for the calls that the limit counts.
+// Watches one upstream of one limit: measures its health, and derives the rules that shrink or pause its calls.
 
 import type { LimitRule } from '../policy/plan.ts';
 import type { AdaptiveTarget } from '../policy/policy.ts';
@@ -10,27 +10,27 @@ import { ProviderRoom } from './provider-room.ts';
 import { RightOfWay } from './right-of-way.ts';
 import { TargetHealth } from './target-health.ts';
 
-/** How a limit stands for one upstream. */
+/** The state of an adaptive limit for one upstream. */
 export type Adaptation = {
   readonly rule: LimitRule;
   readonly upstream: string;
   readonly isShadow: boolean;
-  /** What is left of the limit, from 0 to 1; see `Pace.wholeOf`. */
+  /** The remaining fraction of the limit, from 0 to 1; see `Pace.wholeOf`. */
   readonly share: number;
-  /** Undefined where it is as written. */
+  /** Undefined if the limit is not shrunk or paused. */
   readonly cause: Trouble | 'paused' | undefined;
 };
 
-/** The mean cost is that of about so many calls. */
+/** The mean cost is averaged over about this many calls. */
 const COSTED_CALLS = 50;
 
-/** Time is an argument: whole monotonic milliseconds. */
+/** Times are whole monotonic milliseconds. */
 export class TargetWatch {
   readonly upstream: string;
   readonly health: TargetHealth;
   readonly room = new ProviderRoom();
   readonly keys = new ApiKeys();
-  /** Undefined while the upstream has not asked for a pause. */
+  /** Undefined unless the upstream has requested a pause. */
   pausedUntilMs: number | undefined;
   rule: LimitRule;
   readonly #sinceMs: number;
@@ -47,7 +47,7 @@ export class TargetWatch {
     this.health = new TargetHealth(target, nowMs);
   }
 
-  /** What is enforced beside the limit now. */
+  /** The rules that are now enforced in addition to the limit. */
   get addedRules(): LimitRule[] {
     const { calls } = this.#pace;
     return [
@@ -56,7 +56,7 @@ export class TargetWatch {
     ];
   }
 
-  /** What is enforced during a pause. */
+  /** The rule that is enforced during a pause. */
   get pausedRule(): LimitRule {
     return toPausedRule(this.rule, this.upstream, this.#sinceMs);
   }
@@ -70,7 +70,10 @@ export class TargetWatch {
     return { ...of, share: calls < whole ? calls / whole : 1, cause: trouble };
   }
 
-  /** How it stands, if that is news: each cause once while it is shrunk, and that it is whole again. */
+  /**
+   * The state, if it has not been reported yet: once for each cause while the limit is shrunk, and once when it is
+   * restored.
+   */
   takeNews(): Adaptation | undefined {
     const { adaptation } = this;
     const { cause } = adaptation;
@@ -80,14 +83,16 @@ export class TargetWatch {
     return isNews ? adaptation : undefined;
   }
 
-  /** A call costs so many units of the limit. `isGuess`: it counts only until a true cost is known. */
+  /** Records a call's cost in the limit's unit. `isGuess`: an estimate, used only until an actual cost is known. */
   cost(units: number, isGuess: boolean): void {
     if (!(units > 0) || (isGuess && this.#costed > 0)) return;
     if (!isGuess) this.#costed = Math.min(COSTED_CALLS, this.#costed + 1);
     this.#unitsPerCall += (units - this.#unitsPerCall) / Math.max(1, this.#costed);
   }
 
-  /** Does what is due. True if `addedRules` may be others now. `priorities`: those of this sidecar. */
+  /**
+   * Ends a pause or adapts the pace, if due. True if `addedRules` may have changed. `priorities` are this sidecar's.
+   */
   step(priorities: Priorities, nowMs: number): boolean {
     const isResumed = this.pausedUntilMs !== undefined && nowMs >= this.pausedUntilMs;
     if (isResumed) this.pausedUntilMs = undefined;
@@ -95,7 +100,7 @@ export class TargetWatch {
     const seen = this.health.step(this.rule.unit === 'Concurrency', nowMs);
     if (seen === undefined) return isResumed;
     this.#rightOfWay.weight = weightUnder(this.rule.shared ? priorities : NORMAL, this.rule);
-    // One that had to shrink knows already that the others cannot give enough.
+    // A sidecar that has already shrunk knows that the others cannot give up enough, so it does not wait again.
     const isWaiting = this.#rightOfWay.waits(seen) && before === undefined;
     if (!isWaiting) this.#adapt(seen, nowMs);
     this.health.isUnusual = isWaiting || this.#pace.calls !== undefined;

@@ -1,25 +1,28 @@
-// How fast one model or tool usually answers, and from when on it is slow.
+// Learns the usual latency of one model or tool, and the threshold above which a response is slow.
 
-/** Of all calls so many percent are usually faster. */
+/** The percentile that defines the usual latency. */
 export const USUAL_PERCENTILE = 95;
 
-/** Slow is so many times the usual, and at least so much later. */
+/** A slow response takes this many times the usual latency, and at least this much longer. */
 const TOLERANCE = 1.5;
 const LEAST_DELAY_MS = 50;
 
-/** The percentile is taken of so many answers. */
+/** The percentile is computed over batches of this many responses. */
 const BATCH = 50;
-/** Nothing is slow before so many batches are known. */
+/** No response is slow before this many batches are known. */
 const FIRST_BATCHES = 2;
-/** The first answers are the fast ones: a batch counts once calls have been made for so many times its percentile. */
+/**
+ * The first responses are the fast ones. So a batch counts only after calls have run for this many times its
+ * percentile.
+ */
 const FIRST_LATENCIES = 4;
-/** What is usual follows what is seen within about this time, and never faster than by so much of one batch. */
+/** The usual latency adapts within about this time, and one batch never has more than this weight. */
 const MEMORY_MS = 300_000;
 const MOST_WEIGHT = 0.1;
 
 /** Times are milliseconds. */
 export class UsualLatency {
-  /** The newest answers, as a ring. */
+  /** The latest latencies, as a ring buffer. */
   readonly #recent: number[] = [];
   #answers = 0;
   #batches = 0;
@@ -28,13 +31,13 @@ export class UsualLatency {
   #usualMs = 0;
   #meanMs = 0;
 
-  /** An answer that takes longer is slow; Infinity while too few are known. */
+  /** A response that takes longer is slow; Infinity while too few are known. */
   get slowMs(): number {
     if (this.#batches < FIRST_BATCHES) return Number.POSITIVE_INFINITY;
     return Math.max(TOLERANCE * this.#usualMs, this.#usualMs + LEAST_DELAY_MS);
   }
 
-  /** Of usual answers; Infinity while too few are known. */
+  /** The mean of usual latencies; Infinity while too few are known. */
   get meanMs(): number {
     return this.#batches < FIRST_BATCHES ? Number.POSITIVE_INFINITY : this.#meanMs;
   }
@@ -44,7 +47,7 @@ export class UsualLatency {
     return Math.max(0, this.#usualMs - this.#meanMs);
   }
 
-  /** One answer. `isUsual`: the target is not known to be in trouble. */
+  /** Records one response. `isUsual`: the target is not known to be in trouble. */
   add(latencyMs: number, isUsual: boolean, nowMs: number): void {
     this.#firstAtMs = Math.min(this.#firstAtMs, nowMs - latencyMs);
     this.#recent[this.#answers++ % BATCH] = latencyMs;
@@ -60,7 +63,7 @@ export class UsualLatency {
     this.#learnedAtMs = nowMs;
   }
 
-  /** Fewer calls have not made it faster: the newest answers are the usual ones. */
+  /** Accepts the latest latencies as usual, because fewer calls have not made the target faster. */
   accept(): void {
     this.#usualMs = Math.max(this.#usualMs, percentileOf(this.#recent));
     this.#meanMs = Math.max(this.#meanMs, meanOf(this.#recent));

@@ -1,4 +1,4 @@
-// An allowed call to a target that is watched: its front end tells what the target does with it.
+// An allowed call to a watched target. The front end reports to it how the target responds.
 
 import type { Call } from '../call/call.ts';
 import type { CostVector } from '../call/unit.ts';
@@ -6,7 +6,7 @@ import { isLow, type ProviderLimit } from './provider-room.ts';
 import type { SentCall } from './target-health.ts';
 import type { TargetWatch } from './target-watch.ts';
 
-/** The head of an answer. */
+/** The head of a response. */
 export type TargetAnswer = {
   readonly status: number;
   /** Its `Retry-After`; 0 for none. */
@@ -14,10 +14,10 @@ export type TargetAnswer = {
   readonly limits: readonly ProviderLimit[];
 };
 
-/** How a call ended for its target. `left`: its caller went away, or it was never sent. */
+/** How a call ended for its target. `left`: the caller disconnected, or the call was never sent. */
 export type TargetEnding = 'served' | 'failed' | 'left';
 
-/** Time is an argument: whole monotonic milliseconds. */
+/** Times are whole monotonic milliseconds. */
 export class WatchedCall implements SentCall {
   readonly kind: string;
   readonly sentMs: number;
@@ -39,30 +39,32 @@ export class WatchedCall implements SentCall {
     this.#watches = watches;
     this.#pause = pause;
     for (const { health } of watches) health.sent(nowMs);
-    // The whole answer of a model takes as long as it is.
+    // The duration of a whole model response depends on its length, so it does not measure health.
     if (call.kind !== 'LLM') this.time();
   }
 
-  /** Its latency counts. Needed for a call of a model, if that streams; right after it was allowed. */
+  /**
+   * Measures this call's latency. For a streaming model call, the front end calls it right after the call is allowed.
+   */
   time(): void {
     this.#isTimed = true;
     for (const { health } of this.#watches) health.time(this);
   }
 
-  /** `key`: a hash of the API key that it was sent with. */
+  /** Records the head of the response. `key` is a hash of the call's API key. */
   answered(answer: TargetAnswer, key: number, nowMs: number): void {
     const { status, retryAfterMs, limits } = answer;
     const concerned = this.#concernedBy(answer, key, nowMs);
     for (const { room } of concerned) for (const limit of limits) room.tell(this.#model, limit, nowMs);
     if (status < 400) return;
-    // How fast a mistake of the caller is answered says nothing.
+    // The latency of an error response is no evidence of health.
     this.#isTimed = false;
     if (status !== 429 && status < 500) return;
     this.#fail(concerned);
     if (retryAfterMs > 0) for (const watch of concerned) this.#pause(watch, retryAfterMs, nowMs);
   }
 
-  /** The watches for which this answer is about the target, and not about its key alone. */
+  /** The watches for which this response is evidence about the target, not only about its API key. */
   #concernedBy({ status, limits }: TargetAnswer, key: number, nowMs: number): readonly TargetWatch[] {
     if (status === 429 || (status < 500 && limits.some(isLow)))
       return this.#watches.filter(({ keys }) => !keys.isShortAlone(key, nowMs));
@@ -70,14 +72,14 @@ export class WatchedCall implements SentCall {
     return this.#watches;
   }
 
-  /** The first token of a model has come, or the first bytes of another answer. */
+  /** Records the first token of a model response, or the first bytes of any other response. */
   served(nowMs: number): void {
     if (this.#state !== 'waiting') return;
     this.#state = 'served';
     for (const { health } of this.#watches) health.served(this, this.#isTimed, nowMs);
   }
 
-  /** Once. `actual`: what it used, as far as that is known. */
+  /** Ends the call; call it once. `actual` is the call's usage, as far as it is known. */
   end(ending: TargetEnding, actual: CostVector | undefined, nowMs: number): void {
     if (ending === 'served') this.served(nowMs);
     else if (ending === 'failed') this.fail();
@@ -87,7 +89,7 @@ export class WatchedCall implements SentCall {
     }
   }
 
-  /** The target has failed it, also after it began to serve it. */
+  /** Records that the target failed the call, even after it began to respond. */
   fail(): void {
     this.#fail(this.#watches);
   }

@@ -1,25 +1,30 @@
-// The laws of requests for approval. A book is the requests of one namespace, the oldest first. Whoever keeps it does one step at a
-// time, and stores the book before anybody learns the result.
+// The state changes of approval requests, as pure functions over the list of one namespace's requests, oldest first.
+// The caller applies one step at a time, and stores the new list before it returns the result.
 
 import { parseAmount } from '../policy/value/amount.ts';
 import { type Approval, type PersonAnswer, type Question, REQUEST_MS, type Verdict } from './approval.ts';
 
 export type Book = readonly Approval[];
 
-/** `book` is the same object where nothing has changed. `answered`: for the record. */
+/**
+ * The list is the same object if nothing has changed. `answered` is the newly answered request, for the audit record.
+ */
 export type Step<Result> = { readonly book: Book; readonly result: Result; readonly answered?: Approval };
 
-/** Open requests of a book, and of one agent in it. */
+/** The most open requests in a list, and of one agent in it. */
 export const MAX_OPEN = 64;
 export const MAX_OPEN_OF_AGENT = 16;
 
-/** Answered requests that are kept, of each state. Beyond it the oldest is forgotten, and its call asks again. */
+/** The most answered requests that are kept in each state. Beyond it the oldest is evicted, and its call asks again. */
 export const MAX_ANSWERED = 64;
 
-/** For so long after a yes, a budget that still denies is taken not to have its extra amount yet. */
+/** For this long after an approval, a budget that still denies is assumed not to have received its extra amount yet. */
 export const ARRIVAL_MS = 3_000;
 
-/** `claim` is random, and the same when the question is repeated because no verdict came. `id` is for a new request. */
+/**
+ * `claim` is random, and stays the same if the question is retried because no verdict came. `id` is used for a new
+ * request.
+ */
 export type Consultation = {
   readonly question: Question;
   readonly subject: string;
@@ -27,13 +32,15 @@ export type Consultation = {
   readonly id: string;
 };
 
-/** `approval`: as it is now. invalid: `problem` completes "--amount". failed: the budget did not take the amount. */
+/**
+ * `approval` is the current state. invalid: `problem` completes "--amount". failed: the budget did not take the amount.
+ */
 export type AnswerOutcome =
   | { readonly outcome: 'done' | 'unchanged' | 'used'; readonly approval: Approval }
   | { readonly outcome: 'unknown' }
   | { readonly outcome: 'invalid' | 'failed'; readonly problem: string };
 
-/** Opens a request unless there is one. The yes for a tool call goes to the first claim, and to no other. */
+/** Opens a request unless one exists. The approval of a tool call goes only to the first claim. */
 export function consult(stored: Book, asked: Consultation, wallMs: number): Step<Verdict> {
   const book = withoutEnded(stored, wallMs);
   const own = book.filter(({ subject }) => subject === asked.subject);
@@ -54,7 +61,7 @@ export function consult(stored: Book, asked: Consultation, wallMs: number): Step
 
 function openRequest(book: Book, { question, subject, id }: Consultation, wallMs: number): Step<Verdict> {
   const open = book.filter(({ state }) => state === 'open');
-  // Budgets of the cluster have one book for all namespaces, each of which can name many agents.
+  // Cluster budgets have one list for all namespaces, and each namespace can name many agents. So count by namespace.
   const isOfCluster = question.budget !== undefined && question.policy.startsWith('/');
   const ofAgent = open.filter(
     ({ namespace, agent }) => namespace === question.namespace && (isOfCluster || agent === question.agent),
@@ -69,13 +76,16 @@ function openRequest(book: Book, { question, subject, id }: Consultation, wallMs
   return toStep([...book, opened], 'open', opened);
 }
 
-/** The call that took a yes with this claim was never made: its repeat may have it. */
+/** Returns an approval whose call was never made, so that a retry can use it. */
 export function giveBack(book: Book, claim: string): Book {
   const used = book.find((each) => each.state === 'used' && !each.budget && each.claim === claim);
   return used === undefined ? book : withChanged(book, { ...used, state: 'approved', claim: '' });
 }
 
-/** An answer replaces an earlier one until a yes is used. A yes for a budget is used at once: whoever keeps the book adds its amount. */
+/**
+ * Applies an answer. It replaces an earlier one until an approval is used. A budget approval is used at once: the
+ * caller adds its amount.
+ */
 export function answer(stored: Book, said: PersonAnswer, wallMs: number): Step<AnswerOutcome> {
   const book = withoutEnded(stored, wallMs);
   const before = book.find(({ id }) => id === said.id);
@@ -94,7 +104,7 @@ export function answer(stored: Book, said: PersonAnswer, wallMs: number): Step<A
   return { book: withChanged(book, approval), result: { outcome: 'done', approval }, answered: approval };
 }
 
-/** A text where the amount is wrong. */
+/** The amount to add, or an error message if it is invalid. */
 function amountOf({ budget }: Approval, { isYes, amount }: PersonAnswer): number | string {
   if (amount === undefined) return budget?.amount ?? 0;
   if (budget === undefined || !isYes) return 'goes only with a yes for a budget: leave it out';
@@ -103,7 +113,7 @@ function amountOf({ budget }: Approval, { isYes, amount }: PersonAnswer): number
   return parsed.steps > 0 ? parsed.steps : 'must be above 0: to allow nothing, deny the request';
 }
 
-/** The same object where none has ended. */
+/** Removes expired requests. Returns the same object if none has expired. */
 export function withoutEnded(book: Book, wallMs: number): Book {
   const left = book.filter(({ untilMs }) => wallMs < untilMs);
   return left.length === book.length ? book : left;

@@ -11,11 +11,11 @@ export type ApprovalRule = {
   readonly policy: PolicyName;
   readonly when: string | undefined;
   readonly isShadow: boolean;
-  /** What cannot be evaluated holds. */
+  /** Whether the call needs approval. A condition that cannot be evaluated counts as true. */
   holdsFor(call: Call): boolean;
 };
 
-/** Enforced ones first, so that the first that holds decides. */
+/** The rules of these policies, enforced ones first, so that the first match decides. */
 export function approvalRulesOf(tools: readonly ToolRule[]): ApprovalRule[] {
   return tools
     .toSorted((a, b) => Number(a.shadow) - Number(b.shadow))

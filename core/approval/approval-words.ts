@@ -1,27 +1,29 @@
-// What agents are told of a request for approval. No text of theirs is in it.
+// The denials that agents get for approval requests. They contain no text from the agent.
 
 import type { Denial, PolicyName } from '../denial/denial.ts';
 import type { Verdict } from './approval.ts';
 
-/** Short: the repeat is held again, and so goes on as soon as there is an answer. */
+/** Short, because the retry is held again and so continues as soon as there is an answer. */
 const REPEAT_MS = 1_000;
 
 const FULL_MS = 5_000;
 
 const WAITS = 'waits for a person to answer the approval request';
 
-/** Longer texts are not ours. */
+/** Longer texts are not Flyball's denials. */
 const MAX_DENIAL = 4_096;
 
-/** Is this result of a tool our word that it waits? An agent that gets it again and again is no runaway. */
+/**
+ * Whether this tool result is Flyball's "waits for approval" denial. An agent that gets it repeatedly is not a runaway.
+ */
 export function saysItWaits(result: string): boolean {
   return result.length <= MAX_DENIAL && result.includes(WAITS);
 }
 
-/** What a call waits under: a policy, and the limits of a budget. */
+/** What requires the approval: a policy, and for a budget the violated limits. */
 export type Asker = Pick<Denial, 'violations'> & { readonly policy: PolicyName };
 
-/** The denial of a call whose client can wait no longer. Without a verdict nobody could be asked. */
+/** The denial for a call whose client can wait no longer. `verdict` is undefined if the request could not be opened. */
 export function denyWaiting(asker: Asker, verdict: Verdict | undefined): Denial {
   if (verdict === undefined || verdict.kind === 'full') {
     const cause =
@@ -34,7 +36,7 @@ export function denyWaiting(asker: Asker, verdict: Verdict | undefined): Denial 
   return { ...asker, class: 'THROTTLED', reason: 'APPROVAL_PENDING', waitMs: REPEAT_MS, detail };
 }
 
-/** A call that Shadow lets pass. */
+/** The denial that mode Shadow records for a call that would have needed approval. */
 export function denyUnasked(policy: PolicyName): Denial {
   const detail = 'A person would have been asked to allow this call.';
   return {
@@ -47,14 +49,14 @@ export function denyUnasked(policy: PolicyName): Denial {
   };
 }
 
-/** A person has said no: to a tool call, or to more of the budget whose denial this is. */
+/** The denial after a person has said no: to a tool call, or to raising the budget that caused `ofBudget`. */
 export function denyRejected(policy: PolicyName, id: string, ofBudget: Denial | undefined): Denial {
   if (ofBudget === undefined)
     return forbid(policy, `A person has denied this call (approval request ${id}).`);
   return { ...ofBudget, policy, detail: `A person has denied more (approval request ${id}).` };
 }
 
-/** Nobody could know what a yes would allow. */
+/** The denial for a call whose arguments cannot be shown, so that a person could not know what they approve. */
 export function denyUnseen(policy: PolicyName): Denial {
   return forbid(
     policy,

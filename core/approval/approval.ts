@@ -2,27 +2,27 @@
 
 import type { Unit } from '../call/unit.ts';
 
-/** How long a request stays open, and how long the answer about a tool call holds, from when it was asked. */
+/** How long a request stays open, and how long the answer about a tool call is valid, from when it was opened. */
 export const REQUEST_MS = 24 * 3_600_000;
 
-/** Characters of the arguments that a person is shown. */
+/** The most characters of the arguments that a person is shown. */
 export const MAX_SHOWN = 1_000;
 
 /** The bucket of a budget that is used up. Amounts are in the unit's smallest step. */
 export type AskedBudget = {
-  /** Id of its rule. */
+  /** The id of the budget's rule. */
   readonly rule: string;
   /** Both as in `BucketName`. */
   readonly key: readonly string[];
   readonly payer: string;
   readonly unit: Unit;
-  /** What a yes adds unless it names an amount. */
+  /** The amount that an approval adds by default. */
   readonly amount: number;
-  /** When its period ends, by the wall clock; left out for one that never does. */
+  /** When the period ends, by the wall clock; absent if it never does. */
   readonly endMs?: number | undefined;
 };
 
-/** What a sidecar wants to know of a person. */
+/** What a sidecar asks a person to approve. */
 export type Question = {
   readonly namespace: string;
   readonly agent: string;
@@ -31,44 +31,46 @@ export type Question = {
   readonly policy: string;
   /** For people: the tool and its upstream, or the limit and its key. */
   readonly what: string;
-  /** Of all that a tool call says, shown or not; '' for a budget. */
+  /** A digest of the whole tool call, including parts that are not shown; '' for a budget. */
   readonly digest: string;
   /** The arguments of a tool call, for people. It is never logged, and '' once there is an answer. */
   readonly shown: string;
-  /** Left out for a tool call. */
+  /** Absent for a tool call. */
   readonly budget?: AskedBudget | undefined;
 };
 
-/** used: a call has taken the yes, or its amount was added to the budget. */
+/** used: a call has used the approval, or its amount was added to the budget. */
 export const APPROVAL_STATES = ['open', 'approved', 'denied', 'used'] as const;
 
 /** Times are by the wall clock. */
 export type Approval = Question & {
   readonly id: string;
-  /** The same for all questions that one answer is for. */
+  /** The same for all questions that one answer applies to. */
   readonly subject: string;
   readonly state: (typeof APPROVAL_STATES)[number];
   readonly askedMs: number;
-  /** From then on it is as if it had never been asked. */
+  /** When the request expires and is forgotten. */
   readonly untilMs: number;
   /** Who has answered, and when; '' and 0 while it is open. */
   readonly by: string;
   readonly answeredMs: number;
-  /** The claim that has taken the yes; '' where none has. */
+  /** The claim that has used the approval; '' if none has. */
   readonly claim: string;
-  /** A webhook has taken it. */
+  /** True once a webhook has accepted the notification. */
   readonly isNotified: boolean;
 };
 
-/** What waiting calls are to do. yes: one tool call may go, or the budget has been raised. full: too many requests are open. */
+/**
+ * The result for waiting calls. yes: one tool call may proceed, or the budget was raised. full: too many open requests.
+ */
 export type Verdict = {
   readonly kind: 'open' | 'yes' | 'no' | 'full';
-  /** Of the request, and who has answered it; '' where there is none. */
+  /** The id of the request, and who answered it; '' if there is none. */
   readonly id: string;
   readonly by: string;
 };
 
-/** What a person says. `amount`: as it is written in a policy. */
+/** A person's answer. `amount` is written as in a policy. */
 export type PersonAnswer = {
   readonly id: string;
   readonly isYes: boolean;

@@ -12,17 +12,20 @@ import { MAX_STEPS } from '../policy/value/amount.ts';
 import type { Approval, AskedBudget, Question } from './approval.ts';
 import { MAX_WHAT } from './parse-approval.ts';
 
-/** Of its limit: what a yes adds unless it names an amount. */
+/** The fraction of the limit that an approval adds by default. */
 const USUAL_SHARE = 0.25;
 
-/** Undefined unless one of these rules that asks has denied the call because its budget is used up, and a yes could help. */
+/**
+ * The question for a denied call. Undefined unless an exhausted budget with action Ask denied it, and an approval could
+ * help.
+ */
 export function toBudgetQuestion(
   rules: readonly LimitRule[],
   call: Call,
   { reason, violations: [binding, ...others], detail }: Denial,
   wallMs: number,
 ): Question | undefined {
-  // Keys that share a bucket have none of their own to raise.
+  // Keys in the overflow bucket have no bucket of their own to raise.
   if (reason !== 'BUDGET_EXHAUSTED' || binding === undefined || detail === OVERFLOW_DETAIL) return undefined;
   const ruleOf = ({ limit, policy }: Violation): LimitRule | undefined =>
     rules.find((each) => each.limit === limit && policyLabel(policyOf(each)) === policyLabel(policy));
@@ -33,7 +36,7 @@ export function toBudgetQuestion(
   const endMs = endOf(rule);
   const isInVain = others.some((violation) => {
     const other = ruleOf(violation);
-    // One with a pace may have room again long before its end.
+    // A paced budget may allow calls again long before its period ends.
     return (
       other !== undefined &&
       !other.needsApproval &&
@@ -55,7 +58,10 @@ export function toBudgetQuestion(
   return { namespace, agent, user, ...describeBudget(budget), digest: '', shown: '', budget };
 }
 
-/** Of a sum in whole shares: the amount is printed and recorded, and an argument never is. */
+/**
+ * The default amount. For ArgumentSum it is rounded up to whole shares, because it is printed and recorded, and
+ * arguments never are.
+ */
 function amountFor(rule: LimitRule, call: Call, { requested, remaining }: Violation): number {
   const share = rule.quota * USUAL_SHARE;
   const summand = sumsOf([rule], call)?.[rule.id];
@@ -65,7 +71,7 @@ function amountFor(rule: LimitRule, call: Call, { requested, remaining }: Violat
   );
 }
 
-/** From the id of its rule and its key alone. */
+/** Describes a budget for people, using only its rule id and key. */
 export function describeBudget({
   rule,
   key: [, , ...values],
@@ -76,7 +82,7 @@ export function describeBudget({
   return { policy: policyLabel({ namespace, name: policy }), what: what.slice(0, MAX_WHAT) };
 }
 
-/** The extra amount that an answer gives; undefined unless it is a yes for a budget. */
+/** The extra amount that an answer grants; undefined unless it approves a budget request. */
 export function toExtraAmount({ id, state, budget, by, answeredMs }: Approval): BudgetAct | undefined {
   if (budget === undefined || state !== 'used') return undefined;
   const { rule: ruleId, key, payer, amount: units } = budget;

@@ -1,4 +1,4 @@
-// Questions and requests from JSON that others wrote. Fields that are not known here are dropped.
+// Parses questions and approval requests from JSON that another process wrote. Unknown fields are dropped.
 
 import { UNITS } from '../call/unit.ts';
 import { listOf, mapOf } from '../common/plain-value.ts';
@@ -7,7 +7,7 @@ import { APPROVAL_STATES, type Approval, type AskedBudget, MAX_SHOWN, type Quest
 
 type Checks<Of> = Readonly<Record<keyof Of, (value: unknown) => boolean>>;
 
-/** Characters of `what`. */
+/** The most characters of `what`. */
 export const MAX_WHAT = 512;
 
 /** The last time that a Date can hold. */
@@ -49,7 +49,7 @@ const REQUEST: Checks<Omit<Approval, keyof Question>> = {
   isNotified: (value) => typeof value === 'boolean',
 };
 
-/** Undefined for data that is no question. */
+/** Undefined if the data is not a valid question. */
 export function parseQuestion(data: unknown): Question | undefined {
   const question = pick(QUESTION, data);
   const { budget: written } = mapOf(data);
@@ -58,7 +58,7 @@ export function parseQuestion(data: unknown): Question | undefined {
   return budget && { ...question, budget };
 }
 
-/** The requests of a list, without what is none. */
+/** The valid requests in a list; invalid entries are skipped. */
 export function parseApprovals(data: unknown): Approval[] {
   return listOf(data).flatMap((each) => {
     const [question, request] = [parseQuestion(each), pick(REQUEST, each)];

@@ -1,24 +1,25 @@
-// A tool call as a person sees it: one line with its arguments as JSON, in which nothing is invisible and every cut is marked.
+// Formats a tool call for a person: one line with its arguments as JSON. Invisible characters are escaped, and every
+// cut is marked.
 
 import { isMap } from '../common/plain-value.ts';
 import { MAX_SHOWN } from './approval.ts';
 
-/** Characters that a terminal would hide or obey. */
+/** Characters that a terminal would hide or interpret. */
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}\p{DI}]/gu;
 
-/** Of each argument, however many there are. */
+/** The least characters that are shown of each argument, however many there are. */
 const LEAST_SHOWN = 60;
 
-/** Of the method, path and query. */
+/** The most characters of method, path and query together. */
 const MAX_LINE = 400;
 
 /** Room for the mark of a cut. */
 const MARK_LENGTH = 32;
 
 /**
- * `line`: the request line of a plain HTTP call, or ''. At most MAX_SHOWN characters, the same for equal data. Long arguments are cut
- * before short ones. Those that `when` names come first, so that no number of others pushes them out.
- * Undefined where they nest too deeply to be written.
+ * `line` is the request line of a plain HTTP call, or ''. The result has at most MAX_SHOWN characters, and is the same
+ * for equal data. Long arguments are cut before short ones. Arguments that `when` names come first, so that other
+ * arguments cannot push them out. Undefined if the arguments are nested too deeply to serialize.
  */
 export function showCall(
   line: string,
@@ -39,7 +40,7 @@ export function showCall(
   }
 }
 
-/** One argument. `within` cuts the long texts in a list or object before that itself. */
+/** One argument. `within` first cuts long strings inside a list or object, and only then the whole. */
 type Field = { readonly whole: string; within(most: number): string };
 
 function toField(name: string, value: unknown): Field {
@@ -67,7 +68,7 @@ function joinWithin(fields: readonly Field[], room: number): string {
   return cut(fields.map(({ within }) => within(most)).join(','), room);
 }
 
-/** How long each may stay so that all fit. */
+/** The length to which items must be cut so that all fit. */
 function longestWithin(lengths: readonly number[], room: number): number {
   let most = Math.max(LEAST_SHOWN, room);
   while (most > LEAST_SHOWN && sumOf(lengths, most) > room)

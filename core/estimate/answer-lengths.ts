@@ -1,9 +1,9 @@
-// How long the answers of one agent and model get: a table of survival over steps of length on a log scale. Each step
-// forgets with the calls that reach it, so many short answers do not make the few long ones forgotten.
+// Learns the response lengths of one agent and model, as a survival table over length steps on a log scale. Each step
+// decays only with the calls that reach it, so many short responses do not erase the few long ones.
 
 const STEPS_PER_OCTAVE = 2;
 
-/** The longest answer that is told apart from longer ones; the most that models write. */
+/** The longest response that the table resolves; the most that models write. */
 export const LONGEST_ANSWER_TOKENS = 2 ** 17;
 
 const STEPS = Math.log2(LONGEST_ANSWER_TOKENS) * STEPS_PER_OCTAVE + 1;
@@ -12,23 +12,23 @@ const STEPS = Math.log2(LONGEST_ANSWER_TOKENS) * STEPS_PER_OCTAVE + 1;
 const MEMORY = 200;
 
 /**
- * Believed before a call was seen: as if so many calls had come to each step, of which 1 / (1 + x / median) got longer
- * than x tokens. The tail is heavy, so that an answer longer than any before is expected to go on.
+ * The prior: as if this many calls had reached each step, and 1 / (1 + x / median) of them got longer than x tokens.
+ * The tail is heavy, so a response that is longer than any before is expected to continue.
  */
 const PRIOR = { calls: 3, medianTokens: 400 };
 
-/** What was learned, to go on from later: by step the calls that reached it, and those of them that ended there. */
+/** A snapshot of the table: for each step, the calls that reached it and the calls that ended there. */
 export type LearnedLengths = { readonly reached: readonly number[]; readonly ended: readonly number[] };
 
-/** What is learned of the lengths of answers. All lengths are in tokens; what is returned is whole. */
+/** The learned distribution of response lengths. All lengths are in tokens; results are whole numbers. */
 export class AnswerLengths {
-  /** Calls that reached each step, and those of them that ended there; both forget. */
+  /** For each step, the calls that reached it and the calls that ended there. Both decay. */
   readonly #reached = new Float64Array(STEPS).fill(PRIOR.calls);
   readonly #ended = Float64Array.from({ length: STEPS }, (_, step) => {
     const longerThanBefore = step === 0 ? 1 : longerShare(lengthAt(step - 0.5));
     return PRIOR.calls * (1 - longerShare(lengthAt(step + 0.5)) / longerThanBefore);
   });
-  /** Expected length in the end of an answer that has reached each step. */
+  /** For each step, the expected final length of a response that has reached it. */
   readonly #final = new Float64Array(STEPS);
   #median = 0;
   #mean = 0;
@@ -41,17 +41,17 @@ export class AnswerLengths {
     return { reached: [...this.#reached], ended: [...this.#ended] };
   }
 
-  /** `expected(0)`, which every estimate asks for. */
+  /** `expected(0)`, cached because every estimate needs it. */
   get mean(): number {
     return this.#mean;
   }
 
-  /** The same for `quantile(0.5)`. */
+  /** `quantile(0.5)`, cached too. */
   get median(): number {
     return this.#median;
   }
 
-  /** Goes on from there. Numbers that no table has are passed over. */
+  /** Restores a snapshot. An invalid snapshot is ignored. */
   resume({ reached, ended }: LearnedLengths): void {
     const isWhole = reached.length === STEPS && ended.length === STEPS;
     if (!isWhole || !reached.every((calls, step) => isShare(ended[step] as number, calls))) return;
@@ -60,7 +60,7 @@ export class AnswerLengths {
     this.#expect();
   }
 
-  /** An answer ended with so many tokens: at least 0. `isCut`: it would have gone on, nobody knows how far. */
+  /** Records a response of `tokens` tokens, at least 0. `isCut`: it was cut off, so its full length is unknown. */
   learn(tokens: number, isCut = false): void {
     const last = stepOf(tokens);
     for (let step = 0; step <= last; step++) {
@@ -72,7 +72,7 @@ export class AnswerLengths {
     this.#expect(last);
   }
 
-  /** The expected length in the end of an answer that has `seen` tokens by now; of a new one for 0. At least `seen`. */
+  /** The expected final length of a response that has `seen` tokens so far (0 for a new one). At least `seen`. */
   expected(seen: number): number {
     return Math.max(seen, Math.ceil(this.#final[stepOf(seen)] as number));
   }
@@ -87,7 +87,10 @@ export class AnswerLengths {
     return LONGEST_ANSWER_TOKENS;
   }
 
-  /** From the longest step that has changed down: an answer ends at its step, or is as long as one that reaches the next. */
+  /**
+   * Recomputes downwards from the changed step. A response ends at its step, or is as long as one that reaches the
+   * next.
+   */
   #expect(changed = STEPS - 1): void {
     let final = changed === STEPS - 1 ? lengthAt(STEPS) : (this.#final[changed + 1] as number);
     for (let step = changed; step >= 0; step--) {
@@ -116,7 +119,7 @@ function stepOf(tokens: number): number {
   return Math.min(STEPS - 1, Math.round(Math.log2(Math.max(1, tokens)) * STEPS_PER_OCTAVE));
 }
 
-/** By twice the step: each call asks for all of them. */
+/** The length at each half step, precomputed because each call needs all of them. */
 const LENGTHS = Float64Array.from({ length: 2 * STEPS + 1 }, (_, at) => 2 ** (at / 2 / STEPS_PER_OCTAVE));
 
 /** `step` is a whole number or a half. */

@@ -3,7 +3,7 @@
 // Input: a sum over the features of the body, learned per model family (input-model.ts).
 // Output (answer-lengths.ts), the share of input read from caches, and input that bodies only point to: learned per agent
 // and model (pair-history.ts).
-// Only `learn` remembers anything, so names that callers invent cost no memory until an upstream has served them.
+// Only `learn` stores anything, so invented model names cost no memory until an upstream has served them.
 
 import { type CountedTokens, wholeInputTokens } from '../call/counted-tokens.ts';
 import type { TokenEstimate } from '../call/token-estimate.ts';
@@ -17,28 +17,31 @@ import { modelFamily } from './model-family.ts';
 import { COLD_UNSEEN_TOKENS, PairHistory } from './pair-history.ts';
 import { createFeatureVector, readFeatures } from './token-weights.ts';
 
-/** Families that learn apart; all further ones share one model. */
+/** The most model families that learn separately; all further ones share one input model. */
 export const MOST_FAMILIES = 64;
 
-/** Pairs of agent and model that are remembered; the one that learned longest ago makes room. */
+/** The most pairs of agent and model that are kept. The least recently updated pair is evicted. */
 export const MOST_PAIRS = 1_024;
 
-/** How fast a model writes before it was timed. */
+/** The assumed output speed of a model that has not been timed yet. */
 const UNTIMED_TOKENS_PER_S = 70;
 
-/** Shorter calls tell more about the way to the model than about its speed. */
+/** Shorter calls measure the round trip to the model more than its speed. */
 const LEAST_TIMED_MS = 5_000;
 
 /** Weight of the newest call in the mean speed of its model. */
 const SPEED_WEIGHT = 0.1;
 
-/** What is held for the rest of an answer, as a multiple of what is expected: calls differ, and end together. */
+/** The reservation for the rest of a response, as a multiple of the expected rest: calls vary, and may end together. */
 const REST_FACTOR = 2;
 
-/** A strict limit sets aside at least so much more input than is expected: more than estimates of a family that is known are off. */
+/**
+ * A strict limit reserves at least this multiple of the expected input. It exceeds the estimation error of a known
+ * family.
+ */
 export const INPUT_MARGIN = 1.15;
 
-/** Output reserved in strict mode where neither a cap nor the model's maximum is known, and no longer output was seen. */
+/** Output reserved in strict mode if neither a cap nor the model's maximum is known, and no longer output was seen. */
 export const UNBOUNDED_OUTPUT_TOKENS = 4_096;
 
 /** What is known of a call before it runs. */
@@ -46,7 +49,10 @@ export type EstimateInput = {
   readonly agent: string;
   /** As the caller wrote it. */
   readonly model: string;
-  /** What the provider keeps and the call goes on with, by its id: a conversation, which grows by the call, or an earlier answer. */
+  /**
+   * The id of provider-side state that the call continues: a conversation, which the call extends, or an earlier
+   * response.
+   */
   readonly conversation?: string | undefined;
   readonly previousAnswer?: string | undefined;
   /** Undefined when the body was not scanned (too large): then all of `bodyBytes` counts as code. */
@@ -58,7 +64,7 @@ export type EstimateInput = {
   readonly modelMaxOutputTokens: number | undefined;
 };
 
-/** What an earlier process has learned of the answers of one agent and model. */
+/** The response lengths that an earlier process has learned for one agent and model. */
 export type LearnedAnswers = LearnedLengths & { readonly agent: string; readonly model: string };
 
 /** What is remembered of one model name. */
@@ -78,19 +84,19 @@ type Pair = { readonly history: PairHistory; learnedAt: number };
 export class Estimator {
   readonly #families = new Map<string, InputModel>();
   readonly #otherFamilies = new InputModel();
-  /** Never learns: what is believed of a family that was not seen yet. */
+  /** Never learns: the prior for a family that was not seen yet. */
   readonly #unseenFamily = new InputModel();
   readonly #models = new Map<string, ModelEntry>();
   readonly #conversations = new KeptConversations();
   readonly #vector = createFeatureVector();
   #pairs = 0;
   #learned = 0;
-  /** The largest p99 of any pair that was forgotten: strictly a pair without history is never given less. */
+  /** The largest p99 of any evicted pair. A strict estimate for a pair without history is never lower. */
   #forgottenOutput = 0;
-  /** Never learns: what is believed of a pair that was not seen yet. */
+  /** Never learns: the prior for a pair that was not seen yet. */
   readonly #unseenAnswers = new AnswerLengths();
 
-  /** The lengths of all answers by agent and model; what learned last comes first. */
+  /** A snapshot of the response lengths by agent and model, most recently updated first. */
   learnedAnswers(): LearnedAnswers[] {
     const pairs = [...this.#models].flatMap(([model, { agents }]) =>
       [...agents].map(([agent, pair]) => ({ agent, model, pair })),
@@ -99,7 +105,7 @@ export class Estimator {
     return pairs.map(({ agent, model, pair }) => ({ agent, model, ...pair.history.answers.learned }));
   }
 
-  /** Goes on from there. To be called before anything is learned. */
+  /** Restores a snapshot. Call it before anything is learned. */
   resume(answers: readonly LearnedAnswers[]): void {
     for (const each of answers.toReversed())
       this.#pairOf(this.#entryOf(each.model), each.agent).history.answers.resume(each);
@@ -145,8 +151,8 @@ export class Estimator {
   }
 
   /**
-   * Output tokens to hold for a call that has `seen` of them by now: these, and twice what it will probably still write; never
-   * more than it can. Whole.
+   * Output tokens to reserve for a call that has written `seen` so far: these, plus twice the expected rest. A whole
+   * number, and never more than the call can write.
    */
   heldOutput(call: EstimateInput, seen: number): number {
     const rest = this.#answersOf(call).expected(seen) - seen;
@@ -154,8 +160,9 @@ export class Estimator {
   }
 
   /**
-   * The least cap that helps such a call, and never more than it can write. `beside` calls that may still give something back all but one
-   * in a hundred answers fit; `alone` nine in ten of those that were seen, and at least half of those to be expected. Whole.
+   * The smallest output cap that is useful for this call, as a whole number, and never more than it can write.
+   * - `beside` (other open calls may still release units): 99 % of responses fit.
+   * - `alone`: 90 % of the responses seen fit, and at least half of the expected ones.
    */
   usefulOutput(call: EstimateInput, when: 'alone' | 'beside'): number {
     const answers = this.#answersOf(call);
@@ -169,12 +176,12 @@ export class Estimator {
     return Math.min(this.#answersOf(call).mean, mostOutput(call));
   }
 
-  /** Whole output tokens that the call has probably written in this time, of which none was seen. */
+  /** Estimates the whole output tokens that a call has written in this time, if none of its output was seen. */
   unseenOutput({ model }: Pick<EstimateInput, 'model'>, ranMs: number): number {
     return Math.ceil((ranMs / 1_000) * (this.#models.get(model)?.tokensPerS ?? UNTIMED_TOKENS_PER_S));
   }
 
-  /** A call from which was learned has written so many tokens in this time. */
+  /** Learns a model's speed from a call that `learn` has seen, and that wrote this many tokens in this time. */
   learnSpeed({ model }: Pick<EstimateInput, 'model'>, outputTokens: number, ranMs: number): void {
     const entry = this.#models.get(model);
     if (entry === undefined || ranMs < LEAST_TIMED_MS) return;
@@ -192,9 +199,9 @@ export class Estimator {
   }
 
   /**
-   * Learns from a settled call and returns predicted / actual input tokens as they stood before (for the histogram of
-   * errors). A usage without input, or with a count that is negative or not finite, is not learned from: undefined. `isCut`: the
-   * answer would have been longer, had it not been for a cap of ours.
+   * Learns from a settled call. Returns predicted / actual input tokens from before learning, for the error histogram.
+   * Ignores a usage without input, or with a negative or non-finite count, and returns undefined. `isCut`: Flyball's
+   * output cap cut the response short.
    */
   learn(call: EstimateInput, usage: Usage, isCut = false): number | undefined {
     if (!isLearnable(usage)) return undefined;
@@ -205,19 +212,19 @@ export class Estimator {
     const shown = entry.input.expected(this.#vector);
     const exact = exactTokens(call);
     const predicted = shown + exact + this.#unseenTokens(call, shown, history, 0.5);
-    // Of a call that shows only a part of its input nobody knows which part cost what.
+    // If the body shows only part of the input, the cost of each part is unknown.
     if (hasReferences(call)) history.learnUnseen(Math.max(0, actual - shown - exact));
     else entry.input.learn(this.#vector, Math.max(1, actual - exact));
     history.learn(usage, isCut);
     const keptAs = call.conversation ?? usage.id;
-    // What was compacted, or asked of an advisor, is not in the conversation.
+    // Tokens of compaction or of an advisor are not part of the conversation.
     const [message = usage] = usage.parts ?? [];
     if (keptAs !== undefined)
       this.#conversations.learn(keptAs, wholeInputTokens(message) + message.outputTokens);
     return predicted / actual;
   }
 
-  /** Tokens that the model reads beside the `shown` ones, exceeded by 1 - `share` of such calls. */
+  /** Tokens that the model reads in addition to the `shown` ones, at the quantile `share`. */
   #unseenTokens(call: EstimateInput, shown: number, pair: PairHistory | undefined, share: number): number {
     const references = call.features?.references ?? 0;
     if (references === 0) return 0;
@@ -236,7 +243,7 @@ export class Estimator {
     return Math.max(UNBOUNDED_OUTPUT_TOKENS, pair?.p99 ?? 0, this.#forgottenOutput);
   }
 
-  /** The model of a family, without making one. */
+  /** The input model of a family, without creating one. */
   #knownFamily(family: string): InputModel {
     const full = this.#families.size >= MOST_FAMILIES;
     return this.#families.get(family) ?? (full ? this.#otherFamilies : this.#unseenFamily);
@@ -270,7 +277,7 @@ export class Estimator {
     const pair: Pair = { history: new PairHistory(), learnedAt: ++this.#learned };
     entry.agents.set(agent, pair);
     this.#pairs += 1;
-    // After adding: the new pair is the youngest, so it never makes room for itself.
+    // Evict after adding: the new pair is the newest, so it is never evicted itself.
     if (this.#pairs > MOST_PAIRS) this.#forgetOldestPair();
     return pair;
   }
@@ -292,7 +299,7 @@ export class Estimator {
   }
 }
 
-/** So many input tokens, and at least `known`, divided into those that a cache gives and the others. */
+/** Splits these input tokens, at least `known`, into cached and uncached ones. */
 function toCounted(tokens: number, known: number, uncachedShare: number, output: number): CountedTokens {
   const whole = Math.max(known, Math.ceil(tokens));
   const input = uncachedShare === 1 ? whole : Math.max(known, Math.ceil(tokens * uncachedShare));
@@ -304,12 +311,12 @@ function mostOutput({ maxOutputTokens, modelMaxOutputTokens }: EstimateInput): n
   return maxOutputTokens ?? modelMaxOutputTokens ?? Number.POSITIVE_INFINITY;
 }
 
-/** Tokens that the body gives as such. */
+/** Tokens that the body gives as token ids. */
 function exactTokens({ features }: EstimateInput): number {
   return features?.tokens ?? 0;
 }
 
-/** The part of the text of a body that stood in the conversation before. */
+/** The fraction of the body's text that was already in the conversation. */
 function repeatedShare({ features }: EstimateInput): number {
   if (features?.repeatedBytes === undefined) return 0;
   const { proseBytes, codeBytes, nonAsciiBytes, repeatedBytes } = features;

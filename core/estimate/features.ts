@@ -1,8 +1,8 @@
 // What a request body looks like to the estimator: counts, no text.
 
 /**
- * Features of the input of one LLM call, in bytes of UTF-8 text after JSON unescaping is ignored
- * (a byte of the body inside a string value that reaches the model).
+ * Features of the input of one LLM call. Bytes are those of the UTF-8 body inside string values that reach the model,
+ * without JSON unescaping.
  */
 export type InputFeatures = {
   /** Bytes of natural-language ASCII text. */
@@ -21,17 +21,16 @@ export type InputFeatures = {
   readonly media: number;
   /** Tool definitions. */
   readonly tools: number;
-  /** Tokens that the body gives by their numbers, so that each counts as itself. Absent counts as 0. */
+  /** Tokens that the body gives as token ids, so that each counts as one. Absent counts as 0. */
   readonly tokens?: number | undefined;
   /**
-   * Parts that the body only points to: a conversation, an earlier response, a prompt or an item that the provider has
-   * stored, what a tool of the provider finds. The model reads them too; how many tokens they have is learned per agent
-   * and model. Absent counts as 0.
+   * Parts that the body only refers to: a conversation, an earlier response, a stored prompt or item, or the results of
+   * a provider's tool. The model reads them too. Their size is learned per agent and model. Absent counts as 0.
    */
   readonly references?: number | undefined;
   /**
-   * Bytes of instructions and tools beside such parts: each call of a conversation shows them, and the provider does not keep them.
-   * Absent counts as 0.
+   * Bytes of instructions and tools in a body with references. Each call of a conversation repeats them, and the
+   * provider does not store them. Absent counts as 0.
    */
   readonly repeatedBytes?: number | undefined;
 };

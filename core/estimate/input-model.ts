@@ -1,15 +1,15 @@
-// The input tokens of one model family: the expected number, and what is exceeded once in ten and once in a hundred.
+// Predicts the input tokens of one model family: the expected number, p90 and p99.
 
 import { QuantileSketch } from './quantile-sketch.ts';
 import { dot, type FeatureVector, GROUPS, TokenWeights, WEIGHT_RULES } from './token-weights.ts';
 
 /**
- * How far actual may stand from predicted, learned for each group apart: one common ratio covers 77 % of CJK calls at
- * its p90 when prose and JSON share the family, four cover 90 %. Bounded to [1/4, 4], in steps of 3 %.
+ * The ratio of actual to predicted tokens is learned separately for each group. If prose and JSON share the family, the
+ * p90 of one common ratio covers 77 % of CJK calls, and four ratios cover 90 %. Bounded to [1/4, 4], in steps of 3 %.
  */
 const RATIO_SHAPE = { lowest: 1 / 4, octaves: 4, bucketsPerOctave: 24, memory: 200 };
 
-/** What is believed of a ratio before calls are seen: as if these calls had been. */
+/** The prior of a ratio: as if these calls had been seen. */
 const PRIOR_RATIOS: readonly (readonly [ratio: number, calls: number])[] = [
   [1, 3],
   [1.35, 1],

@@ -1,18 +1,18 @@
-// How long the conversations are that providers keep, so that a call which only points to one is known by it.
+// The lengths of conversations that providers store, to estimate calls that only refer to one.
 
-/** Conversations that are remembered; the one that was learned longest ago makes room. */
+/** The most conversations that are kept. The least recently updated one is evicted. */
 const MOST_CONVERSATIONS = 4_096;
 
-/** Tokens by the id under which a later call goes on with them. Only calls that were served are learned. */
+/** Tokens by the id with which a later call continues the conversation. Only served calls are learned. */
 export class KeptConversations {
   readonly #tokens = new Map<string, number>();
 
-  /** Undefined where the conversation is not known. */
+  /** Undefined if the conversation is unknown. */
   tokensOf(id: string | undefined): number | undefined {
     return id === undefined ? undefined : this.#tokens.get(id);
   }
 
-  /** The provider has kept so much under this id: all that the model has read and written by now. */
+  /** Records the tokens that the provider stores under this id: all that the model has read and written so far. */
   learn(id: string, tokens: number): void {
     this.#tokens.delete(id);
     this.#tokens.set(id, tokens);

@@ -1,4 +1,4 @@
-// The least number of input tokens that a text can have, whatever it says.
+// A lower bound on the input tokens of a text, regardless of its content.
 
 import type { InputFeatures } from './features.ts';
 
@@ -24,8 +24,8 @@ export function mostBytesPerToken(family: string): number {
 
 /**
  * Input tokens that a body with these features costs at least, before any is read from a cache. A whole number.
- * Real text has three to five bytes a token, so this is far below the truth: it is meant for bodies that no reading
- * could fit into a limit. It relies on the client escaping no letter that JSON lets it write as it is.
+ * Real text has three to five bytes a token, so this is far too low as an estimate. It is meant to find bodies that
+ * cannot fit a limit with any tokenization. It assumes that the client escapes no letter that JSON allows unescaped.
  */
 export function leastInputTokens(features: InputFeatures, bytesPerToken: number): number {
   const bytes = features.proseBytes + features.codeBytes + features.nonAsciiBytes;

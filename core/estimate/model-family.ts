@@ -39,7 +39,7 @@ const MAX_LENGTH = 40;
  * The family of a model as callers write it: `gpt-4o-mini-2024-07-18` -> `gpt-4o`,
  * `us.anthropic.claude-3-5-sonnet-20241022-v2:0` -> `claude-sonnet`, `openai/gpt-5-nano` -> `gpt-5`.
  * Total and pure: a name without rules is its own family (at most 40 characters), an empty one is `unknown`.
- * Names are the caller's: bound the number of families that you keep.
+ * Model names are client-supplied, so bound the number of families that you keep.
  */
 export function modelFamily(model: string): string {
   const name = bareName(model);
@@ -54,14 +54,17 @@ export function modelFamily(model: string): string {
   return family === '' ? UNKNOWN_FAMILY : family;
 }
 
-/** What providers append to the name of the same model: a date, a release, `latest`, and at Bedrock a revision behind the date. */
+/**
+ * Suffixes that providers append to the name of the same model: a date, a release, `latest`, or Bedrock's date and
+ * revision.
+ */
 const RELEASE = /-(?:latest|\d{4}-\d{2}-\d{2}|\d{2}-\d{4}|\d{2}-\d{2}|\d{8}(?:-v\d+)?|\d{3,4})$/;
 
 const MAX_NAME_LENGTH = 64;
 
 /**
- * A model without platform, owner and date, for metrics: `gpt-5-mini-2025-08-07` -> `gpt-5-mini`. Unlike its family it tells apart
- * models with different prices. At most 64 characters; `unknown` for an empty name.
+ * A model name without platform, owner and date, for metrics: `gpt-5-mini-2025-08-07` -> `gpt-5-mini`. Unlike the
+ * family, it distinguishes models with different prices. At most 64 characters; `unknown` for an empty name.
  */
 export function modelName(model: string): string {
   return bareName(model).replace(RELEASE, '').slice(0, MAX_NAME_LENGTH) || UNKNOWN_FAMILY;

@@ -8,10 +8,10 @@ import { QuantileSketch } from './quantile-sketch.ts';
 /** Output tokens + 1, from 1 to 2^20, in steps of 19 %: 650 bytes a pair. */
 const OUTPUT_SHAPE = { lowest: 1, octaves: 20, bucketsPerOctave: 4, memory: 200 };
 
-/** Unseen input tokens + 1, from 1 to 2^22, in steps of 19 %; a pair that never has any keeps none. */
+/** Unseen input tokens + 1, from 1 to 2^22, in steps of 19 %. Allocated only for pairs that have unseen input. */
 const UNSEEN_SHAPE = { lowest: 1, octaves: 22, bucketsPerOctave: 4, memory: 50 };
 
-/** Unseen input of a pair that has had none yet: a conversation of a few turns. */
+/** The unseen input that is assumed until a pair has had some: a conversation of a few turns. */
 export const COLD_UNSEEN_TOKENS = 4_096;
 
 /** Shares from 1/64 to 1, in steps of 9 %. */
@@ -22,7 +22,7 @@ const PRIOR_UNCACHED_CALLS = 2;
 
 /** What is learned per (agent, model). */
 export class PairHistory {
-  /** How long its answers get. */
+  /** The lengths of its responses. */
   readonly answers = new AnswerLengths();
   readonly #outputs = new QuantileSketch(OUTPUT_SHAPE);
   readonly #shares = new QuantileSketch(SHARE_SHAPE);
@@ -35,12 +35,12 @@ export class PairHistory {
     this.#shares.add(1, PRIOR_UNCACHED_CALLS);
   }
 
-  /** Output tokens that about one call in a hundred exceeds; of few calls the most that was seen. A whole number. */
+  /** The p99 of output tokens, as a whole number. With few calls it is the maximum seen. */
   get p99(): number {
     return this.#p99;
   }
 
-  /** The same that one in ten exceeds. */
+  /** The p90 of output tokens. */
   get p90(): number {
     return Math.ceil(this.#outputs.quantile(0.9)) - 1;
   }
@@ -58,7 +58,7 @@ export class PairHistory {
     return this.#readsCache;
   }
 
-  /** Unseen input tokens that a `share` of the calls which have some do not exceed. A whole number. */
+  /** The quantile `share` of unseen input tokens, among calls that have any. A whole number. */
   unseen(share: number): number {
     return this.#unseen === undefined ? COLD_UNSEEN_TOKENS : Math.ceil(this.#unseen.quantile(share)) - 1;
   }
@@ -69,10 +69,13 @@ export class PairHistory {
     this.#unseen.add(tokens + 1, 1);
   }
 
-  /** Learns from one call whose `usage` has whole, non-negative counts and some input. `isCut`: its answer would have been longer. */
+  /**
+   * Learns from one call whose `usage` has whole, non-negative counts and some input. `isCut`: its response was cut
+   * off.
+   */
   learn(usage: Usage, isCut: boolean): void {
     this.answers.learn(usage.outputTokens, isCut);
-    // Nobody knows how much longer.
+    // The full length of a cut response is unknown, so assume twice the length.
     this.#outputs.add((isCut ? 2 : 1) * usage.outputTokens + 1, 1);
     this.#p99 = Math.ceil(this.#outputs.quantile(0.99)) - 1;
     this.#readsCache ||= usage.cacheReadTokens > 0;

@@ -1,6 +1,6 @@
-// Quantiles of a stream in fixed memory: a histogram on a log scale that forgets.
+// Quantiles of a stream in fixed memory: a histogram on a log scale with exponential decay.
 
-/** What a sketch can tell apart, and how long it remembers. */
+/** The range and resolution of a sketch, and how long it remembers. */
 export type SketchShape = {
   /** The smallest value; anything below counts as it. Above 0. */
   readonly lowest: number;
@@ -37,7 +37,7 @@ export class QuantileSketch {
     this.#first = this.#weights.length - 1;
   }
 
-  /** Adds an observation that counts as `weight` observations, a share of one included. Neither is NaN. */
+  /** Adds an observation with this weight, which may be a fraction. Neither argument may be NaN. */
   add(value: number, weight: number): void {
     const bucket = this.#bucketOf(value);
     const amount = weight * this.#unit;
@@ -76,7 +76,7 @@ export class QuantileSketch {
 
 const EDGES = new WeakMap<SketchShape, Float64Array>();
 
-/** The upper edge of each bucket. Each call asks for several, and a power takes as long as the search. */
+/** The upper edge of each bucket, cached: each call needs several, and a power takes as long as the search. */
 function edgesOf(shape: SketchShape): Float64Array {
   const { lowest, octaves, bucketsPerOctave } = shape;
   const edges =

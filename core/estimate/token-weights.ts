@@ -11,7 +11,7 @@
 
 import type { InputFeatures } from './features.ts';
 
-/** What the ratio of actual to predicted is learned for apart: the classes of text, and everything else. */
+/** The groups of features that each learn their own ratio of actual to predicted: the classes of text, and the rest. */
 export const GROUPS = ['prose', 'code', 'nonAscii', 'overhead'] as const;
 export type Group = (typeof GROUPS)[number];
 
@@ -80,7 +80,7 @@ const PRIOR_VARIANCE = 0.4;
 const CALL_VARIANCE = 0.03;
 /** Variance added by a call: a weight forgets what it learned about ten to fifteen calls of its class ago. */
 const DRIFT_VARIANCE = 0.0003;
-/** One call is believed to be off by a factor of two at most, so that a false or foreign count moves little. */
+/** One call counts as off by at most a factor of two, so that a false or unrelated count has little effect. */
 const MOST_LOG_ERROR = Math.LN2;
 
 /** The weights of one model family. */
@@ -101,7 +101,7 @@ export class TokenWeights {
     }
     for (let i = 0; i < this.values.length; i++) {
       const share = (at(this.values, i) * at(vector, i)) / predicted;
-      // What the call does not have teaches nothing.
+      // A feature that the call lacks gives no information.
       if (share === 0) continue;
       const { least, most } = WEIGHT_RULES[i] as WeightRule; // One rule per weight.
       const gain = (at(this.#variances, i) * share) / surprise;

@@ -1,15 +1,15 @@
-// How long tools run: what is set aside for a call before it runs, learned from the calls before it.
+// Learns how long tools run, to decide how much time a call reserves before it starts.
 
 import type { ToolTime } from '../call/cost.ts';
 import { QuantileSketch } from './quantile-sketch.ts';
 
-/** Tools that are remembered; the one that ended longest ago makes room. */
+/** The most tools that are kept. The tool whose last call ended longest ago is evicted. */
 export const MOST_TOOLS = 1_024;
 
 /** Calls before the learned time is used. Below this a p95 is nothing but the largest value seen. */
 export const WARM_CALLS = 20;
 
-/** Set aside for a tool without history: what runs longer is charged every second. */
+/** The reservation for a tool without history. A longer run is charged every second. */
 export const COLD_TOOL_TIME: ToolTime = { learnedMs: 1_000, strictMs: 1_000 };
 
 /** From 1 ms to 17 minutes in steps of 19 %: 650 bytes a tool. */
@@ -17,12 +17,12 @@ const SHAPE = { lowest: 1, octaves: 20, bucketsPerOctave: 4, memory: 200 };
 
 type History = { readonly sketch: QuantileSketch; calls: number; time: ToolTime };
 
-/** Learns in constant time and bounded memory (under 1 MB); only a call that ran costs any. */
+/** Learns in constant time and bounded memory (under 1 MB). Only calls that ran use memory. */
 export class ToolTimes {
   /** By tool, the one that ended longest ago first. */
   readonly #tools = new Map<string, History>();
 
-  /** What a call of this tool sets aside. The same object until another call of the tool has ended. */
+  /** The time that a call of this tool reserves. The same object until another call of the tool has ended. */
   expect(tool: string): ToolTime {
     return this.#tools.get(tool)?.time ?? COLD_TOOL_TIME;
   }

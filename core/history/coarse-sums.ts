@@ -1,10 +1,11 @@
-// Makes sums fit a room by adding rows together. No amount is lost, and no namespace loses detail while it is within an equal share.
+// Fits hourly sums into a row limit by merging rows. No amount is lost, and a namespace within its equal share loses no
+// detail.
 
 import { AMOUNTS, DIMENSIONS, type Dimension, HOUR_MS, type HourSum, OTHERS } from './hour-sum.ts';
 
 export const DAY_MS = 24 * HOUR_MS;
 
-/** Rows that differ only in what was given up so far are added together. */
+/** The order in which dimensions are dropped. Rows that differ only in the dropped dimensions are merged. */
 const GIVEN_UP: readonly (readonly (Dimension | 'hourMs')[])[] = [
   ['session'],
   ['hourMs'],
@@ -16,17 +17,19 @@ const GIVEN_UP: readonly (readonly (Dimension | 'hourMs')[])[] = [
 
 const CHARACTERS_OF_ROW = 160;
 
-/** Rows between two pauses. */
+/** The rows that are processed between two yields. */
 const STEP = 500;
 
 export type Room = {
-  /** See `weightOf`. One row for each hour, or with `joinsHours` for each day, is kept in any case. */
+  /** The most rows, counted as in `weightOf`. One row per hour, or per day with `joinsHours`, is always kept. */
   readonly rows: number;
-  /** Hours of one day of UTC may be added together. They count at its noon, which has the same date nearly everywhere. */
+  /**
+   * Whether hours of one UTC day may be merged. They then count at its noon, which has the same date nearly everywhere.
+   */
   readonly joinsHours: boolean;
 };
 
-/** The room that they take: a row counts once, and more where its names are long. */
+/** The size of these sums: each row counts once, and more if its names are long. */
 export function weightOf(sums: readonly HourSum[]): number {
   let weight = 0;
   for (const sum of sums) {
@@ -37,7 +40,7 @@ export function weightOf(sums: readonly HourSum[]): number {
   return weight;
 }
 
-/** The most that each may keep so that all fit; Infinity where they do. At least 1. */
+/** The most that each party may keep so that all fit, at least 1; Infinity if they already fit. */
 export function equalShare(wants: readonly number[], room: number): number {
   let left = room;
   for (const [at, want] of wants.toSorted((a, b) => a - b).entries()) {
@@ -49,8 +52,8 @@ export function equalShare(wants: readonly number[], room: number): number {
 }
 
 /**
- * The same amounts in rows that fit, the cheapest added together first. What such rows differed in is OTHERS. It yields after about a
- * millisecond of work.
+ * Returns the same amounts in rows that fit, merging the cheapest rows first. A dimension in which merged rows differ
+ * becomes OTHERS. Yields after about a millisecond of work.
  */
 export function* coarsenInSteps(sums: readonly HourSum[], room: Room): Generator<undefined, HourSum[]> {
   const distinct: HourSum[] = [];
@@ -81,7 +84,7 @@ function* shrink(sums: HourSum[], room: number, order: typeof GIVEN_UP): Generat
   return rows;
 }
 
-/** No more than frees this much room. */
+/** Merges rows across `parts`, but only until `wanted` rows are freed. */
 function* giveUp(sums: HourSum[], parts: Parts, wanted: number): Generator<undefined, HourSum[]> {
   const rows: HourSum[] = [];
   let excess = wanted;
@@ -119,7 +122,7 @@ function cheapestFirst(a: HourSum, b: HourSum): number {
   return a.spendMicros - b.spendMicros || a.calls + a.denied - b.calls - b.denied;
 }
 
-/** Of one row at least. */
+/** The sum of a non-empty group. */
 function addUp(group: Group): HourSum {
   return group.reduce(add);
 }

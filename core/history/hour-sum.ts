@@ -1,18 +1,23 @@
-// What was used in one hour, by which caller and of what: the smallest row of the usage history.
+// One row of the usage history: what one caller used of one model or tool in one hour.
 
-/** What sums can be grouped by. A part that a call does not have is UNKNOWN: the model of a tool call, the tool of a model call. */
+/**
+ * The dimensions to group sums by. A missing value is UNKNOWN: the model of a tool call, or the tool of a model call.
+ */
 export const DIMENSIONS = ['namespace', 'agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;
 export type Dimension = (typeof DIMENSIONS)[number];
 
-/** Stands for the values that found no room, or are too old to be kept apart. Their amounts are not lost. */
+/** Stands for values that did not fit, or are too old to be kept separately. Their amounts are not lost. */
 export const OTHERS = '(others)';
 
 /**
  * What is summed, all in whole numbers.
  *
- * - calls: allowed requests. - held: those of them that waited first. - denied: requests, and tool calls in answers.
- * - askedTools: allowed tool calls in the answers of models, which are no requests.
- * - inputTokens: cached ones included. - spendMicros: millionths of a dollar.
+ * - calls: allowed requests.
+ * - held: allowed requests that waited first.
+ * - denied: denied requests, and denied tool calls in model responses.
+ * - askedTools: allowed tool calls in model responses, which are not requests.
+ * - inputTokens: includes cached tokens.
+ * - spendMicros: millionths of a dollar.
  */
 export const AMOUNTS = [
   'calls',
@@ -27,7 +32,10 @@ export type Amounts = Readonly<Record<(typeof AMOUNTS)[number], number>>;
 
 export const HOUR_MS = 3_600_000;
 
-/** `hourMs`: when the hour of UTC begins. A call counts where it is decided, its tokens and dollars where it ends. */
+/**
+ * `hourMs` is the start of the UTC hour. A call counts in the hour of its decision, its tokens and dollars in the hour
+ * of its end.
+ */
 export type HourSum = Readonly<Record<Dimension, string>> & Amounts & { readonly hourMs: number };
 
 export const NO_AMOUNTS: Amounts = {
@@ -35,7 +43,7 @@ export const NO_AMOUNTS: Amounts = {
   ...{ inputTokens: 0, outputTokens: 0, spendMicros: 0 },
 };
 
-/** All of them together. */
+/** The total of all these amounts. */
 export function sumAmounts(all: Iterable<Amounts>): Amounts {
   const sum = { ...NO_AMOUNTS };
   for (const each of all) for (const name of AMOUNTS) sum[name] += each[name];

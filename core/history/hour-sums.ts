@@ -1,4 +1,5 @@
-// Sums per hour that are not in a store yet. Callers choose many of the names, so the rows are bounded: what finds no room loses names, never amounts.
+// Buffers hourly sums until they are stored. Many names are client-supplied, so the rows are bounded. A sum that does
+// not fit loses names, never amounts.
 
 import {
   AMOUNTS,
@@ -13,7 +14,7 @@ import {
 type Names = Readonly<Record<Dimension, string>>;
 type Row = Names & { readonly hourMs: number } & { -readonly [Name in keyof Amounts]: number };
 
-/** Given up one after the other, each with a quarter more of room. */
+/** The names to drop, step by step. Each step may use a quarter of `maxRows` more. */
 const COARSER: readonly Partial<Names>[] = [
   {},
   { session: OTHERS },
@@ -21,11 +22,11 @@ const COARSER: readonly Partial<Names>[] = [
   { model: OTHERS, upstream: OTHERS },
 ];
 
-/** See above. It has at most twice `maxRows` rows, and one more for each hour and namespace. */
+/** A buffer of at most twice `maxRows` rows, plus one for each hour and namespace. */
 export class HourSums {
   readonly #maxRows: number;
   #rows = new Map<string, Row>();
-  /** Most calls are like the one before. */
+  /** The last row used, cached because most calls have the same names as the one before. */
   #last: Row | undefined;
 
   constructor(maxRows = 4_000) {
@@ -42,14 +43,14 @@ export class HourSums {
     for (const name of AMOUNTS) row[name] += sum[name];
   }
 
-  /** The amounts to add to, until the next `take`. */
+  /** The mutable amounts of a row. Valid until the next `take`. */
   at(names: Names, wallMs: number): { -readonly [Name in keyof Amounts]: number } {
     const hourMs = wallMs - (wallMs % HOUR_MS);
     if (this.#last?.hourMs !== hourMs || !isSame(this.#last, names)) this.#last = this.#find(names, hourMs);
     return this.#last;
   }
 
-  /** All of them; it is empty afterwards. */
+  /** Returns all sums and empties the buffer. */
   take(): HourSum[] {
     const rows = [...this.#rows.values()];
     this.#rows = new Map();

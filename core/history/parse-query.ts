@@ -1,10 +1,10 @@
-// Reads a query of the usage history that another process has sent.
+// Parses a query of the usage history that another process has sent.
 
 import { isMap } from '../common/plain-value.ts';
 import { DIMENSIONS } from './hour-sum.ts';
 import type { HistoryQuery } from './usage-history.ts';
 
-/** Undefined for anything else. */
+/** Undefined if the data is not a valid query. */
 export function parseHistoryQuery(data: unknown): HistoryQuery | undefined {
   if (!isMap(data)) return undefined;
   const { fromMs, toMs, by, where = {} } = data;

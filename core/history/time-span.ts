@@ -1,4 +1,4 @@
-// Times as people name them when they ask who spent what. All of them are of one time zone.
+// Parses and labels the time spans of usage queries, such as `today` or `2026-Q4`, in one time zone.
 
 import { HOUR_MS } from './hour-sum.ts';
 import type { Span } from './usage-history.ts';
@@ -7,10 +7,13 @@ import type { Span } from './usage-history.ts';
 export const TIME_STEPS = ['hour', 'day', 'week', 'month', 'quarter', 'year'] as const;
 export type TimeStep = (typeof TIME_STEPS)[number];
 
-/** The moment that words such as `today` go by. */
+/** The moment that words such as `today` refer to. */
 export type Now = { readonly wallMs: number; readonly timeZone: string };
 
-/** `label` sorts as time does: `2026-12-26T14:00+01:00`, `2026-12-26` (also a week, by its Monday), `2026-12`, `2026-Q4`, `2026`. */
+/**
+ * Labels sort in time order: `2026-12-26T14:00+01:00`, `2026-12-26` (also a week, by its Monday), `2026-12`, `2026-Q4`,
+ * `2026`.
+ */
 export type NamedSpan = Span & { readonly label: string };
 
 const LENGTHS = {
@@ -51,11 +54,11 @@ function spanOf(step: keyof typeof LENGTHS, date: Temporal.PlainDate, timeZone: 
   return { fromMs: startOf(first), toMs: startOf(first.add(LENGTHS[step])), label: labels[step] };
 }
 
-/** How `parseSpan` wants it. */
+/** Examples of what `parseSpan` accepts. */
 export const SPAN_HINT =
   '24h, 7d, today, yesterday, week, month, quarter, year, last-month, 2026-12-01, 2026-12, 2026-Q4 or 2026';
 
-/** `7d` is today and the six days before it, `24h` this hour and the 23 before it. Undefined for what is no span. */
+/** `7d` is today and the six days before it, `24h` this hour and the 23 before it. Undefined for an invalid span. */
 export function parseSpan(text: string, now: Now): Span | undefined {
   const words = text
     .toLowerCase()

@@ -2,28 +2,31 @@
 
 import type { Amounts, Dimension, HourSum } from './hour-sum.ts';
 
-/** The hours that begin in it, by the wall clock; the end is excluded. */
+/** A wall-clock interval without its end. It covers the hours that begin in it. */
 export type Span = { readonly fromMs: number; readonly toMs: number };
 
 export type HistoryQuery = Span & {
-  /** None: one row of everything. */
+  /** The fields to group by. If empty, the result is one total row. */
   readonly by: readonly (Dimension | 'hourMs')[];
   /** Only sums that have one of these values, in each dimension that is named. */
   readonly where?: Readonly<Partial<Record<Dimension, readonly string[]>>> | undefined;
 };
 
-/** It has the fields that the query groups by. */
+/** A result row, with the fields that the query groups by. */
 export type HistoryRow = Amounts & Partial<Pick<HourSum, Dimension | 'hourMs'>>;
 
-/** No method keeps the event loop waiting. Each rejects with a Problem where the store cannot be used. */
+/** No method blocks the event loop. Each rejects with a Problem if the store cannot be used. */
 export interface HistoryReader {
-  /** In no order; no row where nothing was used. Every grouping of one span has the same total. */
+  /** Returns unordered rows, and none for groups without usage. Every grouping of one span has the same total. */
   query(query: HistoryQuery): Promise<HistoryRow[]>;
-  /** For each span a number that changes whenever its sums do, and is 0 where it never had any. Cheap: answers can be kept by it. */
+  /**
+   * For each span, a number that changes whenever its sums do; 0 if it never had any. Cheap, so it can validate a
+   * cache.
+   */
   revisions(spans: readonly Span[]): Promise<number[]>;
 }
 
 export interface UsageHistory extends HistoryReader {
-  /** Adds all of these to what is there, or none. */
+  /** Adds these sums to the stored ones, atomically. */
   add(sums: readonly HourSum[]): Promise<void>;
 }

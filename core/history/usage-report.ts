@@ -1,4 +1,4 @@
-// Who spent what, grouped as a person has asked for it.
+// Groups history rows into the report that a user requested.
 
 import { type Amounts, type Dimension, sumAmounts } from './hour-sum.ts';
 import { type NamedSpan, spanAt, TIME_STEPS, type TimeStep } from './time-span.ts';
@@ -9,12 +9,12 @@ export type Group = Dimension | TimeStep;
 /** `values`: one for each group, in their order. */
 export type ReportRow = { readonly values: readonly string[]; readonly amounts: Amounts };
 
-/** What the history must group by for this. */
+/** The fields that the history query must group by for this report. */
 export function toHistoryGroups(groups: readonly Group[]): HistoryQuery['by'] {
   return [...new Set(groups.map((group) => (isTimeStep(group) ? 'hourMs' : group)))];
 }
 
-/** The earliest first, then those that spent most, then by name. */
+/** The report's rows, sorted by time, then by spend descending, then by name. */
 export function toReport(
   rows: readonly HistoryRow[],
   groups: readonly Group[],
@@ -31,7 +31,7 @@ export function toReport(
     found.set(key, { values, amounts: sumAmounts(known === undefined ? [row] : [known.amounts, row]) });
   }
   const timeOf = ({ values }: ReportRow): string => values.filter((_, at) => isTimeStep(groups[at])).join();
-  // By their first hour, not by label: an hour on the clock comes twice where summer time ends.
+  // Sort by first hour, not by label: a clock hour occurs twice when summer time ends.
   const times = new Map([...new Set([...found.values()].map(timeOf))].map((time, at) => [time, at]));
   return [...found.values()]
     .map((row) => ({ row, time: times.get(timeOf(row)) ?? 0 }))
@@ -44,7 +44,7 @@ function bySpend(a: ReportRow, b: ReportRow): number {
   return more || (a.values.join() < b.values.join() ? -1 : 1);
 }
 
-/** For rows in the order of time. */
+/** Returns a function that labels rows. They must come in time order. */
 function labelReader(step: TimeStep, timeZone: string): (row: HistoryRow) => string {
   let span: NamedSpan | undefined;
   return ({ hourMs: wallMs = 0 }) => {

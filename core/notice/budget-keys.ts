@@ -1,15 +1,16 @@
-// The walk over the keys of all budgets that deny calls. There may be hundreds of thousands, so it goes in steps.
+// Iterates over the keys of all enforced budgets. There may be hundreds of thousands, so it yields between steps.
 
 import type { LimitRule } from '../policy/plan.ts';
 import type { LimitsSource } from '../view/limit-view.ts';
 import type { KeyStanding } from '../view/standing.ts';
 
-/** Calls wait for a step: about 1 ms per 1,000 keys. */
+/** Keys per step. A step blocks calls for about 1 ms per 1,000 keys. */
 export const KEYS_OF_STEP = 2_000;
 
 /**
- * Tells `begin` of each such budget, and what that returns of each of its keys. Yields after every KEYS_OF_STEP keys, and returns their
- * number. Keys may come and go between steps. `rules`: to walk others than these budgets.
+ * Calls `begin` for each budget, and the function that it returns for each of the budget's keys. Yields after every
+ * KEYS_OF_STEP keys, and returns the number of keys. Keys may be added or removed between steps. `rules` replaces the
+ * enforced budgets with other rules.
  */
 export function* walkBudgets(
   source: LimitsSource,
@@ -28,7 +29,7 @@ export function* walkBudgets(
   return keys;
 }
 
-/** Is it a budget that denies calls once it is used up? */
+/** Whether the rule is a budget that denies calls once it is used up. */
 export function isEnforcedBudget({ shape, shadow }: LimitRule): boolean {
   return shape.calendar !== undefined && shape.capacity > 0 && !shadow;
 }

@@ -1,4 +1,4 @@
-// The notices of budgets: one for each key at the highest band of `warnAt` that it has reached, or that it is used up.
+// Creates budget notices: one for each key, for the highest `warnAt` band that it has reached, or for being used up.
 
 import { toTimestamp } from '../common/timestamp.ts';
 import { policyLabel } from '../denial/denial.ts';
@@ -11,7 +11,7 @@ import type { Notice, ToCommand } from './notice.ts';
 import { MAX_SINGLE, stepOf, toExamples } from './storm.ts';
 
 export type BudgetContext = {
-  /** Tells these budgets from those of the same name that are kept elsewhere. */
+  /** Distinguishes these budgets from budgets with the same name in other processes. */
   readonly keeper: string;
   readonly wallMs: number;
   readonly toCommand: ToCommand;
@@ -23,7 +23,7 @@ const USED_UP = 100;
 /** The keys at one level: how many, and the first of them. */
 type Level = { readonly percent: number; count: number; readonly first: KeyStanding[] };
 
-/** Reads every key of every budget in the steps of `walkBudgets`, and says how many that were. */
+/** Reads every key of every budget in the steps of `walkBudgets`. Returns the notices and the number of keys. */
 export function* toBudgetNotices(
   source: LimitsSource,
   context: BudgetContext,
@@ -38,9 +38,9 @@ export function* toBudgetNotices(
   return { notices: read.flatMap((levels) => toNotices(levels, context)), keys };
 }
 
-/** A level has one notice for all where more than MAX_SINGLE keys have reached it. */
+/** A level that more than MAX_SINGLE keys have reached gets one summary notice. */
 function toNotices(levels: readonly Level[], context: BudgetContext): Notice[] {
-  // Keys that have gone on count too: else a storm would begin again, one by one, for those that come late.
+  // Keys at higher levels count too. Otherwise late keys would start a new storm of single notices.
   let reached = 0;
   return levels.flatMap((level) => {
     reached += level.count;
@@ -53,9 +53,9 @@ function toNotices(levels: readonly Level[], context: BudgetContext): Notice[] {
 
 /** `levels`: the highest first. */
 function countAt(levels: readonly Level[], entry: KeyStanding, wallMs: number): void {
-  // Its keeper is about to begin the next period.
+  // The period is over, and the budget is about to reset.
   if (untilOf(entry) <= wallMs) return;
-  // Without bands `usedPercent` counts what open calls may give back.
+  // Without bands, `usedPercent` includes units that open calls may still release.
   const usedPercent = entry.standing.rule.warnAt.length === 0 ? 0 : entry.standing.usedPercent;
   const level = entry.budget?.isUsedUp ? levels[0] : levels.find(({ percent }) => usedPercent >= percent);
   if (level === undefined) return;
@@ -79,7 +79,7 @@ function toNotice(entry: KeyStanding, percent: number, context: BudgetContext): 
       ...toKeyByPart(rule, entry.key),
       ...(verifiedUser && { verified_user: verifiedUser }),
     },
-    // Who was given more and has spent that too is news again.
+    // A key that got an extra amount and has spent that too gets a new notice.
     occasion: `${common.occasion} ${whole}`,
     cause: `The budget ${budgetOf(rule)}${whose} ${state}: ${used}.`,
   };

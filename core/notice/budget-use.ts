@@ -1,14 +1,14 @@
-// How full limits and budgets are, for metrics: one figure for each, whatever the number of its keys.
+// The usage of limits and budgets for metrics: one figure per rule, regardless of the number of keys.
 
 import { policyLabel } from '../denial/denial.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
 import type { LimitsSource } from '../view/limit-view.ts';
 import { walkBudgets } from './budget-keys.ts';
 
-/** `share`: what is used of its fullest key; 1 where one is used up. */
+/** `share` is the used fraction of the rule's fullest key; 1 if a key is used up. */
 export type RuleUse = { readonly rule: LimitRule; readonly policy: string; share: number };
 
-/** Of each of these rules, in the steps of `walkBudgets`. */
+/** Reads the usage of each rule, in the steps of `walkBudgets`. */
 export function* readUse(source: LimitsSource, rules: LimitRule[]): Generator<undefined, RuleUse[]> {
   const uses: RuleUse[] = [];
   yield* walkBudgets(

@@ -1,13 +1,13 @@
-// The notices that are active, and what has changed since they were read last.
+// Keeps the active notices, and finds what has changed since the last update.
 
 import { type Notice, subjectOf } from './notice.ts';
 
 export type NoticeChanges = {
   /** Events that were not active before. */
   readonly begun: readonly Notice[];
-  /** No longer so. */
+  /** Notices that are no longer active. */
   readonly ended: readonly Notice[];
-  /** A summary of their group stands for them now. */
+  /** Notices that a summary of their group has replaced. */
   readonly replaced: readonly Notice[];
 };
 
@@ -18,7 +18,9 @@ export class NoticeBoard {
     return [...this.#bySubject.values()];
   }
 
-  /** Takes all that are active now. Those of the groups `elsewhere` have not ended: another process reads them. */
+  /**
+   * Replaces the active notices. Those in the groups `elsewhere` do not count as ended: another process now reads them.
+   */
   take(notices: readonly Notice[], elsewhere: ReadonlySet<string>): NoticeChanges {
     const before = this.#bySubject;
     const now = new Map(notices.map((notice) => [subjectOf(notice), notice]));

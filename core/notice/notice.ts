@@ -1,7 +1,7 @@
-// A notice: something that people should know, for as long as it is so. Notices are read off the state of budgets and stops, so
-// every process that sees the same state makes the same ones.
+// A notice: a condition that people should know about while it lasts. Notices are derived from the state of budgets and
+// stops, so every process that sees the same state creates the same notices.
 
-/** With the severity of each. The name is that of the alert, and of its section in the runbook. */
+/** The severity of each kind. A kind's name is also that of its alert, and of its section in the runbook. */
 export const NOTICE_KINDS = {
   FlyballBudgetWarning: 'info',
   FlyballBudgetUsedUp: 'warning',
@@ -10,28 +10,30 @@ export const NOTICE_KINDS = {
   FlyballStop: 'info',
 } as const;
 
-/** Texts and labels hold names that callers chose, as they came. None holds a prompt, an argument or a key. */
+/**
+ * Texts and labels contain client-supplied names, unescaped. They never contain a prompt, an argument or an API key.
+ */
 export type Notice = {
   readonly kind: keyof typeof NOTICE_KINDS;
-  /** What it is about. With the kind they tell it from all other notices that are active. */
+  /** What the notice is about. Kind and labels together identify it among the active notices. */
   readonly labels: Readonly<Record<string, string>>;
-  /** Tells it from earlier and later notices with the same labels. */
+  /** Distinguishes it from earlier and later notices with the same labels. */
   readonly occasion: string;
   /** What happened. */
   readonly cause: string;
   /** When it is over, and what a person can do. */
   readonly wayOut: string;
-  /** By the wall clock; Infinity where it has no end. */
+  /** By the wall clock; Infinity if it has no end. */
   readonly untilMs: number;
-  /** The notices of one group are summed up where they are many. */
+  /** If a group has many notices, one summary replaces them. */
   readonly group?: string;
-  /** It stands for all of its group. */
+  /** True if this notice summarizes its whole group. */
   readonly isSummary?: boolean;
-  /** What is said when it is over; left out where that is no news. */
+  /** The text to send when the notice ends; absent if its end is not announced. */
   readonly ending?: string;
 };
 
-/** How people reach the keeper of budgets and stops: `flyball VERB FLAGS` as a command for them. */
+/** Turns `VERB FLAGS` into the full command with which a user reaches the process that keeps budgets and stops. */
 export type ToCommand = (words: string) => string;
 
 /** The same for notices with the same kind and labels. */

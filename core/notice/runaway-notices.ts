@@ -1,23 +1,24 @@
-// The notices of runaways that are not stopped. No state says that one goes on, so each lasts for a while after its last report.
+// Notices about runaways that are not stopped. No state shows that a runaway continues, so each notice lasts for a
+// fixed time after its last report.
 
 import { RUNAWAY_RULES } from '../runaway/runaway-rules.ts';
 import type { Notice } from './notice.ts';
 import { hourOf, sumUpRunaways } from './storm.ts';
 
-/** `creep`: many callers together. */
+/** `creep`: unusually high usage by many callers together. */
 export const NOTICED_RULES = [...RUNAWAY_RULES, 'creep'] as const;
 
 export type RunawayReport = {
   readonly rule: (typeof NOTICED_RULES)[number];
   /** '' for a creep. */
   readonly agent: string;
-  /** What was seen and what follows. */
+  /** What was detected, and its consequence. */
   readonly sentences: string;
 };
 
 export const RUNAWAY_NOTICE_MS = 900_000;
 
-/** Of one namespace. */
+/** The most reports that are kept per namespace. */
 const MAX_REPORTS = 1_000;
 
 const WAY_OUT = 'Look at what the agent does, and stop it if that is not meant.';
@@ -39,7 +40,7 @@ export class RunawayNotices {
     });
   }
 
-  /** Those that are active. The others are forgotten. */
+  /** Returns the active notices, and drops the expired ones. */
   at(wallMs: number): Notice[] {
     for (const [namespace, notices] of this.#byNamespace) {
       for (const [key, { untilMs }] of notices) if (untilMs <= wallMs) notices.delete(key);

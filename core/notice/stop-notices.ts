@@ -1,4 +1,4 @@
-// The notices of stops that people or rules for runaways have made.
+// Notices about stops that people or runaway rules have made.
 
 import { toTimestamp } from '../common/timestamp.ts';
 import { activeAt, type StopAct } from '../stop/stop-act.ts';
@@ -6,7 +6,7 @@ import { partsOf, targetAsFlags, targetInWords } from '../stop/target-words.ts';
 import type { Notice, ToCommand } from './notice.ts';
 import { sumUpRunaways } from './storm.ts';
 
-/** One for each stop that is active. Many quarantines are summed up; what people did never is. */
+/** One notice for each active stop. Many quarantines are summarized; stops by people never are. */
 export function toStopNotices(stops: readonly StopAct[], toCommand: ToCommand, wallMs: number): Notice[] {
   const notices = activeAt(stops, wallMs).map((stop) => toNotice(stop, toCommand));
   const quarantines = notices.filter(({ kind }) => kind === 'FlyballRunawayStopped');

@@ -1,10 +1,10 @@
-// Many notices of one group become one, which is news again each time that their number has another digit.
+// Summarizes many notices of one group as one. The summary is sent again each time their count gains a digit.
 
 import { HOUR_MS } from '../history/hour-sum.ts';
 import { withCommas } from '../page/sentences.ts';
 import type { Notice } from './notice.ts';
 
-/** So many of a group are sent one by one. */
+/** Up to this many notices of a group are sent one by one. */
 export const MAX_SINGLE = 10;
 
 const NAMED = 3;
@@ -14,7 +14,7 @@ export function stepOf(count: number): number {
   return String(count).length;
 }
 
-/** The hour in which something that goes on is news once. */
+/** The number of the current hour. A lasting condition is announced once per hour. */
 export function hourOf(wallMs: number): number {
   return Math.floor(wallMs / HOUR_MS);
 }
@@ -25,7 +25,9 @@ export function toExamples(names: readonly string[], count: number): string {
   return `${named.join('; ')} and ${withCommas(String(count - named.length))} more`;
 }
 
-/** Notices of runaways, with one for all of a namespace that has many. `words`: what follows their number. */
+/**
+ * Replaces the runaway notices of each namespace that has many with one summary. `words` is the text after their count.
+ */
 export function sumUpRunaways(
   notices: readonly Notice[],
   { words, wayOut }: { readonly words: string; readonly wayOut: string },

@@ -1,4 +1,4 @@
-// What people, policies and rules for runaways have done, as lines.
+// The rows of the Activity view: what people, policies and runaway rules have done.
 
 import type { Approval } from '../approval/approval.ts';
 import { type BudgetRecord, isDone } from '../extra/budget-act.ts';
@@ -12,16 +12,18 @@ import type { PastActs, PolicyEdit } from './page-source.ts';
 import { describeAmount, describeTarget, describeTime, fromAuthor } from './sentences.ts';
 import { isTime, namespaceOfPolicy, type Sight, sees, toTime } from './sight.ts';
 
-/** An act, whose words are made only if it is shown. */
+/** An act, whose text is built only if it is shown. */
 type Entry = {
   readonly atMs: number;
   readonly namespace: string | undefined;
-  /** A glob; undefined where it is about no agent. */
+  /** A glob; undefined if the act is not about an agent. */
   readonly agent: string | undefined;
   toLine(): Omit<ActRow, 'at'>;
 };
 
-/** The acts in sight from `offset` on, the newest first, and how many there are. With `agent`: those about it. */
+/**
+ * The visible acts from `offset` on, newest first, and their total number. With `agent`: only acts about that agent.
+ */
 export function toActRows(
   past: PastActs,
   sight: Sight,
@@ -35,11 +37,11 @@ export function toActRows(
   const entries = [
     ...past.policies.map(ofPolicy),
     ...past.answers.map(ofAnswer),
-    // The answer stands for the amount that it gave.
+    // Skip extra amounts from approvals: the answer's own row already shows them.
     ...past.budgets.filter(({ act }) => !act.id.startsWith('approval-')).flatMap(ofBudget),
     ...past.stops.map((act) => ofStop(act, sight)),
   ]
-    // On one machine an agent can write the files that these come from.
+    // On a single machine an agent can write the files that these acts come from.
     .filter(({ atMs }) => isTime(atMs))
     .filter((entry) => sees(sight, entry.namespace) && isAbout(entry))
     .reverse()

@@ -1,4 +1,5 @@
-// What one agent does at the moment, as one sidecar sees it. Plain data: sidecars report it to the control plane.
+// The current activity of one agent, as one sidecar sees it. It is plain data, which sidecars report to the control
+// plane.
 
 import type { Reason, Violation } from '../denial/denial.ts';
 
@@ -11,26 +12,26 @@ export type LimitedDecision = {
   readonly session: string;
   /** The model; for calls without one the tool. */
   readonly subject: string;
-  /** Of a denial. */
+  /** The reason of a denial. */
   readonly reason?: Reason | undefined;
-  /** The wait that a denied call was told, 0 where waiting does not help; the time for which a held one waited. */
+  /** For a denied call the announced wait, or 0 if waiting does not help. For a held call the time that it waited. */
   readonly waitMs: number;
-  /** See `policyLabel`; '' where no policy decided. */
+  /** See `policyLabel`; '' if no policy decided. */
   readonly policy: string;
-  /** The name of its limit that decided; '' where none did. */
+  /** The name of the limit that decided; '' if none did. */
   readonly limit: string;
   /** The numbers of that limit, for a denial. */
   readonly violation?: Violation | undefined;
-  /** One plain sentence of the denial; '' where it has none. */
+  /** One plain sentence of the denial; '' if it has none. */
   readonly detail: string;
 };
 
 export type AgentActivity = {
   readonly namespace: string;
   readonly agent: string;
-  /** When its last call was allowed; 0 where none was. */
+  /** When the agent's last call was allowed; 0 if none was. */
   readonly lastAllowedMs: number;
-  /** In progress, and those of them that are held. */
+  /** Calls in progress, and how many of them are held. */
   readonly openCalls: number;
   readonly heldCalls: number;
   /** The newest first, 50 at most. */

@@ -1,4 +1,4 @@
-// One agent: how it stands, what it used today, and what was done to it.
+// The view of one agent: its state, its usage today, and the acts about it.
 
 import { UNKNOWN } from '../call/call.ts';
 import type { HistoryRow } from '../history/usage-history.ts';
@@ -22,7 +22,7 @@ const SENTENCES: Readonly<Partial<Record<AgentState, string>>> = {
   idle: 'No call of it was allowed here in the last 5 minutes, and nothing blocks it.',
 };
 
-/** What it used today, by each of these. */
+/** The agent's usage today, by model, tool and session. */
 export type AgentParts = Readonly<Record<'model' | 'tool' | 'session', readonly HistoryRow[]>>;
 
 export function toAgentView(tally: Tally, parts: AgentParts, past: PastActs, scene: Scene): AgentReply {
@@ -49,7 +49,10 @@ export function toAgentView(tally: Tally, parts: AgentParts, past: PastActs, sce
   };
 }
 
-/** With its own request and its own key, where others have the same cause. A stop stays whole: Resume lifts it for all. */
+/**
+ * The agent's cause, narrowed to its own request and key if others share it. A stop is not narrowed: Resume lifts it
+ * for all.
+ */
 function findOwnCause({ namespace, name }: Named, { blocked, agents, state, limits, sight }: Scene) {
   const place = toPlace(namespace, name);
   const cause: Cause | undefined = blocked.get(place);

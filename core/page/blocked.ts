@@ -1,4 +1,4 @@
-// A cause as a line of "Blocked now".
+// Converts a cause of blocking to a line of "Blocked now".
 
 import type { Approval } from '../approval/approval.ts';
 import { partsOfRule } from '../extra/budget-name.ts';
@@ -32,13 +32,16 @@ export function toBlocked(cause: Cause, sight: Sight): Blocked {
   return { agents: agents.slice(0, 3), count: agents.length, state, ...toLine(cause, telling) };
 }
 
-/** Questions first, then the soonest end. */
+/** Sorts approval requests first, then by the soonest end. */
 export function compareCauses(a: Cause, b: Cause): number {
   const rank = ({ state, agents }: Cause): number => (state === 'asks' ? 0 : agents.length > 0 ? 1 : 2);
   return rank(a) - rank(b) || (a.untilMs === b.untilMs ? 0 : a.untilMs - b.untilMs);
 }
 
-/** The requests that the id of a line stands for, answered or not. None that was asked after the line was made, or that its view left out. */
+/**
+ * The requests, answered or not, that a line's id stands for. Leaves out requests that were opened after the line was
+ * made, or were outside its view.
+ */
 export function requestsOf(id: string, all: readonly Approval[], { toId }: Sight): Approval[] {
   const [scope, from, to] = id.split('.');
   return all.filter((each) =>
@@ -50,7 +53,10 @@ export function requestsOf(id: string, all: readonly Approval[], { toId }: Sight
   );
 }
 
-/** The narrowest first: a line is made for the view of one agent, of one namespace, or of all that the viewer reads. */
+/**
+ * The scopes of a request, narrowest first: the view of one agent, of one namespace, or of all that the viewer may
+ * read.
+ */
 function scopesOf(request: Approval): string[] {
   const parts = [groupOfRequest(request), request.namespace, request.agent];
   return [3, 2, 1].map((count) => JSON.stringify(parts.slice(0, count)));
@@ -118,7 +124,7 @@ function toDenied({ denial, limit, untilMs, hasOneKey }: Of<'denied'>, sight: Si
     id: sight.toId([reason, denial.policy, denial.limit].join('\n')),
     sentence: toDeniedSentence({ ...denial, untilMs }, allowance, sight),
     limit: limit?.row ?? null,
-    // More is given to one key: each of many agents has the button in its own view.
+    // An extra amount goes to one key. With several keys, each agent has the button in its own view.
     mayAct: hasOneKey && limit?.row.mayAdd === true,
   };
 }

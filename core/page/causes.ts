@@ -1,4 +1,4 @@
-// What blocks which agents now: stops, open requests, and denials that have not ended.
+// Finds what blocks which agents now: stops, open approval requests, and denials that still apply.
 
 import type { Approval } from '../approval/approval.ts';
 import type { Reason } from '../denial/denial.ts';
@@ -14,7 +14,9 @@ import { namespaceOfPolicy, reaches, type Sight, sees, toPlace } from './sight.t
 
 export type Named = { readonly name: string; readonly namespace: string };
 
-/** `untilMs`: the soonest end, Infinity where there is none. A stop may block nobody, and is a cause all the same: it can be lifted. */
+/**
+ * `untilMs` is the soonest end, or Infinity. A stop that blocks no agent is still a cause, so that it can be lifted.
+ */
 export type Cause = { readonly agents: readonly Named[]; readonly untilMs: number } & (
   | { readonly state: 'stopped'; readonly stop: Stop | StopAct }
   | {
@@ -30,12 +32,12 @@ export type Cause = { readonly agents: readonly Named[]; readonly untilMs: numbe
     }
 );
 
-/** What a look at the state has found of it. */
+/** The part of the page state in which causes are found. */
 export type Seen = Pick<PageState, 'agents' | 'stops' | 'approvals' | 'omittedKeys'> & {
   readonly limits: ShownLimits;
 };
 
-/** These deny the next call too. Any other reason is about one call: its tool, its size, its form. */
+/** Reasons that deny the next call too. Any other reason is about one call: its tool, its size or its form. */
 const BLOCKING: ReadonlySet<Reason | undefined> = new Set<Reason>([
   ...['REQUEST_RATE_EXCEEDED', 'TOOL_RATE_EXCEEDED', 'TOKEN_RATE_EXCEEDED', 'SPEND_RATE_EXCEEDED'],
   ...['COMPUTE_RATE_EXCEEDED', 'CONCURRENCY_EXCEEDED', 'SESSIONS_EXCEEDED', 'SUM_RATE_EXCEEDED'],
@@ -43,7 +45,7 @@ const BLOCKING: ReadonlySet<Reason | undefined> = new Set<Reason>([
   ...['OWNER_MISSING', 'POLICIES_MISSING', 'STATE_NOT_SAVED', 'APPROVAL_UNAVAILABLE'],
 ] as Reason[]); // Spread lists are inferred as strings.
 
-/** Stops, then requests, then denials: an agent is in the state of its first cause. `seen.agents` are those in sight. */
+/** Stops, then requests, then denials. An agent's state is that of its first cause. Pass only the visible agents. */
 export function findCauses(seen: Seen, sight: Sight): Cause[] {
   const first = [...findStops(seen, sight), ...findRequests(seen, sight)];
   const taken = new Set(
@@ -55,28 +57,28 @@ export function findCauses(seen: Seen, sight: Sight): Cause[] {
   return [...first, ...findDenials({ ...seen, agents: free }, sight)];
 }
 
-/** The one namespace that it can stop; undefined where there may be more. */
+/** The only namespace that the stop can affect; undefined if there may be several. */
 export function namespaceOfStop({ by, target: { namespace } }: Pick<Stop, 'by' | 'target'>) {
   const own = typeof by === 'string' ? undefined : by.namespace;
   return own ?? (namespace === undefined || hasWildcard(namespace) ? undefined : namespace);
 }
 
-/** Who may answer it: a budget of the cluster belongs to no namespace. */
+/** The namespace whose users may answer a request; undefined for a cluster budget. */
 export function namespaceOfRequest({ budget, policy, namespace }: Approval): string | undefined {
   return budget === undefined ? namespace : namespaceOfPolicy(policy);
 }
 
-/** The same for requests that one answer can be for. Each tool call has an answer of its own. */
+/** Groups the requests that one answer can cover. Each tool call needs its own answer. */
 export function groupOfRequest({ budget, id }: Approval): string {
   return budget?.rule ?? id;
 }
 
-/** The same for the same target. */
+/** An id that is equal for equal targets. */
 export function idOfTarget(target: StopTarget, { toId }: Pick<Sight, 'toId'>): string {
   return toId(JSON.stringify(TARGET_PARTS.map((part) => target[part])));
 }
 
-/** It stops every call of the agents that it names. */
+/** Whether a target stops every call of the agents that it names. */
 export function isWhole({ user, session, tool, runaway }: StopTarget): boolean {
   return (user ?? session ?? tool ?? runaway) === undefined;
 }
@@ -105,13 +107,16 @@ function findStops({ stops, agents }: Seen, sight: Sight): Cause[] {
   });
 }
 
-/** The stop of a policy with a selector comes as one for each agent. */
+/** Groups equal stops. The stop of a policy with a selector arrives as one stop per agent. */
 function groupOfStop({ by, target, untilMs, reason }: Stop): string {
   const isPart = typeof by !== 'string' && isWhole(target);
   return JSON.stringify([by, untilMs, reason, isPart || TARGET_PARTS.map((part) => target[part])]);
 }
 
-/** A stop of a user, a session or a runaway blocks an agent whose last call it has denied. One of a tool blocks none. */
+/**
+ * Whether a stop blocks this agent. A stop of a user, session or runaway does if it denied the agent's last call. A
+ * stop of a tool never does.
+ */
 function meets(stop: Stop, { namespace, agent, decisions: [last], lastAllowedMs }: AgentActivity): boolean {
   const { target } = stop;
   const isNamed =
@@ -173,7 +178,7 @@ function findDenials(seen: Seen, sight: Sight): Cause[] {
   });
 }
 
-/** The key that decided, where it is in sight. */
+/** The limit and key that made a decision, if the viewer can see them. */
 export function limitOfDecision(
   limits: ShownLimits,
   { namespace: tenant, agent }: AgentActivity,
@@ -182,14 +187,17 @@ export function limitOfDecision(
   return limits.find(policy, limit, { tenant, agent, user, session, tool: subject, model: subject });
 }
 
-/** The wait that a call is told has jitter: with `limit`, a budget ends exactly with its period. */
+/** When a denial ends. The announced wait has jitter, so with `limit` a budget ends exactly with its period. */
 function endOf({ reason, atMs, waitMs }: LimitedDecision, limit?: ShownLimit): number {
   const isOfBudget = reason === 'BUDGET_EXHAUSTED';
   if (waitMs === 0 && (isOfBudget || reason === 'LIMIT_IS_ZERO')) return Number.POSITIVE_INFINITY;
   return (isOfBudget ? limit?.endMs : undefined) ?? atMs + waitMs;
 }
 
-/** The time until a rate has room for that call, at most; Infinity for other limits. Each further denial is told a later place than that. */
+/**
+ * The longest time until a rate allows the denied call; Infinity for other limits. Announced waits are longer: each
+ * further denial gets a later queue position.
+ */
 function refillMs({ violation }: LimitedDecision, limit: ShownLimit | undefined): number {
   const { period, windowSeconds } = limit?.row ?? {};
   if (limit === undefined || period !== null || !windowSeconds || violation?.windowSeconds !== windowSeconds)
@@ -204,7 +212,7 @@ function refillMs({ violation }: LimitedDecision, limit: ShownLimit | undefined)
   );
 }
 
-/** Its budget is in no policy any more. */
+/** Whether the budget that denied the call has been removed from its policy. */
 function isRemoved(
   { reason, policy, limit }: LimitedDecision,
   { limits, omittedKeys }: Seen,
@@ -214,7 +222,10 @@ function isRemoved(
   return reason === 'BUDGET_EXHAUSTED' && isKnown && !limits.has(policy, limit);
 }
 
-/** More was given since, by a person or by the policy. A limit of 0 on tools or on some calls forbids these alone. */
+/**
+ * Whether a person or the policy has raised the limit since. A limit of 0 on tools or on some calls does not block the
+ * agent.
+ */
 function hasRoom({ reason, violation }: LimitedDecision, limit: ShownLimit | undefined): boolean {
   if (limit === undefined || violation === undefined) return reason === 'LIMIT_IS_ZERO';
   const { quota, used, unit, isShadow } = limit.row;

@@ -8,7 +8,7 @@ export type Day = Span & { readonly isWeekend: boolean };
 export type Days = {
   readonly month: Span;
   readonly today: Day;
-  /** The 30 before today, yesterday last: no month has begun earlier. */
+  /** The 30 days before today, yesterday last. They include the start of the month. */
   readonly past: readonly Day[];
   /** From today to the last of the month. */
   readonly coming: readonly Day[];

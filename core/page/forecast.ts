@@ -1,24 +1,24 @@
-// What the rest of a month will cost: replays of past days (a bootstrap; Efron and Tibshirani, 1993).
+// Forecasts the cost of the rest of a month by resampling past days (a bootstrap; Efron and Tibshirani, 1993).
 
 import type { Forecast } from './page-api.ts';
 
 const REPLAYS = 1_000;
 const HISTORY_DAYS = 28;
-/** Days are drawn from these. Older ones would hold the range back where spending grows or shrinks. */
+/** Samples are drawn from this many recent days. Older days would make the range lag if spending grows or shrinks. */
 const RECENT_DAYS = 14;
 const MIN_DAYS = 3;
 const MIN_CHANGE = 0.1;
-/** After a week of next to nothing the change says nothing more. */
+/** Caps the weekly change, which is meaningless after a week with almost no spending. */
 const MAX_CHANGE = 1;
 
 export type PastDay = { readonly spent: number; readonly isWeekend: boolean };
 
-/** `share`: how much of it is still to come. */
+/** `share` is the fraction of the day that is still to come. */
 export type ComingDay = { readonly share: number; readonly isWeekend: boolean };
 
 /**
- * What will have been spent from now to the end of each coming day. `past`: yesterday last. The first day with any spending is left out
- * with those before it, for it was no full day. Null with fewer than 3 days. The same input gives the same answer.
+ * The cumulative spend from now to the end of each coming day. `past` ends with yesterday. The first day with spending
+ * was not a full day, so it and earlier days are left out. Null with fewer than 3 days. Deterministic.
  */
 export function forecastRest(past: readonly PastDay[], coming: readonly ComingDay[]): Forecast | null {
   const first = past.findIndex(({ spent }) => spent > 0);

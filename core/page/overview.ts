@@ -1,4 +1,4 @@
-// The first screen of the page.
+// Builds the overview, the first screen of the page.
 
 import { compareCauses, toBlocked } from './blocked.ts';
 import type { Days } from './days.ts';
@@ -7,13 +7,16 @@ import type { Scene } from './scene.ts';
 import { countsAll, isCommon, type ShownLimit } from './shown-limits.ts';
 import { toTime } from './sight.ts';
 
-/** Lines of "Blocked now". */
+/** The most lines of "Blocked now". */
 const MAX_LINES = 12;
 
-/** A budget is the month's where it has counted so much of what was spent: a policy may be for some agents, or younger than the month. */
+/**
+ * A budget is shown as the month's budget if it has counted this fraction of the spend. A policy may cover only some
+ * agents, or be younger than the month.
+ */
 const COVERED = 0.9;
 
-/** What the history says in the same sight. */
+/** The spend from the usage history, for the same viewer and namespaces. */
 export type Spending = Pick<Overview, 'agents' | 'namespaces' | 'hours'> & {
   readonly days: Days;
   /** Spent on each of `days.past`. */
@@ -55,7 +58,7 @@ function toMonth(scene: Scene, { days: { month, past }, ...spending }: Spending)
   };
 }
 
-/** The smaller of the cluster's budget and of those of the namespaces together. */
+/** The month's budget: the smaller of the cluster budget and the sum of the namespace budgets. */
 function findBudget({ limits, sight }: Scene, spent: number): number | null {
   const smallest = new Map<string | undefined, ShownLimit['row']>();
   for (const { row, view, namespace } of limits.all) {

@@ -1,28 +1,33 @@
-// What the page and its server send each other under /v1/page/. Amounts are in the smallest step of their unit (dollars: millionths),
-// times in ISO 8601. Every GET takes `namespace` and `timeZone` (IANA: where days begin, and the clock of sentences), and answers with an ETag.
+// The API between the page and its server, under /v1/page/. Amounts are in the smallest step of their unit (dollars:
+// millionths), and times in ISO 8601. Every GET takes `namespace` and `timeZone`, and responds with an ETag. The IANA
+// time zone defines where days begin, and the times in sentences.
 
 import type { Unit } from '../call/unit.ts';
 import type { PeriodName } from '../common/calendar.ts';
 
-/** `GET session`. It is answered without a sign-in too. Who is known and may read nothing gets 403, and is signed out. */
+/** `GET session`. It needs no sign-in. A signed-in user who may read nothing gets 403, and is signed out. */
 export type SessionReply = {
-  /** Null: nobody is signed in. */
+  /** Null if no user is signed in. */
   readonly name: string | null;
   /** False: every other route answers 401. */
   readonly mayRead: boolean;
   /**
-   * What acts need. code: the header `flyball-code`, with the code of the terminal. sign-in: `POST session {token}`, with the token of
-   * a link (`#link=TOKEN`) or of the cluster; `DELETE session` signs out. none: nothing. never: nobody can act here.
+   * The proof that acts need.
+   * - code: the header `flyball-code`, with the code of the terminal.
+   * - sign-in: `POST session {token}`, with the token of a link (`#link=TOKEN`) or of the cluster. `DELETE session`
+   *   signs out.
+   * - none: no proof.
+   * - never: the page is read-only.
    */
   readonly proof: 'code' | 'sign-in' | 'none' | 'never';
 };
 
-/** The body of every status from 400 on: what happened, and what to do. 409: somebody else was first. */
+/** The body of every status from 400 on: what happened, and what to do. 409: another user acted first. */
 export type ProblemReply = { readonly status: number; readonly detail: string };
 
 export type AgentState = 'running' | 'held' | 'denied' | 'asks' | 'stopped' | 'idle';
 
-/** How one limit stands for one key. */
+/** The usage of one limit for one key. */
 export type LimitRow = {
   /** For `POST extras`. */
   readonly id: string;
@@ -31,27 +36,27 @@ export type LimitRow = {
   readonly key: Readonly<Record<string, string>>;
   readonly unit: Unit;
   readonly used: number;
-  /** With what people have added. */
+  /** Includes extra amounts that people have added. */
   readonly quota: number;
-  /** Of a budget; null for a rate, and for what counts at once. */
+  /** The period of a budget; null for a rate or a concurrency limit. */
   readonly period: PeriodName | null;
   readonly windowSeconds: number;
   readonly isShadow: boolean;
-  /** When it is expected to be used up; null where it is, lasts, or too little is known. */
+  /** When the budget is expected to be used up; null if it already is, if it will last, or if too little is known. */
   readonly usedUpAt: string | null;
-  /** The viewer can allow more of it. */
+  /** Whether the viewer may add an extra amount. */
   readonly mayAdd: boolean;
 };
 
 /** Agents that are blocked by one cause. */
 export type Blocked = {
-  /** For `POST answers/ID` where it asks, for `DELETE stops/ID` where it is stopped. */
+  /** For `POST answers/ID` in state `asks`, and for `DELETE stops/ID` in state `stopped`. */
   readonly id: string;
   /** The first three. */
   readonly agents: readonly { readonly name: string; readonly namespace: string }[];
-  /** 0 for a stop that meets no agent at the moment, or only a tool. */
+  /** 0 for a stop that matches no agent at the moment, or only a tool. */
   readonly count: number;
-  /** Of a stop: what it names, in words. */
+  /** For a stop: its target in words. */
   readonly target?: string;
   readonly state: 'asks' | 'denied' | 'stopped';
   readonly by:
@@ -65,13 +70,15 @@ export type Blocked = {
   readonly since: string | null;
   readonly until: string | null;
   readonly answerBy: string | null;
-  /** What a yes gives, to all of them together; null for a tool call. */
+  /** The amount that an approval adds, for all these agents together; null for a tool call. */
   readonly asks: { readonly unit: Unit; readonly amount: number } | null;
   /** The viewer can answer, resume, or allow more. */
   readonly mayAct: boolean;
 };
 
-/** What the month has cost by the end of each day from today to its last: 10th, 50th and 90th percentile, as if it had no budget. */
+/**
+ * The month's cost by the end of each remaining day, from today on: 10th, 50th and 90th percentile, ignoring budgets.
+ */
 export type Forecast = {
   readonly low: readonly number[];
   readonly mid: readonly number[];
@@ -85,7 +92,7 @@ export type Overview = {
   readonly may: { readonly answer: boolean; readonly stop: boolean };
   /** Those that the viewer may see, 200 at most. */
   readonly namespaces: readonly string[];
-  /** That have called this month or run now. `only`: the one, where there is one. */
+  /** Agents that have called this month or are running. `only` is set if there is exactly one. */
   readonly agents: {
     readonly count: number;
     readonly only: { readonly name: string; readonly namespace: string } | null;
@@ -104,9 +111,9 @@ export type Overview = {
   };
   /** Spent in each hour of today so far. */
   readonly hours: readonly number[];
-  /** Questions first, then the soonest end. */
+  /** Approval requests first, then by the soonest end. */
   readonly blocked: readonly Blocked[];
-  /** Agents. */
+  /** The number of blocked agents that `blocked` leaves out. */
   readonly blockedNotListed: number;
   readonly next: { readonly name: string; readonly limit: LimitRow; readonly at: string } | null;
 };
@@ -114,10 +121,10 @@ export type Overview = {
 export const GROUPINGS = ['namespace', 'agent', 'user', 'session', 'tool', 'model'] as const;
 export type Grouping = (typeof GROUPINGS)[number];
 
-/** What rows are ordered by; with `-` before it, the largest come first. */
+/** The fields that rows can be ordered by. With a leading `-`, the largest come first. */
 export const ORDERS = ['name', 'state', 'today', 'week', 'month', 'calls', 'denied', 'limit'] as const;
 
-/** `calls` and `denied` are of today. `namespace` is '' and `state` null unless it is an agent. */
+/** `calls` and `denied` are today's. `namespace` is '' and `state` null unless the row is an agent. */
 export type SpendRow = {
   readonly name: string;
   readonly namespace: string;
@@ -125,15 +132,15 @@ export type SpendRow = {
   readonly today: number;
   readonly week: number;
   readonly month: number;
-  /** The last 14, today last. */
+  /** The spend of the last 14 days, today last. */
   readonly days: readonly number[];
   readonly calls: number;
   readonly denied: number;
-  /** The fullest. */
+  /** The row's most used limit. */
   readonly limit: LimitRow | null;
 };
 
-/** `GET rows?by=agent&order=-month&q=&after=`. `count` and `sum` are of all rows that match `q`. */
+/** `GET rows?by=agent&order=-month&q=&after=`. `count` and `sum` cover all rows that match `q`. */
 export type RowsReply = {
   readonly count: number;
   readonly sum: SpendRow;
@@ -141,12 +148,14 @@ export type RowsReply = {
   readonly after: string | null;
 };
 
-/** One line of Activity. `what` goes on where `who` ends: "stopped test-fixer". `way`: page, command, policy, webhook. */
+/**
+ * One line of Activity. `what` continues after `who`: "stopped test-fixer". `way` is page, command, policy or webhook.
+ */
 export type ActRow = {
   readonly at: string;
   readonly who: string;
   readonly what: string;
-  /** The limit or policy; '' where there is none. */
+  /** The limit or policy; '' if there is none. */
   readonly on: string;
   readonly reason: string;
   readonly way: string;
@@ -186,7 +195,7 @@ export type AgentReply = SpendRow & {
   readonly acts: readonly ActRow[];
 };
 
-/** `POST answers/ID`. Without `amount` a yes gives what was asked for. */
+/** `POST answers/ID`. Without `amount`, an approval adds the requested amount. */
 export type AnswerRequest = { readonly allow: boolean; readonly amount?: number };
 
 /** `POST stops`. */
@@ -196,8 +205,8 @@ export type StopRequest = {
   readonly reason: string;
 };
 
-/** `POST extras`: more of a budget, for this period. */
+/** `POST extras`: adds an extra amount to a budget, for this period. */
 export type ExtraRequest = { readonly limit: string; readonly amount: number };
 
-/** What every act answers. `undo`: for `POST undo {undo}`; null where it cannot be taken back. */
+/** The response to every act. `undo` is the token for `POST undo {undo}`; null if the act cannot be undone. */
 export type ActReply = { readonly message: string; readonly undo: string | null };

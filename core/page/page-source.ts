@@ -1,4 +1,4 @@
-// The port of the page: what it reads and does, the same in one process and on a control plane.
+// The port through which the page reads state and acts. It is the same for one process and for a control plane.
 
 import type { Approval, PersonAnswer } from '../approval/approval.ts';
 import type { AnswerOutcome } from '../approval/approval-book.ts';
@@ -10,19 +10,19 @@ import type { StopAct } from '../stop/stop-act.ts';
 import type { MostUsed } from '../view/limit-view.ts';
 import type { AgentActivity } from './agent-activity.ts';
 
-/** `silent`: they do not report. `behind`: connected, and not at the revision of the active policies. */
+/** `silent`: disconnected sidecars. `behind`: connected, but not at the revision of the active policies. */
 export type SidecarCounts = { readonly connected: number; readonly silent: number; readonly behind: number };
 
-/** How everything stands, in all namespaces. */
+/** The current state of limits, agents, stops and approvals, in all namespaces. */
 export type PageState = MostUsed & {
-  /** Of the active policies. */
+  /** The revision of the active policies. */
   readonly revision: number;
   readonly sidecars: SidecarCounts;
-  /** The same by namespace; left out by a sidecar that is alone. */
+  /** The counts by namespace; absent for a standalone sidecar. */
   readonly sidecarsIn?: ReadonlyMap<string, SidecarCounts>;
-  /** Each agent once, whatever number of sidecars it has. */
+  /** Each agent once, regardless of its number of sidecars. */
   readonly agents: readonly AgentActivity[];
-  /** Active ones: of people and of rules for runaways, which are `StopAct`s, and of policies. */
+  /** The active stops: `StopAct`s of people and runaway rules, and `Stop`s of policies. */
   readonly stops: readonly (Stop | StopAct)[];
   /** Open requests. */
   readonly approvals: readonly Approval[];
@@ -37,7 +37,7 @@ export type PolicyEdit = {
   readonly revision: number;
 };
 
-/** What was done, as far as it is kept; each list has the oldest first. */
+/** Past acts, as far as they are kept. Each list has the oldest first. */
 export type PastActs = {
   readonly stops: readonly StopAct[];
   readonly answers: readonly Approval[];
@@ -45,14 +45,14 @@ export type PastActs = {
   readonly policies: readonly PolicyEdit[];
 };
 
-/** It checks no rights: the page does. Each method rejects with a Problem where its store does not answer. */
+/** Checks no rights; the page does that. Each method rejects with a Problem if its store is unavailable. */
 export interface PageSource {
   readonly history: HistoryReader;
   state(): Promise<PageState>;
   acts(): Promise<PastActs>;
   /** unchanged: a resume found no stop with its target. full: there are too many others. */
   stop(act: StopAct): Promise<'done' | 'unchanged' | 'full'>;
-  /** The first answer counts: a request that has one keeps it, and is `unchanged`. */
+  /** The first answer counts: an answered request keeps its answer, and the outcome is `unchanged`. */
   answer(answer: PersonAnswer): Promise<AnswerOutcome>;
   findBudgets(search: BudgetSearch): Promise<FoundBudgets>;
   changeBudget(act: BudgetAct): Promise<BudgetResult>;

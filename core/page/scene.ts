@@ -1,4 +1,4 @@
-// How everything stands in one sight: what all views of one second are made from.
+// The page state as one viewer sees it. All views of one second are built from the same scene.
 
 import type { AgentActivity } from './agent-activity.ts';
 import { type Cause, findCauses, limitOfDecision } from './causes.ts';
@@ -8,16 +8,16 @@ import { isCommon, ShownLimits, shareOf } from './shown-limits.ts';
 import { reaches, type Sight, toPlace } from './sight.ts';
 import type { UseTrend } from './use-trend.ts';
 
-/** An agent runs for so long after its last call. */
+/** An agent counts as running for this long after its last call. */
 const RUNNING_MS = 5 * 60_000;
 
 export class Scene {
   readonly sight: Sight;
-  /** Of all namespaces: views take from it only what belongs to none. */
+  /** The state of all namespaces. Views take from it only data that belongs to no namespace. */
   readonly state: PageState;
   readonly limits: ShownLimits;
   readonly causes: readonly Cause[];
-  /** By `toPlace`. */
+  /** The visible agents, by `toPlace`. */
   readonly agents = new Map<string, AgentActivity>();
   /** The first cause of each agent that is blocked, by `toPlace`. */
   readonly blocked = new Map<string, Cause>();
@@ -37,7 +37,7 @@ export class Scene {
       for (const { namespace, name } of cause.agents) this.blocked.set(toPlace(namespace, name), cause);
   }
 
-  /** Those of the namespaces that are shown. */
+  /** The sidecar counts of the shown namespaces. */
   get sidecars(): SidecarCounts {
     const { sidecars, sidecarsIn } = this.state;
     const { shown } = this.sight;
@@ -57,8 +57,8 @@ export class Scene {
   }
 
   /**
-   * The limits that are known to count its calls, the fullest first: those with its name in their key, those that have denied or held it,
-   * and the common ones of a namespace in which it is alone.
+   * The limits that are known to count an agent's calls, most used first. These are limits with its name in their key,
+   * limits that have denied or held it, and its namespace's common limits if it is the only agent there.
    */
   limitsOf(namespace: string, name: string): LimitRow[] {
     const { limits } = this;

@@ -1,4 +1,5 @@
-// Why an agent cannot go on, in words for people: what happened, then the way out. Only budgets can be given more.
+// Sentences for people on why an agent is blocked: what happened, then how to unblock it. Only budgets can be raised
+// here.
 
 import type { Approval } from '../approval/approval.ts';
 import type { Unit } from '../call/unit.ts';
@@ -10,11 +11,11 @@ import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts
 import type { LimitedDecision } from './agent-activity.ts';
 import type { Moment } from './sight.ts';
 
-/** A limit, as far as sentences name it. */
+/** The parts of a limit that sentences mention. */
 export type Allowance = Pick<Violation, 'unit' | 'quota' | 'windowSeconds'> & {
   readonly period?: PeriodName | null;
   readonly per: readonly string[];
-  /** Where it is known. */
+  /** Undefined if the usage is unknown. */
   readonly used?: number | undefined;
 };
 
@@ -40,7 +41,7 @@ const FAILURES: Readonly<Partial<Record<Reason, string>>> = {
   STATE_NOT_SAVED: 'cannot be saved at the moment',
 };
 
-/** `by` of what this person does on the page. */
+/** The `by` that records this person's acts on the page. */
 export function toPageAuthor(name: string): string {
   return name + ON_PAGE;
 }
@@ -51,7 +52,7 @@ export function fromAuthor(by: string): { readonly who: string; readonly isPage:
   return { who: isPage ? by.slice(0, -ON_PAGE.length) : by, isPage };
 }
 
-/** `$25.00`, `2M tokens`. Dollars are rounded to cents, unless they are less than one. */
+/** `$25.00`, `2M tokens`. Dollars are rounded to cents, unless they are less than a cent. */
 export function describeAmount(unit: Unit, steps: number): string {
   if (unit === 'USD')
     return `$${withCommas(toWords(unit, steps < 10_000 ? steps : Math.round(steps / 10_000) * 10_000))}`;
@@ -81,7 +82,7 @@ export function describeTarget(target: StopTarget): string {
   return named.map((part) => `${part} ${target[part]}`).join(', ') || 'everything';
 }
 
-/** Of a denial that blocks. `untilMs`: Infinity where no wait helps. */
+/** The sentence for a denial that blocks an agent. `untilMs` is Infinity if waiting does not help. */
 export function toDeniedSentence(
   denial: Pick<LimitedDecision, 'reason' | 'detail'> & { readonly untilMs: number },
   limit: Allowance | undefined,
@@ -118,7 +119,7 @@ function toLimitSentence(
   return toUsedUp(limit, telling) + next;
 }
 
-/** Of an open request. The arguments of a tool call are in no sentence. */
+/** The sentence for an open approval request. It never contains the arguments of a tool call. */
 export function toAsksSentence(
   { what, budget, askedMs }: Pick<Approval, 'what' | 'budget' | 'askedMs'>,
   limit: Allowance | undefined,
@@ -137,7 +138,7 @@ export function toAsksSentence(
   return `${limit ? toUsedUp(limit, telling) : 'A budget is used up.'} ${waits} if you allow more.`;
 }
 
-/** `isWhole`: it stops all calls of the agents that the sentence is about. */
+/** The sentence for a stop. `isWhole`: it stops all calls of the agents that the sentence is about. */
 export function toStoppedSentence(
   stop: Stop & { readonly atMs?: number },
   isWhole: boolean,
@@ -199,7 +200,7 @@ function capital(word: string): string {
   return word.charAt(0).toUpperCase() + word.slice(1);
 }
 
-/** `10,000` of `10000`. */
+/** Inserts thousands separators: `10000` -> `10,000`. */
 export function withCommas(decimal: string): string {
   return decimal.replace(/^\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ','));
 }

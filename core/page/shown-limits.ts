@@ -13,13 +13,13 @@ import { TREND_MS, type UseTrend } from './use-trend.ts';
 export type ShownLimit = {
   readonly row: LimitRow;
   readonly view: KeyView;
-  /** Whose use it counts; undefined where that may be of any namespace. */
+  /** The namespace whose usage it counts; undefined if that may be any namespace. */
   readonly namespace: string | undefined;
-  /** Of a budget: when its period ends. */
+  /** For a budget: when its period ends. */
   readonly endMs?: number;
 };
 
-/** The parts of a key that a decision tells. */
+/** The key parts that a decision contains. */
 const TOLD_PARTS = ['tenant', 'agent', 'user', 'session', 'tool', 'model'];
 
 export class ShownLimits {
@@ -38,7 +38,7 @@ export class ShownLimits {
     for (const limit of this.all) this.#index(limit);
   }
 
-  /** Different limits, whatever number of keys each has. */
+  /** The number of distinct limits, regardless of their keys. */
   get count(): number {
     return this.#byName.size;
   }
@@ -47,13 +47,13 @@ export class ShownLimits {
     return this.#byName.has(toPlace(policy, name));
   }
 
-  /** The key of a limit that has these values; the fullest where several have. */
+  /** The limit's key with these values; the most used one if several match. */
   find(policy: string, name: string, values: Readonly<Record<string, string>>): ShownLimit | undefined {
     const named = this.#byName.get(toPlace(policy, name));
     return named?.keys.get(named.parts.map((part) => values[part]).join('\n'));
   }
 
-  /** Those with this value in their key, the fullest first. `namespace`: '' for any. */
+  /** The limits with this value in their key, most used first. `namespace` is '' for any. */
   withValue(part: string, value: string, namespace: string): readonly ShownLimit[] {
     const found = this.#byValue.get(toPlace(part, value)) ?? [];
     return namespace === '' ? found : found.filter((each) => (each.namespace ?? namespace) === namespace);
@@ -76,18 +76,21 @@ export class ShownLimits {
   }
 }
 
-/** How much of it is used: 1 is all. */
+/** The used fraction of a limit; 1 means used up. */
 export function shareOf({ used, quota }: LimitRow): number {
   return quota > 0 ? used / quota : 1;
 }
 
-/** All agents of a namespace, or of all, have one key. A limit without a key and without use may be one that nobody has met yet. */
+/**
+ * Whether all agents of a namespace or cluster share this key. An unused limit without a key may match no agent, so it
+ * does not count.
+ */
 export function isCommon({ key, used }: LimitRow): boolean {
   const parts = Object.keys(key);
   return parts.length === 0 ? used > 0 : parts.join() === 'tenant';
 }
 
-/** It counts calls of every kind, model and tool. */
+/** Whether the limit counts calls of every kind, model and tool. */
 export function countsAll({ match }: KeyView): boolean {
   return Object.values(match).every((value) => value === undefined);
 }
@@ -104,7 +107,7 @@ function toRow(view: KeyView, { acts, toId }: Sight): LimitRow {
   return {
     id: toId(JSON.stringify([policy, name, key, view.verifiedUser])),
     ...{ policy, name, key, unit, period, windowSeconds, isShadow, usedUpAt: null },
-    // A rate with a burst is shown by its rate, as full as its bucket is.
+    // A rate with a burst is shown by its rate, with the used fraction of its bucket.
     ...(period === null && quota > 0
       ? { quota: steps(view.quota), used: Math.round((used / quota) * steps(view.quota)) }
       : { quota, used }),
@@ -112,12 +115,12 @@ function toRow(view: KeyView, { acts, toId }: Sight): LimitRow {
   };
 }
 
-/** An amount of a view, in the smallest steps of its unit. */
+/** Converts an amount from a view to the smallest steps of its unit. */
 export function toSteps(unit: Unit, amount: number | string): number {
   return Math.round(Number(amount) / Number(toAmountOf(unit, 1)));
 }
 
-/** Sets `endMs` of a budget, and `usedUpAt` where its agents have called of late. */
+/** Sets `endMs` of a budget, and `usedUpAt` if its agents have called recently. */
 function createExpectation(agents: readonly AgentActivity[], { wallMs }: Sight, trend: UseTrend) {
   const active = new Set<string>();
   for (const { namespace, agent, lastAllowedMs } of agents)

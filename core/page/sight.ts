@@ -1,41 +1,43 @@
-// Who looks at which namespaces, and when. Every view is made through one sight, and holds nothing from outside it.
+// A viewer's rights, chosen namespace and time. Every view is built through one sight, and contains nothing outside it.
 
-/** Some namespaces, or all with what belongs to none: the policies and stops of a cluster. */
+/** Some namespaces, or `all`, which includes cluster-wide policies and stops. */
 export type Reach = 'all' | ReadonlySet<string>;
 
-/** A moment on somebody's clock. */
+/** A moment in the viewer's time zone. */
 export type Moment = { readonly wallMs: number; readonly timeZone: string };
 
 export type Sight = Moment & {
   readonly reads: Reach;
   readonly acts: Reach;
-  /** What is shown of `reads`: all of it, or the namespace that the viewer has chosen. */
+  /** The shown part of `reads`: all of it, or the namespace that the viewer has chosen. */
   readonly shown: Reach;
-  /** A short name for a text, fit for a path. Nobody can find two texts with the same. */
+  /** A short, collision-resistant id for a text, safe to use in a path. */
   toId(text: string): string;
 };
 
-/** `namespace`: undefined for what belongs to none. */
+/** Whether the set includes a namespace. `namespace` is undefined for cluster-wide data. */
 export function reaches(reach: Reach, namespace: string | undefined): boolean {
   return reach === 'all' || (namespace !== undefined && reach.has(namespace));
 }
 
-/** What belongs to no namespace concerns each: who may read it sees it beside any that they choose. */
+/**
+ * Whether data of this namespace is shown. A viewer who may read cluster-wide data sees it with any chosen namespace.
+ */
 export function sees({ reads, shown }: Sight, namespace: string | undefined): boolean {
   return namespace === undefined ? reads === 'all' : reaches(shown, namespace);
 }
 
-/** Of a `policyLabel`; undefined for a policy of the cluster. */
+/** The namespace in a `policyLabel`; undefined for a cluster policy. */
 export function namespaceOfPolicy(label: string): string | undefined {
   return label.slice(0, Math.max(0, label.indexOf('/'))) || undefined;
 }
 
-/** One text for a name in a namespace. */
+/** A map key for a name in a namespace. */
 export function toPlace(namespace: string, name: string): string {
   return `${namespace}\n${name}`;
 }
 
-/** A date can hold it. */
+/** Whether a Date can hold this time. */
 export function isTime(wallMs: number): boolean {
   return Math.abs(wallMs) <= 8.64e15;
 }

@@ -1,4 +1,4 @@
-// Who spends what: the rows of one grouping, searched, ordered and cut into pages.
+// The spend table: the rows of one grouping, searched, ordered and paginated.
 
 import type { AgentState, Grouping, LimitRow, ORDERS, RowsReply, SpendRow } from './page-api.ts';
 import type { Scene } from './scene.ts';
@@ -10,7 +10,7 @@ export const PAGE_ROWS = 50;
 /** Days before today that a row shows. */
 export const PAST_DAYS = 13;
 
-/** What a name has spent before today. `namespace` is '' unless it is an agent. */
+/** What a name has spent before today. `namespace` is '' unless the name is an agent. */
 export type PastSpend = {
   readonly namespace: string;
   readonly name: string;
@@ -30,14 +30,17 @@ export type RowsQuery = {
   readonly order: (typeof ORDERS)[number];
   readonly isDescending: boolean;
   readonly search: string;
-  /** Rows to leave out. */
+  /** The number of rows to skip. */
   readonly offset: number;
 };
 
 const NO_DAYS: readonly number[] = new Array(PAST_DAYS).fill(0);
 const STATES: readonly AgentState[] = ['asks', 'stopped', 'denied', 'held', 'running', 'idle'];
 
-/** Adds a span before today to the rows, which are known by `toPlace`. `day`: its place among the PAST_DAYS, if it is one of them. */
+/**
+ * Adds a span before today to the rows, keyed by `toPlace`. `day` is its index among the PAST_DAYS, if it is one of
+ * them.
+ */
 export function addPast(
   rows: Map<string, PastSpend>,
   uses: readonly Use[],
@@ -52,7 +55,7 @@ export function addPast(
   }
 }
 
-/** One for each name in any of them. */
+/** One tally for each name in `past` or `today`. */
 export function toTallies(past: ReadonlyMap<string, PastSpend>, today: readonly Use[]): Map<string, Tally> {
   const tallies = new Map<string, Tally>();
   for (const use of today) {
@@ -63,7 +66,7 @@ export function toTallies(past: ReadonlyMap<string, PastSpend>, today: readonly 
   return tallies;
 }
 
-/** Of a name that has no use today. */
+/** The empty usage of a name that has none today. */
 export function toUnused({ namespace, name }: Pick<Use, 'namespace' | 'name'>): Use {
   return { namespace, name, spent: 0, calls: 0, denied: 0 };
 }
@@ -75,7 +78,7 @@ export function toTally({ namespace, name, spent, calls, denied }: Use, before?:
   return { namespace, name, today: spent, week, month: spent + (before?.month ?? 0), calls, denied, past };
 }
 
-/** Agents that run and have used nothing yet have a row too. */
+/** One page of the table. Running agents without any usage have a row too. */
 export function toRows(tallies: ReadonlyMap<string, Tally>, query: RowsQuery, scene: Scene): RowsReply {
   const { by, offset } = query;
   const all = [...tallies.values()];

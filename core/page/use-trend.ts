@@ -1,8 +1,8 @@
-// When a budget will be used up, if it goes on as of late.
+// Predicts when a budget will be used up at its recent rate of spending.
 
 import type { Period } from '../common/calendar.ts';
 
-/** Use of a shorter time says too little. */
+/** The shortest time from which a trend is derived. */
 export const TREND_MS = 15 * 60_000;
 
 const SAMPLE_MS = 60_000;
@@ -10,11 +10,14 @@ const MAX_KEYS = 2_000;
 
 type Sample = { readonly atMs: number; readonly used: number };
 
-/** Remembers what it is told, one sample a minute. The start of a period is a sample too: nothing was used then. */
+/** Keeps one usage sample a minute for each key. The start of a period is a sample too, with usage 0. */
 export class UseTrend {
   readonly #samples = new Map<string, { readonly startMs: number; readonly samples: Sample[] }>();
 
-  /** By the pace since the newest sample that is 15 minutes old; undefined without one, and where the budget is used up or lasts. */
+  /**
+   * Extrapolates from the newest sample that is 15 minutes old. Undefined without one, or if the budget is used up or
+   * will last.
+   */
   usedUpMs(id: string, now: Sample & { readonly quota: number }, period: Period): number | undefined {
     const samples = this.#samplesOf(id, period);
     const { atMs, used, quota } = now;

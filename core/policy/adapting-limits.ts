@@ -3,7 +3,10 @@
 import type { Limit, Policy } from './policy.ts';
 import { hasWildcard, matchesGlob } from './value/glob.ts';
 
-/** The position of the rate of a limit that adapts: its fastest; 0 for a `max`. Undefined where it never shrinks. */
+/**
+ * The index of the rate that `adaptive` shrinks: the limit's fastest rate, or 0 for a `max`. Undefined if the limit
+ * never shrinks.
+ */
 export function adaptingAt({ match, unit, bound }: Limit): number | undefined {
   if (match.upstreams === undefined || unit === 'Sessions' || bound.kind === 'budget') return undefined;
   if (unit === 'ArgumentSum') return undefined;
@@ -12,7 +15,7 @@ export function adaptingAt({ match, unit, bound }: Limit): number | undefined {
   return speeds.indexOf(Math.max(...speeds));
 }
 
-/** One sentence for each upstream of a target that no limit names which could shrink. */
+/** One warning for each target upstream that no shrinkable limit names. */
 export function warnAboutTargets({ adaptive, limits }: Policy): string[] {
   const named = limits.flatMap((limit) =>
     adaptingAt(limit) === undefined ? [] : (limit.match.upstreams ?? []),
@@ -28,7 +31,7 @@ export function warnAboutTargets({ adaptive, limits }: Policy): string[] {
   );
 }
 
-/** False only where no name matches both. */
+/** Whether some name might match both globs. False only if none can. */
 function mayMeet(a: string, b: string): boolean {
   return matchesGlob(a, b) || matchesGlob(b, a) || (hasWildcard(a) && hasWildcard(b));
 }

@@ -1,16 +1,16 @@
-// Which rules hold for tools that are seen only in the answer of a model: those that name a tool, and with `governAgentTools: All`
-// those that speak of all tools (docs/adr/0023).
+// Which rules apply to tools inside the agent, which the sidecar sees only in model responses. Rules that name the tool
+// always apply. Rules for all tools apply only with `governAgentTools: All` (docs/adr/0023).
 
 import type { Call } from '../call/call.ts';
 import type { AgentTools, Limit } from './policy.ts';
 import { matchesGlob } from './value/glob.ts';
 
-/** Has the glob anything but wildcards? */
+/** Whether the glob has any character that is not a wildcard. */
 export function namesTool(glob: string): boolean {
   return /[^*?]/.test(glob);
 }
 
-/** Servers differ in whether they tell letter case apart in a tool's name; a rule must hold on all of them. */
+/** Whether any name matches any glob. Ignores case: some servers do, and a rule must apply on all servers. */
 export function matchesTool(globs: readonly string[], names: readonly string[]): boolean {
   return names.some((name) => {
     const lower = name.toLowerCase();
@@ -18,7 +18,7 @@ export function matchesTool(globs: readonly string[], names: readonly string[]):
   });
 }
 
-/** Do these globs of a policy hold for this call? */
+/** Whether these tool globs of a policy apply to the call. */
 export function coversTool(globs: readonly string[], agentTools: AgentTools, call: Call): boolean {
   const mustName = call.isFromModel === true && agentTools === 'Named';
   return matchesTool(mustName ? globs.filter(namesTool) : globs, call.toolNames);
@@ -26,20 +26,23 @@ export function coversTool(globs: readonly string[], agentTools: AgentTools, cal
 
 type Counting = Pick<Limit, 'unit' | 'per' | 'match'>;
 
-/** Is this a limit on tools, rather than on calls of every kind? */
+/** Whether the limit is about tools, rather than about calls of every kind. */
 export function speaksOfTools({ unit, per, match: { tools, kinds } }: Counting): boolean {
   const isToolUnit = unit === 'ToolCalls' || unit === 'ComputeSeconds';
   return isToolUnit || tools !== undefined || kinds?.includes('Tool') === true || per.includes('tool');
 }
 
-/** Does this limit match some tool call in the answer of a model, whatever it counts? */
+/** Whether the limit can match a tool call in a model response, regardless of its unit. */
 export function matchesAgentTools(limit: Counting, agentTools: AgentTools): boolean {
   const { tools, kinds, models } = limit.match;
   if (models !== undefined || kinds?.includes('Tool') === false) return false;
   return agentTools === 'All' ? speaksOfTools(limit) : tools?.some(namesTool) === true;
 }
 
-/** Can it count such a call? Nobody sees the tool run, so only calls and their arguments are counted. */
+/**
+ * Whether the limit can also count such a call. The sidecar does not see the tool run, so it can count only calls and
+ * arguments.
+ */
 export function countsAgentTools(limit: Counting, agentTools: AgentTools): boolean {
   const { unit } = limit;
   return (

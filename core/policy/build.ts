@@ -1,5 +1,5 @@
-// From a checked policy as written to the form that the rest of the core uses. Nothing here can fail on a policy
-// that passed the checks; if it does, a check is missing, and that is thrown.
+// Converts a validated policy document to the `Policy` that the rest of the core uses. Nothing here can fail on a valid
+// document. If something does, a check is missing, and it throws.
 
 import { KEY_PARTS } from '../call/call.ts';
 import type { Unit } from '../call/unit.ts';
@@ -125,7 +125,7 @@ function buildBound({ max, budget, rates, unit }: FilledLimit): Bound {
   if (max !== undefined) return { kind: 'max', max };
   if (budget !== undefined) {
     const { period } = budget;
-    // Only stored policies can have a zone that is not known.
+    // Only stored policies can have an unknown time zone.
     const timeZone = isTimeZone(budget.timeZone) ? budget.timeZone : 'UTC';
     const idle = budget.resetAfterIdle !== undefined && { idleMs: milliseconds(budget.resetAfterIdle) };
     return { kind: 'budget', limit: steps(unit, budget.limit), calendar: { period, timeZone }, ...idle };

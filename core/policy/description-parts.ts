@@ -1,16 +1,16 @@
-// What the description is made of: scalars and lists, and ways to make a field of them. Each part has a `form`, a noun
-// phrase that completes "must be ..." and "is required: write ..."; `title` names it in the field reference.
-// The functional variant of the schema library costs half the memory of the one with methods (docs/adr/0002).
+// Building blocks of the policy description: scalars, lists, and functions that make fields of them. Each has a `form`,
+// a noun phrase that completes "must be ..." and "is required: write ...". `title` names it in the field reference. The
+// schema library's functional variant needs half the memory of the one with methods (docs/adr/0002).
 
 import * as z from 'zod/mini';
 import { DURATION_PATTERN } from './value/duration.ts';
 
-/** No list of a policy is longer, so that checks of the whole stay cheap. */
+/** The longest list in a policy, so that validating a whole policy stays cheap. */
 const MAX_ITEMS = 32;
 
 /**
- * A string of 1 to `maxLength` characters that matches `pattern`, which is tried on no longer string. Editors and API
- * servers say `patternErrorMessage` where the pattern would tell a person little.
+ * A string of 1 to `maxLength` characters that matches `pattern`. Longer strings are not tested against the pattern.
+ * Editors and API servers show `patternErrorMessage`, because the pattern itself is hard to read.
  */
 export function text(form: string, maxLength: number, pattern: RegExp) {
   return z
@@ -97,7 +97,7 @@ const amountForm = {
   error: 'an amount such as 500, 50k or 2M (dollars: a quoted decimal string such as "25.00")',
 };
 
-/** An amount of any unit; what a unit makes of it is a rule (`limit-rules.ts`). */
+/** An amount of any unit. `rules/limit-rules.ts` validates it against the unit. */
 export const amount = z
   .union(
     [
@@ -113,7 +113,7 @@ export function required<Part extends z.ZodMiniType>(part: Part, description: st
   return part.check(z.meta({ description }));
 }
 
-/** A field that may be absent; `preset` words what it is then, where that depends on other fields. */
+/** A field that may be absent. `preset` describes its default in words, if that depends on other fields. */
 export function optional<Part extends z.ZodMiniType>(part: Part, description: string, preset?: string) {
   return z
     .optional(part)
@@ -130,13 +130,13 @@ export function defaulted<Part extends z.ZodMiniType>(
   return z._default(part, preset as z.core.util.NoUndefined<z.output<Part>>).check(z.meta({ description }));
 }
 
-/** A map that may be absent and is then as if given without fields: the defaults of its own fields apply. */
+/** A map that may be absent. It is then parsed as an empty map, so the defaults of its fields apply. */
 export function nested<Part extends z.ZodMiniType>(part: Part, description: string) {
-  // Only maps whose fields are all optional are nested so; parsing them without a field is tested.
+  // Use this only for maps whose fields are all optional. A test parses each of them empty.
   return z.prefault(part, {} as z.input<Part>).check(z.meta({ description }));
 }
 
-/** What the cluster writes into a resource, and the parser accepts without reading. */
+/** A field that the cluster writes. The parser accepts it and does not read it. */
 export const clusterWritten = z
   .optional(z.unknown())
   .check(z.meta({ description: 'Written by the cluster; accepted and not read.', readOnly: true }));

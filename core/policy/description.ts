@@ -1,6 +1,6 @@
-// The one description of a policy as written. Types, parser, JSON Schema and field reference all come from here;
-// what a shape cannot say (rules across fields, sums, meanings of a unit) is in `rules.ts` and `limit-rules.ts`.
-// Each field carries a sentence for the reference.
+// The single description of a policy document. Types, parser, JSON Schema and field reference are derived from it. Each
+// field has a text for the reference. Rules that a shape cannot express are in `rules/`: rules across fields, sums, and
+// the meaning of units.
 
 import * as z from 'zod/mini';
 import { ACTIONS } from '../action/actions.ts';
@@ -36,7 +36,7 @@ export type PolicyKind = (typeof POLICY_KINDS)[number];
 const mode = z.enum(['Enforce', 'Shadow']);
 const distinct = z.meta({ uniqueItems: true });
 
-/** Globs of which one must match: their order means nothing. */
+/** A list of globs of which one must match. Their order does not matter. */
 const globs = (min: number) => list(glob, 'globs', min).check(distinct);
 
 const rate = z.strictObject({

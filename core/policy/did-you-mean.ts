@@ -1,4 +1,4 @@
-// The nearest known word to a mistyped one, for messages.
+// Finds the known word that is nearest to a mistyped one, for error messages.
 
 /**
  * The candidate nearest to `word` by Damerau-Levenshtein distance (adjacent transpositions count one), ignoring case,

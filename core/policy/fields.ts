@@ -1,14 +1,14 @@
-// Which field lives where, so that a field that does not exist can be answered with the one that was meant.
+// An index of the policy's fields, used to suggest the intended field for an unknown one.
 
 import { POLICY_KINDS, type PolicyKind } from './description.ts';
 import { didYouMean } from './did-you-mean.ts';
 import type { Path } from './finding.ts';
 import { type SchemaNode, schemaOf } from './json-schema.ts';
 
-/** Names of the fields by place; a place is a path with `[]` for every list position: `spec.limits[].rates[]`. */
+/** Field names by place. A place is a path with `[]` for every list index: `spec.limits[].rates[]`. */
 type FieldIndex = ReadonlyMap<string, readonly string[]>;
 
-/** Filled at the first bad document: reading the description costs milliseconds, and it never changes. */
+/** Filled on the first invalid document: reading the description takes milliseconds, and it never changes. */
 const indexes = new Map<PolicyKind, FieldIndex>();
 
 function indexOf(kind: PolicyKind): FieldIndex {
@@ -35,21 +35,21 @@ function join(place: string, name: string): string {
   return place === '' ? name : `${place}.${name}`;
 }
 
-/** The place of a path: its list positions forgotten. */
+/** The place of a path: the path with `[]` for each list index. */
 export function placeOf(path: Path): string {
   let place = '';
   for (const key of path) place = typeof key === 'number' ? `${place}[]` : join(place, key);
   return place;
 }
 
-/** The fields that people write in the map at `place`; empty where the description has no map. */
+/** The fields that users may write in the map at `place`; empty if the description has no map there. */
 export function fieldsAt(kind: PolicyKind, place: string): readonly string[] {
   return indexOf(kind).get(place) ?? [];
 }
 
 /**
- * What to write instead of the field `name`, which the map at `place` does not have: the field there that is one slip
- * away, else the place where such a field belongs, else a field there that is near, else all fields there.
+ * The message for the unknown field `name` in the map at `place`. It suggests, in this order: a field of this map that
+ * is one edit away, the place where such a field belongs, a similar field of this map, or all its fields.
  */
 export function explainUnknownField(kind: PolicyKind, place: string, name: string): string {
   const here = fieldsAt(kind, place);
@@ -64,7 +64,7 @@ export function explainUnknownField(kind: PolicyKind, place: string, name: strin
   return `is not a field here: the fields are ${here.join(', ')}`;
 }
 
-/** Where a field of this name, or one slip away from it, belongs. */
+/** Says where a field with this name, or a name one edit away, belongs. */
 function explainElsewhere(index: FieldIndex, name: string): string | undefined {
   const names = [...new Set([...index.values()].flat())];
   const meant = names.includes(name) ? name : didYouMean(name, names, 1);

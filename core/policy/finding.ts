@@ -1,27 +1,27 @@
-// One thing that is wrong, before it is worded for people: where in the document, and what to write instead.
+// A finding: one error in a policy document, with its path and its fix. `problem.ts` formats findings for people.
 
 import { isMap } from '../common/plain-value.ts';
 
 /** Keys and list positions from the root of the document. */
 export type Path = readonly (string | number)[];
 
-/** `message` says what is wrong and the fix, in one clause that reads on from the path. */
+/** `message` gives the error and the fix, in one clause that continues from the path. */
 export type Finding = {
   readonly path: Path;
   readonly message: string;
   /**
-   * Only where an earlier version accepted this: what a stored policy does until it is changed, in a clause such as
-   * `until then UTC counts`. Without it a stored policy is invalid too.
+   * Set only if an earlier version accepted the value. Says what a stored policy does until it is changed, such as
+   * `until then UTC counts`. If absent, a stored policy is invalid too.
    */
   readonly meanwhile?: string;
 };
 
-/** What is wrong at this place. */
+/** Creates a finding for this path. */
 export function invalid(path: Path, message: string): Finding {
   return { path, message };
 }
 
-/** What stands at `path` in plain data; undefined where nothing does. */
+/** The value at `path` in plain data; undefined if there is none. */
 export function valueAt(data: unknown, path: Path): unknown {
   let value = data;
   for (const key of path) {

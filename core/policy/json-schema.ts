@@ -1,4 +1,4 @@
-// The description as JSON Schema: for editors, for the field reference, and to know which field lives where.
+// The policy description as JSON Schema: for editors, the field reference and the index of fields.
 
 import * as z from 'zod/mini';
 import { DESCRIPTIONS, POLICY_KINDS, type PolicyKind } from './description.ts';
@@ -20,7 +20,7 @@ export type SchemaNode = {
   readonly minLength?: number;
   readonly maxLength?: number;
   readonly pattern?: string;
-  /** What editors say instead of the pattern. */
+  /** The message that editors show instead of the pattern. */
   readonly patternErrorMessage?: string;
   readonly properties?: Readonly<Record<string, SchemaNode>>;
   readonly required?: readonly string[];
@@ -28,9 +28,9 @@ export type SchemaNode = {
   readonly minItems?: number;
   readonly maxItems?: number;
   readonly uniqueItems?: boolean;
-  /** Which of some fields is given. */
+  /** Exactly one of these schemas must match; used for fields that exclude each other. */
   readonly oneOf?: readonly SchemaNode[];
-  /** A number or a text. */
+  /** The alternatives of a value that is a number or a string. */
   readonly anyOf?: readonly SchemaNode[];
   readonly maxProperties?: number;
   readonly propertyNames?: SchemaNode;
@@ -40,7 +40,7 @@ export type SchemaNode = {
 /** The schema of the written form of one kind: defaulted fields may be absent. */
 export function schemaOf(kind: PolicyKind): SchemaNode {
   const { $schema: _, ...schema } = z.toJSONSchema(DESCRIPTIONS[kind], { io: 'input', target: 'draft-7' });
-  // The description uses no feature whose JSON Schema has another form than SchemaNode; tests walk all of it.
+  // The description uses only features that fit SchemaNode; tests walk the whole schema.
   return schema as SchemaNode;
 }
 

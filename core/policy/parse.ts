@@ -1,4 +1,4 @@
-// A policy as written -> a valid policy, or every problem at once. Nothing else in the code meets the raw form.
+// Parses a policy document into a valid policy, or reports all its problems at once. No other code sees the raw form.
 
 import { isMap, mapOf } from '../common/plain-value.ts';
 import { buildPolicy } from './build.ts';
@@ -12,8 +12,8 @@ import { checkShape } from './shape.ts';
 import { findWarnings } from './warnings/warnings.ts';
 
 /**
- * Whether a policy is being written, or is in use already. What an earlier version accepted and this one does not is a problem
- * of a new policy, and a warning about a stored one.
+ * Whether a policy is being written, or is already in use. A value that only earlier versions accepted is an error in a
+ * new policy, and a warning in a stored one.
  */
 export type PolicyAge = 'new' | 'stored';
 
@@ -25,17 +25,17 @@ type Examined = {
 };
 
 /**
- * Parses one document as a YAML or JSON reader returns it. Reports every problem of shape and of rules across fields
- * at once, in the order of the document, at most MAX_PROBLEMS of them spelled out. Unknown fields are
- * problems. Never throws; the work is bounded by MAX_VALUES whatever the document is.
+ * Parses one document as a YAML or JSON reader returns it. Reports all problems of shape and of cross-field rules in
+ * document order, and lists at most MAX_PROBLEMS of them. Unknown fields are problems. Never throws. MAX_VALUES bounds
+ * the work for any document.
  */
 export function parsePolicy(document: unknown, age: PolicyAge = 'new'): ParsedPolicy {
   return conclude(examine(document), age);
 }
 
 /**
- * Parses a set of documents that are in force together: as `parsePolicy`, one result per document in their order, and
- * a policy whose kind, namespace and name stand in an earlier document is invalid.
+ * Parses documents that are active together, like `parsePolicy`, with one result per document in the same order. A
+ * policy is invalid if an earlier document has the same kind, namespace and name.
  */
 export function parsePolicies(documents: readonly unknown[], age: PolicyAge = 'new'): ParsedPolicy[] {
   const firstByIdentity = new Map<string, number>();
@@ -59,7 +59,7 @@ function examine(document: unknown): Examined {
     return { data, findings: [finding], filled: undefined };
   }
   const shape = checkShape(kindOf(data), data);
-  // The rules know more than the shape, so theirs is the word where both complain about one place.
+  // If a rule and the shape check report the same path, keep the rule's finding: it is more specific.
   const findings = firstOfEachPlace([...copy.findings, ...checkRules(data), ...shape.findings]);
   return { data, findings, filled: shape.filled };
 }

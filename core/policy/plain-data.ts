@@ -1,5 +1,5 @@
-// The first look at an untrusted document: a bounded copy of it as plain data, so that everything behind it meets
-// no cycles, no getters, no foreign prototypes, and never more than a known number of values.
+// The first step in parsing an untrusted document: a bounded copy as plain data. Later steps then meet no cycles,
+// getters or foreign prototypes, and only a known number of values.
 
 import { type Finding, invalid, type Path } from './finding.ts';
 
@@ -31,7 +31,7 @@ export function copyPlainData(document: unknown): PlainCopy {
     if (progress.valuesLeft >= 0) return { kind: 'copied', data, findings: progress.findings };
     return refused(`is too large for a policy: it has more than ${MAX_VALUES} values`);
   } catch {
-    // A getter or a proxy of the caller's threw: what it says is no business of ours.
+    // A getter or proxy in the caller's data threw. Its message is not reported.
     return refused('cannot be read: give plain data, as a YAML or JSON reader returns it');
   }
 }

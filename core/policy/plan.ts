@@ -1,4 +1,4 @@
-// From valid policies to the flat rules that the engine enforces.
+// Turns valid policies into the flat rules that the engine enforces.
 
 import { BUDGET_WINDOW_MS, type BucketShape } from '../bucket/bucket-shape.ts';
 import type { KeyPart } from '../call/call.ts';
@@ -24,11 +24,11 @@ import type { Stop } from './stop-rule.ts';
 import { isLogged } from './strict.ts';
 import { holdsFor, type Labels, NAMESPACE_NAME_LABEL } from './value/selector.ts';
 
-/** One bucket shape per key: a limit with two rates makes two rules. */
+/** One rate, budget or `max` of a limit, with one bucket per key. A limit with two rates makes two rules. */
 export type LimitRule = {
   /**
-   * Identity of its buckets without the key values: policy, limit name, unit, `per` and window or period. Two revisions of a
-   * policy whose rules have the same id share buckets, so that editing numbers keeps what was used.
+   * Identifies the rule's buckets, without the key values: policy, limit name, unit, `per`, and window or period. Rules
+   * with the same id in two revisions of a policy share buckets, so editing the numbers keeps the usage.
    */
   readonly id: string;
   /** Undefined for a ClusterRateLimitPolicy. */
@@ -37,44 +37,46 @@ export type LimitRule = {
   readonly revision: number;
   readonly limit: string;
   readonly unit: Unit;
-  /** Of unit ArgumentSum. */
+  /** The summed argument, for unit ArgumentSum. */
   readonly argument?: string;
-  /** Where cost vectors have what it counts. */
+  /** The index of the counted amount in cost vectors. */
   readonly unitIndex: number;
   readonly per: readonly KeyPart[];
   readonly match: Match;
   readonly agentTools: AgentTools;
   readonly shape: BucketShape;
-  /** See `Limit`. */
+  /** This field and the next are copied from `Limit`. */
   readonly headStartPercent?: number;
   readonly cheaperModels?: readonly CheaperModel[];
-  /** What a person calls the limit: units per window, or of a gauge the most at once. */
+  /** The limit as users know it: units per window, or the maximum of concurrent calls. */
   readonly quota: number;
-  /** What a call could cost at most is not cut to the bucket's size. */
+  /** If true, a call's maximum cost is not clamped to the bucket size. */
   readonly strict: boolean;
   readonly reserve: 'Strict' | 'Learned';
-  /** Longest hold in milliseconds; 0 = refuse at once. */
+  /** Longest hold in milliseconds; 0 denies at once. */
   readonly maxWaitMs: number;
-  /** The same for a call that only waits for others to end, and whose client says how long it waits. */
+  /** Longest hold of a call that only waits for other calls to end, if its client sent a deadline. */
   readonly maxEndWaitMs: number;
-  /** Of a budget: a person is asked where it is used up. */
+  /** For a budget: a person is asked when it is used up. */
   readonly needsApproval?: true;
-  /** Ascending percentages. */
+  /** Warning thresholds in percent, ascending. */
   readonly warnAt: readonly number[];
   readonly shadow: boolean;
-  /** Its buckets are at an owner: a call must be granted what it asks of them there, or spend from what was lent. */
+  /** If true, an owner keeps the buckets. A call must reserve at the owner, or spend from a leased share. */
   readonly shared: boolean;
-  /** Of shared rules; a budget is always Closed. */
+  /** Applies to shared rules only. A budget is always Closed. */
   readonly failureMode: FailureMode;
-  /** Of the one rule of a limit that shrinks with its targets. */
+  /** Set on the one rule of a limit that shrinks when its targets are in trouble. */
   readonly adaptive?: Adaptive;
-  /** Of a budget with `resetAfterIdle`. */
+  /** The `resetAfterIdle` of a budget. */
   readonly idleMs?: number;
-  /** Where one decider has the calls of many namespaces, as in a simulation: those that it counts. Left out: all. */
+  /**
+   * Selects the namespaces whose calls the rule counts, if one decider serves many, as in a simulation. Default: all.
+   */
   readonly countsTenant?: (tenant: string) => boolean;
 };
 
-/** What one policy says about sessions. */
+/** The session bounds of one policy. */
 export type SessionRule = Sessions & { readonly policy: PolicyName; readonly mode: Mode };
 
 /** The policy that a rule comes from. */
@@ -82,7 +84,7 @@ export function policyOf({ namespace, policy, revision }: LimitRule | ToolRule):
   return { namespace, name: policy, revision };
 }
 
-/** What one policy says about tools. */
+/** The tool rules of one policy. */
 export type ToolRule = Pick<
   Policy,
   'restrictedCalls' | 'restrictedActions' | 'longRunning' | 'requireApproval'
@@ -94,7 +96,7 @@ export type ToolRule = Pick<
   readonly restricted: readonly string[];
   readonly allowed: readonly string[] | undefined;
   readonly agentTools: AgentTools;
-  /** What it denies by name is taken out of model requests. */
+  /** If true, tools that the policy denies by name are removed from model requests. */
   readonly hides: boolean;
   readonly shadow: boolean;
 };
@@ -104,18 +106,18 @@ export type PolicySet = {
   readonly revision: number;
   readonly rules: readonly LimitRule[];
   readonly tools: readonly ToolRule[];
-  /** Left out: none. */
+  /** Default: none. */
   readonly sessions?: readonly SessionRule[];
-  /** Of the agent. Left out: Normal. */
+  /** The agent's priorities. Default: Normal. */
   readonly priorities?: Priorities;
-  /** For an owner: those of all agents. */
+  /** For an owner: the priority rules of all agents. */
   readonly priorityRules?: readonly PriorityRule[];
 };
 
-/** What selectors look at: the labels of an agent, and those of its namespace. */
+/** The labels that selectors test: those of an agent, and those of its namespace. */
 export type Selectable = { readonly labels: Labels; readonly namespaceLabels: Labels };
 
-/** Whose limits hold together: those of one process, or of all that follow the same control plane. */
+/** The scope of limits: one process, or all processes of the same control plane. */
 export type Reach = 'process' | 'cluster';
 
 /** The rules of all policies that select this agent, in the order given. */
@@ -156,16 +158,16 @@ export function planStops(
 }
 
 /**
- * Can more than one process have calls under the same key? A pod and a session are in one; but a budget is always with its
- * owner, where it outlives them.
+ * Whether an owner must keep the limit, because several processes can have calls under the same key. A pod or a session
+ * is in one process only. But a budget is always kept by its owner, so that it persists after they end.
  */
 export function isShareable({ per, bound }: Limit): boolean {
   return bound.kind === 'budget' || !(per.includes('pod') || per.includes('session'));
 }
 
 /**
- * Is the policy for this agent? Both of its selectors must hold. Where many follow the same policies, one that has a namespace is
- * for the agents of that namespace alone; the policies of one process are for its agents, whatever they are called.
+ * Whether the policy applies to this agent. Both selectors must match. In a cluster, a namespaced policy applies only
+ * to agents of its namespace. In a single process, the policy's namespace is ignored.
  */
 export function selects(
   { namespace, selector, namespaceSelector }: Policy,
@@ -183,10 +185,10 @@ export function namespaceOfRule(id: string): string | undefined {
   return kind === 'RateLimitPolicy' ? namespace : undefined;
 }
 
-/** Where a policy does not say how long calls are held. */
+/** The longest hold if a policy sets no `maxWait`. */
 const DEFAULT_MAX_WAIT_MS = 2_000;
 
-/** The longest that `maxWait` may say. */
+/** The largest valid `maxWait`. */
 const LONGEST_WAIT_MS = 60_000;
 
 function holdsOf(onLimit: OnLimit): Pick<LimitRule, 'maxWaitMs' | 'maxEndWaitMs' | 'needsApproval'> {
@@ -235,7 +237,7 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
   }));
 }
 
-/** What few limits have. */
+/** The optional fields of a rule, which most limits do not have. */
 function optionsOf({ argument, headStartPercent, cheaperModels, bound }: Limit): Partial<LimitRule> {
   return {
     ...(argument !== undefined && { argument }),
@@ -246,7 +248,7 @@ function optionsOf({ argument, headStartPercent, cheaperModels, bound }: Limit):
 }
 
 function positionOf({ unit, countsCacheReads }: Limit): number {
-  // A sum is given back where the request is: the call was never made.
+  // A sum is refunded exactly when the request is: if the call was never made.
   if (unit === 'ArgumentSum') return UNIT_INDEX.Requests;
   const isCounted = countsCacheReads && (unit === 'InputTokens' || unit === 'TotalTokens');
   return isCounted ? WITH_CACHE_READS[unit] : UNIT_INDEX[unit];

@@ -1,5 +1,5 @@
-// The valid form of a RateLimitPolicy or a ClusterRateLimitPolicy: what `parsePolicy` returns and everything behind it consumes.
-// After parsing no code meets the raw form.
+// A valid RateLimitPolicy or ClusterRateLimitPolicy, as `parsePolicy` returns it. All later code uses this form, never
+// the raw document.
 
 import type { Action } from '../action/actions.ts';
 import type { CallKind, KeyPart } from '../call/call.ts';
@@ -8,26 +8,28 @@ import type { Calendar } from '../common/calendar.ts';
 import type { Stop } from './stop-rule.ts';
 import type { Selector } from './value/selector.ts';
 
-/** Enforce refuses; Shadow decides and records, and never refuses. */
+/** Enforce denies calls. Shadow decides and records, but never denies. */
 export type Mode = 'Enforce' | 'Shadow';
 
 /** One token bucket of a limit. Amounts in the unit's smallest step (USD: micro-dollars). */
 export type Rate = {
   readonly limit: number;
   readonly windowMs: number;
-  /** Bucket size; defaults to `limit`. Of a strict rate that is logged: its limit. */
+  /** Bucket size; defaults to `limit`. Equals `limit` for a strict rate that is logged call by call. */
   readonly burst: number;
   /** Never more than `limit` in any window: see strict.ts. */
   readonly strict: boolean;
 };
 
-/** What bounds a limit: one to four token buckets that all must hold, an amount per period, or a number of calls at once. */
+/**
+ * What bounds a limit: one to four token buckets that a call must all fit, an amount per period, or concurrent calls.
+ */
 export type Bound =
   | { readonly kind: 'rates'; readonly rates: readonly Rate[] }
   | { readonly kind: 'budget'; readonly limit: number; readonly calendar: Calendar; readonly idleMs?: number }
   | { readonly kind: 'max'; readonly max: number };
 
-/** Which calls a limit counts. What is absent matches everything; all that is given must match. Globs: * and ?. */
+/** Which calls a limit counts. All given fields must match; an absent field matches every call. Globs: * and ?. */
 export type Match = {
   readonly kinds?: readonly CallKind[];
   readonly tools?: readonly string[];
@@ -38,20 +40,21 @@ export type Match = {
 };
 
 /**
- * What the shared limits of a policy do while their owner cannot be reached. Closed: they refuse. Share: what is leased ends
- * in a reserved floor for 10 minutes, and the rest refuses. Open: each sidecar enforces them by itself, so that together they may
- * admit more.
+ * What a policy's shared limits do while their owner is unavailable.
+ * - Closed: each sidecar uses its fallback allowance of a rate or budget, and denies calls under other limits.
+ * - Share: the same, but if little was used, a sidecar may go into debt for one call.
+ * - Open: each sidecar enforces the whole limit by itself, so together they may allow more than the limit.
  */
 export type FailureMode = 'Closed' | 'Share' | 'Open';
 
 export type OnLimit =
   | { readonly kind: 'Deny' }
-  /** A person is asked where its budget is used up. Until then as Hold. */
+  /** A person is asked when the budget is used up. Until then it acts as Hold. */
   | { readonly kind: 'Ask' }
-  /** `maxWaitMs`: undefined where the policy does not say. */
+  /** `maxWaitMs` is undefined if the policy sets no `maxWait`. */
   | { readonly kind: 'Hold'; readonly maxWaitMs: number | undefined };
 
-/** From this share of a budget on, calls for the models of the glob `replace` go to another one. */
+/** Once this percentage of a budget is spent, calls for models that match the glob `replace` go to the model `with`. */
 export type CheaperModel = {
   readonly fromSpentPercent: number;
   readonly replace: string;
@@ -64,14 +67,14 @@ export type Limit = {
   /** In canonical order (the order of KEY_PARTS), without repeats. Empty: one bucket for all. */
   readonly per: readonly KeyPart[];
   readonly unit: Unit;
-  /** Of unit ArgumentSum: which one, with dots between the names that lead to it. */
+  /** For unit ArgumentSum: the path of the summed argument, with dots between nested names. */
   readonly argument?: string;
   readonly bound: Bound;
-  /** Of a budget with a pace: by how much of it spending may be ahead of the clock. */
+  /** For a paced budget: how far spending may run ahead of an even pace, in percent. */
   readonly headStartPercent?: number;
-  /** Of a budget in dollars. */
+  /** Only for a budget in dollars. */
   readonly cheaperModels?: readonly CheaperModel[];
-  /** Whether token units have what the provider read from its cache. */
+  /** Whether token units include tokens that the provider read from its cache. */
   readonly countsCacheReads: boolean;
   readonly reserve: 'Strict' | 'Learned';
   readonly onLimit: OnLimit;
@@ -84,10 +87,10 @@ export type Limit = {
 /** Which tools inside the agent a policy governs: those that it names, or all. */
 export type AgentTools = 'Named' | 'All';
 
-/** Calls of these tools are denied where the expression holds. */
+/** Calls of these tools are denied if the expression is true. */
 export type RestrictedCall = { readonly tools: readonly string[]; readonly when: string };
 
-/** Calls of these tools wait for a person where the expression holds; without one, all of them. */
+/** Calls of these tools need a person's approval if the expression is true, or always if there is none. */
 export type RequiredApproval = { readonly tools: readonly string[]; readonly when?: string | undefined };
 
 /** Calls of these tools become tasks. */
@@ -97,10 +100,10 @@ export type LongRunning = {
   readonly resultTtlMs: number;
 };
 
-/** Which agents go first when there is not enough for all. */
+/** An agent's weight when a shared limit does not have enough for all. */
 export type Priority = 'Critical' | 'High' | 'Normal' | 'Low' | 'Background';
 
-/** Upstreams whose limits shrink while they are slow or fail. What is undefined has a default. */
+/** Upstreams whose limits shrink while they are slow or failing. Undefined objectives have defaults. */
 export type AdaptiveTarget = {
   readonly upstreams: readonly string[];
   readonly latency: { readonly percentile: number; readonly objectiveMs: number } | undefined;
@@ -129,19 +132,19 @@ export type Policy = {
   readonly name: string;
   /** Which agents it governs, by the labels of their pods. */
   readonly selector: Selector;
-  /** In which namespaces. Everything for a RateLimitPolicy: only a cluster tells its namespace from others. */
+  /** Which namespaces it governs. Matches all for a RateLimitPolicy, whose own namespace `selects` compares. */
   readonly namespaceSelector: Selector;
   readonly mode: Mode;
   readonly failureMode: FailureMode;
   readonly limits: readonly Limit[];
-  /** Globs of tools that are always refused. */
+  /** Globs of tools that are always denied. */
   readonly restrictedTools: readonly string[];
   readonly restrictedCalls: readonly RestrictedCall[];
   readonly restrictedActions: readonly Action[];
   readonly requireApproval?: readonly RequiredApproval[] | undefined;
   /** Globs of tools that are allowed; undefined = all. */
   readonly allowedTools: readonly string[] | undefined;
-  /** Undefined where the policy does not say: as Named, and its author is told what All would change. */
+  /** Undefined if the policy does not set it. That acts as Named, with a warning about what All would change. */
   readonly agentTools: AgentTools | undefined;
   readonly hideRestrictedTools: boolean;
   readonly longRunning: readonly LongRunning[];
@@ -154,9 +157,9 @@ export type Policy = {
 
 /** One thing that is wrong with a policy. */
 export type PolicyProblem = {
-  /** Where, as written by a person: `spec.limits[0].rates[1].window`; '' for the whole document. */
+  /** The path as a person writes it: `spec.limits[0].rates[1].window`; '' for the whole document. */
   readonly path: string;
-  /** The offending value as short JSON (at most 80 characters); '' where something is missing. */
+  /** The offending value as short JSON (at most 80 characters); '' if the value is missing. */
   readonly value: string;
   /** What is wrong and what to write instead: one sentence. */
   readonly message: string;

@@ -1,9 +1,9 @@
-// Which priority an agent has, as its sidecar finds it and as far as an owner believes it.
+// The priority of an agent: how its sidecar derives it, and the highest that an owner accepts from that sidecar.
 
 import type { Policy, Priority } from './policy.ts';
 import { holdsFor, NAMESPACE_NAME_LABEL } from './value/selector.ts';
 
-/** Parties that want more of a shared limit than there is get it in this ratio. */
+/** When demand exceeds a shared limit, the parties are served in this ratio. */
 export const WEIGHTS: Readonly<Record<Priority, number>> = {
   Critical: 16,
   High: 8,
@@ -12,7 +12,7 @@ export const WEIGHTS: Readonly<Record<Priority, number>> = {
   Background: 1,
 };
 
-/** Of one agent: under the limits of its namespace, and under those of the cluster, where no namespace can raise its own. */
+/** An agent's priority under namespace limits and under cluster limits. A namespaced policy cannot raise the latter. */
 export type Priorities = { readonly namespace: Priority; readonly cluster: Priority };
 
 export const NORMAL: Priorities = { namespace: 'Normal', cluster: 'Normal' };
@@ -21,22 +21,22 @@ export function isPriority(word: unknown): word is Priority {
   return typeof word === 'string' && Object.hasOwn(WEIGHTS, word);
 }
 
-/** What a policy says of priority, and of whom. */
+/** The priority that a policy sets, and the agents that it selects. */
 export type PriorityRule = Pick<Policy, 'namespace' | 'selector' | 'namespaceSelector' | 'priority'>;
 
-/** The policies that say something of priority. */
+/** The enforced policies that set a priority other than Normal. */
 export function priorityRulesOf(policies: readonly Policy[]): PriorityRule[] {
   return policies.filter(({ mode, priority }) => mode === 'Enforce' && priority !== 'Normal');
 }
 
-/** Of an agent that these rules select: the lowest holds. */
+/** The priorities of an agent that these rules select: the lowest applies. */
 export function prioritiesOf(rules: readonly PriorityRule[]): Priorities {
   const lowestOf = (some: readonly PriorityRule[]): Priority =>
     some.length === 0 ? 'Normal' : some.map(({ priority }) => priority).reduce(lower);
   return { namespace: lowestOf(rules), cluster: lowestOf(rules.filter(countsInCluster)) };
 }
 
-/** The weight under a limit of this namespace; undefined for one of the cluster. */
+/** The agent's weight under a limit. `limit.namespace` is undefined for a cluster limit. */
 export function weightUnder(
   priorities: Priorities,
   limit: { readonly namespace: string | undefined },
@@ -44,7 +44,10 @@ export function weightUnder(
   return WEIGHTS[limit.namespace === undefined ? priorities.cluster : priorities.namespace];
 }
 
-/** The most that these rules give to any agent of a namespace, whatever labels the two have. */
+/**
+ * The highest priorities that these rules can give an agent of this namespace, whatever labels agent and namespace
+ * have.
+ */
 export function highestIn(namespace: string, rules: readonly PriorityRule[]): Priorities {
   const byName = ({ key }: { readonly key: string }): boolean => key === NAMESPACE_NAME_LABEL;
   const near = rules.filter(

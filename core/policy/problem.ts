@@ -1,18 +1,18 @@
-// Findings in the words of a person: path and value as text, in the order of the document, and not too many of them.
+// Formats findings as problems for people: path and value as text, in document order, and limited in number.
 
 import { isMap } from '../common/plain-value.ts';
 import { type Finding, type Path, valueAt } from './finding.ts';
 import type { PolicyProblem } from './policy.ts';
 
-/** Problems that are spelled out; what is beyond is counted in one last problem. */
+/** The most problems that are listed. One last problem counts the rest. */
 export const MAX_PROBLEMS = 100;
 const MAX_VALUE_LENGTH = 80;
 const MAX_PLAIN_KEY_LENGTH = 64;
 const PLAIN_KEY = /^[A-Za-z_][A-Za-z0-9_-]*$/;
 
 /**
- * Problems for `findings` about `data` (a plain copy), sorted by their place in the document; what is missing stands
- * before the fields that are there. More than MAX_PROBLEMS end in "and N more problems".
+ * Problems for `findings` about `data` (a plain copy), in document order. Missing fields come before present ones. More
+ * than MAX_PROBLEMS end in "and N more problems".
  */
 export function toProblems(findings: readonly Finding[], data: unknown): PolicyProblem[] {
   const placeOf = createPlaces(data);
@@ -26,7 +26,7 @@ export function toProblems(findings: readonly Finding[], data: unknown): PolicyP
   return problems;
 }
 
-/** One finding about `data` in words. */
+/** Formats one finding about `data`. */
 export function toProblem(finding: Finding, data: unknown): PolicyProblem {
   const value = valueAt(data, finding.path);
   return {
@@ -47,7 +47,7 @@ export function describeProblem({ path, value, message }: PolicyProblem): string
   return subject === '' ? message : `${subject}: ${message}`;
 }
 
-/** Position of each key on the way down: -1 for one that is not there. Lists of keys are indexed once per map. */
+/** Maps a path to the position of each of its keys in the document; -1 for a missing key. Indexes each map once. */
 function createPlaces(data: unknown): (path: Path) => number[] {
   const positionsOf = new Map<object, Map<string, number>>();
   const positionIn = (parent: unknown, key: string | number): number => {
@@ -91,7 +91,7 @@ export function shortJson(value: unknown): string {
   return `${json.slice(0, MAX_VALUE_LENGTH - 1).replace(/[\uD800-\uDBFF]$/, '')}…`;
 }
 
-/** JSON of `value`, broken off somewhere behind `room` characters. */
+/** JSON of `value`, cut off somewhere after `room` characters. */
 function renderJson(value: unknown, room: number): string {
   if (typeof value === 'string') return JSON.stringify(value.slice(0, room + 1));
   if (Array.isArray(value)) return `[${renderAll(value, renderJson, room - 1)}]`;

@@ -1,4 +1,4 @@
-// The four fields by which a policy forbids tools, in one form.
+// One common form for `restrictedTools`, `allowedTools`, `restrictedActions` and `restrictedCalls`.
 
 import { ACTION_SETS, type Action, isNameOf } from '../action/actions.ts';
 import { ARGUMENT_READERS } from '../action/argument-actions.ts';
@@ -8,22 +8,22 @@ import type { ToolRule } from './plan.ts';
 import type { RestrictedCall } from './policy.ts';
 import { type Condition, compileWhen, readsAttribute, readWhen } from './when/when.ts';
 
-/** Forbids the calls that it covers and for which its condition holds. */
+/** Forbids the calls that it covers and for which its condition is true. */
 export type Restriction = {
   readonly rule: ToolRule;
   /** Completes "does not allow". */
   readonly what: string;
-  /** Looks at `kind`, `tool`, `pathTool`, `toolNames` and `isFromModel` alone. */
+  /** Reads only `kind`, `tool`, `pathTool`, `toolNames` and `isFromModel`. */
   covers(call: Call): boolean;
-  /** Left out: all that it covers. */
+  /** If absent, all covered calls are forbidden. */
   readonly condition?: Condition;
-  /** Its condition looks at the arguments. */
+  /** True if the condition reads the call's arguments. */
   readonly readsArgs?: boolean;
-  /** Which of several rules it is, and what that says of a call which it forbids. Never a text of the call. */
+  /** Names the rule and its result for a forbidden call. Never contains text from the call. */
   readonly toCause?: (call: Call) => string;
 };
 
-/** All that one policy forbids. */
+/** All restrictions of one policy. */
 export function restrictionsOf(rule: ToolRule): Restriction[] {
   const covers = (call: Call): boolean =>
     coversTool(rule.restricted, rule.agentTools, call) || isUnlisted(rule, call);
@@ -40,7 +40,7 @@ function isUnlisted({ allowed, agentTools }: ToolRule, call: Call): boolean {
   return !matchesTool(allowed, ownNamesOf(call));
 }
 
-/** Without the later segments of a path, which must not allow the tool before them. */
+/** The names that `allowedTools` tests. Later path segments are left out: they must not allow the tool before them. */
 function ownNamesOf({ kind, tool, toolNames, pathTool }: Call): readonly string[] {
   if (pathTool !== undefined) return [...toolNames.slice(0, 2), pathTool];
   return kind === 'Tool' ? toolNames : [tool];
@@ -65,7 +65,8 @@ function restrictAction(rule: ToolRule, action: Action): Restriction[] {
 function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall, at: number): Restriction {
   const readsArgs = readsAttribute(when, 'args');
   const name = `restrictedCalls[${at}]`;
-  // What cannot be evaluated holds, and so does its opposite. That may be too long or too deep to be valid.
+  // An expression that cannot be evaluated counts as true, and so does its negation. The negation may be too long or
+  // too deep to be valid.
   const opposite = `!(${when}\n)`;
   const isInDoubt = readWhen(opposite).kind === 'valid' ? toCondition(opposite) : undefined;
   return {
@@ -79,9 +80,9 @@ function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall, at: numbe
   };
 }
 
-/** Holds also where a call has no arguments to look at. */
+/** Compiles a condition. Missing arguments count as unreadable, so a condition that reads them is true. */
 export function toCondition(when: string): Condition {
   const holds = compileWhen(when);
-  // Else has() would allow whatever is sent where it is not read, as in a query.
+  // Otherwise has() would allow arguments that are sent where the sidecar does not read them, such as in a query.
   return (call) => holds(call.args === undefined ? { ...call, args: UNREADABLE_ARGS } : call);
 }

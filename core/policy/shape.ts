@@ -1,5 +1,5 @@
-// Does a document have the described shape? Every mismatch becomes a finding in our own words: the schema library
-// decides what is wrong, never how it is said.
+// Checks a document against the described shape. The schema library finds the mismatches, and this file words each one
+// as a finding.
 
 import type { core } from 'zod/mini';
 import { DESCRIPTIONS, type FilledPolicy, type PolicyKind } from './description.ts';
@@ -8,7 +8,7 @@ import { explainUnknownField, fieldsAt, placeOf } from './fields.ts';
 import { type Finding, invalid, type Path, valueAt } from './finding.ts';
 import { MAX_PROBLEMS } from './problem.ts';
 
-/** `filled` has every fixed default in place; it is undefined when there are findings. */
+/** `filled` has every fixed default filled in; it is undefined if there are findings. */
 export type Shape = { readonly findings: readonly Finding[]; readonly filled: FilledPolicy | undefined };
 
 /** Compares plain data with the description of `kind`: at most one finding for each place. */
@@ -29,7 +29,7 @@ function explainAll(kind: PolicyKind, data: unknown, issues: readonly core.$ZodI
 
 function explainUnknownFields(kind: PolicyKind, path: Path, names: readonly string[]): Finding[] {
   const place = placeOf(path);
-  // Later fields of the map can never be among the problems that are spelled out.
+  // Later fields of the map are never among the listed problems, so they need no suggestion.
   const explain = (name: string, position: number) =>
     position < MAX_PROBLEMS ? explainUnknownField(kind, place, name) : 'is not a field here';
   return names.map((name, position) => invalid([...path, name], explain(name, position)));
@@ -43,7 +43,7 @@ function explainIssue(kind: PolicyKind, issue: core.$ZodIssue, path: Path, value
   return `must be ${form}${issue.code === 'invalid_value' ? hintFor(issue.values, value) : ''}`;
 }
 
-/** A noun phrase for what belongs at the place of an issue. */
+/** A noun phrase for the value that is expected at the path of an issue. */
 function formOf(kind: PolicyKind, issue: core.$ZodIssue, path: Path): string {
   if (issue.code === 'invalid_value') return oneOf(issue.values);
   if (issue.code === 'invalid_key') return issue.issues[0]?.message ?? issue.message;
@@ -58,7 +58,7 @@ export function oneOf(values: readonly unknown[]): string {
   return values.length <= 2 ? values.join(' or ') : `one of ${values.join(', ')}`;
 }
 
-/** A guess at which of `values` was meant; '' without one and where there is no choice. */
+/** A guess at which of `values` was meant; '' if none is near, or if there is only one value. */
 export function hintFor(values: readonly unknown[], value: unknown): string {
   const names = values.map(String);
   if (typeof value !== 'string' || values.length < 2) return '';

@@ -19,8 +19,8 @@ type Rates = Pick<
 
 /**
  * The exact cost of a usage in micro-dollars, rounded up once. Whole and at least 0; at most Number.MAX_SAFE_INTEGER,
- * where absurd counts end. Tier, region, long context, hours of caching and searches count as the usage says them; a tier
- * without a price of its own costs as the standard one.
+ * where absurd counts are capped. Tier, region, long context, one-hour caching and searches count as the usage reports
+ * them. A tier without its own price costs the same as the standard tier.
  */
 export function costMicros(price: Price, usage: Usage): number {
   const rates = ratesOf(price, usage);
@@ -41,7 +41,7 @@ function searchMicros(price: Price, { webSearches = 0, fileSearches = 0 }: Usage
   return webSearches * price.webSearchMicros + fileSearches * price.fileSearchMicros;
 }
 
-/** The tokens alone beyond the whole numbers that a double holds: 9e9 tokens at a dollar per million. */
+/** The cost of the tokens alone, for sums beyond the exact integers of a double: 9e9 tokens at a dollar per million. */
 function exactMicros(rates: Rates, usage: Usage, hourWrites: number): number {
   const scale = BigInt(TOKENS_PER_MTOK);
   const sum =
@@ -54,8 +54,8 @@ function exactMicros(rates: Rates, usage: Usage, hourWrites: number): number {
 }
 
 /**
- * The same for a call of which the provider may have run several parts, each at the price of the model that served it.
- * `priceOf` is given that model as the answer names it. Undefined where a price is missing.
+ * Like `costMicros`, for a call that the provider may have run in several parts, each priced by the model that served
+ * it. `priceOf` gets that model's name from the response. Undefined if a price is missing.
  */
 export function billMicros(
   usage: Usage,

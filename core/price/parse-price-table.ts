@@ -1,4 +1,4 @@
-// The raw form of a price table: a JSON document, valid or every problem at once.
+// Parses the JSON document of a price table: returns a valid table, or all its problems at once.
 
 import { MICROS_PER_USD } from '../call/unit.ts';
 import { parseUsd } from '../call/usd.ts';
@@ -14,7 +14,7 @@ export type ParsedPriceTable =
   | { readonly kind: 'valid'; readonly table: PriceTable }
   | { readonly kind: 'invalid'; readonly problems: readonly PriceProblem[] };
 
-/** Prices are below it, so that what a call costs is exact. */
+/** Prices must be below this, so that the cost of a call is exact. */
 const MOST_MICROS_PER_MTOK = 1_000_000 * MICROS_PER_USD;
 const DAY = /^\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])$/;
 const MODEL_NAME = /^(?:\*|[!-)+-~]{1,255}\*?)$/;
@@ -23,7 +23,7 @@ const MOST_INPUT_TOKENS = 1_000_000_000;
 const MOST_PERCENT = 1_000;
 const MOST_MODELS = 10_000;
 
-/** What `extends` may say. */
+/** The only valid value of `extends`. */
 const BUILT_IN = 'built-in';
 
 const TABLE_FIELDS = ['date', 'extends', 'models'];
@@ -46,11 +46,11 @@ const LONG_CONTEXT_FIELDS = ['aboveInputTokens', 'inputPerMTok', 'outputPerMTok'
 type RawObject = Readonly<Record<string, unknown>>;
 
 /**
- * Reads `{ date, extends?, models: { NAME: PRICE } }`; docs/prices.md describes it. Prices are decimal strings in USD with
- * at most six decimals, per million tokens. A price of caches that is absent is that of input, that of an hour that of a
- * cache write. NAME is a model as callers write it, or ends in `*` for all that begin so. PRICE may be the name of
- * another model, here or in the built-in table, that costs the same. `builtIn` is the table that `extends: built-in` adds
- * to.
+ * Parses `{ date, extends?, models: { NAME: PRICE } }`, as described in docs/prices.md. Prices are decimal strings in
+ * USD per million tokens, with at most six decimals. Cache prices default to the input price, and the one-hour cache
+ * write to the cache write. NAME is a model as callers write it, or a prefix that ends in `*`. PRICE may be the name of
+ * another model with the same price, here or in the built-in table. `builtIn` is the table that `extends: built-in`
+ * adds to.
  */
 export function parsePriceTable(raw: unknown, builtIn?: PriceTable): ParsedPriceTable {
   const reader = new PriceReader();
@@ -60,7 +60,7 @@ export function parsePriceTable(raw: unknown, builtIn?: PriceTable): ParsedPrice
     : { kind: 'valid', table };
 }
 
-/** Collects problems while it reads; a part that has one reads as undefined. */
+/** Collects problems while it reads. A part with a problem reads as undefined. */
 class PriceReader {
   readonly problems: PriceProblem[] = [];
 
@@ -115,7 +115,7 @@ class PriceReader {
     ]);
   }
 
-  /** The prices of names that are written as the name of another model. */
+  /** Resolves the entries whose price is the name of another model. */
   #sameAs(
     others: ReadonlyMap<string, string>,
     find: (name: string) => Price | undefined,
@@ -212,7 +212,7 @@ class PriceReader {
     );
   }
 
-  /** A whole number; undefined where the field is absent. */
+  /** A whole number; undefined if the field is absent. */
   #count(path: string, raw: RawObject, field: string, most: number): number | undefined {
     const value = raw[field];
     if (value === undefined) return undefined;

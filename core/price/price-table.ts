@@ -8,26 +8,26 @@ export type Price = {
   readonly inputMicrosPerMTok: number;
   readonly cachedInputMicrosPerMTok: number;
   readonly cacheWriteMicrosPerMTok: number;
-  /** Of what the cache keeps for an hour. */
+  /** The price of writing to a cache that lasts an hour. */
   readonly hourCacheWriteMicrosPerMTok: number;
   readonly outputMicrosPerMTok: number;
-  /** What a call with a longer prompt costs, all of it; caches in proportion to the input. */
+  /** The prices for the whole call if its prompt is long. Cache prices scale with the input price. */
   readonly longContext: LongContextPrice | undefined;
-  /** What input costs in other service tiers than the standard one; all else in proportion. */
+  /** The input price in each non-standard service tier. All other prices scale with it. */
   readonly tierInputMicrosPerMTok: ReadonlyMap<string, number>;
   /** What is added to the price of tokens that are processed in one region. */
   readonly regionalSurchargePercent: number;
   /** Whole micro-dollars for one search. */
   readonly webSearchMicros: number;
   readonly fileSearchMicros: number;
-  /** The most that one answer can have; undefined when not stated. */
+  /** The most tokens of one response; undefined if not stated. */
   readonly maxOutputTokens: number | undefined;
-  /** The same of one prompt, cached or not. */
+  /** The most tokens of one prompt, cached or not; undefined if not stated. */
   readonly maxInputTokens: number | undefined;
 };
 
 export type LongContextPrice = {
-  /** Input of every kind, cached or not. */
+  /** The threshold of a long prompt, counting cached and uncached input. */
   readonly aboveInputTokens: number;
   readonly inputMicrosPerMTok: number;
   readonly outputMicrosPerMTok: number;
@@ -40,7 +40,7 @@ export type PriceTable = {
   readonly models: ReadonlyMap<string, Price>;
   /** The names that ended in `*`, without it, the longest first. */
   readonly prefixes: readonly (readonly [prefix: string, price: Price])[];
-  /** The table that this one adds to: it is asked for what is not here. */
+  /** The table that this one adds to, used for models that are not listed here. */
   readonly extended: PriceTable | undefined;
 };
 

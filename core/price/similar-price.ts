@@ -5,14 +5,14 @@ import { type Price, type PriceTable, priceOf } from './price-table.ts';
 /** The price of another model, and its name. */
 export type SimilarPrice = { readonly model: string; readonly price: Price };
 
-/** Words that say how far a release is, not what it is. */
+/** Words that name a release stage, not a model. */
 const STAGES = new Set(['exp', 'latest', 'preview']);
 
 /**
- * Finds the dearest price of the family of a model: of those whose names have the same words beside version and date
- * (`gpt-7-mini` -> `gpt-5.4-mini`), else of those that begin with the most of its words (`claude-opus-6-max` -> any opus).
- * What stands before a slash is who sells it, and the same model of another seller is its nearest relative. Undefined where no
- * name begins with the same word. A search looks at every entry: remember what it finds.
+ * Finds the highest price in a model's family. The family is the models with the same words apart from version and date
+ * (`gpt-7-mini` -> `gpt-5.4-mini`). Failing that, it is those with the longest common start (`claude-opus-6-max` -> any
+ * opus). The part before a slash is the seller; the same model without the seller is the best match. Undefined if no
+ * name begins with the same word. Each search scans the whole table, so cache the result.
  */
 export function createSimilarPrices(table: PriceTable): (model: string) => SimilarPrice | undefined {
   const dearestFirst = pricesOf(table)
@@ -52,7 +52,7 @@ function wordsOf(name: string): readonly string[] {
     .map((word) => word.replaceAll(/[\d.]+/g, ''));
 }
 
-/** How many words both begin with; all of both are nearer than any part. */
+/** The number of words that both names begin with; Infinity if all words are equal. */
 function nearnessOf(words: readonly string[], others: readonly string[]): number {
   const apart = words.findIndex((word, place) => word !== others[place]);
   if (apart >= 0) return apart;

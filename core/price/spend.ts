@@ -11,11 +11,12 @@ import type { Price } from './price-table.ts';
 export type Service = Pick<Usage, 'tier' | 'isRegional'>;
 
 /**
- * Micro-dollars of an estimate. `learned` takes the expected input at its plain price, and what is expected from a cache at
- * that of caches. `strict` takes every input token at the dearest of the input prices, since any of them may turn out to be
- * written to a cache for an hour. The known ones take them at the cheapest, since any may turn out to be read from one; `knownStrict` has the whole output cap
- * where it is a fact. A tier that is dearer than the standard one may be busy, and the call be served as any other: so the
- * known ones leave it out.
+ * The cost of an estimate in micro-dollars.
+ * - `learned` prices the expected input normally, and expected cache reads at the cache price.
+ * - `strict` takes the highest input price for every token, since any may be written to a one-hour cache.
+ * - The known amounts take the lowest, since any token may be read from a cache. They ignore a tier that costs more
+ *   than the standard one, because a busy tier may serve the call as standard.
+ * - `knownStrict` includes the whole output cap if the caller set one.
  */
 export function spendOf(price: Price, estimate: TokenEstimate, service: Service = {}): SpendEstimate {
   const { learned, strict, known, typical } = estimate;
@@ -32,7 +33,7 @@ export function spendOf(price: Price, estimate: TokenEstimate, service: Service 
   };
 }
 
-/** What an estimate costs at most under strict limits: its input, and a million tokens of output. */
+/** The highest prices of an estimate under strict limits: for its input, and for a million output tokens. */
 export function strictPriceOf(price: Price, { strict }: TokenEstimate, service: Service = {}): OutputPrice {
   const dearest = dearestOf(price);
   const inputMicros = costMicros(price, dearest(strict.input, 0, service));
@@ -40,12 +41,12 @@ export function strictPriceOf(price: Price, { strict }: TokenEstimate, service: 
   return { inputMicros, outputMicrosPerMTok };
 }
 
-/** Which input costs the most: any of it may turn out to be written to a cache for an hour. */
+/** The most expensive kind of input. Any input may be written to a one-hour cache. */
 function dearestOf(price: Price): typeof plain {
   return price.hourCacheWriteMicrosPerMTok > price.inputMicrosPerMTok ? written : plain;
 }
 
-/** These make the same fields in the same order, without spreads: each call passes here four times. */
+/** These functions create the same fields in the same order, without spreads: they run four times for each call. */
 function expected(
   { input, cacheReads }: InputTokens,
   outputTokens: number,

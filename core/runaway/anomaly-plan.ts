@@ -1,4 +1,4 @@
-// Which action holds for an agent.
+// Finds the `anomaly` action that applies to an agent.
 
 import type { PolicyName } from '../denial/denial.ts';
 import { type Reach, type Selectable, selects } from '../policy/plan.ts';
@@ -8,7 +8,10 @@ export type AnomalyPlan = { readonly action: Exclude<AnomalyAction, 'None'>; rea
 
 const STRONGEST_FIRST = ['Quarantine', 'Throttle', 'Alert'] as const;
 
-/** The strongest action of the policies that select this agent, and the first that has it; in Shadow each is Alert. Undefined for none. */
+/**
+ * The strongest action among the policies that select this agent, and the first policy with it. In mode Shadow every
+ * action is Alert. Undefined if there is none.
+ */
 export function planAnomaly(
   policies: readonly Policy[],
   agent: Selectable,

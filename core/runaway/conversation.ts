@@ -1,4 +1,4 @@
-// The rule "nothing new". Good agents repeat calls too; what gives a loop away is that only known results come back.
+// The rule "nothing new". Healthy agents repeat calls too, so a loop is detected by getting only known results.
 
 import { mix } from '../common/hash-string.ts';
 import type { Fingerprint } from './fingerprint.ts';
@@ -10,39 +10,39 @@ export type News = Fingerprint & {
   readonly isFailure: boolean;
 };
 
-/** What a model call says of its conversation. */
+/** What a model call shows of its conversation. */
 export type Turn = {
-  /** Items of its history. */
+  /** The number of items in its history. */
   readonly length: number;
-  /** What follows the last answer of the model; nothing in a first call. */
+  /** The items after the model's last response; empty in a first call. */
   readonly news: readonly News[];
 };
 
-/** Results that are remembered. With 64, a session that reads 45 files a second time is a loop. */
+/** The number of remembered results. With 64, a session that reads 45 files a second time would count as a loop. */
 const MEMORY = 16;
 
-/** What a call counts in which only numbers have changed, as in a progress bar. */
+/** The score of a call in which only numbers have changed, as in a progress bar. */
 const ONLY_NUMBERS = 0.5;
 
 export class Conversation {
   /** Calls in a row that brought nothing new. */
   calls = 0;
-  /** The same, where one in which only numbers changed counts half. */
+  /** Like `calls`, but a call in which only numbers changed counts half. */
   score = 0;
   /** What these calls have cost. */
   spentMicros = 0;
-  /** People know of them. */
+  /** True once people have been notified of these calls. */
   isTold = false;
-  /** When its history came first as it is now. */
+  /** When the history first had its current length. */
   sinceMs = 0;
-  /** Three numbers for each result: with its call, its shape with its call, and alone where it is a failure. */
+  /** Three hashes per result: result with call, shape with call, and for a failure the result alone. */
   readonly #seen = new Int32Array(3 * MEMORY);
   #next = 0;
   #length = 0;
 
   /**
-   * Only a history that has grown counts. One of the same length is a repeat after an error; a shorter one is another run of the same
-   * task, which begins without memory.
+   * Counts a call if its history has grown. The same length means a retry after an error. A shorter history is a new
+   * run of the same task, and clears the remembered results.
    */
   take({ length, news }: Turn, nowMs: number): void {
     if (length < this.#length) this.#seen.fill(0);
@@ -58,7 +58,7 @@ export class Conversation {
     }
   }
 
-  /** Counts from 0. */
+  /** Resets the counts to 0. */
   forgive(): void {
     this.calls = 0;
     this.score = 0;
@@ -66,7 +66,7 @@ export class Conversation {
     this.isTold = false;
   }
 
-  /** Returns how well it was known, from 0 to 1. */
+  /** Remembers a result, and returns how well it was already known, from 0 to 1. */
   #remember({ call, result, shape, isFailure }: News): number {
     const seen = this.#seen;
     const same = mix(call, result);

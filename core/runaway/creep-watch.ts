@@ -1,5 +1,5 @@
-// Low and slow use: many subjects together call one tool or model far more in a day than is usual, and no single one explains it.
-// Whole days are compared, so a daily rhythm cancels out.
+// Detects low and slow abuse: many subjects together call one tool or model far more in a day than usual, and no single
+// subject explains it. Whole days are compared, so a daily rhythm cancels out.
 
 import { type Call, UNKNOWN } from '../call/call.ts';
 import { hashString, mix } from '../common/hash-string.ts';
@@ -11,37 +11,40 @@ export const DAY_MS = 86_400_000;
 const CELL_BITS = 6;
 
 /**
- * So many of the fullest cells are left out of today, and so many of what is usual. Two subjects that become heavy then add nothing
- * to today, and two that always were hide nobody.
+ * How many of the fullest cells are left out of today's count, and of the usual count. So two subjects that become
+ * heavy add nothing to today, and two that always were heavy do not mask the others.
  */
 export const HEAVY_TODAY = 4;
 const HEAVY_USUALLY = 2;
 
-/** Four days in a row have a whole working day among them, whenever they begin. */
+/** Any four days in a row include a whole working day. */
 const LEARNING_DAYS = 4;
 const WEEK_DAYS = 7;
 
-/** A day is unusual at so many times the usual calls, and so many more: small numbers scatter. */
+/** A day is unusual at UNUSUAL times the usual calls plus MARGIN_CALLS, because small numbers vary a lot. */
 const UNUSUAL = 1.5;
 const MARGIN_CALLS = 100;
 
-/** What is usual follows the busiest day of the week by at most these factors a day, or it would follow a creep too. */
+/**
+ * The usual count moves towards the week's busiest day by at most these factors a day. Otherwise it would absorb a
+ * creep.
+ */
 const RISE = 1.02;
 const FALL = 0.95;
 
-/** The tools and models that are remembered at least; at most twice as many are. */
+/** At least this many tools and models are remembered, and at most twice as many. */
 export const MAX_TARGETS = 1_024;
 
-/** Calls of a day without those of its heaviest subjects: so far today, and on a busy day before. */
+/** Calls per day without the heaviest subjects: so far today, and on an earlier busy day. */
 export type Creep = { readonly calls: number; readonly usualCalls: number };
 
-/** The calls of one tool or model. Its days begin with its first call, and those without any do not count. */
+/** The calls of one tool or model. Its days begin at the time of its first call; days without calls are skipped. */
 class DailyUse {
   readonly #cells: number[] = Array(2 ** CELL_BITS).fill(0);
   #week: readonly number[] = [];
   #usual = 0;
   #endMs: number;
-  /** Today cannot be unusual before so many more calls. Infinity while it learns. */
+  /** Today cannot be unusual before this many more calls. Infinity while learning. */
   #callsToLook = Number.POSITIVE_INFINITY;
   #isTold = false;
 
@@ -55,7 +58,7 @@ class DailyUse {
     this.#callsToLook -= 1;
     if (this.#callsToLook > 0 || this.#isTold) return undefined;
     const calls = this.#callsWithout(HEAVY_TODAY);
-    // Not after each call of a heavy subject, while the others stay just below the bound.
+    // Do not check again after each call of a heavy subject while the others stay just below the bound.
     this.#callsToLook = Math.max(this.#cells.length, this.#bound - calls);
     this.#isTold = calls >= this.#bound;
     return this.#isTold ? { calls, usualCalls: Math.round(this.#usual) } : undefined;
@@ -82,18 +85,18 @@ class DailyUse {
   }
 }
 
-/** The tool or the model of a call; UNKNOWN where it names none. */
+/** The tool or the model of a call; UNKNOWN if it names none. */
 export function targetOf({ kind, model, tool }: Call): string {
   return kind === 'LLM' ? model : tool;
 }
 
-/** Over all tools and models of a process. It keeps hashes and sums only. */
+/** Watches all tools and models of a process. It keeps only hashes and sums. */
 export class CreepWatch {
   readonly #targets = new RecentTable<DailyUse>(MAX_TARGETS);
 
   /**
-   * Counts an allowed call for its subject: its user, proven or not, else its agent. Returns a creep at most once a day for each target;
-   * what that day comes to is usual from then on.
+   * Counts an allowed call for its subject: its user, verified or not, or else its agent. Returns a creep at most once
+   * a day for each target. That day's total then becomes the usual count.
    */
   count(call: Call, nowMs: number): Creep | undefined {
     const key = mix(hashString(call.upstream), hashString(targetOf(call)));

@@ -1,22 +1,24 @@
-// The rule "hammering": a provider refuses, and its client asks again at once.
+// The rule "hammering": an upstream responds with 429 or 5xx, and its client keeps retrying at once.
 
-/** Refusals in a row within the window. A client that doubles its wait from half a second on never has as many. */
+/**
+ * This many errors in a row within the window start a pause. Exponential backoff from half a second never reaches it.
+ */
 export const HAMMERING_CALLS = 10;
 export const HAMMERING_WINDOW_MS = 60_000;
 
-/** Where the provider names no wait. */
+/** The pause if the upstream sends no Retry-After. */
 const USUAL_PAUSE_MS = 30_000;
 const MAX_PAUSE_MS = 600_000;
 
-/** The refusals since the last answer. */
+/** The 429 and 5xx responses of an upstream since its last other response. */
 export class DenialRun {
-  /** Until then the provider is not asked; 0 before the first pause. */
+  /** Until then no call is sent to the upstream; 0 before the first pause. */
   pausedUntilMs = 0;
-  /** People know of it. */
+  /** True once people have been notified. */
   isTold = false;
   #timesMs: number[] = [];
 
-  /** Once it has paused, each further refusal pauses it again, unless its client has kept quiet for a window. */
+  /** Records an error response. After a pause, each further error starts another, unless a whole window has passed. */
   refused(nowMs: number, retryAfterMs = USUAL_PAUSE_MS): void {
     if (nowMs < this.pausedUntilMs) return;
     const timesMs = this.#timesMs.slice(1 - HAMMERING_CALLS).concat(nowMs);

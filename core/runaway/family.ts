@@ -1,23 +1,23 @@
-// The rule "explosion": an agent, or its subagents, begin ever more agents.
+// The rule "explosion": an agent, or its subagents, start more and more agents.
 
 export const EXPLOSION_WINDOW_MS = 600_000;
 
-/** Agents in one window that subagents began. Five workers with a helper each are a team. */
+/** The threshold for agents that subagents start in one window. Five workers with one helper each stay below it. */
 const NESTED_AGENTS = 8;
-/** Agents in one window, whoever began them. */
+/** The threshold for all agents that are started in one window. */
 const ALL_AGENTS = 40;
 
-/** So many agents were begun; `isNested`: by subagents. */
+/** The number of started agents. `isNested`: subagents started them. */
 export type Explosion = { readonly agents: number; readonly isNested: boolean };
 
-/** The subagents that one session has begun lately. */
+/** The subagents that one session has started recently. */
 export class Family {
   /** The last explosion whose agents were not stopped, and until when they are held. */
   held: (Explosion & { readonly untilMs: number; isTold: boolean }) | undefined;
   #allMs: number[] = [];
   #nestedMs: number[] = [];
 
-  /** Counts a new subagent. After an explosion it counts from 0. */
+  /** Counts a new subagent. After an explosion the count resets to 0. */
   begin(isNested: boolean, nowMs: number): Explosion | undefined {
     const isRecent = (atMs: number): boolean => nowMs - atMs <= EXPLOSION_WINDOW_MS;
     this.#allMs = this.#allMs.filter(isRecent).concat(nowMs);

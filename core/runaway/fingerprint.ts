@@ -1,17 +1,20 @@
-// What is kept of a result or a message: two numbers, in which what changes by itself does not count.
+// The fingerprint of a tool result or a message: two hashes that ignore volatile parts such as timestamps.
 
 import { mix, SEED } from '../common/hash-string.ts';
 
-/** Numbers of 32 bits. In `result` clocks, durations and long numbers may change, in `shape` all numbers. */
+/** 32-bit hashes. `result` ignores times, durations and long numbers; `shape` ignores all numbers. */
 export type Fingerprint = { readonly result: number; readonly shape: number };
 
-/** Characters that are read at each end of a long text. A message has no call that tells it from others, and may stand in a long template. */
+/**
+ * Characters that are read at each end of a long text. Messages need more: no call distinguishes them, and they may be
+ * embedded in a long template.
+ */
 const END_LENGTH = { result: 256, message: 16_384 };
 
-/** A long text that has grown by so much has changed in more than its numbers. */
+/** A long text that has grown by this much has changed in more than its numbers. */
 const LENGTH_STEP = 64;
 
-/** Characters of the longest number that is no id and no timestamp. */
+/** The longest number, in characters, that is not treated as an id or a timestamp. */
 const MAX_PLAIN_NUMBER = 8;
 
 const SPACE = 0x20;
@@ -24,7 +27,7 @@ const COLON = 0x3a;
 const LOWER_M = 0x6d;
 const LOWER_S = 0x73;
 
-/** Of these texts together. Of a long one its length and both ends are read. */
+/** The fingerprint of these texts together. Of a long text, only the length and both ends are read. */
 export function fingerprintOf(texts: readonly string[], of: keyof typeof END_LENGTH = 'result'): Fingerprint {
   const endLength = END_LENGTH[of];
   const print = { result: SEED, shape: SEED };
@@ -60,7 +63,7 @@ function add(print: { result: number; shape: number }, text: string): void {
   print.shape = shape;
 }
 
-/** Behind the digits from `start` on, and the commas, dashes, dots and colons between them. */
+/** The index after the number at `start`, including commas, dashes, dots and colons between its digits. */
 function numberEnd(text: string, start: number): number {
   let end = start + 1;
   for (; end < text.length; end += 1) {
@@ -71,7 +74,7 @@ function numberEnd(text: string, start: number): number {
   return end;
 }
 
-/** A time, a date, an id, or a duration in s or ms. */
+/** Whether the number is a time, a date, an id, or a duration in s or ms. */
 function changesByItself(text: string, start: number, end: number): boolean {
   if (end - start > MAX_PLAIN_NUMBER) return true;
   let joints = 0;

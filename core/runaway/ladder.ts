@@ -1,20 +1,23 @@
-// The ladder for ignored waits: who repeats a denied call too early is held briefly, then for long, and at last denied for a while.
+// The rule "ignored wait". A caller that retries a denied call too early is held briefly, then longer, and finally
+// denied for a while.
 
 import { RecentTable } from './recent-table.ts';
 import { MAX_SUBJECTS, type Verdict } from './runaway-rules.ts';
 
-/** The longest hold of each early repeat within the window. The one after them is denied. */
+/** The longest hold of each early retry within the window. The next early retry is denied. */
 const HOLDS_MS = [5_000, 5_000, 30_000, 30_000];
 const WINDOW_MS = 600_000;
 const DENIED_MS = 120_000;
 
-/** A client's timer may be early by so much. */
+/** A client's timer may fire this much too early. */
 const SLACK_MS = 100;
-/** Who has not come within this time after its wait does not come back. */
+/** A wait is forgotten if no retry comes within this time after its end. */
 const EXPIRY_MS = 5_000;
 const MAX_WAITS = 16;
 
-/** Callers that make the same call side by side cannot be told from one that repeats it: they are left alone for so long. */
+/**
+ * Concurrent callers of the same call look like one caller that retries. The rule is suspended for them for this time.
+ */
 const CROWD_MS = 60_000;
 
 export type LadderVerdict = Extract<Verdict, { rule: 'ignored_wait' }>;
@@ -28,17 +31,17 @@ type Steps = {
   deniedUntilMs: number;
 };
 
-/** Calls are known by a hash of who makes them and of all that they say. */
+/** Calls are identified by a hash of their caller and their whole content. */
 export class Ladder {
   readonly #steps = new RecentTable<Steps>(MAX_SUBJECTS);
   #busyUntilMs = 0;
 
-  /** No call can be met now, so none needs its hash. */
+  /** True if the rule cannot match any call now, so no call needs to be hashed. */
   isIdle(nowMs: number): boolean {
     return nowMs >= this.#busyUntilMs;
   }
 
-  /** A limit has denied the call, and told its caller to wait. */
+  /** Records that a limit has denied the call and given its caller a wait. */
   denied(call: number, waitMs: number, nowMs: number): void {
     const steps =
       this.#steps.get(call) ??
@@ -49,7 +52,7 @@ export class Ladder {
     this.#busyUntilMs = Math.max(this.#busyUntilMs, dueMs + EXPIRY_MS);
   }
 
-  /** Counts a call whose client may be held for `longestMs`. `isEnforced`: false where nobody is held in fact. */
+  /** Counts a call whose client may be held for `longestMs`. `isEnforced` is false if calls are not actually held. */
   judge(subject: number, nowMs: number, longestMs: number, isEnforced: boolean): LadderVerdict | undefined {
     const steps = this.#steps.get(subject);
     if (steps === undefined) return undefined;
@@ -77,14 +80,14 @@ export class Ladder {
     return { ...met, act: 'deny', isFirst: true, forMs: DENIED_MS };
   }
 
-  /** The call is not held any more: the next one is not beside it. */
+  /** Records that the call is no longer held, so the next equal call does not count as concurrent. */
   released(call: number): void {
     const steps = this.#steps.get(call);
     if (steps !== undefined) steps.heldUntilMs = 0;
   }
 }
 
-/** By how much a call is early. Undefined where no wait is open, or one is over, which is then used up. */
+/** How early a call is. Undefined if no wait is open, or if a wait is over; that wait is then removed. */
 function takeWait(steps: Steps, nowMs: number): number | undefined {
   steps.duesMs = steps.duesMs.filter((dueMs) => nowMs <= dueMs + EXPIRY_MS);
   const earlyMs = (steps.duesMs[0] ?? nowMs) - nowMs;

@@ -1,11 +1,11 @@
-// A quarantine: a stop with an end, of one conversation or of the surplus agents of one session.
+// A quarantine: a time-limited stop of one conversation, or of the surplus agents of one session.
 
 import { MAX_REASON_LENGTH } from '../policy/stop-rule.ts';
 import type { StopAct } from '../stop/stop-act.ts';
 
 export const QUARANTINE_MS = 600_000;
 
-/** How commands and stops name a subject of the rules. */
+/** The format of the id by which commands and stops name a runaway. */
 export const RUNAWAY_ID = /^[0-9a-f]{8}$/;
 
 export type Quarantine = {
@@ -21,7 +21,7 @@ export function toRunawayId(subject: number): string {
   return (subject >>> 0).toString(16).padStart(8, '0');
 }
 
-/** The stop that begins now. `namespace`: undefined on one machine. */
+/** Creates the stop for a quarantine that begins now. `namespace` is undefined outside a cluster. */
 export function toQuarantineAct(
   { runaway, policy, reason }: Quarantine,
   namespace: string | undefined,

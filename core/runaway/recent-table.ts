@@ -1,4 +1,4 @@
-// A map that forgets what was not used for longest, half of it at a time.
+// An approximate LRU map: it evicts the least recently used half at a time.
 
 /** Holds the last `size` keys that were used, and at most twice as many. */
 export class RecentTable<Value, Key = number> {

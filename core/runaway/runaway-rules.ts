@@ -1,4 +1,5 @@
-// The three rules that tell a runaway from a busy agent, over all model calls of a process. They see and keep numbers only.
+// The three rules that distinguish a runaway from a busy agent, over all model calls of a process. They see and keep
+// only numbers.
 
 import { mix } from '../common/hash-string.ts';
 import { Conversation, type Turn } from './conversation.ts';
@@ -8,25 +9,25 @@ import { RecentTable } from './recent-table.ts';
 
 export const RUNAWAY_RULES = ['nothing_new', 'hammering', 'explosion', 'ignored_wait'] as const;
 
-/** What a call gets, the mildest first. stop: a quarantine begins with it. */
+/** What can happen to a call, mildest first. stop: the call starts a quarantine. */
 export const RUNAWAY_ACTS = ['note', 'hold', 'deny', 'stop'] as const;
 
-/** A model call, as hashes of 32 bits with sign. */
+/** A model call, as signed 32-bit hashes. */
 export type SeenCall = {
-  /** Of who calls, and of the first message. */
+  /** Hash of the caller and the first message. */
   readonly conversation: number;
-  /** Of the upstream and the model. */
+  /** Hash of the upstream and the model. */
   readonly target: number;
-  /** Undefined where its history cannot be read. */
+  /** Undefined if the call's history cannot be read. */
   readonly turn: Turn | undefined;
   /** Undefined unless a subagent calls. */
   readonly lineage: Lineage | undefined;
 };
 
-/** Each differs from those of other sessions. `parent` need not be a subagent. */
+/** Hashes that are distinct across sessions. `parent` need not be a subagent. */
 export type Lineage = { readonly family: number; readonly agent: number; readonly parent: number };
 
-/** A rule has met a call. `isFirst`: people do not know of this runaway yet, or not that it is stopped. */
+/** A rule has matched a call. `isFirst`: people have not yet been notified of this runaway, or of its stop. */
 export type Verdict = {
   /** The conversation, the family, or the call that is repeated. */
   readonly subject: number;
@@ -37,7 +38,7 @@ export type Verdict = {
       readonly act: 'note' | 'hold' | 'stop';
       readonly calls: number;
       readonly spentMicros: number;
-      /** Since this call came first, where it is sent again. */
+      /** For a retry: the time since this call was first sent. */
       readonly waitedMs: number;
     }
   | { readonly rule: 'hammering'; readonly act: 'deny'; readonly forMs: number }
@@ -50,31 +51,36 @@ export type Verdict = {
     }
 );
 
-/** Those of `RunawayRules`; the others are of `Ladder`. */
+/** The verdicts of `RunawayRules`; the others come from `Ladder`. */
 type RuleVerdict = Exclude<Verdict, { rule: 'ignored_wait' }>;
 
-/** Calls without news. Runs that solved their task had at most 4. */
+/** Thresholds for calls without new results. Runs that solved their task had at most 4. */
 const NOTE_AT = 4;
 const HOLD_AT = 8;
 const STOP_AT = 16;
 
-/** The subjects of each kind that are remembered at least; at most twice as many are. */
+/** At least this many subjects of each kind are remembered, and at most twice as many. */
 export const MAX_SUBJECTS = 8_192;
 
 export class RunawayRules {
   readonly #conversations = new RecentTable<Conversation>(MAX_SUBJECTS);
   readonly #refusals = new RecentTable<DenialRun>(MAX_SUBJECTS);
   readonly #families = new RecentTable<Family>(MAX_SUBJECTS);
-  /** Whether a subagent began it. Without those that came with or during an explosion. */
+  /** For each agent, whether a subagent started it. Agents that started with or during an explosion are not listed. */
   readonly #isNested = new RecentTable<boolean>(MAX_SUBJECTS);
 
-  /** The subjects whose quarantine holds for this call: in a family it spares the agents that the main one had begun before. */
+  /**
+   * The subjects whose quarantine applies to this call. A family's quarantine spares agents that the main agent started
+   * earlier.
+   */
   subjectsOf({ conversation, lineage }: SeenCall): number[] {
     const isSpared = lineage === undefined || this.#isNested.get(lineage.agent) === false;
     return isSpared ? [conversation] : [conversation, lineage.family];
   }
 
-  /** Counts a call that no stop holds for, and returns the strongest verdict. After one that stops, its subject counts from 0. */
+  /**
+   * Counts a call that is not stopped, and returns the strongest verdict. A `stop` verdict resets its subject's count.
+   */
   judge(call: SeenCall, nowMs: number, mayStop: boolean): RuleVerdict | undefined {
     const ofFamily = call.lineage && this.#judgeFamily(call.lineage, nowMs, mayStop);
     if (ofFamily?.act === 'stop') return ofFamily;
@@ -84,14 +90,16 @@ export class RunawayRules {
     return ofTurn === undefined || ofTurn.act === 'note' ? (ofFamily ?? ofTurn) : ofTurn;
   }
 
-  /** The provider has answered with this status. Only 429 and 5xx are refusals: other errors are the caller's to mend. */
+  /**
+   * Records the provider's response status. Only 429 and 5xx count for hammering: other errors are the caller's to fix.
+   */
   answered(call: SeenCall, status: number, retryAfterMs: number | undefined, nowMs: number): void {
     const key = mix(call.conversation, call.target);
     if (status !== 429 && status < 500) this.#refusals.delete(key);
     else (this.#refusals.get(key) ?? this.#refusals.set(key, new DenialRun())).refused(nowMs, retryAfterMs);
   }
 
-  /** What a call has cost. */
+  /** Records the cost of a call. */
   spent(call: SeenCall, micros: number): void {
     const conversation = this.#conversations.get(call.conversation);
     if (conversation !== undefined && conversation.calls > 0) conversation.spentMicros += micros;

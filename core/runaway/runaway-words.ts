@@ -1,4 +1,5 @@
-// What agents and people read of a runaway. Of the tools in a prompt only a note names one, and only the agent gets that.
+// The texts about a runaway for agents and people. Only a note names a tool from the prompt, and only the agent gets
+// it.
 
 import { toTimestamp } from '../common/timestamp.ts';
 import { type Creep, HEAVY_TODAY } from './creep-watch.ts';
@@ -6,13 +7,13 @@ import { HAMMERING_CALLS, HAMMERING_WINDOW_MS } from './denial-run.ts';
 import { EXPLOSION_WINDOW_MS } from './family.ts';
 import type { Verdict } from './runaway-rules.ts';
 
-/** For the model. `tool`: the one whose results came back; undefined for several, and for messages. */
+/** The note for the model. `tool` is the tool whose results repeat; undefined for several tools, and for messages. */
 export function toNote(calls: number, tool: string | undefined): string {
   const which = tool === undefined ? '' : ` (\`${tool}\`: always the same)`;
   return `The last ${calls} calls brought nothing new${which}. Do something else, or wait longer between looks.`;
 }
 
-/** What was seen: one sentence without its full stop. */
+/** What was detected: one sentence without its full stop. */
 export function toFinding(verdict: Verdict, agent: string): string {
   switch (verdict.rule) {
     case 'nothing_new': {
@@ -29,7 +30,7 @@ export function toFinding(verdict: Verdict, agent: string): string {
   }
 }
 
-/** For people. `target`: such as "the tool search at crm". */
+/** The notice about a creep, for people. `target` is a phrase such as "the tool search at crm". */
 export function toCreepSentences({ calls, usualCalls }: Creep, target: string): string {
   const found = `Many callers together made ${calls} calls of ${target} within a day, where ${usualCalls} are usual.`;
   return `${found} The ${HEAVY_TODAY} heaviest are left out, so no single one explains it. No call was changed.`;
@@ -44,7 +45,7 @@ export type Telling = {
   readonly resume: string;
 };
 
-/** What was seen and what follows, for a verdict that is more than a note. */
+/** What was detected and its consequence, for a verdict that is stronger than a note. */
 export function toSentences(verdict: Verdict, telling: Telling): string {
   return `${toFinding(verdict, telling.agent)}. ${toConsequence(verdict, telling)}.`;
 }

@@ -1,13 +1,13 @@
-// What is to happen in virtual time.
+// The queue of future events in virtual time.
 
 import { TagTree } from '../queue/tag-tree.ts';
 
-/** Things by their times. Those of one time keep the order in which they were added. */
+/** Items ordered by time. Items with the same time keep the order in which they were added. */
 export class Agenda<Item> {
   readonly #items = new TagTree<Item>();
   #added = 0;
 
-  /** Of the first; Infinity where there is none. */
+  /** The time of the first item; Infinity if there is none. */
   get nextMs(): number {
     return this.#items.first?.at ?? Number.POSITIVE_INFINITY;
   }

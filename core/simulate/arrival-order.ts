@@ -1,19 +1,20 @@
-// A log has a call when it was decided, and its use when it ended. A simulation needs both when the call arrived.
+// Reorders a decision log by arrival time. The log has a call at its decision and its usage at its end, but a
+// simulation needs both at its arrival.
 
 import type { Call } from '../call/call.ts';
 import { Agenda } from './agenda.ts';
 import type { CallUse } from './simulated-call.ts';
 
-/** `use` is undefined where the log does not tell it. Times are by the wall clock. */
+/** `use` is undefined if the log does not have it. Times are by the wall clock. */
 export type Arrival = { readonly atMs: number; readonly call: Call; readonly use: CallUse | undefined };
 
-/** The longest that a call waits for its decision: for a person. */
+/** The longest that a call waits for its decision, which is the wait for an approval. */
 const MAX_HELD_MS = 10 * 60_000;
 
-/** No upstream is waited for longer: a later end is a damaged line. */
+/** No call runs longer, so a later end comes from a damaged line. */
 const MAX_CALL_MS = 24 * 60 * 60_000;
 
-/** How long the end of a call is waited for, and how many calls are kept meanwhile, at about 1 KiB each. */
+/** How long to wait for the end of a call, and how many calls to buffer meanwhile, at about 1 KiB each. */
 export const MAX_OPEN_MS = 60 * 60_000;
 export const MAX_KEPT_CALLS = 100_000;
 
@@ -25,7 +26,7 @@ type Kept = {
   use: CallUse | undefined;
 };
 
-/** Takes lines in the order of a log, and hands calls on in the order of their arrivals as far as its bounds allow. */
+/** Takes lines in log order, and emits calls in arrival order as far as its bounds allow. */
 export class ArrivalOrder {
   readonly #take: (arrival: Arrival) => void;
   readonly #byId = new Map<string, Kept>();
@@ -35,7 +36,7 @@ export class ArrivalOrder {
     this.#take = take;
   }
 
-  /** A call was allowed after it had waited so long. False for one that is known: files may overlap. */
+  /** Records a call that was allowed after `waitedMs`. False for a duplicate, since files may overlap. */
   allowed(id: string, call: Call, decidedMs: number, waitedMs: number): boolean {
     if (this.#byId.has(id)) return false;
     const kept = { id, atMs: decidedMs - Math.min(waitedMs, MAX_HELD_MS), decidedMs, call, use: undefined };
@@ -45,7 +46,7 @@ export class ArrivalOrder {
     return true;
   }
 
-  /** A call has ended. One that is not kept is passed over. */
+  /** Records the end of a call. Ignores a call that is not buffered. */
   ended(id: string, endMs: number, use: Omit<CallUse, 'durationMs'>): void {
     const kept = this.#byId.get(id);
     if (kept === undefined) return;
@@ -58,7 +59,7 @@ export class ArrivalOrder {
     };
   }
 
-  /** The log is at its end. */
+  /** Emits all remaining calls at the end of the log. */
   finish(): void {
     this.#release(Number.POSITIVE_INFINITY);
   }

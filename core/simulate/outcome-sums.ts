@@ -1,4 +1,4 @@
-// What became of the calls of a simulation, by agent and by limit.
+// Sums up the outcomes of a simulation's calls, by agent and by limit.
 
 import type { LimitRule } from '../policy/plan.ts';
 import {
@@ -11,23 +11,26 @@ import {
 
 export type Figures = {
   calls: number;
-  /** Allowed after a wait, and these waits together and at most. */
+  /** Calls that were allowed after a wait, their total wait, and their longest wait. */
   held: number;
   heldMs: number;
   longestHeldMs: number;
   denied: number;
-  /** Allowed with a cheaper model, or with an answer that was cut. */
+  /** Calls that were allowed with a cheaper model, or with a cut response. */
   changed: number;
   /** When the first call arrived that was held, denied or changed, by the wall clock. */
   firstMs: number | undefined;
-  /** What the calls cost as they were, and how much of that the denied and changed ones would not have. */
+  /** The original cost of the calls, and how much of it denials and changes would have saved. */
   costMicros: number;
   notSpentMicros: number;
 };
 
 export type AgentName = { readonly namespace: string; readonly agent: string };
 
-/** `calls` and `costMicros` of a limit are of all calls that it counts; the others of those for which it was the cause. */
+/**
+ * A limit's `calls` and `costMicros` cover all calls that it counts. Its other figures cover the calls that it
+ * affected.
+ */
 export type AgentSums = AgentName & { readonly all: Figures; readonly limits: (Cause & Figures)[] };
 
 /** Further agents share one row. */
@@ -44,7 +47,9 @@ export class OutcomeSums {
   readonly total = createFigures();
   readonly #rows = new Map<string, Row>();
 
-  /** Those with the most denied calls first, then with the most held ones, then with the most calls. So are their limits. */
+  /**
+   * Agents sorted by denied calls, then held calls, then all calls, descending. Their limits are sorted the same way.
+   */
   get agents(): AgentSums[] {
     return [...this.#rows.values()]
       .map(({ namespace, agent, all, byCause }) => ({
@@ -56,7 +61,7 @@ export class OutcomeSums {
       .sort((a, b) => byHarm(a.all, b.all));
   }
 
-  /** A call that arrived at `atMs` is decided. */
+  /** Adds the outcome of a call that arrived at `atMs`. */
   add({ call, use }: SimulatedCall, atMs: number, outcome: Outcome): void {
     const row = this.#rowOf({ namespace: call.tenant, agent: call.agent });
     const counting = new Set([this.total, row.all]);
@@ -106,7 +111,7 @@ function addHold(figures: Figures, heldMs: number): void {
   figures.longestHeldMs = Math.max(figures.longestHeldMs, heldMs);
 }
 
-/** The rates of one limit have the same figures. */
+/** All rates of one limit share one set of figures. */
 function ofRule(row: Row, rule: LimitRule): Figures {
   const known = row.byRule.get(rule);
   if (known !== undefined) return known;

@@ -1,4 +1,4 @@
-// A call of a simulation, and what becomes of it.
+// A call in a simulation, and its outcome.
 
 import type { Call } from '../call/call.ts';
 import type { Usage } from '../call/usage.ts';
@@ -7,11 +7,11 @@ import type { LimitRule } from '../policy/plan.ts';
 
 /** What a call uses if it is allowed as it is. */
 export type CallUse = {
-  /** Undefined where it uses no tokens. */
+  /** Undefined if the call uses no tokens. */
   readonly usage: Usage | undefined;
   readonly costMicros: number;
   readonly durationMs: number;
-  /** False where its upstream cannot be reached: then it is charged nothing. */
+  /** False if the upstream is unreachable; the call is then not charged. */
   readonly isSent: boolean;
 };
 
@@ -24,13 +24,13 @@ export type Outcome = {
   /** The limits that count the call. */
   readonly rules: readonly LimitRule[];
   readonly heldMs: number;
-  /** What it was held for at first. */
+  /** What first held the call. */
   readonly heldBy: Cause | undefined;
 } & (
   | {
       readonly kind: 'allowed';
       readonly costMicros: number;
-      /** What gave it a cheaper model, or cut its answer. */
+      /** What gave the call a cheaper model, or cut its response. */
       readonly changedBy: Cause | undefined;
     }
   | { readonly kind: 'denied'; readonly denial: Denial }

@@ -1,4 +1,4 @@
-// Policies as a simulation enforces them: without Shadow, and without the rules that need more than a log tells.
+// Policies as a simulation enforces them: without mode Shadow, and without rules that need data that a log lacks.
 
 import type { Call } from '../call/call.ts';
 import { denyRestricted } from '../decide/deny.ts';
@@ -15,7 +15,7 @@ import { denyStopped, findStop } from '../stop/stop.ts';
 /** The labels that a simulation knows of an agent. */
 export const NO_LABELS = { labels: {}, namespaceLabels: {} };
 
-/** What expressions can read, and no log has. */
+/** Attributes that expressions can read but that no log has. */
 const UNLOGGED = ['args', 'path', 'method', 'maxOutputTokens'] as const;
 
 /** The first attribute that the expression reads and a log lacks. */
@@ -24,12 +24,12 @@ export function unloggedIn(when: string | undefined): string | undefined {
   return name && `call.${name}`;
 }
 
-/** What a log lacks to judge this limit; undefined where it lacks nothing. */
+/** The attribute that a log lacks to evaluate this limit; undefined if it lacks none. */
 export function lackOf({ unit, match }: Limit): string | undefined {
   return unit === 'ArgumentSum' ? 'call.args' : unloggedIn(match.when);
 }
 
-/** The policy in mode Enforce, for agents of any labels, with what can be judged of it. */
+/** The policy in mode Enforce, for agents with any labels, with only the rules that a simulation can evaluate. */
 export function toJudged(policy: Policy): Policy {
   return {
     ...policy,
@@ -44,12 +44,12 @@ export function toJudged(policy: Policy): Policy {
   };
 }
 
-/** Does the policy hold for calls of this namespace? */
+/** Whether the policy applies to calls of this namespace. */
 export function holdsIn(policy: Policy, tenant: string, reach: Reach): boolean {
   return selects(policy, { labels: {}, namespaceLabels: { [NAMESPACE_NAME_LABEL]: tenant } }, reach);
 }
 
-/** What one policy denies whatever its limits have left. */
+/** The rules of one policy that deny calls regardless of limits. */
 type Bans = {
   readonly isFor: (tenant: string) => boolean;
   readonly stops: readonly Stop[];
@@ -59,11 +59,11 @@ type Bans = {
 
 /** One set of rules for the calls of all sidecars and namespaces. */
 export class SimulationPlan {
-  /** For a decider. */
+  /** The limits, in the form that a decider takes. */
   readonly limits: PolicySet;
   readonly #bans: readonly Bans[];
 
-  /** `reach`: with `process` a policy holds outside of its namespace too. */
+  /** With `reach` `process`, a policy also applies outside its namespace. */
   constructor(policies: readonly Policy[], reach: Reach) {
     const plans = policies.map(toJudged).map((policy) => {
       const forAll = [{ ...policy, namespaceSelector: EVERYTHING }];
@@ -85,7 +85,7 @@ export class SimulationPlan {
     );
   }
 
-  /** A call has come. Why it is denied before any limit is asked; undefined where it is not. */
+  /** Records the arrival of a call. Returns its denial if it is denied before limits are checked. */
   denialOf(call: Call, wallMs: number): Denial | undefined {
     let denial: Denial | undefined;
     for (const bans of this.#bans) {

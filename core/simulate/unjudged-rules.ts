@@ -1,4 +1,4 @@
-// The parts of policies that a simulation leaves out, so that no figure of 0 is taken for their effect.
+// Lists the parts of policies that a simulation leaves out, so that a figure of 0 is not mistaken for their effect.
 
 import { policyLabel } from '../denial/denial.ts';
 import type { Policy } from '../policy/policy.ts';
@@ -13,7 +13,10 @@ export type UnjudgedRule = {
   readonly why: string;
 };
 
-/** Where the calls of a simulation come from. An invented agent calls no tools, has no subagents, and says what it repeats. */
+/**
+ * Where a simulation's calls come from. An invented agent calls no tools, has no subagents, and declares what it
+ * repeats.
+ */
 export type Traffic = 'logged' | 'invented';
 
 type Part = readonly [rule: string, isThere: (policy: Policy) => boolean, why: string];

@@ -1,4 +1,4 @@
-// What `flyball stop` and `flyball resume` do, as it is stored and sent. A stop is known by its target.
+// The actions of `flyball stop` and `flyball resume`, as they are stored and sent. Its target identifies a stop.
 
 import { isMap } from '../common/plain-value.ts';
 import { parseTimestamp, toTimestamp } from '../common/timestamp.ts';
@@ -18,7 +18,7 @@ export function applyAct(stops: readonly StopAct[], act: StopAct): StopAct[] {
   return act.kind === 'stop' ? [...others, act] : others;
 }
 
-/** Those that have not ended. */
+/** The stops that have not expired. */
 export function activeAt<Each extends Stop>(stops: readonly Each[], wallMs: number): Each[] {
   return stops.filter(({ untilMs }) => untilMs > wallMs);
 }
@@ -30,7 +30,7 @@ export function hasEffect(stops: readonly StopAct[], act: StopAct): boolean {
   );
 }
 
-/** Then they are the same stop. */
+/** Whether two targets are equal, and so identify the same stop. */
 export function isSameTarget(a: StopTarget, b: StopTarget): boolean {
   return TARGET_PARTS.every((part) => a[part] === b[part]);
 }
@@ -44,7 +44,10 @@ export function toActData({ kind, atMs, by, target, untilMs, reason }: StopAct):
   };
 }
 
-/** Reads what `toActData` wrote. Undefined for anything else: also where a target names what is not known here, as it would stop too much. */
+/**
+ * Parses what `toActData` wrote; undefined for anything else. A target with an unknown part is rejected too: without
+ * that part it would stop too much.
+ */
 export function parseAct(data: unknown): StopAct | undefined {
   if (!isMap(data)) return undefined;
   const { act: kind, by, target, until, reason = '' } = data;
@@ -57,7 +60,7 @@ export function parseAct(data: unknown): StopAct | undefined {
     : { kind, atMs, by, target, untilMs, reason };
 }
 
-/** Those of a list that can be read; none of anything else. */
+/** The valid acts in a list; empty if the data is not a list. */
 export function parseActs(list: unknown): StopAct[] {
   return Array.isArray(list) ? list.flatMap((data) => parseAct(data) ?? []) : [];
 }

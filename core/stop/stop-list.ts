@@ -1,4 +1,4 @@
-// The stops of a control plane, as etcd has them, as sidecars get them, and as they keep them.
+// The list of a control plane's stops, as it is stored in etcd, sent to sidecars, and saved by them.
 
 import { isMap } from '../common/plain-value.ts';
 import { parseActs, type StopAct, toActData } from './stop-act.ts';

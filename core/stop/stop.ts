@@ -1,4 +1,5 @@
-// A stop: no call of its target passes, whatever limits say, until it ends or is lifted.
+// Matches calls against stops. A stop denies every call of its target, regardless of limits, until it ends or is
+// lifted.
 
 import type { Call } from '../call/call.ts';
 import { toTimestamp } from '../common/timestamp.ts';
@@ -7,7 +8,7 @@ import { matchesTool } from '../policy/agent-tools.ts';
 import type { Stop, StopTarget } from '../policy/stop-rule.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
 
-/** The stop that holds longest for this call; undefined where none does. `runaways`: the ids that it belongs to. */
+/** The matching stop that lasts longest; undefined if none matches. `runaways` are the runaway ids of the call. */
 export function findStop(
   stops: readonly Stop[],
   call: Call,
@@ -33,7 +34,7 @@ function covers({ namespace, agent, user, session, tool }: StopTarget, call: Cal
   );
 }
 
-/** STOPPED: of a call that was not sent. INTERRUPTED: of one that was on its way. */
+/** The denial for a stopped call. STOPPED: the call was not sent. INTERRUPTED: it was in flight. */
 export function denyStopped(stop: Stop, reason: 'STOPPED' | 'INTERRUPTED'): Denial {
   const { by, untilMs } = stop;
   const who = typeof by === 'string' ? by : `the policy ${by.name}`;

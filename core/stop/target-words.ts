@@ -1,4 +1,4 @@
-// The target of a stop in words and as flags. Its globs stand there as they were given: make the result printable.
+// Formats the target of a stop as words or flags. Globs are not escaped, so the caller must make the result printable.
 
 import { type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 
@@ -20,7 +20,7 @@ export function targetAsFlags(target: StopTarget): string {
   );
 }
 
-/** The parts that it names. */
+/** The parts that the target names, with their globs. */
 export function partsOf(target: StopTarget): (readonly [part: string, glob: string])[] {
   return TARGET_PARTS.flatMap((part) => {
     const glob = target[part];
@@ -28,7 +28,7 @@ export function partsOf(target: StopTarget): (readonly [part: string, glob: stri
   });
 }
 
-/** One word for a POSIX shell. */
+/** Quotes one word for a POSIX shell, if needed. */
 export function quoted(word: string): string {
   return /^[\w.@:/-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

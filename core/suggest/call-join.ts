@@ -1,18 +1,18 @@
-// Puts the two lines of a call together: what it wanted, known when it was admitted, and what it used, known when it was
-// over. Calls leave in the order in which they were admitted, because that is when a limit counts them.
+// Joins the two log lines of a call: its decision, and its usage at the end. Calls are emitted in the order in which
+// they were allowed, because that is when a limit counts them.
 
 import { hasKey, KEY_KINDS, keyOf, type ObservedCall, type ObservedUse } from './observed-call.ts';
 
-/** A call whose use is known, or will not be known any more. */
+/** A call whose usage is known, or is no longer expected. */
 export type JoinedCall = {
   readonly call: ObservedCall;
-  /** Undefined where the log does not tell. */
+  /** Undefined if the log does not have it. */
   readonly use: ObservedUse | undefined;
-  /** For each of KEY_KINDS: calls of the key in progress when it was admitted, itself among them; 0 without a key. */
+  /** For each of KEY_KINDS: the key's concurrent calls when this call was allowed, itself included; 0 without a key. */
   readonly atOnce: readonly number[];
 };
 
-/** Calls kept at most, and how long one is waited for: a log may lose lines. */
+/** The most calls to buffer, and how long to wait for a call's end: a log may lose lines. */
 export type JoinBounds = { readonly maxCalls: number; readonly maxMs: number };
 
 type Pending = {
@@ -41,7 +41,7 @@ export class CallJoin {
     return this.#byId.size;
   }
 
-  /** A call was admitted. */
+  /** Records that a call was allowed. */
   started(id: string, call: ObservedCall): void {
     const atOnce = KEY_KINDS.map((kind) => (hasKey(kind, call) ? this.#count(keyFor(kind, call), 1) : 0));
     const pending = { id, joined: { call, use: undefined, atOnce }, isOver: false };
@@ -50,7 +50,7 @@ export class CallJoin {
     this.#release(call.atMs - this.#bounds.maxMs);
   }
 
-  /** A call is over. One that is not known, or is waited for no more, is passed over. */
+  /** Records the end of a call. Ignores a call that is unknown, or no longer awaited. */
   ended(id: string, use: ObservedUse): void {
     const pending = this.#byId.get(id);
     if (pending === undefined) return;
@@ -58,12 +58,12 @@ export class CallJoin {
     this.#close(pending);
   }
 
-  /** The log is at its end: nothing more is waited for. */
+  /** Emits all remaining calls at the end of the log. */
   finish(): void {
     this.#release(Number.POSITIVE_INFINITY);
   }
 
-  /** Lets go of the oldest calls as long as they are over, are older than that, or are too many. */
+  /** Emits the oldest calls while they have ended, began before `beforeMs`, or are too many. */
   #release(beforeMs: number): void {
     for (;;) {
       const oldest = this.#queue[this.#head];

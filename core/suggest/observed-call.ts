@@ -1,8 +1,8 @@
-// An admitted call as a log tells it, and the keys that limits could count it under.
+// An allowed call as a log records it, and the keys that limits could count it under.
 
 import type { CallKind, KeyPart } from '../call/call.ts';
 
-/** What is known when the call was admitted. */
+/** What is known of a call when it is allowed. */
 export type ObservedCall = {
   /** Wall clock in milliseconds. */
   readonly atMs: number;
@@ -14,31 +14,31 @@ export type ObservedCall = {
   readonly model: string;
 };
 
-/** What it turned out to use. Tokens are those that limits count. */
+/** A call's actual usage. Tokens are those that limits count. */
 export type ObservedUse = {
   readonly inputTokens: number;
   readonly outputTokens: number;
   readonly costMicros: number;
 };
 
-/** A part by which an agent's calls can be told apart; `agent` is the agent as a whole. */
+/** A key part by which an agent's calls can be grouped; `agent` is the agent as a whole. */
 export type KeyKind = Extract<KeyPart, 'agent' | 'user' | 'tool' | 'model'>;
 
 /** Every kind of key, in the order in which limits are suggested. */
 export const KEY_KINDS: readonly KeyKind[] = ['agent', 'user', 'tool', 'model'];
 
-/** Which calls have a key of this kind: model calls have no tool, others no model. */
+/** Whether the call has a key of this kind: model calls have no tool, and other calls no model. */
 export function hasKey(kind: KeyKind, call: Pick<ObservedCall, 'kind'>): boolean {
   if (kind === 'tool') return call.kind !== 'LLM';
   return kind !== 'model' || call.kind === 'LLM';
 }
 
-/** The agent of a call, apart from agents of other tenants. */
+/** The key of a call's agent, unique across tenants. */
 export function agentKeyOf({ tenant, agent }: ObservedCall): string {
   return `${tenant}\n${agent}`;
 }
 
-/** The key of a call, apart from keys of other agents. */
+/** The key of a call, unique across agents. */
 export function keyOf(kind: KeyKind, call: ObservedCall): string {
   return kind === 'agent' ? agentKeyOf(call) : `${agentKeyOf(call)}\n${call[kind]}`;
 }

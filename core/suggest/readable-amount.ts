@@ -1,4 +1,4 @@
-// Amounts as a person would choose them: two digits, then zeros.
+// Rounds and formats amounts as a person would choose them: two significant digits.
 
 import type { Unit } from '../call/unit.ts';
 import { toUsd } from '../call/usd.ts';

@@ -1,5 +1,6 @@
-// Limits to start with, from what was used: for each kind of key and unit the 99th percentile of the windows in which a
-// key was active, with headroom. What is refused at these numbers is about one window in a hundred of the busiest agent.
+// Suggests initial limits from observed usage. For each kind of key and unit, it takes the 99th percentile of the
+// windows in which a key was active, plus headroom. These limits deny calls in about 1 % of the busiest agent's
+// windows.
 
 import type { CallKind } from '../call/call.ts';
 import { METERED_UNITS, UNITS, type Unit } from '../call/unit.ts';
@@ -30,30 +31,30 @@ export type SuggestedLimit = {
 /** What to suggest. */
 export type SuggestOptions = {
   readonly units: readonly Unit[];
-  /** Factor on what was seen; at least 1. */
+  /** The factor on the observed usage; at least 1. */
   readonly headroom: number;
-  /** Time that the log covers, in milliseconds: a window that did not pass twice says nothing of the next one. */
+  /** The time that the log covers, in milliseconds. A window that did not pass twice cannot predict the next one. */
   readonly spanMs: number;
 };
 
 const RATE_WINDOWS_MS: readonly WindowMs[] = [60_000, 3_600_000, 86_400_000];
 const BURST_WINDOW_MS: WindowMs = 10_000;
 
-/** A minute has six such windows: that none of them is above happens to 99 minutes in a hundred. */
+/** A minute has six burst windows. At this quantile, none of the six is exceeded in 99 % of minutes. */
 const BURST_SHARE = 1 - 0.01 / 6;
 
-/** Half a second of a rate: with less, `check` warns that the limit would never be reached. */
+/** Half a second of a rate: `check` warns about a smaller burst. */
 const LEAST_BURST_MS = 500;
 
-/** A tool is counted in calls: no call of one costs tokens or dollars. */
+/** Tools are limited by calls, because tool calls cost no tokens or dollars. */
 const TOOL_UNITS: ReadonlySet<Unit> = new Set(['Requests', 'Concurrency']);
 
-/** Of the calls seen, how many a unit may refuse for good before it is left out. */
+/** A unit is left out if it would always deny more than this fraction of the observed calls. */
 const REFUSED_SHARE = 0.01;
 
 /**
- * The units that would refuse more than one call in a hundred whatever their numbers: dollars where models have no price,
- * and whatever is metered where routes cannot be read.
+ * The units that would deny more than 1 % of calls at any limit: dollars if models have no price, and all metered units
+ * if calls cannot be parsed.
  */
 export function unitsLeftOut({ counts }: UseProfile): ReadonlySet<Unit> {
   const most = counts.calls * REFUSED_SHARE;
@@ -101,7 +102,7 @@ function suggestRates(
   { kind, unit }: Counted,
   { headroom, spanMs }: SuggestOptions,
 ): SuggestedRate[] {
-  // A call that is larger than the bucket would be refused for good.
+  // A call that is larger than the bucket would always be denied.
   const largestCall = roundUp(profile.largestCall(unit));
   const rates: SuggestedRate[] = [];
   let least = 0;

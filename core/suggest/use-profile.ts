@@ -1,6 +1,6 @@
-// How much keys use: for each kind of key, unit and length of window the distribution over all windows in which a key was
-// active, in fixed memory whatever the number of calls. Agents are kept apart: the numbers must suit the one that uses
-// most, and pooled with many small ones its use would vanish behind the percentile.
+// The distribution of usage for each kind of key, unit and window length, over all windows in which a key was active.
+// Memory is fixed for any number of calls. Agents are kept separate: limits must suit the busiest agent, whose usage
+// would vanish above the percentile if it were pooled with many small ones.
 
 import { CALL_KINDS, type CallKind, UNREADABLE_MODEL } from '../call/call.ts';
 import { type CostVector, createCostVector, UNIT_INDEX, type Unit, VECTOR_UNITS } from '../call/unit.ts';
@@ -17,7 +17,7 @@ import {
 } from './observed-call.ts';
 import { WindowSums, type WindowUse } from './window-sums.ts';
 
-/** Lengths of windows looked at, in milliseconds: the first for bursts. */
+/** The window lengths, in milliseconds. The first is for bursts. */
 export const WINDOWS_MS = [10_000, 60_000, 3_600_000, 86_400_000] as const;
 export type WindowMs = (typeof WINDOWS_MS)[number];
 
@@ -34,11 +34,11 @@ export type UseSeen = {
 
 export type ProfileCounts = {
   readonly calls: number;
-  /** Calls whose use the log does not tell. */
+  /** Calls whose usage is not in the log. */
   readonly unsettled: number;
-  /** Calls that used tokens and cost nothing: a dollar limit refuses models without a price. */
+  /** Calls that used tokens and cost nothing: a dollar limit denies models without a price. */
   readonly unpriced: number;
-  /** Calls to paid routes that are not read: a limit in tokens or dollars refuses them. */
+  /** Calls to paid routes that Flyball does not parse: a limit in tokens or dollars denies them. */
   readonly unreadable: number;
   /** How often a call was left out of a window that had too many keys. */
   readonly keysLeftOut: number;
@@ -47,7 +47,7 @@ export type ProfileCounts = {
 /** Amounts from 1 to 1e15 in steps of 4.4 %. A profile forgets nothing: its memory is far longer than any log. */
 const SHAPE: SketchShape = { lowest: 1, octaves: 50, bucketsPerOctave: 16, memory: 1e12 };
 
-/** Agents kept apart; later ones share a profile. */
+/** The most agents that are kept separate; later ones share a profile. */
 const MAX_AGENTS = 32;
 const OTHERS = '(other agents)';
 const MAX_KEYS_PER_WINDOW = 10_000;
@@ -94,17 +94,17 @@ export class UseProfile {
     }));
   }
 
-  /** What calls there were, and what is to be doubted. */
+  /** The number of calls, and of those with incomplete data. */
   get counts(): ProfileCounts {
     return this.#counts;
   }
 
-  /** The kinds of call that have this kind of key, as far as there were any. */
+  /** The observed kinds of call that have this kind of key. */
   kindsOf(kind: KeyKind): readonly CallKind[] {
     return CALL_KINDS.filter((each) => this.#callKinds.has(each) && hasKey(kind, { kind: each }));
   }
 
-  /** Adds a call. They come in the order of their times. */
+  /** Adds a call. Calls must come in time order. */
   add({ call, use, atOnce }: JoinedCall): void {
     const agentKey = agentKeyOf(call);
     const group = this.#agents.has(agentKey) || this.#agents.size < MAX_AGENTS ? agentKey : OTHERS;
@@ -122,7 +122,7 @@ export class UseProfile {
     });
   }
 
-  /** All calls have come. */
+  /** Closes the open windows after the last call. */
   finish(): void {
     for (const { windows } of this.#kinds) for (const sums of windows) sums.finish();
   }
@@ -132,7 +132,7 @@ export class UseProfile {
     return unit === 'ArgumentSum' ? 0 : (this.#largest[UNIT_INDEX[unit]] ?? 0);
   }
 
-  /** Of the agent whose 99th percentile is the largest; undefined where no key of the kind used any of the unit. */
+  /** The distribution of the agent with the largest p99; undefined if no key of this kind used this unit. */
   mostOf(kind: KeyKind, unit: Unit, windowMs: WindowMs): UseSeen | undefined {
     let most: UseSeen | undefined;
     for (const [agentKey, distributions] of this.#agents) {
@@ -144,13 +144,13 @@ export class UseProfile {
     return most;
   }
 
-  /** The quantile of the agent where it is the largest; 0 where no key of the kind used any of the unit. */
+  /** The largest quantile among all agents; 0 if no key of this kind used this unit. */
   quantileOf(kind: KeyKind, unit: Unit, windowMs: WindowMs, share: number): number {
     const name = nameOf(kind, unit, windowMs);
     return Math.max(0, ...[...this.#agents.values()].map((seen) => seen.get(name)?.quantile(share) ?? 0));
   }
 
-  /** Does some agent have several keys of this kind? Else a limit per key would only repeat the agent's. */
+  /** Whether some agent has several keys of this kind. If not, a limit per key would only repeat the agent's limit. */
   divides(kind: KeyKind): boolean {
     const name = nameOf(kind, 'Requests', WINDOWS_MS[0]);
     return [...this.#agents.values()].some((distributions) => (distributions.get(name)?.keys.size ?? 0) > 1);

@@ -1,8 +1,8 @@
-// What each key used in each window of time. Only the window that is going on is kept: one that is over is handed on.
+// Sums each key's usage per time window. Only the current window is kept; a finished one is emitted.
 
 import { type CostVector, createCostVector, UNIT_INDEX } from '../call/unit.ts';
 
-/** What one key used in one window: sums by unit, of Concurrency the most at once. */
+/** One key's usage in one window: sums by unit, and the peak for Concurrency. */
 export type WindowUse = { readonly group: string; readonly key: string; readonly used: CostVector };
 
 /** Sums over the windows of one length, aligned to the epoch. */
@@ -20,7 +20,10 @@ export class WindowSums {
     this.#take = take;
   }
 
-  /** Adds what a call of this key used. A call of an earlier window counts in the one that is going on. False if left out. */
+  /**
+   * Adds a call's usage to its key. A call of an earlier window counts in the current one. False if the key is left
+   * out.
+   */
   add({ group, key }: Omit<WindowUse, 'used'>, atMs: number, cost: CostVector): boolean {
     const window = Math.floor(atMs / this.#windowMs);
     if (window > this.#window) {
@@ -37,7 +40,7 @@ export class WindowSums {
     return true;
   }
 
-  /** Hands on the window that is going on. */
+  /** Emits the current window. */
   finish(): void {
     for (const use of this.#keys.values()) this.#take(use);
     this.#keys.clear();

@@ -1,4 +1,4 @@
-// A task as it is stored and sent: its JSON. This is format 1.
+// Parses the JSON of a task, as it is stored and sent (format 1).
 
 import { CALLER_ID, MAX_TTL_MS, TASK_ID, TASK_STATES, type Task } from './task.ts';
 
@@ -38,7 +38,7 @@ const CHECKS: Readonly<Record<keyof Task, Check>> = {
 
 const isTask = having(CHECKS);
 
-/** Undefined for a text that is no task. A later version may add fields, but no objects or lists. */
+/** Undefined if the text is not a valid task. A later version may add fields, but no objects or lists. */
 export function parseTask(text: string): Task | undefined {
   if (text.length > MAX_TASK_LENGTH) return undefined;
   try {
@@ -49,7 +49,9 @@ export function parseTask(text: string): Task | undefined {
   }
 }
 
-/** Objects that are not checked could take many times the memory of their text. */
+/**
+ * Checks an object's fields. Unknown nested objects are rejected: they could take many times the memory of their text.
+ */
 function having(checks: Readonly<Record<string, Check>>): Check {
   const entries = Object.entries(checks);
   return (value) =>

@@ -1,28 +1,31 @@
-// Where the tasks of one namespace are kept: the port. Its contract is test/sidecar/tasks/task-store.test.ts.
+// The port for storing the tasks of one namespace. Its contract is test/sidecar/tasks/task-store.test.ts.
 
 import { isAbandoned, retentionOf, type Task, type TaskKey, type WorkerId } from './task.ts';
 
-/** `revision` is another after each write, and never 0. */
+/** `revision` changes with each write, and is never 0. */
 export type StoredTask = { readonly task: Task; readonly revision: number };
 
-/** Who looks for tasks to notify of, and the URLs that it may call. */
+/** The worker that looks for due callbacks, and the URLs that it may call. */
 export type DueQuery = { readonly worker: WorkerId; readonly callbacks: readonly string[] };
 
 /**
- * Every method rejects with a Problem: EXHAUSTED at a bound, and nothing was written; UNAVAILABLE otherwise, and a write may have
- * happened. The store deletes by itself what `retentionOf` says.
+ * Every method rejects with a Problem. EXHAUSTED: a bound is reached, and nothing was written. UNAVAILABLE: any other
+ * failure, and a write may have happened. The store itself deletes expired data according to `retentionOf`.
  */
 export interface TaskStore {
   get(key: TaskKey): Promise<StoredTask | undefined>;
-  /** The body of its result; undefined where none is stored. */
+  /** The body of the task's result; undefined if none is stored. */
   body(key: TaskKey): Promise<Uint8Array | undefined>;
-  /** See `newest`. */
+  /** The caller's tasks, selected and sorted by `newest`. */
   list(caller: string): Promise<readonly StoredTask[]>;
-  /** See `isDue`. May be as old as SWEEP_MS. */
+  /** The tasks for which `isDue` is true. The result may be up to SWEEP_MS old. */
   due(query: DueQuery): Promise<readonly StoredTask[]>;
-  /** Writes task and body in one step, if the stored one is of `revision` (0: there is none). The new revision, else undefined. */
+  /**
+   * Writes task and body atomically, if the stored revision is `revision` (0: no task yet). Returns the new revision,
+   * or undefined on a conflict.
+   */
   put(task: Task, revision: number, body?: Uint8Array): Promise<number | undefined>;
-  /** Whether it was of this revision, and is deleted. */
+  /** Deletes the task if it has this revision. True if it was deleted. */
   remove(key: TaskKey, revision: number): Promise<boolean>;
 }
 
@@ -34,22 +37,24 @@ export const NAMESPACE_BOUNDS: StoreSize = { tasks: 5_000, bytes: 64 * 2 ** 20 }
 /** The largest result that the control plane stores. */
 export const MAX_SHARED_BODY_BYTES = 256 * 1_024;
 
-/** Between two looks of a store at what has expired. */
+/** The interval at which a store deletes expired data. */
 export const SWEEP_MS = 10_000;
 
 const MAX_LISTED = 1_000;
 
-/** What adds nothing always fits: a full store still lets its tasks end. */
+/**
+ * Whether an addition fits the bounds. A write that adds nothing always fits, so tasks in a full store can still end.
+ */
 export function fits(used: StoreSize, added: StoreSize, bounds: StoreSize): boolean {
   return (['tasks', 'bytes'] as const).every((of) => added[of] <= 0 || used[of] + added[of] <= bounds[of]);
 }
 
-/** As many as one answer has, the newest first. */
+/** The newest tasks, as many as one response lists, newest first. */
 export function newest(tasks: readonly StoredTask[]): readonly StoredTask[] {
   return tasks.toSorted((a, b) => b.task.createdMs - a.task.createdMs).slice(0, MAX_LISTED);
 }
 
-/** Its callback is still to be notified, and no worker takes care of that. */
+/** Whether the task's callback is still to be notified, and no live worker is doing that. */
 export function isDue(task: Task, { worker, callbacks }: DueQuery, nowMs: number): boolean {
   if (task.callback === undefined || !callbacks.includes(task.callback)) return false;
   return isAbandoned(task, worker, nowMs) && retentionOf(task, nowMs) === 'kept';

@@ -1,4 +1,4 @@
-// How a task stands, in words for a person or a model. They hold no text of the caller's.
+// The status of a task in words, for a person or a model. The texts contain nothing from the caller.
 
 import { isOpen, type Task } from './task.ts';
 
@@ -38,7 +38,7 @@ export function toStatusMessage({ state, reason, executed }: Task, isDurable: bo
   return executed === true ? text : `${text} ${executed === false ? NOT_RUN : MAY_HAVE_RUN}`;
 }
 
-/** A tenth of its age, from 1 to 5 s. */
+/** The suggested poll interval: a tenth of the task's age, from 1 to 5 s. */
 export function pollIntervalMs({ createdMs }: Task, nowMs: number): number {
   return 1_000 * Math.min(Math.max(Math.round((nowMs - createdMs) / 10_000), 1), 5);
 }

@@ -1,14 +1,15 @@
-// A task: a tool call that goes on without its caller. Times are of the wall clock, since several processes read them.
+// A task: a tool call that continues without its caller. Times are by the wall clock, since several processes read
+// them.
 //
 //   queued <--> running --> succeeded | tool_failed | failed | cancelled | rejected --> expired --> deleted
 //
-// Each change returns the next task, or undefined where it does not apply. No change leads out of a final state.
+// Each change returns the next task, or undefined if it does not apply. No change leads out of a final state.
 
 /** queued: it waits for its limits. */
 const OPEN_STATES = ['queued', 'running'] as const;
 export type OpenState = (typeof OPEN_STATES)[number];
 
-/** tool_failed: the tool answered with an error. failed: there is no answer of the tool. rejected: the call was denied. */
+/** tool_failed: the tool returned an error. failed: the tool did not respond. rejected: the call was denied. */
 export const FINAL_STATES = ['succeeded', 'tool_failed', 'failed', 'cancelled', 'rejected'] as const;
 export type FinalState = (typeof FINAL_STATES)[number];
 
@@ -21,13 +22,15 @@ export type TaskWrite = (typeof TASK_WRITES)[number];
 export const TASK_ID = /^fbt_[0-9a-f]{32}$/;
 export const CALLER_ID = /^[0-9a-f]{32}$/;
 
-/** One run of a sidecar. Only one runs in a `place` at a time, so it knows that the others there are dead. */
+/**
+ * One run of a sidecar. Only one instance runs in a `place` at a time, so it knows that earlier ones there are dead.
+ */
 export type WorkerId = { readonly place: string; readonly instance: string };
 
-/** `caller` is a digest of agent and user: nobody else finds the task. */
+/** `caller` is a digest of agent and user, so no other caller can find the task. */
 export type TaskKey = { readonly caller: string; readonly id: string };
 
-/** A response without its body, which is stored apart. `fields` are alternating names and values. */
+/** A response without its body, which is stored separately. `fields` are alternating names and values. */
 export type ResultHead = {
   readonly status: number;
   readonly fields: readonly string[];
@@ -37,14 +40,14 @@ export type ResultHead = {
 /** How a task ended. */
 export type Ending = {
   readonly state: FinalState;
-  /** Whether the tool ran; null where it may have. */
+  /** Whether the tool ran; null if that is unknown. */
   readonly executed: boolean | null;
-  /** Why there is no answer of the tool. */
+  /** Why there is no response from the tool. */
   readonly reason?: string | undefined;
   readonly result?: ResultHead | undefined;
 };
 
-/** All that is stored of a call. It has neither arguments nor credentials, so nobody can run it again. */
+/** All that is stored of a call. It has neither arguments nor credentials, so the call cannot be run again from it. */
 export type Task = TaskKey &
   Omit<Ending, 'state'> & {
     readonly state: OpenState | FinalState;
@@ -52,7 +55,7 @@ export type Task = TaskKey &
     readonly tool: string;
     /** A digest of the request, keyed with its idempotency key. */
     readonly fingerprint?: string | undefined;
-    /** Somebody who repeated the request knows the id. */
+    /** True if the request was retried, so that another caller knows the id. */
     readonly isReplayed: boolean;
     /** The URL that is still to be notified of its end. */
     readonly callback?: string | undefined;
@@ -61,17 +64,17 @@ export type Task = TaskKey &
     readonly updatedMs: number;
     /** How long it is kept after its end. */
     readonly ttlMs: number;
-    /** Who runs it, or notifies of its end, and until when at least. */
+    /** The worker that runs the task or sends its callback, and the end of that worker's lease. */
     readonly worker: WorkerId;
     readonly leaseEndMs: number;
   };
 
-/** What a request says of its task. */
+/** The fields of a task that come from its request. */
 export type TaskPlan = TaskKey & Pick<Task, 'upstream' | 'tool' | 'fingerprint' | 'callback' | 'ttlMs'>;
 
 export const MAX_TTL_MS = 24 * 3_600_000;
 
-/** The difference of the two is how long a store may be unavailable, or how far clocks may differ. */
+/** LEASE_MS - RENEW_MS is how long a store may be unavailable, or how far clocks may differ. */
 export const LEASE_MS = 60_000;
 const RENEW_MS = 10_000;
 
@@ -79,7 +82,7 @@ const RENEW_MS = 10_000;
 export const MIN_NOTIFY_GAP_MS = 15_000;
 const MAX_NOTIFY_GAP_MS = 600_000;
 
-/** So long an expired task is told from an unknown one. */
+/** For this long, an expired task is distinguished from an unknown one. */
 const TOMBSTONE_MS = 600_000;
 
 export const WORKER_LOST: Ending = { state: 'failed', executed: null, reason: 'WORKER_LOST' };
@@ -93,19 +96,19 @@ export function isOpen({ state }: Pick<Task, 'state'>): boolean {
   return state === 'queued' || state === 'running';
 }
 
-/** Whether its worker counts as dead, to another one. */
+/** Whether another worker, `asker`, may treat the task's worker as dead. */
 export function isAbandoned({ worker, leaseEndMs }: Task, asker: WorkerId, nowMs: number): boolean {
   return nowMs >= leaseEndMs || (worker.place === asker.place && worker.instance !== asker.instance);
 }
 
-/** expired: its result is to be deleted. gone: all of it is. One that nobody has ended waits a day for its caller. */
+/** expired: delete the result. gone: delete the whole task. A task that was never ended waits a day for its caller. */
 export function retentionOf(task: Task, nowMs: number): 'kept' | 'expired' | 'gone' {
   const expiryMs = isOpen(task) ? task.leaseEndMs + MAX_TTL_MS : task.updatedMs + task.ttlMs;
   if (nowMs < expiryMs) return 'kept';
   return nowMs < expiryMs + TOMBSTONE_MS ? 'expired' : 'gone';
 }
 
-/** Its worker is alive. Applies where the state is new, or the lease is due. */
+/** Renews the worker's lease. Applies if the state has changed, or the renewal is due. */
 export function renew(task: Task, state: OpenState, nowMs: number): Task | undefined {
   if (!isOpen(task)) return undefined;
   const leaseEndMs = nowMs + LEASE_MS;
@@ -113,17 +116,17 @@ export function renew(task: Task, state: OpenState, nowMs: number): Task | undef
   return leaseEndMs - task.leaseEndMs >= RENEW_MS ? { ...task, leaseEndMs } : undefined;
 }
 
-/** Its request was repeated: from now on its worker must not remove it. */
+/** Marks that the request was retried. From then on the worker must not remove the task. */
 export function replay(task: Task): Task | undefined {
   return isOpen(task) && !task.isReplayed ? { ...task, isReplayed: true } : undefined;
 }
 
-/** The first ending stays. */
+/** Ends an open task. The first ending stays. */
 export function end(task: Task, ending: Ending, nowMs: number): Task | undefined {
   return isOpen(task) ? { ...task, ...ending, updatedMs: nowMs, leaseEndMs: nowMs } : undefined;
 }
 
-/** This worker makes the next attempt to notify. The time to the one after it doubles. */
+/** Claims the next callback attempt for this worker, with exponential backoff. */
 export function claim(task: Task, worker: WorkerId, nowMs: number): Task | undefined {
   if (isOpen(task) || task.callback === undefined || !isAbandoned(task, worker, nowMs)) return undefined;
   const gapMs = Math.min(Math.max(nowMs - task.updatedMs, MIN_NOTIFY_GAP_MS), MAX_NOTIFY_GAP_MS);

@@ -1,4 +1,4 @@
-// The frame of every view: header, notes on old figures, the open agent, the open dialog and the last message.
+// The frame of every view: header, notes on stale figures, the open agent, the open dialog and the last message.
 
 import { useEffect } from 'preact/hooks';
 import type { Overview } from '../../core/page/page-api.ts';
@@ -17,7 +17,7 @@ import { AgentPanel } from './views/agent-panel.tsx';
 import { LimitsView } from './views/limits-view.tsx';
 import { counted, whole } from './words/amounts.ts';
 
-/** The whole page. Nothing is read before it is known who looks, and nothing of one viewer is kept for the next. */
+/** The whole page. It reads no data until the viewer is known, and keeps none from one viewer to the next. */
 export function App() {
   const viewer = session.value;
   if (viewer?.mayRead === true) return <Figures key={viewer.name} />;

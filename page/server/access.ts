@@ -1,4 +1,4 @@
-// The port that says who looks at the page, and what they may see and do.
+// The port that authenticates viewers, and defines what they may see and do.
 
 import type { IncomingMessage } from 'node:http';
 import type { SessionReply } from '../../core/page/page-api.ts';
@@ -7,10 +7,10 @@ import type { Reach } from '../../core/page/sight.ts';
 export type { Reach };
 
 export type Viewer = {
-  /** As acts are recorded. */
+  /** The name that acts are recorded under. */
   readonly name: string;
   readonly reads: Reach;
-  /** Where buttons are shown. */
+  /** The namespaces in which buttons are shown. */
   readonly acts: Reach;
 };
 
@@ -19,10 +19,12 @@ export type AccessDenial = { readonly status: 401 | 403 | 429 | 503; readonly de
 
 export interface PageAccess {
   readonly proof: SessionReply['proof'];
-  /** Who sends a request that reads. Never rejects. */
+  /** Authenticates a read request. Never rejects. */
   viewer(request: IncomingMessage): Promise<Viewer | AccessDenial>;
-  /** The same for one that changes something, which may need more proof. */
+  /** Authenticates a request that changes something, which may need more proof. */
   actor(request: IncomingMessage): Promise<Viewer | AccessDenial>;
-  /** Where people sign in: the value of `Set-Cookie` for this token; without one, the value that signs out. */
+  /**
+   * Present if users sign in. Returns the `Set-Cookie` value for this token; without a token, the value that signs out.
+   */
   signIn?(request: IncomingMessage, token: string | undefined): Promise<string | AccessDenial>;
 }

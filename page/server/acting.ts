@@ -1,14 +1,14 @@
-// What all acts of the page share.
+// The context, rights check and conflict error that all acts of the page share.
 
 import type { PageSource } from '../../core/page/page-source.ts';
 import { describeTime, fromAuthor } from '../../core/page/sentences.ts';
 import { reaches, type Sight } from '../../core/page/sight.ts';
 import { Problem } from '../../runtime/problem.ts';
 
-/** `by`: as acts record the viewer. */
+/** `by` is the viewer's name as acts record it. */
 export type Acting = { readonly source: PageSource; readonly sight: Sight; readonly by: string };
 
-/** Throws a Problem (FORBIDDEN). `namespace`: undefined for what belongs to none. */
+/** Throws a Problem (FORBIDDEN) unless the viewer may act there. `namespace` is undefined for cluster-wide acts. */
 export function checkRight({ sight }: Acting, namespace: string | undefined): void {
   if (reaches(sight.acts, namespace)) return;
   const where = namespace === undefined ? 'on what concerns all namespaces' : 'in this namespace';

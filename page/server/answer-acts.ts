@@ -1,4 +1,5 @@
-// Answers on the page, to one request or to all of a line. The first answer counts. Each rejects with a Problem.
+// Answers approval requests from the page, one or all of a line. The first answer counts. Failures reject with a
+// Problem.
 
 import type { Approval } from '../../core/approval/approval.ts';
 import type { AnswerOutcome } from '../../core/approval/approval-book.ts';
@@ -14,7 +15,7 @@ import { type Acting, checkRight, toLate } from './acting.ts';
 import { takeBack } from './budget-acts.ts';
 import { toUndoToken } from './undo-token.ts';
 
-/** An `amount` for many is divided equally. */
+/** An `amount` for several requests is divided equally. */
 export async function answer(
   acting: Acting,
   id: string,
@@ -42,7 +43,7 @@ function toReply(acting: Acting, outcomes: readonly AnswerOutcome[], allow: bool
   const others =
     done.length < outcomes.length ? ` ${outcomes.length - done.length} could not be answered any more.` : '';
   const recipient = done.length === 1 ? first.agent : `${done.length} requests`;
-  // A no cannot be asked again, and a tool call goes at once.
+  // No undo: a denied request cannot be reopened, and an approved tool call starts at once.
   if (!allow || first.budget === undefined)
     return { message: `${allow ? 'Allowed the call of' : 'Denied'} ${recipient}.${others}`, undo: null };
   const sum = done.reduce((all, { budget }) => all + (budget?.amount ?? 0), 0);

@@ -1,4 +1,4 @@
-// Allow more on the page, and taking it back. Each rejects with a Problem.
+// Adds extra amounts to budgets from the page, and takes them back. Failures reject with a Problem.
 
 import { randomBytes } from 'node:crypto';
 import { type BudgetChange, type BudgetFailure, isDone } from '../../core/extra/budget-act.ts';
@@ -27,10 +27,10 @@ const FAILURES: Readonly<Record<BudgetFailure, readonly [ProblemCode, string]>> 
   ],
 };
 
-/** An amount that was given, by the id of its act. */
+/** An extra amount that was added, by the id of its act. */
 export type Gift = { readonly id: string; readonly bucket: BucketName };
 
-/** Once, for this period. `limit`: undefined where the viewer sees none with the id that was sent. */
+/** Adds an extra amount for this period. `limit` is undefined if the viewer sees no limit with the requested id. */
 export async function allowMore(
   acting: Acting,
   limit: ShownLimit | undefined,
@@ -54,7 +54,7 @@ export async function allowMore(
   return { message, undo: toUndoToken({ of: 'extra', id, bucket }) };
 }
 
-/** Takes back what is unspent of each. They are of one unit. */
+/** Takes back the unspent part of each amount. All must have the same unit. */
 export async function takeBack(acting: Acting, gifts: readonly Gift[]): Promise<ActReply> {
   const rules = gifts.map(({ bucket }) => partsOfRule(bucket.ruleId));
   for (const { namespace } of rules) checkRight(acting, namespace);

@@ -1,4 +1,4 @@
-// Answers that are kept as long as what they were made from stays the same.
+// A cache of asynchronous results, each valid as long as its inputs stay the same.
 
 type Entry<T> = {
   readonly version: string;
@@ -7,17 +7,17 @@ type Entry<T> = {
   weight: number;
 };
 
-/** An answer is used again if it has this `version`, and was begun at `notBeforeMs` or later. */
+/** A cached result is reused if it has this `version`, and was started at `notBeforeMs` or later. */
 export type Freshness = { readonly version?: string; readonly nowMs?: number; readonly notBeforeMs?: number };
 
-/** Who asks while an answer is being made waits for the same one. A failure is not kept. */
+/** Concurrent requests for a key share one computation. Failures are not cached. */
 export class KeptAnswers<T> {
   readonly #entries = new Map<string, Entry<T>>();
   readonly #maxWeight: number;
   readonly #weigh: (answer: T) => number;
   #weight = 0;
 
-  /** Beyond `maxWeight` those go that were not asked for the longest. The newest stays, whatever it weighs. */
+  /** Beyond `maxWeight`, the least recently used entries are evicted. The newest stays regardless of its weight. */
   constructor(maxWeight: number, weigh: (answer: T) => number = () => 1) {
     this.#maxWeight = maxWeight;
     this.#weigh = weigh;

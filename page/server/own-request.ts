@@ -1,4 +1,5 @@
-// A request that changes something must come from the page itself: another site can make a browser send one, with its cookies.
+// CSRF protection: a request that changes something must come from the page itself. Another site can make a browser
+// send one, with its cookies.
 
 import type { IncomingMessage } from 'node:http';
 import { isMap } from '../../core/common/plain-value.ts';
@@ -7,21 +8,23 @@ import type { Body } from './page-input.ts';
 
 const MAX_BODY_BYTES = 64 * 1_024;
 
-/** Throws a Problem (FORBIDDEN) where a browser says that another origin sends it. Programs say neither. */
+/**
+ * Throws a Problem (FORBIDDEN) if a browser reports that another origin sent the request. Programs send neither header.
+ */
 export function checkOrigin({ headers }: IncomingMessage): void {
   const { origin, 'sec-fetch-site': site } = headers;
   const hosts = [headers.host, headers['x-forwarded-host']];
-  // The first holds behind any proxy; browsers send it only over HTTPS and to loopback.
+  // Sec-Fetch-Site works behind any proxy, but browsers send it only over HTTPS and to loopback.
   const isOwn = site
     ? site === 'same-origin'
     : origin === undefined || hosts.includes(URL.parse(origin)?.host ?? '');
   if (!isOwn) throw new Problem('FORBIDDEN', 'This request comes from another site: use the page itself.');
 }
 
-/** The JSON object of a POST; nothing of other methods. Rejects with a Problem. */
+/** The JSON object of a POST; an empty object for other methods. Rejects with a Problem. */
 export async function readBody(request: IncomingMessage): Promise<Body> {
   if (request.method !== 'POST') return {};
-  // No form can send this type, and no script of another origin without asking first.
+  // A form cannot send this type, and a cross-origin script needs a preflight for it.
   if (!/^application\/json\s*(;|$)/i.test(request.headers['content-type'] ?? ''))
     throw new Problem('INVALID', 'Content-Type must be application/json.');
   const text = await readText(request);

@@ -15,7 +15,10 @@ const FILES: ReadonlyMap<string, readonly [name: string, type: string]> = new Ma
 /** dist/dashboard as seen from dist/page/server, from dist/bundle, and from the sources. */
 const FOLDERS = ['../../dashboard/', '../dashboard/', '../../dist/dashboard/'];
 
-/** `moduleUrl`: of the code that runs. The result gives undefined for a path that is no file, and rejects where the page was not built. */
+/**
+ * `moduleUrl` is that of the running code. The returned function gives undefined for an unknown path, and rejects if
+ * the page was not built.
+ */
 export function createPageFiles(moduleUrl: string): (path: string) => Promise<PageReply> | undefined {
   const kept = new KeptAnswers<PageReply>(FILES.size);
   const read = async (name: string, type: string): Promise<PageReply> => {

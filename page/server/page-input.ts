@@ -1,4 +1,4 @@
-// What requests to the page say, checked. Each function throws a Problem (INVALID) that names the field and what it must be.
+// Parses requests to the page. Each function throws a Problem (INVALID) that names the field and what it must be.
 
 import { createHash } from 'node:crypto';
 import { MAX_ID_LENGTH } from '../../core/call/call.ts';
@@ -87,7 +87,7 @@ export function parseStop({ on, until = null, reason = '' }: Body, wallMs: numbe
   return { target: { namespace, agent }, untilMs, reason };
 }
 
-/** A part of a path. */
+/** Decodes a path segment. */
 export function parseSegment(segment: string): string {
   try {
     return decodeURIComponent(segment);

@@ -1,4 +1,4 @@
-// What the page's server answers, and how that is sent.
+// The responses of the page's server, and how they are sent.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ProblemReply } from '../../core/page/page-api.ts';
@@ -33,13 +33,13 @@ export function toProblemReply(
   return { ...toJsonReply({ status, detail }, headers), status };
 }
 
-/** A browser may keep it, and asks each time whether it still holds. `content`: what must be the same for that. */
+/** Adds an ETag of `content`. A browser may cache the response, and revalidates it each time. */
 export function withTag(reply: PageReply, content = reply.body): PageReply {
   const headers = { etag: `"${toId(content)}"`, 'cache-control': 'private, no-cache' };
   return { ...reply, headers: { ...reply.headers, ...headers } };
 }
 
-/** Its tag leaves out `at`, the time of the server: the page counts on from the one that it has. */
+/** The ETag leaves out `at`, the server's time: the page counts on from the time that it already has. */
 export function toViewReply(view: object): PageReply {
   return withTag(toJsonReply(view), JSON.stringify({ ...view, at: undefined }));
 }

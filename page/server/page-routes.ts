@@ -1,4 +1,4 @@
-// The routes under /v1/page/: who asks, then what they may read or do.
+// The routes under /v1/page/. Each authenticates the viewer, then reads or acts within the viewer's rights.
 
 import type { IncomingMessage } from 'node:http';
 import type { ActReply, SessionReply } from '../../core/page/page-api.ts';
@@ -31,7 +31,7 @@ import { parseUndoToken } from './undo-token.ts';
 
 const MAX_KEPT_BYTES = 4 * 1_024 * 1_024;
 
-/** `id`: the part of the path behind the name of the route. */
+/** `id` is the part of the path after the route's name. */
 type Asked = { readonly views: PageViews; readonly id: string; readonly query: URLSearchParams };
 
 const VIEWS = new Map<string, (sight: Sight, asked: Asked) => Promise<object>>([
@@ -56,7 +56,7 @@ export class PageRoutes {
   readonly #parts: RouteParts;
   readonly #views: PageViews;
   readonly #replies = new KeptAnswers<PageReply>(MAX_KEPT_BYTES, ({ body }) => body.length + 20_000);
-  /** Acts are done one after the other, so the second of two finds what the first has done. */
+  /** Acts run one after the other, so that each sees the result of the one before. */
   #lastAct: Promise<unknown> = Promise.resolve();
 
   constructor(parts: RouteParts) {
@@ -64,7 +64,7 @@ export class PageRoutes {
     this.#views = new PageViews(parts.source, parts.clock);
   }
 
-  /** `path`: behind /v1/page/. Rejects with a Problem. */
+  /** `path` is the part after /v1/page/. Rejects with a Problem. */
   async reply(request: IncomingMessage, path: string, query: URLSearchParams): Promise<PageReply> {
     const { access, clock } = this.#parts;
     const [, route = '', id = ''] = /^([^/]*\/?)(.*)$/.exec(path) ?? [];
@@ -87,7 +87,7 @@ export class PageRoutes {
     if (act === undefined) throw toUnknownRoute();
     const actor = await access.actor(request);
     if ('status' in actor) return toProblemReply(actor);
-    // Each act, done or not, waits for the others and empties what is kept.
+    // Reject read-only viewers early: every act, even a failed one, queues behind the others and clears the caches.
     if (actor.acts !== 'all' && actor.acts.size === 0)
       throw new Problem('FORBIDDEN', 'You may only read: ask somebody who may act.');
     const body = await readBody(request);
@@ -108,7 +108,7 @@ export class PageRoutes {
     const { access } = this.#parts;
     const viewer = await access.viewer(request);
     if ('status' in viewer && viewer.status !== 401) {
-      // A sign-in that gives no rights would keep its owner from the form.
+      // Sign the user out: a sign-in without rights would keep them from reaching the sign-in form.
       const cookie = viewer.status === 403 ? await access.signIn?.(request, undefined) : undefined;
       return toProblemReply(viewer, typeof cookie === 'string' ? { 'set-cookie': cookie } : {});
     }

@@ -20,7 +20,7 @@ const MAX_CONNECTIONS = 1_024;
 
 export type PageServerOptions = {
   readonly host: string;
-  /** 0 asks the system for a free one. */
+  /** 0 lets the system choose a free port. */
   readonly port: number;
   readonly source: PageSource;
   readonly access: PageAccess;

@@ -1,4 +1,4 @@
-// The views of the page, from its source. What they share is read at most once a second, whatever number of pages is open.
+// Builds the page's views from its source. Shared data is read at most once a second, however many pages are open.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { toActRows } from '../../core/page/activity.ts';
@@ -27,19 +27,19 @@ import { keyOfReach, SpendReader } from './spend-reader.ts';
 const REUSE_MS = 1_000;
 const MAX_NAMESPACES = 200;
 
-/** Every offset of a time zone is a multiple of it, so no day ends within one. */
+/** Every time zone offset is a multiple of this, so no day ends within such a quarter hour. */
 const QUARTER_MS = 15 * 60_000;
 
 /** With more agents than this a day has so many rows that it is summed only every ten seconds. */
 const MANY_AGENTS = 1_000;
 
-/** Good for so many seconds from now. */
+/** Accepts cached results that are younger than this many seconds. */
 export function keptFor(clock: Clock, seconds = 1): Freshness {
   const nowMs = clock.nowMs();
   return { nowMs, notBeforeMs: nowMs - seconds * REUSE_MS + 1 };
 }
 
-/** The same for sights that see the same. */
+/** A cache key that is equal for sights that see the same data. */
 export function keyOfSight({ reads, acts, shown, timeZone }: Sight): string {
   return [...[reads, acts, shown].map(keyOfReach), timeZone].join('\n');
 }
@@ -65,7 +65,7 @@ export class PageViews {
     );
   }
 
-  /** Something was done: the next views read the state again. */
+  /** Clears the caches after an act, so that the next views read the state again. */
   forget(): void {
     for (const kept of [this.#state, this.#acts, this.#scenes]) kept.clear();
   }
@@ -100,7 +100,7 @@ export class PageViews {
     return toRows(tallies, query, scene);
   }
 
-  /** The name must be of one agent among the namespaces that are shown. */
+  /** The name must identify one agent among the shown namespaces. */
   async agent(sight: Sight, name: string): Promise<AgentReply> {
     const [scene, days, past] = await Promise.all([this.scene(sight), this.#daysOf(sight), this.#pastActs()]);
     const tallies = await this.#spend.tallies({ reach: sight.shown, agent: name }, 'agent', days);

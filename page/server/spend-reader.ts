@@ -1,4 +1,5 @@
-// Reads the usage history for the page. A span is summed again only when its revision has changed, and calls are decided between two steps.
+// Reads the usage history for the page. A span is summed again only if its revision has changed. It yields to the event
+// loop between steps, so that calls are not delayed.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { HOUR_MS } from '../../core/history/hour-sum.ts';
@@ -19,11 +20,11 @@ import {
 import { type Freshness, KeptAnswers } from './kept-answers.ts';
 import { toId } from './page-input.ts';
 
-/** Rows that are kept, of each kind. An answer weighs a few more than it has. */
+/** The most rows in each cache. A cached result weighs OVERHEAD more than its rows. */
 const MAX_ROWS = 200_000;
 const OVERHEAD = 20;
 
-/** Which sums. With `agent`: those of that name alone. */
+/** Which sums to read. With `agent`: only those of agents with that name. */
 export type Selection = { readonly reach: Reach; readonly agent?: string };
 
 type Question = Selection & Pick<HistoryQuery, 'by'>;
@@ -37,7 +38,7 @@ export class SpendReader {
   readonly #past = new KeptAnswers<Map<string, PastSpend>>(MAX_ROWS / 2, ({ size }) => size + OVERHEAD);
   readonly #tallies = new KeptAnswers<Map<string, Tally>>(MAX_ROWS / 2, ({ size }) => size + OVERHEAD);
 
-  /** `freshness`: how old sums may be; undefined where they must be those of now. */
+  /** `freshness` gives the age that sums may have; undefined if they must be current. */
   constructor(history: HistoryReader, freshness: () => Freshness | undefined) {
     this.#freshness = freshness;
     this.#history = history;
@@ -112,7 +113,7 @@ export class SpendReader {
   }
 }
 
-/** The same for the same namespaces, and short however many they are: thousands of keys are kept. */
+/** A cache key for a set of namespaces. It is short however many they are, because thousands of keys are kept. */
 export function keyOfReach(reach: Reach): string {
   return reach === 'all' ? reach : toId(JSON.stringify([...reach].sort()));
 }
@@ -121,7 +122,7 @@ function keyOf({ reach, agent, by }: Question, { fromMs, toMs }: Span): string {
   return JSON.stringify([keyOfReach(reach), agent, by, fromMs, toMs]);
 }
 
-/** The days that a row shows, and as one span what the month has before them. */
+/** The days that a row shows, plus one span for the part of the month before them. */
 function toPastSpans({ past, month }: Days) {
   const days = past
     .slice(-PAST_DAYS)

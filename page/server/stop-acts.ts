@@ -1,4 +1,4 @@
-// Stop and resume on the page, and taking either back. Each rejects with a Problem.
+// Stops and resumes agents from the page, and undoes either. Failures reject with a Problem.
 
 import { idOfTarget, namespaceOfStop } from '../../core/page/causes.ts';
 import type { ActReply } from '../../core/page/page-api.ts';
@@ -10,10 +10,10 @@ import { Problem } from '../../runtime/problem.ts';
 import { type Acting, checkRight, toLate } from './acting.ts';
 import { toUndoToken, type Undo } from './undo-token.ts';
 
-/** For whoever acts in some namespaces only: a control plane has room for 256 stops in all. */
+/** The most stops per namespace for viewers with rights in only some namespaces. A control plane holds 256 in all. */
 const MAX_IN_NAMESPACE = 32;
 
-/** It replaces no stop with the same target. */
+/** Creates a stop. Fails with a conflict if one with the same target is active. */
 export async function stop(acting: Acting, wanted: Omit<Stop, 'by'>): Promise<ActReply> {
   const { source, sight, by } = acting;
   const act: StopAct = { ...wanted, kind: 'stop', by, atMs: sight.wallMs };
@@ -35,7 +35,7 @@ export async function stop(acting: Acting, wanted: Omit<Stop, 'by'>): Promise<Ac
   return { message: `Stopped ${describeTarget(act.target)}.`, undo };
 }
 
-/** With `second`: only the stop that was made then. */
+/** Lifts a stop. With `second`: only if the stop was made in that second. */
 export async function resume(acting: Acting, id: string, second?: number): Promise<ActReply> {
   const { source, sight, by } = acting;
   const found = (await activeStops(acting)).find(({ target }) => idOfTarget(target, sight) === id);
@@ -50,7 +50,7 @@ export async function resume(acting: Acting, id: string, second?: number): Promi
   return { message: `Resumed ${describeTarget(target)}.`, undo };
 }
 
-/** A stop that was lifted comes back with its end and its reason. */
+/** Undoes a stop or a resume. A lifted stop is restored with its end and its reason. */
 export async function undoStop(acting: Acting, { of, id, second }: Undo & { of: 'stop' | 'resume' }) {
   if (of === 'stop') return resume(acting, id, second);
   const lifted = (await actsOn(acting, id)).findLast(
@@ -62,7 +62,7 @@ export async function undoStop(acting: Acting, { of, id, second }: Undo & { of: 
   return stop(acting, { target, untilMs, reason });
 }
 
-/** Those in sight, but for those of policies. */
+/** The visible active stops, except those of policies. */
 async function activeStops({ source, sight }: Acting): Promise<StopAct[]> {
   return activeAt((await source.state()).stops, sight.wallMs).filter(
     (each): each is StopAct => 'kind' in each && sees(sight, namespaceOfStop(each)),

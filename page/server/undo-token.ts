@@ -1,4 +1,5 @@
-// What takes an act back. It proves nothing: whoever sends one needs the right to do what it says, and any replica can read it.
+// The token that undoes an act. It grants no right: its sender needs the right for the undo itself. Any replica can
+// read it.
 
 import { isMap } from '../../core/common/plain-value.ts';
 import { ACT_ID } from '../../core/extra/budget-act.ts';
@@ -7,7 +8,7 @@ import type { BucketName } from '../../core/key/durable-use.ts';
 import { Problem } from '../../runtime/problem.ts';
 
 export type Undo =
-  /** `id`: of a target. `second`: when it was stopped or resumed, as that is stored. */
+  /** `id` identifies a target. `second` is the stored time at which it was stopped or resumed. */
   | { readonly of: 'stop' | 'resume'; readonly id: string; readonly second: number }
   | { readonly of: 'extra'; readonly id: string; readonly bucket: BucketName }
   | { readonly of: 'answers'; readonly ids: readonly string[] };

@@ -1,9 +1,9 @@
-// The description as a CustomResourceDefinition: what `kubectl explain` tells about each field, and what an API server checks by
-// itself. What the parser finds beyond that the webhook of the operator says.
+// The policy description as a CustomResourceDefinition: the texts of `kubectl explain`, and the checks that an API
+// server makes by itself. The operator's webhook reports the parser's other findings.
 //
-// Only `mode` has its default in the schema, because `kubectl get` shows it. All others are filled in by the parser: an API
-// server would store them with the policy, and there many have no effect beside what was written (`maxWait` of a limit
-// that denies), which the parser refuses.
+// Only `mode` has its default in the schema, because `kubectl get` shows it. The parser fills in all other defaults. An
+// API server would store them in the policy, and the parser rejects many of them as having no effect (`maxWait` of a
+// limit that denies).
 
 import { API_VERSION, type PolicyKind } from '../description.ts';
 import { type SchemaNode, schemaOf } from '../json-schema.ts';
@@ -24,7 +24,7 @@ const COLUMNS = [
   { name: 'Age', type: 'date', jsonPath: '.metadata.creationTimestamp' },
 ];
 
-/** What a schema cannot say and an expression says on a line, by the field that it is about. */
+/** Cross-field checks that fit into one line of CEL, by the field that they apply to. */
 const RULES: Readonly<Record<string, Schema>> = {
   'limits[]': {
     rule: "has(self.max) == (self.unit == 'Concurrency')",
@@ -93,14 +93,14 @@ function resourceSchema(kind: PolicyKind): Schema {
   };
 }
 
-/** The part of a node that an API server knows. */
+/** Converts a node to a structural schema, the subset of JSON Schema that an API server supports. */
 function toStructural(place: string, node: SchemaNode): Schema {
   const { pattern, minLength, maxLength, minimum, maximum } = boundsOf(node);
   const { minItems, maxItems, maxProperties, required, oneOf } = node;
   return {
     description: explain(node),
     ...(node.anyOf === undefined ? { type: node.type } : { 'x-kubernetes-int-or-string': true }),
-    // Values of several types: only so an API server takes a field without one.
+    // The values have several types. An API server accepts a field without a type only with this marker.
     ...(node.enum?.includes(false) && { 'x-kubernetes-preserve-unknown-fields': true }),
     enum: node.enum,
     ...(place === 'spec.mode' ? { default: node.default } : {}),
@@ -109,7 +109,7 @@ function toStructural(place: string, node: SchemaNode): Schema {
     'x-kubernetes-validations': rulesOf(place, node),
     ...{ required, oneOf },
     items: node.items && toStructural(`${place}[]`, node.items),
-    // A map with `properties` takes no others: they are refused or pruned, as the client asks.
+    // A map with `properties` accepts no other fields: they are rejected or pruned, as the client chooses.
     additionalProperties: node.additionalProperties
       ? toStructural(`${place}{}`, node.additionalProperties)
       : undefined,
@@ -118,7 +118,7 @@ function toStructural(place: string, node: SchemaNode): Schema {
   };
 }
 
-/** Those of a number or text side by side: each holds for values of its type only. */
+/** Merges the bounds of a node's number and string alternatives. Each bound applies only to values of its type. */
 function boundsOf(node: SchemaNode): SchemaNode {
   return Object.assign({}, node, ...(node.anyOf ?? []));
 }
@@ -141,7 +141,7 @@ function listTypeOf(place: string, { uniqueItems }: SchemaNode): Schema {
   return uniqueItems === true ? { 'x-kubernetes-list-type': 'set' } : {};
 }
 
-/** The sentence of a field and its default, for readers without links. */
+/** A field's description and default as plain text, with links spelled out. */
 function explain(node: SchemaNode): string | undefined {
   const about = node.description?.replace(/\[([\w ]+)\]\(#[\w-]+\)/g, '"$1" in docs/policy-reference.md');
   const preset = node['x-default'] ?? (node.type === 'object' ? undefined : shown(node.default));

@@ -1,4 +1,4 @@
-// What Flyball writes about a policy into its `status`.
+// The schema of the `status` that Flyball writes into a policy.
 
 const whole = (description: string): Schema => ({
   type: 'integer',

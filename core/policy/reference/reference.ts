@@ -1,4 +1,4 @@
-// The field reference for people, rendered from the description.
+// Renders the policy reference from the policy description.
 
 import type { KeyPart } from '../../call/call.ts';
 import { API_VERSION, POLICY_KINDS } from '../description.ts';

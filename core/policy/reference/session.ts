@@ -1,4 +1,4 @@
-// The part of the policy reference about what one session may do.
+// The part of the policy reference about the bounds of a session.
 
 import { API_VERSION } from '../description.ts';
 

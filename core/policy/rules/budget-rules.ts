@@ -1,4 +1,4 @@
-// Rules of what makes a budget last: its pace, and cheaper models.
+// Validates the fields that make a budget last: `pace` and `cheaperModels`.
 
 import type { Unit } from '../../call/unit.ts';
 import { listOf, mapOf } from '../../common/plain-value.ts';
@@ -6,7 +6,7 @@ import { type Finding, invalid, type Path } from '../finding.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Findings in `budget.pace` and `cheaperModels` of one limit as written; `path` is where it stands. */
+/** Findings in `budget.pace` and `cheaperModels` of the raw limit at `path`. */
 export function checkLasting(limit: Fields, unit: Unit | undefined, path: Path): Finding[] {
   return [
     ...checkPace(mapOf(limit.budget), [...path, 'budget', 'pace']),

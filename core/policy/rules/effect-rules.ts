@@ -1,6 +1,6 @@
-// Fields of a limit that are right by themselves and can do nothing beside its other fields. They are refused, so that
-// nobody relies on them. What calls there are: those of kind LLM have a model, tokens and a price, and name no tool; those
-// of kinds Tool and HTTP have none of these, and may be tools.
+// Rejects fields of a limit that are valid by themselves but have no effect together with its other fields, so that
+// users do not rely on them. Calls of kind LLM have a model, tokens and a price, and name no tool. Calls of kinds Tool
+// and HTTP have no model, tokens or price, and may name a tool.
 
 import type { CallKind } from '../../call/call.ts';
 import { METERED_UNITS, type Unit, WITH_CACHE_READS } from '../../call/unit.ts';
@@ -10,13 +10,13 @@ import { parseAmount } from '../value/amount.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Units of which every call costs one, whatever is set aside. */
+/** Units in which every call costs exactly one, so `reserve` has no effect. */
 const COUNTS: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls', 'Concurrency']);
 
-/** Units that only tools cost. */
+/** Units that only tool calls use. */
 const TOOL_UNITS: ReadonlySet<Unit> = new Set(['ToolCalls', 'ComputeSeconds']);
 
-/** Findings for what can have no effect in one limit as written; `unit` is undefined where it is not known. */
+/** Findings for the fields of a raw limit that can have no effect. `unit` is undefined if it is invalid. */
 export function checkEffects(limit: Fields, unit: Unit | undefined, path: Path): Finding[] {
   return [
     ...checkMatch(mapOf(limit.match), unit, [...path, 'match']),
@@ -51,7 +51,7 @@ function checkMatch(match: Fields, unit: Unit | undefined, path: Path): Finding[
   return findings;
 }
 
-/** Whether kinds are given, and all of them are of these. */
+/** Whether `kinds` is given and contains only kinds from `these`. */
 function hasOnly(kinds: unknown, these: readonly CallKind[]): boolean {
   const given = listOf(kinds);
   return given.length > 0 && given.every((kind) => these.some((each) => each === kind));
@@ -85,7 +85,7 @@ function checkReserve({ reserve, rates }: Fields, unit: Unit | undefined, path: 
   return [invalid(path, `has no effect with unit ${unit}, of which every call costs one: remove it`)];
 }
 
-/** What is said about calls that wait, or about use, where nothing can be used. */
+/** Findings for `onLimit` and `warnAt` in a limit of 0, under which no call waits and nothing is used. */
 function checkBesideZero(limit: Fields, unit: Unit | undefined, path: Path): Finding[] {
   const zero = zeroOf(limit, unit);
   if (zero === undefined) return [];
@@ -100,7 +100,7 @@ function checkBesideZero(limit: Fields, unit: Unit | undefined, path: Path): Fin
     );
 }
 
-/** The bound that lets nothing pass, as a person wrote it. */
+/** The bound of 0 as the user wrote it, for messages; undefined if the limit is not 0. */
 function zeroOf(limit: Fields, unit: Unit | undefined): string | undefined {
   if (unit === 'Concurrency') return limit.max === 0 ? 'max 0' : undefined;
   const forbids = listOf(limit.rates).some((rate) => isZero(unit, mapOf(rate).limit));

@@ -1,4 +1,4 @@
-// What `budget.resetAfterIdle` must not say, and where it is missing.
+// Validates `budget.resetAfterIdle`, and warns if a budget per session lacks it.
 
 import { type Finding, invalid, type Path } from '../finding.ts';
 import type { Policy } from '../policy.ts';
@@ -7,7 +7,7 @@ import { parseDuration } from '../value/duration.ts';
 const LEAST_IDLE_MS = 60_000;
 export const MOST_IDLE_MS = 744 * 3_600_000;
 
-/** The findings of this field in a budget as written; `path` is where the budget stands. */
+/** Findings for `resetAfterIdle` in the raw budget at `path`. */
 export function checkIdle(
   { resetAfterIdle, period }: Readonly<Record<string, unknown>>,
   path: Path,
@@ -21,7 +21,7 @@ export function checkIdle(
   return isWithin ? [] : [invalid(at, 'must be from 1m to 744h: to never forget a key remove it')];
 }
 
-/** One sentence for each budget that would keep every session for good. */
+/** One warning for each budget that would keep every session forever. */
 export function warnAboutSessionBudgets({ limits }: Policy): string[] {
   return limits.flatMap(({ per, bound }, position) => {
     const isForGood =

@@ -1,4 +1,4 @@
-// Rules inside one limit: which bound goes with which unit, and what amounts and durations mean.
+// Validates one limit: which bound goes with which unit, and the ranges of amounts and durations.
 
 import { UNITS, type Unit } from '../../call/unit.ts';
 import { isTimeZone } from '../../common/calendar.ts';
@@ -17,12 +17,12 @@ type Fields = Readonly<Record<string, unknown>>;
 
 const SECOND_MS = 1_000;
 const HOUR_MS = 3_600_000;
-/** Units whose limits are exact as they are. */
+/** Units whose limits are already exact without `strict`. */
 const NOT_STRICT: ReadonlySet<Unit> = new Set(['Concurrency', 'Sessions']);
 
 const BOUNDS = ['rates', 'budget', 'max'] as const;
 
-/** All findings of the rules in one limit as written; `path` is where it stands. */
+/** All findings for the raw limit at `path`. */
 export function checkLimit(limit: Fields, path: Path): Finding[] {
   const unit = UNITS.find((known) => known === limit.unit);
   const match = mapOf(limit.match);
@@ -144,7 +144,7 @@ function explainTimeZone(timeZone: string, path: Path): Finding {
   return { ...invalid(path, message), meanwhile: 'until then UTC counts' };
 }
 
-/** The place that formatters take an abbreviation such as PST for; undefined for what is none. */
+/** The IANA zone that Intl resolves an abbreviation such as PST to; undefined if Intl does not know the name. */
 function placeOfAbbreviation(name: string): string | undefined {
   try {
     return new Intl.DateTimeFormat('en', { timeZone: name }).resolvedOptions().timeZone;
@@ -176,7 +176,7 @@ function checkOnLimit(onLimit: Fields, path: Path): Finding[] {
   return [invalid([...path, 'maxWait'], 'must be from 1ms to 60s: to refuse at once write action: Deny')];
 }
 
-/** A finding for every item that stands in the list before. */
+/** A finding for every duplicate item in a list. */
 export function checkRepeats(list: unknown, path: Path): Finding[] {
   const items = listOf(list);
   return items.flatMap((item, position) => {

@@ -1,5 +1,5 @@
-// Rules across the fields of a document. They read the document as written, so that they still run where other
-// fields are wrong, and they stay silent about what is missing or misshapen: the shape check reports that.
+// Validates rules across the fields of a document. The rules read the raw document, so they still run if other fields
+// are wrong. They skip missing or malformed values, which the shape check reports.
 
 import { isMap, listOf, mapOf } from '../../common/plain-value.ts';
 import { POLICY_KINDS, type PolicyKind } from '../description.ts';
@@ -12,7 +12,7 @@ import { checkStops } from './stop-rules.ts';
 import { checkTools } from './tool-rules.ts';
 import { checkWhens } from './when-rules.ts';
 
-/** All findings of the rules in plain data that should be a policy. */
+/** All findings of the rules for a document in plain data. */
 export function checkRules(document: Readonly<Record<string, unknown>>): Finding[] {
   const spec = mapOf(document.spec);
   const limits = listOf(spec.limits);
@@ -32,7 +32,7 @@ export function checkRules(document: Readonly<Record<string, unknown>>): Finding
   ];
 }
 
-/** The kind that a document is checked as; anything unknown is checked as the usual one. */
+/** The kind to validate a document as. An unknown kind is validated as RateLimitPolicy. */
 export function kindOf(document: Readonly<Record<string, unknown>>): PolicyKind {
   return POLICY_KINDS.find((kind) => kind === document.kind) ?? 'RateLimitPolicy';
 }
@@ -42,7 +42,7 @@ function checkKind(kind: unknown): Finding[] {
   return [invalid(['kind'], `must be ${oneOf(POLICY_KINDS)}${hintFor(POLICY_KINDS, kind)}`)];
 }
 
-/** For each field that can give a policy a purpose: whether this value, which may have any shape, is as good as none. */
+/** For each field that can give a policy a purpose: whether this raw value, of any shape, enforces nothing. */
 const IDLE: Readonly<Record<string, (value: unknown) => boolean>> = {
   limits: (value) => value === undefined,
   restrictedTools: (value) => value === undefined || (Array.isArray(value) && value.length === 0),

@@ -1,9 +1,9 @@
-// Rules inside one label selector: which operator takes values.
+// Validates one label selector: which operators take values.
 
 import { listOf, mapOf } from '../../common/plain-value.ts';
 import { type Finding, invalid, type Path } from '../finding.ts';
 
-/** All findings of the rules in one selector as written; `path` is where it stands. */
+/** All findings for the raw selector at `path`. */
 export function checkSelector(selector: unknown, path: Path): Finding[] {
   return listOf(mapOf(selector).matchExpressions).flatMap((raw, position) =>
     checkExpression(mapOf(raw), [...path, 'matchExpressions', position]),

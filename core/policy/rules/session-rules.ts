@@ -1,4 +1,4 @@
-// Rules of a limit on sessions: it counts who is active, not what they do, so little goes with it. And those of `spec.sessions`.
+// Validates `spec.sessions`, and limits with unit Sessions. These count active sessions, so few other fields apply.
 
 import { isMap, listOf, mapOf } from '../../common/plain-value.ts';
 import { type Finding, invalid, type Path } from '../finding.ts';

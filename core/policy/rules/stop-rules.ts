@@ -1,4 +1,4 @@
-// Rules on the stops of a document.
+// Validates `spec.stops`.
 
 import { isMap, listOf } from '../../common/plain-value.ts';
 import { parseTimestamp } from '../../common/timestamp.ts';
@@ -15,7 +15,7 @@ export function checkStops(spec: Readonly<Record<string, unknown>>): Finding[] {
   return stops.flatMap((stop, at) => (isMap(stop) ? checkStop(stop, ['spec', 'stops', at]) : []));
 }
 
-/** An API server drops a misspelt field, and what is left must not stop everything. */
+/** An API server prunes a misspelt field, and the remaining empty entry must not stop everything. */
 function checkStop(stop: Readonly<Record<string, unknown>>, path: Path): Finding[] {
   const hasTarget = TARGET_PARTS.some((part) => stop[part] !== undefined);
   const findings: Finding[] = [];

@@ -1,4 +1,4 @@
-// Rules of one strict rate: that it can hold a call at all, and that nothing beside it is ignored.
+// Validates a strict rate: its bucket must fit a call, and none of its fields may be ignored.
 
 import type { Unit } from '../../call/unit.ts';
 import { type Finding, invalid, type Path } from '../finding.ts';
@@ -7,7 +7,7 @@ import { parseAmount } from '../value/amount.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Findings of a rate as written; none where it is not strict, or its limit cannot be read. */
+/** Findings for a raw rate; none if it is not strict, or its limit is invalid. */
 export function checkStrict(rate: Fields, unit: Unit, path: Path): Finding[] {
   const limit = parseAmount(unit, rate.limit);
   if (rate.strict !== true || limit.kind === 'invalid') return [];

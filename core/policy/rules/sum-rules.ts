@@ -1,4 +1,4 @@
-// Rules of a limit on the sum of an argument: it says which argument, and of which tools.
+// Validates a limit with unit ArgumentSum: it must name the argument and the tools.
 
 import type { Unit } from '../../call/unit.ts';
 import { listOf, mapOf } from '../../common/plain-value.ts';

@@ -1,4 +1,4 @@
-// Rules on the fields of a document that are about tools.
+// Validates the tool fields of a document.
 
 import { listOf, mapOf } from '../../common/plain-value.ts';
 import { type Finding, invalid, type Path } from '../finding.ts';

@@ -1,10 +1,10 @@
-// Rules on the expressions of a policy: each is one, and together they cost little.
+// Validates a policy's expressions: each must be valid CEL, and together they must be cheap to evaluate.
 
 import { listOf } from '../../common/plain-value.ts';
 import { type Finding, invalid, type Path, valueAt } from '../finding.ts';
 import { readWhen } from '../when/when.ts';
 
-/** Parts that all expressions of a policy may have together (bench/when.ts measures the dearest that are accepted). */
+/** The most parts that all expressions of a policy may have together. bench/when.ts measures the slowest valid ones. */
 export const MAX_POLICY_PARTS = 360;
 
 /** Findings for all expressions of a `spec` as written. */

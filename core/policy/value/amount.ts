@@ -1,4 +1,4 @@
-// What `limit` and `burst` mean: the written amount of a unit as a whole number of the unit's smallest step.
+// Parses `limit` and `burst`: a written amount becomes a whole number of the unit's smallest step.
 
 import { MICROS_PER_USD, type Unit } from '../../call/unit.ts';
 import { parseQuantity } from './quantity.ts';
@@ -29,7 +29,7 @@ export function parseAmount(unit: Unit, raw: unknown): ParsedAmount {
   return { kind: 'amount', steps };
 }
 
-/** Steps as an amount of the unit, which may be below 0: dollars as a decimal string, anything else as a number. */
+/** Converts steps, which may be negative, to an amount: a decimal string for dollars, a number for other units. */
 export function toAmountOf(unit: Unit, steps: number): number | string {
   return unit === 'USD' ? toUsd(steps) : steps / stepsPerNumber(unit);
 }

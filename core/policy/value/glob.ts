@@ -31,7 +31,7 @@ export function matchesGlob(glob: string, text: string): boolean {
   return at === glob.length;
 }
 
-/** Would it match other names than itself? */
+/** Whether the glob contains `*` or `?`. */
 export function hasWildcard(glob: string): boolean {
   return /[*?]/.test(glob);
 }

@@ -1,28 +1,28 @@
-// Label selectors as Kubernetes has them: a list of requirements that must all hold.
+// Kubernetes label selectors: a list of requirements that must all be met.
 
-/** What one label must be. As in Kubernetes, NotIn holds for a label that is not there. */
+/** A requirement on one label. As in Kubernetes, an absent label meets NotIn. */
 export type Requirement =
   | { readonly operator: 'In' | 'NotIn'; readonly key: string; readonly values: readonly string[] }
   | { readonly operator: 'Exists' | 'DoesNotExist'; readonly key: string };
 
-/** Requirements that must all hold; without any it holds for everything. */
+/** Requirements that must all be met. An empty selector matches everything. */
 export type Selector = readonly Requirement[];
 
 /** Labels by key, of an agent or of a namespace. */
 export type Labels = Readonly<Record<string, string>>;
 
-/** The name of a namespace as its label: Kubernetes gives it to every namespace, and lets nobody change it. */
+/** The immutable label in which Kubernetes stores the name of every namespace. */
 export const NAMESPACE_NAME_LABEL = 'kubernetes.io/metadata.name';
 
-/** The selector that holds for everything. */
+/** The selector that matches everything. */
 export const EVERYTHING: Selector = [];
 
-/** Does every requirement hold for these labels? */
+/** Whether these labels meet every requirement. */
 export function holdsFor(selector: Selector, labels: Labels): boolean {
   return selector.every((requirement) => isMet(requirement, labels));
 }
 
-/** The selector in the words of `kubectl get -l`: `app=review,tier in (a,b),!canary`; '' for everything. */
+/** The selector in the syntax of `kubectl get -l`: `app=review,tier in (a,b),!canary`; '' for everything. */
 export function toSelectorText(selector: Selector): string {
   return selector.map(toText).join(',');
 }

@@ -1,4 +1,4 @@
-// Globs that are valid, and likely match nothing.
+// Warns about globs that are valid but probably match nothing.
 
 import { didYouMean } from '../did-you-mean.ts';
 import type { Policy } from '../policy.ts';
@@ -6,7 +6,7 @@ import { matchesGlob } from '../value/glob.ts';
 
 const REGEX_RUN = /\.[*+]/g;
 
-/** One sentence for each glob of tools that is written as a regular expression, or as a list. */
+/** One warning for each tool glob that is written as a regular expression, or as a comma-separated list. */
 export function warnAboutToolGlobs(policy: Policy): string[] {
   const { restrictedTools, allowedTools = [], restrictedCalls, limits, longRunning } = policy;
   return [
@@ -21,7 +21,7 @@ export function warnAboutToolGlobs(policy: Policy): string[] {
   ];
 }
 
-/** One sentence for each glob in `match.upstreams` that matches none of these names. */
+/** One warning for each glob in `match.upstreams` that matches none of these names. */
 export function warnAboutUpstreams({ limits }: Policy, names: readonly string[]): string[] {
   return limits.flatMap(({ match: { upstreams = [] } }, at) =>
     upstreams

@@ -1,12 +1,12 @@
-// Users and sessions are named by the caller. A limit that counts each of them apart bounds one of them, and the agent
-// only where another limit bounds the same calls of all of them together.
+// Warns about limits per user or session that do not bound the agent. Users and sessions are client-supplied, so the
+// agent is bounded only if another limit counts the same calls of all of them together.
 
 import { CALL_KINDS, type CallKind } from '../../call/call.ts';
 import { METERED_UNITS, type Unit } from '../../call/unit.ts';
 import type { Limit, Policy } from '../policy.ts';
 import { matchesGlob } from '../value/glob.ts';
 
-/** One sentence for each limit that an agent can have N times over by naming N users or sessions. */
+/** One warning for each limit that an agent can multiply by N by naming N users or sessions. */
 export function warnAboutPartitions({ limits }: Policy): string[] {
   return limits.flatMap((limit, position) => {
     const part = limit.per.find(isCallers);
@@ -25,7 +25,7 @@ function isCallers(part: Limit['per'][number]): part is 'user' | 'session' {
   return part === 'user' || part === 'session';
 }
 
-/** Does `limit` hold for all calls of this kind that `other` counts, whoever makes them? */
+/** Whether `limit` applies to all calls of this kind that `other` counts, across all users and sessions. */
 function bounds(limit: Limit, other: Limit, kind: CallKind): boolean {
   return (
     !limit.per.some(isCallers) &&
@@ -40,7 +40,7 @@ function bounds(limit: Limit, other: Limit, kind: CallKind): boolean {
   );
 }
 
-/** Whoever bounds all tokens or all dollars bounds each sort of token; a bound on requests bounds the tool calls in them. */
+/** A limit on total tokens or dollars also bounds each kind of token. A limit on requests also bounds tool calls. */
 function boundsUnit(unit: Unit, other: Unit): boolean {
   if (unit === other) return true;
   if (unit === 'TotalTokens') return other === 'InputTokens' || other === 'OutputTokens';
@@ -48,20 +48,23 @@ function boundsUnit(unit: Unit, other: Unit): boolean {
   return unit === 'Requests' && other === 'ToolCalls';
 }
 
-/** The kinds of call that a limit counts anything of: only model calls have models and tokens, and they name no tool. */
+/** The kinds of call that a limit can count. Only model calls have models and tokens, and they name no tool. */
 function kindsOf({ match, unit }: Limit): readonly CallKind[] {
   return (match.kinds ?? CALL_KINDS).filter((kind) =>
     kind === 'LLM' ? match.tools === undefined : !METERED_UNITS.has(unit) && match.models === undefined,
   );
 }
 
-/** Does every name that matches one of `others` match one of `globs`? Undefined matches all. May say no where it does. */
+/**
+ * Whether every name that matches one of `others` also matches one of `globs`. Undefined matches all. May give false
+ * negatives.
+ */
 function coversAll(globs: readonly string[] | undefined, others: readonly string[] | undefined): boolean {
   if (globs === undefined) return true;
   return others?.every((other) => globs.some((glob) => covers(glob, other))) ?? false;
 }
 
-/** What a `*` of `other` stands for must be taken by a `*` of `glob`, for which a `?` would be too little. */
+/** A `*` in `other` must be matched by a `*` in `glob`; a `?` would be too narrow. */
 function covers(glob: string, other: string): boolean {
   return glob === other || (!glob.includes('?') && matchesGlob(glob, other));
 }
@@ -70,7 +73,7 @@ function lower(text: string): string {
   return text.toLowerCase();
 }
 
-/** N times nothing is nothing. */
+/** Whether the limit is 0, which more keys cannot multiply. */
 function allowsNothing({ bound }: Limit): boolean {
   switch (bound.kind) {
     case 'max':

@@ -1,14 +1,14 @@
-// Rules on tools that hold for less than they seem to.
+// Warns about tool rules that cover fewer calls than they seem to.
 
 import { countsAgentTools, matchesAgentTools, namesTool, speaksOfTools } from '../agent-tools.ts';
 import type { Limit, Policy } from '../policy.ts';
 import { readsAttribute } from '../when/when.ts';
 import { warnAboutToolGlobs } from './glob-warnings.ts';
 
-/** Says what to do about tools that are not covered. */
+/** The page that explains what to do about tools that are not covered. */
 export const TOOLS_PAGE = 'docs/tools.md#which-tools-are-covered';
 
-/** One sentence for each rule that leaves out tools inside the agent, or does nothing. */
+/** One warning for each rule that leaves out tools inside the agent, or has no effect. */
 export function warnAboutTools(policy: Policy): string[] {
   return [
     ...warnAboutToolGlobs(policy),
@@ -24,7 +24,7 @@ export function warnAboutTools(policy: Policy): string[] {
   ];
 }
 
-/** The restrictions and limits that apply to nothing where all tools are inside the agent. */
+/** The restrictions and limits that have no effect if all tools are inside the agent. */
 export function fieldsForToolServers(policy: Policy): string[] {
   const { restrictedTools, restrictedCalls, allowedTools, limits, agentTools = 'Named' } = policy;
   const namesNone = (globs: readonly string[]): boolean =>
@@ -42,7 +42,7 @@ export function fieldsForToolServers(policy: Policy): string[] {
   ];
 }
 
-/** One with `per: [tool]`, or with kinds beside Tool, counts other calls too. */
+/** Whether the limit counts only tool calls. With `per: [tool]`, or kinds besides Tool, it counts other calls too. */
 function isForToolsAlone({ unit, match: { kinds, ...match } }: Limit): boolean {
   return kinds?.every((kind) => kind === 'Tool') === true || speaksOfTools({ unit, per: [], match });
 }
@@ -72,7 +72,7 @@ function warnAboutAllTools(policy: Policy): string[] {
   ];
 }
 
-/** Undefined unless it seems to hold for tools inside the agent, and does not. */
+/** Why a limit that seems to apply to tools inside the agent does not; undefined for any other limit. */
 function whyBlind(limit: Limit, { agentTools }: Policy): string | undefined {
   const { unit, match } = limit;
   if (match.upstreams !== undefined) return undefined;
@@ -88,7 +88,7 @@ function whyBlind(limit: Limit, { agentTools }: Policy): string | undefined {
     : undefined;
 }
 
-/** The upstream of a call inside the agent is that of its model. Which upstreams serve models is not known here. */
+/** A tool call inside the agent has the upstream of its model. This code does not know which upstreams serve models. */
 function warnAboutUpstreamLimits({ limits }: Policy): string[] {
   return limits.flatMap((limit, at) =>
     countsAgentTools(limit, 'Named') && limit.match.upstreams?.includes('*') === false

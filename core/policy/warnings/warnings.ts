@@ -1,4 +1,4 @@
-// What is valid but probably not what the author meant.
+// Collects warnings about a policy that is valid but probably not what its author meant.
 
 import { warnAboutTargets } from '../adapting-limits.ts';
 import type { Policy, Rate } from '../policy.ts';
@@ -6,7 +6,7 @@ import { warnAboutSessionBudgets } from '../rules/idle-rules.ts';
 import { warnAboutPartitions } from './partition-warnings.ts';
 import { TOOLS_PAGE, warnAboutTools } from './tool-warnings.ts';
 
-/** One sentence for each doubt about a valid policy. */
+/** All warnings about a valid policy, one sentence each. */
 export function findWarnings(policy: Policy): string[] {
   const aboutTools = warnAboutTools(policy).map((sentence) => `${sentence}; see ${TOOLS_PAGE}`);
   return [
@@ -31,7 +31,7 @@ function warnAboutBursts({ limits }: Policy): string[] {
   });
 }
 
-/** Holds less than what the rate gives back in half a second. */
+/** Whether the bucket is smaller than what the rate refills in half a second. */
 function isShort({ limit, windowMs, burst }: Rate): boolean {
   return burst * windowMs < limit * 500;
 }

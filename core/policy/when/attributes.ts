@@ -1,9 +1,9 @@
-// What an expression can see of a call.
+// The attributes of a call that an expression can read.
 
 import { type Call, UNKNOWN, UNREADABLE_ARGS, UNREADABLE_MODEL } from '../../call/call.ts';
 import { Json, toCel, UnreadableJson } from './json.ts';
 
-/** By their names: types as the library calls them, and a sentence for the reference, in its order. */
+/** For each attribute: its type in the CEL library, and its sentence in the reference, which keeps this order. */
 export const ATTRIBUTES = {
   kind: ['string', '`LLM`, `Tool` or `HTTP`. A tool call over HTTP has `HTTP`.'],
   namespace: ['string', 'Namespace of the agent.'],
@@ -27,7 +27,7 @@ export const ATTRIBUTES = {
 /** The attributes of one call. One that is null is not known: to read it is an error. */
 export class CallAttributes {
   constructor(call: Call) {
-    // Of a paid route that cannot be read nobody knows the model, nor what it costs; it may be of kind LLM.
+    // The attributes of one call. Null means unknown, and reading such an attribute is an error.
     const isReadable = call.model !== UNREADABLE_MODEL;
     const args = call.args ?? (call.isFromModel === true ? UNREADABLE_ARGS : {});
     const attributes: Readonly<Record<keyof typeof ATTRIBUTES, unknown>> = {

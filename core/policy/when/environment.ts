@@ -1,4 +1,4 @@
-// The CEL library, set up for calls: it parses, checks types and evaluates. Only this folder knows of it.
+// Sets up the CEL library, which parses, type-checks and evaluates expressions. Only this folder imports it.
 
 import { Environment } from '@marcbachmann/cel-js';
 import { ATTRIBUTES, CallAttributes } from './attributes.ts';
@@ -13,7 +13,7 @@ const CALCULATIONS: Readonly<Record<string, (a: number, b: number) => number>> =
 
 let shared: Environment | undefined;
 
-/** `call` and its attributes are known in it. It is made for the first expression: most policies have none. */
+/** The environment that declares `call` and its attributes. Created on first use: most policies have no expression. */
 export function environment(): Environment {
   shared ??= withCalculations(createEnvironment());
   return shared;
@@ -39,7 +39,7 @@ function createEnvironment(): Environment {
       )
       .registerOperator('Json == Json', compareJson)
       .registerOperator('Json == list', compareJson)
-      // `dyn` also stands for numbers whose type is known. Without it, two operators fit an argument, which is an error.
+      // `dyn` also matches numbers of a known type. Without it, two overloads would fit an argument, which is an error.
       .registerOperator('dyn<double> in list<int>', (a: number, list: bigint[]) =>
         list.some((b) => Number(b) === a),
       )

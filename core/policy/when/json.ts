@@ -1,23 +1,25 @@
-// Arguments and paths as expressions see them. Callers make them as large as they like: only what an expression reads is
-// looked at, and what would take long has no answer.
+// Arguments and paths as expressions see them. Callers can make them arbitrarily large. So only the parts that an
+// expression reads are converted, and operations that would take long are errors.
 
-/** Elements of a list that macros walk and `in` looks through. */
+/** The longest list that macros and `in` iterate over. */
 export const MAX_ELEMENTS = 32;
 
-/** Characters of a text that is searched, joined or ordered. */
+/** The longest text, in characters, that can be searched, concatenated or ordered. */
 export const MAX_TEXT = 256;
 
-/** Thrown where there is no answer: what cannot be told makes a limit apply. */
+/** Thrown if an operation has no result. The expression then counts as true, so its rule applies. */
 const NOT_KNOWN = new Error('not known');
 
-/** A short text, a number, a truth and null are what the library takes for them; all else is a Json. */
+/**
+ * Passes short strings, numbers, booleans and null to the library as they are, and wraps all other values in a Json.
+ */
 export function toCel(json: unknown): unknown {
   const isText = typeof json === 'string';
   const isOwn = isText ? json.length <= MAX_TEXT : typeof json !== 'object' || json === null;
   return isOwn ? json : new Json(json as string | object);
 }
 
-/** A map, a list or a long text. The library asks a Map for elements: by `get` for one, by `keys` for those to walk. */
+/** A map, a list or a long text. It extends Map because the library reads elements by `get` and iterates by `keys`. */
 export class Json extends Map<unknown, unknown> {
   readonly #value: string | object;
 
@@ -26,7 +28,7 @@ export class Json extends Map<unknown, unknown> {
     this.#value = value;
   }
 
-  /** Undefined, an error to the library, where there is no such element. */
+  /** Returns undefined, which the library treats as an error, if there is no such element. */
   override get(key: unknown): unknown {
     const value = this.#value;
     // Names for maps, whole numbers for lists.
@@ -39,12 +41,12 @@ export class Json extends Map<unknown, unknown> {
     return this.#elements.map(toCel).values();
   }
 
-  /** Is this in the list, or the name of a field of the map? */
+  /** Whether the item is in the list, or is a key of the map. */
   includes(item: unknown): boolean {
     if (typeof item === 'object' && item !== null) throw NOT_KNOWN;
     const isMap = typeof this.#value === 'object' && !Array.isArray(this.#value);
     if (isMap && typeof item === 'string') return Object.hasOwn(this.#value as object, item);
-    // Whole numbers are bigints to the library, and never in JSON.
+    // The library's integers are bigints, and JSON has none.
     return this.#elements.includes(typeof item === 'bigint' ? Number(item) : item);
   }
 
@@ -52,13 +54,13 @@ export class Json extends Map<unknown, unknown> {
     return this.#value === text;
   }
 
-  /** The long text that this is. */
+  /** The value, if it is a long text. Throws otherwise. */
   get text(): string {
     if (typeof this.#value === 'string') return this.#value;
     throw NOT_KNOWN;
   }
 
-  /** Of a text or list; maps have none. */
+  /** The length of a text or list. Throws for a map. */
   get length(): number {
     return Array.isArray(this.#value) ? this.#value.length : this.text.length;
   }
@@ -69,7 +71,7 @@ export class Json extends Map<unknown, unknown> {
   }
 }
 
-/** A map that could have any fields. To the library null has none, so has() would be false of it. */
+/** A map whose fields are unknown. Null would not do: the library treats it as empty, so has() would be false. */
 export class UnreadableJson extends Json {
   constructor() {
     super({});

@@ -1,4 +1,4 @@
-// How much an expression can be made to do, before any call is seen: each part takes a bounded time, and macros multiply.
+// A static bound on the cost of an expression: each part takes bounded time, and macros multiply their parts.
 
 import type { ASTNode } from '@marcbachmann/cel-js';
 import { MAX_ELEMENTS } from './json.ts';
@@ -7,11 +7,11 @@ export const MACROS: readonly string[] = ['all', 'exists', 'exists_one', 'filter
 
 /** Upper bounds for a node of the syntax tree. */
 type Extent = {
-  /** Names, operators and calls; of a macro as if it were written out, each element in the place of its name. */
+  /** The number of names, operators and calls. A macro counts as if it were expanded for each element. */
   readonly parts: number;
-  /** Elements that a macro would walk in it. */
+  /** The number of elements that a macro would iterate over in this node. */
   readonly length: number;
-  /** Of the largest of these elements; absent for arguments, which may be in each other without end. */
+  /** The extent of the largest element. Absent for arguments, which may be nested to any depth. */
   readonly element?: Extent | undefined;
 };
 
@@ -92,7 +92,7 @@ function extentOfMacro(node: ASTNode & { op: 'rcall' }, names: Names): Extent {
   };
 }
 
-/** As large as each of these in every way. */
+/** The maximum of these extents in every field. */
 function largestOf(extents: readonly Extent[]): Extent {
   const isNested = extents.some(({ element }) => element !== undefined);
   return {

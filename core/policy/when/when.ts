@@ -1,4 +1,4 @@
-// `match.when`: an expression in CEL over the attributes of a call, for what globs cannot say (docs/adr/0010).
+// Validates and compiles `when`: a CEL expression over the attributes of a call (docs/adr/0010).
 
 import { type ASTNode, TypeError as CelTypeError, ParseError, type ParseResult } from '@marcbachmann/cel-js';
 import type { Call } from '../../call/call.ts';
@@ -6,13 +6,13 @@ import { ATTRIBUTES, CallAttributes } from './attributes.ts';
 import { environment } from './environment.ts';
 import { childrenOf, countParts, MACROS } from './parts.ts';
 
-/** Characters of an expression. */
+/** The longest expression, in characters. */
 export const MAX_SOURCE_LENGTH = 1_024;
 
-/** The others take unbounded time: `matches` runs a pattern over what the caller wrote. */
+/** The allowed functions. Others take unbounded time: `matches` would run a pattern over the caller's text. */
 const FUNCTIONS = ['has', 'size', 'int', 'double', 'startsWith', 'endsWith', 'contains', ...MACROS];
 
-/** What to write instead, by the library's code for a mistake. */
+/** What to write instead, by the library's error code. */
 const HINTS: Readonly<Record<string, string>> = {
   expected_token: 'close every bracket, and write both answers of c ? a : b',
   invalid_logical_operand: 'compare each side with something',
@@ -28,8 +28,8 @@ const HINTS: Readonly<Record<string, string>> = {
 };
 
 /**
- * - valid: `parts` is what it adds to what the expressions of a policy may have together.
- * - invalid: `message` reads on from the path of the field. `wasValid`: earlier versions may have accepted it.
+ * - valid: `parts` counts towards the bound on all expressions of a policy.
+ * - invalid: `message` continues from the path of the field. `wasValid`: earlier versions may have accepted it.
  */
 export type ReadWhen =
   | { readonly kind: 'valid'; readonly parts: number }
@@ -54,12 +54,14 @@ export function readWhen(source: string): ReadWhen {
   }
 }
 
-/** Does the expression hold for this call? What cannot be told holds. Bounded by its parts, never throws. */
+/**
+ * Whether the expression is true for this call. An evaluation error counts as true. Takes bounded time, never throws.
+ */
 export type Condition = (call: Call) => boolean;
 
 /**
- * The condition of an expression; one that `readWhen` does not find valid holds for every call. It keeps its last answer: a
- * call whose chain is not known yet is asked at every step of finding and making it.
+ * Compiles an expression. If `readWhen` finds it invalid, the condition is true for every call. The condition caches
+ * its last result, because a call without a known chain is tested at every step of building one.
  */
 export function compileWhen(source: string): Condition {
   const expression = parseIfValid(source);
@@ -78,7 +80,7 @@ export function compileWhen(source: string): Condition {
   };
 }
 
-/** Can the expression look at this attribute of a call? */
+/** Whether the expression can read this attribute of a call. */
 export function readsAttribute(source: string, name: keyof typeof ATTRIBUTES): boolean {
   // An index may spell the name in any way.
   const reads = (node: ASTNode): boolean =>
@@ -118,16 +120,16 @@ function isMistake(error: unknown): error is ParseError | CelTypeError {
   return error instanceof ParseError || error instanceof CelTypeError;
 }
 
-/** Of V8. */
+/** Error, typed with V8's `stackTraceLimit`. */
 const ERRORS: ErrorConstructor & { stackTraceLimit?: number | undefined } = Error;
 
-/** What the expressions see of the call that was asked about last: they are asked one after the other. */
+/** The attributes of the last evaluated call, cached because all expressions are evaluated for it in a row. */
 let seen: { readonly of: Call; readonly call: CallAttributes } | undefined;
 
 /** The value, or undefined for an error. */
 function evaluate(expression: ParseResult, call: Call): unknown {
   if (seen?.of !== call) seen = { of: call, call: new CallAttributes(call) };
-  // The stack of an error takes longer than all else, and nobody reads it.
+  // Capturing an error's stack trace takes longer than the evaluation, and the trace is never read.
   const { stackTraceLimit } = ERRORS;
   ERRORS.stackTraceLimit = 0;
   try {
@@ -147,7 +149,7 @@ function parse(source: string): ParseResult {
   const nodes = [expression.ast];
   for (const node of nodes) {
     nodes.push(...childrenOf(node));
-    // Else each error in an evaluation would quote the expression, which takes longer than all else.
+    // Otherwise each evaluation error would quote the expression, which takes longer than the evaluation.
     Object.defineProperty(node, 'input', { value: '' });
     denyLeftOut(node);
   }
@@ -160,12 +162,12 @@ function parse(source: string): ParseResult {
   return expression;
 }
 
-/** Throws for what the library has and expressions have not. */
+/** Throws for features that the library supports but policies do not. */
 function denyLeftOut(node: ASTNode): void {
   const { op, args } = node;
   if ((op === 'call' || op === 'rcall') && !FUNCTIONS.includes(args[0]))
     throw new ParseError(`there is no ${args[0]}(), only ${FUNCTIONS.join(', ')}`, node);
-  // Nothing says what type their elements have. The library does not report that, it fails.
+  // The type of their elements is unknown. The library crashes on that instead of reporting it.
   if (op === 'map' || (op === 'list' && args.length === 0))
     throw new ParseError('an empty list or map has nothing in it: remove it', node);
 }

@@ -1,4 +1,4 @@
-// The dialogs of acts. On a laptop each ends with the code of the terminal.
+// The dialogs for acts. On a single machine, each also asks for the code of the terminal.
 
 import type { ComponentChildren } from 'preact';
 import type { ExtraRequest, LimitRow, StopRequest } from '../../../core/page/page-api.ts';
@@ -15,14 +15,14 @@ import { closeDialog, dialog, needsCode, perform } from './act.ts';
 import { type Entered, Field, Form } from './form.tsx';
 import { SignInForm } from './sign-in.tsx';
 
-/** When a stop ends, by its words. */
+/** When a stop ends, by the label of the choice. */
 const ENDS: Readonly<Record<string, (nowMs: number) => number | undefined>> = {
   'somebody resumes it': () => undefined,
   'in one hour': (ms) => ms + HOUR_MS,
   'tomorrow, 00:00': nextMidnight,
 };
 
-/** The one that is open, if any. */
+/** The open dialog, if any. */
 export function ActDialog() {
   const open = dialog.value;
   switch (open?.kind) {

@@ -1,4 +1,4 @@
-// What people do on the page, and what it answers them.
+// Sends a user's acts to the server, and shows their results.
 
 import { batch, signal } from '@preact/signals';
 import type { ActReply, LimitRow } from '../../../core/page/page-api.ts';
@@ -7,7 +7,7 @@ import { type Change, send } from '../data/request.ts';
 import { session } from '../data/session.ts';
 import type { AgentName } from '../parts/link.tsx';
 
-/** An act that needs no more words. `title` names it whole, `verb` is its button. */
+/** An act that needs no further input. `title` describes it in full, and `verb` labels its button. */
 export type Act = { readonly title: string; readonly verb: string; readonly change: Change };
 
 export type OpenDialog =
@@ -18,10 +18,10 @@ export type OpenDialog =
 
 export const dialog = signal<OpenDialog | undefined>(undefined);
 
-/** What came of the last act. `undo`: see `ActReply`. */
+/** The result of the last act. `undo`: see `ActReply`. */
 export const message = signal<{ readonly text: string; readonly undo: string | null } | undefined>(undefined);
 
-/** Paths of the acts that are on their way: a second click does not repeat one. */
+/** Paths of the acts in flight, so that a second click does not repeat one. */
 const sending = new Set<string>();
 
 export const needsCode = (): boolean => session.value?.proof === 'code';
@@ -30,7 +30,7 @@ export function closeDialog(): void {
   dialog.value = undefined;
 }
 
-/** Does it, after asking for the code of the terminal where that is needed. */
+/** Performs an act, or first asks for the code of the terminal if that is needed. */
 export async function start(act: Act): Promise<void> {
   if (needsCode()) {
     dialog.value = { kind: 'code', act };
@@ -43,7 +43,10 @@ export async function start(act: Act): Promise<void> {
   if (problem !== '') message.value = { text: problem, undo: null };
 }
 
-/** Sends an act. Gives '' where that has settled it, and says how; else why it has failed, for another try. */
+/**
+ * Sends an act. If it succeeded or conflicted, shows the result and returns ''. Otherwise returns the error, for a
+ * retry.
+ */
 export async function perform(change: Change, code: string): Promise<string> {
   const reply = await send<ActReply>(change, code);
   refresh();

@@ -1,16 +1,16 @@
-// The buttons that act. Each says what happens, and to a screen reader also to whom.
+// The buttons for acts. Each names its action, and for screen readers also its target.
 
 import type { Blocked, LimitRow } from '../../../core/page/page-api.ts';
 import type { AgentName } from '../parts/link.tsx';
 import { counted, exactAmount } from '../words/amounts.ts';
 import { type Act, dialog, type OpenDialog, start } from './act.ts';
 
-/** The one agent, or how many; of a stop that meets none, what it names. */
+/** The agent's name, or the number of agents. For a stop that matches no agent, its target. */
 export function whoIsBlocked({ agents, count, target }: Blocked): string {
   return (count > 1 ? undefined : (agents[0]?.name ?? target)) ?? counted(count, 'agent');
 }
 
-/** The ways out for blocked agents that the viewer may take. */
+/** The buttons with which the viewer may unblock these agents. */
 export function BlockedButtons({ blocked }: { readonly blocked: Blocked }) {
   const { state, asks, limit, mayAct } = blocked;
   const [who, id] = [whoIsBlocked(blocked), encodeURIComponent(blocked.id)];
@@ -44,7 +44,7 @@ export function StopButton({ agent }: { readonly agent: AgentName }) {
 }
 
 function ActButton({ act, class: names = 'button' }: { readonly act: Act; readonly class?: string }) {
-  // After the first click of two, the line of another agent may have moved under the pointer.
+  // Ignore the second click of a double click: another agent's line may have moved under the pointer.
   const click = ({ detail }: MouseEvent): void => void (detail <= 1 && start(act));
   return (
     <button type="button" class={names} aria-label={act.title} onClick={click}>

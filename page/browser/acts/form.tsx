@@ -6,15 +6,15 @@ import { Note } from '../parts/note.tsx';
 export type Entered = (name: string) => string;
 
 type FormProps = {
-  /** Of the button. */
+  /** The label of the submit button. */
   readonly verb: string;
-  /** Gives '', or what is wrong. */
+  /** Returns '' on success, or an error message. */
   readonly onSubmit: (entered: Entered) => Promise<string>;
   readonly onCancel?: (() => void) | undefined;
   readonly children: ComponentChildren;
 };
 
-/** It is sent once at a time, and keeps what was entered when that fails. */
+/** A form that has one submission in flight at a time, and keeps its input if that fails. */
 export function Form({ verb, onSubmit, onCancel, children }: FormProps) {
   const [problem, setProblem] = useState('');
   const isSending = useRef(false);

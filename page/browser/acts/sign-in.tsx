@@ -1,4 +1,4 @@
-// Signing in by a pasted token. A link does it without a form: data/session.ts.
+// The sign-in form for a pasted token. For sign-in by link see data/session.ts.
 
 import { refresh } from '../data/polled.ts';
 import { linkProblem, readSession, session, signIn } from '../data/session.ts';
@@ -6,7 +6,7 @@ import { Note } from '../parts/note.tsx';
 import { closeDialog } from './act.ts';
 import { type Entered, Field, Form } from './form.tsx';
 
-/** All that somebody sees who may not read. */
+/** The only view of a user who may not read. */
 export function SignInView() {
   if (session.value?.proof !== 'sign-in')
     return (

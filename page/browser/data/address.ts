@@ -1,23 +1,23 @@
-// What the reader looks at. It stands in the URL, so that a view can be sent to somebody and Back works.
+// The current view. It is kept in the URL, so that views can be shared and Back works.
 
 import { signal } from '@preact/signals';
 import { GROUPINGS, type Grouping, ORDERS } from '../../../core/page/page-api.ts';
 
-/** '' is the default of each, and is left out of the URL. */
+/** '' is the default of each field, and is left out of the URL. */
 export type Address = {
   readonly view: '' | 'limits' | 'activity';
   readonly namespace: string;
   readonly by: Grouping | '';
   readonly order: string;
   readonly q: string;
-  /** The one that is open. */
+  /** The agent whose panel is open. */
   readonly agent: string;
   readonly agentNamespace: string;
 };
 
 export const address = signal(parseAddress(location.search));
 
-/** What is not known counts as left out. */
+/** Unknown values count as absent. */
 function parseAddress(search: string): Address {
   const query = new URLSearchParams(search);
   const text = (name: keyof Address): string => query.get(name) ?? '';
@@ -40,7 +40,7 @@ export function toHref(change: Partial<Address>): string {
   return given.length === 0 ? location.pathname : `?${new URLSearchParams(given)}`;
 }
 
-/** `replaceState`: Back skips it, as each letter of a search. */
+/** Navigates. With `replaceState`, Back skips the step, as for each letter of a search. */
 export function go(change: Partial<Address>, how: 'pushState' | 'replaceState' = 'pushState'): void {
   const before = toHref({});
   address.value = { ...address.value, ...change };

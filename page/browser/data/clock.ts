@@ -1,4 +1,4 @@
-// The time as the page shows it, and whether anybody looks.
+// The time that the page shows, and whether the tab is visible.
 
 import { computed, signal } from '@preact/signals';
 
@@ -7,10 +7,10 @@ export const browserMs = signal(Date.now());
 export const isVisible = signal(!document.hidden);
 const aheadMs = signal(0);
 
-/** The server's clock: "in 18 min" holds on a machine whose own is wrong. */
+/** The server's clock, so that "in 18 min" is right even if the browser's clock is wrong. */
 export const nowMs = computed(() => browserMs.value + aheadMs.value);
 
-/** Tells what time the server has. */
+/** Sets the server's current time. */
 export function setClock(at: string): void {
   browserMs.value = Date.now();
   aheadMs.value = Date.parse(at) - browserMs.value;

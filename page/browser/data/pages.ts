@@ -1,4 +1,4 @@
-// A list that the server gives page by page.
+// Polls a paginated list.
 
 import { useState } from 'preact/hooks';
 import { type Polled, SLOW_MS, usePolled } from './polled.ts';
@@ -6,14 +6,14 @@ import { type Polled, SLOW_MS, usePolled } from './polled.ts';
 export type Pages = {
   /** Rows on the pages before this one. */
   readonly skipped: number;
-  /** Undefined where there is no such page. `next` is told how many rows this one has. */
+  /** Undefined if there is no such page. `next` takes the number of rows on this page. */
   readonly previous: (() => void) | undefined;
   readonly next: ((rows: number) => void) | undefined;
 };
 
 type Turn = { readonly after: string; readonly skipped: number };
 
-/** Polls the page that is shown. Other parameters begin at the first page. */
+/** Polls the shown page. A change of parameters goes back to the first page. */
 export function usePages<Value extends { readonly after: string | null }>(
   path: string,
   parameters: Readonly<Record<string, string>>,
@@ -29,7 +29,7 @@ export function usePages<Value extends { readonly after: string | null }>(
   const pages: Pages = {
     skipped,
     previous: turns.length === 0 ? undefined : () => turnTo(turns.slice(0, -1)),
-    // While the next page is on its way, `following` still names it.
+    // While the next page is loading, `following` still names it.
     next:
       following === null || following === after
         ? undefined

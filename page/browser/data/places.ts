@@ -1,4 +1,4 @@
-// Rows stay where they are while their figures change: nobody reads, or clicks, a line that moves.
+// Keeps rows in a stable order while their figures change, because a moving line is hard to read or click.
 
 import { useRef } from 'preact/hooks';
 

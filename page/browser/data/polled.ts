@@ -1,4 +1,4 @@
-// Figures that keep themselves fresh.
+// A hook that polls a route of the server.
 
 import { signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
@@ -6,30 +6,30 @@ import { isVisible } from './clock.ts';
 import { type Reply, read, toUrl } from './request.ts';
 import { readSession } from './session.ts';
 
-/** How often the overview and an agent are read, and how often lists. */
+/** The poll intervals: fast for the overview and an agent, slow for lists. */
 export const FAST_MS = 2_000;
 export const SLOW_MS = 10_000;
 
 export type Polled<Value> = {
-  /** The last that came. It stays while the next is on its way, and when that fails. */
+  /** The last value received. It stays while the next one loads, and if that fails. */
   readonly value: Value | undefined;
-  /** What `value` answers. */
+  /** The URL that `value` came from. */
   readonly url: string;
   /** When the server last confirmed it, by the browser's clock. */
   readonly confirmedMs: number;
-  /** Of the last request; '' where it was answered. */
+  /** The error of the last request; '' if it succeeded. */
   readonly problem: string;
 };
 
 const NOTHING = { value: undefined, url: '', confirmedMs: 0, problem: '' };
 const round = signal(0);
 
-/** Everything on the screen is read again at once. */
+/** Reloads all data on the screen at once. */
 export function refresh(): void {
   round.value += 1;
 }
 
-/** Reads a route now, and `everyMs` after each answer; not while the tab is hidden. */
+/** Reads a route now, and again `everyMs` after each response. Pauses while the tab is hidden. */
 export function usePolled<Value>(
   path: string,
   parameters: Readonly<Record<string, string>>,
@@ -46,11 +46,11 @@ export function usePolled<Value>(
 
 function after<Value>(before: Polled<Value>, url: string, reply: Reply<Value>): Polled<Value> {
   if (reply.kind === 'value') return { value: reply.value, url, confirmedMs: Date.now(), problem: '' };
-  // Figures of another question would pass for the answer to this one.
+  // Drop the value of another URL: it would look like the result for this one.
   return { ...(before.url === url ? before : NOTHING), problem: reply.detail };
 }
 
-/** Gives the function that ends it. */
+/** Starts polling, and returns the function that stops it. */
 function poll<Value>(url: string, everyMs: number, take: (reply: Reply<Value>) => void): () => void {
   let timer: number | undefined;
   let isEnded = false;

@@ -5,11 +5,11 @@ import type { ProblemReply } from '../../../core/page/page-api.ts';
 const TIMEOUT_MS = 30_000;
 const NO_ANSWER = 'Flyball does not answer. Check that it still runs.';
 
-/** `status` is 0 where no answer came. `detail` is a sentence for the reader. */
+/** `status` is 0 if no response came. `detail` is a sentence for the user. */
 export type Failure = { readonly kind: 'failed' } & ProblemReply;
 export type Reply<Value> = { readonly kind: 'value'; readonly value: Value; readonly etag: string } | Failure;
 
-/** What changes something. */
+/** A request that changes something. */
 export type Change = { readonly method: 'POST' | 'DELETE'; readonly path: string; readonly body?: object };
 
 /** The address of a route, with the reader's time zone and the parameters that are not ''. */
@@ -19,13 +19,13 @@ export function toUrl(path: string, parameters: Readonly<Record<string, string>>
   return `v1/page/${path}?${new URLSearchParams(given)}`;
 }
 
-/** Gives `known` again where the server says that it still holds. Never rejects. */
+/** Reads a URL. Returns `known` again if the server responds with 304. Never rejects. */
 export function read<Value>(url: string, known?: Reply<Value>): Promise<Reply<Value>> {
   const isKnown = known?.kind === 'value' && known.etag !== '';
   return request(url, { headers: isKnown ? { 'if-none-match': known.etag } : {} }, known);
 }
 
-/** `code`: that of the terminal, where one is needed. Never rejects. */
+/** Sends a change. `code` is the code of the terminal, if one is needed. Never rejects. */
 export function send<Value>({ method, path, body }: Change, code = ''): Promise<Reply<Value>> {
   // A header takes only some characters, and fetch would throw for others.
   const proof = code === '' ? {} : { 'flyball-code': code.replace(/[^ -~]/g, '?') };
@@ -55,7 +55,7 @@ function detailOf(body: string, status: number): string {
     const { detail } = JSON.parse(body);
     if (typeof detail === 'string') return detail;
   } catch {
-    // A proxy in front of Flyball answers in its own way.
+    // A proxy in front of Flyball may respond in another format.
   }
   return `The answer has the status ${status}. Check the proxy in front of Flyball.`;
 }

@@ -1,4 +1,4 @@
-// Who looks at the page.
+// The viewer's session: sign-in and sign-out.
 
 import { signal } from '@preact/signals';
 import type { SessionReply } from '../../../core/page/page-api.ts';
@@ -6,13 +6,13 @@ import { read, send, toUrl } from './request.ts';
 
 const RETRY_MS = 2_000;
 
-/** Undefined until the server has told. */
+/** Undefined until the server has responded. */
 export const session = signal<SessionReply | undefined>(undefined);
-/** Why it has not; or why a link has signed nobody in. */
+/** Why the session could not be read, and why sign-in by link has failed. */
 export const sessionProblem = signal('');
 export const linkProblem = signal('');
 
-/** Signs in with the link that the page was opened by, or that is pasted into its tab later, and learns who looks. */
+/** Signs in with the link that opened the page, or that is pasted into its tab later, and reads the session. */
 export function startSession(): void {
   addEventListener('hashchange', () => void enter());
   void enter();
@@ -21,14 +21,14 @@ export function startSession(): void {
 async function enter(): Promise<void> {
   const token = new URLSearchParams(location.hash.slice(1)).get('link');
   if (token !== null) {
-    // Before anything else: an address gets copied, bookmarked and seen on shared screens.
+    // Remove the token first: an address gets copied, bookmarked and seen on shared screens.
     history.replaceState(null, '', location.pathname + location.search);
     linkProblem.value = await signIn(token);
   }
   while (!(await readSession())) await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
 }
 
-/** False where the server has not told. */
+/** Reads the session. False if the request failed. */
 export async function readSession(): Promise<boolean> {
   const reply = await read<SessionReply>(toUrl('session'));
   if (reply.kind === 'value') session.value = reply.value;
@@ -36,7 +36,7 @@ export async function readSession(): Promise<boolean> {
   return reply.kind === 'value';
 }
 
-/** Gives '', or why it has failed. `readSession` then tells who it is. */
+/** Returns '' on success, or an error message. `readSession` then finds who is signed in. */
 export async function signIn(token: string): Promise<string> {
   const reply = await send({ method: 'POST', path: 'session', body: { token } });
   if (reply.kind === 'failed') return reply.detail;
@@ -44,7 +44,7 @@ export async function signIn(token: string): Promise<string> {
   return '';
 }
 
-/** Gives '', or why it has failed. */
+/** Returns '' on success, or an error message. */
 export async function signOut(): Promise<string> {
   const reply = await send({ method: 'DELETE', path: 'session' });
   await readSession();

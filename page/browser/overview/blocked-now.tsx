@@ -1,4 +1,4 @@
-// Who is blocked, why, until when, and the way out.
+// The section "Blocked now": who is blocked, why, until when, and how to unblock them.
 
 import type { AgentReply, Blocked, Overview } from '../../../core/page/page-api.ts';
 import { BlockedButtons, StopButton, whoIsBlocked } from '../acts/buttons.tsx';
@@ -94,7 +94,7 @@ function whenWords({ state, answerBy, until, since }: Blocked, now: number): [st
   return [state === 'stopped' ? 'No end' : 'No end known', lasted];
 }
 
-/** Where there is one agent, it is shown also while it runs. */
+/** If there is only one agent, it is shown even while it runs. */
 function OnlyLine({ agent }: { readonly agent: AgentName }) {
   const path = `agents/${encodeURIComponent(agent.name)}`;
   const { value } = usePolled<AgentReply>(path, { namespace: agent.namespace }, FAST_MS);

@@ -3,12 +3,12 @@ import { useWidth } from './width.ts';
 
 const [HEIGHT, TOP, BASE] = [130, 18, 108];
 
-/** A bar for each hour of today; the highest has its amount. */
+/** A bar for each hour of today. The highest is labelled with its amount. */
 export function HourChart({ hours }: { readonly hours: readonly number[] }) {
   const [ref, width] = useWidth();
   const most = Math.max(...hours, 0);
   const dearest = hours.indexOf(most);
-  // The day on which clocks go back has 25.
+  // The day on which clocks go back has 25 hours.
   const step = width / Math.max(24, hours.length);
   const label =
     most === 0 ? 'Nothing was spent today' : `Spend by the hour, most from ${dearest}:00: ${usd(most)}`;

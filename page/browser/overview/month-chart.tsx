@@ -8,7 +8,7 @@ import { DAY_MS } from '../words/times.ts';
 import { useWidth } from './width.ts';
 
 const [HEIGHT, TOP, BASE] = [190, 22, 168];
-/** Of a label, in pixels. */
+/** The line height and letter width of a label, in pixels. */
 const [LINE, LETTER] = [14, 8];
 
 type Point = readonly [day: number, micros: number];
@@ -16,11 +16,11 @@ type Label = { readonly micros: number; readonly text: string; readonly class: s
 type ChartProps = {
   readonly month: Month;
   readonly forecast: Forecast;
-  /** Told the index of the day under the pointer, or -1. */
+  /** Called with the index of the day under the pointer, or -1. */
   readonly onPoint: (day: number) => void;
 };
 
-/** What all days up to each have cost. */
+/** The cumulative cost up to each day. */
 export function sumsOf(days: readonly number[]): number[] {
   let sum = 0;
   return days.map((spent) => (sum += spent));
@@ -81,7 +81,7 @@ function dayNow({ from, days }: Month): number {
   return Math.min(days.length, Math.max(days.length - 1, (nowMs.peek() - Date.parse(from)) / DAY_MS));
 }
 
-/** Of the ends of the band and of the budget, the highest first. */
+/** The labels for the ends of the band and for the budget, highest first. */
 function labelsOf({ budget }: Month, { low, high }: Forecast): Label[] {
   const ends = new Map([low, high].map((curve) => [aboutUsd(endOf(curve)), endOf(curve)]));
   const labels = [...ends].map(([text, micros]) => ({ micros, text, class: 'strong' }));

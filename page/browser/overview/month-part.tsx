@@ -1,4 +1,4 @@
-// What the month has cost and will cost; before there is a forecast, today.
+// The month's cost and its forecast. Until there is a forecast, today's cost.
 
 import { useState } from 'preact/hooks';
 import type { Forecast, Overview } from '../../../core/page/page-api.ts';
@@ -55,7 +55,7 @@ export function TodayPart({ overview: { month, hours } }: { readonly overview: O
   );
 }
 
-/** Undefined for a day that has not come. */
+/** The caption for one day; undefined for a future day. */
 function dayWords(month: Month, day: number): string | undefined {
   const [spent, sum] = [month.days[day], sumsOf(month.days)[day]];
   if (spent === undefined || sum === undefined) return undefined;

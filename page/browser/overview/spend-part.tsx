@@ -9,12 +9,12 @@ import { Pager } from '../parts/pager.tsx';
 import { nameOf } from '../words/month.ts';
 import { SpendTable, titleOf } from './spend-table.tsx';
 
-/** More are first shown by namespace. */
+/** With more agents than this, the table is first grouped by namespace. */
 const MOST_AGENTS = 200;
-/** A search waits so long for the next letter. */
+/** The debounce time of the search. */
 const TYPING_MS = 80;
 
-/** Takes the reader to the table. */
+/** Scrolls to the table and focuses it. */
 export function showSpend(): void {
   const heading = document.getElementById('spend');
   heading?.scrollIntoView();

@@ -24,13 +24,16 @@ type Column = {
   readonly cell: (row: SpendRow) => ComponentChildren;
 };
 
-/** Orders that begin with the smallest. */
+/** Orders that are ascending by default. */
 const RISING: readonly string[] = ['name', 'state'];
 
 export const titleOf = (by: Grouping): string => by.charAt(0).toUpperCase() + by.slice(1);
 const keyOf = ({ namespace, name }: SpendRow): string => `${namespace}/${name}`;
 
-/** `url`: what `reply` answers. Heads are taken from it, so they never stand over the rows of another grouping. */
+/**
+ * `url` is the source of `reply`. The headers are derived from it, so they never appear over the rows of another
+ * grouping.
+ */
 export function SpendTable({
   reply,
   url,

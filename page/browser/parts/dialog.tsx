@@ -5,12 +5,12 @@ type DialogProps = {
   /** panel: at the side, for reading. ask: in the middle, for a form. */
   readonly kind: 'panel' | 'ask';
   readonly title: ComponentChildren;
-  /** Must take it off the page. */
+  /** Must unmount the dialog. */
   readonly onClose: () => void;
   readonly children: ComponentChildren;
 };
 
-/** Modal while it is on the page. The focus begins at its first field, and goes back to where it came from. */
+/** A dialog that is modal while mounted. The focus starts at its first field, and returns to where it came from. */
 export function Dialog({ kind, title, onClose, children }: DialogProps) {
   const ref = useRef<HTMLDialogElement>(null);
   const id = useId();
@@ -20,7 +20,7 @@ export function Dialog({ kind, title, onClose, children }: DialogProps) {
     dialog?.querySelector('input')?.focus();
     return () => dialog?.close();
   }, []);
-  // The event also comes, late, for one that has left the page.
+  // The close event also fires, late, for a dialog that is already unmounted.
   const closeByKey = (): void => void (ref.current?.isConnected && onClose());
   const closeByBackdrop = (event: Event): void => {
     if (kind === 'panel' && event.target === ref.current) onClose();

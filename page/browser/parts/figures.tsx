@@ -5,7 +5,7 @@ import type { LimitRow } from '../../../core/page/page-api.ts';
 import { exactUsd, usd } from '../words/amounts.ts';
 import { isUsedUp, usedWords } from '../words/limits.ts';
 
-/** Rounded; the pointer shows the exact amount. */
+/** A rounded dollar amount, with the exact amount as its tooltip. */
 export function Usd({ micros }: { readonly micros: number }) {
   return <span title={exactUsd(micros)}>{usd(micros)}</span>;
 }
@@ -20,7 +20,7 @@ export function Fact({ name, children }: { readonly name: string; readonly child
   );
 }
 
-/** On a narrow screen it breaks after its policy, not within a word. */
+/** A limit's name. On a narrow screen it breaks after the policy, not within a word. */
 export function LimitName({ limit: { policy, name } }: { readonly limit: LimitRow }) {
   return (
     <>

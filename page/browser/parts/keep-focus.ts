@@ -1,6 +1,6 @@
 // A browser drops the focus when its element is moved or removed, and the keyboard then begins at the top of the page.
 
-/** Gives it back; where the element is gone, to the heading of the nearest part around it that is left. */
+/** Restores a dropped focus. If its element is gone, focuses the heading of the nearest remaining ancestor. */
 export function keepFocus(root: HTMLElement): void {
   let path: readonly HTMLElement[] = [];
   root.addEventListener('focusin', (event) => {

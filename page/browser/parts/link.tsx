@@ -26,7 +26,7 @@ export function Link({ to, class: names = 'link', isCurrent, onFollow, children 
   );
 }
 
-/** A name that users chose: on one line, cut where it is long, and turning no text around it. */
+/** A client-supplied name: on one line, truncated if long, and unable to change the direction of the text around it. */
 export function Name({ text }: { readonly text: string }) {
   return (
     <bdi class="name" title={text}>

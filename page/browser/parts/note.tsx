@@ -1,4 +1,4 @@
-/** A line on what is wrong, which screen readers say when it comes. '' shows nothing. */
+/** An error line, which screen readers announce when it appears. '' shows nothing. */
 export function Note({ text }: { readonly text: string }) {
   if (text === '') return null;
   return (

@@ -3,7 +3,7 @@ import { whole } from '../words/amounts.ts';
 
 type PagerProps = { readonly pages: Pages; readonly rows: number; readonly count?: number };
 
-/** Previous and Next, where a list has more than one page. Neither is ever `disabled`, which would drop the focus. */
+/** Previous and Next, if a list has more than one page. Neither is ever `disabled`, which would drop the focus. */
 export function Pager({ pages: { skipped, previous, next }, rows, count }: PagerProps) {
   if (previous === undefined && next === undefined) return null;
   return (

@@ -1,12 +1,12 @@
 import type { ComponentChildren } from 'preact';
 
-/** `class`: `num` stands right, `mid` is left out on a phone. */
+/** `names` are CSS classes: `num` aligns right, and `mid` is hidden on a phone. */
 export type Column<Row> = readonly [title: string, cell: (row: Row) => ComponentChildren, names?: string];
 
 type TableProps<Row> = {
   readonly rows: readonly Row[];
   readonly columns: readonly Column<Row>[];
-  /** Needed where rows have something that takes the focus. */
+  /** Needed if rows contain focusable elements. */
   readonly keyOf?: (row: Row) => string;
   /** Only screen readers get the titles. */
   readonly isBare?: boolean;

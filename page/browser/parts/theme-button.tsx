@@ -1,4 +1,4 @@
-// Dark or light: as the system is, until the reader chooses.
+// The theme, dark or light. It is the system's until the user chooses one.
 
 const KEY = 'flyball-theme';
 const { dataset } = document.documentElement;
@@ -34,6 +34,6 @@ function withStorage(use: (storage: Storage) => void): void {
   try {
     use(localStorage);
   } catch {
-    // A browser may keep nothing for this site: the choice then lasts until the page is left.
+    // A browser may block storage for this site. The choice then lasts until the page is left.
   }
 }

@@ -1,4 +1,4 @@
-// One agent: how it stands, its limits, what it uses, what was denied, and who did what to it.
+// The panel of one agent: its state, limits, usage, denied calls, and the acts about it.
 
 import type { ActRow, AgentReply, LimitRow, PartRow } from '../../../core/page/page-api.ts';
 import { BlockedButtons, MoreButton, StopButton } from '../acts/buttons.tsx';
@@ -123,7 +123,7 @@ type ListProps<Row> = {
   readonly title: string;
   readonly rows: readonly Row[];
   readonly columns: readonly Column<Row>[];
-  /** Said where it has no rows; without it the list is then left out. */
+  /** The text for an empty list. Without it, an empty list is left out. */
   readonly none?: string;
 };
 

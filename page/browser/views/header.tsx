@@ -1,4 +1,4 @@
-// The line at the top: the views, the namespace, how fresh the figures are, and who looks.
+// The header: the views, the namespace, the age of the figures, and the viewer.
 
 import type { Overview } from '../../../core/page/page-api.ts';
 import { dialog, message } from '../acts/act.ts';
@@ -16,10 +16,10 @@ const VIEWS = [
   ['activity', 'Activity'],
 ] as const;
 
-/** Figures that nobody has confirmed for so long are old. */
+/** Figures that the server has not confirmed for this long are stale. */
 const OLD_MS = 10_000;
 
-/** Without `polled`, for somebody who may not read, it has the name alone. */
+/** Without `polled`, for a user who may not read, it shows only the product name. */
 export function Header({ polled }: { readonly polled?: Polled<Overview> }) {
   return (
     <header>

@@ -30,7 +30,7 @@ export function counted(count: number, one: string, many = `${one}s`): string {
   return `${whole(count)} ${count === 1 ? one : many}`;
 }
 
-/** To the cent; below ten cents with two digits, so that only nothing reads $0.00. */
+/** Rounds to the cent, and below ten cents to two digits, so that only zero reads $0.00. */
 export function usd(micros: number): string {
   if (micros < 10 * CENT) return exactUsd(Number(micros.toPrecision(2)));
   return `$${CENTS.format(micros / MICROS_PER_USD)}`;
@@ -38,7 +38,7 @@ export function usd(micros: number): string {
 
 export const exactUsd = (micros: number): string => `$${MICROS.format(micros / MICROS_PER_USD)}`;
 
-/** Exact, and without cents where it has none: `$3,000`. */
+/** Exact, and without cents if there are none: `$3,000`. */
 export function plainUsd(micros: number): string {
   return exactUsd(micros).replace(/\.00$/, '');
 }
@@ -57,7 +57,7 @@ export function figure(unit: Unit, steps: number): string {
   return amount >= 100_000 ? SHORT.format(amount).replace('K', 'k') : ANY.format(Number(amount.toFixed(2)));
 }
 
-/** Exact, as what somebody gives must be: `$5.00`, `500,000 tokens`. */
+/** Exact, as needed for amounts that a user grants: `$5.00`, `500,000 tokens`. */
 export function exactAmount(unit: Unit, steps: number): string {
   return unit === 'USD' ? exactUsd(steps) : `${toField(unit, steps)} ${unitWord(unit, steps)}`.trim();
 }
@@ -73,7 +73,7 @@ export function toField(unit: Unit, steps: number): string {
   return (unit === 'USD' ? MICROS : ANY).format(steps / UNITS[unit][1]);
 }
 
-/** Steps of `5`, `$1,200.50` or `500k`. Undefined for nothing, and for what could be meant otherwise, as `5,00`. */
+/** Parses `5`, `$1,200.50` or `500k` into steps. Undefined for zero, empty input, or ambiguous input such as `5,00`. */
 export function parseField(unit: Unit, text: string): number | undefined {
   const [, digits, suffix] =
     /^\$?((?:[1-9]\d{0,2}(?:,\d{3})+|\d*)(?:\.\d+)?) ?([kM]?)$/.exec(text.trim()) ?? [];

@@ -11,7 +11,7 @@ export const STATE_WORDS: Readonly<Record<AgentState, string>> = {
 
 const WINDOWS: Readonly<Record<number, string>> = { 1: 'second', 60: 'minute', 3600: 'hour', 86400: 'day' };
 
-/** `agent researcher, user lead`; `everybody` where it has one bucket. */
+/** `agent researcher, user lead`; `everybody` if the limit has one bucket. */
 export function keyWords({ key }: LimitRow): string {
   const parts = Object.entries(key).map(([part, value]) => `${part} ${value}`);
   return parts.length === 0 ? 'everybody' : parts.join(', ');
@@ -38,7 +38,7 @@ export function usedWords(limit: LimitRow): string {
 /** A budget denies a call that does not fit, so it ends a little below its quota. */
 export const isUsedUp = ({ used, quota }: LimitRow): boolean => used >= 0.99 * quota;
 
-/** `used up`, `used up about 16:40`; '' where no end is in sight. */
+/** `used up`, `used up about 16:40`; '' if the limit is expected to last. */
 export function endWords(limit: LimitRow, nowMs: number): string {
   if (isUsedUp(limit)) return 'used up';
   return limit.usedUpAt === null ? '' : `used up about ${clockTime(limit.usedUpAt, nowMs)}`;

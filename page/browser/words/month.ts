@@ -6,7 +6,7 @@ import { DAY_MS, dateOf, monthOf } from './times.ts';
 
 export type Month = Overview['month'];
 
-/** Noon of its day with this index, which a change of the clock does not move to another. */
+/** Noon of the month's day with this index. A daylight saving change cannot move noon to another day. */
 export const noonOf = (month: Month, day: number): number => Date.parse(month.from) + (day + 0.5) * DAY_MS;
 export const daysIn = ({ from, to }: Month): number =>
   Math.round((Date.parse(to) - Date.parse(from)) / DAY_MS);
@@ -22,7 +22,7 @@ export function blockedSentence({ headline: { blocked, asking }, may }: Overview
   return asking === blocked ? `${who} and ${waits}.` : `${who}, ${whole(asking)} of them ${waits}.`;
 }
 
-/** The second. */
+/** The second sentence of the headline. */
 export function monthSentence(month: Month): string {
   const { budget, forecast, spent } = month;
   const ofBudget = `${nameOf(month)}’s budget of ${plainUsd(budget ?? 0)}`;
