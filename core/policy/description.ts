@@ -534,7 +534,7 @@ export const DESCRIPTIONS = {
 /** A policy of one namespace as people write it. */
 export type RawPolicy = z.input<typeof namespacedPolicy>;
 
-/** A policy of the right shape with all fixed defaults filled in; `kind` tells which. */
+/** A policy of the right shape with all fixed defaults filled in; `kind` discriminates the two. */
 export type FilledPolicy = z.output<typeof namespacedPolicy> | z.output<typeof clusterPolicy>;
 export type FilledSelector = FilledPolicy['spec']['selector'];
 export type FilledLimit = NonNullable<FilledPolicy['spec']['limits']>[number];

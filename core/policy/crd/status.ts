@@ -68,5 +68,5 @@ export const STATUS: Schema = {
   },
 };
 
-/** A part of the definition. */
+/** A part of a CustomResourceDefinition. */
 export type Schema = Readonly<Record<string, unknown>>;

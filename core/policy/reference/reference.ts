@@ -56,7 +56,7 @@ tighten limits, and the order of policies and limits does not matter. A denied c
 - Unknown fields are errors.
 `;
 
-/** What the values of `per` are. */
+/** The meaning of each value of `per`. */
 const KEY_PART_NOTES: Readonly<Record<KeyPart, string>> = {
   tenant: 'the namespace of the agent',
   agent: 'the name of the agent',
@@ -183,7 +183,7 @@ function defaultCells(row: Row): string[] {
   return [`\`${row.path}\``, defaultOf(row)];
 }
 
-/** A default as a person writes it; '' where there is none, or where the fields below have their own. */
+/** A default as a person writes it; '' if there is none, or if the nested fields have their own. */
 function defaultOf({ node }: Row): string {
   if (node['x-default'] !== undefined) return node['x-default'];
   if (node.default === undefined || node.properties !== undefined) return '';

@@ -24,10 +24,10 @@ export const ATTRIBUTES = {
   ],
 } as const;
 
-/** The attributes of one call. One that is null is not known: to read it is an error. */
+/** The attributes of one call. Null means unknown, and reading such an attribute is an error. */
 export class CallAttributes {
   constructor(call: Call) {
-    // The attributes of one call. Null means unknown, and reading such an attribute is an error.
+    // If a paid call cannot be parsed, its model and cost are unknown, and it may be of kind LLM.
     const isReadable = call.model !== UNREADABLE_MODEL;
     const args = call.args ?? (call.isFromModel === true ? UNREADABLE_ARGS : {});
     const attributes: Readonly<Record<keyof typeof ATTRIBUTES, unknown>> = {
@@ -49,7 +49,7 @@ export class CallAttributes {
   }
 }
 
-/** What is absent is the empty text, although its bucket is that of `unknown`. */
+/** Expressions see an absent value as the empty string, although its bucket key is `unknown`. */
 function known(value: string): string {
   return value === UNKNOWN ? '' : value;
 }
