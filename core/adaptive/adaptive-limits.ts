@@ -113,7 +113,7 @@ export class AdaptiveLimits {
       added.length === 0 ? written : { ...written, rules: [...written.rules, ...added] },
       nowMs,
     );
-    for (const news of this.#all.flatMap((watch) => watch.takeNews() ?? [])) this.#changed(news);
+    for (const news of this.#all.flatMap((watch) => watch.takeChange() ?? [])) this.#changed(news);
   }
 
   #pause(watch: TargetWatch, call: Call, askedMs: number, nowMs: number): void {

@@ -12,7 +12,7 @@ export type Trouble = (typeof TROUBLES)[number];
  * Measurements of a target since the last step. `sent` and `served` are calls per second, or the peak of concurrent
  * calls.
  */
-export type Seen = {
+export type TargetSample = {
   readonly ms: number;
   readonly sent: number;
   readonly served: number;
@@ -24,7 +24,7 @@ export type Seen = {
   readonly isQueueing: boolean;
   /** The mean latency of the responses. */
   readonly latencyMs: number;
-  /** See `ProviderRoom.take`. */
+  /** See `ProviderHeadroom.take`. */
   readonly room: number;
 };
 
@@ -102,7 +102,7 @@ export class Pace {
     return scope === 'key' ? Math.max(written, this.#before) : this.#before;
   }
 
-  step(seen: Seen, bounds: PaceBounds): void {
+  step(seen: TargetSample, bounds: PaceBounds): void {
     if (this.#calls === undefined) this.#before = Math.max(seen.sent, this.#lastSent);
     this.#lastSent = seen.sent;
     if (seen.verdict === 'slow' || seen.verdict === 'failing') this.#shrink(seen, seen.verdict, bounds);
@@ -129,7 +129,11 @@ export class Pace {
     return scope === 'key' ? Number.POSITIVE_INFINITY : Math.max(written, this.#before);
   }
 
-  #shrink({ ms, sent, served, gradient }: Seen, trouble: Trouble, { isAtOnce, depth }: PaceBounds): void {
+  #shrink(
+    { ms, sent, served, gradient }: TargetSample,
+    trouble: Trouble,
+    { isAtOnce, depth }: PaceBounds,
+  ): void {
     const left = Math.max(LEAST_GRADIENT, Math.min(MOST_GRADIENT, gradient, sent > 0 ? served / sent : 1));
     const present = this.#calls ?? Number.POSITIVE_INFINITY;
     const kept = Math.max(1 / depth, left ** (depth - 1));
@@ -153,7 +157,7 @@ export class Pace {
     };
   }
 
-  #grow(seen: Seen, bounds: PaceBounds): void {
+  #grow(seen: TargetSample, bounds: PaceBounds): void {
     const { ms, latencyMs } = seen;
     this.#wellMs = this.#calls === undefined ? 0 : this.#wellMs + ms;
     const isQueueing = seen.isQueueing && this.#wellMs < LONGEST_QUEUE_MS;
@@ -171,7 +175,7 @@ export class Pace {
     else this.#calls += growth * Math.max(this.#calls, LEAST_BASE * this.#before);
   }
 
-  #keepBelowCeiling({ sent, room }: Seen): void {
+  #keepBelowCeiling({ sent, room }: TargetSample): void {
     if (room >= (this.#calls === undefined ? 1 : AMPLE)) return;
     const ceiling = sent * Math.max(LEAST_GRADIENT, room);
     if (this.#calls !== undefined && this.#calls <= ceiling) return;

@@ -28,11 +28,11 @@ export function isLow({ perMinute, remaining }: ProviderLimit): boolean {
 type Reading = { readonly remaining: number; readonly atMs: number };
 type Readings = { readonly perMinute: number; before: Reading; newest: Reading };
 
-export class ProviderRoom {
+export class ProviderHeadroom {
   readonly #limits = new Map<string, Readings>();
 
   /** Records a reported limit. `model` is the model of the call; empty for a tool. */
-  tell(model: string, { name, perMinute, remaining }: ProviderLimit, nowMs: number): void {
+  record(model: string, { name, perMinute, remaining }: ProviderLimit, nowMs: number): void {
     const key = `${name} ${perMinute} ${model}`;
     const newest = { remaining, atMs: nowMs };
     const known = this.#limits.get(key);

@@ -2,7 +2,7 @@
 
 import type { AdaptiveTarget } from '../policy/policy.ts';
 import { Evidence } from './evidence.ts';
-import type { Seen } from './pace.ts';
+import type { TargetSample } from './pace.ts';
 import { USUAL_PERCENTILE, UsualLatency } from './usual-latency.ts';
 
 /** A call in flight. `kind` is its model or tool. */
@@ -36,7 +36,7 @@ const STEADY_ANSWERS = 4;
  * The latencies of one model or tool. `unjudged` has calls in the order in which they were sent, with the latency of
  * the served ones. In the order of their responses, the slow calls of a burst would come in a row.
  */
-type Kind = { readonly usual: UsualLatency; readonly unjudged: Map<SentCall, number | undefined> };
+type KindLatencies = { readonly usual: UsualLatency; readonly unjudged: Map<SentCall, number | undefined> };
 
 function createCounts(sinceMs: number, mostOpen: number) {
   return {
@@ -63,7 +63,7 @@ export class TargetHealth {
    * usual.
    */
   isUnusual = false;
-  readonly #kinds = new Map<string, Kind>();
+  readonly #kinds = new Map<string, KindLatencies>();
   readonly #slow = new Evidence();
   readonly #failed = new Evidence();
   #counts: ReturnType<typeof createCounts>;
@@ -137,7 +137,7 @@ export class TargetHealth {
    * The measurements since the last step; undefined until the next step is due. `isAtOnce`: measure concurrency, not
    * rate.
    */
-  step(isAtOnce: boolean, nowMs: number): Omit<Seen, 'room'> | undefined {
+  step(isAtOnce: boolean, nowMs: number): Omit<TargetSample, 'room'> | undefined {
     for (const kind of this.#kinds.values()) this.#judgeLatencies(kind, nowMs);
     const { sinceMs, mostOpen, sent, served, judged, timed, latencyMs, slowness, usualMs, spreadMs } =
       this.#counts;
@@ -166,7 +166,7 @@ export class TargetHealth {
    * True if a target without an objective stayed equally slow with fewer calls. That latency then becomes the usual
    * one. Call it after each step.
    */
-  acceptsLatency({ verdict, latencyMs }: Omit<Seen, 'room'>, nowMs: number): boolean {
+  acceptsLatency({ verdict, latencyMs }: Omit<TargetSample, 'room'>, nowMs: number): boolean {
     if (verdict === 'well' || verdict === 'failing' || this.target.latency !== undefined)
       this.#steady = undefined;
     else if (verdict === 'slow' && latencyMs > 0) {
@@ -192,7 +192,7 @@ export class TargetHealth {
   }
 
   /** Trouble is over once the calls that were sent after it was found are healthy. */
-  #verdict(): Seen['verdict'] {
+  #verdict(): TargetSample['verdict'] {
     if (this.#failed.isCertain) return 'failing';
     if (this.#slow.isCertain) return 'slow';
     if (!this.#isTroubled) return 'well';
@@ -202,7 +202,7 @@ export class TargetHealth {
   }
 
   /** A call counts as slow as soon as it has waited too long, because a target that hangs never responds. */
-  #judgeLatencies(kind: Kind, nowMs: number): void {
+  #judgeLatencies(kind: KindLatencies, nowMs: number): void {
     for (const [call, latencyMs] of kind.unjudged) {
       const isSlow = (latencyMs ?? nowMs - call.sentMs) > this.#slowMsOf(kind);
       const isKnown = isSlow || latencyMs !== undefined;
@@ -223,7 +223,7 @@ export class TargetHealth {
     return this.target.latency === undefined ? kind : '';
   }
 
-  #slowMsOf({ usual }: Kind): number {
+  #slowMsOf({ usual }: KindLatencies): number {
     return this.target.latency?.objectiveMs ?? usual.slowMs;
   }
 }

@@ -5,9 +5,9 @@ import type { AdaptiveTarget } from '../policy/policy.ts';
 import { NORMAL, type Priorities, weightUnder } from '../policy/priority.ts';
 import { isOnlyReported, toPausedRule, toShrunkRule } from './added-rules.ts';
 import { ApiKeys } from './api-keys.ts';
-import { Pace, type PaceBounds, type Seen, type Trouble } from './pace.ts';
-import { ProviderRoom } from './provider-room.ts';
-import { RightOfWay } from './right-of-way.ts';
+import { Pace, type PaceBounds, type TargetSample, type Trouble } from './pace.ts';
+import { ProviderHeadroom } from './provider-room.ts';
+import { PriorityBackoff } from './right-of-way.ts';
 import { TargetHealth } from './target-health.ts';
 
 /** The state of an adaptive limit for one upstream. */
@@ -28,17 +28,17 @@ const COSTED_CALLS = 50;
 export class TargetWatch {
   readonly upstream: string;
   readonly health: TargetHealth;
-  readonly room = new ProviderRoom();
+  readonly room = new ProviderHeadroom();
   readonly keys = new ApiKeys();
   /** Undefined unless the upstream has requested a pause. */
   pausedUntilMs: number | undefined;
   rule: LimitRule;
   readonly #sinceMs: number;
   readonly #pace = new Pace();
-  readonly #rightOfWay = new RightOfWay();
+  readonly #backoff = new PriorityBackoff();
   #unitsPerCall = 1;
   #costed = 0;
-  readonly #told = new Set<Adaptation['cause']>();
+  readonly #reported = new Set<Adaptation['cause']>();
 
   constructor(rule: LimitRule, upstream: string, target: AdaptiveTarget, nowMs: number) {
     this.rule = rule;
@@ -74,12 +74,12 @@ export class TargetWatch {
    * The state, if it has not been reported yet: once for each cause while the limit is shrunk, and once when it is
    * restored.
    */
-  takeNews(): Adaptation | undefined {
+  takeChange(): Adaptation | undefined {
     const { adaptation } = this;
     const { cause } = adaptation;
-    const isNews = cause === undefined ? this.#told.size > 0 : !this.#told.has(cause);
-    if (cause === undefined) this.#told.clear();
-    else this.#told.add(cause);
+    const isNews = cause === undefined ? this.#reported.size > 0 : !this.#reported.has(cause);
+    if (cause === undefined) this.#reported.clear();
+    else this.#reported.add(cause);
     return isNews ? adaptation : undefined;
   }
 
@@ -99,15 +99,15 @@ export class TargetWatch {
     const before = this.#pace.calls;
     const seen = this.health.step(this.rule.unit === 'Concurrency', nowMs);
     if (seen === undefined) return isResumed;
-    this.#rightOfWay.weight = weightUnder(this.rule.shared ? priorities : NORMAL, this.rule);
+    this.#backoff.weight = weightUnder(this.rule.shared ? priorities : NORMAL, this.rule);
     // A sidecar that has already shrunk knows that the others cannot give up enough, so it does not wait again.
-    const isWaiting = this.#rightOfWay.waits(seen) && before === undefined;
+    const isWaiting = this.#backoff.waits(seen) && before === undefined;
     if (!isWaiting) this.#adapt(seen, nowMs);
     this.health.isUnusual = isWaiting || this.#pace.calls !== undefined;
     return isResumed || this.#pace.calls !== before;
   }
 
-  #adapt(seen: Omit<Seen, 'room'>, nowMs: number): void {
+  #adapt(seen: Omit<TargetSample, 'room'>, nowMs: number): void {
     if (this.health.acceptsLatency(seen, nowMs)) this.#pace.lift();
     else this.#pace.step({ ...seen, room: this.room.take() }, this.#bounds);
   }
@@ -121,7 +121,7 @@ export class TargetWatch {
       written: isAtOnce ? quota : (1_000 * quota) / shape.windowMs / this.#unitsPerCall,
       scope: shared ? 'shared' : isOneKey ? 'these' : 'key',
       minPercent: adaptive?.minPercent ?? 100,
-      depth: this.#rightOfWay.depth,
+      depth: this.#backoff.depth,
     };
   }
 }

@@ -55,7 +55,7 @@ export class WatchedCall implements SentCall {
   answered(answer: TargetAnswer, key: number, nowMs: number): void {
     const { status, retryAfterMs, limits } = answer;
     const concerned = this.#concernedBy(answer, key, nowMs);
-    for (const { room } of concerned) for (const limit of limits) room.tell(this.#model, limit, nowMs);
+    for (const { room } of concerned) for (const limit of limits) room.record(this.#model, limit, nowMs);
     if (status < 400) return;
     // The latency of an error response is no evidence of health.
     this.#isTimed = false;

@@ -7,7 +7,8 @@ import { type Approval, type PersonAnswer, type Question, REQUEST_MS, type Verdi
 export type Book = readonly Approval[];
 
 /**
- * The list is the same object if nothing has changed. `answered` is the newly answered request, for the audit record.
+ * `book` is the new list, or the same object if nothing has changed.
+ * `answered` is the newly answered request, for the audit record.
  */
 export type Step<Result> = { readonly book: Book; readonly result: Result; readonly answered?: Approval };
 

@@ -11,7 +11,7 @@ import type { Usage } from '../call/usage.ts';
 import { AnswerLengths, type LearnedLengths } from './answer-lengths.ts';
 import type { InputFeatures } from './features.ts';
 import { InputModel } from './input-model.ts';
-import { KeptConversations } from './kept-conversations.ts';
+import { ConversationLengths } from './kept-conversations.ts';
 import { leastInputTokens, mostBytesPerToken } from './known-tokens.ts';
 import { modelFamily } from './model-family.ts';
 import { COLD_UNSEEN_TOKENS, PairHistory } from './pair-history.ts';
@@ -87,7 +87,7 @@ export class Estimator {
   /** Never learns: the prior for a family that was not seen yet. */
   readonly #unseenFamily = new InputModel();
   readonly #models = new Map<string, ModelEntry>();
-  readonly #conversations = new KeptConversations();
+  readonly #conversations = new ConversationLengths();
   readonly #vector = createFeatureVector();
   #pairs = 0;
   #learned = 0;

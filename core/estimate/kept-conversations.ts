@@ -4,7 +4,7 @@
 const MOST_CONVERSATIONS = 4_096;
 
 /** Tokens by the id with which a later call continues the conversation. Only served calls are learned. */
-export class KeptConversations {
+export class ConversationLengths {
   readonly #tokens = new Map<string, number>();
 
   /** Undefined if the conversation is unknown. */

@@ -13,7 +13,7 @@ import type { InputFeatures } from './features.ts';
 
 /** The groups of features that each learn their own ratio of actual to predicted: the classes of text, and the rest. */
 export const GROUPS = ['prose', 'code', 'nonAscii', 'overhead'] as const;
-export type Group = (typeof GROUPS)[number];
+export type FeatureGroup = (typeof GROUPS)[number];
 
 /** One weight: tokens per unit of its feature. */
 export type WeightRule = {
@@ -26,7 +26,7 @@ export type WeightRule = {
     | 'messages'
     | 'media'
     | 'tools';
-  readonly group: Group;
+  readonly group: FeatureGroup;
   /** Before anything was learned. */
   readonly prior: number;
   /** Whatever upstreams report, the weight stays within [least, most]. */

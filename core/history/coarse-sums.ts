@@ -20,7 +20,7 @@ const CHARACTERS_OF_ROW = 160;
 /** The rows that are processed between two yields. */
 const STEP = 500;
 
-export type Room = {
+export type RowLimit = {
   /** The most rows, counted as in `weightOf`. One row per hour, or per day with `joinsHours`, is always kept. */
   readonly rows: number;
   /**
@@ -55,7 +55,7 @@ export function equalShare(wants: readonly number[], room: number): number {
  * Returns the same amounts in rows that fit, merging the cheapest rows first. A dimension in which merged rows differ
  * becomes OTHERS. Yields after about a millisecond of work.
  */
-export function* coarsenInSteps(sums: readonly HourSum[], room: Room): Generator<undefined, HourSum[]> {
+export function* coarsenInSteps(sums: readonly HourSum[], room: RowLimit): Generator<undefined, HourSum[]> {
   const distinct: HourSum[] = [];
   for (const group of yield* toGroups(sums, new Set())) {
     if (distinct.push(addUp(group)) % STEP === 0) yield;

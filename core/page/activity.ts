@@ -6,14 +6,14 @@ import { partsOfRule } from '../extra/budget-name.ts';
 import { valuesOf } from '../extra/budget-search.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
 import type { StopAct } from '../stop/stop-act.ts';
-import { type Named, namespaceOfStop } from './causes.ts';
+import { type NamedAgent, namespaceOfStop } from './causes.ts';
 import type { ActRow } from './page-api.ts';
 import type { PastActs, PolicyEdit } from './page-source.ts';
 import { describeAmount, describeTarget, describeTime, fromAuthor } from './sentences.ts';
-import { isTime, namespaceOfPolicy, type Sight, sees, toTime } from './sight.ts';
+import { isTime, namespaceOfPolicy, sees, toTime, type ViewerContext } from './sight.ts';
 
 /** An act, whose text is built only if it is shown. */
-type Entry = {
+type ActEntry = {
   readonly atMs: number;
   readonly namespace: string | undefined;
   /** A glob; undefined if the act is not about an agent. */
@@ -26,10 +26,10 @@ type Entry = {
  */
 export function toActRows(
   past: PastActs,
-  sight: Sight,
-  { offset, count, agent }: { readonly offset: number; readonly count: number; readonly agent?: Named },
+  context: ViewerContext,
+  { offset, count, agent }: { readonly offset: number; readonly count: number; readonly agent?: NamedAgent },
 ): { readonly rows: ActRow[]; readonly total: number } {
-  const isAbout = (entry: Entry): boolean =>
+  const isAbout = (entry: ActEntry): boolean =>
     agent === undefined ||
     (entry.agent !== undefined &&
       (entry.namespace ?? agent.namespace) === agent.namespace &&
@@ -39,11 +39,11 @@ export function toActRows(
     ...past.answers.map(ofAnswer),
     // Skip extra amounts from approvals: the answer's own row already shows them.
     ...past.budgets.filter(({ act }) => !act.id.startsWith('approval-')).flatMap(ofBudget),
-    ...past.stops.map((act) => ofStop(act, sight)),
+    ...past.stops.map((act) => ofStop(act, context)),
   ]
     // On a single machine an agent can write the files that these acts come from.
     .filter(({ atMs }) => isTime(atMs))
-    .filter((entry) => sees(sight, entry.namespace) && isAbout(entry))
+    .filter((entry) => sees(context, entry.namespace) && isAbout(entry))
     .reverse()
     .sort((a, b) => b.atMs - a.atMs);
   const rows = entries
@@ -52,10 +52,10 @@ export function toActRows(
   return { rows, total: entries.length };
 }
 
-function ofStop(act: StopAct, sight: Sight): Entry {
+function ofStop(act: StopAct, context: ViewerContext): ActEntry {
   const { atMs, target, kind, untilMs, reason, by } = act;
   const toLine = () => {
-    const until = Number.isFinite(untilMs) ? ` until ${describeTime(untilMs, sight)}` : '';
+    const until = Number.isFinite(untilMs) ? ` until ${describeTime(untilMs, context)}` : '';
     const what = `${kind === 'stop' ? 'stopped' : 'resumed'} ${describeTarget(target)}${until}`;
     return kind === 'stop' && target.runaway !== undefined && by.startsWith('the policy ')
       ? { who: 'Flyball', way: 'policy', what, on: by.slice('the policy '.length), reason }
@@ -64,7 +64,7 @@ function ofStop(act: StopAct, sight: Sight): Entry {
   return { atMs, namespace: namespaceOfStop(act), agent: target.agent, toLine };
 }
 
-function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, what }: Approval): Entry {
+function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, what }: Approval): ActEntry {
   const toLine = () => {
     const more =
       budget && (state === 'denied' ? 'more' : `${describeAmount(budget.unit, budget.amount)} more`);
@@ -76,7 +76,7 @@ function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, wha
   return { atMs: answeredMs, namespace, agent, toLine };
 }
 
-function ofBudget({ act, result }: BudgetRecord): Entry[] {
+function ofBudget({ act, result }: BudgetRecord): ActEntry[] {
   if (!isDone(result)) return [];
   const { name, namespace, per, unit = 'Requests' } = partsOfRule(act.bucket.ruleId);
   const values = valuesOf(per, act.bucket.key);
@@ -92,7 +92,7 @@ function ofBudget({ act, result }: BudgetRecord): Entry[] {
   return [{ atMs: act.atMs, namespace: namespace ?? values.tenant, agent: values.agent, toLine }];
 }
 
-function ofPolicy({ atMs, by, policy, change, revision }: PolicyEdit): Entry {
+function ofPolicy({ atMs, by, policy, change, revision }: PolicyEdit): ActEntry {
   const line = { who: by || 'Somebody', what: `${change} a policy (revision ${revision})`, on: policy };
   const toLine = () => ({ ...line, reason: '', way: 'policy' });
   return { atMs, namespace: namespaceOfPolicy(policy), agent: undefined, toLine };

@@ -5,12 +5,12 @@ import type { HistoryRow } from '../history/usage-history.ts';
 import { hasWildcard } from '../policy/value/glob.ts';
 import { toActRows } from './activity.ts';
 import { toBlocked } from './blocked.ts';
-import { type Cause, findCauses, type Named } from './causes.ts';
+import { type BlockCause, findCauses, type NamedAgent } from './causes.ts';
 import type { AgentReply, AgentState, PartRow } from './page-api.ts';
 import type { PastActs } from './page-source.ts';
 import type { Scene } from './scene.ts';
 import { toDecisionSentence } from './sentences.ts';
-import { reaches, toPlace, toTime } from './sight.ts';
+import { reaches, toNameKey, toTime } from './sight.ts';
 import { type Tally, toSpendRow } from './spend-table.ts';
 
 const MAX_LINES = 50;
@@ -27,14 +27,14 @@ export type AgentParts = Readonly<Record<'model' | 'tool' | 'session', readonly 
 
 export function toAgentView(tally: Tally, parts: AgentParts, past: PastActs, scene: Scene): AgentReply {
   const { namespace, name } = tally;
-  const { sight } = scene;
+  const { context } = scene;
   const row = toSpendRow(tally, 'agent', scene);
   const cause = findOwnCause(tally, scene);
-  const blocked = cause === undefined ? null : toBlocked(cause, sight);
-  const decisions = scene.agents.get(toPlace(namespace, name))?.decisions ?? [];
+  const blocked = cause === undefined ? null : toBlocked(cause, context);
+  const decisions = scene.agents.get(toNameKey(namespace, name))?.decisions ?? [];
   return {
     ...{ ...row, blocked, sentence: blocked?.sentence ?? SENTENCES[row.state ?? 'idle'] ?? '' },
-    mayStop: reaches(sight.acts, namespace) && !hasWildcard(name),
+    mayStop: reaches(context.acts, namespace) && !hasWildcard(name),
     limits: scene.limitsOf(namespace, name).slice(0, MAX_LINES),
     ...{
       models: toParts(parts, 'model'),
@@ -45,7 +45,7 @@ export function toAgentView(tally: Tally, parts: AgentParts, past: PastActs, sce
       ...{ id: each.id, at: toTime(each.atMs), outcome: each.outcome },
       ...{ call: each.subject, why: toDecisionSentence(each) },
     })),
-    acts: toActRows(past, sight, { offset: 0, count: MAX_LINES, agent: tally }).rows,
+    acts: toActRows(past, context, { offset: 0, count: MAX_LINES, agent: tally }).rows,
   };
 }
 
@@ -53,15 +53,15 @@ export function toAgentView(tally: Tally, parts: AgentParts, past: PastActs, sce
  * The agent's cause, narrowed to its own request and key if others share it. A stop is not narrowed: Resume lifts it
  * for all.
  */
-function findOwnCause({ namespace, name }: Named, { blocked, agents, state, limits, sight }: Scene) {
-  const place = toPlace(namespace, name);
-  const cause: Cause | undefined = blocked.get(place);
+function findOwnCause({ namespace, name }: NamedAgent, { blocked, agents, state, limits, context }: Scene) {
+  const place = toNameKey(namespace, name);
+  const cause: BlockCause | undefined = blocked.get(place);
   if (cause === undefined || cause.state === 'stopped') return cause;
   const activity = agents.get(place);
   const approvals = state.approvals.filter((each) => each.namespace === namespace && each.agent === name);
   const own = findCauses(
     { ...state, stops: [], approvals, limits, agents: activity ? [activity] : [] },
-    sight,
+    context,
   );
   return own.find((each) => each.state === cause.state) ?? cause;
 }

@@ -3,7 +3,7 @@
 import type { Approval } from '../approval/approval.ts';
 import { partsOfRule } from '../extra/budget-name.ts';
 import {
-  type Cause,
+  type BlockCause,
   groupOfRequest,
   idOfTarget,
   isWhole,
@@ -14,27 +14,27 @@ import type { Blocked } from './page-api.ts';
 import {
   describeTarget,
   fromAuthor,
-  type Telling,
+  type SentenceContext,
   toAsksSentence,
   toDeniedSentence,
   toStoppedSentence,
 } from './sentences.ts';
-import { reaches, type Sight, toIso } from './sight.ts';
+import { reaches, toIso, type ViewerContext } from './sight.ts';
 
 const NOTHING = { by: null, limit: null, since: null, until: null, answerBy: null, asks: null };
 
 type Line = Omit<Blocked, 'agents' | 'count' | 'state'>;
-type Of<State> = Extract<Cause, { readonly state: State }>;
+type Of<State> = Extract<BlockCause, { readonly state: State }>;
 
-export function toBlocked(cause: Cause, sight: Sight): Blocked {
+export function toBlocked(cause: BlockCause, context: ViewerContext): Blocked {
   const { agents, state } = cause;
-  const telling = { ...sight, isMany: agents.length > 1 };
-  return { agents: agents.slice(0, 3), count: agents.length, state, ...toLine(cause, telling) };
+  const sentenceContext = { ...context, isMany: agents.length > 1 };
+  return { agents: agents.slice(0, 3), count: agents.length, state, ...toLine(cause, sentenceContext) };
 }
 
 /** Sorts approval requests first, then by the soonest end. */
-export function compareCauses(a: Cause, b: Cause): number {
-  const rank = ({ state, agents }: Cause): number => (state === 'asks' ? 0 : agents.length > 0 ? 1 : 2);
+export function compareCauses(a: BlockCause, b: BlockCause): number {
+  const rank = ({ state, agents }: BlockCause): number => (state === 'asks' ? 0 : agents.length > 0 ? 1 : 2);
   return rank(a) - rank(b) || (a.untilMs === b.untilMs ? 0 : a.untilMs - b.untilMs);
 }
 
@@ -42,7 +42,7 @@ export function compareCauses(a: Cause, b: Cause): number {
  * The requests, answered or not, that a line's id stands for. Leaves out requests that were opened after the line was
  * made, or were outside its view.
  */
-export function requestsOf(id: string, all: readonly Approval[], { toId }: Sight): Approval[] {
+export function requestsOf(id: string, all: readonly Approval[], { toId }: ViewerContext): Approval[] {
   const [scope, from, to] = id.split('.');
   return all.filter((each) =>
     from === undefined
@@ -62,39 +62,39 @@ function scopesOf(request: Approval): string[] {
   return [3, 2, 1].map((count) => JSON.stringify(parts.slice(0, count)));
 }
 
-function toLine(cause: Cause, sight: Sight & Telling): Line {
+function toLine(cause: BlockCause, context: ViewerContext & SentenceContext): Line {
   switch (cause.state) {
     case 'stopped':
-      return toStopped(cause, sight);
+      return toStopped(cause, context);
     case 'asks':
-      return toAsks(cause, sight);
+      return toAsks(cause, context);
     case 'denied':
-      return toDenied(cause, sight);
+      return toDenied(cause, context);
   }
 }
 
-function toStopped({ stop, agents }: Of<'stopped'>, sight: Sight & Telling): Line {
+function toStopped({ stop, agents }: Of<'stopped'>, context: ViewerContext & SentenceContext): Line {
   const { by, target } = stop;
-  const id = idOfTarget(target, sight);
+  const id = idOfTarget(target, context);
   const line = {
     ...{ ...NOTHING, reason: 'STOPPED', until: toIso(stop.untilMs), target: describeTarget(target) },
-    sentence: toStoppedSentence(stop, isWhole(target) && agents.length > 0, sight),
+    sentence: toStoppedSentence(stop, isWhole(target) && agents.length > 0, context),
   };
   if (typeof by !== 'string')
     return {
       ...line,
-      id: sight.toId(`${by.namespace}/${by.name}/${id}`),
+      id: context.toId(`${by.namespace}/${by.name}/${id}`),
       by: { policy: by.name },
       mayAct: false,
     };
   return {
     ...{ ...line, id, since: 'atMs' in stop ? toIso(stop.atMs) : null },
     by: target.runaway === undefined ? { person: fromAuthor(by).who } : { detector: by },
-    mayAct: reaches(sight.acts, namespaceOfStop(stop)),
+    mayAct: reaches(context.acts, namespaceOfStop(stop)),
   };
 }
 
-function toAsks({ requests, limit, untilMs }: Of<'asks'>, sight: Sight & Telling): Line {
+function toAsks({ requests, limit, untilMs }: Of<'asks'>, context: ViewerContext & SentenceContext): Line {
   const [first] = requests;
   const { budget } = first;
   const asked = requests.map(({ askedMs }) => askedMs);
@@ -104,15 +104,18 @@ function toAsks({ requests, limit, untilMs }: Of<'asks'>, sight: Sight & Telling
   const amount = requests.reduce((sum, each) => sum + (each.budget?.amount ?? 0), 0);
   return {
     ...{ ...NOTHING, reason: 'APPROVAL_PENDING', since: toIso(fromMs), answerBy: toIso(untilMs) },
-    id: requests.length === 1 ? first.id : [sight.toId(scope), fromMs, toMs].join('.'),
-    sentence: toAsksSentence(first, limit && { ...limit.row, per }, sight),
+    id: requests.length === 1 ? first.id : [context.toId(scope), fromMs, toMs].join('.'),
+    sentence: toAsksSentence(first, limit && { ...limit.row, per }, context),
     limit: limit?.row ?? null,
     asks: budget === undefined ? null : { unit: budget.unit, amount },
-    mayAct: reaches(sight.acts, namespaceOfRequest(first)),
+    mayAct: reaches(context.acts, namespaceOfRequest(first)),
   };
 }
 
-function toDenied({ denial, limit, untilMs, hasOneKey }: Of<'denied'>, sight: Sight & Telling): Line {
+function toDenied(
+  { denial, limit, untilMs, hasOneKey }: Of<'denied'>,
+  context: ViewerContext & SentenceContext,
+): Line {
   const { violation, reason = 'BUDGET_EXHAUSTED' } = denial;
   const allowance = violation && {
     ...violation,
@@ -121,8 +124,8 @@ function toDenied({ denial, limit, untilMs, hasOneKey }: Of<'denied'>, sight: Si
   };
   return {
     ...{ ...NOTHING, reason, since: toIso(denial.atMs), until: toIso(untilMs) },
-    id: sight.toId([reason, denial.policy, denial.limit].join('\n')),
-    sentence: toDeniedSentence({ ...denial, untilMs }, allowance, sight),
+    id: context.toId([reason, denial.policy, denial.limit].join('\n')),
+    sentence: toDeniedSentence({ ...denial, untilMs }, allowance, context),
     limit: limit?.row ?? null,
     // An extra amount goes to one key. With several keys, each agent has the button in its own view.
     mayAct: hasOneKey && limit?.row.mayAdd === true,

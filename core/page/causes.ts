@@ -10,14 +10,14 @@ import { activeAt, type StopAct } from '../stop/stop-act.ts';
 import type { AgentActivity, LimitedDecision } from './agent-activity.ts';
 import type { PageState } from './page-source.ts';
 import { countsAll, type ShownLimit, type ShownLimits, toSteps } from './shown-limits.ts';
-import { namespaceOfPolicy, reaches, type Sight, sees, toPlace } from './sight.ts';
+import { namespaceOfPolicy, reaches, sees, toNameKey, type ViewerContext } from './sight.ts';
 
-export type Named = { readonly name: string; readonly namespace: string };
+export type NamedAgent = { readonly name: string; readonly namespace: string };
 
 /**
  * `untilMs` is the soonest end, or Infinity. A stop that blocks no agent is still a cause, so that it can be lifted.
  */
-export type Cause = { readonly agents: readonly Named[]; readonly untilMs: number } & (
+export type BlockCause = { readonly agents: readonly NamedAgent[]; readonly untilMs: number } & (
   | { readonly state: 'stopped'; readonly stop: Stop | StopAct }
   | {
       readonly state: 'asks';
@@ -33,7 +33,7 @@ export type Cause = { readonly agents: readonly Named[]; readonly untilMs: numbe
 );
 
 /** The part of the page state in which causes are found. */
-export type Seen = Pick<PageState, 'agents' | 'stops' | 'approvals' | 'omittedKeys'> & {
+export type CauseInputs = Pick<PageState, 'agents' | 'stops' | 'approvals' | 'omittedKeys'> & {
   readonly limits: ShownLimits;
 };
 
@@ -46,15 +46,15 @@ const BLOCKING: ReadonlySet<Reason | undefined> = new Set<Reason>([
 ] as Reason[]); // Spread lists are inferred as strings.
 
 /** Stops, then requests, then denials. An agent's state is that of its first cause. Pass only the visible agents. */
-export function findCauses(seen: Seen, sight: Sight): Cause[] {
-  const first = [...findStops(seen, sight), ...findRequests(seen, sight)];
+export function findCauses(seen: CauseInputs, context: ViewerContext): BlockCause[] {
+  const first = [...findStops(seen, context), ...findRequests(seen, context)];
   const taken = new Set(
-    first.flatMap(({ agents }) => agents.map((each) => toPlace(each.namespace, each.name))),
+    first.flatMap(({ agents }) => agents.map((each) => toNameKey(each.namespace, each.name))),
   );
   const free = seen.agents.filter(
-    ({ namespace, agent, decisions }) => decisions.length > 0 && !taken.has(toPlace(namespace, agent)),
+    ({ namespace, agent, decisions }) => decisions.length > 0 && !taken.has(toNameKey(namespace, agent)),
   );
-  return [...first, ...findDenials({ ...seen, agents: free }, sight)];
+  return [...first, ...findDenials({ ...seen, agents: free }, context)];
 }
 
 /** The only namespace that the stop can affect; undefined if there may be several. */
@@ -74,7 +74,7 @@ export function groupOfRequest({ budget, id }: Approval): string {
 }
 
 /** An id that is equal for equal targets. */
-export function idOfTarget(target: StopTarget, { toId }: Pick<Sight, 'toId'>): string {
+export function idOfTarget(target: StopTarget, { toId }: Pick<ViewerContext, 'toId'>): string {
   return toId(JSON.stringify(TARGET_PARTS.map((part) => target[part])));
 }
 
@@ -83,20 +83,20 @@ export function isWhole({ user, session, tool, runaway }: StopTarget): boolean {
   return (user ?? session ?? tool ?? runaway) === undefined;
 }
 
-function findStops({ stops, agents }: Seen, sight: Sight): Cause[] {
+function findStops({ stops, agents }: CauseInputs, context: ViewerContext): BlockCause[] {
   const byName = groupBy(stops.length === 0 ? [] : agents, ({ agent }) => agent);
   const denied = agents.filter(({ decisions }) => decisions[0]?.reason === 'STOPPED');
-  const found = activeAt(stops, sight.wallMs).flatMap((stop) => {
+  const found = activeAt(stops, context.wallMs).flatMap((stop) => {
     const { agent: glob = '*' } = stop.target;
     const namespace = namespaceOfStop(stop);
     const pool = isWhole(stop.target) ? agents : denied;
     const met = (hasWildcard(glob) ? pool : (byName.get(glob) ?? [])).filter((each) => meets(stop, each));
-    if (met.length === 0 && !sees(sight, namespace)) return [];
+    if (met.length === 0 && !sees(context, namespace)) return [];
     const isOfOne = met.length === 0 && isWhole(stop.target) && !hasWildcard(glob) && namespace;
     const named = isOfOne ? [{ name: glob, namespace }] : met.map(toNamed);
     return [{ stop, named }];
   });
-  return [...groupBy(found, ({ stop }) => groupOfStop(stop)).values()].map((group): Cause => {
+  return [...groupBy(found, ({ stop }) => groupOfStop(stop)).values()].map((group): BlockCause => {
     const [{ stop }] = group;
     return {
       state: 'stopped',
@@ -131,7 +131,10 @@ function meets(stop: Stop, { namespace, agent, decisions: [last], lastAllowedMs 
   );
 }
 
-function findRequests({ approvals, agents, limits }: Seen, { shown, wallMs }: Sight): Cause[] {
+function findRequests(
+  { approvals, agents, limits }: CauseInputs,
+  { shown, wallMs }: ViewerContext,
+): BlockCause[] {
   const open = approvals.filter(
     ({ state, untilMs, namespace }) => state === 'open' && untilMs > wallMs && reaches(shown, namespace),
   );
@@ -140,7 +143,7 @@ function findRequests({ approvals, agents, limits }: Seen, { shown, wallMs }: Si
     agents.filter(({ decisions }) => decisions[0]?.reason === 'APPROVAL_PENDING'),
     ({ decisions }) => /request (\w+)/.exec(decisions[0]?.detail ?? '')?.[1] ?? '',
   );
-  return [...groupBy(open, groupOfRequest).values()].map((requests): Cause => {
+  return [...groupBy(open, groupOfRequest).values()].map((requests): BlockCause => {
     const named = requests.flatMap((each) => [each, ...(waiting.get(each.id) ?? [])]);
     const [{ budget, policy }] = requests;
     const rule = budget && partsOfRule(budget.rule);
@@ -152,20 +155,20 @@ function findRequests({ approvals, agents, limits }: Seen, { shown, wallMs }: Si
   });
 }
 
-function findDenials(seen: Seen, sight: Sight): Cause[] {
+function findDenials(seen: CauseInputs, context: ViewerContext): BlockCause[] {
   const denied = seen.agents.flatMap((activity) => {
     const denial = activity.decisions.find(({ reason }) => BLOCKING.has(reason));
     if (denial === undefined || denial.atMs < activity.lastAllowedMs) return [];
     const limit = limitOfDecision(seen.limits, activity, denial);
-    const refilledMs = sight.wallMs + refillMs(denial, limit);
+    const refilledMs = context.wallMs + refillMs(denial, limit);
     const isOver =
-      Math.min(endOf(denial), refilledMs) <= sight.wallMs ||
+      Math.min(endOf(denial), refilledMs) <= context.wallMs ||
       hasRoom(denial, limit) ||
-      isRemoved(denial, seen, sight);
+      isRemoved(denial, seen, context);
     return isOver ? [] : [{ activity, denial, limit, untilMs: Math.min(endOf(denial, limit), refilledMs) }];
   });
   const groups = groupBy(denied, ({ denial }) => [denial.reason, denial.policy, denial.limit].join('\n'));
-  return [...groups.values()].map((group): Cause => {
+  return [...groups.values()].map((group): BlockCause => {
     const { denial, untilMs, limit } = group.reduce((a, b) => (b.untilMs < a.untilMs ? b : a));
     return {
       state: 'denied',
@@ -215,10 +218,10 @@ function refillMs({ violation }: LimitedDecision, limit: ShownLimit | undefined)
 /** Whether the budget that denied the call has been removed from its policy. */
 function isRemoved(
   { reason, policy, limit }: LimitedDecision,
-  { limits, omittedKeys }: Seen,
-  sight: Sight,
+  { limits, omittedKeys }: CauseInputs,
+  context: ViewerContext,
 ): boolean {
-  const isKnown = omittedKeys === 0 && sees(sight, namespaceOfPolicy(policy));
+  const isKnown = omittedKeys === 0 && sees(context, namespaceOfPolicy(policy));
   return reason === 'BUDGET_EXHAUSTED' && isKnown && !limits.has(policy, limit);
 }
 
@@ -235,12 +238,18 @@ function hasRoom({ reason, violation }: LimitedDecision, limit: ShownLimit | und
   return reason === 'BUDGET_EXHAUSTED' && left > violation.remaining && left >= violation.requested;
 }
 
-function toNamed({ agent: name, namespace }: { readonly agent: string; readonly namespace: string }): Named {
+function toNamed({
+  agent: name,
+  namespace,
+}: {
+  readonly agent: string;
+  readonly namespace: string;
+}): NamedAgent {
   return { name, namespace };
 }
 
-function distinct(agents: readonly Named[]): Named[] {
-  return [...new Map(agents.map((each) => [toPlace(each.namespace, each.name), each])).values()];
+function distinct(agents: readonly NamedAgent[]): NamedAgent[] {
+  return [...new Map(agents.map((each) => [toNameKey(each.namespace, each.name), each])).values()];
 }
 
 function groupBy<T>(all: readonly T[], keyOf: (each: T) => string): Map<string, [T, ...T[]]> {

@@ -1,7 +1,7 @@
 // The days that the page shows, on the viewer's calendar.
 
 import type { Span } from '../history/usage-history.ts';
-import type { Moment } from './sight.ts';
+import type { ZonedMoment } from './sight.ts';
 
 export type Day = Span & { readonly isWeekend: boolean };
 
@@ -15,7 +15,7 @@ export type Days = {
 };
 
 /** Throws a RangeError for a zone that does not exist. */
-export function daysAt({ wallMs, timeZone }: Moment): Days {
+export function daysAt({ wallMs, timeZone }: ZonedMoment): Days {
   const date = Temporal.Instant.fromEpochMilliseconds(wallMs).toZonedDateTimeISO(timeZone).toPlainDate();
   const startOf = (days: number): number => date.add({ days }).toZonedDateTime(timeZone).epochMilliseconds;
   const dayAt = (days: number): Day => ({

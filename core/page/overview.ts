@@ -26,20 +26,20 @@ export type Spending = Pick<Overview, 'agents' | 'namespaces' | 'hours'> & {
 };
 
 export function toOverview(scene: Scene, spending: Spending): Overview {
-  const { sight, sidecars, causes, blocked } = scene;
+  const { context, sidecars, causes, blocked } = scene;
   const listed = causes.toSorted(compareCauses).slice(0, MAX_LINES);
   const isListed = new Set(listed);
   const firsts = [...blocked.values()];
-  const mayAct = sight.acts === 'all' || sight.acts.size > 0;
+  const mayAct = context.acts === 'all' || context.acts.size > 0;
   return {
-    at: toTime(sight.wallMs),
+    at: toTime(context.wallMs),
     sidecars: { connected: sidecars.connected, silent: sidecars.silent },
     may: { answer: mayAct, stop: mayAct },
     ...{ namespaces: spending.namespaces, agents: spending.agents, hours: spending.hours },
     limits: scene.limits.count,
     headline: { blocked: blocked.size, asking: firsts.filter((cause) => cause.state === 'asks').length },
     month: toMonth(scene, spending),
-    blocked: listed.map((cause) => toBlocked(cause, sight)),
+    blocked: listed.map((cause) => toBlocked(cause, context)),
     blockedNotListed: firsts.filter((cause) => !isListed.has(cause)).length,
     next: toNext(scene),
   };
@@ -59,7 +59,7 @@ function toMonth(scene: Scene, { days: { month, past }, ...spending }: Spending)
 }
 
 /** The month's budget: the smaller of the cluster budget and the sum of the namespace budgets. */
-function findBudget({ limits, sight }: Scene, spent: number): number | null {
+function findBudget({ limits, context }: Scene, spent: number): number | null {
   const smallest = new Map<string | undefined, ShownLimit['row']>();
   for (const { row, view, namespace } of limits.all) {
     const isFit =
@@ -67,7 +67,7 @@ function findBudget({ limits, sight }: Scene, spent: number): number | null {
     if (isFit && row.quota < (smallest.get(namespace)?.quota ?? Number.POSITIVE_INFINITY))
       smallest.set(namespace, row);
   }
-  const ofCluster = sight.shown === 'all' ? smallest.get(undefined) : undefined;
+  const ofCluster = context.shown === 'all' ? smallest.get(undefined) : undefined;
   smallest.delete(undefined);
   const quotas = [ofCluster ? [ofCluster] : [], [...smallest.values()]]
     .filter((rows) => rows.length > 0 && sumOf(rows.map(({ used }) => used)) >= COVERED * spent)

@@ -10,7 +10,7 @@ import type { StopAct } from '../stop/stop-act.ts';
 import type { MostUsed } from '../view/limit-view.ts';
 import type { AgentActivity } from './agent-activity.ts';
 
-/** `silent`: disconnected sidecars. `behind`: connected, but not at the revision of the active policies. */
+/** `silent`: sidecars that do not report. `behind`: connected, but not at the revision of the active policies. */
 export type SidecarCounts = { readonly connected: number; readonly silent: number; readonly behind: number };
 
 /** The current state of limits, agents, stops and approvals, in all namespaces. */

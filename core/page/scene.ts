@@ -1,46 +1,46 @@
 // The page state as one viewer sees it. All views of one second are built from the same scene.
 
 import type { AgentActivity } from './agent-activity.ts';
-import { type Cause, findCauses, limitOfDecision } from './causes.ts';
+import { type BlockCause, findCauses, limitOfDecision } from './causes.ts';
 import type { AgentState, LimitRow } from './page-api.ts';
 import type { PageState, SidecarCounts } from './page-source.ts';
 import { isCommon, ShownLimits, shareOf } from './shown-limits.ts';
-import { reaches, type Sight, toPlace } from './sight.ts';
+import { reaches, toNameKey, type ViewerContext } from './sight.ts';
 import type { UseTrend } from './use-trend.ts';
 
 /** An agent counts as running for this long after its last call. */
 const RUNNING_MS = 5 * 60_000;
 
 export class Scene {
-  readonly sight: Sight;
+  readonly context: ViewerContext;
   /** The state of all namespaces. Views take from it only data that belongs to no namespace. */
   readonly state: PageState;
   readonly limits: ShownLimits;
-  readonly causes: readonly Cause[];
-  /** The visible agents, by `toPlace`. */
+  readonly causes: readonly BlockCause[];
+  /** The visible agents, by `toNameKey`. */
   readonly agents = new Map<string, AgentActivity>();
-  /** The first cause of each agent that is blocked, by `toPlace`. */
-  readonly blocked = new Map<string, Cause>();
+  /** The first cause of each agent that is blocked, by `toNameKey`. */
+  readonly blocked = new Map<string, BlockCause>();
   readonly #inNamespace = new Map<string, number>();
 
-  constructor(state: PageState, sight: Sight, trend: UseTrend) {
-    const agents = state.agents.filter(({ namespace }) => reaches(sight.shown, namespace));
-    this.sight = sight;
+  constructor(state: PageState, context: ViewerContext, trend: UseTrend) {
+    const agents = state.agents.filter(({ namespace }) => reaches(context.shown, namespace));
+    this.context = context;
     this.state = state;
-    this.limits = new ShownLimits({ limits: state.limits, agents }, sight, trend);
-    this.causes = findCauses({ ...state, agents, limits: this.limits }, sight);
+    this.limits = new ShownLimits({ limits: state.limits, agents }, context, trend);
+    this.causes = findCauses({ ...state, agents, limits: this.limits }, context);
     for (const each of agents) {
-      this.agents.set(toPlace(each.namespace, each.agent), each);
+      this.agents.set(toNameKey(each.namespace, each.agent), each);
       this.#inNamespace.set(each.namespace, (this.#inNamespace.get(each.namespace) ?? 0) + 1);
     }
     for (const cause of this.causes.toReversed())
-      for (const { namespace, name } of cause.agents) this.blocked.set(toPlace(namespace, name), cause);
+      for (const { namespace, name } of cause.agents) this.blocked.set(toNameKey(namespace, name), cause);
   }
 
   /** The sidecar counts of the shown namespaces. */
   get sidecars(): SidecarCounts {
     const { sidecars, sidecarsIn } = this.state;
-    const { shown } = this.sight;
+    const { shown } = this.context;
     if (shown === 'all' || sidecarsIn === undefined) return sidecars;
     const sumOf = (kind: keyof SidecarCounts): number =>
       [...shown].reduce((sum, namespace) => sum + (sidecarsIn.get(namespace)?.[kind] ?? 0), 0);
@@ -48,12 +48,12 @@ export class Scene {
   }
 
   stateOf(namespace: string, name: string): AgentState {
-    const place = toPlace(namespace, name);
+    const place = toNameKey(namespace, name);
     const blocked = this.blocked.get(place);
     if (blocked !== undefined) return blocked.state;
     const { heldCalls = 0, openCalls = 0, lastAllowedMs = 0 } = this.agents.get(place) ?? {};
     if (heldCalls > 0) return 'held';
-    return openCalls > 0 || lastAllowedMs > this.sight.wallMs - RUNNING_MS ? 'running' : 'idle';
+    return openCalls > 0 || lastAllowedMs > this.context.wallMs - RUNNING_MS ? 'running' : 'idle';
   }
 
   /**
@@ -62,7 +62,7 @@ export class Scene {
    */
   limitsOf(namespace: string, name: string): LimitRow[] {
     const { limits } = this;
-    const activity = this.agents.get(toPlace(namespace, name));
+    const activity = this.agents.get(toNameKey(namespace, name));
     const isAlone = activity !== undefined && this.#inNamespace.get(namespace) === 1;
     const found = new Set([
       ...limits.withValue('agent', name, namespace),

@@ -9,7 +9,7 @@ import type { Reason, Violation } from '../denial/denial.ts';
 import { UNIT_LABELS } from '../denial/unit-label.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 import type { LimitedDecision } from './agent-activity.ts';
-import type { Moment } from './sight.ts';
+import type { ZonedMoment } from './sight.ts';
 
 /** The parts of a limit that sentences mention. */
 export type Allowance = Pick<Violation, 'unit' | 'quota' | 'windowSeconds'> & {
@@ -20,7 +20,7 @@ export type Allowance = Pick<Violation, 'unit' | 'quota' | 'windowSeconds'> & {
 };
 
 /** `isMany`: the sentence is about several agents. */
-export type Telling = Moment & { readonly isMany?: boolean };
+export type SentenceContext = ZonedMoment & { readonly isMany?: boolean };
 
 const ON_PAGE = ' (page)';
 const MONTHS = 'Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec'.split(' ');
@@ -64,7 +64,7 @@ export function describeAmount(unit: Unit, steps: number): string {
 }
 
 /** `14:50` up to the coming midnight, else `14:50 on 3 Jan`. */
-export function describeTime(atMs: number, { wallMs, timeZone }: Moment): string {
+export function describeTime(atMs: number, { wallMs, timeZone }: ZonedMoment): string {
   const zoned = (ms: number) =>
     Temporal.Instant.fromEpochMilliseconds(Math.floor(ms)).toZonedDateTimeISO(timeZone);
   const [at, now] = [zoned(atMs), zoned(wallMs)];
@@ -86,74 +86,74 @@ export function describeTarget(target: StopTarget): string {
 export function toDeniedSentence(
   denial: Pick<LimitedDecision, 'reason' | 'detail'> & { readonly untilMs: number },
   limit: Allowance | undefined,
-  telling: Telling,
+  context: SentenceContext,
 ): string {
   const { reason, untilMs, detail } = denial;
-  const { it, its, goes } = wordsFor(telling);
+  const { it, its, goes } = wordsFor(context);
   const failure = reason && FAILURES[reason];
   if (failure)
     return `${capital(its)} limit ${failure}, so ${its} calls are denied. Flyball retries by itself.`;
   if (reason === 'APPROVAL_UNAVAILABLE')
     return `A person must allow ${its} calls, and cannot be asked at the moment. ${capital(its)} next call tries again.`;
-  const at = Number.isFinite(untilMs) ? describeTime(untilMs, telling) : undefined;
+  const at = Number.isFinite(untilMs) ? describeTime(untilMs, context) : undefined;
   if (reason === 'LIMIT_IS_ZERO')
     return `${capital(its)} limit is 0. ${it} ${goes} on if the policy changes.`;
   if (limit === undefined) return at === undefined ? detail : `${detail} The next call can pass at ${at}.`;
-  return toLimitSentence(reason, limit, at, telling);
+  return toLimitSentence(reason, limit, at, context);
 }
 
 function toLimitSentence(
   reason: Reason | undefined,
   limit: Allowance,
   at: string | undefined,
-  telling: Telling,
+  context: SentenceContext,
 ): string {
-  const { it, its, goes } = wordsFor(telling);
+  const { it, its, goes } = wordsFor(context);
   if (reason === 'BUDGET_EXHAUSTED')
-    return `${toUsedUp(limit, telling)} ${it} ${goes} on ${at ? `at ${at}, or now ` : ''}if you allow more.`;
+    return `${toUsedUp(limit, context)} ${it} ${goes} on ${at ? `at ${at}, or now ` : ''}if you allow more.`;
   const next = at === undefined ? '' : ` The next call fits at ${at}.`;
   if (reason === 'PACE_EXCEEDED')
     return `${capital(its)} calls are ahead of the pace of ${describeAllowance(limit)}.${next}`;
   if (limit.windowSeconds === 0 || limit.period)
     return `Open calls hold all that is left of ${describeAllowance(limit)}. ${it} ${goes} on when one ends.`;
-  return toUsedUp(limit, telling) + next;
+  return toUsedUp(limit, context) + next;
 }
 
 /** The sentence for an open approval request. It never contains the arguments of a tool call. */
 export function toAsksSentence(
   { what, budget, askedMs }: Pick<Approval, 'what' | 'budget' | 'askedMs'>,
   limit: Allowance | undefined,
-  telling: Telling,
+  context: SentenceContext,
 ): string {
-  const isOld = telling.wallMs - askedMs > PATIENCE_MS;
+  const isOld = context.wallMs - askedMs > PATIENCE_MS;
   if (budget === undefined)
     return `It wants to call ${what}. Its run ${isOld ? 'may have given up waiting' : 'waits for an answer'}; the command approvals shows the arguments.`;
-  const [fresh, old] = telling.isMany
+  const [fresh, old] = context.isMany
     ? [
         'Their runs wait, and go on where they were',
         'Their runs may have given up waiting; their next calls pass',
       ]
     : ['Its run waits, and goes on where it was', 'Its run may have given up waiting; its next call passes'];
   const waits = isOld ? old : fresh;
-  return `${limit ? toUsedUp(limit, telling) : 'A budget is used up.'} ${waits} if you allow more.`;
+  return `${limit ? toUsedUp(limit, context) : 'A budget is used up.'} ${waits} if you allow more.`;
 }
 
 /** The sentence for a stop. `isWhole`: it stops all calls of the agents that the sentence is about. */
 export function toStoppedSentence(
   stop: Stop & { readonly atMs?: number },
   isWhole: boolean,
-  telling: Telling,
+  context: SentenceContext,
 ): string {
   const { by, untilMs, target, reason, atMs } = stop;
-  const { it, them, goes } = isWhole ? wordsFor(telling) : { ...wordsFor({}), them: describeTarget(target) };
-  const at = Number.isFinite(untilMs) ? describeTime(untilMs, telling) : undefined;
+  const { it, them, goes } = isWhole ? wordsFor(context) : { ...wordsFor({}), them: describeTarget(target) };
+  const at = Number.isFinite(untilMs) ? describeTime(untilMs, context) : undefined;
   const why = reason === '' ? '' : `: ${reason.replace(/\.$/, '')}`;
   if (typeof by !== 'string')
     return `The policy ${by.name} stops ${them}${why}. ${it} ${goes} on ${at ? `at ${at}, or ` : ''}when the policy changes.`;
   const resume = isWhole ? them : 'it';
   const end = at ? `at ${at}, or now if you resume ${resume}` : `when somebody resumes ${resume}`;
   if (target.runaway !== undefined && reason !== '') return `${reason}. ${it} ${goes} on ${end}.`;
-  const when = atMs === undefined ? '' : ` at ${describeTime(atMs, telling)}`;
+  const when = atMs === undefined ? '' : ` at ${describeTime(atMs, context)}`;
   return `${fromAuthor(by).who} stopped ${them}${when}${at ? '' : ' and set no end'}${why}. ${it} ${goes} on ${end}.`;
 }
 
@@ -168,7 +168,7 @@ export function toDecisionSentence(decision: LimitedDecision): string {
   return `It did not fit ${named}. ${detail}`.trim();
 }
 
-function toUsedUp(limit: Allowance, telling: Telling): string {
+function toUsedUp(limit: Allowance, context: SentenceContext): string {
   const left = limit.quota - (limit.used ?? limit.quota);
   if (limit.period && left > limit.quota / 10)
     return `The next call does not fit the ${describeAmount(limit.unit, left)} that is left of ${describeAllowance(limit)}.`;
@@ -178,7 +178,7 @@ function toUsedUp(limit: Allowance, telling: Telling): string {
     return `The limit of ${describeAllowance(limit)}${each} is used up.`;
   }
   const verb = limit.unit === 'USD' && limit.period ? 'has spent' : 'used';
-  return `${telling.isMany ? 'Each' : 'It'} ${verb} its ${describeAllowance(limit)}.`;
+  return `${context.isMany ? 'Each' : 'It'} ${verb} its ${describeAllowance(limit)}.`;
 }
 
 /** `$25.00 for today`, `2M tokens per hour`. */
@@ -190,7 +190,7 @@ export function describeAllowance({ unit, quota, period, windowSeconds }: Allowa
   return `${amount} per ${windowSeconds === seconds ? name : `${windowSeconds / seconds} ${name}s`}`;
 }
 
-function wordsFor({ isMany }: Pick<Telling, 'isMany'>) {
+function wordsFor({ isMany }: Pick<SentenceContext, 'isMany'>) {
   return isMany
     ? { it: 'They', its: 'their', them: 'them', goes: 'go' }
     : { it: 'It', its: 'its', them: 'it', goes: 'goes' };

@@ -7,7 +7,7 @@ import type { KeyView } from '../view/limit-view.ts';
 import type { AgentActivity } from './agent-activity.ts';
 import type { LimitRow } from './page-api.ts';
 import type { PageState } from './page-source.ts';
-import { namespaceOfPolicy, reaches, type Sight, sees, toIso, toPlace } from './sight.ts';
+import { namespaceOfPolicy, reaches, sees, toIso, toNameKey, type ViewerContext } from './sight.ts';
 import { TREND_MS, type UseTrend } from './use-trend.ts';
 
 export type ShownLimit = {
@@ -20,7 +20,7 @@ export type ShownLimit = {
 };
 
 /** The key parts that a decision contains. */
-const TOLD_PARTS = ['tenant', 'agent', 'user', 'session', 'tool', 'model'];
+const DECISION_PARTS = ['tenant', 'agent', 'user', 'session', 'tool', 'model'];
 
 export class ShownLimits {
   /** The fullest first. */
@@ -28,12 +28,12 @@ export class ShownLimits {
   readonly #byName = new Map<string, { readonly parts: string[]; readonly keys: Map<string, ShownLimit> }>();
   readonly #byValue = new Map<string, ShownLimit[]>();
 
-  constructor(state: Pick<PageState, 'limits' | 'agents'>, sight: Sight, trend: UseTrend) {
-    const expect = createExpectation(state.agents, sight, trend);
+  constructor(state: Pick<PageState, 'limits' | 'agents'>, context: ViewerContext, trend: UseTrend) {
+    const expect = createExpectation(state.agents, context, trend);
     this.all = state.limits
       .map((view) => ({ view, namespace: namespaceOfPolicy(view.policy) ?? view.key.tenant }))
-      .filter(({ namespace }) => sees(sight, namespace))
-      .map((found) => expect({ ...found, row: toRow(found.view, sight) }))
+      .filter(({ namespace }) => sees(context, namespace))
+      .map((found) => expect({ ...found, row: toRow(found.view, context) }))
       .sort((a, b) => shareOf(b.row) - shareOf(a.row));
     for (const limit of this.all) this.#index(limit);
   }
@@ -44,34 +44,34 @@ export class ShownLimits {
   }
 
   has(policy: string, name: string): boolean {
-    return this.#byName.has(toPlace(policy, name));
+    return this.#byName.has(toNameKey(policy, name));
   }
 
   /** The limit's key with these values; the most used one if several match. */
   find(policy: string, name: string, values: Readonly<Record<string, string>>): ShownLimit | undefined {
-    const named = this.#byName.get(toPlace(policy, name));
+    const named = this.#byName.get(toNameKey(policy, name));
     return named?.keys.get(named.parts.map((part) => values[part]).join('\n'));
   }
 
   /** The limits with this value in their key, most used first. `namespace` is '' for any. */
   withValue(part: string, value: string, namespace: string): readonly ShownLimit[] {
-    const found = this.#byValue.get(toPlace(part, value)) ?? [];
+    const found = this.#byValue.get(toNameKey(part, value)) ?? [];
     return namespace === '' ? found : found.filter((each) => (each.namespace ?? namespace) === namespace);
   }
 
   #index(limit: ShownLimit): void {
     const { policy, name, key } = limit.row;
-    const named = this.#byName.get(toPlace(policy, name)) ?? {
-      parts: TOLD_PARTS.filter((part) => part in key),
+    const named = this.#byName.get(toNameKey(policy, name)) ?? {
+      parts: DECISION_PARTS.filter((part) => part in key),
       keys: new Map<string, ShownLimit>(),
     };
-    this.#byName.set(toPlace(policy, name), named);
+    this.#byName.set(toNameKey(policy, name), named);
     const values = named.parts.map((part) => key[part]).join('\n');
     if (!named.keys.has(values)) named.keys.set(values, limit);
     const owner = isCommon(limit.row) ? { namespace: limit.namespace ?? '' } : {};
     for (const [part, value] of Object.entries({ ...key, ...owner })) {
-      const list = this.#byValue.get(toPlace(part, value)) ?? [];
-      if (list.push(limit) === 1) this.#byValue.set(toPlace(part, value), list);
+      const list = this.#byValue.get(toNameKey(part, value)) ?? [];
+      if (list.push(limit) === 1) this.#byValue.set(toNameKey(part, value), list);
     }
   }
 }
@@ -95,7 +95,7 @@ export function countsAll({ match }: KeyView): boolean {
   return Object.values(match).every((value) => value === undefined);
 }
 
-function toRow(view: KeyView, { acts, toId }: Sight): LimitRow {
+function toRow(view: KeyView, { acts, toId }: ViewerContext): LimitRow {
   const { policy, limit: name, key, windowSeconds } = view;
   const unit = UNITS.find((known) => known === view.unit) ?? 'Requests';
   const period = PERIODS.find((known) => known === view.period) ?? null;
@@ -121,11 +121,11 @@ export function toSteps(unit: Unit, amount: number | string): number {
 }
 
 /** Sets `endMs` of a budget, and `usedUpAt` if its agents have called recently. */
-function createExpectation(agents: readonly AgentActivity[], { wallMs }: Sight, trend: UseTrend) {
+function createExpectation(agents: readonly AgentActivity[], { wallMs }: ViewerContext, trend: UseTrend) {
   const active = new Set<string>();
   for (const { namespace, agent, lastAllowedMs } of agents)
     if (lastAllowedMs > wallMs - TREND_MS)
-      for (const each of [namespace, '']) active.add(toPlace(each, agent)).add(toPlace(each, ''));
+      for (const each of [namespace, '']) active.add(toNameKey(each, agent)).add(toNameKey(each, ''));
   const periods = new Map<string, Period>();
   return (limit: ShownLimit): ShownLimit => {
     const { row, view, namespace = '' } = limit;
@@ -135,7 +135,7 @@ function createExpectation(agents: readonly AgentActivity[], { wallMs }: Sight, 
     const span = periods.get(period + timeZone) ?? periodAt({ period, timeZone }, wallMs);
     periods.set(period + timeZone, span);
     const endMs = trend.usedUpMs(id, { atMs: wallMs, used, quota }, span);
-    const isUsed = active.has(toPlace(namespace, row.key.agent ?? ''));
+    const isUsed = active.has(toNameKey(namespace, row.key.agent ?? ''));
     const usedUpAt = endMs !== undefined && isUsed ? toIso(endMs) : null;
     return { ...limit, row: { ...row, usedUpAt }, endMs: span.endMs };
   };

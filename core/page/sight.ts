@@ -1,12 +1,12 @@
-// A viewer's rights, chosen namespace and time. Every view is built through one sight, and contains nothing outside it.
+// A viewer's rights, chosen namespace and time. Each view is built from one such context, and shows nothing outside it.
 
 /** Some namespaces, or `all`, which includes cluster-wide policies and stops. */
 export type Reach = 'all' | ReadonlySet<string>;
 
 /** A moment in the viewer's time zone. */
-export type Moment = { readonly wallMs: number; readonly timeZone: string };
+export type ZonedMoment = { readonly wallMs: number; readonly timeZone: string };
 
-export type Sight = Moment & {
+export type ViewerContext = ZonedMoment & {
   readonly reads: Reach;
   readonly acts: Reach;
   /** The shown part of `reads`: all of it, or the namespace that the viewer has chosen. */
@@ -23,7 +23,7 @@ export function reaches(reach: Reach, namespace: string | undefined): boolean {
 /**
  * Whether data of this namespace is shown. A viewer who may read cluster-wide data sees it with any chosen namespace.
  */
-export function sees({ reads, shown }: Sight, namespace: string | undefined): boolean {
+export function sees({ reads, shown }: ViewerContext, namespace: string | undefined): boolean {
   return namespace === undefined ? reads === 'all' : reaches(shown, namespace);
 }
 
@@ -33,7 +33,7 @@ export function namespaceOfPolicy(label: string): string | undefined {
 }
 
 /** A map key for a name in a namespace. */
-export function toPlace(namespace: string, name: string): string {
+export function toNameKey(namespace: string, name: string): string {
   return `${namespace}\n${name}`;
 }
 

@@ -3,7 +3,7 @@
 import type { AgentState, Grouping, LimitRow, ORDERS, RowsReply, SpendRow } from './page-api.ts';
 import type { Scene } from './scene.ts';
 import { shareOf } from './shown-limits.ts';
-import { toPlace } from './sight.ts';
+import { toNameKey } from './sight.ts';
 
 export const PAGE_ROWS = 50;
 
@@ -19,7 +19,7 @@ export type PastSpend = {
 };
 
 /** What a name has used in one span. */
-export type Use = Pick<SpendRow, 'namespace' | 'name' | 'calls' | 'denied'> & { readonly spent: number };
+export type SpanUse = Pick<SpendRow, 'namespace' | 'name' | 'calls' | 'denied'> & { readonly spent: number };
 
 export type Tally = Pick<SpendRow, 'namespace' | 'name' | 'today' | 'week' | 'month' | 'calls' | 'denied'> & {
   readonly past: readonly number[];
@@ -38,16 +38,16 @@ const NO_DAYS: readonly number[] = new Array(PAST_DAYS).fill(0);
 const STATES: readonly AgentState[] = ['asks', 'stopped', 'denied', 'held', 'running', 'idle'];
 
 /**
- * Adds a span before today to the rows, keyed by `toPlace`. `day` is its index among the PAST_DAYS, if it is one of
+ * Adds a span before today to the rows, keyed by `toNameKey`. `day` is its index among the PAST_DAYS, if it is one of
  * them.
  */
 export function addPast(
   rows: Map<string, PastSpend>,
-  uses: readonly Use[],
+  uses: readonly SpanUse[],
   { day, isInMonth }: { readonly day: number | undefined; readonly isInMonth: boolean },
 ): void {
   for (const { namespace, name, spent } of uses) {
-    const place = toPlace(namespace, name);
+    const place = toNameKey(namespace, name);
     const row = rows.get(place) ?? { namespace, name, days: [...NO_DAYS], month: 0 };
     rows.set(place, row);
     if (day !== undefined) row.days[day] = spent;
@@ -56,10 +56,13 @@ export function addPast(
 }
 
 /** One tally for each name in `past` or `today`. */
-export function toTallies(past: ReadonlyMap<string, PastSpend>, today: readonly Use[]): Map<string, Tally> {
+export function toTallies(
+  past: ReadonlyMap<string, PastSpend>,
+  today: readonly SpanUse[],
+): Map<string, Tally> {
   const tallies = new Map<string, Tally>();
   for (const use of today) {
-    const place = toPlace(use.namespace, use.name);
+    const place = toNameKey(use.namespace, use.name);
     tallies.set(place, toTally(use, past.get(place)));
   }
   for (const [place, row] of past) if (!tallies.has(place)) tallies.set(place, toTally(toUnused(row), row));
@@ -67,11 +70,11 @@ export function toTallies(past: ReadonlyMap<string, PastSpend>, today: readonly 
 }
 
 /** The empty usage of a name that has none today. */
-export function toUnused({ namespace, name }: Pick<Use, 'namespace' | 'name'>): Use {
+export function toUnused({ namespace, name }: Pick<SpanUse, 'namespace' | 'name'>): SpanUse {
   return { namespace, name, spent: 0, calls: 0, denied: 0 };
 }
 
-export function toTally({ namespace, name, spent, calls, denied }: Use, before?: PastSpend): Tally {
+export function toTally({ namespace, name, spent, calls, denied }: SpanUse, before?: PastSpend): Tally {
   const past = before?.days ?? NO_DAYS;
   let week = spent;
   for (let day = PAST_DAYS - 6; day < PAST_DAYS; day++) week += past[day] ?? 0;

@@ -52,7 +52,7 @@ export function parsePolicies(documents: readonly unknown[], age: PolicyAge = 'n
 
 function examine(document: unknown): Examined {
   const copy = copyPlainData(document);
-  if (copy.kind === 'refused') return { data: undefined, findings: [copy.finding], filled: undefined };
+  if (copy.kind === 'rejected') return { data: undefined, findings: [copy.finding], filled: undefined };
   const { data } = copy;
   if (!isMap(data)) {
     const finding = invalid([], 'must be a map with the fields apiVersion, kind, metadata and spec');

@@ -12,11 +12,11 @@ const MAX_KEY_LENGTH = 512;
 
 /**
  * `copied`: `data` holds only maps, lists and scalars, at most MAX_VALUES of them; `findings` name the places that
- * were left out (too deep, unusable field names). `refused`: the whole document cannot be read.
+ * were left out (too deep, unusable field names). `rejected`: the whole document cannot be read.
  */
 export type PlainCopy =
   | { readonly kind: 'copied'; readonly data: unknown; readonly findings: readonly Finding[] }
-  | { readonly kind: 'refused'; readonly finding: Finding };
+  | { readonly kind: 'rejected'; readonly finding: Finding };
 
 type Progress = { valuesLeft: number; readonly findings: Finding[] };
 
@@ -29,15 +29,15 @@ export function copyPlainData(document: unknown): PlainCopy {
   try {
     const data = copyValue(document, [], progress);
     if (progress.valuesLeft >= 0) return { kind: 'copied', data, findings: progress.findings };
-    return refused(`is too large for a policy: it has more than ${MAX_VALUES} values`);
+    return rejected(`is too large for a policy: it has more than ${MAX_VALUES} values`);
   } catch {
     // A getter or proxy in the caller's data threw. Its message is not reported.
-    return refused('cannot be read: give plain data, as a YAML or JSON reader returns it');
+    return rejected('cannot be read: give plain data, as a YAML or JSON reader returns it');
   }
 }
 
-function refused(message: string): PlainCopy {
-  return { kind: 'refused', finding: invalid([], message) };
+function rejected(message: string): PlainCopy {
+  return { kind: 'rejected', finding: invalid([], message) };
 }
 
 function copyValue(value: unknown, path: Path, progress: Progress): unknown {

@@ -32,7 +32,7 @@ export class Conversation {
   /** What these calls have cost. */
   spentMicros = 0;
   /** True once people have been notified of these calls. */
-  isTold = false;
+  isNotified = false;
   /** When the history first had its current length. */
   sinceMs = 0;
   /** Three hashes per result: result with call, shape with call, and for a failure the result alone. */
@@ -51,7 +51,7 @@ export class Conversation {
     this.#length = length;
     let step = news.length === 0 ? 0 : 1;
     for (const each of news) step = Math.min(step, this.#remember(each));
-    if (step === 0) this.forgive();
+    if (step === 0) this.resetCounts();
     else if (hasGrown) {
       this.calls += 1;
       this.score += step;
@@ -59,11 +59,11 @@ export class Conversation {
   }
 
   /** Resets the counts to 0. */
-  forgive(): void {
+  resetCounts(): void {
     this.calls = 0;
     this.score = 0;
     this.spentMicros = 0;
-    this.isTold = false;
+    this.isNotified = false;
   }
 
   /** Remembers a result, and returns how well it was already known, from 0 to 1. */

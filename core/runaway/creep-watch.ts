@@ -45,37 +45,37 @@ class DailyUse {
   #usual = 0;
   #endMs: number;
   /** Today cannot be unusual before this many more calls. Infinity while learning. */
-  #callsToLook = Number.POSITIVE_INFINITY;
-  #isTold = false;
+  #callsToCheck = Number.POSITIVE_INFINITY;
+  #isNotified = false;
 
   constructor(nowMs: number) {
     this.#endMs = nowMs + DAY_MS;
   }
 
   count(cell: number, nowMs: number): Creep | undefined {
-    if (nowMs >= this.#endMs) this.#turn(nowMs);
+    if (nowMs >= this.#endMs) this.#startDay(nowMs);
     this.#cells[cell] = (this.#cells[cell] as number) + 1;
-    this.#callsToLook -= 1;
-    if (this.#callsToLook > 0 || this.#isTold) return undefined;
+    this.#callsToCheck -= 1;
+    if (this.#callsToCheck > 0 || this.#isNotified) return undefined;
     const calls = this.#callsWithout(HEAVY_TODAY);
     // Do not check again after each call of a heavy subject while the others stay just below the bound.
-    this.#callsToLook = Math.max(this.#cells.length, this.#bound - calls);
-    this.#isTold = calls >= this.#bound;
-    return this.#isTold ? { calls, usualCalls: Math.round(this.#usual) } : undefined;
+    this.#callsToCheck = Math.max(this.#cells.length, this.#bound - calls);
+    this.#isNotified = calls >= this.#bound;
+    return this.#isNotified ? { calls, usualCalls: Math.round(this.#usual) } : undefined;
   }
 
   get #bound(): number {
     return UNUSUAL * this.#usual + MARGIN_CALLS;
   }
 
-  #turn(nowMs: number): void {
-    const isBelieved = this.#isTold || this.#week.length < LEARNING_DAYS;
+  #startDay(nowMs: number): void {
+    const isAccepted = this.#isNotified || this.#week.length < LEARNING_DAYS;
     this.#week = [...this.#week, this.#callsWithout(HEAVY_USUALLY)].slice(-WEEK_DAYS);
     const busiest = Math.max(...this.#week);
-    this.#usual = isBelieved ? busiest : Math.min(RISE * this.#usual, Math.max(FALL * this.#usual, busiest));
+    this.#usual = isAccepted ? busiest : Math.min(RISE * this.#usual, Math.max(FALL * this.#usual, busiest));
     this.#cells.fill(0);
-    this.#isTold = false;
-    if (this.#week.length >= LEARNING_DAYS) this.#callsToLook = this.#bound;
+    this.#isNotified = false;
+    if (this.#week.length >= LEARNING_DAYS) this.#callsToCheck = this.#bound;
     this.#endMs = nowMs + DAY_MS - ((nowMs - this.#endMs) % DAY_MS);
   }
 

@@ -11,21 +11,21 @@ const USUAL_PAUSE_MS = 30_000;
 const MAX_PAUSE_MS = 600_000;
 
 /** The 429 and 5xx responses of an upstream since its last other response. */
-export class DenialRun {
+export class UpstreamErrorRun {
   /** Until then no call is sent to the upstream; 0 before the first pause. */
   pausedUntilMs = 0;
   /** True once people have been notified. */
-  isTold = false;
+  isNotified = false;
   #timesMs: number[] = [];
 
   /** Records an error response. After a pause, each further error starts another, unless a whole window has passed. */
-  refused(nowMs: number, retryAfterMs = USUAL_PAUSE_MS): void {
+  addError(nowMs: number, retryAfterMs = USUAL_PAUSE_MS): void {
     if (nowMs < this.pausedUntilMs) return;
     const timesMs = this.#timesMs.slice(1 - HAMMERING_CALLS).concat(nowMs);
     this.#timesMs = timesMs;
     const isDense = timesMs.length === HAMMERING_CALLS && nowMs - (timesMs[0] ?? 0) <= HAMMERING_WINDOW_MS;
     const goesOn = this.pausedUntilMs > 0 && nowMs - this.pausedUntilMs <= HAMMERING_WINDOW_MS;
     if (isDense || goesOn) this.pausedUntilMs = nowMs + Math.min(retryAfterMs, MAX_PAUSE_MS);
-    else this.isTold = false;
+    else this.isNotified = false;
   }
 }

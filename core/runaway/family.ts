@@ -13,7 +13,7 @@ export type Explosion = { readonly agents: number; readonly isNested: boolean };
 /** The subagents that one session has started recently. */
 export class Family {
   /** The last explosion whose agents were not stopped, and until when they are held. */
-  held: (Explosion & { readonly untilMs: number; isTold: boolean }) | undefined;
+  held: (Explosion & { readonly untilMs: number; isNotified: boolean }) | undefined;
   #allMs: number[] = [];
   #nestedMs: number[] = [];
 

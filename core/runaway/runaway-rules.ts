@@ -3,7 +3,7 @@
 
 import { mix } from '../common/hash-string.ts';
 import { Conversation, type Turn } from './conversation.ts';
-import { DenialRun } from './denial-run.ts';
+import { UpstreamErrorRun } from './denial-run.ts';
 import { EXPLOSION_WINDOW_MS, type Explosion, Family } from './family.ts';
 import { RecentTable } from './recent-table.ts';
 
@@ -64,7 +64,7 @@ export const MAX_SUBJECTS = 8_192;
 
 export class RunawayRules {
   readonly #conversations = new RecentTable<Conversation>(MAX_SUBJECTS);
-  readonly #refusals = new RecentTable<DenialRun>(MAX_SUBJECTS);
+  readonly #errorRuns = new RecentTable<UpstreamErrorRun>(MAX_SUBJECTS);
   readonly #families = new RecentTable<Family>(MAX_SUBJECTS);
   /** For each agent, whether a subagent started it. Agents that started with or during an explosion are not listed. */
   readonly #isNested = new RecentTable<boolean>(MAX_SUBJECTS);
@@ -95,8 +95,12 @@ export class RunawayRules {
    */
   answered(call: SeenCall, status: number, retryAfterMs: number | undefined, nowMs: number): void {
     const key = mix(call.conversation, call.target);
-    if (status !== 429 && status < 500) this.#refusals.delete(key);
-    else (this.#refusals.get(key) ?? this.#refusals.set(key, new DenialRun())).refused(nowMs, retryAfterMs);
+    if (status !== 429 && status < 500) this.#errorRuns.delete(key);
+    else
+      (this.#errorRuns.get(key) ?? this.#errorRuns.set(key, new UpstreamErrorRun())).addError(
+        nowMs,
+        retryAfterMs,
+      );
   }
 
   /** Records the cost of a call. */
@@ -109,20 +113,20 @@ export class RunawayRules {
     const conversation =
       this.#conversations.get(subject) ?? this.#conversations.set(subject, new Conversation());
     conversation.take(turn, nowMs);
-    const { score, calls, spentMicros, isTold, sinceMs } = conversation;
+    const { score, calls, spentMicros, isNotified, sinceMs } = conversation;
     if (score < NOTE_AT) return undefined;
     const act = score < HOLD_AT ? 'note' : score >= STOP_AT && mayStop ? 'stop' : 'hold';
-    if (act === 'hold') conversation.isTold = true;
-    if (act === 'stop') conversation.forgive();
-    const isFirst = act === 'stop' || (act === 'hold' && !isTold);
+    if (act === 'hold') conversation.isNotified = true;
+    if (act === 'stop') conversation.resetCounts();
+    const isFirst = act === 'stop' || (act === 'hold' && !isNotified);
     return { rule: 'nothing_new', act, subject, isFirst, calls, spentMicros, waitedMs: nowMs - sinceMs };
   }
 
   #judgePause({ conversation: subject, target }: SeenCall, nowMs: number): RuleVerdict | undefined {
-    const run = this.#refusals.get(mix(subject, target));
+    const run = this.#errorRuns.get(mix(subject, target));
     if (run === undefined || nowMs >= run.pausedUntilMs) return undefined;
-    const isFirst = !run.isTold;
-    run.isTold = true;
+    const isFirst = !run.isNotified;
+    run.isNotified = true;
     return { rule: 'hammering', act: 'deny', subject, isFirst, forMs: run.pausedUntilMs - nowMs };
   }
 
@@ -142,12 +146,12 @@ export class RunawayRules {
       if (explosion === undefined) this.#isNested.set(agent, isNested);
       else if (mayStop)
         return { rule: 'explosion', act: 'stop', subject, isFirst: true, forMs, ...explosion };
-      else family.held = { ...explosion, untilMs: nowMs + forMs, isTold: false };
+      else family.held = { ...explosion, untilMs: nowMs + forMs, isNotified: false };
     }
     if (family.held === undefined) return undefined;
-    const { agents, isNested, untilMs, isTold } = family.held;
-    family.held.isTold = true;
+    const { agents, isNested, untilMs, isNotified } = family.held;
+    family.held.isNotified = true;
     const forMs = untilMs - nowMs;
-    return { rule: 'explosion', act: 'hold', subject, isFirst: !isTold, forMs, agents, isNested };
+    return { rule: 'explosion', act: 'hold', subject, isFirst: !isNotified, forMs, agents, isNested };
   }
 }

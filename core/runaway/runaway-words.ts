@@ -36,7 +36,7 @@ export function toCreepSentences({ calls, usualCalls }: Creep, target: string): 
   return `${found} The ${HEAVY_TODAY} heaviest are left out, so no single one explains it. No call was changed.`;
 }
 
-export type Telling = {
+export type RunawayTextContext = {
   readonly agent: string;
   readonly wallMs: number;
   /** False under Alert. */
@@ -46,11 +46,11 @@ export type Telling = {
 };
 
 /** What was detected and its consequence, for a verdict that is stronger than a note. */
-export function toSentences(verdict: Verdict, telling: Telling): string {
-  return `${toFinding(verdict, telling.agent)}. ${toConsequence(verdict, telling)}.`;
+export function toSentences(verdict: Verdict, context: RunawayTextContext): string {
+  return `${toFinding(verdict, context.agent)}. ${toConsequence(verdict, context)}.`;
 }
 
-function toConsequence(verdict: Verdict, { wallMs, isEnforced, resume }: Telling): string {
+function toConsequence(verdict: Verdict, { wallMs, isEnforced, resume }: RunawayTextContext): string {
   const waits = (what: string): string =>
     isEnforced ? `Each ${what} waits a minute` : `With Throttle each ${what} would wait a minute`;
   if (verdict.rule === 'nothing_new')

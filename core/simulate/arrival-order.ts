@@ -18,7 +18,7 @@ const MAX_CALL_MS = 24 * 60 * 60_000;
 export const MAX_OPEN_MS = 60 * 60_000;
 export const MAX_KEPT_CALLS = 100_000;
 
-type Kept = {
+type BufferedCall = {
   readonly id: string;
   readonly atMs: number;
   readonly decidedMs: number;
@@ -29,8 +29,8 @@ type Kept = {
 /** Takes lines in log order, and emits calls in arrival order as far as its bounds allow. */
 export class ArrivalOrder {
   readonly #take: (arrival: Arrival) => void;
-  readonly #byId = new Map<string, Kept>();
-  readonly #arrivals = new Agenda<Kept>();
+  readonly #byId = new Map<string, BufferedCall>();
+  readonly #arrivals = new Agenda<BufferedCall>();
 
   constructor(take: (arrival: Arrival) => void) {
     this.#take = take;

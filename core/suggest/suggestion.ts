@@ -50,14 +50,14 @@ const LEAST_BURST_MS = 500;
 const TOOL_UNITS: ReadonlySet<Unit> = new Set(['Requests', 'Concurrency']);
 
 /** A unit is left out if it would always deny more than this fraction of the observed calls. */
-const REFUSED_SHARE = 0.01;
+const DENIED_SHARE = 0.01;
 
 /**
  * The units that would deny more than 1 % of calls at any limit: dollars if models have no price, and all metered units
  * if calls cannot be parsed.
  */
 export function unitsLeftOut({ counts }: UseProfile): ReadonlySet<Unit> {
-  const most = counts.calls * REFUSED_SHARE;
+  const most = counts.calls * DENIED_SHARE;
   if (counts.unreadable > most) return METERED_UNITS;
   return new Set(counts.unpriced > most ? ['USD'] : []);
 }

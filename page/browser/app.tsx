@@ -10,10 +10,10 @@ import { setClock } from './data/clock.ts';
 import { FAST_MS, type Polled, usePolled } from './data/polled.ts';
 import { session, sessionProblem } from './data/session.ts';
 import { OverviewView } from './overview/overview-view.tsx';
-import { Header } from './views/header.tsx';
 import { Note } from './parts/note.tsx';
 import { ActivityView } from './views/activity-view.tsx';
 import { AgentPanel } from './views/agent-panel.tsx';
+import { Header } from './views/header.tsx';
 import { LimitsView } from './views/limits-view.tsx';
 import { counted, whole } from './words/amounts.ts';
 
@@ -38,7 +38,7 @@ function Figures() {
     <>
       <Header polled={polled} />
       <main class="wrap">
-        {overview && <Doubts overview={overview} problem={polled.problem} />}
+        {overview && <Warnings overview={overview} problem={polled.problem} />}
         <View polled={polled} />
         {agent === '' && <Message />}
       </main>
@@ -72,13 +72,13 @@ function Waiting({ problem }: { readonly problem: string }) {
 }
 
 /** Why the figures may be wrong. */
-function Doubts({ overview, problem }: { readonly overview: Overview; readonly problem: string }) {
+function Warnings({ overview, problem }: { readonly overview: Overview; readonly problem: string }) {
   const { connected, silent } = overview.sidecars;
-  const silence = `${whole(silent)} of ${counted(connected + silent, 'sidecar')} silent: spend may be higher.`;
+  const warning = `${whole(silent)} of ${counted(connected + silent, 'sidecar')} silent: spend may be higher.`;
   return (
     <>
       <Note text={problem} />
-      <Note text={silent === 0 ? '' : silence} />
+      <Note text={silent === 0 ? '' : warning} />
     </>
   );
 }

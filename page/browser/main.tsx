@@ -2,7 +2,7 @@
 
 import { render } from 'preact';
 import { App } from './app.tsx';
-import { followHistory } from './data/address.ts';
+import { watchHistory } from './data/address.ts';
 import { startClock } from './data/clock.ts';
 import { startSession } from './data/session.ts';
 import { keepFocus } from './parts/keep-focus.ts';
@@ -11,7 +11,7 @@ import { restoreTheme } from './parts/theme-button.tsx';
 const root = document.getElementById('page') ?? document.body;
 startSession();
 restoreTheme();
-followHistory();
+watchHistory();
 startClock();
 keepFocus(root);
 render(<App />, root);

@@ -57,13 +57,13 @@ function toReply(acting: Acting, outcomes: readonly AnswerOutcome[], allow: bool
 export async function undoAnswers(acting: Acting, ids: readonly string[]): Promise<ActReply> {
   const wanted = new Set(ids);
   const gifts = (await acting.source.acts()).answers
-    .filter(({ id, namespace }) => wanted.has(id) && reaches(acting.sight.reads, namespace))
+    .filter(({ id, namespace }) => wanted.has(id) && reaches(acting.context.reads, namespace))
     .flatMap((each) => toExtraAmount(each) ?? []);
   return takeBack(acting, gifts);
 }
 
-function findRequests({ sight }: Acting, id: string, all: readonly Approval[]): Approval[] {
-  return requestsOf(id, all, sight).filter(({ namespace }) => reaches(sight.shown, namespace));
+function findRequests({ context }: Acting, id: string, all: readonly Approval[]): Approval[] {
+  return requestsOf(id, all, context).filter(({ namespace }) => reaches(context.shown, namespace));
 }
 
 function toFailure(acting: Acting, outcome: AnswerOutcome | undefined): Problem {

@@ -28,7 +28,7 @@ const FAILURES: Readonly<Record<BudgetFailure, readonly [ProblemCode, string]>> 
 };
 
 /** An extra amount that was added, by the id of its act. */
-export type Gift = { readonly id: string; readonly bucket: BucketName };
+export type AddedAmount = { readonly id: string; readonly bucket: BucketName };
 
 /** Adds an extra amount for this period. `limit` is undefined if the viewer sees no limit with the requested id. */
 export async function allowMore(
@@ -55,7 +55,7 @@ export async function allowMore(
 }
 
 /** Takes back the unspent part of each amount. All must have the same unit. */
-export async function takeBack(acting: Acting, gifts: readonly Gift[]): Promise<ActReply> {
+export async function takeBack(acting: Acting, gifts: readonly AddedAmount[]): Promise<ActReply> {
   const rules = gifts.map(({ bucket }) => partsOfRule(bucket.ruleId));
   for (const { namespace } of rules) checkRight(acting, namespace);
   let [units, failure]: [number, BudgetFailure] = [0, 'no-such-act'];
@@ -68,10 +68,10 @@ export async function takeBack(acting: Acting, gifts: readonly Gift[]): Promise<
   return { message: `Took back ${describeAmount(rules[0]?.unit ?? 'Requests', units)}.`, undo: null };
 }
 
-async function change({ source, sight, by }: Acting, bucket: BucketName, what: BudgetChange) {
+async function change({ source, context, by }: Acting, bucket: BucketName, what: BudgetChange) {
   const id = `page-${randomBytes(8).toString('hex')}`;
   return {
     id,
-    result: await source.changeBudget({ ...what, id, bucket, by, reason: '', atMs: sight.wallMs }),
+    result: await source.changeBudget({ ...what, id, bucket, by, reason: '', atMs: context.wallMs }),
   };
 }

@@ -1,9 +1,9 @@
 // A cache of asynchronous results, each valid as long as its inputs stay the same.
 
-type Entry<T> = {
+type CacheEntry<T> = {
   readonly version: string;
   readonly madeMs: number;
-  readonly answer: Promise<T>;
+  readonly result: Promise<T>;
   weight: number;
 };
 
@@ -11,14 +11,14 @@ type Entry<T> = {
 export type Freshness = { readonly version?: string; readonly nowMs?: number; readonly notBeforeMs?: number };
 
 /** Concurrent requests for a key share one computation. Failures are not cached. */
-export class KeptAnswers<T> {
-  readonly #entries = new Map<string, Entry<T>>();
+export class AsyncCache<T> {
+  readonly #entries = new Map<string, CacheEntry<T>>();
   readonly #maxWeight: number;
-  readonly #weigh: (answer: T) => number;
+  readonly #weigh: (result: T) => number;
   #weight = 0;
 
   /** Beyond `maxWeight`, the least recently used entries are evicted. The newest stays regardless of its weight. */
-  constructor(maxWeight: number, weigh: (answer: T) => number = () => 1) {
+  constructor(maxWeight: number, weigh: (result: T) => number = () => 1) {
     this.#maxWeight = maxWeight;
     this.#weigh = weigh;
   }
@@ -31,12 +31,12 @@ export class KeptAnswers<T> {
     const known = this.#entries.get(key);
     this.#drop(key);
     const isFresh = known?.version === version && known.madeMs >= notBeforeMs;
-    const entry = isFresh ? known : { version, madeMs: nowMs, answer: make(), weight: 1 };
+    const entry = isFresh ? known : { version, madeMs: nowMs, result: make(), weight: 1 };
     this.#entries.set(key, entry);
     this.#weight += entry.weight;
     this.#makeRoomFor(key);
     if (!isFresh) void this.#settle(key, entry);
-    return entry.answer;
+    return entry.result;
   }
 
   clear(): void {
@@ -44,8 +44,8 @@ export class KeptAnswers<T> {
     this.#weight = 0;
   }
 
-  async #settle(key: string, entry: Entry<T>): Promise<void> {
-    const weight = await entry.answer.then(this.#weigh, () => undefined);
+  async #settle(key: string, entry: CacheEntry<T>): Promise<void> {
+    const weight = await entry.result.then(this.#weigh, () => undefined);
     if (this.#entries.get(key) !== entry) return;
     if (weight === undefined) return this.#drop(key);
     this.#weight += weight - entry.weight;

@@ -2,7 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { Problem } from '../../runtime/problem.ts';
-import { KeptAnswers } from './kept-answers.ts';
+import { AsyncCache } from './kept-answers.ts';
 import { type PageReply, withTag } from './page-reply.ts';
 
 const FILES: ReadonlyMap<string, readonly [name: string, type: string]> = new Map([
@@ -20,7 +20,7 @@ const FOLDERS = ['../../dashboard/', '../dashboard/', '../../dist/dashboard/'];
  * the page was not built.
  */
 export function createPageFiles(moduleUrl: string): (path: string) => Promise<PageReply> | undefined {
-  const kept = new KeptAnswers<PageReply>(FILES.size);
+  const kept = new AsyncCache<PageReply>(FILES.size);
   const read = async (name: string, type: string): Promise<PageReply> => {
     for (const folder of FOLDERS) {
       const body = await readFile(new URL(folder + name, moduleUrl), 'utf8').catch(() => undefined);

@@ -6,7 +6,7 @@ import { isTimeZone } from '../../core/common/calendar.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import { parseTimestamp } from '../../core/common/timestamp.ts';
 import { type AnswerRequest, GROUPINGS, ORDERS } from '../../core/page/page-api.ts';
-import { reaches, type Sight } from '../../core/page/sight.ts';
+import { reaches, type ViewerContext } from '../../core/page/sight.ts';
 import type { RowsQuery } from '../../core/page/spend-table.ts';
 import { MAX_REASON_LENGTH, type Stop } from '../../core/policy/stop-rule.ts';
 import { MAX_STEPS } from '../../core/policy/value/amount.ts';
@@ -20,7 +20,7 @@ export type Body = Readonly<Record<string, unknown>>;
 const LATEST_MS = Date.UTC(9999, 0);
 
 /** Throws FORBIDDEN for a namespace that the viewer may not read. */
-export function parseSight({ reads, acts }: Viewer, query: URLSearchParams, wallMs: number): Sight {
+export function parseContext({ reads, acts }: Viewer, query: URLSearchParams, wallMs: number): ViewerContext {
   const [namespace, timeZone] = [query.get('namespace') || undefined, query.get('timeZone') || 'UTC'];
   // Temporal also takes offsets and whole timestamps, with days that begin at any minute.
   if (!/^[A-Za-z][\w/+-]{0,63}$/.test(timeZone) || !isTimeZone(timeZone))
@@ -96,7 +96,7 @@ export function parseSegment(segment: string): string {
   }
 }
 
-/** See `Sight.toId`. */
+/** See `ViewerContext.toId`. */
 export function toId(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 24);
 }

@@ -4,47 +4,47 @@ import type { IncomingMessage } from 'node:http';
 import type { ActReply, SessionReply } from '../../core/page/page-api.ts';
 import type { PageSource } from '../../core/page/page-source.ts';
 import { toPageAuthor } from '../../core/page/sentences.ts';
-import type { Sight } from '../../core/page/sight.ts';
+import type { ViewerContext } from '../../core/page/sight.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { PageAccess } from './access.ts';
 import type { Acting } from './acting.ts';
 import { answer, undoAnswers } from './answer-acts.ts';
 import { allowMore, takeBack } from './budget-acts.ts';
-import { KeptAnswers } from './kept-answers.ts';
+import { AsyncCache } from './kept-answers.ts';
 import { checkOrigin, readBody } from './own-request.ts';
 import {
   type Body,
   parseAgent,
   parseAnswer,
+  parseContext,
   parseOffset,
   parseRowsQuery,
   parseSegment,
-  parseSight,
   parseSteps,
   parseStop,
 } from './page-input.ts';
 import { type PageReply, toJsonReply, toProblemReply, toViewReply } from './page-reply.ts';
-import { keptFor, keyOfSight, PageViews } from './page-views.ts';
+import { cachedFor, keyOfContext, PageViews } from './page-views.ts';
 import { resume, stop, undoStop } from './stop-acts.ts';
 import { parseUndoToken } from './undo-token.ts';
 
 const MAX_KEPT_BYTES = 4 * 1_024 * 1_024;
 
 /** `id` is the part of the path after the route's name. */
-type Asked = { readonly views: PageViews; readonly id: string; readonly query: URLSearchParams };
+type RouteRequest = { readonly views: PageViews; readonly id: string; readonly query: URLSearchParams };
 
-const VIEWS = new Map<string, (sight: Sight, asked: Asked) => Promise<object>>([
-  ['overview', (sight, { views }) => views.overview(sight)],
-  ['rows', (sight, { views, query }) => views.rows(sight, parseRowsQuery(query))],
-  ['agents/', (sight, { views, id }) => views.agent(sight, parseAgent(id))],
-  ['limits', (sight, { views, query }) => views.limits(sight, parseOffset(query))],
-  ['activity', (sight, { views, query }) => views.activity(sight, parseOffset(query))],
+const VIEWS = new Map<string, (context: ViewerContext, asked: RouteRequest) => Promise<object>>([
+  ['overview', (context, { views }) => views.overview(context)],
+  ['rows', (context, { views, query }) => views.rows(context, parseRowsQuery(query))],
+  ['agents/', (context, { views, id }) => views.agent(context, parseAgent(id))],
+  ['limits', (context, { views, query }) => views.limits(context, parseOffset(query))],
+  ['activity', (context, { views, query }) => views.activity(context, parseOffset(query))],
 ]);
 
-const ACTS = new Map<string, (acting: Acting, body: Body, asked: Asked) => Promise<ActReply>>([
+const ACTS = new Map<string, (acting: Acting, body: Body, asked: RouteRequest) => Promise<ActReply>>([
   ['POST answers/', (acting, body, { id }) => answer(acting, id, parseAnswer(body))],
-  ['POST stops', (acting, body) => stop(acting, parseStop(body, acting.sight.wallMs))],
+  ['POST stops', (acting, body) => stop(acting, parseStop(body, acting.context.wallMs))],
   ['DELETE stops/', (acting, _, { id }) => resume(acting, id)],
   ['POST extras', addExtra],
   ['POST undo', undo],
@@ -55,7 +55,7 @@ export type RouteParts = { readonly source: PageSource; readonly access: PageAcc
 export class PageRoutes {
   readonly #parts: RouteParts;
   readonly #views: PageViews;
-  readonly #replies = new KeptAnswers<PageReply>(MAX_KEPT_BYTES, ({ body }) => body.length + 20_000);
+  readonly #replies = new AsyncCache<PageReply>(MAX_KEPT_BYTES, ({ body }) => body.length + 20_000);
   /** Acts run one after the other, so that each sees the result of the one before. */
   #lastAct: Promise<unknown> = Promise.resolve();
 
@@ -75,13 +75,13 @@ export class PageRoutes {
     if (view === undefined) return this.#act(request, route, asked);
     const viewer = await access.viewer(request);
     if ('status' in viewer) return toProblemReply(viewer);
-    const sight = parseSight(viewer, query, clock.wallMs());
-    return this.#replies.get([keyOfSight(sight), path, query].join('\n'), keptFor(clock), async () =>
-      toViewReply(await view(sight, asked)),
+    const context = parseContext(viewer, query, clock.wallMs());
+    return this.#replies.get([keyOfContext(context), path, query].join('\n'), cachedFor(clock), async () =>
+      toViewReply(await view(context, asked)),
     );
   }
 
-  async #act(request: IncomingMessage, route: string, asked: Asked): Promise<PageReply> {
+  async #act(request: IncomingMessage, route: string, asked: RouteRequest): Promise<PageReply> {
     const { access, source, clock } = this.#parts;
     const act = ACTS.get(`${request.method} ${route}`);
     if (act === undefined) throw toUnknownRoute();
@@ -93,8 +93,8 @@ export class PageRoutes {
     const body = await readBody(request);
     const done = this.#lastAct
       .then(() => {
-        const sight = parseSight(actor, asked.query, clock.wallMs());
-        return act({ source, sight, by: toPageAuthor(actor.name) }, body, asked);
+        const context = parseContext(actor, asked.query, clock.wallMs());
+        return act({ source, context, by: toPageAuthor(actor.name) }, body, asked);
       })
       .finally(() => {
         this.#views.forget();
@@ -133,9 +133,9 @@ export function toUnknownRoute(): Problem {
   return new Problem('NOT_FOUND', 'There is no such route: docs/page.md lists them.');
 }
 
-async function addExtra(acting: Acting, { limit, amount }: Body, { views }: Asked): Promise<ActReply> {
+async function addExtra(acting: Acting, { limit, amount }: Body, { views }: RouteRequest): Promise<ActReply> {
   const units = parseSteps(amount);
-  const { limits } = await views.scene(acting.sight);
+  const { limits } = await views.scene(acting.context);
   return allowMore(
     acting,
     limits.all.find(({ row }) => row.id === limit),

@@ -16,12 +16,12 @@ import type {
 } from '../../core/page/page-api.ts';
 import type { PageSource, PageState, PastActs } from '../../core/page/page-source.ts';
 import { Scene } from '../../core/page/scene.ts';
-import { type Sight, toPlace } from '../../core/page/sight.ts';
+import { toNameKey, type ViewerContext } from '../../core/page/sight.ts';
 import { PAGE_ROWS, type RowsQuery, toRows, toTally, toUnused } from '../../core/page/spend-table.ts';
 import { UseTrend } from '../../core/page/use-trend.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { type Freshness, KeptAnswers } from './kept-answers.ts';
+import { AsyncCache, type Freshness } from './kept-answers.ts';
 import { keyOfReach, SpendReader } from './spend-reader.ts';
 
 const REUSE_MS = 1_000;
@@ -34,13 +34,13 @@ const QUARTER_MS = 15 * 60_000;
 const MANY_AGENTS = 1_000;
 
 /** Accepts cached results that are younger than this many seconds. */
-export function keptFor(clock: Clock, seconds = 1): Freshness {
+export function cachedFor(clock: Clock, seconds = 1): Freshness {
   const nowMs = clock.nowMs();
   return { nowMs, notBeforeMs: nowMs - seconds * REUSE_MS + 1 };
 }
 
-/** A cache key that is equal for sights that see the same data. */
-export function keyOfSight({ reads, acts, shown, timeZone }: Sight): string {
+/** A cache key that is equal for contexts that see the same data. */
+export function keyOfContext({ reads, acts, shown, timeZone }: ViewerContext): string {
   return [...[reads, acts, shown].map(keyOfReach), timeZone].join('\n');
 }
 
@@ -50,18 +50,18 @@ export class PageViews {
   readonly #clock: Clock;
   readonly #spend: SpendReader;
   readonly #trend = new UseTrend();
-  readonly #state = new KeptAnswers<PageState>(1);
-  readonly #acts = new KeptAnswers<PastActs>(1);
-  readonly #scenes = new KeptAnswers<Scene>(16);
-  readonly #days = new KeptAnswers<Days>(64);
-  readonly #forecasts = new KeptAnswers<Forecast | null>(256);
+  readonly #state = new AsyncCache<PageState>(1);
+  readonly #acts = new AsyncCache<PastActs>(1);
+  readonly #scenes = new AsyncCache<Scene>(16);
+  readonly #days = new AsyncCache<Days>(64);
+  readonly #forecasts = new AsyncCache<Forecast | null>(256);
   #agentCount = 0;
 
   constructor(source: PageSource, clock: Clock) {
     this.#source = source;
     this.#clock = clock;
     this.#spend = new SpendReader(source.history, () =>
-      this.#agentCount > MANY_AGENTS ? keptFor(clock, 10) : undefined,
+      this.#agentCount > MANY_AGENTS ? cachedFor(clock, 10) : undefined,
     );
   }
 
@@ -70,40 +70,44 @@ export class PageViews {
     for (const kept of [this.#state, this.#acts, this.#scenes]) kept.clear();
   }
 
-  scene(sight: Sight): Promise<Scene> {
-    const fresh = keptFor(this.#clock);
-    return this.#scenes.get(keyOfSight(sight), fresh, async () => {
+  scene(context: ViewerContext): Promise<Scene> {
+    const fresh = cachedFor(this.#clock);
+    return this.#scenes.get(keyOfContext(context), fresh, async () => {
       const state = await this.#state.get('', fresh, () => this.#source.state());
       this.#agentCount = state.agents.length;
       await nextTurn();
-      const scene = new Scene(state, sight, this.#trend);
+      const scene = new Scene(state, context, this.#trend);
       await nextTurn();
       return scene;
     });
   }
 
-  async overview(sight: Sight): Promise<Overview> {
-    const [scene, days] = await Promise.all([this.scene(sight), this.#daysOf(sight)]);
+  async overview(context: ViewerContext): Promise<Overview> {
+    const [scene, days] = await Promise.all([this.scene(context), this.#daysOf(context)]);
     const [totals, agents, namespaces] = await Promise.all([
-      this.#spend.totals(sight.shown, days, sight.wallMs),
+      this.#spend.totals(context.shown, days, context.wallMs),
       this.#countAgents(scene, days),
       this.#namespacesOf(scene, days),
     ]);
-    const rest = await this.#forecast(sight, days, totals.past);
+    const rest = await this.#forecast(context, days, totals.past);
     return toOverview(scene, { ...totals, days, agents, namespaces, rest });
   }
 
-  async rows(sight: Sight, query: RowsQuery): Promise<RowsReply> {
-    const [scene, days] = await Promise.all([this.scene(sight), this.#daysOf(sight)]);
-    const tallies = await this.#spend.tallies({ reach: sight.shown }, query.by, days);
+  async rows(context: ViewerContext, query: RowsQuery): Promise<RowsReply> {
+    const [scene, days] = await Promise.all([this.scene(context), this.#daysOf(context)]);
+    const tallies = await this.#spend.tallies({ reach: context.shown }, query.by, days);
     await nextTurn();
     return toRows(tallies, query, scene);
   }
 
   /** The name must identify one agent among the shown namespaces. */
-  async agent(sight: Sight, name: string): Promise<AgentReply> {
-    const [scene, days, past] = await Promise.all([this.scene(sight), this.#daysOf(sight), this.#pastActs()]);
-    const tallies = await this.#spend.tallies({ reach: sight.shown, agent: name }, 'agent', days);
+  async agent(context: ViewerContext, name: string): Promise<AgentReply> {
+    const [scene, days, past] = await Promise.all([
+      this.scene(context),
+      this.#daysOf(context),
+      this.#pastActs(),
+    ]);
+    const tallies = await this.#spend.tallies({ reach: context.shown, agent: name }, 'agent', days);
     const running = [...scene.agents.values()].filter(({ agent }) => agent === name);
     const blocked = scene.causes.flatMap(({ agents }) => agents.filter((each) => each.name === name));
     const [namespace, other] = new Set(
@@ -113,12 +117,12 @@ export class PageViews {
       throw new Problem('NOT_FOUND', 'No agent of this name has called this month or in the last 14 days.');
     if (other !== undefined)
       throw new Problem('INVALID', 'Several namespaces have an agent of this name: choose one namespace.');
-    const tally = tallies.get(toPlace(namespace, name)) ?? toTally(toUnused({ namespace, name }));
+    const tally = tallies.get(toNameKey(namespace, name)) ?? toTally(toUnused({ namespace, name }));
     return toAgentView(tally, await this.#spend.parts(tally, days.today), past, scene);
   }
 
-  async limits(sight: Sight, offset: number): Promise<LimitsReply> {
-    const { state, sidecars, limits } = await this.scene(sight);
+  async limits(context: ViewerContext, offset: number): Promise<LimitsReply> {
+    const { state, sidecars, limits } = await this.scene(context);
     return {
       revision: state.revision,
       sidecars: { connected: sidecars.connected, behind: sidecars.behind },
@@ -127,21 +131,21 @@ export class PageViews {
     };
   }
 
-  async activity(sight: Sight, offset: number): Promise<ActivityReply> {
-    const { rows, total } = toActRows(await this.#pastActs(), sight, { offset, count: PAGE_ROWS });
+  async activity(context: ViewerContext, offset: number): Promise<ActivityReply> {
+    const { rows, total } = toActRows(await this.#pastActs(), context, { offset, count: PAGE_ROWS });
     return { acts: rows, after: toAfter(offset, total) };
   }
 
   #pastActs(): Promise<PastActs> {
-    return this.#acts.get('', keptFor(this.#clock), () => this.#source.acts());
+    return this.#acts.get('', cachedFor(this.#clock), () => this.#source.acts());
   }
 
-  #daysOf(sight: Sight): Promise<Days> {
-    const version = String(Math.floor(sight.wallMs / QUARTER_MS));
-    return this.#days.get(sight.timeZone, { version }, async () => daysAt(sight));
+  #daysOf(context: ViewerContext): Promise<Days> {
+    const version = String(Math.floor(context.wallMs / QUARTER_MS));
+    return this.#days.get(context.timeZone, { version }, async () => daysAt(context));
   }
 
-  #forecast({ shown, timeZone, wallMs }: Sight, days: Days, spent: readonly number[]) {
+  #forecast({ shown, timeZone, wallMs }: ViewerContext, days: Days, spent: readonly number[]) {
     const fromMs = wallMs - (wallMs % QUARTER_MS);
     return this.#forecasts.get(keyOfReach(shown) + timeZone, { version: [fromMs, spent].join() }, async () =>
       forecastRest(
@@ -154,15 +158,15 @@ export class PageViews {
     );
   }
 
-  async #countAgents({ sight, agents }: Scene, days: Days): Promise<Overview['agents']> {
-    const tallies = await this.#spend.tallies({ reach: sight.shown }, 'agent', days);
+  async #countAgents({ context, agents }: Scene, days: Days): Promise<Overview['agents']> {
+    const tallies = await this.#spend.tallies({ reach: context.shown }, 'agent', days);
     const all = [...agents.values()].map(({ namespace, agent: name }) => ({ namespace, name }));
     for (const [place, { namespace, name, month, calls, denied }] of tallies)
       if (month + calls + denied > 0 && !agents.has(place)) all.push({ namespace, name });
     return { count: all.length, only: all.length === 1 ? (all[0] ?? null) : null };
   }
 
-  async #namespacesOf({ sight: { reads }, state }: Scene, days: Days): Promise<string[]> {
+  async #namespacesOf({ context: { reads }, state }: Scene, days: Days): Promise<string[]> {
     const names = new Set(reads === 'all' ? [] : reads);
     if (reads === 'all') {
       for (const { name } of (await this.#spend.tallies({ reach: reads }, 'namespace', days)).values())

@@ -5,7 +5,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { HOUR_MS } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryReader, HistoryRow, Span } from '../../core/history/usage-history.ts';
 import type { AgentParts } from '../../core/page/agent-view.ts';
-import type { Named } from '../../core/page/causes.ts';
+import type { NamedAgent } from '../../core/page/causes.ts';
 import type { Days } from '../../core/page/days.ts';
 import type { Grouping } from '../../core/page/page-api.ts';
 import type { Reach } from '../../core/page/sight.ts';
@@ -13,11 +13,11 @@ import {
   addPast,
   PAST_DAYS,
   type PastSpend,
+  type SpanUse,
   type Tally,
   toTallies,
-  type Use,
 } from '../../core/page/spend-table.ts';
-import { type Freshness, KeptAnswers } from './kept-answers.ts';
+import { AsyncCache, type Freshness } from './kept-answers.ts';
 import { toId } from './page-input.ts';
 
 /** The most rows in each cache. A cached result weighs OVERHEAD more than its rows. */
@@ -27,16 +27,16 @@ const OVERHEAD = 20;
 /** Which sums to read. With `agent`: only those of agents with that name. */
 export type Selection = { readonly reach: Reach; readonly agent?: string };
 
-type Question = Selection & Pick<HistoryQuery, 'by'>;
+type SpendQuery = Selection & Pick<HistoryQuery, 'by'>;
 
 /** Methods reject as the history does. */
 export class SpendReader {
   readonly #history: HistoryReader;
   readonly #freshness: () => Freshness | undefined;
-  readonly #revisions = new KeptAnswers<readonly number[]>(256);
-  readonly #rows = new KeptAnswers<readonly HistoryRow[]>(MAX_ROWS, ({ length }) => length + OVERHEAD);
-  readonly #past = new KeptAnswers<Map<string, PastSpend>>(MAX_ROWS / 2, ({ size }) => size + OVERHEAD);
-  readonly #tallies = new KeptAnswers<Map<string, Tally>>(MAX_ROWS / 2, ({ size }) => size + OVERHEAD);
+  readonly #revisions = new AsyncCache<readonly number[]>(256);
+  readonly #rows = new AsyncCache<readonly HistoryRow[]>(MAX_ROWS, ({ length }) => length + OVERHEAD);
+  readonly #past = new AsyncCache<Map<string, PastSpend>>(MAX_ROWS / 2, ({ size }) => size + OVERHEAD);
+  readonly #tallies = new AsyncCache<Map<string, Tally>>(MAX_ROWS / 2, ({ size }) => size + OVERHEAD);
 
   /** `freshness` gives the age that sums may have; undefined if they must be current. */
   constructor(history: HistoryReader, freshness: () => Freshness | undefined) {
@@ -62,14 +62,14 @@ export class SpendReader {
 
   /** Each name that has used anything in the month or in the last 14 days, by `toPlace`. */
   async tallies(selection: Selection, grouping: Grouping, days: Days): Promise<ReadonlyMap<string, Tally>> {
-    const question: Question = {
+    const question: SpendQuery = {
       ...selection,
       by: grouping === 'agent' ? ['namespace', 'agent'] : [grouping],
     };
     const spans = toPastSpans(days);
     const revisions = await this.#revisionsOf([...spans, days.today]);
     const key = keyOf(question, days.today);
-    const usesOf = async (span: Span, at: number): Promise<Use[]> =>
+    const usesOf = async (span: Span, at: number): Promise<SpanUse[]> =>
       (await this.#query(question, span, revisions[at])).map((row) => toUse(row, grouping));
     const sumPast = async (): Promise<Map<string, PastSpend>> => {
       const rows = new Map<string, PastSpend>();
@@ -87,7 +87,7 @@ export class SpendReader {
     });
   }
 
-  async parts({ namespace, name: agent }: Named, today: Span): Promise<AgentParts> {
+  async parts({ namespace, name: agent }: NamedAgent, today: Span): Promise<AgentParts> {
     const [revision] = await this.#revisionsOf([today]);
     const by = (part: keyof AgentParts) =>
       this.#query({ reach: new Set([namespace]), agent, by: [part] }, today, revision);
@@ -100,7 +100,7 @@ export class SpendReader {
     return fresh ? this.#revisions.get(spans.map(({ fromMs }) => fromMs).join(), fresh, read) : read();
   }
 
-  async #query(question: Question, { fromMs, toMs }: Span, revision = 0): Promise<readonly HistoryRow[]> {
+  async #query(question: SpendQuery, { fromMs, toMs }: Span, revision = 0): Promise<readonly HistoryRow[]> {
     const { reach, agent, by } = question;
     if (revision === 0 || (reach !== 'all' && reach.size === 0)) return [];
     const where = {
@@ -118,7 +118,7 @@ export function keyOfReach(reach: Reach): string {
   return reach === 'all' ? reach : toId(JSON.stringify([...reach].sort()));
 }
 
-function keyOf({ reach, agent, by }: Question, { fromMs, toMs }: Span): string {
+function keyOf({ reach, agent, by }: SpendQuery, { fromMs, toMs }: Span): string {
   return JSON.stringify([keyOfReach(reach), agent, by, fromMs, toMs]);
 }
 
@@ -133,7 +133,7 @@ function toPastSpans({ past, month }: Days) {
     : days;
 }
 
-function toUse(row: HistoryRow, grouping: Grouping): Use {
+function toUse(row: HistoryRow, grouping: Grouping): SpanUse {
   const namespace = grouping === 'agent' ? (row.namespace ?? '') : '';
   return {
     namespace,

@@ -7,18 +7,18 @@ import { parseBucketName } from '../../core/extra/budget-name.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
 import { Problem } from '../../runtime/problem.ts';
 
-export type Undo =
+export type UndoToken =
   /** `id` identifies a target. `second` is the stored time at which it was stopped or resumed. */
   | { readonly of: 'stop' | 'resume'; readonly id: string; readonly second: number }
   | { readonly of: 'extra'; readonly id: string; readonly bucket: BucketName }
   | { readonly of: 'answers'; readonly ids: readonly string[] };
 
-export function toUndoToken(undo: Undo): string {
+export function toUndoToken(undo: UndoToken): string {
   return Buffer.from(JSON.stringify(undo)).toString('base64url');
 }
 
 /** Throws a Problem (INVALID). */
-export function parseUndoToken(token: unknown): Undo {
+export function parseUndoToken(token: unknown): UndoToken {
   const data = decode(token);
   const { of, id, second, ids } = data;
   const bucket = parseBucketName(data.bucket);

@@ -1,7 +1,7 @@
 // The attributes of a call that an expression can read.
 
 import { type Call, UNKNOWN, UNREADABLE_ARGS, UNREADABLE_MODEL } from '../../call/call.ts';
-import { Json, toCel, UnreadableJson } from './json.ts';
+import { CelJson, toCel, UnreadableJson } from './json.ts';
 
 /** For each attribute: its type in the CEL library, and its sentence in the reference, which keeps this order. */
 export const ATTRIBUTES = {
@@ -43,7 +43,7 @@ export class CallAttributes {
       path: toCel(call.path),
       inputTokens: isReadable ? BigInt(call.inputTokens) : null,
       maxOutputTokens: isReadable ? BigInt(call.maxOutputTokens) : null,
-      args: args === UNREADABLE_ARGS ? new UnreadableJson() : new Json(args),
+      args: args === UNREADABLE_ARGS ? new UnreadableJson() : new CelJson(args),
     };
     Object.assign(this, attributes);
   }

@@ -2,7 +2,7 @@
 
 import { Environment } from '@marcbachmann/cel-js';
 import { ATTRIBUTES, CallAttributes } from './attributes.ts';
-import { compareJson, Json } from './json.ts';
+import { CelJson, compareJson } from './json.ts';
 
 const CALCULATIONS: Readonly<Record<string, (a: number, b: number) => number>> = {
   '+': (a, b) => a + b,
@@ -25,16 +25,16 @@ function createEnvironment(): Environment {
       homogeneousAggregateLiterals: false,
       limits: { maxAstNodes: 512, maxDepth: 32, maxListElements: 256, maxMapEntries: 0, maxCallArguments: 4 },
     })
-      .registerType('Json', Json)
-      .registerFunction('size(Json): int', ({ length }: Json) => BigInt(length))
-      .registerFunction('Json.size(): int', ({ length }: Json) => BigInt(length))
-      .registerFunction('Json.startsWith(string): bool', ({ text }: Json, start: string) =>
+      .registerType('Json', CelJson)
+      .registerFunction('size(Json): int', ({ length }: CelJson) => BigInt(length))
+      .registerFunction('Json.size(): int', ({ length }: CelJson) => BigInt(length))
+      .registerFunction('Json.startsWith(string): bool', ({ text }: CelJson, start: string) =>
         text.startsWith(start),
       )
-      .registerFunction('Json.endsWith(string): bool', ({ text }: Json, end: string) => text.endsWith(end))
-      .registerOperator('dyn in Json', (item: unknown, json: Json) => json.includes(item))
-      .registerOperator('Json == string', (json: Json, text: string) => json.equals(text))
-      .registerOperator('dyn<Json> in list<string>', (json: Json, texts: string[]) =>
+      .registerFunction('Json.endsWith(string): bool', ({ text }: CelJson, end: string) => text.endsWith(end))
+      .registerOperator('dyn in Json', (item: unknown, json: CelJson) => json.includes(item))
+      .registerOperator('Json == string', (json: CelJson, text: string) => json.equals(text))
+      .registerOperator('dyn<Json> in list<string>', (json: CelJson, texts: string[]) =>
         texts.some((text) => json.equals(text)),
       )
       .registerOperator('Json == Json', compareJson)

@@ -16,11 +16,11 @@ const NOT_KNOWN = new Error('not known');
 export function toCel(json: unknown): unknown {
   const isText = typeof json === 'string';
   const isOwn = isText ? json.length <= MAX_TEXT : typeof json !== 'object' || json === null;
-  return isOwn ? json : new Json(json as string | object);
+  return isOwn ? json : new CelJson(json as string | object);
 }
 
 /** A map, a list or a long text. It extends Map because the library reads elements by `get` and iterates by `keys`. */
-export class Json extends Map<unknown, unknown> {
+export class CelJson extends Map<unknown, unknown> {
   readonly #value: string | object;
 
   constructor(value: string | object) {
@@ -72,7 +72,7 @@ export class Json extends Map<unknown, unknown> {
 }
 
 /** A map whose fields are unknown. Null would not do: the library treats it as empty, so has() would be false. */
-export class UnreadableJson extends Json {
+export class UnreadableJson extends CelJson {
   constructor() {
     super({});
   }

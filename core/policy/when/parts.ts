@@ -84,9 +84,9 @@ function extentOfMacro(node: ASTNode & { op: 'rcall' }, names: Names): Extent {
   const element = { ...(range.element ?? range), parts: Math.max(1, range.element?.parts ?? 1) };
   const inner = new Map([...names, [String(name?.args), element]]);
   const body = bodies.map((each) => extentOf(each, inner));
-  const turn = body.reduce((sum, { parts }) => sum + parts, 1);
+  const perElement = body.reduce((sum, { parts }) => sum + parts, 1);
   return {
-    parts: range.parts + 1 + range.length * turn,
+    parts: range.parts + 1 + range.length * perElement,
     length: range.length,
     element: macro === 'map' ? largestOf(body) : element,
   };

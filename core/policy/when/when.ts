@@ -43,7 +43,7 @@ export function readWhen(source: string): ReadWhen {
   try {
     return { kind: 'valid', parts: countParts(parse(source).ast) };
   } catch (error) {
-    if (!isMistake(error)) throw error;
+    if (!isCelError(error)) throw error;
     const { code, summary, range } = error;
     const hint = Object.hasOwn(HINTS, code) ? `: ${HINTS[code]}` : '';
     return {
@@ -111,12 +111,12 @@ function parseIfValid(source: string): ParseResult | undefined {
   try {
     return parse(source);
   } catch (error) {
-    if (isMistake(error)) return undefined;
+    if (isCelError(error)) return undefined;
     throw error;
   }
 }
 
-function isMistake(error: unknown): error is ParseError | CelTypeError {
+function isCelError(error: unknown): error is ParseError | CelTypeError {
   return error instanceof ParseError || error instanceof CelTypeError;
 }
 

@@ -4,10 +4,10 @@ import type { ComponentChildren } from 'preact';
 import type { ExtraRequest, LimitRow, StopRequest } from '../../../core/page/page-api.ts';
 import { MAX_REASON_LENGTH } from '../../../core/policy/stop-rule.ts';
 import { nowMs } from '../data/clock.ts';
-import type { Change } from '../data/request.ts';
+import type { WriteRequest } from '../data/request.ts';
 import { Dialog } from '../parts/dialog.tsx';
 import { LimitName } from '../parts/figures.tsx';
-import type { AgentName } from '../parts/link.tsx';
+import type { AgentRef } from '../parts/link.tsx';
 import { parseField, toField, unitWord } from '../words/amounts.ts';
 import { keyWords, spanWords, usedWords } from '../words/limits.ts';
 import { HOUR_MS, nextMidnight } from '../words/times.ts';
@@ -33,7 +33,7 @@ export function ActDialog() {
     case 'more':
       return <MoreDialog who={open.who} limit={open.limit} />;
     case 'code':
-      return <Asking title={open.act.title} verb={open.act.verb} toChange={() => open.act.change} />;
+      return <FormDialog title={open.act.title} verb={open.act.verb} toChange={() => open.act.change} />;
     case 'sign-in':
       return (
         <Dialog kind="ask" title="Sign in to answer" onClose={closeDialog}>
@@ -43,15 +43,15 @@ export function ActDialog() {
   }
 }
 
-function StopDialog({ agent: { name, namespace } }: { readonly agent: AgentName }) {
-  const toChange = (entered: Entered): Change => {
+function StopDialog({ agent: { name, namespace } }: { readonly agent: AgentRef }) {
+  const toChange = (entered: Entered): WriteRequest => {
     const untilMs = ENDS[entered('until')]?.(nowMs.value);
     const until = untilMs === undefined ? null : new Date(untilMs).toISOString();
     const body: StopRequest = { on: { namespace, agent: name }, until, reason: entered('reason') };
     return { method: 'POST', path: 'stops', body };
   };
   return (
-    <Asking
+    <FormDialog
       title={
         <>
           Stop <bdi>{name}</bdi>?
@@ -71,21 +71,21 @@ function StopDialog({ agent: { name, namespace } }: { readonly agent: AgentName 
         ))}
       </fieldset>
       <Field label="Reason, for your team (optional)" name="reason" maxLength={MAX_REASON_LENGTH} />
-    </Asking>
+    </FormDialog>
   );
 }
 
 function MoreDialog({ who, limit }: { readonly who: string; readonly limit: LimitRow }) {
   const { unit, quota } = limit;
   const fifth = toField(unit, Math.ceil(Number((quota / 5).toPrecision(2))));
-  const toChange = (entered: Entered): Change | string => {
+  const toChange = (entered: Entered): WriteRequest | string => {
     const amount = parseField(unit, entered('amount'));
     if (amount === undefined) return `Write an amount above 0, such as ${fifth}.`;
     return { method: 'POST', path: 'extras', body: { limit: limit.id, amount } satisfies ExtraRequest };
   };
   const label = `More ${unitWord(unit)} ${spanWords(limit)}`;
   return (
-    <Asking
+    <FormDialog
       title={
         <>
           Allow <bdi>{who}</bdi> more
@@ -99,19 +99,19 @@ function MoreDialog({ who, limit }: { readonly who: string; readonly limit: Limi
         <LimitName limit={limit} />, for <bdi>{keyWords(limit)}</bdi>: {usedWords(limit)}.
       </p>
       <Field label={label} name="amount" inputMode="decimal" defaultValue={fifth} required />
-    </Asking>
+    </FormDialog>
   );
 }
 
-type AskingProps = {
+type FormDialogProps = {
   readonly title: ComponentChildren;
   readonly verb: string;
   /** The request, or what is wrong with the fields. */
-  readonly toChange: (entered: Entered) => Change | string;
+  readonly toChange: (entered: Entered) => WriteRequest | string;
   readonly children?: ComponentChildren;
 };
 
-function Asking({ title, verb, toChange, children }: AskingProps) {
+function FormDialog({ title, verb, toChange, children }: FormDialogProps) {
   const submit = async (entered: Entered): Promise<string> => {
     const change = toChange(entered);
     return typeof change === 'string' ? change : perform(change, entered('code'));

@@ -3,15 +3,15 @@
 import { batch, signal } from '@preact/signals';
 import type { ActReply, LimitRow } from '../../../core/page/page-api.ts';
 import { refresh } from '../data/polled.ts';
-import { type Change, send } from '../data/request.ts';
+import { send, type WriteRequest } from '../data/request.ts';
 import { session } from '../data/session.ts';
-import type { AgentName } from '../parts/link.tsx';
+import type { AgentRef } from '../parts/link.tsx';
 
 /** An act that needs no further input. `title` describes it in full, and `verb` labels its button. */
-export type Act = { readonly title: string; readonly verb: string; readonly change: Change };
+export type Act = { readonly title: string; readonly verb: string; readonly change: WriteRequest };
 
 export type OpenDialog =
-  | { readonly kind: 'stop'; readonly agent: AgentName }
+  | { readonly kind: 'stop'; readonly agent: AgentRef }
   | { readonly kind: 'more'; readonly who: string; readonly limit: LimitRow }
   | { readonly kind: 'code'; readonly act: Act }
   | { readonly kind: 'sign-in' };
@@ -47,7 +47,7 @@ export async function start(act: Act): Promise<void> {
  * Sends an act. If it succeeded or conflicted, shows the result and returns ''. Otherwise returns the error, for a
  * retry.
  */
-export async function perform(change: Change, code: string): Promise<string> {
+export async function perform(change: WriteRequest, code: string): Promise<string> {
   const reply = await send<ActReply>(change, code);
   refresh();
   if (reply.kind === 'failed' && reply.status === 0)

@@ -1,7 +1,7 @@
 // The buttons for acts. Each names its action, and for screen readers also its target.
 
 import type { Blocked, LimitRow } from '../../../core/page/page-api.ts';
-import type { AgentName } from '../parts/link.tsx';
+import type { AgentRef } from '../parts/link.tsx';
 import { counted, exactAmount } from '../words/amounts.ts';
 import { type Act, dialog, type OpenDialog, start } from './act.ts';
 
@@ -39,7 +39,7 @@ export function MoreButton({ who, limit }: { readonly who: string; readonly limi
   );
 }
 
-export function StopButton({ agent }: { readonly agent: AgentName }) {
+export function StopButton({ agent }: { readonly agent: AgentRef }) {
   return <DialogButton text="Stop…" label={`Stop… ${agent.name}`} opens={{ kind: 'stop', agent }} />;
 }
 

@@ -47,7 +47,7 @@ export function go(change: Partial<Address>, how: 'pushState' | 'replaceState' =
   if (toHref({}) !== before) history[how](null, '', toHref({}));
 }
 
-export function followHistory(): void {
+export function watchHistory(): void {
   addEventListener('popstate', () => {
     address.value = parseAddress(location.search);
   });

@@ -11,7 +11,7 @@ export type Pages = {
   readonly next: ((rows: number) => void) | undefined;
 };
 
-type Turn = { readonly after: string; readonly skipped: number };
+type PageCursor = { readonly after: string; readonly skipped: number };
 
 /** Polls the shown page. A change of parameters goes back to the first page. */
 export function usePages<Value extends { readonly after: string | null }>(
@@ -19,21 +19,21 @@ export function usePages<Value extends { readonly after: string | null }>(
   parameters: Readonly<Record<string, string>>,
 ): Polled<Value> & { readonly pages: Pages } {
   const question = JSON.stringify(parameters);
-  const [turned, setTurned] = useState({ question, turns: [] as readonly Turn[] });
-  if (turned.question !== question) setTurned({ question, turns: [] });
-  const turns = turned.question === question ? turned.turns : [];
-  const { after, skipped } = turns.at(-1) ?? { after: '', skipped: 0 };
+  const [paging, setPaging] = useState({ question, cursors: [] as readonly PageCursor[] });
+  if (paging.question !== question) setPaging({ question, cursors: [] });
+  const cursors = paging.question === question ? paging.cursors : [];
+  const { after, skipped } = cursors.at(-1) ?? { after: '', skipped: 0 };
   const polled = usePolled<Value>(path, { ...parameters, after }, SLOW_MS);
   const following = polled.value?.after ?? null;
-  const turnTo = (to: readonly Turn[]): void => setTurned({ question, turns: to });
+  const goTo = (to: readonly PageCursor[]): void => setPaging({ question, cursors: to });
   const pages: Pages = {
     skipped,
-    previous: turns.length === 0 ? undefined : () => turnTo(turns.slice(0, -1)),
+    previous: cursors.length === 0 ? undefined : () => goTo(cursors.slice(0, -1)),
     // While the next page is loading, `following` still names it.
     next:
       following === null || following === after
         ? undefined
-        : (rows) => turnTo([...turns, { after: following, skipped: skipped + rows }]),
+        : (rows) => goTo([...cursors, { after: following, skipped: skipped + rows }]),
   };
   return { ...polled, pages };
 }

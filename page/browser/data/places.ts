@@ -3,7 +3,11 @@
 import { useRef } from 'preact/hooks';
 
 /** The rows in the order in which they were first shown for this `question`. New ones fill the gaps, then follow. */
-export function usePlaces<Row>(rows: readonly Row[], question: string, keyOf: (row: Row) => string): Row[] {
+export function useStableOrder<Row>(
+  rows: readonly Row[],
+  question: string,
+  keyOf: (row: Row) => string,
+): Row[] {
   const shown = useRef({ question, keys: [] as string[] });
   const keys = shown.current.question === question ? shown.current.keys : [];
   const byKey = new Map(rows.map((row) => [keyOf(row), row]));

@@ -3,7 +3,7 @@
 import { signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
 import { isVisible } from './clock.ts';
-import { type Reply, read, toUrl } from './request.ts';
+import { type FetchResult, read, toUrl } from './request.ts';
 import { readSession } from './session.ts';
 
 /** The poll intervals: fast for the overview and an agent, slow for lists. */
@@ -44,17 +44,17 @@ export function usePolled<Value>(
   return polled;
 }
 
-function after<Value>(before: Polled<Value>, url: string, reply: Reply<Value>): Polled<Value> {
+function after<Value>(before: Polled<Value>, url: string, reply: FetchResult<Value>): Polled<Value> {
   if (reply.kind === 'value') return { value: reply.value, url, confirmedMs: Date.now(), problem: '' };
   // Drop the value of another URL: it would look like the result for this one.
   return { ...(before.url === url ? before : NOTHING), problem: reply.detail };
 }
 
 /** Starts polling, and returns the function that stops it. */
-function poll<Value>(url: string, everyMs: number, take: (reply: Reply<Value>) => void): () => void {
+function poll<Value>(url: string, everyMs: number, take: (reply: FetchResult<Value>) => void): () => void {
   let timer: number | undefined;
   let isEnded = false;
-  const ask = async (known?: Reply<Value>): Promise<void> => {
+  const ask = async (known?: FetchResult<Value>): Promise<void> => {
     const reply = await read(url, known);
     if (isEnded) return;
     timer = setTimeout(() => void ask(reply), everyMs);

@@ -6,11 +6,17 @@ const TIMEOUT_MS = 30_000;
 const NO_ANSWER = 'Flyball does not answer. Check that it still runs.';
 
 /** `status` is 0 if no response came. `detail` is a sentence for the user. */
-export type Failure = { readonly kind: 'failed' } & ProblemReply;
-export type Reply<Value> = { readonly kind: 'value'; readonly value: Value; readonly etag: string } | Failure;
+export type FetchFailure = { readonly kind: 'failed' } & ProblemReply;
+export type FetchResult<Value> =
+  | { readonly kind: 'value'; readonly value: Value; readonly etag: string }
+  | FetchFailure;
 
 /** A request that changes something. */
-export type Change = { readonly method: 'POST' | 'DELETE'; readonly path: string; readonly body?: object };
+export type WriteRequest = {
+  readonly method: 'POST' | 'DELETE';
+  readonly path: string;
+  readonly body?: object;
+};
 
 /** The address of a route, with the reader's time zone and the parameters that are not ''. */
 export function toUrl(path: string, parameters: Readonly<Record<string, string>> = {}): string {
@@ -20,20 +26,24 @@ export function toUrl(path: string, parameters: Readonly<Record<string, string>>
 }
 
 /** Reads a URL. Returns `known` again if the server responds with 304. Never rejects. */
-export function read<Value>(url: string, known?: Reply<Value>): Promise<Reply<Value>> {
+export function read<Value>(url: string, known?: FetchResult<Value>): Promise<FetchResult<Value>> {
   const isKnown = known?.kind === 'value' && known.etag !== '';
   return request(url, { headers: isKnown ? { 'if-none-match': known.etag } : {} }, known);
 }
 
 /** Sends a change. `code` is the code of the terminal, if one is needed. Never rejects. */
-export function send<Value>({ method, path, body }: Change, code = ''): Promise<Reply<Value>> {
+export function send<Value>({ method, path, body }: WriteRequest, code = ''): Promise<FetchResult<Value>> {
   // A header takes only some characters, and fetch would throw for others.
   const proof = code === '' ? {} : { 'flyball-code': code.replace(/[^ -~]/g, '?') };
   const headers = { 'content-type': 'application/json', ...proof };
   return request(toUrl(path), { method, headers, body: body ? JSON.stringify(body) : null });
 }
 
-async function request<Value>(url: string, init: RequestInit, known?: Reply<Value>): Promise<Reply<Value>> {
+async function request<Value>(
+  url: string,
+  init: RequestInit,
+  known?: FetchResult<Value>,
+): Promise<FetchResult<Value>> {
   try {
     const response = await fetch(url, {
       ...init,

@@ -4,7 +4,7 @@ import type { AgentReply, Blocked, Overview } from '../../../core/page/page-api.
 import { BlockedButtons, StopButton, whoIsBlocked } from '../acts/buttons.tsx';
 import { nowMs } from '../data/clock.ts';
 import { FAST_MS, usePolled } from '../data/polled.ts';
-import { AgentLink, type AgentName, Link, Name } from '../parts/link.tsx';
+import { AgentLink, type AgentRef, Link, Name } from '../parts/link.tsx';
 import { counted } from '../words/amounts.ts';
 import { blockedWords, quotaWords, STATE_WORDS, spanWords } from '../words/limits.ts';
 import { clockTime, duration } from '../words/times.ts';
@@ -95,7 +95,7 @@ function whenWords({ state, answerBy, until, since }: Blocked, now: number): [st
 }
 
 /** If there is only one agent, it is shown even while it runs. */
-function OnlyLine({ agent }: { readonly agent: AgentName }) {
+function OnlyLine({ agent }: { readonly agent: AgentRef }) {
   const path = `agents/${encodeURIComponent(agent.name)}`;
   const { value } = usePolled<AgentReply>(path, { namespace: agent.namespace }, FAST_MS);
   return (

@@ -11,7 +11,7 @@ import {
 } from '../../../core/page/page-api.ts';
 import { go } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
-import { usePlaces } from '../data/places.ts';
+import { useStableOrder } from '../data/places.ts';
 import { LimitUse, Spark, Usd } from '../parts/figures.tsx';
 import { AgentLink, Link, Name } from '../parts/link.tsx';
 import { counted, percent, whole } from '../words/amounts.ts';
@@ -45,7 +45,7 @@ export function SpendTable({
 }) {
   const asked = new URLSearchParams(url.slice(url.indexOf('?')));
   const by = GROUPINGS.find((each) => each === asked.get('by')) ?? 'agent';
-  const rows = usePlaces(reply.rows, url, keyOf);
+  const rows = useStableOrder(reply.rows, url, keyOf);
   const columns = columnsOf(by, month, reply);
   const head = { title: titleOf(by), class: '', order: 'name' } as const;
   const line = (row: SpendRow, name: ComponentChildren) => (

@@ -35,10 +35,10 @@ export function Name({ text }: { readonly text: string }) {
   );
 }
 
-export type AgentName = { readonly name: string; readonly namespace: string };
+export type AgentRef = { readonly name: string; readonly namespace: string };
 
 /** Opens an agent. */
-export function AgentLink({ agent }: { readonly agent: AgentName }) {
+export function AgentLink({ agent }: { readonly agent: AgentRef }) {
   return (
     <Link to={{ agent: agent.name, agentNamespace: agent.namespace }}>
       <Name text={agent.name} />

@@ -8,7 +8,7 @@ import { nowMs } from '../data/clock.ts';
 import { FAST_MS, usePolled } from '../data/polled.ts';
 import { Dialog } from '../parts/dialog.tsx';
 import { Fact, LimitName, LimitUse, Usd } from '../parts/figures.tsx';
-import { type AgentName, Name } from '../parts/link.tsx';
+import { type AgentRef, Name } from '../parts/link.tsx';
 import { Note } from '../parts/note.tsx';
 import { type Column, Table } from '../parts/table.tsx';
 import { counted, whole } from '../words/amounts.ts';
@@ -54,7 +54,7 @@ const ACTS: readonly Column<ActRow>[] = [
   ],
 ];
 
-export function AgentPanel({ name, namespace }: AgentName) {
+export function AgentPanel({ name, namespace }: AgentRef) {
   const { value, problem } = usePolled<AgentReply>(
     `agents/${encodeURIComponent(name)}`,
     { namespace },
@@ -63,14 +63,14 @@ export function AgentPanel({ name, namespace }: AgentName) {
   return (
     <Dialog kind="panel" title={<bdi>{name}</bdi>} onClose={() => go({ agent: '', agentNamespace: '' })}>
       <Note text={problem} />
-      {value && <Standing agent={value} />}
+      {value && <AgentStatus agent={value} />}
       {value && <Lists agent={value} />}
       <Message />
     </Dialog>
   );
 }
 
-function Standing({ agent }: { readonly agent: AgentReply }) {
+function AgentStatus({ agent }: { readonly agent: AgentReply }) {
   const { name, blocked, state } = agent;
   const budget = blocked === null ? agent.limits.find(({ mayAdd }) => mayAdd) : undefined;
   return (

@@ -5,7 +5,7 @@ import { MoreButton } from '../acts/buttons.tsx';
 import { address } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
 import { usePages } from '../data/pages.ts';
-import { usePlaces } from '../data/places.ts';
+import { useStableOrder } from '../data/places.ts';
 import { LimitName, LimitUse } from '../parts/figures.tsx';
 import { Name } from '../parts/link.tsx';
 import { Note } from '../parts/note.tsx';
@@ -39,7 +39,7 @@ export function LimitsView() {
   const { value, url, problem, pages } = usePages<LimitsReply>('limits', {
     namespace: address.value.namespace,
   });
-  const rows = usePlaces(value?.limits ?? [], url, keyOfLimit);
+  const rows = useStableOrder(value?.limits ?? [], url, keyOfLimit);
   return (
     <section class="list">
       <h1 tabIndex={-1}>

@@ -214,13 +214,13 @@ it('errors.objective says how many calls may fail', () => {
 });
 
 describe('a provider that halves its limit', () => {
-  const without = runHalvedProvider({ seed, tellsLimits: true, isGoverned: false });
+  const without = runHalvedProvider({ seed, reportsLimits: true, isGoverned: false });
 
   it.each([
     1, 10,
   ])('and says so causes 99 percent fewer 429s behind %d sidecars, and serves nearly as much', (sidecars) => {
-    const { told429, served } = runHalvedProvider({ seed, sidecars, tellsLimits: true, isGoverned: true });
-    expect(told429).toBeLessThanOrEqual(without.told429 / 100);
+    const { got429, served } = runHalvedProvider({ seed, sidecars, reportsLimits: true, isGoverned: true });
+    expect(got429).toBeLessThanOrEqual(without.got429 / 100);
     expect(served / without.served).toBeGreaterThan(0.97);
   });
 });
@@ -307,12 +307,12 @@ describe('Retry-After', () => {
     for (const ms of [100, 200, 300])
       process.call({}, createAnswering(world, ms, 503, 10_000), () => undefined);
     world.agenda.run(1_300);
-    let toldMs = 0;
+    let announcedMs = 0;
     process.call({}, createAnswering(world, 0), ({ waitMs }) => {
-      toldMs = waitMs;
+      announcedMs = waitMs;
     });
-    expect(toldMs).toBeGreaterThanOrEqual(9_000);
-    expect(toldMs).toBeLessThan(10_500);
+    expect(announcedMs).toBeGreaterThanOrEqual(9_000);
+    expect(announcedMs).toBeLessThan(10_500);
   });
 
   it('does not go on with a longer pause of a policy that was removed and added again', () => {
@@ -324,12 +324,12 @@ describe('Retry-After', () => {
       process.adaptive.apply(planOf(spec), world.agenda.nowMs);
     process.call({}, createAnswering(world, 10, 503, 5_000), () => undefined);
     world.agenda.run(100);
-    let toldMs = 0;
+    let announcedMs = 0;
     process.call({}, createAnswering(world, 0), ({ waitMs }) => {
-      toldMs = waitMs;
+      announcedMs = waitMs;
     });
-    expect(toldMs).toBeGreaterThan(4_000);
-    expect(toldMs).toBeLessThan(6_500);
+    expect(announcedMs).toBeGreaterThan(4_000);
+    expect(announcedMs).toBeLessThan(6_500);
   });
 
   it('pauses for 30 s at most', () => {

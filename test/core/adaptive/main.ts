@@ -105,17 +105,17 @@ table(HEALTHY, (server) => {
 });
 
 const PROVIDERS = {
-  'rate headers': { tellsLimits: true },
-  'rate headers, 10 sidecars': { tellsLimits: true, sidecars: 10 },
-  'Retry-After alone': { tellsLimits: false },
+  'rate headers': { reportsLimits: true },
+  'rate headers, 10 sidecars': { reportsLimits: true, sidecars: 10 },
+  'Retry-After alone': { reportsLimits: false },
 };
 
 table(PROVIDERS, (trial) => {
   const all = seeds.map((seed) => {
     const [own, plain] = [true, false].map((isGoverned) => runHalvedProvider({ ...trial, seed, isGoverned }));
     return {
-      own: own?.told429 ?? 0,
-      plain: plain?.told429 ?? 0,
+      own: own?.got429 ?? 0,
+      plain: plain?.got429 ?? 0,
       served: (own?.served ?? 0) / (plain?.served ?? 1),
     };
   });

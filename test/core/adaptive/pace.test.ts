@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { Pace, type PaceBounds, type Seen } from '../../../core/adaptive/pace.ts';
+import { Pace, type PaceBounds, type TargetSample } from '../../../core/adaptive/pace.ts';
 
-type Step = Partial<Seen>;
+type Step = Partial<TargetSample>;
 
-const WELL: Seen = {
+const WELL: TargetSample = {
   ms: 1_000,
   sent: 100,
   served: 100,

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { isLow, ProviderRoom } from '../../../core/adaptive/provider-room.ts';
+import { isLow, ProviderHeadroom } from '../../../core/adaptive/provider-room.ts';
 
 /** Of limits whose readings are a second apart. */
 function roomOf(...limits: (readonly [perMinute: number, before: number, after: number])[]): number {
-  const room = new ProviderRoom();
-  for (const [perMinute, remaining] of limits) room.tell('', { name: 'tokens', perMinute, remaining }, 0);
+  const room = new ProviderHeadroom();
+  for (const [perMinute, remaining] of limits) room.record('', { name: 'tokens', perMinute, remaining }, 0);
   for (const [perMinute, , remaining] of limits)
-    room.tell('', { name: 'tokens', perMinute, remaining }, 1_000);
+    room.record('', { name: 'tokens', perMinute, remaining }, 1_000);
   return room.take();
 }
 
@@ -40,14 +40,14 @@ describe('the room at a provider', () => {
   });
 
   it('is told by readings that are 300 ms apart, each pair once', () => {
-    const room = new ProviderRoom();
+    const room = new ProviderHeadroom();
     const rooms = [
       [630, 1_000],
       [610, 1_299],
       [600, 1_300],
       [500, 1_400],
     ].map(([remaining = 0, nowMs = 0]) => {
-      room.tell('m', { name: 'tokens', perMinute: 6_000, remaining }, nowMs);
+      room.record('m', { name: 'tokens', perMinute: 6_000, remaining }, nowMs);
       return room.take();
     });
     expect(rooms).toEqual([

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { RightOfWay } from '../../../core/adaptive/right-of-way.ts';
+import { PriorityBackoff } from '../../../core/adaptive/right-of-way.ts';
 import { WEIGHTS } from '../../../core/policy/priority.ts';
 import { runClasses } from './classes.ts';
 import { DROPS, FROM_MS, RATE, runServers, servedIn, specOf } from './scenarios.ts';
@@ -61,7 +61,7 @@ it.each([
 describe('a trouble is left to others', () => {
   /** For each second, `x` in trouble and `.` well: `w` where the sidecar waits. */
   function waitsOf(weight: number, seconds: string): string {
-    const right = Object.assign(new RightOfWay(), { weight });
+    const right = Object.assign(new PriorityBackoff(), { weight });
     return seconds.replace(/./g, (second) =>
       right.waits({ verdict: second === 'x' ? 'slow' : 'well', ms: 1_000 }) ? 'w' : second,
     );

@@ -123,26 +123,26 @@ export function figuresOf(target: Target, { workers }: Pick<ServerOptions, 'work
 }
 
 export type ProviderTrial = Pick<Trial, 'seed' | 'sidecars'> & {
-  readonly tellsLimits: boolean;
+  readonly reportsLimits: boolean;
   readonly isGoverned: boolean;
 };
 
 /**
  * Fifty agents call a model one call after the other, and wait as they are told. The provider allows them 3,000 calls a minute, and after
- * FROM_MS half of that for five minutes. `told429`: by the provider and by Flyball together.
+ * FROM_MS half of that for five minutes. `got429`: by the provider and by Flyball together.
  */
-export function runHalvedProvider({ seed, sidecars = 1, tellsLimits, isGoverned }: ProviderTrial) {
+export function runHalvedProvider({ seed, sidecars = 1, reportsLimits, isGoverned }: ProviderTrial) {
   const world = createWorld(seed);
   const { agenda, choices } = world;
   const perMinute = (nowMs: number): number => (nowMs < FROM_MS ? 3_000 : 1_500);
-  const provider = createProvider(world, { perMinute, tellsLimits });
+  const provider = createProvider(world, { perMinute, reportsLimits });
   const limit = 'unit: Requests, rates: [{limit: 3000, window: 1m}], onLimit: {action: Hold, maxWait: 10s}';
   const policySet = planOf(specOf(limit), sidecars === 1 ? 'process' : 'cluster');
   const processes = Array.from({ length: sidecars }, () => new AdaptiveProcess(world, policySet));
-  let told429 = 0;
+  let got429 = 0;
   for (let agent = 0; agent < 50; agent++) {
     const done = (status: number, waitMs: number): void => {
-      if (status === 429) told429 += 1;
+      if (status === 429) got429 += 1;
       agenda.at(agenda.nowMs + waitMs + choices.between(1, 100), call);
     };
     const call = (): void => {
@@ -157,5 +157,5 @@ export function runHalvedProvider({ seed, sidecars = 1, tellsLimits, isGoverned 
     agenda.at(choices.between(0, 1_000), call);
   }
   agenda.run(FROM_MS + 300_000);
-  return { told429, served: servedIn(provider, FROM_MS, agenda.nowMs) };
+  return { got429, served: servedIn(provider, FROM_MS, agenda.nowMs) };
 }

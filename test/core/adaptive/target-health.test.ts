@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Seen } from '../../../core/adaptive/pace.ts';
+import type { TargetSample } from '../../../core/adaptive/pace.ts';
 import { type SentCall, TargetHealth } from '../../../core/adaptive/target-health.ts';
 import type { AdaptiveTarget } from '../../../core/policy/policy.ts';
 
@@ -47,7 +47,7 @@ class Watched {
   }
 
   /** Calls that fail at once, one after the other. */
-  refuse(count: number): this {
+  failCalls(count: number): this {
     for (let i = 0; i < count; i++) this.fail(this.send(1));
     return this;
   }
@@ -60,12 +60,12 @@ class Watched {
   }
 
   /** The clock goes on by a millisecond afterwards. */
-  step(afterMs = 400, isAtOnce = false): Omit<Seen, 'room'> | undefined {
+  step(afterMs = 400, isAtOnce = false): Omit<TargetSample, 'room'> | undefined {
     this.nowMs += afterMs + 1;
     return this.health.step(isAtOnce, this.nowMs - 1);
   }
 
-  verdict(afterMs?: number): Seen['verdict'] | undefined {
+  verdict(afterMs?: number): TargetSample['verdict'] | undefined {
     return this.step(afterMs)?.verdict;
   }
 }
@@ -73,8 +73,8 @@ class Watched {
 describe('a step', () => {
   it.each([
     ['400 ms with six answers', 400, (target: Watched) => target.answer(6, 0)],
-    ['400 ms with six answers and failures', 400, (target: Watched) => target.answer(5, 0).refuse(1)],
-    ['400 ms with trouble', 400, (target: Watched) => target.refuse(5)],
+    ['400 ms with six answers and failures', 400, (target: Watched) => target.answer(5, 0).failCalls(1)],
+    ['400 ms with trouble', 400, (target: Watched) => target.failCalls(5)],
     ['5 s with five answers', 5_000, (target: Watched) => target.answer(5, 0)],
   ])('is due after %s', (_, dueMs, play) => {
     expect([dueMs - 1, dueMs].map((ms) => play(new Watched()).step(ms)?.ms)).toEqual([undefined, dueMs]);
@@ -122,7 +122,7 @@ describe('a target is failing', () => {
     [undefined, 5],
     [50, 20],
   ])('with an objective of %s percent after %i failures in a row', (errorPercent, count) => {
-    const verdictOf = (failures: number) => new Watched({ errorPercent }).refuse(failures).verdict(5_000);
+    const verdictOf = (failures: number) => new Watched({ errorPercent }).failCalls(failures).verdict(5_000);
     expect([count - 1, count].map(verdictOf)).toEqual(['well', 'failing']);
   });
 
@@ -130,7 +130,7 @@ describe('a target is failing', () => {
     const verdictOf = (open: number) => {
       const target = new Watched();
       target.send(open);
-      return target.refuse(5).verdict(5_000);
+      return target.failCalls(5).verdict(5_000);
     };
     expect([1, 2].map(verdictOf)).toEqual(['failing', 'well']);
   });
@@ -138,17 +138,17 @@ describe('a target is failing', () => {
   it('with the next answer, once the open calls have left', () => {
     const target = new Watched();
     const open = target.send(2);
-    target.refuse(5);
+    target.failCalls(5);
     for (const call of open) target.health.ended(call);
     expect(target.answer(1, 0).verdict()).toBe('failing');
   });
 
   it('not where answers between its failures make up for them', () => {
-    expect(new Watched().refuse(4).answer(80, 0).refuse(4).verdict()).toBe('well');
+    expect(new Watched().failCalls(4).answer(80, 0).failCalls(4).verdict()).toBe('well');
   });
 
   it('and not slow where it is both', () => {
-    expect(new Watched(OBJECTIVE).answer(5, 201).refuse(5).verdict()).toBe('failing');
+    expect(new Watched(OBJECTIVE).answer(5, 201).failCalls(5).verdict()).toBe('failing');
   });
 });
 
@@ -247,14 +247,14 @@ describe('a target is slow', () => {
 describe('a trouble', () => {
   /** It has just been found failing. */
   function troubled(): Watched {
-    const target = new Watched(OBJECTIVE).refuse(5);
+    const target = new Watched(OBJECTIVE).failCalls(5);
     target.step();
     return target;
   }
 
   it.each([
-    ['a tenth of new calls fail', 'well', (target: Watched) => target.answer(9, 0).refuse(1)],
-    ['more fail', 'unsure', (target: Watched) => target.answer(8, 0).refuse(1)],
+    ['a tenth of new calls fail', 'well', (target: Watched) => target.answer(9, 0).failCalls(1)],
+    ['more fail', 'unsure', (target: Watched) => target.answer(8, 0).failCalls(1)],
     ['a tenth are slow', 'well', (target: Watched) => target.answer(9, 0).answer(1, 201)],
     ['more are slow', 'unsure', (target: Watched) => target.answer(8, 0).answer(1, 201)],
     ['no call has ended', 'unsure', (target: Watched) => target.health.sent(target.nowMs)],
@@ -267,13 +267,16 @@ describe('a trouble', () => {
 
   it('is not over while it is unsure, and once it is, one failure is no new one', () => {
     const target = troubled();
-    const verdicts = [1, 1, 0, 1].map((failures) => target.refuse(failures).verdict(5_000));
+    const verdicts = [1, 1, 0, 1].map((failures) => target.failCalls(failures).verdict(5_000));
     expect(verdicts).toEqual(['unsure', 'unsure', 'well', 'well']);
   });
 
   it('adds up its failures while it is unsure', () => {
     const target = troubled();
-    expect([3, 2].map((failures) => target.refuse(failures).verdict(5_000))).toEqual(['unsure', 'failing']);
+    expect([3, 2].map((failures) => target.failCalls(failures).verdict(5_000))).toEqual([
+      'unsure',
+      'failing',
+    ]);
   });
 
   it.each([
@@ -289,7 +292,7 @@ describe('a trouble', () => {
 });
 
 describe('a slower latency is accepted', () => {
-  type Step = readonly [afterMs: number, latencyMs: number, verdict: Seen['verdict']];
+  type Step = readonly [afterMs: number, latencyMs: number, verdict: TargetSample['verdict']];
 
   /** A letter for each step: A where it is accepted. */
   function accepts(steps: readonly Step[], target = new Watched()): string {
@@ -300,7 +303,7 @@ describe('a slower latency is accepted', () => {
       )
       .join('');
   }
-  const at = (afterMs: number, latencyMs = 600, verdict: Seen['verdict'] = 'slow'): Step => [
+  const at = (afterMs: number, latencyMs = 600, verdict: TargetSample['verdict'] = 'slow'): Step => [
     afterMs,
     latencyMs,
     verdict,
@@ -327,6 +330,6 @@ describe('a slower latency is accepted', () => {
     const target = new Watched().learn();
     expect(target.answer(10, 600).verdict()).toBe('slow');
     accepts([at(0), at(5_000)], target);
-    expect(target.answer(6, 900).refuse(1).verdict()).toBe('well');
+    expect(target.answer(6, 900).failCalls(1).verdict()).toBe('well');
   });
 });

@@ -88,7 +88,7 @@ export function createServer({ agenda, choices }: Surroundings, options: ServerO
 export type ProviderOptions = {
   readonly perMinute: (nowMs: number) => number;
   /** Its answers say what is left. */
-  readonly tellsLimits: boolean;
+  readonly reportsLimits: boolean;
 };
 
 /** A bucket of one minute's calls. A call takes about a second; one beyond the limit gets 429 and whole seconds to wait. */
@@ -105,7 +105,7 @@ export function createProvider({ agenda, choices }: Surroundings, options: Provi
       filledMs = cameMs;
       const status = level >= 1 ? 200 : 429;
       if (status === 200) level -= 1;
-      const limits = options.tellsLimits
+      const limits = options.reportsLimits
         ? [{ name: 'requests', perMinute, remaining: Math.floor(level) }]
         : [];
       agenda.at(cameMs + (status === 200 ? 1_000 * scattered(choices, 0.3) : 30), () => {

@@ -142,7 +142,7 @@ describe('a watch', () => {
       false,
       false,
     ]);
-    expect([watch.addedRules, watch.takeNews(), watch.adaptation.share]).toEqual([[], undefined, 1]);
+    expect([watch.addedRules, watch.takeChange(), watch.adaptation.share]).toEqual([[], undefined, 1]);
   });
 
   it.each<[string, Partial<LimitRule>, number, number]>([
@@ -202,9 +202,15 @@ describe('a watch', () => {
     watch.pausedUntilMs = 300;
     expect([watch.step(NORMAL, 299), quotasOf(watch)]).toEqual([false, ['limit:paused 0']]);
     const of = { rule: watch.rule, upstream: 'u', isShadow: false };
-    expect([watch.takeNews(), watch.takeNews()]).toEqual([{ ...of, share: 0, cause: 'paused' }, undefined]);
+    expect([watch.takeChange(), watch.takeChange()]).toEqual([
+      { ...of, share: 0, cause: 'paused' },
+      undefined,
+    ]);
     expect(watch.step(NORMAL, 300)).toBe(true);
-    expect([watch.takeNews(), watch.takeNews()]).toEqual([{ ...of, share: 1, cause: undefined }, undefined]);
+    expect([watch.takeChange(), watch.takeChange()]).toEqual([
+      { ...of, share: 1, cause: undefined },
+      undefined,
+    ]);
   });
 
   it('says that its rules change when its pace does', () => {

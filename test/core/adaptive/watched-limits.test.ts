@@ -95,12 +95,12 @@ describe('a call is watched', () => {
 describe('trouble', () => {
   it('adds a rule for its upstream to the written ones, and is told once', () => {
     const process = new Process(PLAIN, adapting());
-    const told: unknown[] = [];
-    process.limits.onChange(({ upstream, cause }) => told.push([upstream, cause]));
+    const reported: unknown[] = [];
+    process.limits.onChange(({ upstream, cause }) => reported.push([upstream, cause]));
     process.send({ upstream: 'openrouter' });
     expect([process.fail(), process.limits.step(1_100)]).toEqual([true, false]);
     expect(process.enforced).toEqual(['plain 2000', 'limit 2000', 'limit:shrunk 100']);
-    expect(told).toEqual([['openai', 'failing']]);
+    expect(reported).toEqual([['openai', 'failing']]);
   });
 
   it.each([

@@ -7,7 +7,7 @@ import { toOverview } from '../../../core/page/overview.ts';
 import type { PageState } from '../../../core/page/page-source.ts';
 import { Scene } from '../../../core/page/scene.ts';
 import { describeAmount, describeTime } from '../../../core/page/sentences.ts';
-import type { Sight } from '../../../core/page/sight.ts';
+import type { ViewerContext } from '../../../core/page/sight.ts';
 import { UseTrend } from '../../../core/page/use-trend.ts';
 import type { KeyView } from '../../../core/view/limit-view.ts';
 import {
@@ -24,14 +24,21 @@ import {
   VIOLATION,
 } from './samples.ts';
 
-const SIGHT: Sight = { reads: 'all', acts: 'all', shown: 'all', wallMs: NOW, timeZone: 'UTC', toId: String };
+const CONTEXT: ViewerContext = {
+  reads: 'all',
+  acts: 'all',
+  shown: 'all',
+  wallMs: NOW,
+  timeZone: 'UTC',
+  toId: String,
+};
 
 function look(
   state: Partial<PageState>,
-  { sight = {} as Partial<Sight>, spent = 0, trend = new UseTrend() } = {},
+  { context = {} as Partial<ViewerContext>, spent = 0, trend = new UseTrend() } = {},
 ) {
-  const scene = new Scene(stateOf(state), { ...SIGHT, ...sight }, trend);
-  const spending = { days: daysAt(SIGHT), past: [], hours: [spent], rest: null, namespaces: [] };
+  const scene = new Scene(stateOf(state), { ...CONTEXT, ...context }, trend);
+  const spending = { days: daysAt(CONTEXT), past: [], hours: [spent], rest: null, namespaces: [] };
   return { ...toOverview(scene, { ...spending, agents: { count: 0, only: null } }), scene };
 }
 
@@ -229,7 +236,7 @@ describe('used up about', () => {
       limits: [budgetOf('x', left)],
       agents: [agentOf('x', { lastAllowedMs: wallMs - idleMs })],
     };
-    return look(state, { sight: { wallMs }, trend }).next?.at.slice(11, 16);
+    return look(state, { context: { wallMs }, trend }).next?.at.slice(11, 16);
   };
 
   it('goes by the pace of the period, and by that of the last 15 minutes once it is known', () => {

@@ -4,16 +4,16 @@ import { UNITS } from '../../../core/call/unit.ts';
 import { didYouMean, editDistance } from '../../../core/policy/did-you-mean.ts';
 
 /** The recurrence of the restricted Damerau-Levenshtein distance, word for word. */
-function dumbDistance(a: string, b: string): number {
+function referenceDistance(a: string, b: string): number {
   if (a === '' || b === '') return a.length + b.length;
   const [lastA, lastB] = [a.at(-1), b.at(-1)];
   const distances = [
-    dumbDistance(a.slice(0, -1), b) + 1,
-    dumbDistance(a, b.slice(0, -1)) + 1,
-    dumbDistance(a.slice(0, -1), b.slice(0, -1)) + (lastA === lastB ? 0 : 1),
+    referenceDistance(a.slice(0, -1), b) + 1,
+    referenceDistance(a, b.slice(0, -1)) + 1,
+    referenceDistance(a.slice(0, -1), b.slice(0, -1)) + (lastA === lastB ? 0 : 1),
   ];
   if (a.length > 1 && b.length > 1 && lastA === b.at(-2) && a.at(-2) === lastB) {
-    distances.push(dumbDistance(a.slice(0, -2), b.slice(0, -2)) + 1);
+    distances.push(referenceDistance(a.slice(0, -2), b.slice(0, -2)) + 1);
   }
   return Math.min(...distances);
 }
@@ -23,7 +23,7 @@ describe('editDistance', () => {
     const word = fc
       .array(fc.constantFrom('a', 'b', 'c'), { maxLength: 5 })
       .map((letters) => letters.join(''));
-    fc.assert(fc.property(word, word, (a, b) => editDistance(a, b) === dumbDistance(a, b)));
+    fc.assert(fc.property(word, word, (a, b) => editDistance(a, b) === referenceDistance(a, b)));
   });
 });
 

@@ -59,7 +59,7 @@ describe('parsePolicy', () => {
   });
 
   it('accepts nothing that the published JSON Schema refuses', () => {
-    let refusedBySchema = 0;
+    let rejectedBySchema = 0;
     fc.assert(
       fc.property(
         fc.oneof(
@@ -68,13 +68,13 @@ describe('parsePolicy', () => {
         ),
         (document) => {
           const fits = fitsSchema(schema, document);
-          if (!fits) refusedBySchema++;
+          if (!fits) rejectedBySchema++;
           if (!fits) expect(parsePolicy(document).kind).toBe('invalid');
         },
       ),
       { numRuns: 400 },
     );
-    expect(refusedBySchema).toBeGreaterThan(100);
+    expect(rejectedBySchema).toBeGreaterThan(100);
   });
 
   it('reports an unknown field exactly once and exactly where it stands', () => {

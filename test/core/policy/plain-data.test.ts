@@ -32,7 +32,7 @@ describe('copyPlainData', () => {
   it(`takes ${MAX_VALUES} values and refuses one more`, () => {
     const list = Array(MAX_VALUES - 1).fill(0);
     expect(copyPlainData(list).kind).toBe('copied');
-    expect(copyPlainData([...list, 0]).kind).toBe('refused');
+    expect(copyPlainData([...list, 0]).kind).toBe('rejected');
   });
 
   it(`takes ${MAX_DEPTH} levels and names the place where a deeper one was left out`, () => {
@@ -53,7 +53,7 @@ describe('copyPlainData', () => {
         },
       },
     );
-    expect(copyPlainData(wide).kind).toBe('refused');
+    expect(copyPlainData(wide).kind).toBe('rejected');
     expect(reads).toBe(0);
   });
 
@@ -65,7 +65,7 @@ describe('copyPlainData', () => {
         return key === 'length' ? 2 ** 32 : 0;
       },
     });
-    expect(copyPlainData(endless).kind).toBe('refused');
+    expect(copyPlainData(endless).kind).toBe('rejected');
     // The length is read once per item.
     expect(reads).toBeLessThan(3 * MAX_VALUES);
   });

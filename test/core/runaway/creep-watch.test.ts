@@ -37,7 +37,7 @@ function play(crowds: readonly Crowd[], seed: number): number[] {
     Array.from({ length: users }, (_, at) => toolCall('search', `${seed}-${crowd}-${at}`)),
   );
   const watch = new CreepWatch();
-  const told: number[] = [];
+  const notified: number[] = [];
   for (let hour = 0; hour < 24 * DAYS; hour += 1) {
     const since = hour / 24 - CHANGE;
     // Whole hours are busier or quieter than chance alone makes them.
@@ -46,11 +46,11 @@ function play(crowds: readonly Crowd[], seed: number): number[] {
       const rate = (mood * perDay(seed / 2 + hour / 24, since)) / 24;
       for (let time = gap(); time < rate; time += gap()) {
         const call = callers[at]?.[Math.ceil(random() * users) - 1] as Call;
-        if (watch.count(call, (hour * DAY_MS) / 24) !== undefined) told.push(since);
+        if (watch.count(call, (hour * DAY_MS) / 24) !== undefined) notified.push(since);
       }
     }
   }
-  return told;
+  return notified;
 }
 
 function toolCall(tool: string, user: string): Call {
@@ -99,7 +99,7 @@ describe('after four quiet days', () => {
     for (let day = 0; day < 4; day += 1) watch.count(toolCall('search', 'ann'), day * DAY_MS);
     return watch;
   }
-  const isTold = (watch: CreepWatch, toCall: (name: string) => Call): boolean =>
+  const isNotified = (watch: CreepWatch, toCall: (name: string) => Call): boolean =>
     Array.from({ length: 300 }, (_, at) => watch.count(toCall(`n${at}`), 4 * DAY_MS)).some(Boolean);
 
   it.each<[string, boolean, (name: string) => Partial<Call>]>([
@@ -109,12 +109,12 @@ describe('after four quiet days', () => {
     ['users of another tool', false, (user) => ({ user, tool: 'mail' })],
     ['users of another upstream', false, (user) => ({ user, upstream: 'other' })],
   ])('300 %s are a creep: %s', (_, expected, vary) => {
-    expect(isTold(learn(), (name) => ({ ...toolCall('search', 'ann'), ...vary(name) }))).toBe(expected);
+    expect(isNotified(learn(), (name) => ({ ...toolCall('search', 'ann'), ...vary(name) }))).toBe(expected);
   });
 
   it('a tool is forgotten once too many others were called', () => {
     const watch = learn();
     for (let at = 0; at < 2 * MAX_TARGETS; at += 1) watch.count(toolCall(`t${at}`, 'ann'), 4 * DAY_MS);
-    expect(isTold(watch, (user) => toolCall('search', user))).toBe(false);
+    expect(isNotified(watch, (user) => toolCall('search', user))).toBe(false);
   });
 });

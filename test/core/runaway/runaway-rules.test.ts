@@ -97,7 +97,7 @@ describe('nothing new', () => {
 });
 
 describe('hammering', () => {
-  function refuse(
+  function fail(
     rules: RunawayRules,
     timesMs: readonly number[],
     status = 429,
@@ -117,29 +117,29 @@ describe('hammering', () => {
     [529, 86_400_000, 600_000],
     [400, undefined, 0],
   ])('ten answers %i with a wait of %s pause for %i ms', (status, retryAfterMs, pauseMs) => {
-    expect(pauseAt(refuse(new RunawayRules(), range(10), status, retryAfterMs), 10)).toBe(pauseMs);
+    expect(pauseAt(fail(new RunawayRules(), range(10), status, retryAfterMs), 10)).toBe(pauseMs);
   });
 
   it('needs them within a minute', () => {
     const pauseAfter = (lastMs: number): number =>
-      pauseAt(refuse(new RunawayRules(), [...range(9), lastMs]), lastMs);
+      pauseAt(fail(new RunawayRules(), [...range(9), lastMs]), lastMs);
     expect([pauseAfter(60_001), pauseAfter(60_002)]).toEqual([30_000, 0]);
   });
 
   it('needs ten in a row, and spares other models', () => {
-    const rules = refuse(refuse(refuse(new RunawayRules(), range(9)), [10], 200), range(9));
+    const rules = fail(fail(fail(new RunawayRules(), range(9)), [10], 200), range(9));
     expect(pauseAt(rules, 10)).toBe(0);
-    expect(pauseAt(refuse(rules, [10]), 10, { ...CALL, target: 2 })).toBe(0);
+    expect(pauseAt(fail(rules, [10]), 10, { ...CALL, target: 2 })).toBe(0);
     expect(pauseAt(rules, 10)).toBe(30_000);
   });
 
   it('lets one call through after each pause, until the client has kept quiet for a minute', () => {
-    const rules = refuse(new RunawayRules(), range(10));
+    const rules = fail(new RunawayRules(), range(10));
     for (const atMs of [30_010, 60_010, 90_010]) {
-      expect(pauseAt(refuse(rules, [atMs - 1]), atMs)).toBe(0);
-      expect(pauseAt(refuse(rules, [atMs]), atMs)).toBe(30_000);
+      expect(pauseAt(fail(rules, [atMs - 1]), atMs)).toBe(0);
+      expect(pauseAt(fail(rules, [atMs]), atMs)).toBe(30_000);
     }
-    expect(pauseAt(refuse(rules, [180_011]), 180_011)).toBe(0);
+    expect(pauseAt(fail(rules, [180_011]), 180_011)).toBe(0);
   });
 });
 

@@ -85,17 +85,17 @@ describe('a result', () => {
 });
 
 describe('hammering', () => {
-  function refuse(rules: RunawayRules, count: number, nowMs: number): RunawayRules {
+  function fail(rules: RunawayRules, count: number, nowMs: number): RunawayRules {
     for (let i = 0; i < count; i++) rules.answered(CALL, 429, undefined, nowMs);
     return rules;
   }
 
   it('is told once, and again only after a quiet minute', () => {
-    const rules = refuse(new RunawayRules(), 10, 0);
+    const rules = fail(new RunawayRules(), 10, 0);
     expect(acts(rules, [CALL, CALL])).toBe('Dd');
     expect(acts(rules, [CALL], 30_000)).toBe('.');
-    expect(acts(refuse(rules, 1, 90_000), [CALL], 90_000)).toBe('d');
-    expect(acts(refuse(rules, 10, 180_001), [CALL], 180_001)).toBe('D');
+    expect(acts(fail(rules, 1, 90_000), [CALL], 90_000)).toBe('d');
+    expect(acts(fail(rules, 10, 180_001), [CALL], 180_001)).toBe('D');
   });
 });
 
@@ -134,7 +134,7 @@ describe('an explosion', () => {
 });
 
 describe('a wait that was told', () => {
-  const told = (...waitsMs: number[]): Ladder => {
+  const withWaits = (...waitsMs: number[]): Ladder => {
     const ladder = new Ladder();
     for (const waitMs of waitsMs) ladder.denied(1, waitMs, 0);
     return ladder;
@@ -142,27 +142,27 @@ describe('a wait that was told', () => {
   const actAt = (ladder: Ladder, nowMs: number) => ladder.judge(1, nowMs, 1, true)?.act;
 
   it('is watched until 5 s after the latest end', () => {
-    expect([24_999, 25_000].map((nowMs) => told(20_000, 10_000).isIdle(nowMs))).toEqual([false, true]);
+    expect([24_999, 25_000].map((nowMs) => withWaits(20_000, 10_000).isIdle(nowMs))).toEqual([false, true]);
   });
 
   it('is kept by a call that is 100 ms early', () => {
-    expect([9_899, 9_900].map((nowMs) => actAt(told(10_000), nowMs))).toEqual(['hold', undefined]);
+    expect([9_899, 9_900].map((nowMs) => actAt(withWaits(10_000), nowMs))).toEqual(['hold', undefined]);
   });
 
   it('lets one call pass, within 5 s of its end', () => {
-    const ladder = told(10_000, 60_000);
+    const ladder = withWaits(10_000, 60_000);
     expect([actAt(ladder, 15_000), actAt(ladder, 15_000)]).toEqual([undefined, 'hold']);
-    expect(actAt(told(10_000, 60_000), 15_001)).toBe('hold');
+    expect(actAt(withWaits(10_000, 60_000), 15_001)).toBe('hold');
   });
 
   it('and ignored is news only with the first denial', () => {
-    const ladder = told(60_000);
+    const ladder = withWaits(60_000);
     const areFirst = range(6).map((nowMs) => ladder.judge(1, nowMs, 1, true)?.isFirst);
     expect(areFirst).toEqual([false, false, false, false, true, false]);
   });
 
   it('is not touched by the release of a call that is not known', () => {
-    const ladder = told(60_000);
+    const ladder = withWaits(60_000);
     ladder.released(2);
     expect(actAt(ladder, 0)).toBe('hold');
   });

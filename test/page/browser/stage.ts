@@ -15,7 +15,7 @@ import { ScriptedSource } from './scripted-source.ts';
 export const [CODE, TOKEN] = ['K7M2', 'token-of-the-lead'];
 
 const LEAD: Viewer = { name: 'lead', reads: 'all', acts: 'all' };
-const GUEST: Viewer = { name: '', reads: 'all', acts: new Set() };
+const ANONYMOUS: Viewer = { name: '', reads: 'all', acts: new Set() };
 const NOBODY: AccessDenial = { status: 401, detail: 'Sign in first.' };
 
 const isSignedIn = ({ headers }: IncomingMessage): boolean => headers.cookie === 'viewer=lead';
@@ -33,7 +33,7 @@ export const ACCESS = {
   lead: { proof: 'none', viewer: async () => LEAD, actor: async () => LEAD },
   readOnly: {
     proof: 'never',
-    viewer: async () => GUEST,
+    viewer: async () => ANONYMOUS,
     actor: async () => ({ status: 403, detail: 'Read only.' }),
   },
   code: {
@@ -43,7 +43,7 @@ export const ACCESS = {
       headers['flyball-code'] === CODE ? LEAD : { status: 403, detail: 'That is not the code.' },
   },
   signInToRead: signingIn(NOBODY),
-  signInToAnswer: signingIn(GUEST),
+  signInToAnswer: signingIn(ANONYMOUS),
 } satisfies Record<string, PageAccess>;
 
 export type Stage = Tab & {

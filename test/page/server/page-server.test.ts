@@ -12,7 +12,7 @@ import {
   type Overview,
   type RowsReply,
 } from '../../../core/page/page-api.ts';
-import { KeptAnswers } from '../../../page/server/kept-answers.ts';
+import { AsyncCache } from '../../../page/server/kept-answers.ts';
 import { createPageFiles } from '../../../page/server/page-files.ts';
 import { Problem } from '../../../runtime/problem.ts';
 import {
@@ -492,7 +492,7 @@ it.each([
 });
 
 it('of kept answers those go that were not asked for the longest', async () => {
-  const kept = new KeptAnswers<string>(4, ({ length }) => length);
+  const kept = new AsyncCache<string>(4, ({ length }) => length);
   const made: string[] = [];
   for (const key of ['aa', 'bb', 'aa', 'cc', 'aa', 'bb'])
     await kept.get(key, {}, async () => {

@@ -3,11 +3,12 @@ import { describe, expect, it } from 'vitest';
 import { matchesGlob } from '../../../../core/policy/value/glob.ts';
 
 /** A glob by its definition: exponential, and obviously right. */
-function dumbMatch(glob: string, text: string): boolean {
+function referenceMatch(glob: string, text: string): boolean {
   if (glob === '') return text === '';
   const [first, rest] = [glob[0], glob.slice(1)];
-  if (first === '*') return dumbMatch(rest, text) || (text !== '' && dumbMatch(glob, text.slice(1)));
-  return text !== '' && (first === '?' || first === text[0]) && dumbMatch(rest, text.slice(1));
+  if (first === '*')
+    return referenceMatch(rest, text) || (text !== '' && referenceMatch(glob, text.slice(1)));
+  return text !== '' && (first === '?' || first === text[0]) && referenceMatch(rest, text.slice(1));
 }
 
 describe('matchesGlob', () => {
@@ -52,7 +53,7 @@ describe('matchesGlob', () => {
       fc.property(
         glob,
         text,
-        (pattern, subject) => matchesGlob(pattern, subject) === dumbMatch(pattern, subject),
+        (pattern, subject) => matchesGlob(pattern, subject) === referenceMatch(pattern, subject),
       ),
       { numRuns: 3_000 },
     );
