@@ -74,7 +74,7 @@ function Waiting({ problem }: { readonly problem: string }) {
 /** Why the figures may be wrong. */
 function Warnings({ overview, problem }: { readonly overview: Overview; readonly problem: string }) {
   const { connected, silent } = overview.sidecars;
-  const warning = `${whole(silent)} of ${counted(connected + silent, 'sidecar')} silent: spend may be higher.`;
+  const warning = `${whole(silent)} of ${counted(connected + silent, 'sidecar')} not reporting: spend may be higher.`;
   return (
     <>
       <Note text={problem} />

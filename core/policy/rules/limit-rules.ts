@@ -173,7 +173,7 @@ function checkOnLimit(onLimit: Fields, path: Path): Finding[] {
   }
   const waitMs = typeof maxWait === 'string' ? parseDuration(maxWait) : undefined;
   if (waitMs === undefined || (waitMs >= 1 && waitMs <= 60 * SECOND_MS)) return [];
-  return [invalid([...path, 'maxWait'], 'must be from 1ms to 60s: to refuse at once write action: Deny')];
+  return [invalid([...path, 'maxWait'], 'must be from 1ms to 60s: to deny at once write action: Deny')];
 }
 
 /** A finding for every duplicate item in a list. */

@@ -25,7 +25,7 @@ function warnAboutBursts({ limits }: Policy): string[] {
       if (!isShort(rate)) return [];
       const path = `spec.limits[${position}].rates[${rateAt}].burst`;
       return [
-        `${path} is less than half a second of the rate: the limit will be served by borrowing; raise burst`,
+        `${path} is less than half a second of the rate: uneven traffic may be held or denied below the rate; raise burst`,
       ];
     });
   });

@@ -126,7 +126,7 @@ it('figures that are not confirmed stay, and are called old until they are', asy
   stage.source.scene.sidecars = { connected: 39, silent: 2, behind: 0 };
   await page.context().setOffline(false);
   await stage.pass(2_000);
-  await shows(page.getByRole('alert'), '2 of 41 sidecars silent: spend may be higher.');
+  await shows(page.getByRole('alert'), '2 of 41 sidecars not reporting: spend may be higher.');
   await shows(page.locator('.live'), 'Live');
 });
 
