@@ -44,13 +44,13 @@ describe('a target that loses 60 % of its capacity for 120 s', () => {
     expect(figures.backS).toBeLessThanOrEqual(15);
   });
 
-  it('has its written limit again afterwards, and both are told once', () => {
+  it('has its written limit again afterwards, and both are reported once', () => {
     const { processes } = runServers({ seed, perS: 70 }, [DROPS]);
     expect(processes[0].news.map(({ cause }) => cause)).toEqual(['slow', undefined]);
     expect(processes[0].decider.policySet?.rules).toHaveLength(1);
   });
 
-  it('refuses few calls where it answers 503 instead of getting slow', () => {
+  it('denies few calls where it answers 503 instead of getting slow', () => {
     const server = { ...DROPS, longestQueue: 4 };
     const { failed, servedPercent } = figuresOf(runServers({ seed }, [server]).targets[0], server);
     // 6,000 calls are too many for it.
@@ -274,7 +274,7 @@ describe('API keys that are short', () => {
 });
 
 describe('Retry-After', () => {
-  /** When calls reached the target, or what they were told, that came at these times after it asked for a wait. */
+  /** When calls reached the target, or the wait that they got, that came at these times after it asked for a wait. */
   function afterPause(retryAfterMs: number, timesMs: readonly number[]): (number | Outcome)[] {
     const world = createWorld(seed);
     const { agenda } = world;
@@ -301,7 +301,7 @@ describe('Retry-After', () => {
     expect([late, after]).toEqual([expect.closeTo(10_001, -0.5), 11_000]);
   });
 
-  it('lasts as long as the latest end that calls were told, not their sum', () => {
+  it('lasts as long as the latest end that calls were given, not their sum', () => {
     const world = createWorld(seed);
     const process = new AdaptiveProcess(world, planOf(specOf()));
     for (const ms of [100, 200, 300])

@@ -14,7 +14,7 @@ import { createDecider } from '../decide/obedient-callers.ts';
 import { amounts, costOf, createCall } from '../sample-rules.ts';
 import type { Surroundings, Target } from './targets.ts';
 
-/** What a caller gets: the status of the target, or 429 with a refusal. */
+/** What a caller gets: the status of the target, or 429 with a denial. */
 export type Outcome = { readonly status: number; readonly waitMs: number; readonly denial?: Denial };
 
 /** Of every call. */

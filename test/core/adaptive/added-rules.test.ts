@@ -31,7 +31,7 @@ it('a shrunk rule rounds up, and allows one call at least', () => {
   );
 });
 
-it('a pause earns one call a millisecond, also beside a max', () => {
+it('a pause refills one call a millisecond, also beside a max', () => {
   expect(toPausedRule(MAX, 'u', 0)).toMatchObject({
     unit: 'Requests',
     shape: { limit: 1_000, windowMs: 1_000 },

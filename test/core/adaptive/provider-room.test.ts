@@ -39,7 +39,7 @@ describe('the room at a provider', () => {
     expect(roomOf([60_000, 100, 2_100])).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('is told by readings that are 300 ms apart, each pair once', () => {
+  it('is derived from readings that are 300 ms apart, each pair once', () => {
     const room = new ProviderHeadroom();
     const rooms = [
       [630, 1_000],

@@ -317,7 +317,7 @@ describe('a slower latency is accepted', () => {
     ['not while it falls by more', [at(0), at(5_000, 399)], '..'],
     ['not across a good step', [at(0), at(1, 600, 'well'), at(5_000)], '...'],
     ['not across failures', [at(0), at(1, 600, 'failing'), at(5_000)], '...'],
-    ['across steps that tell nothing', [at(0), at(1, 0), at(5_000, 600, 'unsure'), at(5_001)], '...A'],
+    ['across steps without evidence', [at(0), at(1, 0), at(5_000, 600, 'unsure'), at(5_001)], '...A'],
   ])('%s', (_, steps, letters) => {
     expect(accepts(steps)).toBe(letters);
   });

@@ -78,7 +78,7 @@ describe('a watched call', () => {
     expect(plays.map((play) => causeAfter(play, { kind: 'LLM' }))).toEqual([undefined, undefined, 'slow']);
   });
 
-  it('of a model that is not timed tells no latency, also beside one that is', () => {
+  it('of a model that is not timed reports no latency, also beside one that is', () => {
     const watch = createWatch();
     call(watch, answered(answerOf(200), 900), { kind: 'LLM' });
     call(watch, answered(answerOf(200), 100));
@@ -92,7 +92,7 @@ describe('a watched call', () => {
     expect([kindOf('LLM'), kindOf('HTTP')]).toEqual(['m', 't']);
   });
 
-  it('fails once, however often that is told', () => {
+  it('fails once, however often that is reported', () => {
     const watch = createWatch();
     const failing = new WatchedCall(createCall(), [watch], () => undefined, 0);
     for (let i = 0; i < 10; i++) failing.fail();
@@ -116,7 +116,7 @@ describe('a watched call', () => {
   it.each([
     ['alone', false, 'ceiling'],
     ['beside a key with room', true, undefined],
-  ])('tells that little is left of one of its limits: %s', (_, hasOther, cause) => {
+  ])('reports that little is left of one of its limits: %s', (_, hasOther, cause) => {
     const watch = createWatch();
     if (hasOther) watch.keys.hasRoom(2, 0);
     const plenty = { name: 'requests', perMinute: 60, remaining: 60 };
@@ -151,7 +151,7 @@ describe('a watch', () => {
     ['a rate for each user, by the use before', { per: ['upstream', 'user'], quota: 10 }, 20, 2 / 10],
     ['a shared rate, by the use before', { shared: true }, 20, 2 / 10],
     ['a max', { unit: 'Concurrency', shape: { capacity: 50, limit: 0, windowMs: 0 } }, 5, 0.1],
-  ])('tells what is left of %s', (_, rule, quota, share) => {
+  ])('reports what is left of %s', (_, rule, quota, share) => {
     const watch = failed(createWatch(rule));
     expect(quotasOf(watch)).toEqual([`limit:shrunk ${quota}`]);
     expect([watch.adaptation.share, watch.health.isUnusual]).toEqual([share, true]);
@@ -197,7 +197,7 @@ describe('a watch', () => {
     expect(quotasOf(watch)).toEqual([`limit:shrunk ${quota}`]);
   });
 
-  it('tells a pause once, and once that it is over', () => {
+  it('reports a pause once, and once that it is over', () => {
     const watch = createWatch();
     watch.pausedUntilMs = 300;
     expect([watch.step(NORMAL, 299), quotasOf(watch)]).toEqual([false, ['limit:paused 0']]);

@@ -93,7 +93,7 @@ describe('a call is watched', () => {
 });
 
 describe('trouble', () => {
-  it('adds a rule for its upstream to the written ones, and is told once', () => {
+  it('adds a rule for its upstream to the written ones, and is reported once', () => {
     const process = new Process(PLAIN, adapting());
     const reported: unknown[] = [];
     process.limits.onChange(({ upstream, cause }) => reported.push([upstream, cause]));

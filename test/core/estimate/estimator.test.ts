@@ -303,7 +303,7 @@ describe('the output', () => {
     expect(typical.output).toBeLessThan(260);
   });
 
-  test('that nobody sees is told by the clock, at the speed of the model', () => {
+  test('that is not seen is estimated from the time, at the speed of the model', () => {
     const estimator = new Estimator();
     expect(estimator.unseenOutput(CALL, 10_000)).toBe(700);
     estimator.learn(CALL, toUsage(1_000, 100));
@@ -410,7 +410,7 @@ describe('input that a body only points to', () => {
       expect(unseen({ previousAnswer: other })).toBe(unseen({ previousAnswer: undefined }));
   });
 
-  test('leaves out instructions and tools, which each call of a conversation shows anew', () => {
+  test('leaves out instructions and tools, which each call of a conversation repeats', () => {
     const estimator = new Estimator();
     const repeated = { ...PROSE, proseBytes: 40_000 };
     const first = estimator.expectedInput(toCall(repeated));

@@ -6,7 +6,7 @@ const SHAPE: SketchShape = { lowest: 1, octaves: 20, bucketsPerOctave: 4, memory
 
 type Observation = { readonly value: number; readonly weight: number };
 
-/** The dumb twin: keeps every observation and shrinks all of them at each addition. */
+/** The reference model: keeps every observation and shrinks all of them at each addition. */
 function exactQuantile(observations: readonly Observation[], share: number, memory: number): number {
   let kept: { value: number; weight: number }[] = [];
   for (const { value, weight } of observations) {

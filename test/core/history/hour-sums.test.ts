@@ -29,7 +29,7 @@ it('without room no amount is lost, nor moved to another hour or namespace', () 
   );
 });
 
-it('a flood of made-up sessions loses the sessions, and nobody their agent, user or model', () => {
+it('a flood of invented sessions loses the sessions, but no row its agent, user or model', () => {
   const sums = new HourSums(100);
   for (let at = 0; at < 10_000; at++) sums.add(sumOf({ session: `s${at}` }));
   sums.add(sumOf({ agent: 'late', user: 'sre' }));

@@ -1,4 +1,4 @@
-// Who is blocked, why and until when, and how limits stand.
+// Who is blocked, why and until when, and the usage of limits.
 
 import { describe, expect, it } from 'vitest';
 import type { LimitedDecision } from '../../../core/page/agent-activity.ts';
@@ -52,7 +52,7 @@ const { period: _, ...RATE } = {
   quota: 2e6,
   windowSeconds: 3_600,
 } as const;
-/** Half a million tokens did not fit, and the last of many denials was told an hour. */
+/** Half a million tokens did not fit, and the last of many denials announced a wait of an hour. */
 const deniedByRate = (given: Partial<KeyView>) =>
   denied({ reason: 'TOKEN_RATE_EXCEEDED', waitMs: 60 * MINUTE, violation: { ...RATE, requested: 5e5 } }, [
     {
@@ -155,7 +155,10 @@ describe('nobody is blocked', () => {
     ],
     ['once the wait is over', denied({ waitMs: MINUTE })],
     ['once a later call was allowed', denied({ atMs: NOW - 3 * MINUTE })],
-    ['once a rate has room, whatever wait was told', deniedByRate({ remaining: 5e5, resetSeconds: 45 * 60 })],
+    [
+      'once a rate has room, whatever wait was announced',
+      deniedByRate({ remaining: 5e5, resetSeconds: 45 * 60 }),
+    ],
     ['once a strict rate has room', deniedByRate({ remaining: 5e5, strict: true })],
     ['once more was given', denied({}, [budgetOf('x', '5.10', { extra: '5.00' })])],
     ['once the budget is gone', denied({}, [])],

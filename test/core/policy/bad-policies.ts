@@ -226,7 +226,7 @@ const RATE_ROWS: readonly BadPolicy[] = [
   ['a log has no burst', withRate({ limit: 100, burst: 9, strict: true }), 'spec.limits[0].rates[0].burst', '9', 'has no effect beside strict, which counts up to 100 Requests one by one: remove it'],
   ['a strict burst leaves something to get back', withRate({ limit: 101, burst: 101, strict: true }), 'spec.limits[0].rates[0].burst', '101', 'must be below limit where strict is true'],
   ['a strict burst is above what the bucket holds anyhow', withRate({ limit: 101, burst: 20, strict: true }), 'spec.limits[0].rates[0].burst', '20', 'has no effect beside strict, where the bucket holds a fifth of limit'],
-  ['a strict limit can be earned', withLimit({ unit: 'TotalTokens', rates: [{ limit: 1, window: '1m', strict: true }] }), 'spec.limits[0].rates[0].limit', '1', 'is too small to be strict'],
+  ['a strict limit must refill', withLimit({ unit: 'TotalTokens', rates: [{ limit: 1, window: '1m', strict: true }] }), 'spec.limits[0].rates[0].limit', '1', 'is too small to be strict'],
   ['strict is true or false', withRate({ strict: 'yes' }), 'spec.limits[0].rates[0].strict', '"yes"', 'must be true or false'],
 ];
 

@@ -25,7 +25,7 @@ describe('examples/policies', () => {
     }
   });
 
-  it('can all be in force together', () => {
+  it('can all be active together', () => {
     const parsed = parsePolicies(files.flatMap(readDocuments));
     expect(parsed.length).toBeGreaterThanOrEqual(6);
     expect(parsed.filter(({ kind }) => kind !== 'valid')).toEqual([]);

@@ -16,7 +16,7 @@ function isExplained({ path, value, message }: PolicyProblem): boolean {
     value.length <= 80 &&
     !path.includes('undefined') &&
     /^(must|is|has|needs|goes|does)/.test(message) &&
-    // What is wrong within an expression is told in the words of its language.
+    // What is wrong within an expression is reported in the words of its language.
     (path.endsWith('.when') || !/Invalid|Too |Unrecognized|expected|undefined|\[object/.test(message))
   );
 }
@@ -32,7 +32,7 @@ describe('parsePolicy', () => {
     );
   });
 
-  it('refuses a match exactly when no call can count', () => {
+  it('rejects a match exactly when no call can count', () => {
     fc.assert(
       fc.property(units, matches, (unit, match) => {
         const bound = unit === 'Concurrency' ? { rates: undefined, max: 5 } : {};
@@ -58,7 +58,7 @@ describe('parsePolicy', () => {
     expect(invalid).toBeGreaterThan(100);
   });
 
-  it('accepts nothing that the published JSON Schema refuses', () => {
+  it('accepts nothing that the published JSON Schema rejects', () => {
     let rejectedBySchema = 0;
     fc.assert(
       fc.property(

@@ -19,7 +19,7 @@ function validPolicy(document: unknown): Policy {
   return parsed.policy;
 }
 
-describe('parsePolicy refuses a document that breaks a rule:', () => {
+describe('parsePolicy rejects a document that breaks a rule:', () => {
   const rows = BAD_POLICIES.map(([rule, document, path, value, fragment]) => ({
     rule,
     document,
@@ -250,7 +250,7 @@ describe('parsePolicy accepts', () => {
       { kind: 'rates', rates: [{ limit: 100, windowMs: 60_000, burst: 99, strict: true }] },
     ],
     [
-      'a strict limit of two, which holds one and earns one',
+      'a strict limit of two, which holds one and refills one',
       withLimit({ unit: 'TotalTokens', rates: [{ limit: 2, window: '1m', strict: true }] }),
       { kind: 'rates', rates: [{ limit: 2, windowMs: 60_000, burst: 1, strict: true }] },
     ],

@@ -29,7 +29,7 @@ describe('copyPlainData', () => {
     expect(copy.kind === 'copied' ? copy.data : undefined).not.toHaveProperty('list[1]');
   });
 
-  it(`takes ${MAX_VALUES} values and refuses one more`, () => {
+  it(`takes ${MAX_VALUES} values and rejects one more`, () => {
     const list = Array(MAX_VALUES - 1).fill(0);
     expect(copyPlainData(list).kind).toBe('copied');
     expect(copyPlainData([...list, 0]).kind).toBe('rejected');

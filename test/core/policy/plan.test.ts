@@ -73,7 +73,7 @@ describe('a plan', () => {
     }
   });
 
-  it('makes a gauge of a maximum, and refuses at once where the limit denies', () => {
+  it('makes a gauge of a maximum, and does not hold calls if the action is Deny', () => {
     const limit: Limit = {
       ...LIMIT,
       unit: 'Concurrency',

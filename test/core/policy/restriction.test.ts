@@ -113,7 +113,7 @@ describe('what policies say of a tool before it is called', () => {
     ['call.args.n > 1', 'Enforce', true, true],
     ['call.tool == "a"', 'Shadow', true, false],
     ['call.user == "args"', 'Enforce', false, false],
-  ])('tells whether %s in %s needs bodies to be read', (when, mode, limitsTools, enforcesTools) => {
+  ])('finds whether %s in %s needs bodies to be read', (when, mode, limitsTools, enforcesTools) => {
     const tools = new ToolPolicies(planOf({ mode, limits: [writtenLimit({ match: { when } })] }));
     expect(tools).toMatchObject({ limitsTools, enforcesTools });
   });

@@ -1,4 +1,4 @@
-// A dumb validator for the part of JSON Schema that our schema uses: the twin of the parser's shape check.
+// A simple validator for the part of JSON Schema that our schema uses: the reference model of the parser's shape check.
 
 type Schema = Readonly<Record<string, unknown>>;
 type Keyword = (argument: never, value: unknown, schema: Schema) => boolean;

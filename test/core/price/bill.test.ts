@@ -37,7 +37,7 @@ const usage: fc.Arbitrary<Usage> = fc.record({
   fileSearches: fc.nat(100),
 });
 
-/** The dumb twin: BigInt throughout. */
+/** The reference model: BigInt throughout. */
 function exactMicros(rates: Price, used: Usage): bigint {
   const hour = Math.min(used.hourCacheWriteTokens ?? 0, used.cacheWriteTokens);
   const sum =

@@ -25,7 +25,7 @@ const growing = (users: number, factor: number): Crowd => ({
 const isDaytime = (day: number): boolean => day % 1 >= 0.375 && day % 1 < 0.75;
 const OFFICE: Crowd = { users: 200, perDay: (day) => (isDaytime(day) && day % 7 < 5 ? 3_000 : 50) };
 
-/** The days after the change on which people are told. The seeds begin at each half day of the week. */
+/** The days after the change on which people are notified. The seeds begin at each half day of the week. */
 function play(crowds: readonly Crowd[], seed: number): number[] {
   let state = seed;
   const random = (): number => {
@@ -57,7 +57,7 @@ function toolCall(tool: string, user: string): Call {
   return createCall({ kind: 'Tool', tool, user });
 }
 
-describe('people are told', () => {
+describe('people are notified', () => {
   it.each<[string, number, Crowd[]]>([
     ['200 users who each call 10 % more a day', 11, [growing(200, 1.1)]],
     ['500 new users with two calls a day each', 3, [steady(200, 1_000), later(500, 1_000)]],
@@ -89,7 +89,7 @@ it.each<[string, Crowd[]]>([
   ['one user who becomes heavy', [steady(200, 500), later(1, 3_000)]],
   ['two who do beside four others', [steady(4, 1_000), later(2, 3_000)]],
   ['a tool that everybody begins to use', [later(200, 1_000)]],
-])('nobody is told of %s', (_, crowds) => {
+])('there is no notice of %s', (_, crowds) => {
   expect(SEEDS.flatMap((seed) => play(crowds, seed))).toEqual([]);
 });
 

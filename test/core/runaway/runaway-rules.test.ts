@@ -74,7 +74,7 @@ describe('nothing new', () => {
     expect(acts([turn(1, 'same'), ...range(20).map(() => turn(2, 'same'))])).toBe('.'.repeat(21));
   });
 
-  it('tells how long ago a call that is sent again came first', () => {
+  it('reports how long ago a call that is sent again came first', () => {
     const rules = new RunawayRules();
     acts(loop(9), { rules, nowMs: 1_000 });
     expect(rules.judge(turn(9, 'same'), 31_000, true)).toMatchObject({ act: 'hold', waitedMs: 30_000 });

@@ -20,7 +20,7 @@ const by = (agent: number, call = CALL): SeenCall => ({
   lineage: { family: FAMILY, agent, parent: 0 },
 });
 
-/** The first letter of each act, a capital where people are told; a dot for none. */
+/** The first letter of each act, a capital if people are notified; a dot for none. */
 function acts(rules: RunawayRules, calls: readonly SeenCall[], nowMs = 0, mayStop = true): string {
   const verdicts = calls.map((call) => rules.judge(call, nowMs, mayStop));
   return verdicts.map((each) => (each?.isFirst ? each.act.toUpperCase() : each?.act)?.[0] ?? '.').join('');
@@ -30,7 +30,7 @@ const loop = (calls: number): SeenCall[] => range(calls).map((length) => turn(le
 const agents = (count: number): SeenCall[] => range(count).map((agent) => by(agent));
 
 describe('a loop', () => {
-  it('is told at its first hold and at its stop, and so is the next one', () => {
+  it('is reported at its first hold and at its stop, and so is the next one', () => {
     expect(acts(new RunawayRules(), loop(26))).toBe('....nnnnHhhhhhhhS...nnnnHh');
   });
 
@@ -90,7 +90,7 @@ describe('hammering', () => {
     return rules;
   }
 
-  it('is told once, and again only after a quiet minute', () => {
+  it('is reported once, and again only after a quiet minute', () => {
     const rules = fail(new RunawayRules(), 10, 0);
     expect(acts(rules, [CALL, CALL])).toBe('Dd');
     expect(acts(rules, [CALL], 30_000)).toBe('.');
@@ -111,7 +111,7 @@ describe('an explosion', () => {
     expect(rules.judge(by(40), 1_000 + afterMs, true)).toEqual(verdict);
   });
 
-  it('is told once, and holds for the rest of its time: agents that come meanwhile do not prolong it', () => {
+  it('is reported once, and holds for the rest of its time: agents that come meanwhile do not prolong it', () => {
     const rules = new RunawayRules();
     expect(acts(rules, agents(41), 0, false).slice(-3)).toBe('.Hh');
     expect(acts(rules, agents(80).slice(41), 1_000, false)).toBe('h'.repeat(39));
@@ -133,7 +133,7 @@ describe('an explosion', () => {
   });
 });
 
-describe('a wait that was told', () => {
+describe('a wait that was announced', () => {
   const withWaits = (...waitsMs: number[]): Ladder => {
     const ladder = new Ladder();
     for (const waitMs of waitsMs) ladder.denied(1, waitMs, 0);

@@ -48,7 +48,7 @@ describe('a stop', () => {
     ]);
   });
 
-  it('tells the agent who, until when and why, and whether the call ran', () => {
+  it('says in the denial who, until when and why, and whether the call ran', () => {
     const stop = actOf({}, { untilMs: Date.UTC(2027, 0, 31, 18), reason: 'it loops' });
     expect(toMessage(denyStopped(stop, 'STOPPED'))).toBe(
       'Stopped by ann until 2027-01-31T18:00:00Z: it loops. The call was not executed. Do not repeat it while the stop lasts: report it.',

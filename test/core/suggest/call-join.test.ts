@@ -16,7 +16,7 @@ function times(taken: readonly JoinedCall[]): number[] {
 }
 
 describe('calls of a log', () => {
-  it('leave in the order in which they were admitted, however they end', () => {
+  it('leave in the order in which they were allowed, however they end', () => {
     const { join, taken } = createJoin();
     for (const at of [1, 2, 3]) join.started(`c${at}`, observed(at));
     for (const at of [3, 2, 1]) join.ended(`c${at}`, { ...USE, outputTokens: at });

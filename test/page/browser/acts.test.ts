@@ -80,7 +80,7 @@ describe('by keyboard alone', () => {
     );
   });
 
-  it('one allows more, and is told what is wrong with an amount', async () => {
+  it('one allows more, and sees what is wrong with an amount', async () => {
     const stage = await open(busyScene());
     const { page } = stage;
     await stage.visit();

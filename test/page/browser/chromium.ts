@@ -14,7 +14,7 @@ export type Tab = {
   readonly page: Page;
   /** The URL of each request so far. */
   readonly requests: URL[];
-  /** Exceptions, and what the content security policy has refused. */
+  /** Exceptions, and what the content security policy has blocked. */
   readonly errors: string[];
 };
 

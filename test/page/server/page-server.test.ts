@@ -217,7 +217,7 @@ describe('a viewer of one namespace', () => {
     expect((await root.send<Overview>('overview?namespace=a')).month.spent).toBe(2);
   });
 
-  it('is told of its own sidecars alone', async () => {
+  it('sees only its own sidecars', async () => {
     const { root, as } = await startPage({
       sidecars: { connected: 9, silent: 5, behind: 3 },
       sidecarsIn: new Map([
@@ -371,7 +371,7 @@ describe('requests', () => {
     expect((await nobody.post('session', { token: 'wrong' })).status).toBe(401);
   });
 
-  it('of somebody who is known and has no rights are told so, and end their sign-in', async () => {
+  it('of a known user without rights get that error, and end their sign-in', async () => {
     const { root } = await startPage();
     const reply = await fetch(root.url('session'), { headers: { viewer: 'otto' } });
     expect([await reply.json(), reply.headers.get('set-cookie')]).toEqual([
@@ -404,7 +404,7 @@ describe('requests', () => {
     ).toBe(200);
   });
 
-  it('that are wrong are told what to write', async () => {
+  it('that are wrong get an error with what to write', async () => {
     const { root, acts } = await startPage({ approvals: [requestOf('x')] });
     const on = { namespace: 'a', agent: 'x' };
     const cases: [string, unknown, number, string][] = [

@@ -26,7 +26,7 @@ it.each([
   [{ resetAfterIdle: '59s' }, 'from 1m to 744h'],
   [{ resetAfterIdle: '745h' }, 'from 1m to 744h'],
   [{ resetAfterIdle: '1h', period: 'Day' }, 'only with period Total'],
-])('%o is refused', (budget, message) => {
+])('%o is rejected', (budget, message) => {
   expect(JSON.stringify(parse(budget))).toContain(message);
 });
 

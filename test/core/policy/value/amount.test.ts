@@ -34,7 +34,7 @@ describe('parseAmount', () => {
     ['TotalTokens', 1e300, 'at most 1000000000000000'],
     ['ComputeSeconds', '1001G', 'at most 1000000000000'],
     ['USD', '1000000000.000001', 'at most 1000000000 dollars'],
-  ])('refuses %s %j and says what to write', (unit, raw, fragment) => {
+  ])('rejects %s %j and says what to write', (unit, raw, fragment) => {
     expect(parseAmount(unit, raw)).toEqual({ kind: 'invalid', message: expect.stringContaining(fragment) });
   });
 });

@@ -40,7 +40,7 @@ describe('parseDuration', () => {
     '1s1s1s1s1s',
     '1h-30m',
     '１s',
-  ])('refuses %j', (text) => {
+  ])('rejects %j', (text) => {
     expect(parseDuration(text)).toBeUndefined();
   });
 

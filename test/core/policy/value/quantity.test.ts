@@ -40,7 +40,7 @@ describe('parseQuantity', () => {
     '0x10',
     '1000000000000',
     '١',
-  ])('refuses %j', (text) => {
+  ])('rejects %j', (text) => {
     expect(parseQuantity(text)).toBeUndefined();
   });
 

@@ -75,7 +75,7 @@ describe('an expression sees of a call', () => {
   });
 });
 
-describe('what cannot be told holds:', () => {
+describe('what cannot be evaluated counts as true:', () => {
   it.each([
     ['an argument that is missing', 'call.args.none == 1'],
     ['an argument of another type', 'call.args.text > 5'],
@@ -189,7 +189,7 @@ describe('an expression means', () => {
   });
 });
 
-describe('an expression is refused, with its place, when it', () => {
+describe('an expression is rejected, with its place, when it', () => {
   it.each([
     ['mistypes an attribute', 'call.usr == "x"', 6, 'No such key: usr: call has kind, namespace,'],
     ['forgets call', 'user == "x"', 1, 'Unknown variable: user: attributes begin with call.'],
