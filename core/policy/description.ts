@@ -342,7 +342,7 @@ const anomaly = z.strictObject({
   action: defaulted(
     z.literal(['None', 'Alert', 'Throttle', 'Quarantine', 'Off', false]),
     'None',
-    '`Alert` notifies people. `Throttle` also slows the agent down, and `Quarantine` also stops it. `Off` ' +
+    'Alert notifies people. Throttle also slows the agent down, and Quarantine also stops it. `Off` ' +
       'means `None`, and so does `false`, to which kubectl converts an unquoted `Off`.',
   ),
 });

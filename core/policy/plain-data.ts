@@ -45,7 +45,9 @@ function copyValue(value: unknown, path: Path, progress: Progress): unknown {
   if (value === 0) return 0; // -0 too: amounts have no sign.
   if (typeof value !== 'object' || value === null) return value;
   if (path.length >= MAX_DEPTH) {
-    progress.findings.push(invalid(path, `is nested deeper than ${MAX_DEPTH} levels: no policy is`));
+    progress.findings.push(
+      invalid(path, `is nested deeper than ${MAX_DEPTH} levels, which no valid policy is`),
+    );
     return null;
   }
   return Array.isArray(value) ? copyList(value, path, progress) : copyMap(value, path, progress);

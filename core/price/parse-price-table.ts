@@ -149,7 +149,7 @@ class PriceReader {
       return this.#wrong(
         `${path}.inputPerMTok`,
         raw.inputPerMTok,
-        'must be above 0 where other prices follow it',
+        'must be above 0 with longContext or tierInputPerMTok, which scale with it',
       );
     if (
       input === undefined ||

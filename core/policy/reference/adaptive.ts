@@ -35,8 +35,8 @@ With the first policy, the database gets between 20 and 200 calls a second. The 
 and reports in metrics and the log how far the limit would have shrunk. A limit in mode Shadow denies nothing,
 regardless of \`adaptive.mode\`.
 
-- Latency and errors are both watched, even without an objective in the policy. To switch one off, write \`errors:
-  {objective: 100}\` or \`latency: {objective: 24h}\`.
+- Latency and errors are both watched, even without an objective in the policy. To switch one off, write
+  \`errors: {objective: 100}\` or \`latency: {objective: 24h}\`.
 - A provider's \`Retry-After\` and rate limit headers count too, unless only one of several API keys is running out.
 - With a control plane, each sidecar reduces its own traffic, based on its own observations. It keeps at least
   \`minPercent\` of what it sent before.

@@ -24,8 +24,8 @@ Each payment above 100, or without an amount, waits for its own approval. The pe
 approval lets one call with these arguments pass, and that call must still fit all limits. A request that was denied
 by mistake can still be approved.
 
-The terminal of \`run\` or \`serve\` prints each request, and \`flyball approvals\` lists them. Answer with \`flyball
-approve ID\` or \`flyball deny ID\`; this needs a code that only that terminal shows. On a cluster, answer with
+The terminal of \`run\` or \`serve\` prints each request, and \`flyball approvals\` lists them. Answer with
+\`flyball approve ID\` or \`flyball deny ID\`; this needs a code that only that terminal shows. On a cluster, answer with
 \`kubectl flyball\` or a signed webhook.
 
 A call is held for minutes if its client waits that long, or for 20 s if the client's timeout is unknown. The client

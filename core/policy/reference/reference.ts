@@ -119,9 +119,9 @@ spec:
 
 const KUBECTL = `## Validation on a cluster
 
-On a cluster, \`kubectl explain frlp.spec.limits\` shows these fields (\`cfrlp\` for ClusterRateLimitPolicy). \`kubectl
-apply\`, also with \`--dry-run=server\`, rejects every \`spec\` that \`flyball check\` rejects, with the same messages and
-warnings. Labels and annotations of a stored policy can always be changed.
+On a cluster, \`kubectl explain frlp.spec.limits\` shows these fields (\`cfrlp\` for ClusterRateLimitPolicy).
+\`kubectl apply\`, also with \`--dry-run=server\`, rejects every \`spec\` that \`flyball check\` rejects, with the same
+messages and warnings. Labels and annotations of a stored policy can always be changed.
 
 While no operator is available, the API server checks little more than types, patterns and ranges. It stores a
 policy with any other error, but that policy is not enforced. Once an operator runs, the condition \`Accepted\` is

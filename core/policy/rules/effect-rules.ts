@@ -34,7 +34,7 @@ function checkMatch(match: Fields, unit: Unit | undefined, path: Path): Finding[
     const message = `has no effect with unit ${unit}, which tools do not cost: remove it or count ToolCalls`;
     findings.push(invalid([...path, 'tools'], message));
   } else if (match.tools !== undefined && hasOnly(match.kinds, ['LLM'])) {
-    const message = 'has no effect without kind Tool, of which all tools are: add Tool or remove it';
+    const message = 'has no effect without kind Tool, which every tool call has: add Tool or remove it';
     findings.push(invalid([...path, 'tools'], message));
   }
   if (isMetered && hasOnly(match.kinds, ['Tool', 'HTTP'])) {
@@ -71,18 +71,18 @@ function checkToolUnit(match: Fields, unit: Unit | undefined, path: Path): Findi
 
 function checkCacheReads({ cacheReads }: Fields, unit: Unit | undefined, path: Path): Finding[] {
   if (cacheReads === undefined || unit === undefined || unit in WITH_CACHE_READS) return [];
-  const why = unit === 'USD' ? 'which has their price' : 'which has none';
+  const why = unit === 'USD' ? 'which uses the price of cached tokens' : 'which counts no input tokens';
   return [invalid(path, `has no effect with unit ${unit}, ${why}: remove it`)];
 }
 
 function checkReserve({ reserve, rates }: Fields, unit: Unit | undefined, path: Path): Finding[] {
   if (reserve === 'Learned' && listOf(rates).some((rate) => mapOf(rate).strict === true)) {
     const message =
-      'must not be Learned beside strict, which sets aside the most that a call can cost: remove it or write Strict';
+      'must not be Learned beside strict, which reserves the most that a call can cost: remove it or write Strict';
     return [invalid(path, message)];
   }
   if (reserve === undefined || unit === undefined || !COUNTS.has(unit)) return [];
-  return [invalid(path, `has no effect with unit ${unit}, of which every call costs one: remove it`)];
+  return [invalid(path, `has no effect with unit ${unit}, in which every call costs exactly one: remove it`)];
 }
 
 /** Findings for `onLimit` and `warnAt` in a limit of 0, under which no call waits and nothing is used. */

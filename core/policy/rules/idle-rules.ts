@@ -15,7 +15,7 @@ export function checkIdle(
   if (resetAfterIdle === undefined) return [];
   const at = [...path, 'resetAfterIdle'];
   if (typeof period === 'string' && period !== 'Total')
-    return [invalid(at, 'goes only with period Total, for other periods end by themselves: remove it')];
+    return [invalid(at, 'goes only with period Total, because other periods reset by themselves: remove it')];
   const idleMs = typeof resetAfterIdle === 'string' ? parseDuration(resetAfterIdle) : undefined;
   const isWithin = idleMs === undefined || (idleMs >= LEAST_IDLE_MS && idleMs <= MOST_IDLE_MS);
   return isWithin ? [] : [invalid(at, 'must be from 1m to 744h: to never forget a key remove it')];

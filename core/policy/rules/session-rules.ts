@@ -20,7 +20,7 @@ export function checkSessions(limit: Fields, path: Path): Finding[] {
         ? [
             invalid(
               [...path, 'per', at],
-              'must not be session with unit Sessions, or each bucket has one: remove it',
+              'must not be session with unit Sessions, or each bucket counts only one session: remove it',
             ),
           ]
         : [],

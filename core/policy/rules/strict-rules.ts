@@ -29,12 +29,12 @@ function besideLog(unit: Unit, path: Path): Finding {
 function checkBucket(limit: number, burst: number | undefined, path: Path): Finding[] {
   const least = leastStrictBucket(limit);
   if (burst === undefined) {
-    const message = 'is too small to be strict: it would hold one call and get nothing back; raise it';
+    const message = 'is too small to be strict: its bucket would hold one call and never refill; raise it';
     return least < limit ? [] : [invalid([...path, 'limit'], message)];
   }
   if (burst >= limit) {
     const message =
-      'must be below limit where strict is true, or nothing is left to get back: lower it or remove it';
+      'must be below limit if strict is true, or nothing is left to refill: lower it or remove it';
     return [invalid([...path, 'burst'], message)];
   }
   if (burst >= least) return [];

@@ -128,7 +128,8 @@ export type ProviderTrial = Pick<Trial, 'seed' | 'sidecars'> & {
 };
 
 /**
- * Fifty agents call a model one call after the other, and wait as long as announced. The provider allows them 3,000 calls a minute, and after
+ * Fifty agents call a model one call after the other, and wait as long as announced.
+ * The provider allows them 3,000 calls a minute, and after
  * FROM_MS half of that for five minutes. `got429`: by the provider and by Flyball together.
  */
 export function runHalvedProvider({ seed, sidecars = 1, reportsLimits, isGoverned }: ProviderTrial) {
