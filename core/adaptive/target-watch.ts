@@ -1,44 +1,44 @@
-// One limit and one upstream that it names: how the upstream is, and what follows for the calls that the limit counts.
+// Watches one upstream of one limit: measures its health, and derives the rules that shrink or pause its calls.
 
 import type { LimitRule } from '../policy/plan.ts';
 import type { AdaptiveTarget } from '../policy/policy.ts';
 import { NORMAL, type Priorities, weightUnder } from '../policy/priority.ts';
 import { isOnlyReported, toPausedRule, toShrunkRule } from './added-rules.ts';
 import { ApiKeys } from './api-keys.ts';
-import { Pace, type PaceBounds, type Seen, type Trouble } from './pace.ts';
-import { ProviderRoom } from './provider-room.ts';
-import { RightOfWay } from './right-of-way.ts';
+import { Pace, type PaceBounds, type TargetSample, type Trouble } from './pace.ts';
+import { ProviderHeadroom } from './provider-room.ts';
+import { PriorityBackoff } from './right-of-way.ts';
 import { TargetHealth } from './target-health.ts';
 
-/** How a limit stands for one upstream. */
+/** The state of an adaptive limit for one upstream. */
 export type Adaptation = {
   readonly rule: LimitRule;
   readonly upstream: string;
   readonly isShadow: boolean;
-  /** What is left of the limit, from 0 to 1; see `Pace.wholeOf`. */
+  /** The remaining fraction of the limit, from 0 to 1; see `Pace.wholeOf`. */
   readonly share: number;
-  /** Undefined where it is as written. */
+  /** Undefined if the limit is not shrunk or paused. */
   readonly cause: Trouble | 'paused' | undefined;
 };
 
-/** The mean cost is that of about so many calls. */
+/** The mean cost is averaged over about this many calls. */
 const COSTED_CALLS = 50;
 
-/** Time is an argument: whole monotonic milliseconds. */
+/** Times are whole monotonic milliseconds. */
 export class TargetWatch {
   readonly upstream: string;
   readonly health: TargetHealth;
-  readonly room = new ProviderRoom();
+  readonly room = new ProviderHeadroom();
   readonly keys = new ApiKeys();
-  /** Undefined while the upstream has not asked for a pause. */
+  /** Undefined unless the upstream has requested a pause. */
   pausedUntilMs: number | undefined;
   rule: LimitRule;
   readonly #sinceMs: number;
   readonly #pace = new Pace();
-  readonly #rightOfWay = new RightOfWay();
+  readonly #backoff = new PriorityBackoff();
   #unitsPerCall = 1;
   #costed = 0;
-  readonly #told = new Set<Adaptation['cause']>();
+  readonly #reported = new Set<Adaptation['cause']>();
 
   constructor(rule: LimitRule, upstream: string, target: AdaptiveTarget, nowMs: number) {
     this.rule = rule;
@@ -47,7 +47,7 @@ export class TargetWatch {
     this.health = new TargetHealth(target, nowMs);
   }
 
-  /** What is enforced beside the limit now. */
+  /** The rules that are now enforced in addition to the limit. */
   get addedRules(): LimitRule[] {
     const { calls } = this.#pace;
     return [
@@ -56,7 +56,7 @@ export class TargetWatch {
     ];
   }
 
-  /** What is enforced during a pause. */
+  /** The rule that is enforced during a pause. */
   get pausedRule(): LimitRule {
     return toPausedRule(this.rule, this.upstream, this.#sinceMs);
   }
@@ -70,39 +70,44 @@ export class TargetWatch {
     return { ...of, share: calls < whole ? calls / whole : 1, cause: trouble };
   }
 
-  /** How it stands, if that is news: each cause once while it is shrunk, and that it is whole again. */
-  takeNews(): Adaptation | undefined {
+  /**
+   * The state, if it has not been reported yet: once for each cause while the limit is shrunk, and once when it is
+   * restored.
+   */
+  takeChange(): Adaptation | undefined {
     const { adaptation } = this;
     const { cause } = adaptation;
-    const isNews = cause === undefined ? this.#told.size > 0 : !this.#told.has(cause);
-    if (cause === undefined) this.#told.clear();
-    else this.#told.add(cause);
+    const isNews = cause === undefined ? this.#reported.size > 0 : !this.#reported.has(cause);
+    if (cause === undefined) this.#reported.clear();
+    else this.#reported.add(cause);
     return isNews ? adaptation : undefined;
   }
 
-  /** A call costs so many units of the limit. `isGuess`: it counts only until a true cost is known. */
+  /** Records a call's cost in the limit's unit. `isGuess`: an estimate, used only until an actual cost is known. */
   cost(units: number, isGuess: boolean): void {
     if (!(units > 0) || (isGuess && this.#costed > 0)) return;
     if (!isGuess) this.#costed = Math.min(COSTED_CALLS, this.#costed + 1);
     this.#unitsPerCall += (units - this.#unitsPerCall) / Math.max(1, this.#costed);
   }
 
-  /** Does what is due. True if `addedRules` may be others now. `priorities`: those of this sidecar. */
+  /**
+   * Ends a pause or adapts the pace, if due. True if `addedRules` may have changed. `priorities` are this sidecar's.
+   */
   step(priorities: Priorities, nowMs: number): boolean {
     const isResumed = this.pausedUntilMs !== undefined && nowMs >= this.pausedUntilMs;
     if (isResumed) this.pausedUntilMs = undefined;
     const before = this.#pace.calls;
     const seen = this.health.step(this.rule.unit === 'Concurrency', nowMs);
     if (seen === undefined) return isResumed;
-    this.#rightOfWay.weight = weightUnder(this.rule.shared ? priorities : NORMAL, this.rule);
-    // One that had to shrink knows already that the others cannot give enough.
-    const isWaiting = this.#rightOfWay.waits(seen) && before === undefined;
+    this.#backoff.weight = weightUnder(this.rule.shared ? priorities : NORMAL, this.rule);
+    // A sidecar that has already shrunk knows that the others cannot give up enough, so it does not wait again.
+    const isWaiting = this.#backoff.waits(seen) && before === undefined;
     if (!isWaiting) this.#adapt(seen, nowMs);
     this.health.isUnusual = isWaiting || this.#pace.calls !== undefined;
     return isResumed || this.#pace.calls !== before;
   }
 
-  #adapt(seen: Omit<Seen, 'room'>, nowMs: number): void {
+  #adapt(seen: Omit<TargetSample, 'room'>, nowMs: number): void {
     if (this.health.acceptsLatency(seen, nowMs)) this.#pace.lift();
     else this.#pace.step({ ...seen, room: this.room.take() }, this.#bounds);
   }
@@ -116,7 +121,7 @@ export class TargetWatch {
       written: isAtOnce ? quota : (1_000 * quota) / shape.windowMs / this.#unitsPerCall,
       scope: shared ? 'shared' : isOneKey ? 'these' : 'key',
       minPercent: adaptive?.minPercent ?? 100,
-      depth: this.#rightOfWay.depth,
+      depth: this.#backoff.depth,
     };
   }
 }

@@ -1,4 +1,4 @@
-// What people, policies and rules for runaways have done, as lines.
+// The rows of the Activity view: what people, policies and runaway rules have done.
 
 import type { Approval } from '../approval/approval.ts';
 import { type BudgetRecord, isDone } from '../extra/budget-act.ts';
@@ -6,28 +6,30 @@ import { partsOfRule } from '../extra/budget-name.ts';
 import { valuesOf } from '../extra/budget-search.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
 import type { StopAct } from '../stop/stop-act.ts';
-import { type Named, namespaceOfStop } from './causes.ts';
+import { type NamedAgent, namespaceOfStop } from './causes.ts';
 import type { ActRow } from './page-api.ts';
 import type { PastActs, PolicyEdit } from './page-source.ts';
 import { describeAmount, describeTarget, describeTime, fromAuthor } from './sentences.ts';
-import { isTime, namespaceOfPolicy, type Sight, sees, toTime } from './sight.ts';
+import { isTime, namespaceOfPolicy, sees, toTime, type ViewerContext } from './sight.ts';
 
-/** An act, whose words are made only if it is shown. */
-type Entry = {
+/** An act, whose text is built only if it is shown. */
+type ActEntry = {
   readonly atMs: number;
   readonly namespace: string | undefined;
-  /** A glob; undefined where it is about no agent. */
+  /** A glob; undefined if the act is not about an agent. */
   readonly agent: string | undefined;
   toLine(): Omit<ActRow, 'at'>;
 };
 
-/** The acts in sight from `offset` on, the newest first, and how many there are. With `agent`: those about it. */
+/**
+ * The visible acts from `offset` on, newest first, and their total number. With `agent`: only acts about that agent.
+ */
 export function toActRows(
   past: PastActs,
-  sight: Sight,
-  { offset, count, agent }: { readonly offset: number; readonly count: number; readonly agent?: Named },
+  context: ViewerContext,
+  { offset, count, agent }: { readonly offset: number; readonly count: number; readonly agent?: NamedAgent },
 ): { readonly rows: ActRow[]; readonly total: number } {
-  const isAbout = (entry: Entry): boolean =>
+  const isAbout = (entry: ActEntry): boolean =>
     agent === undefined ||
     (entry.agent !== undefined &&
       (entry.namespace ?? agent.namespace) === agent.namespace &&
@@ -35,13 +37,13 @@ export function toActRows(
   const entries = [
     ...past.policies.map(ofPolicy),
     ...past.answers.map(ofAnswer),
-    // The answer stands for the amount that it gave.
+    // Skip extra amounts from approvals: the answer's own row already shows them.
     ...past.budgets.filter(({ act }) => !act.id.startsWith('approval-')).flatMap(ofBudget),
-    ...past.stops.map((act) => ofStop(act, sight)),
+    ...past.stops.map((act) => ofStop(act, context)),
   ]
-    // On one machine an agent can write the files that these come from.
+    // On a single machine an agent can write the files that these acts come from.
     .filter(({ atMs }) => isTime(atMs))
-    .filter((entry) => sees(sight, entry.namespace) && isAbout(entry))
+    .filter((entry) => sees(context, entry.namespace) && isAbout(entry))
     .reverse()
     .sort((a, b) => b.atMs - a.atMs);
   const rows = entries
@@ -50,10 +52,10 @@ export function toActRows(
   return { rows, total: entries.length };
 }
 
-function ofStop(act: StopAct, sight: Sight): Entry {
+function ofStop(act: StopAct, context: ViewerContext): ActEntry {
   const { atMs, target, kind, untilMs, reason, by } = act;
   const toLine = () => {
-    const until = Number.isFinite(untilMs) ? ` until ${describeTime(untilMs, sight)}` : '';
+    const until = Number.isFinite(untilMs) ? ` until ${describeTime(untilMs, context)}` : '';
     const what = `${kind === 'stop' ? 'stopped' : 'resumed'} ${describeTarget(target)}${until}`;
     return kind === 'stop' && target.runaway !== undefined && by.startsWith('the policy ')
       ? { who: 'Flyball', way: 'policy', what, on: by.slice('the policy '.length), reason }
@@ -62,7 +64,7 @@ function ofStop(act: StopAct, sight: Sight): Entry {
   return { atMs, namespace: namespaceOfStop(act), agent: target.agent, toLine };
 }
 
-function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, what }: Approval): Entry {
+function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, what }: Approval): ActEntry {
   const toLine = () => {
     const more =
       budget && (state === 'denied' ? 'more' : `${describeAmount(budget.unit, budget.amount)} more`);
@@ -74,7 +76,7 @@ function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, wha
   return { atMs: answeredMs, namespace, agent, toLine };
 }
 
-function ofBudget({ act, result }: BudgetRecord): Entry[] {
+function ofBudget({ act, result }: BudgetRecord): ActEntry[] {
   if (!isDone(result)) return [];
   const { name, namespace, per, unit = 'Requests' } = partsOfRule(act.bucket.ruleId);
   const values = valuesOf(per, act.bucket.key);
@@ -90,7 +92,7 @@ function ofBudget({ act, result }: BudgetRecord): Entry[] {
   return [{ atMs: act.atMs, namespace: namespace ?? values.tenant, agent: values.agent, toLine }];
 }
 
-function ofPolicy({ atMs, by, policy, change, revision }: PolicyEdit): Entry {
+function ofPolicy({ atMs, by, policy, change, revision }: PolicyEdit): ActEntry {
   const line = { who: by || 'Somebody', what: `${change} a policy (revision ${revision})`, on: policy };
   const toLine = () => ({ ...line, reason: '', way: 'policy' });
   return { atMs, namespace: namespaceOfPolicy(policy), agent: undefined, toLine };

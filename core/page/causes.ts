@@ -1,4 +1,4 @@
-// What blocks which agents now: stops, open requests, and denials that have not ended.
+// Finds what blocks which agents now: stops, open approval requests, and denials that still apply.
 
 import type { Approval } from '../approval/approval.ts';
 import type { Reason } from '../denial/denial.ts';
@@ -10,12 +10,14 @@ import { activeAt, type StopAct } from '../stop/stop-act.ts';
 import type { AgentActivity, LimitedDecision } from './agent-activity.ts';
 import type { PageState } from './page-source.ts';
 import { countsAll, type ShownLimit, type ShownLimits, toSteps } from './shown-limits.ts';
-import { namespaceOfPolicy, reaches, type Sight, sees, toPlace } from './sight.ts';
+import { namespaceOfPolicy, reaches, sees, toNameKey, type ViewerContext } from './sight.ts';
 
-export type Named = { readonly name: string; readonly namespace: string };
+export type NamedAgent = { readonly name: string; readonly namespace: string };
 
-/** `untilMs`: the soonest end, Infinity where there is none. A stop may block nobody, and is a cause all the same: it can be lifted. */
-export type Cause = { readonly agents: readonly Named[]; readonly untilMs: number } & (
+/**
+ * `untilMs` is the soonest end, or Infinity. A stop that blocks no agent is still a cause, so that it can be lifted.
+ */
+export type BlockCause = { readonly agents: readonly NamedAgent[]; readonly untilMs: number } & (
   | { readonly state: 'stopped'; readonly stop: Stop | StopAct }
   | {
       readonly state: 'asks';
@@ -30,12 +32,12 @@ export type Cause = { readonly agents: readonly Named[]; readonly untilMs: numbe
     }
 );
 
-/** What a look at the state has found of it. */
-export type Seen = Pick<PageState, 'agents' | 'stops' | 'approvals' | 'omittedKeys'> & {
+/** The part of the page state in which causes are found. */
+export type CauseInputs = Pick<PageState, 'agents' | 'stops' | 'approvals' | 'omittedKeys'> & {
   readonly limits: ShownLimits;
 };
 
-/** These deny the next call too. Any other reason is about one call: its tool, its size, its form. */
+/** Reasons that deny the next call too. Any other reason is about one call: its tool, its size or its form. */
 const BLOCKING: ReadonlySet<Reason | undefined> = new Set<Reason>([
   ...['REQUEST_RATE_EXCEEDED', 'TOOL_RATE_EXCEEDED', 'TOKEN_RATE_EXCEEDED', 'SPEND_RATE_EXCEEDED'],
   ...['COMPUTE_RATE_EXCEEDED', 'CONCURRENCY_EXCEEDED', 'SESSIONS_EXCEEDED', 'SUM_RATE_EXCEEDED'],
@@ -43,58 +45,58 @@ const BLOCKING: ReadonlySet<Reason | undefined> = new Set<Reason>([
   ...['OWNER_MISSING', 'POLICIES_MISSING', 'STATE_NOT_SAVED', 'APPROVAL_UNAVAILABLE'],
 ] as Reason[]); // Spread lists are inferred as strings.
 
-/** Stops, then requests, then denials: an agent is in the state of its first cause. `seen.agents` are those in sight. */
-export function findCauses(seen: Seen, sight: Sight): Cause[] {
-  const first = [...findStops(seen, sight), ...findRequests(seen, sight)];
+/** Stops, then requests, then denials. An agent's state is that of its first cause. Pass only the visible agents. */
+export function findCauses(seen: CauseInputs, context: ViewerContext): BlockCause[] {
+  const first = [...findStops(seen, context), ...findRequests(seen, context)];
   const taken = new Set(
-    first.flatMap(({ agents }) => agents.map((each) => toPlace(each.namespace, each.name))),
+    first.flatMap(({ agents }) => agents.map((each) => toNameKey(each.namespace, each.name))),
   );
   const free = seen.agents.filter(
-    ({ namespace, agent, decisions }) => decisions.length > 0 && !taken.has(toPlace(namespace, agent)),
+    ({ namespace, agent, decisions }) => decisions.length > 0 && !taken.has(toNameKey(namespace, agent)),
   );
-  return [...first, ...findDenials({ ...seen, agents: free }, sight)];
+  return [...first, ...findDenials({ ...seen, agents: free }, context)];
 }
 
-/** The one namespace that it can stop; undefined where there may be more. */
+/** The only namespace that the stop can affect; undefined if there may be several. */
 export function namespaceOfStop({ by, target: { namespace } }: Pick<Stop, 'by' | 'target'>) {
   const own = typeof by === 'string' ? undefined : by.namespace;
   return own ?? (namespace === undefined || hasWildcard(namespace) ? undefined : namespace);
 }
 
-/** Who may answer it: a budget of the cluster belongs to no namespace. */
+/** The namespace whose users may answer a request; undefined for a cluster budget. */
 export function namespaceOfRequest({ budget, policy, namespace }: Approval): string | undefined {
   return budget === undefined ? namespace : namespaceOfPolicy(policy);
 }
 
-/** The same for requests that one answer can be for. Each tool call has an answer of its own. */
+/** Groups the requests that one answer can cover. Each tool call needs its own answer. */
 export function groupOfRequest({ budget, id }: Approval): string {
   return budget?.rule ?? id;
 }
 
-/** The same for the same target. */
-export function idOfTarget(target: StopTarget, { toId }: Pick<Sight, 'toId'>): string {
+/** An id that is equal for equal targets. */
+export function idOfTarget(target: StopTarget, { toId }: Pick<ViewerContext, 'toId'>): string {
   return toId(JSON.stringify(TARGET_PARTS.map((part) => target[part])));
 }
 
-/** It stops every call of the agents that it names. */
+/** Whether a target stops every call of the agents that it names. */
 export function isWhole({ user, session, tool, runaway }: StopTarget): boolean {
   return (user ?? session ?? tool ?? runaway) === undefined;
 }
 
-function findStops({ stops, agents }: Seen, sight: Sight): Cause[] {
+function findStops({ stops, agents }: CauseInputs, context: ViewerContext): BlockCause[] {
   const byName = groupBy(stops.length === 0 ? [] : agents, ({ agent }) => agent);
   const denied = agents.filter(({ decisions }) => decisions[0]?.reason === 'STOPPED');
-  const found = activeAt(stops, sight.wallMs).flatMap((stop) => {
+  const found = activeAt(stops, context.wallMs).flatMap((stop) => {
     const { agent: glob = '*' } = stop.target;
     const namespace = namespaceOfStop(stop);
     const pool = isWhole(stop.target) ? agents : denied;
     const met = (hasWildcard(glob) ? pool : (byName.get(glob) ?? [])).filter((each) => meets(stop, each));
-    if (met.length === 0 && !sees(sight, namespace)) return [];
+    if (met.length === 0 && !sees(context, namespace)) return [];
     const isOfOne = met.length === 0 && isWhole(stop.target) && !hasWildcard(glob) && namespace;
     const named = isOfOne ? [{ name: glob, namespace }] : met.map(toNamed);
     return [{ stop, named }];
   });
-  return [...groupBy(found, ({ stop }) => groupOfStop(stop)).values()].map((group): Cause => {
+  return [...groupBy(found, ({ stop }) => groupOfStop(stop)).values()].map((group): BlockCause => {
     const [{ stop }] = group;
     return {
       state: 'stopped',
@@ -105,13 +107,16 @@ function findStops({ stops, agents }: Seen, sight: Sight): Cause[] {
   });
 }
 
-/** The stop of a policy with a selector comes as one for each agent. */
+/** Groups equal stops. The stop of a policy with a selector arrives as one stop per agent. */
 function groupOfStop({ by, target, untilMs, reason }: Stop): string {
   const isPart = typeof by !== 'string' && isWhole(target);
   return JSON.stringify([by, untilMs, reason, isPart || TARGET_PARTS.map((part) => target[part])]);
 }
 
-/** A stop of a user, a session or a runaway blocks an agent whose last call it has denied. One of a tool blocks none. */
+/**
+ * Whether a stop blocks this agent. A stop of a user, session or runaway does if it denied the agent's last call. A
+ * stop of a tool never does.
+ */
 function meets(stop: Stop, { namespace, agent, decisions: [last], lastAllowedMs }: AgentActivity): boolean {
   const { target } = stop;
   const isNamed =
@@ -126,7 +131,10 @@ function meets(stop: Stop, { namespace, agent, decisions: [last], lastAllowedMs 
   );
 }
 
-function findRequests({ approvals, agents, limits }: Seen, { shown, wallMs }: Sight): Cause[] {
+function findRequests(
+  { approvals, agents, limits }: CauseInputs,
+  { shown, wallMs }: ViewerContext,
+): BlockCause[] {
   const open = approvals.filter(
     ({ state, untilMs, namespace }) => state === 'open' && untilMs > wallMs && reaches(shown, namespace),
   );
@@ -135,7 +143,7 @@ function findRequests({ approvals, agents, limits }: Seen, { shown, wallMs }: Si
     agents.filter(({ decisions }) => decisions[0]?.reason === 'APPROVAL_PENDING'),
     ({ decisions }) => /request (\w+)/.exec(decisions[0]?.detail ?? '')?.[1] ?? '',
   );
-  return [...groupBy(open, groupOfRequest).values()].map((requests): Cause => {
+  return [...groupBy(open, groupOfRequest).values()].map((requests): BlockCause => {
     const named = requests.flatMap((each) => [each, ...(waiting.get(each.id) ?? [])]);
     const [{ budget, policy }] = requests;
     const rule = budget && partsOfRule(budget.rule);
@@ -147,20 +155,20 @@ function findRequests({ approvals, agents, limits }: Seen, { shown, wallMs }: Si
   });
 }
 
-function findDenials(seen: Seen, sight: Sight): Cause[] {
+function findDenials(seen: CauseInputs, context: ViewerContext): BlockCause[] {
   const denied = seen.agents.flatMap((activity) => {
     const denial = activity.decisions.find(({ reason }) => BLOCKING.has(reason));
     if (denial === undefined || denial.atMs < activity.lastAllowedMs) return [];
     const limit = limitOfDecision(seen.limits, activity, denial);
-    const refilledMs = sight.wallMs + refillMs(denial, limit);
+    const refilledMs = context.wallMs + refillMs(denial, limit);
     const isOver =
-      Math.min(endOf(denial), refilledMs) <= sight.wallMs ||
+      Math.min(endOf(denial), refilledMs) <= context.wallMs ||
       hasRoom(denial, limit) ||
-      isRemoved(denial, seen, sight);
+      isRemoved(denial, seen, context);
     return isOver ? [] : [{ activity, denial, limit, untilMs: Math.min(endOf(denial, limit), refilledMs) }];
   });
   const groups = groupBy(denied, ({ denial }) => [denial.reason, denial.policy, denial.limit].join('\n'));
-  return [...groups.values()].map((group): Cause => {
+  return [...groups.values()].map((group): BlockCause => {
     const { denial, untilMs, limit } = group.reduce((a, b) => (b.untilMs < a.untilMs ? b : a));
     return {
       state: 'denied',
@@ -173,7 +181,7 @@ function findDenials(seen: Seen, sight: Sight): Cause[] {
   });
 }
 
-/** The key that decided, where it is in sight. */
+/** The limit and key that made a decision, if the viewer can see them. */
 export function limitOfDecision(
   limits: ShownLimits,
   { namespace: tenant, agent }: AgentActivity,
@@ -182,14 +190,17 @@ export function limitOfDecision(
   return limits.find(policy, limit, { tenant, agent, user, session, tool: subject, model: subject });
 }
 
-/** The wait that a call is told has jitter: with `limit`, a budget ends exactly with its period. */
+/** When a denial ends. The announced wait has jitter, so with `limit` a budget ends exactly with its period. */
 function endOf({ reason, atMs, waitMs }: LimitedDecision, limit?: ShownLimit): number {
   const isOfBudget = reason === 'BUDGET_EXHAUSTED';
   if (waitMs === 0 && (isOfBudget || reason === 'LIMIT_IS_ZERO')) return Number.POSITIVE_INFINITY;
   return (isOfBudget ? limit?.endMs : undefined) ?? atMs + waitMs;
 }
 
-/** The time until a rate has room for that call, at most; Infinity for other limits. Each further denial is told a later place than that. */
+/**
+ * The longest time until a rate allows the denied call; Infinity for other limits. Announced waits are longer: each
+ * further denial gets a later queue position.
+ */
 function refillMs({ violation }: LimitedDecision, limit: ShownLimit | undefined): number {
   const { period, windowSeconds } = limit?.row ?? {};
   if (limit === undefined || period !== null || !windowSeconds || violation?.windowSeconds !== windowSeconds)
@@ -204,17 +215,20 @@ function refillMs({ violation }: LimitedDecision, limit: ShownLimit | undefined)
   );
 }
 
-/** Its budget is in no policy any more. */
+/** Whether the budget that denied the call has been removed from its policy. */
 function isRemoved(
   { reason, policy, limit }: LimitedDecision,
-  { limits, omittedKeys }: Seen,
-  sight: Sight,
+  { limits, omittedKeys }: CauseInputs,
+  context: ViewerContext,
 ): boolean {
-  const isKnown = omittedKeys === 0 && sees(sight, namespaceOfPolicy(policy));
+  const isKnown = omittedKeys === 0 && sees(context, namespaceOfPolicy(policy));
   return reason === 'BUDGET_EXHAUSTED' && isKnown && !limits.has(policy, limit);
 }
 
-/** More was given since, by a person or by the policy. A limit of 0 on tools or on some calls forbids these alone. */
+/**
+ * Whether a person or the policy has raised the limit since. A limit of 0 on tools or on some calls does not block the
+ * agent.
+ */
 function hasRoom({ reason, violation }: LimitedDecision, limit: ShownLimit | undefined): boolean {
   if (limit === undefined || violation === undefined) return reason === 'LIMIT_IS_ZERO';
   const { quota, used, unit, isShadow } = limit.row;
@@ -224,12 +238,18 @@ function hasRoom({ reason, violation }: LimitedDecision, limit: ShownLimit | und
   return reason === 'BUDGET_EXHAUSTED' && left > violation.remaining && left >= violation.requested;
 }
 
-function toNamed({ agent: name, namespace }: { readonly agent: string; readonly namespace: string }): Named {
+function toNamed({
+  agent: name,
+  namespace,
+}: {
+  readonly agent: string;
+  readonly namespace: string;
+}): NamedAgent {
   return { name, namespace };
 }
 
-function distinct(agents: readonly Named[]): Named[] {
-  return [...new Map(agents.map((each) => [toPlace(each.namespace, each.name), each])).values()];
+function distinct(agents: readonly NamedAgent[]): NamedAgent[] {
+  return [...new Map(agents.map((each) => [toNameKey(each.namespace, each.name), each])).values()];
 }
 
 function groupBy<T>(all: readonly T[], keyOf: (each: T) => string): Map<string, [T, ...T[]]> {

@@ -1,21 +1,21 @@
 // The days that the page shows, on the viewer's calendar.
 
 import type { Span } from '../history/usage-history.ts';
-import type { Moment } from './sight.ts';
+import type { ZonedMoment } from './sight.ts';
 
 export type Day = Span & { readonly isWeekend: boolean };
 
 export type Days = {
   readonly month: Span;
   readonly today: Day;
-  /** The 30 before today, yesterday last: no month has begun earlier. */
+  /** The 30 days before today, yesterday last. They include the start of the month. */
   readonly past: readonly Day[];
   /** From today to the last of the month. */
   readonly coming: readonly Day[];
 };
 
 /** Throws a RangeError for a zone that does not exist. */
-export function daysAt({ wallMs, timeZone }: Moment): Days {
+export function daysAt({ wallMs, timeZone }: ZonedMoment): Days {
   const date = Temporal.Instant.fromEpochMilliseconds(wallMs).toZonedDateTimeISO(timeZone).toPlainDate();
   const startOf = (days: number): number => date.add({ days }).toZonedDateTime(timeZone).epochMilliseconds;
   const dayAt = (days: number): Day => ({

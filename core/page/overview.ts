@@ -1,4 +1,4 @@
-// The first screen of the page.
+// Builds the overview, the first screen of the page.
 
 import { compareCauses, toBlocked } from './blocked.ts';
 import type { Days } from './days.ts';
@@ -7,13 +7,16 @@ import type { Scene } from './scene.ts';
 import { countsAll, isCommon, type ShownLimit } from './shown-limits.ts';
 import { toTime } from './sight.ts';
 
-/** Lines of "Blocked now". */
+/** The most lines of "Blocked now". */
 const MAX_LINES = 12;
 
-/** A budget is the month's where it has counted so much of what was spent: a policy may be for some agents, or younger than the month. */
+/**
+ * A budget is shown as the month's budget if it has counted this fraction of the spend. A policy may cover only some
+ * agents, or be younger than the month.
+ */
 const COVERED = 0.9;
 
-/** What the history says in the same sight. */
+/** The spend from the usage history, for the same viewer and namespaces. */
 export type Spending = Pick<Overview, 'agents' | 'namespaces' | 'hours'> & {
   readonly days: Days;
   /** Spent on each of `days.past`. */
@@ -23,20 +26,20 @@ export type Spending = Pick<Overview, 'agents' | 'namespaces' | 'hours'> & {
 };
 
 export function toOverview(scene: Scene, spending: Spending): Overview {
-  const { sight, sidecars, causes, blocked } = scene;
+  const { context, sidecars, causes, blocked } = scene;
   const listed = causes.toSorted(compareCauses).slice(0, MAX_LINES);
   const isListed = new Set(listed);
   const firsts = [...blocked.values()];
-  const mayAct = sight.acts === 'all' || sight.acts.size > 0;
+  const mayAct = context.acts === 'all' || context.acts.size > 0;
   return {
-    at: toTime(sight.wallMs),
+    at: toTime(context.wallMs),
     sidecars: { connected: sidecars.connected, silent: sidecars.silent },
     may: { answer: mayAct, stop: mayAct },
     ...{ namespaces: spending.namespaces, agents: spending.agents, hours: spending.hours },
     limits: scene.limits.count,
     headline: { blocked: blocked.size, asking: firsts.filter((cause) => cause.state === 'asks').length },
     month: toMonth(scene, spending),
-    blocked: listed.map((cause) => toBlocked(cause, sight)),
+    blocked: listed.map((cause) => toBlocked(cause, context)),
     blockedNotListed: firsts.filter((cause) => !isListed.has(cause)).length,
     next: toNext(scene),
   };
@@ -55,8 +58,8 @@ function toMonth(scene: Scene, { days: { month, past }, ...spending }: Spending)
   };
 }
 
-/** The smaller of the cluster's budget and of those of the namespaces together. */
-function findBudget({ limits, sight }: Scene, spent: number): number | null {
+/** The month's budget: the smaller of the cluster budget and the sum of the namespace budgets. */
+function findBudget({ limits, context }: Scene, spent: number): number | null {
   const smallest = new Map<string | undefined, ShownLimit['row']>();
   for (const { row, view, namespace } of limits.all) {
     const isFit =
@@ -64,7 +67,7 @@ function findBudget({ limits, sight }: Scene, spent: number): number | null {
     if (isFit && row.quota < (smallest.get(namespace)?.quota ?? Number.POSITIVE_INFINITY))
       smallest.set(namespace, row);
   }
-  const ofCluster = sight.shown === 'all' ? smallest.get(undefined) : undefined;
+  const ofCluster = context.shown === 'all' ? smallest.get(undefined) : undefined;
   smallest.delete(undefined);
   const quotas = [ofCluster ? [ofCluster] : [], [...smallest.values()]]
     .filter((rows) => rows.length > 0 && sumOf(rows.map(({ used }) => used)) >= COVERED * spent)

@@ -1,16 +1,16 @@
-// Who spends what: the rows of one grouping, searched, ordered and cut into pages.
+// The spend table: the rows of one grouping, searched, ordered and paginated.
 
 import type { AgentState, Grouping, LimitRow, ORDERS, RowsReply, SpendRow } from './page-api.ts';
 import type { Scene } from './scene.ts';
 import { shareOf } from './shown-limits.ts';
-import { toPlace } from './sight.ts';
+import { toNameKey } from './sight.ts';
 
 export const PAGE_ROWS = 50;
 
 /** Days before today that a row shows. */
 export const PAST_DAYS = 13;
 
-/** What a name has spent before today. `namespace` is '' unless it is an agent. */
+/** What a name has spent before today. `namespace` is '' unless the name is an agent. */
 export type PastSpend = {
   readonly namespace: string;
   readonly name: string;
@@ -19,7 +19,7 @@ export type PastSpend = {
 };
 
 /** What a name has used in one span. */
-export type Use = Pick<SpendRow, 'namespace' | 'name' | 'calls' | 'denied'> & { readonly spent: number };
+export type SpanUse = Pick<SpendRow, 'namespace' | 'name' | 'calls' | 'denied'> & { readonly spent: number };
 
 export type Tally = Pick<SpendRow, 'namespace' | 'name' | 'today' | 'week' | 'month' | 'calls' | 'denied'> & {
   readonly past: readonly number[];
@@ -30,21 +30,24 @@ export type RowsQuery = {
   readonly order: (typeof ORDERS)[number];
   readonly isDescending: boolean;
   readonly search: string;
-  /** Rows to leave out. */
+  /** The number of rows to skip. */
   readonly offset: number;
 };
 
 const NO_DAYS: readonly number[] = new Array(PAST_DAYS).fill(0);
 const STATES: readonly AgentState[] = ['asks', 'stopped', 'denied', 'held', 'running', 'idle'];
 
-/** Adds a span before today to the rows, which are known by `toPlace`. `day`: its place among the PAST_DAYS, if it is one of them. */
+/**
+ * Adds a span before today to the rows, keyed by `toNameKey`. `day` is its index among the PAST_DAYS, if it is one of
+ * them.
+ */
 export function addPast(
   rows: Map<string, PastSpend>,
-  uses: readonly Use[],
+  uses: readonly SpanUse[],
   { day, isInMonth }: { readonly day: number | undefined; readonly isInMonth: boolean },
 ): void {
   for (const { namespace, name, spent } of uses) {
-    const place = toPlace(namespace, name);
+    const place = toNameKey(namespace, name);
     const row = rows.get(place) ?? { namespace, name, days: [...NO_DAYS], month: 0 };
     rows.set(place, row);
     if (day !== undefined) row.days[day] = spent;
@@ -52,30 +55,33 @@ export function addPast(
   }
 }
 
-/** One for each name in any of them. */
-export function toTallies(past: ReadonlyMap<string, PastSpend>, today: readonly Use[]): Map<string, Tally> {
+/** One tally for each name in `past` or `today`. */
+export function toTallies(
+  past: ReadonlyMap<string, PastSpend>,
+  today: readonly SpanUse[],
+): Map<string, Tally> {
   const tallies = new Map<string, Tally>();
   for (const use of today) {
-    const place = toPlace(use.namespace, use.name);
+    const place = toNameKey(use.namespace, use.name);
     tallies.set(place, toTally(use, past.get(place)));
   }
   for (const [place, row] of past) if (!tallies.has(place)) tallies.set(place, toTally(toUnused(row), row));
   return tallies;
 }
 
-/** Of a name that has no use today. */
-export function toUnused({ namespace, name }: Pick<Use, 'namespace' | 'name'>): Use {
+/** The empty usage of a name that has none today. */
+export function toUnused({ namespace, name }: Pick<SpanUse, 'namespace' | 'name'>): SpanUse {
   return { namespace, name, spent: 0, calls: 0, denied: 0 };
 }
 
-export function toTally({ namespace, name, spent, calls, denied }: Use, before?: PastSpend): Tally {
+export function toTally({ namespace, name, spent, calls, denied }: SpanUse, before?: PastSpend): Tally {
   const past = before?.days ?? NO_DAYS;
   let week = spent;
   for (let day = PAST_DAYS - 6; day < PAST_DAYS; day++) week += past[day] ?? 0;
   return { namespace, name, today: spent, week, month: spent + (before?.month ?? 0), calls, denied, past };
 }
 
-/** Agents that run and have used nothing yet have a row too. */
+/** One page of the table. Running agents without any usage have a row too. */
 export function toRows(tallies: ReadonlyMap<string, Tally>, query: RowsQuery, scene: Scene): RowsReply {
   const { by, offset } = query;
   const all = [...tallies.values()];

@@ -1,32 +1,33 @@
-// The three rules that tell a runaway from a busy agent, over all model calls of a process. They see and keep numbers only.
+// The three rules that distinguish a runaway from a busy agent, over all model calls of a process. They see and keep
+// only numbers.
 
 import { mix } from '../common/hash-string.ts';
 import { Conversation, type Turn } from './conversation.ts';
-import { DenialRun } from './denial-run.ts';
+import { UpstreamErrorRun } from './denial-run.ts';
 import { EXPLOSION_WINDOW_MS, type Explosion, Family } from './family.ts';
 import { RecentTable } from './recent-table.ts';
 
 export const RUNAWAY_RULES = ['nothing_new', 'hammering', 'explosion', 'ignored_wait'] as const;
 
-/** What a call gets, the mildest first. stop: a quarantine begins with it. */
+/** What can happen to a call, mildest first. stop: the call starts a quarantine. */
 export const RUNAWAY_ACTS = ['note', 'hold', 'deny', 'stop'] as const;
 
-/** A model call, as hashes of 32 bits with sign. */
+/** A model call, as signed 32-bit hashes. */
 export type SeenCall = {
-  /** Of who calls, and of the first message. */
+  /** Hash of the caller and the first message. */
   readonly conversation: number;
-  /** Of the upstream and the model. */
+  /** Hash of the upstream and the model. */
   readonly target: number;
-  /** Undefined where its history cannot be read. */
+  /** Undefined if the call's history cannot be read. */
   readonly turn: Turn | undefined;
   /** Undefined unless a subagent calls. */
   readonly lineage: Lineage | undefined;
 };
 
-/** Each differs from those of other sessions. `parent` need not be a subagent. */
+/** Hashes that are distinct across sessions. `parent` need not be a subagent. */
 export type Lineage = { readonly family: number; readonly agent: number; readonly parent: number };
 
-/** A rule has met a call. `isFirst`: people do not know of this runaway yet, or not that it is stopped. */
+/** A rule has matched a call. `isFirst`: people have not yet been notified of this runaway, or of its stop. */
 export type Verdict = {
   /** The conversation, the family, or the call that is repeated. */
   readonly subject: number;
@@ -37,7 +38,7 @@ export type Verdict = {
       readonly act: 'note' | 'hold' | 'stop';
       readonly calls: number;
       readonly spentMicros: number;
-      /** Since this call came first, where it is sent again. */
+      /** For a retry: the time since this call was first sent. */
       readonly waitedMs: number;
     }
   | { readonly rule: 'hammering'; readonly act: 'deny'; readonly forMs: number }
@@ -50,31 +51,36 @@ export type Verdict = {
     }
 );
 
-/** Those of `RunawayRules`; the others are of `Ladder`. */
+/** The verdicts of `RunawayRules`; the others come from `Ladder`. */
 type RuleVerdict = Exclude<Verdict, { rule: 'ignored_wait' }>;
 
-/** Calls without news. Runs that solved their task had at most 4. */
+/** Thresholds for calls without new results. Runs that solved their task had at most 4. */
 const NOTE_AT = 4;
 const HOLD_AT = 8;
 const STOP_AT = 16;
 
-/** The subjects of each kind that are remembered at least; at most twice as many are. */
+/** At least this many subjects of each kind are remembered, and at most twice as many. */
 export const MAX_SUBJECTS = 8_192;
 
 export class RunawayRules {
   readonly #conversations = new RecentTable<Conversation>(MAX_SUBJECTS);
-  readonly #refusals = new RecentTable<DenialRun>(MAX_SUBJECTS);
+  readonly #errorRuns = new RecentTable<UpstreamErrorRun>(MAX_SUBJECTS);
   readonly #families = new RecentTable<Family>(MAX_SUBJECTS);
-  /** Whether a subagent began it. Without those that came with or during an explosion. */
+  /** For each agent, whether a subagent started it. Agents that started with or during an explosion are not listed. */
   readonly #isNested = new RecentTable<boolean>(MAX_SUBJECTS);
 
-  /** The subjects whose quarantine holds for this call: in a family it spares the agents that the main one had begun before. */
+  /**
+   * The subjects whose quarantine applies to this call. A family's quarantine spares agents that the main agent started
+   * earlier.
+   */
   subjectsOf({ conversation, lineage }: SeenCall): number[] {
     const isSpared = lineage === undefined || this.#isNested.get(lineage.agent) === false;
     return isSpared ? [conversation] : [conversation, lineage.family];
   }
 
-  /** Counts a call that no stop holds for, and returns the strongest verdict. After one that stops, its subject counts from 0. */
+  /**
+   * Counts a call that is not stopped, and returns the strongest verdict. A `stop` verdict resets its subject's count.
+   */
   judge(call: SeenCall, nowMs: number, mayStop: boolean): RuleVerdict | undefined {
     const ofFamily = call.lineage && this.#judgeFamily(call.lineage, nowMs, mayStop);
     if (ofFamily?.act === 'stop') return ofFamily;
@@ -84,14 +90,20 @@ export class RunawayRules {
     return ofTurn === undefined || ofTurn.act === 'note' ? (ofFamily ?? ofTurn) : ofTurn;
   }
 
-  /** The provider has answered with this status. Only 429 and 5xx are refusals: other errors are the caller's to mend. */
+  /**
+   * Records the provider's response status. Only 429 and 5xx count for hammering: other errors are the caller's to fix.
+   */
   answered(call: SeenCall, status: number, retryAfterMs: number | undefined, nowMs: number): void {
     const key = mix(call.conversation, call.target);
-    if (status !== 429 && status < 500) this.#refusals.delete(key);
-    else (this.#refusals.get(key) ?? this.#refusals.set(key, new DenialRun())).refused(nowMs, retryAfterMs);
+    if (status !== 429 && status < 500) this.#errorRuns.delete(key);
+    else
+      (this.#errorRuns.get(key) ?? this.#errorRuns.set(key, new UpstreamErrorRun())).addError(
+        nowMs,
+        retryAfterMs,
+      );
   }
 
-  /** What a call has cost. */
+  /** Records the cost of a call. */
   spent(call: SeenCall, micros: number): void {
     const conversation = this.#conversations.get(call.conversation);
     if (conversation !== undefined && conversation.calls > 0) conversation.spentMicros += micros;
@@ -101,20 +113,20 @@ export class RunawayRules {
     const conversation =
       this.#conversations.get(subject) ?? this.#conversations.set(subject, new Conversation());
     conversation.take(turn, nowMs);
-    const { score, calls, spentMicros, isTold, sinceMs } = conversation;
+    const { score, calls, spentMicros, isNotified, sinceMs } = conversation;
     if (score < NOTE_AT) return undefined;
     const act = score < HOLD_AT ? 'note' : score >= STOP_AT && mayStop ? 'stop' : 'hold';
-    if (act === 'hold') conversation.isTold = true;
-    if (act === 'stop') conversation.forgive();
-    const isFirst = act === 'stop' || (act === 'hold' && !isTold);
+    if (act === 'hold') conversation.isNotified = true;
+    if (act === 'stop') conversation.resetCounts();
+    const isFirst = act === 'stop' || (act === 'hold' && !isNotified);
     return { rule: 'nothing_new', act, subject, isFirst, calls, spentMicros, waitedMs: nowMs - sinceMs };
   }
 
   #judgePause({ conversation: subject, target }: SeenCall, nowMs: number): RuleVerdict | undefined {
-    const run = this.#refusals.get(mix(subject, target));
+    const run = this.#errorRuns.get(mix(subject, target));
     if (run === undefined || nowMs >= run.pausedUntilMs) return undefined;
-    const isFirst = !run.isTold;
-    run.isTold = true;
+    const isFirst = !run.isNotified;
+    run.isNotified = true;
     return { rule: 'hammering', act: 'deny', subject, isFirst, forMs: run.pausedUntilMs - nowMs };
   }
 
@@ -134,12 +146,12 @@ export class RunawayRules {
       if (explosion === undefined) this.#isNested.set(agent, isNested);
       else if (mayStop)
         return { rule: 'explosion', act: 'stop', subject, isFirst: true, forMs, ...explosion };
-      else family.held = { ...explosion, untilMs: nowMs + forMs, isTold: false };
+      else family.held = { ...explosion, untilMs: nowMs + forMs, isNotified: false };
     }
     if (family.held === undefined) return undefined;
-    const { agents, isNested, untilMs, isTold } = family.held;
-    family.held.isTold = true;
+    const { agents, isNested, untilMs, isNotified } = family.held;
+    family.held.isNotified = true;
     const forMs = untilMs - nowMs;
-    return { rule: 'explosion', act: 'hold', subject, isFirst: !isTold, forMs, agents, isNested };
+    return { rule: 'explosion', act: 'hold', subject, isFirst: !isNotified, forMs, agents, isNested };
   }
 }

@@ -1,4 +1,5 @@
-// Answers on the page, to one request or to all of a line. The first answer counts. Each rejects with a Problem.
+// Answers approval requests from the page, one or all of a line. The first answer counts. Failures reject with a
+// Problem.
 
 import type { Approval } from '../../core/approval/approval.ts';
 import type { AnswerOutcome } from '../../core/approval/approval-book.ts';
@@ -14,7 +15,7 @@ import { type Acting, checkRight, toLate } from './acting.ts';
 import { takeBack } from './budget-acts.ts';
 import { toUndoToken } from './undo-token.ts';
 
-/** An `amount` for many is divided equally. */
+/** An `amount` for several requests is divided equally. */
 export async function answer(
   acting: Acting,
   id: string,
@@ -42,7 +43,7 @@ function toReply(acting: Acting, outcomes: readonly AnswerOutcome[], allow: bool
   const others =
     done.length < outcomes.length ? ` ${outcomes.length - done.length} could not be answered any more.` : '';
   const recipient = done.length === 1 ? first.agent : `${done.length} requests`;
-  // A no cannot be asked again, and a tool call goes at once.
+  // No undo: a denied request cannot be reopened, and an approved tool call starts at once.
   if (!allow || first.budget === undefined)
     return { message: `${allow ? 'Allowed the call of' : 'Denied'} ${recipient}.${others}`, undo: null };
   const sum = done.reduce((all, { budget }) => all + (budget?.amount ?? 0), 0);
@@ -56,13 +57,13 @@ function toReply(acting: Acting, outcomes: readonly AnswerOutcome[], allow: bool
 export async function undoAnswers(acting: Acting, ids: readonly string[]): Promise<ActReply> {
   const wanted = new Set(ids);
   const gifts = (await acting.source.acts()).answers
-    .filter(({ id, namespace }) => wanted.has(id) && reaches(acting.sight.reads, namespace))
+    .filter(({ id, namespace }) => wanted.has(id) && reaches(acting.context.reads, namespace))
     .flatMap((each) => toExtraAmount(each) ?? []);
   return takeBack(acting, gifts);
 }
 
-function findRequests({ sight }: Acting, id: string, all: readonly Approval[]): Approval[] {
-  return requestsOf(id, all, sight).filter(({ namespace }) => reaches(sight.shown, namespace));
+function findRequests({ context }: Acting, id: string, all: readonly Approval[]): Approval[] {
+  return requestsOf(id, all, context).filter(({ namespace }) => reaches(context.shown, namespace));
 }
 
 function toFailure(acting: Acting, outcome: AnswerOutcome | undefined): Problem {

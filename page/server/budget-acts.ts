@@ -1,4 +1,4 @@
-// Allow more on the page, and taking it back. Each rejects with a Problem.
+// Adds extra amounts to budgets from the page, and takes them back. Failures reject with a Problem.
 
 import { randomBytes } from 'node:crypto';
 import { type BudgetChange, type BudgetFailure, isDone } from '../../core/extra/budget-act.ts';
@@ -27,10 +27,10 @@ const FAILURES: Readonly<Record<BudgetFailure, readonly [ProblemCode, string]>> 
   ],
 };
 
-/** An amount that was given, by the id of its act. */
-export type Gift = { readonly id: string; readonly bucket: BucketName };
+/** An extra amount that was added, by the id of its act. */
+export type AddedAmount = { readonly id: string; readonly bucket: BucketName };
 
-/** Once, for this period. `limit`: undefined where the viewer sees none with the id that was sent. */
+/** Adds an extra amount for this period. `limit` is undefined if the viewer sees no limit with the requested id. */
 export async function allowMore(
   acting: Acting,
   limit: ShownLimit | undefined,
@@ -54,8 +54,8 @@ export async function allowMore(
   return { message, undo: toUndoToken({ of: 'extra', id, bucket }) };
 }
 
-/** Takes back what is unspent of each. They are of one unit. */
-export async function takeBack(acting: Acting, gifts: readonly Gift[]): Promise<ActReply> {
+/** Takes back the unspent part of each amount. All must have the same unit. */
+export async function takeBack(acting: Acting, gifts: readonly AddedAmount[]): Promise<ActReply> {
   const rules = gifts.map(({ bucket }) => partsOfRule(bucket.ruleId));
   for (const { namespace } of rules) checkRight(acting, namespace);
   let [units, failure]: [number, BudgetFailure] = [0, 'no-such-act'];
@@ -68,10 +68,10 @@ export async function takeBack(acting: Acting, gifts: readonly Gift[]): Promise<
   return { message: `Took back ${describeAmount(rules[0]?.unit ?? 'Requests', units)}.`, undo: null };
 }
 
-async function change({ source, sight, by }: Acting, bucket: BucketName, what: BudgetChange) {
+async function change({ source, context, by }: Acting, bucket: BucketName, what: BudgetChange) {
   const id = `page-${randomBytes(8).toString('hex')}`;
   return {
     id,
-    result: await source.changeBudget({ ...what, id, bucket, by, reason: '', atMs: sight.wallMs }),
+    result: await source.changeBudget({ ...what, id, bucket, by, reason: '', atMs: context.wallMs }),
   };
 }

@@ -1,4 +1,4 @@
-// Rules of one strict rate: that it can hold a call at all, and that nothing beside it is ignored.
+// Validates a strict rate: its bucket must fit a call, and none of its fields may be ignored.
 
 import type { Unit } from '../../call/unit.ts';
 import { type Finding, invalid, type Path } from '../finding.ts';
@@ -7,7 +7,7 @@ import { parseAmount } from '../value/amount.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Findings of a rate as written; none where it is not strict, or its limit cannot be read. */
+/** Findings for a raw rate; none if it is not strict, or its limit is invalid. */
 export function checkStrict(rate: Fields, unit: Unit, path: Path): Finding[] {
   const limit = parseAmount(unit, rate.limit);
   if (rate.strict !== true || limit.kind === 'invalid') return [];
@@ -29,12 +29,12 @@ function besideLog(unit: Unit, path: Path): Finding {
 function checkBucket(limit: number, burst: number | undefined, path: Path): Finding[] {
   const least = leastStrictBucket(limit);
   if (burst === undefined) {
-    const message = 'is too small to be strict: it would hold one call and get nothing back; raise it';
+    const message = 'is too small to be strict: its bucket would hold one call and never refill; raise it';
     return least < limit ? [] : [invalid([...path, 'limit'], message)];
   }
   if (burst >= limit) {
     const message =
-      'must be below limit where strict is true, or nothing is left to get back: lower it or remove it';
+      'must be below limit if strict is true, or nothing is left to refill: lower it or remove it';
     return [invalid([...path, 'burst'], message)];
   }
   if (burst >= least) return [];

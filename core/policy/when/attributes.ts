@@ -1,35 +1,33 @@
-// What an expression can see of a call.
+// The attributes of a call that an expression can read.
 
 import { type Call, UNKNOWN, UNREADABLE_ARGS, UNREADABLE_MODEL } from '../../call/call.ts';
-import { Json, toCel, UnreadableJson } from './json.ts';
+import { CelJson, toCel, UnreadableJson } from './json.ts';
 
-/** By their names: types as the library calls them, and a sentence for the reference, in its order. */
+/** For each attribute: its type in the CEL library, and its sentence in the reference, which keeps this order. */
 export const ATTRIBUTES = {
-  kind: ['string', '`LLM`, `Tool`, or `HTTP`, which a tool that is called over HTTP has.'],
+  kind: ['string', '`LLM`, `Tool` or `HTTP`. A tool call over HTTP has `HTTP`.'],
   namespace: ['string', 'Namespace of the agent.'],
   agent: ['string', 'Name of the agent.'],
-  user: ['string', 'User; `""` where the caller names none.'],
-  session: ['string', 'Session; the pod where the caller names none.'],
-  tool: [
-    'string',
-    'Tool, by its first name; `match.tools` looks at all names of a call. `""` for model calls.',
-  ],
+  user: ['string', 'User; `""` if the caller names none.'],
+  session: ['string', 'Session; the pod if the caller names none.'],
+  tool: ['string', 'First name of the tool; `match.tools` tests all names of a call. `""` for model calls.'],
   model: ['string', 'Model; `""` for calls that name none.'],
   upstream: ['string', 'Name of the upstream.'],
   method: ['string', 'HTTP method; `""` for calls that are not HTTP.'],
   path: ['dyn<string>', 'Path at the upstream, without query; `""` for calls that are not HTTP.'],
-  inputTokens: ['int', 'Input tokens as estimated before the call; 0 for calls that are not of a model.'],
-  maxOutputTokens: ['int', 'The output cap that the caller set, over all choices; 0 where it set none.'],
+  inputTokens: ['int', 'Input tokens as estimated before the call; 0 for calls that are not model calls.'],
+  maxOutputTokens: ['int', 'The output cap that the caller set, over all choices; 0 if it set none.'],
   args: [
     'dyn',
-    'Arguments of a tool call, a map of JSON values; over HTTP the JSON body. `{}` where there are none, an error where they cannot be read. Never recorded.',
+    'Arguments of a tool call, a map of JSON values; over HTTP the JSON body. `{}` if there are none, an ' +
+      'error if they cannot be read. Never recorded.',
   ],
 } as const;
 
-/** The attributes of one call. One that is null is not known: to read it is an error. */
+/** The attributes of one call. Null means unknown, and reading such an attribute is an error. */
 export class CallAttributes {
   constructor(call: Call) {
-    // Of a paid route that cannot be read nobody knows the model, nor what it costs; it may be of kind LLM.
+    // If a paid call cannot be parsed, its model and cost are unknown, and it may be of kind LLM.
     const isReadable = call.model !== UNREADABLE_MODEL;
     const args = call.args ?? (call.isFromModel === true ? UNREADABLE_ARGS : {});
     const attributes: Readonly<Record<keyof typeof ATTRIBUTES, unknown>> = {
@@ -45,13 +43,13 @@ export class CallAttributes {
       path: toCel(call.path),
       inputTokens: isReadable ? BigInt(call.inputTokens) : null,
       maxOutputTokens: isReadable ? BigInt(call.maxOutputTokens) : null,
-      args: args === UNREADABLE_ARGS ? new UnreadableJson() : new Json(args),
+      args: args === UNREADABLE_ARGS ? new UnreadableJson() : new CelJson(args),
     };
     Object.assign(this, attributes);
   }
 }
 
-/** What is absent is the empty text, although its bucket is that of `unknown`. */
+/** Expressions see an absent value as the empty string, although its bucket key is `unknown`. */
 function known(value: string): string {
   return value === UNKNOWN ? '' : value;
 }

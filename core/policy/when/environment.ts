@@ -1,8 +1,8 @@
-// The CEL library, set up for calls: it parses, checks types and evaluates. Only this folder knows of it.
+// Sets up the CEL library, which parses, type-checks and evaluates expressions. Only this folder imports it.
 
 import { Environment } from '@marcbachmann/cel-js';
 import { ATTRIBUTES, CallAttributes } from './attributes.ts';
-import { compareJson, Json } from './json.ts';
+import { CelJson, compareJson } from './json.ts';
 
 const CALCULATIONS: Readonly<Record<string, (a: number, b: number) => number>> = {
   '+': (a, b) => a + b,
@@ -13,7 +13,7 @@ const CALCULATIONS: Readonly<Record<string, (a: number, b: number) => number>> =
 
 let shared: Environment | undefined;
 
-/** `call` and its attributes are known in it. It is made for the first expression: most policies have none. */
+/** The environment that declares `call` and its attributes. Created on first use: most policies have no expression. */
 export function environment(): Environment {
   shared ??= withCalculations(createEnvironment());
   return shared;
@@ -25,21 +25,21 @@ function createEnvironment(): Environment {
       homogeneousAggregateLiterals: false,
       limits: { maxAstNodes: 512, maxDepth: 32, maxListElements: 256, maxMapEntries: 0, maxCallArguments: 4 },
     })
-      .registerType('Json', Json)
-      .registerFunction('size(Json): int', ({ length }: Json) => BigInt(length))
-      .registerFunction('Json.size(): int', ({ length }: Json) => BigInt(length))
-      .registerFunction('Json.startsWith(string): bool', ({ text }: Json, start: string) =>
+      .registerType('Json', CelJson)
+      .registerFunction('size(Json): int', ({ length }: CelJson) => BigInt(length))
+      .registerFunction('Json.size(): int', ({ length }: CelJson) => BigInt(length))
+      .registerFunction('Json.startsWith(string): bool', ({ text }: CelJson, start: string) =>
         text.startsWith(start),
       )
-      .registerFunction('Json.endsWith(string): bool', ({ text }: Json, end: string) => text.endsWith(end))
-      .registerOperator('dyn in Json', (item: unknown, json: Json) => json.includes(item))
-      .registerOperator('Json == string', (json: Json, text: string) => json.equals(text))
-      .registerOperator('dyn<Json> in list<string>', (json: Json, texts: string[]) =>
+      .registerFunction('Json.endsWith(string): bool', ({ text }: CelJson, end: string) => text.endsWith(end))
+      .registerOperator('dyn in Json', (item: unknown, json: CelJson) => json.includes(item))
+      .registerOperator('Json == string', (json: CelJson, text: string) => json.equals(text))
+      .registerOperator('dyn<Json> in list<string>', (json: CelJson, texts: string[]) =>
         texts.some((text) => json.equals(text)),
       )
       .registerOperator('Json == Json', compareJson)
       .registerOperator('Json == list', compareJson)
-      // `dyn` also stands for numbers whose type is known. Without it, two operators fit an argument, which is an error.
+      // `dyn` also matches numbers of a known type. Without it, two overloads would fit an argument, which is an error.
       .registerOperator('dyn<double> in list<int>', (a: number, list: bigint[]) =>
         list.some((b) => Number(b) === a),
       )

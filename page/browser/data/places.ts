@@ -1,9 +1,13 @@
-// Rows stay where they are while their figures change: nobody reads, or clicks, a line that moves.
+// Keeps rows in a stable order while their figures change, because a moving line is hard to read or click.
 
 import { useRef } from 'preact/hooks';
 
 /** The rows in the order in which they were first shown for this `question`. New ones fill the gaps, then follow. */
-export function usePlaces<Row>(rows: readonly Row[], question: string, keyOf: (row: Row) => string): Row[] {
+export function useStableOrder<Row>(
+  rows: readonly Row[],
+  question: string,
+  keyOf: (row: Row) => string,
+): Row[] {
   const shown = useRef({ question, keys: [] as string[] });
   const keys = shown.current.question === question ? shown.current.keys : [];
   const byKey = new Map(rows.map((row) => [keyOf(row), row]));

@@ -1,10 +1,10 @@
-// Who is blocked, why, until when, and the way out.
+// The section "Blocked now": who is blocked, why, until when, and how to unblock them.
 
 import type { AgentReply, Blocked, Overview } from '../../../core/page/page-api.ts';
 import { BlockedButtons, StopButton, whoIsBlocked } from '../acts/buttons.tsx';
 import { nowMs } from '../data/clock.ts';
 import { FAST_MS, usePolled } from '../data/polled.ts';
-import { AgentLink, type AgentName, Link, Name } from '../parts/link.tsx';
+import { AgentLink, type AgentRef, Link, Name } from '../parts/link.tsx';
 import { counted } from '../words/amounts.ts';
 import { blockedWords, quotaWords, STATE_WORDS, spanWords } from '../words/limits.ts';
 import { clockTime, duration } from '../words/times.ts';
@@ -94,8 +94,8 @@ function whenWords({ state, answerBy, until, since }: Blocked, now: number): [st
   return [state === 'stopped' ? 'No end' : 'No end known', lasted];
 }
 
-/** Where there is one agent, it is shown also while it runs. */
-function OnlyLine({ agent }: { readonly agent: AgentName }) {
+/** If there is only one agent, it is shown even while it runs. */
+function OnlyLine({ agent }: { readonly agent: AgentRef }) {
   const path = `agents/${encodeURIComponent(agent.name)}`;
   const { value } = usePolled<AgentReply>(path, { namespace: agent.namespace }, FAST_MS);
   return (

@@ -11,7 +11,7 @@ import {
 } from '../../../core/page/page-api.ts';
 import { go } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
-import { usePlaces } from '../data/places.ts';
+import { useStableOrder } from '../data/places.ts';
 import { LimitUse, Spark, Usd } from '../parts/figures.tsx';
 import { AgentLink, Link, Name } from '../parts/link.tsx';
 import { counted, percent, whole } from '../words/amounts.ts';
@@ -24,13 +24,16 @@ type Column = {
   readonly cell: (row: SpendRow) => ComponentChildren;
 };
 
-/** Orders that begin with the smallest. */
+/** Orders that are ascending by default. */
 const RISING: readonly string[] = ['name', 'state'];
 
 export const titleOf = (by: Grouping): string => by.charAt(0).toUpperCase() + by.slice(1);
 const keyOf = ({ namespace, name }: SpendRow): string => `${namespace}/${name}`;
 
-/** `url`: what `reply` answers. Heads are taken from it, so they never stand over the rows of another grouping. */
+/**
+ * `url` is the source of `reply`. The headers are derived from it, so they never appear over the rows of another
+ * grouping.
+ */
 export function SpendTable({
   reply,
   url,
@@ -42,7 +45,7 @@ export function SpendTable({
 }) {
   const asked = new URLSearchParams(url.slice(url.indexOf('?')));
   const by = GROUPINGS.find((each) => each === asked.get('by')) ?? 'agent';
-  const rows = usePlaces(reply.rows, url, keyOf);
+  const rows = useStableOrder(reply.rows, url, keyOf);
   const columns = columnsOf(by, month, reply);
   const head = { title: titleOf(by), class: '', order: 'name' } as const;
   const line = (row: SpendRow, name: ComponentChildren) => (

@@ -44,13 +44,13 @@ describe('a target that loses 60 % of its capacity for 120 s', () => {
     expect(figures.backS).toBeLessThanOrEqual(15);
   });
 
-  it('has its written limit again afterwards, and both are told once', () => {
+  it('has its written limit again afterwards, and both are reported once', () => {
     const { processes } = runServers({ seed, perS: 70 }, [DROPS]);
     expect(processes[0].news.map(({ cause }) => cause)).toEqual(['slow', undefined]);
     expect(processes[0].decider.policySet?.rules).toHaveLength(1);
   });
 
-  it('refuses few calls where it answers 503 instead of getting slow', () => {
+  it('denies few calls where it answers 503 instead of getting slow', () => {
     const server = { ...DROPS, longestQueue: 4 };
     const { failed, servedPercent } = figuresOf(runServers({ seed }, [server]).targets[0], server);
     // 6,000 calls are too many for it.
@@ -214,13 +214,13 @@ it('errors.objective says how many calls may fail', () => {
 });
 
 describe('a provider that halves its limit', () => {
-  const without = runHalvedProvider({ seed, tellsLimits: true, isGoverned: false });
+  const without = runHalvedProvider({ seed, reportsLimits: true, isGoverned: false });
 
   it.each([
     1, 10,
   ])('and says so causes 99 percent fewer 429s behind %d sidecars, and serves nearly as much', (sidecars) => {
-    const { told429, served } = runHalvedProvider({ seed, sidecars, tellsLimits: true, isGoverned: true });
-    expect(told429).toBeLessThanOrEqual(without.told429 / 100);
+    const { got429, served } = runHalvedProvider({ seed, sidecars, reportsLimits: true, isGoverned: true });
+    expect(got429).toBeLessThanOrEqual(without.got429 / 100);
     expect(served / without.served).toBeGreaterThan(0.97);
   });
 });
@@ -274,7 +274,7 @@ describe('API keys that are short', () => {
 });
 
 describe('Retry-After', () => {
-  /** When calls reached the target, or what they were told, that came at these times after it asked for a wait. */
+  /** When calls reached the target, or the wait that they got, that came at these times after it asked for a wait. */
   function afterPause(retryAfterMs: number, timesMs: readonly number[]): (number | Outcome)[] {
     const world = createWorld(seed);
     const { agenda } = world;
@@ -301,18 +301,18 @@ describe('Retry-After', () => {
     expect([late, after]).toEqual([expect.closeTo(10_001, -0.5), 11_000]);
   });
 
-  it('lasts as long as the latest end that calls were told, not their sum', () => {
+  it('lasts as long as the latest end that calls were given, not their sum', () => {
     const world = createWorld(seed);
     const process = new AdaptiveProcess(world, planOf(specOf()));
     for (const ms of [100, 200, 300])
       process.call({}, createAnswering(world, ms, 503, 10_000), () => undefined);
     world.agenda.run(1_300);
-    let toldMs = 0;
+    let announcedMs = 0;
     process.call({}, createAnswering(world, 0), ({ waitMs }) => {
-      toldMs = waitMs;
+      announcedMs = waitMs;
     });
-    expect(toldMs).toBeGreaterThanOrEqual(9_000);
-    expect(toldMs).toBeLessThan(10_500);
+    expect(announcedMs).toBeGreaterThanOrEqual(9_000);
+    expect(announcedMs).toBeLessThan(10_500);
   });
 
   it('does not go on with a longer pause of a policy that was removed and added again', () => {
@@ -324,12 +324,12 @@ describe('Retry-After', () => {
       process.adaptive.apply(planOf(spec), world.agenda.nowMs);
     process.call({}, createAnswering(world, 10, 503, 5_000), () => undefined);
     world.agenda.run(100);
-    let toldMs = 0;
+    let announcedMs = 0;
     process.call({}, createAnswering(world, 0), ({ waitMs }) => {
-      toldMs = waitMs;
+      announcedMs = waitMs;
     });
-    expect(toldMs).toBeGreaterThan(4_000);
-    expect(toldMs).toBeLessThan(6_500);
+    expect(announcedMs).toBeGreaterThan(4_000);
+    expect(announcedMs).toBeLessThan(6_500);
   });
 
   it('pauses for 30 s at most', () => {

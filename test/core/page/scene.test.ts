@@ -1,4 +1,4 @@
-// Who is blocked, why and until when, and how limits stand.
+// Who is blocked, why and until when, and the usage of limits.
 
 import { describe, expect, it } from 'vitest';
 import type { LimitedDecision } from '../../../core/page/agent-activity.ts';
@@ -7,7 +7,7 @@ import { toOverview } from '../../../core/page/overview.ts';
 import type { PageState } from '../../../core/page/page-source.ts';
 import { Scene } from '../../../core/page/scene.ts';
 import { describeAmount, describeTime } from '../../../core/page/sentences.ts';
-import type { Sight } from '../../../core/page/sight.ts';
+import type { ViewerContext } from '../../../core/page/sight.ts';
 import { UseTrend } from '../../../core/page/use-trend.ts';
 import type { KeyView } from '../../../core/view/limit-view.ts';
 import {
@@ -24,14 +24,21 @@ import {
   VIOLATION,
 } from './samples.ts';
 
-const SIGHT: Sight = { reads: 'all', acts: 'all', shown: 'all', wallMs: NOW, timeZone: 'UTC', toId: String };
+const CONTEXT: ViewerContext = {
+  reads: 'all',
+  acts: 'all',
+  shown: 'all',
+  wallMs: NOW,
+  timeZone: 'UTC',
+  toId: String,
+};
 
 function look(
   state: Partial<PageState>,
-  { sight = {} as Partial<Sight>, spent = 0, trend = new UseTrend() } = {},
+  { context = {} as Partial<ViewerContext>, spent = 0, trend = new UseTrend() } = {},
 ) {
-  const scene = new Scene(stateOf(state), { ...SIGHT, ...sight }, trend);
-  const spending = { days: daysAt(SIGHT), past: [], hours: [spent], rest: null, namespaces: [] };
+  const scene = new Scene(stateOf(state), { ...CONTEXT, ...context }, trend);
+  const spending = { days: daysAt(CONTEXT), past: [], hours: [spent], rest: null, namespaces: [] };
   return { ...toOverview(scene, { ...spending, agents: { count: 0, only: null } }), scene };
 }
 
@@ -45,7 +52,7 @@ const { period: _, ...RATE } = {
   quota: 2e6,
   windowSeconds: 3_600,
 } as const;
-/** Half a million tokens did not fit, and the last of many denials was told an hour. */
+/** Half a million tokens did not fit, and the last of many denials announced a wait of an hour. */
 const deniedByRate = (given: Partial<KeyView>) =>
   denied({ reason: 'TOKEN_RATE_EXCEEDED', waitMs: 60 * MINUTE, violation: { ...RATE, requested: 5e5 } }, [
     {
@@ -148,7 +155,10 @@ describe('nobody is blocked', () => {
     ],
     ['once the wait is over', denied({ waitMs: MINUTE })],
     ['once a later call was allowed', denied({ atMs: NOW - 3 * MINUTE })],
-    ['once a rate has room, whatever wait was told', deniedByRate({ remaining: 5e5, resetSeconds: 45 * 60 })],
+    [
+      'once a rate has room, whatever wait was announced',
+      deniedByRate({ remaining: 5e5, resetSeconds: 45 * 60 }),
+    ],
     ['once a strict rate has room', deniedByRate({ remaining: 5e5, strict: true })],
     ['once more was given', denied({}, [budgetOf('x', '5.10', { extra: '5.00' })])],
     ['once the budget is gone', denied({}, [])],
@@ -229,7 +239,7 @@ describe('used up about', () => {
       limits: [budgetOf('x', left)],
       agents: [agentOf('x', { lastAllowedMs: wallMs - idleMs })],
     };
-    return look(state, { sight: { wallMs }, trend }).next?.at.slice(11, 16);
+    return look(state, { context: { wallMs }, trend }).next?.at.slice(11, 16);
   };
 
   it('goes by the pace of the period, and by that of the last 15 minutes once it is known', () => {

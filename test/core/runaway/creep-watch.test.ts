@@ -25,7 +25,7 @@ const growing = (users: number, factor: number): Crowd => ({
 const isDaytime = (day: number): boolean => day % 1 >= 0.375 && day % 1 < 0.75;
 const OFFICE: Crowd = { users: 200, perDay: (day) => (isDaytime(day) && day % 7 < 5 ? 3_000 : 50) };
 
-/** The days after the change on which people are told. The seeds begin at each half day of the week. */
+/** The days after the change on which people are notified. The seeds begin at each half day of the week. */
 function play(crowds: readonly Crowd[], seed: number): number[] {
   let state = seed;
   const random = (): number => {
@@ -37,7 +37,7 @@ function play(crowds: readonly Crowd[], seed: number): number[] {
     Array.from({ length: users }, (_, at) => toolCall('search', `${seed}-${crowd}-${at}`)),
   );
   const watch = new CreepWatch();
-  const told: number[] = [];
+  const notified: number[] = [];
   for (let hour = 0; hour < 24 * DAYS; hour += 1) {
     const since = hour / 24 - CHANGE;
     // Whole hours are busier or quieter than chance alone makes them.
@@ -46,18 +46,18 @@ function play(crowds: readonly Crowd[], seed: number): number[] {
       const rate = (mood * perDay(seed / 2 + hour / 24, since)) / 24;
       for (let time = gap(); time < rate; time += gap()) {
         const call = callers[at]?.[Math.ceil(random() * users) - 1] as Call;
-        if (watch.count(call, (hour * DAY_MS) / 24) !== undefined) told.push(since);
+        if (watch.count(call, (hour * DAY_MS) / 24) !== undefined) notified.push(since);
       }
     }
   }
-  return told;
+  return notified;
 }
 
 function toolCall(tool: string, user: string): Call {
   return createCall({ kind: 'Tool', tool, user });
 }
 
-describe('people are told', () => {
+describe('people are notified', () => {
   it.each<[string, number, Crowd[]]>([
     ['200 users who each call 10 % more a day', 11, [growing(200, 1.1)]],
     ['500 new users with two calls a day each', 3, [steady(200, 1_000), later(500, 1_000)]],
@@ -89,7 +89,7 @@ it.each<[string, Crowd[]]>([
   ['one user who becomes heavy', [steady(200, 500), later(1, 3_000)]],
   ['two who do beside four others', [steady(4, 1_000), later(2, 3_000)]],
   ['a tool that everybody begins to use', [later(200, 1_000)]],
-])('nobody is told of %s', (_, crowds) => {
+])('there is no notice of %s', (_, crowds) => {
   expect(SEEDS.flatMap((seed) => play(crowds, seed))).toEqual([]);
 });
 
@@ -99,7 +99,7 @@ describe('after four quiet days', () => {
     for (let day = 0; day < 4; day += 1) watch.count(toolCall('search', 'ann'), day * DAY_MS);
     return watch;
   }
-  const isTold = (watch: CreepWatch, toCall: (name: string) => Call): boolean =>
+  const isNotified = (watch: CreepWatch, toCall: (name: string) => Call): boolean =>
     Array.from({ length: 300 }, (_, at) => watch.count(toCall(`n${at}`), 4 * DAY_MS)).some(Boolean);
 
   it.each<[string, boolean, (name: string) => Partial<Call>]>([
@@ -109,12 +109,12 @@ describe('after four quiet days', () => {
     ['users of another tool', false, (user) => ({ user, tool: 'mail' })],
     ['users of another upstream', false, (user) => ({ user, upstream: 'other' })],
   ])('300 %s are a creep: %s', (_, expected, vary) => {
-    expect(isTold(learn(), (name) => ({ ...toolCall('search', 'ann'), ...vary(name) }))).toBe(expected);
+    expect(isNotified(learn(), (name) => ({ ...toolCall('search', 'ann'), ...vary(name) }))).toBe(expected);
   });
 
   it('a tool is forgotten once too many others were called', () => {
     const watch = learn();
     for (let at = 0; at < 2 * MAX_TARGETS; at += 1) watch.count(toolCall(`t${at}`, 'ann'), 4 * DAY_MS);
-    expect(isTold(watch, (user) => toolCall('search', user))).toBe(false);
+    expect(isNotified(watch, (user) => toolCall('search', user))).toBe(false);
   });
 });

@@ -20,7 +20,7 @@ const by = (agent: number, call = CALL): SeenCall => ({
   lineage: { family: FAMILY, agent, parent: 0 },
 });
 
-/** The first letter of each act, a capital where people are told; a dot for none. */
+/** The first letter of each act, a capital if people are notified; a dot for none. */
 function acts(rules: RunawayRules, calls: readonly SeenCall[], nowMs = 0, mayStop = true): string {
   const verdicts = calls.map((call) => rules.judge(call, nowMs, mayStop));
   return verdicts.map((each) => (each?.isFirst ? each.act.toUpperCase() : each?.act)?.[0] ?? '.').join('');
@@ -30,7 +30,7 @@ const loop = (calls: number): SeenCall[] => range(calls).map((length) => turn(le
 const agents = (count: number): SeenCall[] => range(count).map((agent) => by(agent));
 
 describe('a loop', () => {
-  it('is told at its first hold and at its stop, and so is the next one', () => {
+  it('is reported at its first hold and at its stop, and so is the next one', () => {
     expect(acts(new RunawayRules(), loop(26))).toBe('....nnnnHhhhhhhhS...nnnnHh');
   });
 
@@ -85,17 +85,17 @@ describe('a result', () => {
 });
 
 describe('hammering', () => {
-  function refuse(rules: RunawayRules, count: number, nowMs: number): RunawayRules {
+  function fail(rules: RunawayRules, count: number, nowMs: number): RunawayRules {
     for (let i = 0; i < count; i++) rules.answered(CALL, 429, undefined, nowMs);
     return rules;
   }
 
-  it('is told once, and again only after a quiet minute', () => {
-    const rules = refuse(new RunawayRules(), 10, 0);
+  it('is reported once, and again only after a quiet minute', () => {
+    const rules = fail(new RunawayRules(), 10, 0);
     expect(acts(rules, [CALL, CALL])).toBe('Dd');
     expect(acts(rules, [CALL], 30_000)).toBe('.');
-    expect(acts(refuse(rules, 1, 90_000), [CALL], 90_000)).toBe('d');
-    expect(acts(refuse(rules, 10, 180_001), [CALL], 180_001)).toBe('D');
+    expect(acts(fail(rules, 1, 90_000), [CALL], 90_000)).toBe('d');
+    expect(acts(fail(rules, 10, 180_001), [CALL], 180_001)).toBe('D');
   });
 });
 
@@ -111,7 +111,7 @@ describe('an explosion', () => {
     expect(rules.judge(by(40), 1_000 + afterMs, true)).toEqual(verdict);
   });
 
-  it('is told once, and holds for the rest of its time: agents that come meanwhile do not prolong it', () => {
+  it('is reported once, and holds for the rest of its time: agents that come meanwhile do not prolong it', () => {
     const rules = new RunawayRules();
     expect(acts(rules, agents(41), 0, false).slice(-3)).toBe('.Hh');
     expect(acts(rules, agents(80).slice(41), 1_000, false)).toBe('h'.repeat(39));
@@ -133,8 +133,8 @@ describe('an explosion', () => {
   });
 });
 
-describe('a wait that was told', () => {
-  const told = (...waitsMs: number[]): Ladder => {
+describe('a wait that was announced', () => {
+  const withWaits = (...waitsMs: number[]): Ladder => {
     const ladder = new Ladder();
     for (const waitMs of waitsMs) ladder.denied(1, waitMs, 0);
     return ladder;
@@ -142,27 +142,27 @@ describe('a wait that was told', () => {
   const actAt = (ladder: Ladder, nowMs: number) => ladder.judge(1, nowMs, 1, true)?.act;
 
   it('is watched until 5 s after the latest end', () => {
-    expect([24_999, 25_000].map((nowMs) => told(20_000, 10_000).isIdle(nowMs))).toEqual([false, true]);
+    expect([24_999, 25_000].map((nowMs) => withWaits(20_000, 10_000).isIdle(nowMs))).toEqual([false, true]);
   });
 
   it('is kept by a call that is 100 ms early', () => {
-    expect([9_899, 9_900].map((nowMs) => actAt(told(10_000), nowMs))).toEqual(['hold', undefined]);
+    expect([9_899, 9_900].map((nowMs) => actAt(withWaits(10_000), nowMs))).toEqual(['hold', undefined]);
   });
 
   it('lets one call pass, within 5 s of its end', () => {
-    const ladder = told(10_000, 60_000);
+    const ladder = withWaits(10_000, 60_000);
     expect([actAt(ladder, 15_000), actAt(ladder, 15_000)]).toEqual([undefined, 'hold']);
-    expect(actAt(told(10_000, 60_000), 15_001)).toBe('hold');
+    expect(actAt(withWaits(10_000, 60_000), 15_001)).toBe('hold');
   });
 
   it('and ignored is news only with the first denial', () => {
-    const ladder = told(60_000);
+    const ladder = withWaits(60_000);
     const areFirst = range(6).map((nowMs) => ladder.judge(1, nowMs, 1, true)?.isFirst);
     expect(areFirst).toEqual([false, false, false, false, true, false]);
   });
 
   it('is not touched by the release of a call that is not known', () => {
-    const ladder = told(60_000);
+    const ladder = withWaits(60_000);
     ladder.released(2);
     expect(actAt(ladder, 0)).toBe('hold');
   });
